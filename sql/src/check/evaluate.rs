@@ -206,6 +206,7 @@ impl Scope<'_> {
             Expr::Column(table, column) => self.column(table, column),
             Expr::Literal(value) => Ok(number(value)),
             Expr::Null(_) => Ok(Value::Null),
+            Expr::Sql(_) => Err(Invalid),
             Expr::Call(function, arguments) => {
                 let values =
                     arguments.iter().map(|one| self.value(one)).collect::<Result<Row>>()?;

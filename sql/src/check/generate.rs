@@ -321,15 +321,15 @@ impl<'r> Generator<'r> {
         for column in schema.columns {
             self.know(&name, column.name, column.data_type);
         }
-        Source::Table(schema.name, name)
+        Source::Table(schema.name.to_owned(), name)
     }
 
-    fn table(&mut self, name: String, table: &'static str) -> Source {
+    fn table(&mut self, name: String, table: &str) -> Source {
         self.scopes.push(Vec::new());
         for column in SCHEMAS.iter().filter(|one| one.name == table).flat_map(|one| one.columns) {
             self.know(&name, column.name, column.data_type);
         }
-        Source::Table(table, name)
+        Source::Table(table.to_owned(), name)
     }
 
     fn new_name(&mut self) -> String {
@@ -525,10 +525,7 @@ impl<'r> Generator<'r> {
 
     fn literal(&mut self, of: Type) -> Expr {
         match of {
-            _ if self.random.percent(12) => Expr::Null(match of {
-                Type::Bool => "BOOL",
-                _ => "INT64",
-            }),
+            _ if self.random.percent(12) => Expr::Null(of),
             Type::Bool => Expr::Literal(Value::Bool(self.random.percent(50))),
             _ => Expr::Literal(Value::Int64(self.random.below(6) as i64 - 1)),
         }

@@ -10,6 +10,8 @@
 //!                └─ generate ─ statement┴─> evaluate ──┴─> relations ─ differ? ─> shrink
 //! ```
 //!
+//! Some queries run over copies of the tables that have other types ([`codings`]).
+//!
 //! The evaluator does not cover most SQL functions. Instead, [`functions`] calls each function with
 //! literals, parameters and columns, and compares the results. Nor does it cover window frames, so
 //! [`orders`] checks only that such queries are sorted.
@@ -26,6 +28,7 @@
 //! mutated statements, and [`routes`] sends random values through the database.
 
 mod calls;
+pub mod codings;
 pub mod edges;
 pub mod evaluate;
 pub mod examples;
@@ -48,6 +51,7 @@ pub mod values;
 use self::tables::{SCHEMAS, Tables};
 use crate::execute::Session;
 use ::tables::{ErrorKind, Result};
+use codings::{CODINGS, Coding};
 use functions::Calls;
 use generate::Generator;
 use orders::Sorted;
@@ -67,6 +71,14 @@ const CASES: [(Relation, usize); 6] = [
 ];
 /// The number of cases per seed for [`Relation::Order`].
 const ORDERS: usize = 4;
+/// The number of cases per seed that run over coded tables.
+const CODED_CASES: [(Relation, usize); 5] = [
+    (Relation::Answer, 6),
+    (Relation::Partition, 1),
+    (Relation::Changes, 1),
+    (Relation::Paths, 2),
+    (Relation::Children, 1),
+];
 /// The maximum number of attempts for a statement that keeps failing because the machine is busy.
 const ATTEMPTS_MAX: usize = 10;
 /// The maximum number of statements to try when simplifying a failure. This module counts only the
@@ -123,8 +135,10 @@ impl fmt::Display for Failure {
         writeln!(f, "  right     {}", rows(&self.smallest.wanted))?;
         writeln!(f, "  answered  {}", rows(&self.smallest.got))?;
         write!(f, "  tables")?;
-        for table in &self.tables.0 {
-            let text = table.insert().unwrap_or_else(|| format!("{} is empty", table.schema.name));
+        let coding = self.tables.coding;
+        for table in &self.tables.all {
+            let empty = || format!("{} is empty", coding.name(table.schema.name));
+            let text = table.insert(coding).unwrap_or_else(empty);
             write!(f, "    {text}\n        ")?;
         }
         Ok(())
@@ -136,8 +150,10 @@ impl fmt::Display for Failure {
 /// # Errors
 /// A `CREATE TABLE` statement failed.
 pub async fn create(session: &mut Session) -> Result<()> {
-    for schema in &SCHEMAS {
-        session.execute(&schema.create()).await?;
+    for coding in Coding::with_own_tables() {
+        for schema in &SCHEMAS {
+            session.execute(&schema.create(coding)).await?;
+        }
     }
     session.execute(&functions::create()).await?;
     Ok(())
@@ -148,8 +164,10 @@ pub async fn create(session: &mut Session) -> Result<()> {
 /// # Errors
 /// A `CREATE INDEX` statement failed.
 pub async fn create_indexes(session: &mut Session) -> Result<()> {
-    for statement in SCHEMAS.iter().flat_map(tables::Schema::create_indexes) {
-        session.execute(&statement).await?;
+    for coding in Coding::with_own_tables() {
+        for statement in SCHEMAS.iter().flat_map(|schema| schema.create_indexes(coding)) {
+            session.execute(&statement).await?;
+        }
     }
     Ok(())
 }
@@ -189,9 +207,10 @@ async fn patiently<T>(
 
 async fn fill_once(session: &mut Session, tables: &Tables) -> Result<()> {
     session.execute("BEGIN").await?;
-    for table in &tables.0 {
-        session.execute(&format!("DELETE FROM {} WHERE true", table.schema.name)).await?;
-        if let Some(insert) = table.insert() {
+    for table in &tables.all {
+        let name = tables.coding.name(table.schema.name);
+        session.execute(&format!("DELETE FROM {name} WHERE true")).await?;
+        if let Some(insert) = table.insert(tables.coding) {
             session.execute(&insert).await?;
         }
     }
@@ -227,24 +246,28 @@ async fn examine(
 ) -> Result<std::result::Result<Summary, (Case, Difference, Tables)>> {
     let mut random = Random::new(seed);
     let tables = Tables::random(&mut random);
-    fill(session, &tables).await?;
+    let cases = random_cases(&mut random);
+    let coded = tables.coded(random.pick(&CODINGS));
+    let coded_cases = cases_of(&CODED_CASES, &mut random);
     let mut summary = Summary { seeds: 1, ..Summary::default() };
-    for case in random_cases(&mut random) {
-        match case.judge(session, &tables).await {
-            Verdict::Agrees => summary.agreed += 1,
-            Verdict::Refused(message) => *summary.refused.entry(message).or_default() += 1,
-            Verdict::Invalid => {}
-            Verdict::Differs(found) => return Ok(Err((case, found, tables))),
+    for (tables, cases) in [(tables, cases), (coded, coded_cases)] {
+        fill(session, &tables).await?;
+        for case in cases {
+            match case.judge(session, &tables).await {
+                Verdict::Agrees => summary.agreed += 1,
+                Verdict::Refused(message) => *summary.refused.entry(message).or_default() += 1,
+                Verdict::Invalid => {}
+                Verdict::Differs(found) => return Ok(Err((case, found, tables))),
+            }
         }
     }
     Ok(Ok(summary))
 }
 
-/// Generates the cases for a seed. Add new kinds of cases at the end, so that each seed keeps its
-/// existing cases.
+/// Generates the cases for the plain tables. Add new kinds of cases at the end, so that each seed
+/// keeps its existing cases.
 fn random_cases(random: &mut Random) -> Vec<Case> {
-    let relations = CASES.into_iter().flat_map(|(of, count)| std::iter::repeat_n(of, count));
-    let mut cases: Vec<Case> = relations.map(|relation| random_case(relation, random)).collect();
+    let mut cases = cases_of(&CASES, random);
     cases.push(Case::Query(Relation::Answer, Box::new(Generator::new(random).not_in())));
     if random.percent(25) {
         let template = random.pick(&templates::SUBSTITUTE_TEMPLATES);
@@ -252,6 +275,11 @@ fn random_cases(random: &mut Random) -> Vec<Case> {
     }
     cases.extend((0..ORDERS).map(|_| random_case(Relation::Order, random)));
     cases
+}
+
+fn cases_of(counts: &[(Relation, usize)], random: &mut Random) -> Vec<Case> {
+    let relations = counts.iter().flat_map(|(of, count)| std::iter::repeat_n(*of, *count));
+    relations.map(|relation| random_case(relation, random)).collect()
 }
 
 fn random_case(relation: Relation, random: &mut Random) -> Case {

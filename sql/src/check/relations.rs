@@ -10,13 +10,14 @@
 //! | [`Functions`](Relation::Functions) | the values of a function for literals, parameters and columns |
 //! | [`Order`](Relation::Order) | the rows of a query with `ORDER BY` with the same rows, sorted |
 
+use super::codings::decoded;
 use super::functions::Calls;
 use super::orders::Sorted;
 use super::statement::{Expr, Function, Page, Query, Source, lines, lines_in_order};
 use super::tables::Tables;
 use super::{evaluate, patiently, shrink};
 use crate::execute::Session;
-use ::tables::{ErrorKind, Result};
+use ::tables::{ErrorKind, Result, Row, Value};
 use std::fmt;
 
 /// A relation that must hold between the results of statements.
@@ -135,7 +136,7 @@ impl Case {
         let judged = match relation {
             Relation::Answer => answer(query, session, tables, lines(&wanted)).await,
             Relation::Children => {
-                let statement = query.to_string();
+                let statement = sql(query, tables);
                 let got = rows(session, &statement).await;
                 compare(statement, lines(&wanted), got)
             }
@@ -167,12 +168,21 @@ pub(super) fn compare(statement: String, wanted: Vec<String>, got: Result<Vec<St
     Err(Verdict::Differs(Difference { statement, wanted, got, error }))
 }
 
+/// Returns the statement that runs a query over the database's copy of the tables.
+fn sql(query: &Query, tables: &Tables) -> String {
+    tables.coding.query(query).to_string()
+}
+
 async fn rows(session: &mut Session, statement: &str) -> Result<Vec<String>> {
     patiently(session, async |session: &mut Session| rows_once(session, statement).await).await
 }
 
 async fn rows_once(session: &mut Session, statement: &str) -> Result<Vec<String>> {
-    Ok(lines(&session.execute(statement).await?.collect().await?))
+    Ok(lines(&numbers(session, statement).await?))
+}
+
+async fn numbers(session: &mut Session, statement: &str) -> Result<Vec<Row>> {
+    Ok(decoded(session.execute(statement).await?.collect().await?))
 }
 
 /// Compares a query's rows with the evaluator's. If the rows are not all equal, also compares the
@@ -184,7 +194,7 @@ async fn answer(
     wanted: Vec<String>,
 ) -> Judged {
     let has_order = wanted.first() != wanted.last();
-    let statement = query.to_string();
+    let statement = sql(query, tables);
     let got = rows(session, &statement).await;
     compare(statement, wanted, got)?;
     if !has_order {
@@ -193,9 +203,9 @@ async fn answer(
     let page = query.page.unwrap_or(Page { limit: usize::MAX, offset: 0, key: None });
     let sorted = Query { page: Some(page), ..query.clone() };
     let wanted = evaluate::answer(&sorted, tables).map_err(|_| Verdict::Invalid)?;
-    let statement = sorted.to_string();
+    let statement = sql(&sorted, tables);
     let got = patiently(session, async |session: &mut Session| {
-        Ok(lines_in_order(&session.execute(&statement).await?.collect().await?))
+        Ok(lines_in_order(&numbers(session, &statement).await?))
     });
     let got = got.await;
     compare(statement, lines_in_order(&wanted), got)
@@ -210,7 +220,7 @@ async fn partition(query: &Query, session: &mut Session, tables: &Tables) -> Jud
     ];
     let mut all = Vec::new();
     for part in parts {
-        let statement = Query { filter: Some(part), ..query.clone() }.to_string();
+        let statement = sql(&Query { filter: Some(part), ..query.clone() }, tables);
         match rows(session, &statement).await {
             Ok(rows) => all.extend(rows),
             wrong => compare(statement, Vec::new(), wrong)?,
@@ -219,7 +229,7 @@ async fn partition(query: &Query, session: &mut Session, tables: &Tables) -> Jud
     all.sort();
     let whole = Query { filter: None, ..query.clone() };
     let wanted = evaluate::answer(&whole, tables).map_err(|_| Verdict::Invalid)?;
-    compare(query.to_string(), lines(&wanted), Ok(all))
+    compare(sql(query, tables), lines(&wanted), Ok(all))
 }
 
 async fn paths(
@@ -228,13 +238,13 @@ async fn paths(
     tables: &Tables,
     wanted: Vec<String>,
 ) -> Judged {
-    let Source::Table(name, _) = &query.from else { return Err(Verdict::Invalid) };
+    let Source::Table(name, alias) = &query.from else { return Err(Verdict::Invalid) };
     let Some(table) = tables.table(name) else { return Err(Verdict::Invalid) };
-    let indexes = table.schema.indexes.iter().map(|(index, _)| *index);
-    for index in indexes.chain(["_BASE_TABLE"]) {
-        let (plain, forced) =
-            (format!("FROM {name}"), format!("FROM {name}@{{FORCE_INDEX={index}}}"));
-        let statement = query.to_string().replacen(&plain, &forced, 1);
+    let name = tables.coding.name(name);
+    let indexes = table.schema.indexes.iter().map(|(index, _)| tables.coding.name(index));
+    for index in indexes.chain(["_BASE_TABLE".to_owned()]) {
+        let from = Source::Table(format!("{name}@{{FORCE_INDEX={index}}}"), alias.clone());
+        let statement = Query { from, ..tables.coding.query(query) }.to_string();
         match rows(session, &statement).await {
             // The indexes were not created, so there is nothing to compare.
             Err(error) if error.message.contains("has no index") => {}
@@ -257,18 +267,21 @@ async fn changes(
     let (Source::Table(table, _), Some(filter)) = (&query.from, &query.filter) else {
         return Err(Verdict::Invalid);
     };
-    let select = query.to_string();
+    let select = sql(query, tables);
     let selected = rows(session, &select).await;
     compare(select, wanted.clone(), selected)?;
 
-    let update = format!("UPDATE {table} SET n = {MARK} WHERE {filter}");
-    let marked = Query { filter: None, ..query.clone() };
-    let updated = undone(session, &update, &format!("{marked} WHERE {table}.n = {MARK}")).await;
+    let (target, filter) = (tables.coding.source(&query.from), tables.coding.expr(filter));
+    let mark = tables.coding.literal(&Value::Int64(MARK));
+    let update = format!("UPDATE {target} SET n = {mark} WHERE {filter}");
+    let whole = Query { filter: None, ..query.clone() };
+    let marked = format!("{} WHERE {table}.n = {mark}", sql(&whole, tables));
+    let updated = undone(session, &update, &marked).await;
     compare(update, wanted.clone(), updated)?;
 
-    let delete = format!("DELETE FROM {table} WHERE {filter}");
-    let left = undone(session, &delete, &marked.to_string()).await;
-    let all = evaluate::answer(&marked, tables).map_err(|_| Verdict::Invalid)?;
+    let delete = format!("DELETE FROM {target} WHERE {filter}");
+    let left = undone(session, &delete, &sql(&whole, tables)).await;
+    let all = evaluate::answer(&whole, tables).map_err(|_| Verdict::Invalid)?;
     let deleted =
         left.map(|left| lines(&all).into_iter().filter(|row| !left.contains(row)).collect());
     compare(delete, wanted, deleted)

@@ -81,7 +81,7 @@ fn simpler_sources(source: &Source) -> Vec<Source> {
 
 fn simpler_exprs(expr: &Expr) -> Vec<Expr> {
     let (parts, rebuild): (&[Expr], &dyn Fn(Vec<Expr>) -> Expr) = match expr {
-        Expr::Literal(_) | Expr::Null(_) => return Vec::new(),
+        Expr::Literal(_) | Expr::Null(_) | Expr::Sql(_) => return Vec::new(),
         Expr::Column(..) | Expr::Aggregate(..) => return vec![Expr::Literal(Value::Int64(0))],
         Expr::Call(function, parts) => (parts, &|parts| Expr::Call(*function, parts)),
         Expr::Subquery(quantifier, parts, query) => {
@@ -107,10 +107,10 @@ fn simpler_exprs(expr: &Expr) -> Vec<Expr> {
 /// Returns every copy of the tables that has one row removed.
 pub fn fewer_rows(tables: &Tables) -> Vec<Tables> {
     let mut all = Vec::new();
-    for (place, table) in tables.0.iter().enumerate() {
+    for (place, table) in tables.all.iter().enumerate() {
         for row in 0..table.rows.len() {
             let mut fewer = tables.clone();
-            fewer.0[place].rows.remove(row);
+            fewer.all[place].rows.remove(row);
             all.push(fewer);
         }
     }

@@ -1,7 +1,7 @@
 //! Query syntax trees and their SQL text. Every column is qualified with its table, so that the
 //! evaluator and the database resolve names in the same way.
 
-use ::tables::{Row, Value};
+use ::tables::{Row, Type, Value, kind_name};
 use std::fmt;
 
 /// `SELECT … FROM … WHERE … GROUP BY … HAVING … ORDER BY … LIMIT …`.
@@ -54,7 +54,7 @@ pub enum SetOperation {
 #[derive(Clone, Debug, PartialEq)]
 pub enum Source {
     /// A table and its alias.
-    Table(&'static str, String),
+    Table(String, String),
     /// A derived table and its alias.
     Derived(Box<Query>, String),
     /// A join. Without a condition it is a cross join.
@@ -82,7 +82,9 @@ pub enum Expr {
     /// A literal. A NULL literal is untyped.
     Literal(Value),
     /// `CAST(NULL AS …)`.
-    Null(&'static str),
+    Null(Type),
+    /// SQL text from a [coding](super::codings). The evaluator does not read it.
+    Sql(String),
     /// An operator or function call.
     Call(Function, Vec<Expr>),
     /// An expression with a subquery.
@@ -274,7 +276,8 @@ impl fmt::Display for Expr {
         match self {
             Expr::Column(table, name) => write!(f, "{table}.{name}"),
             Expr::Literal(value) => write!(f, "{value}"),
-            Expr::Null(type_name) => write!(f, "CAST(NULL AS {type_name})"),
+            Expr::Null(data_type) => write!(f, "CAST(NULL AS {})", kind_name(data_type)),
+            Expr::Sql(text) => f.write_str(text),
             Expr::Call(function, arguments) => call(f, *function, arguments),
             Expr::Subquery(quantifier, arguments, query) => match quantifier {
                 Quantifier::Exists => write!(f, "EXISTS ({query})"),

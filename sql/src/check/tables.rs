@@ -1,5 +1,6 @@
 //! Small random tables with NULLs and duplicates. Some are empty.
 
+use super::codings::{Coding, PLAIN};
 use super::random::Random;
 use ::tables::{Row, Type, Value, numeric};
 
@@ -76,25 +77,32 @@ pub struct Table {
 
 /// The tables generated from one seed.
 #[derive(Clone, Debug)]
-pub struct Tables(pub Vec<Table>);
+pub struct Tables {
+    /// One table for each schema.
+    pub all: Vec<Table>,
+    /// How the database stores the numbers of these tables.
+    pub coding: &'static Coding,
+}
 
 impl Schema {
     /// Returns the `CREATE TABLE` statement.
-    pub fn create(&self) -> String {
+    pub fn create(&self, coding: &Coding) -> String {
         let column = |column: &Column| {
+            let is_kept = coding.is_plain() || column.data_type == Type::Bool;
+            let data_type = if is_kept { column.data_type } else { coding.data_type };
             let null = if column.nullable { "" } else { " NOT NULL" };
-            format!("{} {}{null}", column.name, column.data_type)
+            format!("{} {data_type}{null}", column.name)
         };
         let columns: Vec<String> = self.columns.iter().map(column).collect();
         let (columns, key) = (columns.join(", "), self.key.join(", "));
-        format!("CREATE TABLE {} ({columns}) PRIMARY KEY ({key})", self.name)
+        format!("CREATE TABLE {} ({columns}) PRIMARY KEY ({key})", coding.name(self.name))
     }
 
     /// Returns the `CREATE INDEX` statements.
-    pub fn create_indexes(&self) -> impl Iterator<Item = String> {
-        let index =
-            |(name, rest): &(&str, &str)| format!("CREATE INDEX {name} ON {} {rest}", self.name);
-        self.indexes.iter().map(index)
+    pub fn create_indexes(&self, coding: &Coding) -> impl Iterator<Item = String> {
+        self.indexes.iter().map(|(name, rest)| {
+            format!("CREATE INDEX {} ON {} {rest}", coding.name(name), coding.name(self.name))
+        })
     }
 
     /// Returns the position of a column.
@@ -110,14 +118,20 @@ impl Table {
     }
 
     /// Returns the `INSERT` statement, or `None` if the table is empty.
-    pub fn insert(&self) -> Option<String> {
-        let row = |row: &Row| {
-            let values: Vec<String> = row.iter().map(ToString::to_string).collect();
-            format!("({})", values.join(", "))
+    pub fn insert(&self, coding: &Coding) -> Option<String> {
+        let row = |(place, row): (usize, &Row)| {
+            let literal = |value: &Value| match value {
+                // The two zeros of a float are equal, but their bits differ.
+                Value::Int64(0) if coding.data_type == Type::Float64 && place % 2 == 1 => {
+                    "-0.0".to_owned()
+                }
+                other => coding.literal(other),
+            };
+            format!("({})", row.iter().map(literal).collect::<Vec<String>>().join(", "))
         };
-        let rows: Vec<String> = self.rows.iter().map(row).collect();
-        let columns: Vec<&str> = self.columns().collect();
-        let head = format!("INSERT INTO {} ({}) VALUES ", self.schema.name, columns.join(", "));
+        let rows: Vec<String> = self.rows.iter().enumerate().map(row).collect();
+        let (name, columns) = (coding.name(self.schema.name), self.columns().collect::<Vec<_>>());
+        let head = format!("INSERT INTO {name} ({}) VALUES ", columns.join(", "));
         (!rows.is_empty()).then(|| head + &rows.join(", "))
     }
 }
@@ -125,12 +139,24 @@ impl Table {
 impl Tables {
     /// Generates tables with up to seven rows.
     pub fn random(random: &mut Random) -> Tables {
-        Tables(SCHEMAS.iter().map(|schema| Table { schema, rows: rows(schema, random) }).collect())
+        let table = |schema| Table { schema, rows: rows(schema, random) };
+        Tables { all: SCHEMAS.iter().map(table).collect(), coding: &PLAIN }
+    }
+
+    /// Returns a copy for another coding. Fractions are cut off, because only integers have codes.
+    pub fn coded(&self, coding: &'static Coding) -> Tables {
+        let mut all = self.all.clone();
+        for value in all.iter_mut().flat_map(|table| &mut table.rows).flatten() {
+            if let Value::Numeric(units) = value {
+                *value = Value::Int64((*units / numeric::ONE) as i64);
+            }
+        }
+        Tables { all, coding }
     }
 
     /// Looks up a table by name.
     pub fn table(&self, name: &str) -> Option<&Table> {
-        self.0.iter().find(|table| table.schema.name == name)
+        self.all.iter().find(|table| table.schema.name == name)
     }
 }
 
