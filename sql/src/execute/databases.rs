@@ -241,9 +241,11 @@ impl Databases {
 
     /// Runs the background work for all databases until the future is dropped. It finishes jobs
     /// left by processes that have exited, deletes the rows of dropped databases, and applies row
-    /// deletion policies. Each server runs one instance.
+    /// deletion policies. Each server runs one instance. Errors that last are logged as warnings.
     pub async fn work(&self) {
-        self.known.work().await;
+        self.known
+            .work(&|task, error| tracing::warn!(target: "jobs", "cannot {task}: {error}"))
+            .await;
     }
 }
 

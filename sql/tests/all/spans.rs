@@ -1,14 +1,40 @@
-//! The `tracing` spans for transactions and their attempts.
+//! The `tracing` spans for transactions and their attempts, and the warnings of background work.
 
 use crate::double::database;
-use sql::{SqlError, params};
+use sql::catalog::store;
+use sql::{Prefix, SqlError, params};
 use std::io::{self, Write};
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use tracing::Dispatch;
+use tracing::subscriber::{DefaultGuard, NoSubscriber};
 use tracing_subscriber::fmt::format::FmtSpan;
+use txn::client::TimestampBound;
 
 /// An in-memory log.
 #[derive(Clone, Default)]
 struct Log(Arc<Mutex<Vec<u8>>>);
+
+impl Log {
+    /// Records this thread's events until the result is dropped.
+    fn record(&self) -> (DefaultGuard, Dispatch) {
+        let log = self.clone();
+        let subscriber = tracing_subscriber::fmt()
+            .with_span_events(FmtSpan::CLOSE)
+            .with_ansi(false)
+            .with_writer(move || log.clone())
+            .finish();
+        // If there is only one subscriber, `tracing` decides whether a span is enabled on the first
+        // thread that reaches it, and caches the decision. That thread could belong to another
+        // test, so register a second subscriber.
+        let second = Dispatch::new(NoSubscriber::default());
+        (tracing::subscriber::set_default(subscriber), second)
+    }
+
+    fn text(&self) -> String {
+        String::from_utf8_lossy(&self.0.lock().expect("no panic")).into_owned()
+    }
+}
 
 impl Write for Log {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
@@ -25,20 +51,8 @@ async fn each_attempt_has_a_span() {
     let (groups, database) = database().await;
     database.session().execute("CREATE TABLE t (id INT64) PRIMARY KEY (id)").await.expect("new");
     let (log, insert) = (Log::default(), "INSERT INTO t (id) VALUES (1)");
-    let subscriber = tracing_subscriber::fmt()
-        .with_span_events(FmtSpan::CLOSE)
-        .with_ansi(false)
-        .with_writer({
-            let log = log.clone();
-            move || log.clone()
-        })
-        .finish();
-    // If there is only one subscriber, `tracing` decides whether a span is enabled on the first
-    // thread that reaches it, and caches the decision. That thread could belong to another test, so
-    // register a second subscriber.
-    let _second = tracing::Dispatch::new(tracing::subscriber::NoSubscriber::default());
     {
-        let _logged = tracing::subscriber::set_default(subscriber);
+        let _logged = log.record();
         groups.abort_next(1);
         let run = database.transaction().tag("order");
         run.run(|txn| async move { txn.execute(insert, &params(&[])).await }).await.expect("new");
@@ -48,7 +62,7 @@ async fn each_attempt_has_a_span() {
         let endless = database.run(|_| std::future::pending::<Result<(), SqlError>>());
         assert!(futures::poll!(Box::pin(endless)).is_pending());
     }
-    let log = String::from_utf8(log.0.lock().expect("no panic").clone()).expect("a text");
+    let log = log.text();
     let ended: Vec<&str> = log.lines().filter(|line| line.contains(": close ")).collect();
     let wanted = [
         r#"transaction{tag="order"}:attempt{number=1 outcome="aborted"}:"#,
@@ -63,4 +77,34 @@ async fn each_attempt_has_a_span() {
     for (line, wanted) in ended.iter().zip(wanted) {
         assert!(line.contains(wanted), "{line}\ndoes not contain\n{wanted}");
     }
+}
+
+#[tokio::test]
+async fn background_work_that_keeps_failing_is_reported_once() {
+    let (groups, database) = database().await;
+    database.session().execute("CREATE TABLE t (id INT64) PRIMARY KEY (id)").await.expect("new");
+    let client = database.client();
+    let snapshot = client.snapshot(TimestampBound::Strong).expect("the clock runs");
+    let catalog = snapshot.scan_all(&store::rows_range(Prefix::MAIN)).await.expect("readable");
+    let damage = client.run(|txn| {
+        catalog.iter().for_each(|row| txn.put(row.key.clone(), "damaged".into()));
+        async { Ok::<(), SqlError>(()) }
+    });
+    damage.await.expect("it commits");
+
+    let (log, databases) = (Log::default(), database.databases());
+    let _logged = log.record();
+    groups.skip_pauses_of(Duration::from_secs(5));
+    let end = snapshot.timestamp().plus_micros(60_000_000);
+    let minute = async {
+        while client.now().expect("the clock runs").latest() < end {
+            tokio::task::yield_now().await;
+        }
+    };
+    tokio::select! {
+        () = databases.work() => unreachable!("the worker does not end"),
+        () = minute => {}
+    }
+    let log = log.text();
+    assert_eq!(log.matches("cannot finish the jobs of database `main`: ").count(), 1, "{log}");
 }

@@ -26,6 +26,7 @@ mod worker;
 pub use copy::CopyProgress;
 pub use load::SavedDatabase;
 pub use names::{Named, check_name};
+pub use worker::Report;
 
 use crate::catalog::record::LEVEL;
 use crate::catalog::{Catalog, Column, Definition, Phase, store};

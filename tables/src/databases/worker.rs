@@ -6,7 +6,7 @@ use super::{Databases, Named, clear, names};
 use crate::catalog::{Catalog, store};
 use crate::change::Draft;
 use crate::encoding::Prefix;
-use crate::error::Result;
+use crate::error::{Result, SqlError};
 use crate::jobs::{self, Job, claim};
 use futures::future::BoxFuture;
 use std::collections::BTreeMap;
@@ -19,6 +19,38 @@ const LOOK_EVERY: Duration = Duration::from_secs(5);
 /// The number of job searches between two runs of the row deletion policies, which amounts to one
 /// hour. The first run follows the first search.
 const LOOKS_PER_EXPIRY: u32 = 720;
+
+/// How often in a row a task must fail before its error is reported. A change of leader can make a
+/// task fail once or twice.
+const FAILURES_BEFORE_REPORT: u32 = 3;
+
+/// Receives the description of a task that has failed, and its error.
+pub type Report<'r> = &'r (dyn Fn(&str, &SqlError) + Sync);
+
+/// Counts how often in a row each task has failed, and reports the errors that last.
+struct Failures<'r> {
+    report: Report<'r>,
+    /// The counts after the previous search.
+    before: BTreeMap<String, u32>,
+    /// The counts of the tasks that have failed in this search.
+    now: BTreeMap<String, u32>,
+}
+
+impl Failures<'_> {
+    /// Records a failure. A task that keeps failing is reported once an hour.
+    fn add(&mut self, task: &str, error: &SqlError) {
+        let count = self.before.get(task).map_or(1, |count| (count + 1) % LOOKS_PER_EXPIRY);
+        if count == FAILURES_BEFORE_REPORT {
+            (self.report)(task, error);
+        }
+        self.now.insert(task.to_owned(), count);
+    }
+
+    /// Forgets the tasks that have not failed in this search.
+    fn end_search(&mut self) {
+        self.before = std::mem::take(&mut self.now);
+    }
+}
 
 /// The state of a catalog when the worker last checked it.
 #[derive(Clone)]
@@ -33,19 +65,27 @@ struct Seen {
 
 impl Databases {
     /// Runs the background work for all databases until the future is dropped. Every server runs
-    /// one such worker continuously.
-    pub async fn work(&self) {
+    /// one such worker continuously. The next search retries a task that has failed.
+    pub async fn work(&self, report: Report<'_>) {
         let mut seen = BTreeMap::new();
+        let mut failures = Failures { report, before: BTreeMap::new(), now: BTreeMap::new() };
         for look in (0..LOOKS_PER_EXPIRY).cycle() {
-            // Ignore errors, because the next search tries again.
-            if let Ok(now) = self.look(&seen).await {
-                seen = now;
+            match self.look(&seen, &mut failures).await {
+                Ok(now) => seen = now,
+                Err(error) => failures.add("list the databases", &error),
             }
-            let _ = self.clear().await;
-            let _ = claim::expire(&self.client).await;
-            if look == 0 {
-                // After an error, the policies are applied again an hour later.
-                let _ = self.expire().await;
+            if let Err(error) = self.clear().await {
+                failures.add("delete the rows of dropped databases", &error);
+            }
+            if let Err(error) = claim::expire(&self.client).await {
+                failures.add("delete the records of old jobs", &error);
+            }
+            failures.end_search();
+            // The next attempt is an hour later, so the first error is reported.
+            if look == 0
+                && let Err(error) = self.expire().await
+            {
+                report("apply the row deletion policies", &error);
             }
             self.client.pause(LOOK_EVERY).await;
         }
@@ -88,14 +128,18 @@ impl Databases {
     fn look<'a>(
         &'a self,
         before: &'a BTreeMap<Prefix, Seen>,
+        failures: &'a mut Failures<'_>,
     ) -> BoxFuture<'a, Result<BTreeMap<Prefix, Seen>>> {
         Box::pin(async move {
             let mut seen = BTreeMap::new();
             for named in self.list().await? {
+                let before = before.get(&named.prefix);
                 // An error in one database does not affect the other databases.
-                if let Ok(Some(now)) = self.look_at(&named, before.get(&named.prefix)).await {
-                    seen.insert(named.prefix, now);
-                }
+                let now = self.look_at(&named, before).await.unwrap_or_else(|error| {
+                    failures.add(&format!("finish the jobs of database `{}`", named.name), &error);
+                    before.cloned()
+                });
+                seen.extend(now.map(|now| (named.prefix, now)));
             }
             Ok(seen)
         })
