@@ -64,7 +64,17 @@ async fn detects(session: &mut Session, repair: Repair, seed: u64) -> bool {
 }
 
 /// Statements and their expected results, for repairs that random queries rarely exercise.
-const STATEMENTS: [(Repair, &str, &str); 11] = [
+const STATEMENTS: [(Repair, &str, &str); 13] = [
+    (
+        Repair::Distinct,
+        "SELECT 1 NOT IN (SELECT (SELECT 0 FROM v AS t) FROM v WHERE 2 IN (SELECT 0 FROM v) OR id >= 0 UNION DISTINCT SELECT 0 FROM v) FROM v",
+        "true",
+    ),
+    (
+        Repair::Merges,
+        "SELECT y, x FROM (SELECT * FROM (SELECT y, x FROM u UNION ALL SELECT id, x FROM t) ORDER BY y LIMIT 20) ORDER BY y, x",
+        "1|0\n1|1\n1|9\n2|5\n3|NULL\n3|NULL",
+    ),
     (
         Repair::Ranges,
         "SELECT id FROM (SELECT id FROM t ORDER BY id LIMIT 3) WHERE CAST(id > 2 AS INT64) = 0 ORDER BY id DESC",

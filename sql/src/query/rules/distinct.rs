@@ -4,6 +4,7 @@
 //! the rows are ordered, for example because the column is constant. The step would then take its
 //! limit for that of a sort, and fail. The `LIMIT` above it stays, so the result is the same.
 
+use super::repairs::{Repair, is_on};
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
 use datafusion::error::Result;
 use datafusion::physical_plan::ExecutionPlan;
@@ -12,6 +13,9 @@ use std::sync::Arc;
 
 /// Removes such limits. Runs after all of DataFusion's rules.
 pub(super) fn rewrite(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
+    if !is_on(Repair::Distinct) {
+        return Ok(plan);
+    }
     let of_node = |node: Arc<dyn ExecutionPlan>| {
         let step = node.downcast_ref::<AggregateExec>().filter(|step| would_fail(step));
         let unlimited = step.map(|step| Arc::new(step.with_new_limit_options(None)) as _);

@@ -3,6 +3,7 @@
 //! In `SELECT … FROM (… ORDER BY y LIMIT 6) ORDER BY y, n`, DataFusion drops the outer sort, and
 //! sorts each partition by `y, n` instead. But it still merges the partitions by `y` alone.
 
+use super::repairs::{Repair, is_on};
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
 use datafusion::error::Result;
 use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMergeExec;
@@ -11,6 +12,9 @@ use std::sync::Arc;
 
 /// Gives each merge the further sort keys of its input. Runs after DataFusion's rules.
 pub(super) fn rewrite(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
+    if !is_on(Repair::Merges) {
+        return Ok(plan);
+    }
     let of_node = |node: Arc<dyn ExecutionPlan>| {
         let extended = node.downcast_ref().and_then(extended);
         Ok(extended.map_or_else(|| Transformed::no(node), Transformed::yes))

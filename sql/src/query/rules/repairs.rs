@@ -49,11 +49,15 @@ pub enum Repair {
     Ranges,
     /// Subqueries that DataFusion would convert to wrong joins are not converted.
     Refusals,
+    /// A `DISTINCT` whose rows are ordered does not stop early.
+    Distinct,
+    /// A merge of sorted partitions uses all of their sort keys.
+    Merges,
 }
 
 impl Repair {
     /// All repairs.
-    pub const ALL: [Repair; 20] = [
+    pub const ALL: [Repair; 22] = [
         Repair::Membership,
         Repair::NullNotIn,
         Repair::CorrelatedNotIn,
@@ -74,6 +78,8 @@ impl Repair {
         Repair::Windows,
         Repair::Ranges,
         Repair::Refusals,
+        Repair::Distinct,
+        Repair::Merges,
     ];
 }
 
