@@ -5,8 +5,8 @@ use crate::exit::Exit;
 use sql::check;
 
 pub const AFTER_HELP: &str = "\
-Each seed fills three small tables and runs about thirty statements on them, in a temporary
-universe. Six properties are checked:
+Each seed fills three small tables and runs about forty statements on them, in a temporary
+universe. Some use copies of the tables with dates, strings or floats. Six properties are checked:
 
   - a query returns the rows that a naive evaluator computes from the same tables
   - the rows of p, NOT p and p IS NULL together are all rows
@@ -19,7 +19,7 @@ A failure prints its seed, the statement, the smallest statement that fails in t
 both results.
 
 Examples:
-  meridian check queries                       run the first 200 seeds, in less than a minute
+  meridian check queries                       run the first 200 seeds
   meridian check queries --seeds 0..100000     run many seeds
   meridian check queries --seeds 42..43        repeat one seed
 
