@@ -173,3 +173,21 @@ async fn a_page_is_sorted_again_by_more_keys() {
     let wanted: Vec<String> = (0..9).map(|id| format!("7|{id}")).collect();
     assert_eq!(say(&mut session, sql).await, wanted.join("\n"));
 }
+
+#[tokio::test]
+async fn distinct_floats_in_an_array_are_sorted_like_rows() {
+    let floats = "FROM UNNEST([1, 0.0, -0.0, CAST('nan' AS FLOAT64), -1]) AS x";
+    let array = format!("(SELECT ARRAY_AGG(DISTINCT x ORDER BY x) {floats})");
+    answers(
+        &mut database().await.1.session(),
+        &[
+            (
+                &format!("SELECT e FROM UNNEST({array}) AS e WITH OFFSET AS o ORDER BY o"),
+                "NaN\n-1\n0\n1",
+            ),
+            (&format!("SELECT e FROM UNNEST({array}) AS e WHERE e < 0"), "-1"),
+            (&format!("SELECT ARRAY_AGG(DISTINCT x ORDER BY x DESC)[OFFSET(0)] {floats}"), "1"),
+        ],
+    )
+    .await;
+}

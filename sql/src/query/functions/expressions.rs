@@ -8,6 +8,7 @@ use super::by_value::{external, known_type, misuse};
 use super::finite;
 use super::forms;
 use super::lists;
+use super::nans;
 use super::string_agg;
 use super::sums::{narrow, widen};
 use super::zones::Zone;
@@ -79,25 +80,17 @@ impl ExprPlanner for GoogleOperators {
     fn plan_aggregate(&self, expr: RawAggregateExpr) -> Result<PlannerResult<RawAggregateExpr>> {
         if expr.func.name() == "string_agg" {
             let separator = expr.args.get(1).cloned();
-            let RawAggregateExpr { func, args, distinct, filter, order_by, null_treatment } = expr;
-            let texts =
-                AggregateFunction::new_udf(func, args, distinct, filter, order_by, null_treatment);
-            let joined = string_agg::joined(Expr::AggregateFunction(texts), separator);
-            return Ok(PlannerResult::Planned(joined));
+            return Ok(PlannerResult::Planned(string_agg::joined(aggregate(expr), separator)));
+        }
+        // Such a call sorts its argument itself, so its NaNs will get a sign.
+        if expr.func.name() == "array_agg" && expr.distinct && !expr.order_by.is_empty() {
+            return Ok(PlannerResult::Planned(nans::restored(aggregate(expr))));
         }
         let Some(widen) = widen(expr.func.name()).filter(|_| expr.args.len() == 1) else {
             return Ok(PlannerResult::Original(expr));
         };
         let wide = expr.args.into_iter().map(|argument| widen.call(vec![argument])).collect();
-        let sum = AggregateFunction::new_udf(
-            expr.func,
-            wide,
-            expr.distinct,
-            expr.filter,
-            expr.order_by,
-            expr.null_treatment,
-        );
-        Ok(PlannerResult::Planned(narrow(Expr::AggregateFunction(sum))))
+        Ok(PlannerResult::Planned(narrow(aggregate(RawAggregateExpr { args: wide, ..expr }))))
     }
 
     /// As [`plan_aggregate`](Self::plan_aggregate), for `SUM(…) OVER (…)`.
@@ -128,6 +121,12 @@ impl ExprPlanner for GoogleOperators {
             None => string_agg::joined(window, separator),
         }))
     }
+}
+
+fn aggregate(call: RawAggregateExpr) -> Expr {
+    let RawAggregateExpr { func, args, distinct, filter, order_by, null_treatment } = call;
+    let call = AggregateFunction::new_udf(func, args, distinct, filter, order_by, null_treatment);
+    Expr::AggregateFunction(call)
 }
 
 /// Returns the function for `&`, `|` or `^` if an operand is not an integer. It accepts BYTES and

@@ -9,7 +9,7 @@
 //! their arguments are converted to integers with the same order as the floats.
 
 use super::finite::{positive_nan, positive_nan_32};
-use datafusion::arrow::array::{ArrayRef, AsArray};
+use datafusion::arrow::array::{ArrayRef, AsArray, ListArray};
 use datafusion::arrow::datatypes::{
     DataType, Float32Type, Float64Type, Time32MillisecondType, Time64NanosecondType, TimeUnit,
 };
@@ -30,21 +30,33 @@ pub(crate) const SIGNED: &str = "$signed_nan";
 
 /// Sets the sign bit of the NaNs in an expression. Other values are unchanged.
 pub(crate) fn signed(of: Expr) -> Expr {
-    static FUNCTION: LazyLock<Arc<ScalarUDF>> = LazyLock::new(|| {
-        let signature = Signature::any(1, Volatility::Immutable);
-        Arc::new(ScalarUDF::new_from_impl(Signed { signature }))
-    });
+    static FUNCTION: LazyLock<Arc<ScalarUDF>> = LazyLock::new(|| Sign::function(true));
     FUNCTION.call(vec![of])
 }
 
+/// Undoes [`signed`], for an expression or for the elements of an array.
+pub(super) fn restored(of: Expr) -> Expr {
+    static FUNCTION: LazyLock<Arc<ScalarUDF>> = LazyLock::new(|| Sign::function(false));
+    FUNCTION.call(vec![of])
+}
+
+/// Sets or clears the sign bit of NaNs.
 #[derive(Debug, PartialEq, Eq, Hash)]
-struct Signed {
+struct Sign {
+    is_set: bool,
     signature: Signature,
 }
 
-impl ScalarUDFImpl for Signed {
+impl Sign {
+    fn function(is_set: bool) -> Arc<ScalarUDF> {
+        let signature = Signature::any(1, Volatility::Immutable);
+        Arc::new(ScalarUDF::new_from_impl(Sign { is_set, signature }))
+    }
+}
+
+impl ScalarUDFImpl for Sign {
     fn name(&self) -> &str {
-        SIGNED
+        if self.is_set { SIGNED } else { "$unsigned_nan" }
     }
 
     fn signature(&self) -> &Signature {
@@ -56,7 +68,8 @@ impl ScalarUDFImpl for Signed {
     }
 
     fn invoke_with_args(&self, mut args: ScalarFunctionArgs) -> Result<ColumnarValue> {
-        with_sign(args.args.swap_remove(0))
+        let of = args.args.swap_remove(0);
+        if self.is_set { with_sign(of) } else { without_sign(of) }
     }
 }
 
@@ -77,33 +90,31 @@ pub(super) fn without_sign(of: ColumnarValue) -> Result<ColumnarValue> {
 }
 
 fn map(of: ColumnarValue, long: fn(f64) -> f64, short: fn(f32) -> f32) -> Result<ColumnarValue> {
-    let mapped = |array: ArrayRef| -> ArrayRef {
-        match array.data_type() {
-            DataType::Float64 => {
-                let floats = array.as_primitive::<Float64Type>();
-                if floats.values().iter().any(|float| float.is_nan()) {
-                    Arc::new(floats.unary::<_, Float64Type>(long))
-                } else {
-                    array
-                }
-            }
-            DataType::Float32 => {
-                let floats = array.as_primitive::<Float32Type>();
-                if floats.values().iter().any(|float| float.is_nan()) {
-                    Arc::new(floats.unary::<_, Float32Type>(short))
-                } else {
-                    array
-                }
-            }
-            _ => array,
-        }
-    };
     Ok(match of {
-        ColumnarValue::Array(array) => ColumnarValue::Array(mapped(array)),
+        ColumnarValue::Array(array) => ColumnarValue::Array(mapped(array, long, short)),
         ColumnarValue::Scalar(scalar) => {
-            ColumnarValue::Scalar(ScalarValue::try_from_array(&mapped(scalar.to_array()?), 0)?)
+            let array = mapped(scalar.to_array()?, long, short);
+            ColumnarValue::Scalar(ScalarValue::try_from_array(&array, 0)?)
         }
     })
+}
+
+/// Applies `long` or `short` to the floats in a column, if one of them is NaN.
+fn mapped(array: ArrayRef, long: fn(f64) -> f64, short: fn(f32) -> f32) -> ArrayRef {
+    if let Some(floats) = array.as_primitive_opt::<Float64Type>()
+        && floats.values().iter().any(|float| float.is_nan())
+    {
+        Arc::new(floats.unary::<_, Float64Type>(long))
+    } else if let Some(floats) = array.as_primitive_opt::<Float32Type>()
+        && floats.values().iter().any(|float| float.is_nan())
+    {
+        Arc::new(floats.unary::<_, Float32Type>(short))
+    } else if let Some(lists) = array.as_list_opt::<i32>() {
+        let (field, offsets, elements, nulls) = lists.clone().into_parts();
+        Arc::new(ListArray::new(field, offsets, mapped(elements, long, short), nulls))
+    } else {
+        array
+    }
 }
 
 /// Where NaN sorts when floats are encoded as integers.

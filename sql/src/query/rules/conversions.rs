@@ -299,11 +299,12 @@ impl Operands<'_> {
                     self.all_ordered(&params.args, "DISTINCT")?;
                 }
                 let mut changed = self.aggregate(&mut func, &mut params.args)?;
-                if !params.distinct {
-                    changed |= nans::sorted(&mut params.order_by, self.schema);
-                } else if params.order_by.is_empty() {
-                    // With `ORDER BY`, DataFusion requires the argument to equal the sort key.
+                if params.distinct && params.order_by.is_empty() {
                     changed |= zeros::unsign(&mut params.args, self.schema);
+                } else if params.distinct {
+                    changed |= nans::sorted_distinct(&mut params, self.schema);
+                } else {
+                    changed |= nans::sorted(&mut params.order_by, self.schema);
                 }
                 let call = AggregateFunction { func, params };
                 Ok(done(Expr::AggregateFunction(call), changed))

@@ -8,7 +8,9 @@ use crate::query::functions::nans::signed;
 use crate::query::functions::zeros::unsigned;
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::{DFSchema, ScalarValue};
+use datafusion::logical_expr::expr::AggregateFunctionParams;
 use datafusion::logical_expr::{BinaryExpr, Expr, ExprSchemable, Operator, SortExpr, lit};
+use std::slice::from_mut;
 
 /// Whether an expression can evaluate to NaN.
 fn has_nan(of: &Expr, schema: &DFSchema) -> bool {
@@ -89,4 +91,15 @@ pub(super) fn sorted(keys: &mut [SortExpr], schema: &DFSchema) -> bool {
         changed = true;
     }
     changed
+}
+
+/// As [`sorted`], for `ARRAY_AGG(DISTINCT x ORDER BY x)`. DataFusion requires the argument to equal
+/// the sort key, so both change.
+pub(super) fn sorted_distinct(call: &mut AggregateFunctionParams, schema: &DFSchema) -> bool {
+    let ([argument], [key]) = (&mut call.args[..], &mut call.order_by[..]) else { return false };
+    if *argument != key.expr || !sorted(from_mut(key), schema) {
+        return false;
+    }
+    *argument = key.expr.clone();
+    true
 }
