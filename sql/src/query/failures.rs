@@ -173,11 +173,10 @@ fn from_operands(text: &str) -> Option<SqlError> {
 }
 
 fn from_plan(text: &str) -> SqlError {
-    // An optimizer rule has removed a sort because a key is constant, and DataFusion's final check
-    // does not see that the rows are sorted.
+    // Even in the second attempt to plan the query, DataFusion does not see that rows are sorted.
     if text.contains("does not satisfy order requirements") {
-        return SqlError::unsupported("a sort or window with a constant key is not supported here")
-            .with_hint("leave constant columns out of ORDER BY and PARTITION BY");
+        return SqlError::unsupported("these keys of a sort or window are not supported here")
+            .with_hint("leave constant and repeated keys out of ORDER BY and PARTITION BY");
     }
     // The parser accepts literals from other dialects, such as `N'text'`.
     if text.starts_with("Unsupported Value") {

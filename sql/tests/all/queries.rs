@@ -191,3 +191,20 @@ async fn distinct_floats_in_an_array_are_sorted_like_rows() {
     )
     .await;
 }
+
+#[tokio::test]
+async fn windows_can_use_equal_and_constant_columns() {
+    let mut session = database().await.1.session();
+    let script = "CREATE TABLE a (id INT64, n INT64) PRIMARY KEY (id);
+        INSERT INTO a VALUES (1, 5), (2, 5), (3, -5)";
+    all(&mut session, script).await;
+    answers(&mut session, &[
+        ("SELECT a.id, COUNT(*) OVER (PARTITION BY ABS(b.n), a.id) FROM a JOIN a AS b ON a.n = b.n
+            ORDER BY 1", "1|2\n1|2\n2|2\n2|2\n3|1"),
+        ("SELECT n, ROW_NUMBER() OVER (PARTITION BY ABS(c), id > 1 ORDER BY id)
+            FROM (SELECT n, n AS c, id FROM a) ORDER BY id", "5|1\n5|1\n-5|2"),
+        ("SELECT id, COUNT(*) OVER (PARTITION BY n) FROM a WHERE ABS(n) = n ORDER BY id", "1|2\n2|2"),
+        ("SELECT LAG(n) OVER (ORDER BY n) FROM (SELECT * FROM a UNION ALL SELECT * FROM a WHERE n = -5)
+            WHERE id < n + 9 ORDER BY 1", "NULL\n-5\n-5\n5"),
+    ]).await;
+}

@@ -22,7 +22,10 @@ const CONTROLS: [(Repair, u64); Repair::ALL.len() - STATEMENTS.len()] = [
     (Repair::Fences, 4),
     (Repair::Keys, 800_941),
     (Repair::Refusals, 22),
+    (Repair::Zeros, ZEROS_SEED),
 ];
+/// A seed whose queries over the FLOAT64 tables compare `0.0` with `-0.0`.
+const ZEROS_SEED: u64 = 0;
 /// How many seeds to try as replacements when a seed no longer detects that its repair is switched
 /// off.
 const SEEDS_MAX: u64 = 400;
@@ -117,9 +120,9 @@ const STATEMENTS: [(Repair, &str, &str); 13] = [
         "1",
     ),
     (
-        Repair::Equalities,
-        "SELECT id, COUNT(*) OVER (PARTITION BY x) FROM t WHERE ABS(x) = x ORDER BY id",
-        "1|1\n2|1",
+        Repair::Attempts,
+        "SELECT x, MAX(c) OVER (PARTITION BY ABS(c), id) FROM (SELECT x, x AS c, id FROM t) ORDER BY 1",
+        "NULL|NULL\n0|0\n5|5",
     ),
     (
         Repair::Projections,
@@ -147,6 +150,17 @@ async fn statements_need_the_other_repairs() {
         switch_off(None);
         assert_ne!(without, answer, "{repair:?}: {statement}");
     }
+}
+
+#[tokio::test]
+async fn a_fault_of_floats_is_caught_in_the_coded_tables() {
+    let mut session = database().await.1.session();
+    check::create(&mut session).await.expect("creates");
+    switch_off(Some(Repair::Zeros));
+    let found = check::first_difference(&mut session, ZEROS_SEED).await.expect("fills");
+    switch_off(None);
+    let statement = found.expect("a wrong result").statement;
+    assert!(statement.contains("_float64 AS "), "{statement}");
 }
 
 /// The `order` relation detects a sort that DataFusion omits after a condition on a cast.

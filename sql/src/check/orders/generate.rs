@@ -8,12 +8,13 @@ pub(super) const COLUMNS: [&str; 4] = ["id", "x", "y", "n"];
 /// Expressions that keep any type.
 const ALTERNATIVES: [&str; 4] =
     ["COALESCE({A}, {B})", "NULLIF({A}, {B})", "GREATEST({A}, {B})", "IF(t.f, {A}, {B})"];
-const FRAMES: [&str; 8] = [
+const FRAMES: [&str; 9] = [
     "",
     " ROWS UNBOUNDED PRECEDING",
     " ROWS 1 PRECEDING",
     " ROWS BETWEEN 1 PRECEDING AND 1 FOLLOWING",
     " ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING",
+    " ROWS BETWEEN UNBOUNDED PRECEDING AND UNBOUNDED FOLLOWING",
     " ROWS BETWEEN CURRENT ROW AND UNBOUNDED FOLLOWING",
     " ROWS BETWEEN 1 FOLLOWING AND UNBOUNDED FOLLOWING",
     " RANGE BETWEEN CURRENT ROW AND UNBOUNDED FOLLOWING",
@@ -70,7 +71,7 @@ impl Generator<'_> {
     }
 
     fn order(&mut self) -> String {
-        let mut key = || self.column() + if self.random.percent(35) { " DESC" } else { "" };
+        let mut key = || self.value() + if self.random.percent(35) { " DESC" } else { "" };
         format!("{}, {}", key(), key())
     }
 
@@ -125,10 +126,10 @@ impl Generator<'_> {
                 (format!("{name}({of})"), frame)
             }
         };
-        let partition = if self.random.percent(35) {
-            self.one_of(&["PARTITION BY {A} "])
-        } else {
-            String::new()
+        let partition = match self.random.below(10) {
+            0 | 1 => format!("PARTITION BY {} ", self.value()),
+            2 | 3 => format!("PARTITION BY {}, {} ", self.value(), self.value()),
+            _ => String::new(),
         };
         let by = if self.random.percent(50) { self.column() } else { self.order() };
         format!("{call} OVER ({partition}ORDER BY {by}{frame})")

@@ -4,13 +4,13 @@
 //! when a projection changes the columns. After `SELECT id > 0, COUNT(*) … GROUP BY id`, it takes
 //! the first column for unique, and would not sort by the second column in `ORDER BY 1, 2`.
 
+use super::attempts::needs_order;
 use super::fence::Fence;
 use super::repairs::{Repair, is_on};
 use datafusion::error::Result;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::aggregates::{AggregateExec, AggregateMode};
 use datafusion::physical_plan::execution_plan::replace_children_if_necessary;
-use datafusion::physical_plan::sorts::sort::SortExec;
 use std::sync::Arc;
 
 /// Puts a [`Fence`] around each aggregate whose rows are sorted later. Runs before any rule that
@@ -21,7 +21,7 @@ pub(super) fn rewrite(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionP
 
 /// `is_sorted_later` says whether a node above `plan` needs an order.
 fn fenced(plan: Arc<dyn ExecutionPlan>, is_sorted_later: bool) -> Result<Arc<dyn ExecutionPlan>> {
-    let sorts = plan.is::<SortExec>() || plan.required_input_ordering().iter().any(Option::is_some);
+    let sorts = needs_order(&plan);
     let inputs = plan.children().into_iter();
     let inputs = inputs.map(|input| fenced(input.clone(), is_sorted_later || sorts));
     let inputs = inputs.collect::<Result<Vec<_>>>()?;

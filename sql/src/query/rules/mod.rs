@@ -1,11 +1,12 @@
 //! The optimizer rules for queries: DataFusion's rules, plus this crate's own.
 //!
 //! DataFusion rules that can change a result are corrected (`filters`, `projections`, `sorts`) or
-//! left out. `dependencies`, `distinct`, `equalities`, `keys`, `merges`, `padding`, `pauses`,
-//! `ranges`, `subqueries`, `windows` and `zeros` add rules. [`repairs`] lets tests switch off
-//! individual corrections. `constants` and `orders` rewrite the optimised plan. The other modules
-//! rewrite or check a plan before the optimizer runs.
+//! left out. `dependencies`, `distinct`, `keys`, `merges`, `padding`, `pauses`, `ranges`,
+//! `subqueries`, `windows` and `zeros` add rules. `attempts` runs the rules for physical plans again
+//! if they fail. [`repairs`] lets tests switch off individual corrections. `constants` and `orders`
+//! rewrite the optimised plan. The other modules rewrite or check a plan before the optimizer runs.
 
+mod attempts;
 pub(crate) mod captures;
 pub(crate) mod conditions;
 pub(crate) mod constants;
@@ -15,7 +16,6 @@ mod dependencies;
 pub(crate) mod distant;
 mod distinct;
 pub(crate) mod each_row;
-mod equalities;
 mod fence;
 pub(crate) mod filters;
 mod frames;
@@ -44,6 +44,7 @@ mod windows;
 pub(crate) mod zeros;
 pub(crate) mod zones;
 
+use attempts::Attempts;
 use datafusion::common::config::ConfigOptions;
 use datafusion::error::Result;
 use datafusion::optimizer::decorrelate_lateral_join::DecorrelateLateralJoin;
@@ -108,7 +109,6 @@ pub(crate) fn physical() -> Vec<Arc<dyn PhysicalOptimizerRule + Send + Sync>> {
     rules.retain(|rule| rule.name() != AggregateStatistics::new().name());
     let first = [
         Own { name: "ranges", rewrite: ranges::rewrite },
-        Own { name: "equalities", rewrite: equalities::rewrite },
         Own { name: "padding", rewrite: padding::rewrite },
         Own { name: "keys", rewrite: keys::rewrite },
         Own { name: "windows", rewrite: windows::rewrite },
@@ -117,7 +117,7 @@ pub(crate) fn physical() -> Vec<Arc<dyn PhysicalOptimizerRule + Send + Sync>> {
     rules.push(Arc::new(Own { name: "pauses", rewrite: pauses::rewrite }));
     rules.push(Arc::new(Own { name: "distinct", rewrite: distinct::rewrite }));
     rules.push(Arc::new(Own { name: "merges", rewrite: merges::rewrite }));
-    rules
+    vec![Arc::new(Attempts(rules))]
 }
 
 /// One of this crate's rules for physical plans.

@@ -29,8 +29,8 @@ pub enum Repair {
     JoinOrder,
     /// Joins on `IS NOT DISTINCT FROM` get no additional join keys.
     JoinKeys,
-    /// A column is not replaced by an expression that it equals.
-    Equalities,
+    /// A query is planned again if DataFusion loses track of its sort orders.
+    Attempts,
     /// Projections are not moved below filters that drop columns.
     Projections,
     /// Sorts and limits are not moved past windows or other limits.
@@ -53,11 +53,13 @@ pub enum Repair {
     Distinct,
     /// A merge of sorted partitions uses all of their sort keys.
     Merges,
+    /// Positive and negative zero are equal in lists, partitions and `DISTINCT` aggregates.
+    Zeros,
 }
 
 impl Repair {
     /// All repairs.
-    pub const ALL: [Repair; 22] = [
+    pub const ALL: [Repair; 23] = [
         Repair::Membership,
         Repair::NullNotIn,
         Repair::CorrelatedNotIn,
@@ -68,7 +70,7 @@ impl Repair {
         Repair::Comparisons,
         Repair::JoinOrder,
         Repair::JoinKeys,
-        Repair::Equalities,
+        Repair::Attempts,
         Repair::Projections,
         Repair::Fences,
         Repair::Padding,
@@ -80,6 +82,7 @@ impl Repair {
         Repair::Refusals,
         Repair::Distinct,
         Repair::Merges,
+        Repair::Zeros,
     ];
 }
 

@@ -12,6 +12,7 @@
 //! optimizer rule, because other rules turn `x = 0.0 OR x = 1.0 …` into a list. Expressions over
 //! single rows do not pass the optimizer and have no scan, so [`in_row`] rewrites their lists.
 
+use super::repairs::{Repair, is_on};
 use crate::query::functions::zeros::unsigned;
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::tree_node::{Transformed, TreeNode};
@@ -63,6 +64,9 @@ impl OptimizerRule for Zeros {
 /// Removes the sign from the zeros in operands that are compared with each other. Returns whether
 /// any operand changed.
 pub(super) fn unsign(operands: &mut [Expr], schema: &DFSchema) -> bool {
+    if !is_on(Repair::Zeros) {
+        return false;
+    }
     let mut changed = false;
     for operand in operands {
         let is_literal = matches!(operand, Expr::Literal(..));
