@@ -173,7 +173,10 @@ pub async fn create_indexes(session: &mut Session) -> Result<()> {
 }
 
 /// Replaces the contents of the tables.
-async fn fill(session: &mut Session, tables: &Tables) -> Result<()> {
+///
+/// # Errors
+/// A statement failed.
+pub async fn fill(session: &mut Session, tables: &Tables) -> Result<()> {
     patiently(session, async |session: &mut Session| {
         let filled = fill_once(session, tables).await;
         if filled.is_err() {

@@ -3,11 +3,15 @@
 
 use crate::double::{all, database, say};
 use crate::paths;
-use sql::Session;
+use sql::check::codings::CODINGS;
+use sql::check::generate::Generator;
 use sql::check::orders::Sorted;
-use sql::check::relations::Verdict;
+use sql::check::relations::{Case, Relation, Verdict};
+use sql::check::statement::Expr;
+use sql::check::tables::Tables;
 use sql::check::{self, random::Random};
 use sql::query::rules::repairs::{Repair, switch_off};
+use sql::{Session, Type};
 use tables::read::plant_null_filter_ignored;
 
 /// A seed for each repair that is not in `STATEMENTS`. With the repair on, all of the seed's
@@ -22,10 +26,7 @@ const CONTROLS: [(Repair, u64); Repair::ALL.len() - STATEMENTS.len()] = [
     (Repair::Fences, 4),
     (Repair::Keys, 800_941),
     (Repair::Refusals, 22),
-    (Repair::Zeros, ZEROS_SEED),
 ];
-/// A seed whose queries over the FLOAT64 tables compare `0.0` with `-0.0`.
-const ZEROS_SEED: u64 = 0;
 /// How many seeds to try as replacements when a seed no longer detects that its repair is switched
 /// off.
 const SEEDS_MAX: u64 = 400;
@@ -67,7 +68,8 @@ async fn detects(session: &mut Session, repair: Repair, seed: u64) -> bool {
 }
 
 /// Statements and their expected results, for repairs that random queries rarely exercise.
-const STATEMENTS: [(Repair, &str, &str); 13] = [
+const STATEMENTS: [(Repair, &str, &str); 14] = [
+    (Repair::Zeros, "SELECT COUNT(*) OVER (PARTITION BY x) FROM UNNEST([0.0, -0.0]) AS x", "2\n2"),
     (
         Repair::Distinct,
         "SELECT 1 NOT IN (SELECT (SELECT 0 FROM v AS t) FROM v WHERE 2 IN (SELECT 0 FROM v) OR id >= 0 UNION DISTINCT SELECT 0 FROM v) FROM v",
@@ -152,15 +154,31 @@ async fn statements_need_the_other_repairs() {
     }
 }
 
+/// Queries over the coded tables detect a fault that only floats have: two different zeros.
 #[tokio::test]
-async fn a_fault_of_floats_is_caught_in_the_coded_tables() {
+async fn a_fault_of_another_type_is_caught() {
     let mut session = database().await.1.session();
     check::create(&mut session).await.expect("creates");
-    switch_off(Some(Repair::Zeros));
-    let found = check::first_difference(&mut session, ZEROS_SEED).await.expect("fills");
-    switch_off(None);
-    let statement = found.expect("a wrong result").statement;
-    assert!(statement.contains("_float64 AS "), "{statement}");
+    let floats = CODINGS.iter().find(|coding| coding.data_type == Type::Float64).expect("floats");
+    for seed in 0..20_000 {
+        let mut random = Random::new(seed);
+        let query = Generator::new(&mut random).query();
+        let is_window = |column: &Expr| column.to_string().contains("PARTITION BY");
+        if query.filter.is_some() || !query.columns.iter().any(is_window) {
+            continue;
+        }
+        let tables = Tables::random(&mut random).coded(floats);
+        check::fill(&mut session, &tables).await.expect("fills");
+        let case = Case::Query(Relation::Answer, Box::new(query));
+        switch_off(Some(Repair::Zeros));
+        let without = case.judge(&mut session, &tables).await;
+        switch_off(None);
+        if matches!(without, Verdict::Differs(_)) {
+            assert_eq!(case.judge(&mut session, &tables).await, Verdict::Agrees, "seed {seed}");
+            return;
+        }
+    }
+    panic!("no seed detects the fault");
 }
 
 /// The `order` relation detects a sort that DataFusion omits after a condition on a cast.
