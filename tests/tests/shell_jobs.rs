@@ -2,7 +2,7 @@
 //! client.
 //!
 //! Another session locks a row, which blocks the work on the stored rows for as long as the test
-//! needs.
+//! needs. Each test has only one server, because a new leader would not know about the lock.
 
 mod support;
 mod terminal;
@@ -28,20 +28,6 @@ impl Holder {
     }
 }
 
-/// Starts three servers, and waits until their leaders stop moving, because a new leader does not
-/// know about the previous leader's locks.
-fn settled() -> Servers {
-    let servers = Servers::three();
-    // Placement moves leaders until the servers' leader counts differ by at most one.
-    servers.until("the leaders are spread", || {
-        leaders(&servers).is_some_and(|mut led| {
-            led.sort_unstable();
-            led[0] > 0 && led[2] - led[0] < 2
-        })
-    });
-    servers
-}
-
 /// Creates a table, and locks one of its rows.
 fn lock(servers: &Servers) -> Holder {
     let schema = "CREATE TABLE t (id INT64 NOT NULL, v INT64) PRIMARY KEY (id);
@@ -54,17 +40,6 @@ fn lock(servers: &Servers) -> Holder {
     stdin.write_all(lock).expect("it reads");
     assert_eq!(process.line().as_deref(), Some("locked"));
     Holder { process, stdin }
-}
-
-/// How many groups each server leads, or `None` if a group has no leader.
-fn leaders(servers: &Servers) -> Option<[usize; 3]> {
-    let mut groups = servers.command(&["admin", "groups", "--json"], &servers.all());
-    let mut led = [0; 3];
-    for line in support::run(&mut groups).stdout.lines() {
-        let group: serde_json::Value = serde_json::from_str(line).expect("it is JSON");
-        led[group["leader"].as_u64()? as usize - 1] += 1;
-    }
-    Some(led)
 }
 
 fn indexes(servers: &Servers) -> String {
@@ -126,7 +101,7 @@ fn a_script_that_is_stopped_says_what_continues() {
 
 #[test]
 fn a_server_continues_the_work_of_a_killed_client() {
-    let servers = settled();
+    let servers = Servers::one();
     let holder = lock(&servers);
     let mut command = servers.command(&["sql", "-e", CREATE], &servers.all());
     let client = Process::start(command.stdin(Stdio::null()));
