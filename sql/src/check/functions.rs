@@ -127,11 +127,14 @@ impl Calls {
     fn literal(&self, row: usize, place: usize) -> String {
         let (value, of) = (&self.rows[row][place], &self.types[place]);
         let text = expression(value, of);
-        // Next to a FLOAT32 or NUMERIC argument, an INT64 or FLOAT64 literal would be coerced to
-        // that argument's type, and a cast to NUMERIC would parse the literal's text. Multiplying
+        // Next to a FLOAT32 or NUMERIC argument or element, an INT64 or FLOAT64 literal would be
+        // coerced to that type, and a cast to NUMERIC would parse the literal's text. Multiplying
         // by 1 preserves the literal's own type.
-        let has_other = self.types.iter().any(|of| matches!(of, Type::Float32 | Type::Numeric))
-            || self.template.texts.iter().any(|text| text.contains("AS NUMERIC"));
+        let scalar =
+            |of: &Type| if let Type::Array(element) = of { (*element).into() } else { *of };
+        let has_other =
+            self.types.iter().any(|of| matches!(scalar(of), Type::Float32 | Type::Numeric))
+                || self.template.texts.iter().any(|text| text.contains("AS NUMERIC"));
         if matches!(of, Type::Int64 | Type::Float64) && has_other && !value.is_null() {
             format!("({text} * 1)")
         } else {

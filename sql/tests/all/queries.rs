@@ -11,8 +11,8 @@ async fn random_queries_have_the_right_answers() {
     check::create(&mut session).await.expect("creates");
     check::create_indexes(&mut session).await.expect("creates");
     let mut all = Summary::default();
-    // The last two seeds are regression tests: their queries once returned wrong results.
-    for seed in (0..20).chain([10_125, 31_316]) {
+    // The last seeds are regression tests. Two had wrong results, and one was a false alarm.
+    for seed in (0..20).chain([10_125, 31_316, 2_003_618]) {
         match check::run(&mut session, seed).await.expect("fills") {
             Ok(summary) => all.add(summary),
             Err(failure) => panic!("{failure}"),
