@@ -9,7 +9,7 @@
 //! nothing about these rows, and sorts them by the keys as written. The first attempt has no such
 //! fences, because it can omit sorts.
 
-use super::fence::Fence;
+use super::fence::{Fence, needs_order};
 use super::repairs::{Repair, is_on};
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::plan_err;
@@ -18,7 +18,6 @@ use datafusion::error::Result;
 use datafusion::physical_optimizer::PhysicalOptimizerRule;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::execution_plan::replace_children_if_necessary;
-use datafusion::physical_plan::sorts::sort::SortExec;
 use datafusion::physical_plan::windows::{BoundedWindowAggExec, WindowAggExec};
 use std::sync::Arc;
 
@@ -84,9 +83,4 @@ fn fenced(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
         replace_children_if_necessary(node, inputs).map(Transformed::yes)
     };
     plan.transform_up(of_node).data()
-}
-
-/// Whether a node sorts its input, or needs it sorted.
-pub(super) fn needs_order(node: &Arc<dyn ExecutionPlan>) -> bool {
-    node.is::<SortExec>() || node.required_input_ordering().iter().any(Option::is_some)
 }

@@ -6,6 +6,7 @@ use datafusion::error::Result;
 use datafusion::execution::TaskContext;
 use datafusion::physical_expr::{EquivalenceProperties, PhysicalExpr};
 use datafusion::physical_plan::execution_plan::ReplaceChildrenOptions;
+use datafusion::physical_plan::sorts::sort::SortExec;
 use datafusion::physical_plan::statistics::{ChildStats, StatisticsArgs};
 use datafusion::physical_plan::{
     DisplayAs, DisplayFormatType, ExecutionPlan, ExecutionPlanProperties, PlanProperties,
@@ -128,4 +129,9 @@ impl ExecutionPlan for Fence {
     ) -> Result<SendableRecordBatchStream> {
         self.input.execute(partition, context)
     }
+}
+
+/// Whether a node sorts its input, or needs it sorted.
+pub(super) fn needs_order(node: &Arc<dyn ExecutionPlan>) -> bool {
+    node.is::<SortExec>() || node.required_input_ordering().iter().any(Option::is_some)
 }

@@ -4,8 +4,7 @@
 //! when a projection changes the columns. After `SELECT id > 0, COUNT(*) … GROUP BY id`, it takes
 //! the first column for unique, and would not sort by the second column in `ORDER BY 1, 2`.
 
-use super::attempts::needs_order;
-use super::fence::Fence;
+use super::fence::{Fence, needs_order};
 use super::repairs::{Repair, is_on};
 use datafusion::error::Result;
 use datafusion::physical_plan::ExecutionPlan;
