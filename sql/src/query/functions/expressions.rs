@@ -82,7 +82,7 @@ impl ExprPlanner for GoogleOperators {
             let separator = expr.args.get(1).cloned();
             return Ok(PlannerResult::Planned(string_agg::joined(aggregate(expr), separator)));
         }
-        // Such a call sorts its argument itself, so its NaNs will get a sign.
+        // `rules::nans::sorted_distinct` will set the sign bit of the NaNs, so clear it afterwards.
         if expr.func.name() == "array_agg" && expr.distinct && !expr.order_by.is_empty() {
             return Ok(PlannerResult::Planned(nans::restored(aggregate(expr))));
         }

@@ -1,8 +1,8 @@
 //! Plans a query a second time if DataFusion has lost track of its sort orders.
 //!
-//! DataFusion rewrites sort keys with what it knows about equal and constant columns. Afterwards it
-//! may not recognise its own order. After a join on `a.x = b.x`, a window with
-//! `PARTITION BY ABS(b.x)` gets rows that are sorted by `ABS(a.x)`, and fails. A sort above a
+//! DataFusion replaces columns in sort keys with equal columns, and removes constant keys. Its
+//! later checks may then reject the order that it has chosen. After a join on `a.x = b.x`, a window
+//! with `PARTITION BY ABS(b.x)` gets rows that are sorted by `ABS(a.x)`, and fails. A sort above a
 //! `UNION` fails if its key is constant in one input.
 //!
 //! The second attempt puts a [`Fence`] below each step that needs an order. DataFusion then knows

@@ -49,7 +49,7 @@ pub enum Repair {
     Ranges,
     /// Subqueries that DataFusion would convert to wrong joins are not converted.
     Refusals,
-    /// A `DISTINCT` whose rows are ordered does not stop early.
+    /// A `LIMIT` is not pushed into a `DISTINCT` step that has ordered input.
     Distinct,
     /// A merge of sorted partitions uses all of their sort keys.
     Merges,
