@@ -79,12 +79,6 @@ pub(crate) async fn join_at(
 ) -> Result<Result<(Joined, u32), String>, CallError> {
     let mut target = Target::address(address);
     for _ in 0..3 {
-        if connections.speaks(&target) == 0 {
-            // The reply to `Join` may require a level above 1 for this node's folder. But requests
-            // and replies use level 1 until the server has announced which levels it supports (E2).
-            // So send a `Map` request first: its reply carries that announcement.
-            connections.control(&target, &ControlRequest::Map, REPLY_TIMEOUT).await?;
-        }
         let join = ControlRequest::Join(request.clone());
         match connections.control(&target, &join, REPLY_TIMEOUT).await.map(joined) {
             Ok(Ok(joined)) => return Ok(Ok(joined)),

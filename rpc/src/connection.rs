@@ -6,6 +6,11 @@
 //! calls wait for the same attempt. After a failure, calls fail immediately until the next attempt
 //! is due.
 //!
+//! ## Levels
+//! Every reply announces the newest level that the server reads (E2). If a request or its reply
+//! needs more than the open connection has announced, the call first asks the server for the time.
+//! So any request can be the first on a connection.
+//!
 //! ## What a failure means
 //! A caller must know whether its request may have been executed (X9, X11):
 //!
@@ -33,7 +38,7 @@ use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use proto::Error;
 use proto::control::{ControlReply, ControlRequest};
-use proto::level::Word;
+use proto::level::{TooNew, Word};
 use proto::request::{Reply, Request};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
@@ -115,6 +120,15 @@ struct Inner {
     rng: Mutex<SmallRng>,
 }
 
+/// The levels that a call needs.
+#[derive(Clone, Copy)]
+struct Needs {
+    /// The level of the request. An older server does not get the request.
+    request: u32,
+    /// The level that the reply may have, if it is above that of the request.
+    reply: u32,
+}
+
 type Targets = Mutex<BTreeMap<Target, Arc<Entry>>>;
 
 /// The connection to one target.
@@ -173,9 +187,15 @@ impl Connections {
     }
 
     /// The newest level that a server can read, as announced in its last reply, or 0 if unknown.
+    /// The level is unknown after the connection has broken, because another program may have
+    /// replaced the server.
     pub fn speaks(&self, to: &Target) -> u32 {
-        let known = self.inner.targets.lock().get(to).cloned();
-        known.map_or(0, |entry| entry.state.lock().speaks)
+        let Some(entry) = self.inner.targets.lock().get(to).cloned() else { return 0 };
+        let state = entry.state.lock();
+        match &state.connection {
+            Connection::Up(dialled) if dialled.state.broken().is_some() => 0,
+            _ => state.speaks,
+        }
     }
 
     /// Restricts requests to servers in the given universe. The universe cannot be changed later.
@@ -241,10 +261,10 @@ impl Connections {
         request: &Request,
         within: Duration,
     ) -> BoxFuture<'static, Result<Reply, CallError>> {
-        let sealed = self.inner.seal(self.speaks(to), request);
         let traceparent = self.inner.traceparent();
-        let sealed = sealed.map(|envelope| Envelope { traceparent, ..envelope });
-        self.clone().call(Procedure::Ask, to.clone(), sealed, within).boxed()
+        let sealed = self.inner.seal(request).map(|envelope| Envelope { traceparent, ..envelope });
+        let needs = Needs { request: request.level(), reply: 1 };
+        self.clone().call(Procedure::Ask, to.clone(), sealed, needs, within).boxed()
     }
 
     /// Sends a control request.
@@ -257,8 +277,12 @@ impl Connections {
         request: &ControlRequest,
         within: Duration,
     ) -> BoxFuture<'static, Result<ControlReply, CallError>> {
-        let sealed = self.inner.seal(self.speaks(to), request);
-        self.clone().call(Procedure::Control, to.clone(), sealed, within).boxed()
+        // A server answers at the level of the request, and `JoinedAt` needs level 2.
+        let reply = if matches!(request, ControlRequest::Join(_)) { 2 } else { 1 };
+        let needs = Needs { request: request.level(), reply };
+        self.clone()
+            .call(Procedure::Control, to.clone(), self.inner.seal(request), needs, within)
+            .boxed()
     }
 
     async fn call<T: DeserializeOwned>(
@@ -266,15 +290,10 @@ impl Connections {
         procedure: Procedure,
         to: Target,
         sealed: Result<Envelope, SealError>,
+        needs: Needs,
         within: Duration,
     ) -> Result<T, CallError> {
-        let mut envelope = sealed.map_err(|why| match why {
-            SealError::TooLarge(length) => Error::InvalidArgument(format!(
-                "the request has {length} bytes, one may have {MESSAGE_BYTES_MAX}: write less at once"
-            )),
-            SealError::TooNew(why) => Error::FailedPrecondition(format!("{to}: {why}")),
-        })?;
-        envelope.cluster = self.inner.cluster.get().cloned().unwrap_or_default();
+        let mut envelope = sealed.map_err(|why| unsent(&to, why))?;
         let until = Instant::now() + within;
         let call = async {
             match to.node.map_or(Some(Duration::ZERO), |node| self.inner.faults.call(node)) {
@@ -282,6 +301,7 @@ impl Connections {
                 Some(delay) => sleep(delay).await,
                 None => std::future::pending().await,
             }
+            envelope.version = self.level_for(&to, needs, until).await?;
             self.deliver(procedure, &to, &envelope, until).await
         };
         let answer = timeout(within, call).await.unwrap_or_else(|_| {
@@ -295,6 +315,29 @@ impl Connections {
             CallError::Lost { to, reason: format!("its reply is invalid: {}", status.message()) }
         })?;
         Ok(answer?)
+    }
+
+    /// Returns the newest level that both programs read. Asks the server, unless the announced
+    /// level is enough for the call.
+    async fn level_for(&self, to: &Target, needs: Needs, until: Instant) -> Result<u32, CallError> {
+        let Versions { min, max } = self.inner.versions;
+        let mut level = self.speaks(to).clamp(min, max);
+        if level < needs.request.max(needs.reply).min(max) {
+            let question = self.inner.seal(&ControlRequest::Now);
+            let question = Envelope { version: level, ..question.map_err(|why| unsent(to, why))? };
+            let answer = self.deliver(Procedure::Control, to, &question, until).await;
+            let answer = answer.map_err(|error| match error {
+                // Only the question was sent, so the request was not executed.
+                CallError::Lost { to, reason } => CallError::Unreachable { to, reason },
+                error => error,
+            })?;
+            level = speaks(&answer).clamp(min, max);
+        }
+        if level < needs.request {
+            let why = TooNew { needs: needs.request, reads: level };
+            return Err(unsent(to, SealError::TooNew(why)));
+        }
+        Ok(level)
     }
 
     /// Sends a request. If the connection was already closed or the server was stopping, the
@@ -331,6 +374,16 @@ impl Connections {
     }
 }
 
+/// The error for a request that cannot be sent to a server.
+fn unsent(to: &Target, why: SealError) -> CallError {
+    CallError::Refused(match why {
+        SealError::TooLarge(length) => Error::InvalidArgument(format!(
+            "the request has {length} bytes, one may have {MESSAGE_BYTES_MAX}: write less at once"
+        )),
+        SealError::TooNew(why) => Error::FailedPrecondition(format!("{to}: {why}")),
+    })
+}
+
 /// Whether a status means that the request was not executed: the connection was closed before the
 /// request was sent, or the server was stopping. If the request was still queued, hyper reports it
 /// as canceled.
@@ -363,11 +416,11 @@ fn call_error(to: &Target, status: &Status, broken: Option<String>) -> CallError
 }
 
 impl Inner {
-    /// Encodes a request for its receiver. Until the receiver's level is known, the oldest level is
-    /// used (E2).
-    fn seal<W: Word>(&self, theirs: u32, request: &W) -> Result<Envelope, SealError> {
-        let level = theirs.clamp(self.versions.min, self.versions.max);
-        seal(request, level, self.versions)
+    /// Encodes a request for this process's universe. The bytes are the same at every level that
+    /// has the request, so the caller sets the envelope's level once it knows the receiver's (E2).
+    fn seal<W: Word>(&self, request: &W) -> Result<Envelope, SealError> {
+        let cluster = self.cluster.get().cloned().unwrap_or_default();
+        Ok(Envelope { cluster, ..seal(request, self.versions.max, self.versions)? })
     }
 
     /// The current span's trace context, or an empty string if there is none.
@@ -405,6 +458,7 @@ impl Inner {
                 _ => {
                     let attempt = self.dial(entry.clone(), to.clone());
                     state.connection = Connection::Dialling(attempt.clone());
+                    state.speaks = 0;
                     attempt
                 }
             }
@@ -456,6 +510,7 @@ impl Entry {
         let mut state = self.state.lock();
         if matches!(&state.connection, Connection::Up(held) if held.state.is_same(&dialled.state)) {
             state.connection = Connection::None;
+            state.speaks = 0;
         }
     }
 }

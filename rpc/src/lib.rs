@@ -36,7 +36,8 @@
 //! `Hello` and every envelope carry the encoding version ([`Versions`]), which is a level of
 //! `proto::level`. Two nodes use the newest version that both support, and refuse the link if there
 //! is none. The first request to a server uses the oldest level, and the reply announces the newest
-//! level that the server can read. Types that the receiver cannot read are never sent.
+//! level that the server can read. A request of a newer level waits for such a reply
+//! ([`connection`]). Types that the receiver cannot read are never sent.
 //!
 //! ## Errors
 //! An [`Error`](proto::Error) is a reply and travels inside the envelope. gRPC's status codes

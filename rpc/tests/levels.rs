@@ -3,13 +3,14 @@
 mod support;
 
 use proto::control::{ControlReply, ControlRequest};
-use proto::{Error, NodeId, codec};
+use proto::request::{Body, Request};
+use proto::{Error, GroupId, KeyRange, NodeId, codec};
 use rpc::wire::Envelope;
 use rpc::wire::meridian_client::MeridianClient;
 use rpc::{CallError, Connections, Faults, Security, Target, Versions};
 use std::sync::Arc;
 use std::time::Duration;
-use support::{Node, Plan, linked, until};
+use support::{Node, Plan, linked, request, until};
 use tonic::transport::Channel;
 
 const LONG: Duration = Duration::from_secs(30);
@@ -46,10 +47,9 @@ async fn a_caller_learns_what_a_server_reads() {
             matches!(answer, Err(CallError::Refused(Error::FailedPrecondition(why)))
                 if why.contains("needs level 2"))
         };
-        assert!(unsent(&ask(NEWER).await), "nothing is known of it yet");
-        assert_eq!(ask(ControlRequest::Map).await, Ok(ControlReply::Done));
-        assert_eq!(connections.speaks(&target), newest);
+        assert_eq!(connections.speaks(&target), 0, "nothing is known of it yet");
         let answer = ask(NEWER).await;
+        assert_eq!(connections.speaks(&target), newest);
         assert_eq!(answer == Ok(ControlReply::Done), is_taken, "{answer:?}");
         assert_eq!(unsent(&answer), !is_taken, "{answer:?}");
     }
@@ -68,4 +68,31 @@ async fn callers_of_the_first_release_get_replies_of_level_1() {
     assert_eq!(answer.version, 1);
     let answer: Result<ControlReply, Error> = codec::decode(&answer.body).expect("level 1");
     assert_eq!(answer, Ok(ControlReply::Done));
+}
+
+/// Either kind of call may be the first on its connection, whatever its level.
+#[tokio::test(flavor = "multi_thread")]
+async fn requests_of_newer_levels_can_open_a_connection() {
+    let node = Node::start(Plan::new(1)).await;
+    let target = Target::node(node.node, node.address());
+    let new = || Connections::new(Security::Plaintext, Arc::new(Faults::new(5)), 5);
+    for order in [ControlRequest::Raise(2), ControlRequest::NameLevel(2)] {
+        assert_eq!(new().control(&target, &order, LONG).await, Ok(ControlReply::Done));
+    }
+    let locks = Request { body: Body::Locks(KeyRange::all()), ..request(GroupId(1)) };
+    new().try_ask(&target, &locks, LONG).await.expect("the server reads its level");
+}
+
+/// The level that a server has announced does not outlive the server.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_caller_notices_that_a_server_was_upgraded() {
+    let connections = Connections::new(Security::Plaintext, Arc::new(Faults::new(5)), 5);
+    let old = Node::start(reading(1, 1)).await;
+    let (address, target) = (old.server.address(), Target::node(old.node, old.address()));
+    connections.control(&target, &ControlRequest::Map, LONG).await.expect("level 1");
+    assert_eq!(connections.speaks(&target), 1);
+    old.server.shutdown(LONG).await;
+    until("the level is unknown", || connections.speaks(&target) == 0).await;
+    let _new = Node::start(reading(1, 2).listen(address)).await;
+    assert_eq!(connections.control(&target, &NEWER, LONG).await, Ok(ControlReply::Done));
 }

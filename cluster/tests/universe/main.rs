@@ -279,9 +279,6 @@ async fn the_level_rises_when_every_node_reads_it() {
     let refused = universe.order(ControlRequest::Raise(2)).await.unwrap_err();
     assert!(refused.contains("needs level 2"), "{refused}");
     universe.connections = speaking(2);
-    universe.map(1).await;
-    universe.map(2).await;
-    universe.map(3).await;
     universe
         .until("n3 is named", async |u| match u.raise().await {
             Err(refused) if refused.contains("n3") && refused.contains("up to") => Ok(()),

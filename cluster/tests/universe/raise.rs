@@ -54,11 +54,8 @@ async fn raise(folder: &Path) {
     let connections = connections();
     loop {
         for target in addresses.iter().cloned().map(Target::address) {
-            // `Raise` needs level 2. The client may send it only after the reply to `Map` has
-            // announced that the server can read that level.
-            for request in [ControlRequest::Map, ControlRequest::Raise(2)] {
-                let _ = connections.control(&target, &request, Duration::from_secs(10)).await;
-            }
+            let request = ControlRequest::Raise(2);
+            let _ = connections.control(&target, &request, Duration::from_secs(10)).await;
         }
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
@@ -164,14 +161,7 @@ async fn a_process_that_is_killed_while_the_level_rises_starts_again() {
             }
             assert!(!is_raised(3), "the universe has a level that not every folder names");
         }
-        universe
-            .until("the level is raised", async |u| {
-                for node in u.servers.keys() {
-                    u.map(*node).await; // the reply reports the level that the node can read
-                }
-                u.raise().await.map(drop)
-            })
-            .await;
+        universe.until("the level is raised", async |u| u.raise().await.map(drop)).await;
         assert!(universe.servers.keys().copied().all(is_raised));
         for node in universe.servers.keys().copied().collect::<Vec<_>>() {
             universe.stop(node).await;
