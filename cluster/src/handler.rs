@@ -1,5 +1,6 @@
 //! Handles requests and messages from the network.
 
+use crate::health::READINESS;
 use crate::root::check_clocks;
 use crate::server::Inner;
 use async_trait::async_trait;
@@ -56,6 +57,9 @@ impl Handler for Service {
             },
             ControlRequest::Node => Ok(ControlReply::Node(Box::new(inner.report().await))),
             ControlRequest::Groups => Ok(ControlReply::Groups(inner.node.groups().await)),
+            ControlRequest::Locks(READINESS) => {
+                Ok(ControlReply::Locks(inner.health.shortcomings().join("\n")))
+            }
             ControlRequest::Locks(group) => self.locks(group).await,
             ControlRequest::Faults(rules) => {
                 inner.check_faults_allowed()?;

@@ -1,6 +1,7 @@
 //! Measures a node's health periodically. A readiness check uses the latest measurement, so it does
 //! not have to wait for the shard threads, which run the groups.
 
+use crate::catch_up::Voters;
 use crate::http::Health;
 use parking_lot::Mutex;
 use proto::universe::NodeState;
@@ -10,6 +11,10 @@ use spanserver::runtime::Node;
 use std::time::{Duration, Instant};
 use truetime::Interval;
 
+/// A group number that no group has. A node answers `ControlRequest::Locks` for it with the reasons
+/// for which it cannot replace another node yet, one per line. The published levels have no request
+/// for this. Programs that do not know the number answer `StaleRoute`.
+pub const READINESS: GroupId = GroupId(u32::MAX);
 /// Interval between measurements.
 pub(crate) const MEASURE_EVERY: Duration = Duration::from_millis(500);
 /// The shard threads are considered stuck if the latest measurement is older than this.
@@ -37,11 +42,43 @@ pub(crate) struct Measurement {
 pub(crate) struct HealthMonitor {
     begun: Instant,
     last: Mutex<Option<(Instant, Measurement)>>,
+    /// `None` until the voters have been checked once.
+    voters: Mutex<Option<Voters>>,
+    /// The program's own reason for which the node is not ready, such as a port that is not open.
+    unready: Mutex<Option<&'static str>>,
 }
 
 impl HealthMonitor {
-    pub fn new() -> HealthMonitor {
-        HealthMonitor { begun: Instant::now(), last: Mutex::default() }
+    pub fn new(unready: Option<&'static str>) -> HealthMonitor {
+        HealthMonitor {
+            begun: Instant::now(),
+            last: Mutex::default(),
+            voters: Mutex::default(),
+            unready: Mutex::new(unready),
+        }
+    }
+
+    /// Stores the latest state of the node's voters.
+    pub fn set_voters(&self, voters: Voters) {
+        *self.voters.lock() = Some(voters);
+    }
+
+    /// Sets or removes the program's own reason for which the node is not ready.
+    pub fn set_unready(&self, reason: Option<&'static str>) {
+        *self.unready.lock() = reason;
+    }
+
+    /// The reasons for which the node is not ready although it may serve requests. While there is
+    /// one, stopping another node can interrupt the service.
+    pub fn shortcomings(&self) -> Vec<String> {
+        let behind = self.voters.lock().as_ref().map(|voters| voters.behind(Instant::now()));
+        let behind = match behind {
+            None => Some("the node has not compared its replicas with their leaders".to_owned()),
+            Some(groups) if groups.is_empty() => None,
+            Some(groups) => Some(format!("the node has not caught up in {}", named(&groups))),
+        };
+        let unready = *self.unready.lock();
+        unready.map(str::to_owned).into_iter().chain(behind).collect()
     }
 
     /// Takes a measurement now.
@@ -67,8 +104,8 @@ impl HealthMonitor {
         self.last.lock().as_ref().map(|(_, last)| last.clone()).unwrap_or_default()
     }
 
-    /// Returns whether the node is live and ready, based on the latest measurement and the
-    /// arguments.
+    /// Returns whether the node is live and can serve requests, based on the latest measurement and
+    /// the arguments. A ready node also has no [`shortcomings`](Self::shortcomings).
     pub fn health(&self, joined: bool, has_time: bool, state: NodeState, stopping: bool) -> Health {
         let last = self.last.lock().clone();
         let live = last.as_ref().map_or(self.begun, |(at, _)| *at).elapsed() < STUCK_AFTER;
@@ -95,10 +132,7 @@ impl HealthMonitor {
                 ("the lease has expired for", &last.lapsed),
             ] {
                 if !groups.is_empty() {
-                    let named: Vec<String> =
-                        groups.iter().take(NAMED_MAX).map(|group| group.to_string()).collect();
-                    let more = if groups.len() > NAMED_MAX { " and others" } else { "" };
-                    lacks(&format!("{what} {}{more}", named.join(", ")));
+                    lacks(&format!("{what} {}", named(groups)));
                 }
             }
             last.stopped.iter().take(NAMED_MAX).for_each(|reason| lacks(reason));
@@ -107,6 +141,13 @@ impl HealthMonitor {
         }
         Health { live, ready: reasons.is_empty(), reasons }
     }
+}
+
+/// Lists the first groups by name.
+fn named(groups: &[GroupId]) -> String {
+    let names: Vec<String> = groups.iter().take(NAMED_MAX).map(ToString::to_string).collect();
+    let more = if groups.len() > NAMED_MAX { " and others" } else { "" };
+    format!("{}{more}", names.join(", "))
 }
 
 fn measure(server: &Server, me: NodeId, now: Option<Interval>) -> Measurement {

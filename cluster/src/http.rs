@@ -8,11 +8,12 @@
 //! | `/` | a list of the pages |
 //!
 //! A ready node belongs to a universe and has a clock bound (T5). It knows the leader of each group
-//! in which it votes, and holds valid leases for the groups that it leads. A node is not ready
-//! while it drains or stops, or if one of its replicas has stopped applying entries (E6). Other
-//! nodes may be down as long as each group has a leader, so the loss of one node does not take the
-//! whole cluster out of a load balancer. Liveness requires less: a node without a clock bound or
-//! without a majority is alive, and a restart would not help.
+//! in which it votes, has caught up with these leaders, and holds valid leases for the groups that
+//! it leads. All ports of its process are open. A node is not ready while it drains or stops, or if
+//! one of its replicas has stopped applying entries (E6). Other nodes may be down as long as each
+//! group has a leader, so the loss of one node does not take the whole cluster out of a load
+//! balancer. Liveness requires less: a node without a clock bound or without a majority is alive,
+//! and a restart would not help.
 //!
 //! The pages are plaintext, contain no secrets and change nothing. By default only this host can
 //! reach them. Their cost is bounded: at most [`CONNECTIONS_MAX`] connections are open, and each is

@@ -32,7 +32,8 @@
 //!   creation.
 //! - `hand_over`: transfers leaderships before a node stops (P10). `leader_backoff`: a node that
 //!   hands leaderships back gets no new ones for a minute.
-//! - [`http`], [`metrics`], `health`: monitoring. `host`: the host's clock, disk space and memory.
+//! - [`http`], [`metrics`], `health`: monitoring. `catch_up`: whether the node's voters have the
+//!   entries of their leaders. `host`: the host's clock, disk space and memory.
 //!
 //! ## Trust
 //! Nodes trust each other. With TLS, any process with a certificate for a node's name counts as a
@@ -46,6 +47,7 @@
 
 mod audit;
 mod background;
+mod catch_up;
 pub mod config;
 mod driver;
 mod error;
@@ -70,6 +72,8 @@ mod usage;
 
 pub use config::{Config, Init};
 pub use error::StartError;
+#[doc(hidden)]
+pub use health::READINESS;
 pub use host::connections_max;
 pub use http::Health;
 pub use level::Levels;

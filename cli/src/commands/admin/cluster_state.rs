@@ -32,6 +32,8 @@ pub struct Answer {
     pub groups: Vec<GroupStatus>,
     /// The node's clock reading, or `None` if its clock has no error bound (T5).
     pub now: Option<Interval>,
+    /// Why the node cannot replace another one yet, for example because it has not caught up.
+    pub unready: Vec<String>,
 }
 
 impl ClusterState {

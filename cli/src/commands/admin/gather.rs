@@ -97,13 +97,19 @@ async fn answers_of(control: &impl Control, node: NodeId) -> Result<Answer, Call
             group.stopped = Some(why);
         }
     }
+    let unready = match locks(control, node, cluster::READINESS).await {
+        Ok(reasons) => reasons.lines().map(str::to_owned).collect(),
+        // An older program does not report its readiness.
+        Err(CallError::Refused(Error::StaleRoute { .. })) => Vec::new(),
+        Err(error) => return Err(error),
+    };
     let now = match control.node(node, ControlRequest::Now).await {
         Ok(ControlReply::Now(now)) => Some(now),
         Ok(other) => return Err(unexpected("Now", &other)),
         Err(CallError::Refused(Error::ClockUnavailable { .. })) => None,
         Err(error) => return Err(error),
     };
-    Ok(Answer { report, groups, now })
+    Ok(Answer { report, groups, now, unready })
 }
 
 /// Returns a group's locks, as reported by its leader.

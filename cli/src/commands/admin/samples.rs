@@ -72,7 +72,8 @@ pub fn answer(node: u32) -> Answer {
         peers: peers.collect(),
         ..NodeReport::default()
     };
-    Answer { report, groups: (0..3).map(|group| status(group, node)).collect(), now: Some(now()) }
+    let groups = (0..3).map(|group| status(group, node)).collect();
+    Answer { report, groups, now: Some(now()), unready: Vec::new() }
 }
 
 fn status(group: u32, node: u32) -> GroupStatus {

@@ -18,7 +18,8 @@ one line per node (see `meridian admin nodes --help`).
            limits how recent the reads are that it serves on its own
 
 With --check, the exit code is 1 unless the cluster is healthy: it serves all groups, and would
-still do so after the failure of one more node.
+still do so after the failure of one more node. So every voter must have caught up with its leader,
+and every node must have opened its ports.
 
 Examples:
   meridian admin status --connect 127.0.0.1:7101

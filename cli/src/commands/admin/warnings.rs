@@ -58,6 +58,7 @@ pub fn of(seen: &ClusterState) -> Vec<Warning> {
     one_zone(seen, &groups, &mut all);
     links(seen, &mut all);
     stopped(&groups, &mut all);
+    unready(seen, &mut all);
     behind(&groups, &mut all);
     disks(seen, &mut all);
     notes(seen, &groups, &mut all);
@@ -207,6 +208,17 @@ fn stopped(groups: &[Group<'_>], all: &mut Vec<Warning>) {
     let replicas = groups.iter().flat_map(|group| &group.replicas);
     for why in replicas.filter_map(|replica| replica.status?.stopped.as_ref()).take(NAMES_MAX) {
         push(all, Severity::Warning, why.clone(), "");
+    }
+}
+
+/// Warns about nodes that have not caught up, or whose ports are not all open.
+fn unready(seen: &ClusterState, all: &mut Vec<Warning>) {
+    for (node, answer) in &seen.answers {
+        let Ok(answer) = answer else { continue };
+        if !answer.unready.is_empty() {
+            let what = format!("{node} is not ready: {}", answer.unready.join("; "));
+            push(all, Severity::Warning, what, "wait before you stop another node");
+        }
     }
 }
 

@@ -74,6 +74,19 @@ fn losses_come_first_with_a_hint() {
 }
 
 #[test]
+fn a_node_that_is_not_ready_fails_the_check() {
+    let mut seen = samples::healthy();
+    let answer = seen.answers.values_mut().flatten().last().expect("there are three");
+    answer.unready.push("the node has not caught up in g1".into());
+    let text = text(|out| print(out, &seen));
+    assert!(
+        text.starts_with("warning: n3 is not ready: the node has not caught up in g1\n"),
+        "{text}"
+    );
+    assert_eq!(object(&seen)["healthy"], false);
+}
+
+#[test]
 fn a_clock_without_bound_leads_nothing() {
     let mut seen = samples::healthy();
     without_bound(&mut seen, 1);

@@ -1,0 +1,420 @@
+//! Starts a server: finds its universe, opens its storage, and starts its tasks.
+
+use super::{Inner, Server};
+use crate::audit;
+use crate::background::{drain_while_marked, measure_health, update_locations, write_first_map};
+use crate::catch_up::follow_voters;
+use crate::config::{Config, Init};
+use crate::driver;
+use crate::error::StartError;
+use crate::folder::Folder;
+use crate::handler::Service;
+use crate::health::HealthMonitor;
+use crate::heartbeat::HeartbeatSender;
+use crate::host::{connections_max, open_clock, wait_for_bound};
+use crate::http;
+use crate::join;
+use crate::level::{FolderLevel, keep_level};
+use crate::map_cache::MapCache;
+use crate::root::Root;
+use crate::transport::NodeTransport;
+use parking_lot::Mutex;
+use proto::control::JoinRequest;
+use proto::universe::{Descriptor, Founding, NodeInfo, NodeState, UniverseMap};
+use proto::{GroupId, NodeId};
+use rpc::links::{Links, LinksConfig};
+use rpc::{ConnectionLimit, Connections, Faults, Hello, Versions};
+use spanserver::runtime::{Node, NodeConfig, Outbound, TokioClock};
+use spanserver::storage::{Engine, Rocks};
+use spanserver::{Message, Settings};
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::sync::{Arc, OnceLock};
+use std::time::{Duration, Instant};
+use tokio::net::TcpListener;
+use tokio::sync::{oneshot, watch};
+use truetime::key::Key;
+use truetime::providers::{Opened, SharedHostTime, boot_id};
+use txn::client::{Client, ClientConfig, SharedLayout};
+use txn::server::Origin;
+
+/// Number of threads for long reads.
+const READERS: usize = 2;
+/// Number of shard threads, which run the groups. It must be the same on every node, so it does not
+/// depend on the CPU count. One heartbeat covers all sleeping groups of a shard, so the receiving
+/// node must run those groups on a single shard too.
+const SHARDS: usize = 1;
+
+/// Starts a server. It is not ready while it has the reason `unready`.
+pub(super) async fn start(
+    versions: Versions,
+    config: Config,
+    unready: Option<&'static str>,
+) -> Result<Server, StartError> {
+    config.check()?;
+    let me = NodeId(config.node);
+    let folder = Folder::lock(&config.data, me, versions.max)?;
+    let (host, clock) = open_clock(&config.clock)?;
+    let listener = listen(&config.listen).await?;
+    let address = listener.local_addr().map_err(StartError::io("reading the port"))?;
+    config.security.check_listen(address, config.insecure)?;
+    let pages = match &config.http {
+        Some(http) => Some(listen(http).await?),
+        None => None,
+    };
+    wait_for_bound(&clock, &config.clock).await?;
+    let advertised = config.advertise.clone().unwrap_or_else(|| address.to_string());
+    let boot = boot_id().map_err(StartError::io("reading the id of this boot"))?;
+    let host_name = match &host {
+        Some(shared) => format!("{boot}:{}", shared.host().offset_ns()),
+        None => boot,
+    };
+    let start = Start { versions, config, me, folder, clock, advertised, host: host_name, unready };
+    start.run(listener, address, pages, host).await
+}
+
+/// A server that is being started.
+struct Start {
+    versions: Versions,
+    config: Config,
+    me: NodeId,
+    folder: Folder,
+    clock: Opened,
+    advertised: String,
+    /// The node's host, as in [`NodeInfo::host`].
+    host: String,
+    unready: Option<&'static str>,
+}
+
+impl Start {
+    async fn run(
+        mut self,
+        listener: TcpListener,
+        address: SocketAddr,
+        pages: Option<TcpListener>,
+        host: Option<SharedHostTime>,
+    ) -> Result<Server, StartError> {
+        let faults = Arc::new(Faults::new(rand::random()));
+        let security = self.config.security.clone();
+        let connections =
+            Connections::speaking(self.versions, security, faults.clone(), rand::random());
+        let (map, engine) = self.open_universe(&connections).await?;
+        connections.belong_to(&map.founding.cluster);
+        let key = self.folder.key()?;
+        let node = self.start_node(&map.founding, engine, key.clone())?;
+        let map_cache = Arc::new(MapCache::new(self.me, self.folder.path().to_owned(), map));
+        let transport = Arc::new(NodeTransport {
+            node: node.clone(),
+            map_cache: map_cache.clone(),
+            connections,
+        });
+        let layout = Arc::new(SharedLayout::default());
+        let client = self.client(&transport, layout.clone());
+        let certificate_key = key.map(|key| key.to_hex()).unwrap_or_default();
+        let (path, named) = (self.folder.path(), self.folder.identity.level);
+        let level = Arc::new(FolderLevel::new(path, node.clone(), named, self.versions.max));
+        let root = Arc::new(Root {
+            node: node.clone(),
+            client,
+            map_cache: map_cache.clone(),
+            certificate_key,
+            state: Mutex::default(),
+            transport: transport.clone(),
+            layout,
+            placement_options: Mutex::default(),
+            operations: Mutex::default(),
+            level: level.clone(),
+            limits: self.config.limits.clone(),
+            differing: AtomicU64::new(0),
+        });
+        let inner = Arc::new(Inner {
+            node,
+            level,
+            map_cache,
+            root,
+            faults,
+            links: OnceLock::new(),
+            undecodable: AtomicU64::new(0),
+            connections: ConnectionLimit::new(connections_max()),
+            health: HealthMonitor::new(self.unready),
+            clock: self.clock.clone(),
+            zone: self.config.zone.clone(),
+            address: self.advertised.clone(),
+            folder: self.folder.path().to_owned(),
+            allow_faults: self.config.allow_faults,
+            stopping: Arc::new(AtomicBool::new(false)),
+            begun: Instant::now(),
+        });
+        self.serve(inner, transport, listener, address, pages, host)
+    }
+
+    /// Determines this node's universe and opens its storage. Joins or creates the universe if
+    /// necessary.
+    async fn open_universe(
+        &mut self,
+        connections: &Connections,
+    ) -> Result<(UniverseMap, Rocks), StartError> {
+        if let Some(founding) = self.folder.identity.founding.clone() {
+            let map = self.folder.map().filter(|map| map.founding == founding);
+            let map = map.unwrap_or_else(|| {
+                if self.folder.identity.founder {
+                    self.first_map(founding.clone())
+                } else {
+                    UniverseMap { founding, ..UniverseMap::default() }
+                }
+            });
+            self.check_complete()?;
+            return Ok((map, self.open_engine()?));
+        }
+        let join_addresses = self.join_addresses();
+        let found = self.config.init.clone();
+        // First check that no universe exists yet. Otherwise a node that created the universe and
+        // then lost its folder would create a second universe.
+        if let Some(init) = found
+            && !join::universe_exists(connections, &join_addresses).await
+        {
+            return self.create_universe(&init);
+        }
+        if join_addresses.is_empty() {
+            return Err(StartError::Nowhere { folder: self.folder.path().to_owned() });
+        }
+        let request = JoinRequest { info: self.info(), cluster: None };
+        let (joined, level) = join::join(connections, &join_addresses, &request).await?;
+        self.folder.identity.level = level; // written to disk by `set_universe` below (E4)
+        let key = Key::from_hex(&joined.certificate_key)
+            .map_err(|error| StartError::Invalid(format!("the universe's key: {error}")))?;
+        let engine = self.open_engine()?;
+        if !spanserver::hosted(&engine)?.is_empty() {
+            let what = "an interrupted start with --init left data in it; empty the folder".into();
+            return Err(StartError::Damaged { folder: self.folder.path().to_owned(), what });
+        }
+        self.folder.save_key(&key)?;
+        let path = self.folder.path();
+        crate::folder::save_map(path, &joined.map).map_err(StartError::io("saving the map"))?;
+        self.folder.set_universe(&joined.map.founding, false)?;
+        Ok((joined.map, engine))
+    }
+
+    /// The configured addresses of other nodes.
+    fn join_addresses(&self) -> Vec<String> {
+        let join = self.config.join.iter();
+        join.filter(|address| **address != self.advertised).cloned().collect()
+    }
+
+    /// Checks that the folder still has its database and its key.
+    fn check_complete(&self) -> Result<(), StartError> {
+        let damaged = |what: &str| {
+            Err(StartError::Damaged { folder: self.folder.path().to_owned(), what: what.into() })
+        };
+        if !self.folder.database().join("CURRENT").exists() {
+            return damaged(
+                "the database is missing; if it is lost, start with a new folder and number, and \
+                 replace this node with `meridian admin replace-node`",
+            );
+        }
+        match self.folder.key()? {
+            Some(_) => Ok(()),
+            None => {
+                damaged("certificate.key is missing; copy it from another node of the universe")
+            }
+        }
+    }
+
+    /// Creates a universe with this node as the only voter of every group.
+    fn create_universe(&mut self, init: &Init) -> Result<(UniverseMap, Rocks), StartError> {
+        let founding = Founding {
+            cluster: format!("{:016x}", rand::random::<u64>()),
+            data_groups: init.groups,
+            replicas: init.replicas,
+            retention_s: init.retention.as_secs(),
+        };
+        let engine = self.open_engine()?;
+        let key = Key::from_hex(&format!(
+            "{:032x}{:032x}",
+            rand::random::<u128>(),
+            rand::random::<u128>()
+        ))
+        .map_err(|error| StartError::Invalid(error.to_string()))?;
+        self.folder.save_key(&key)?;
+        spanserver::found(&engine, (0..=init.groups).map(GroupId), &[self.me])?;
+        // Write the universe into `node.toml` last. Until then the folder belongs to no universe,
+        // and a restart repeats all steps.
+        self.folder.set_universe(&founding, true)?;
+        tracing::info!(cluster = founding.cluster, groups = init.groups, "founded a universe");
+        Ok((self.first_map(founding), engine))
+    }
+
+    /// Returns the map of a new universe, before any rows exist.
+    fn first_map(&self, founding: Founding) -> UniverseMap {
+        let members = proto::request::Members {
+            voters: [self.me].into(),
+            ..proto::request::Members::default()
+        };
+        let descriptor = |group| Descriptor { group, generation: 0, members: members.clone() };
+        let groups = (0..=founding.data_groups).map(GroupId);
+        UniverseMap {
+            version: truetime::Timestamp::MIN,
+            groups: groups.map(|group| (group, descriptor(group))).collect(),
+            nodes: BTreeMap::from([(self.me, self.info())]),
+            founding,
+            ..UniverseMap::default()
+        }
+    }
+
+    fn info(&self) -> NodeInfo {
+        NodeInfo {
+            node: self.me,
+            instance: self.folder.identity.instance.clone(),
+            address: self.advertised.clone(),
+            zone: self.config.zone.clone(),
+            state: NodeState::Active,
+            replaced_by: None,
+            host: self.host.clone(),
+            clock: self.config.clock.provider().to_owned(),
+        }
+    }
+
+    fn open_engine(&self) -> Result<Rocks, StartError> {
+        Ok(Rocks::open(&self.folder.database())?)
+    }
+
+    fn start_node(
+        &self,
+        founding: &Founding,
+        engine: Rocks,
+        certificate_key: Option<Key>,
+    ) -> Result<Arc<Node>, StartError> {
+        let mut settings =
+            Settings { seed: rand::random(), certificate_key, ..Settings::default() };
+        settings.txn.retention_ms = founding.retention_s * 1_000;
+        settings.txn.origin = Origin::Layout;
+        settings.levels.program = self.versions.max;
+        settings.levels.folder = self.folder.identity.level;
+        let groups = spanserver::hosted(&engine)?;
+        let node = Node::start(NodeConfig {
+            node: self.me,
+            groups,
+            settings,
+            engine: Arc::new(engine) as Arc<dyn Engine>,
+            clock: self.clock.clock.clone(),
+            shards: SHARDS,
+            readers: READERS,
+        })?;
+        Ok(Arc::new(node))
+    }
+
+    fn client(&self, transport: &Arc<NodeTransport>, layout: Arc<SharedLayout>) -> Client {
+        let founding = transport.map_cache.get().founding.clone();
+        let config = ClientConfig {
+            client: rand::random(),
+            seed: rand::random(),
+            retention: Duration::from_secs(founding.retention_s),
+            ..ClientConfig::default()
+        };
+        let clock = Arc::new(TokioClock::new(self.clock.clock.clone()));
+        Client::new(transport.clone(), clock, layout, config)
+    }
+
+    /// Starts the links, the service and the background tasks.
+    fn serve(
+        self,
+        inner: Arc<Inner>,
+        transport: Arc<NodeTransport>,
+        listener: TcpListener,
+        address: SocketAddr,
+        pages: Option<TcpListener>,
+        host: Option<SharedHostTime>,
+    ) -> Result<Server, StartError> {
+        let handler = Arc::new(Service { inner: inner.clone() });
+        let security = self.config.security.clone();
+        let links = Links::new(
+            self.hello(&inner),
+            security.clone(),
+            handler.clone(),
+            inner.faults.clone(),
+            LinksConfig { seed: rand::random(), ..LinksConfig::default() },
+        );
+        inner.node.connect_over(Arc::new(LinkOutbound(links.clone())));
+        let _ = inner.links.set(links.clone());
+        links.set_peers(inner.map_cache.peers());
+        let limit = inner.connections.clone();
+        let service = rpc::Server::start_limited(listener, security, handler, links.clone(), limit)
+            .map_err(StartError::io("serving"))?;
+        let http = pages.as_ref().and_then(|pages| pages.local_addr().ok());
+        let (stop_http, http_stopped) = oneshot::channel::<()>();
+        let (expelled, is_expelled) = watch::channel(None);
+        let mut tasks = vec![
+            tokio::spawn(driver::run(inner.root.clone())),
+            tokio::spawn(audit::audit(inner.root.clone())),
+            tokio::spawn(update_locations(inner.clone(), links.clone())),
+            tokio::spawn(inner.map_cache.clone().save_changes()),
+            tokio::spawn(measure_health(inner.clone())),
+            tokio::spawn(follow_voters(inner.clone())),
+            tokio::spawn(drain_while_marked(inner.clone(), links)),
+            tokio::spawn(keep_level(inner.root.clone())),
+        ];
+        let heartbeat = HeartbeatSender {
+            node: inner.node.clone(),
+            root: inner.root.clone(),
+            map_cache: inner.map_cache.clone(),
+            transport,
+            info: self.info(),
+            join_addresses: self.join_addresses(),
+            stopping: inner.stopping.clone(),
+            expelled,
+        };
+        tasks.push(tokio::spawn(heartbeat.run()));
+        if self.folder.identity.founder {
+            tasks.push(tokio::spawn(write_first_map(inner.root.clone(), inner.map_cache.get())));
+        }
+        if let Some(pages) = pages {
+            let stopped = async move { drop(http_stopped.await) };
+            let observed = inner.clone();
+            tasks.push(tokio::spawn(async move {
+                if let Err(error) = http::serve(pages, observed, stopped).await {
+                    tracing::error!(%error, "the pages for metrics and health have failed");
+                }
+            }));
+        }
+        Ok(Server {
+            inner,
+            service: Some(service),
+            address,
+            http,
+            expelled: is_expelled,
+            tasks,
+            stop_http: Some(stop_http),
+            _folder: self.folder,
+            _host: host,
+        })
+    }
+
+    fn hello(&self, inner: &Inner) -> Hello {
+        let info = self.info();
+        Hello {
+            cluster: inner.map_cache.get().founding.cluster.clone(),
+            node: self.me,
+            instance: info.instance,
+            versions: self.versions,
+            address: info.address,
+            host: info.host,
+            clock: info.clock,
+        }
+    }
+}
+
+/// Sends the node's messages to other nodes over links.
+struct LinkOutbound(Links);
+
+impl Outbound for LinkOutbound {
+    fn send(&self, to: NodeId, message: Message) {
+        self.0.tell(to, &message, message.overtakes());
+    }
+}
+
+async fn listen(address: &str) -> Result<TcpListener, StartError> {
+    TcpListener::bind(address)
+        .await
+        .map_err(|source| StartError::Listen { address: address.to_owned(), source })
+}
