@@ -2,6 +2,7 @@
 
 use super::map_cache::{MapCache, present};
 use super::wire::Wire;
+use crate::ConnectError;
 use futures::future::{BoxFuture, FutureExt};
 use proto::Error;
 use proto::control::{ControlReply, ControlRequest};
@@ -78,9 +79,9 @@ impl ClockUpdater {
     /// Asks the nodes for the time, so that the clock gets its first bound.
     ///
     /// # Errors
-    /// No node has a bound. The error message lists their responses.
-    pub async fn get_first_bound(&mut self) -> Result<(), String> {
-        self.update(FIRST_TIMEOUT).await?;
+    /// No node has a bound, or none can be reached. The error lists their responses.
+    pub async fn get_first_bound(&mut self) -> Result<(), ConnectError> {
+        self.update(FIRST_TIMEOUT).await.map_err(no_bound)?;
         for _ in 1..FIRST_REQUESTS {
             // Ignore errors, because the first answer already gave a bound. The other requests only
             // serve to narrow ε: they are faster, because the connection is now open.
@@ -104,23 +105,23 @@ impl ClockUpdater {
     }
 
     /// Asks the nodes in turn until one answers, each at most once.
-    async fn update(&mut self, within: Duration) -> Result<(), String> {
+    async fn update(&mut self, within: Duration) -> Result<(), Vec<(Target, CallError)>> {
         let map = self.map.get();
         let nodes: Vec<_> =
             present(&map).map(|info| Target::node(info.node, &info.address)).collect();
-        let mut reasons = Vec::new();
+        let mut failures = Vec::new();
         for _ in 0..nodes.len() {
             let to = nodes[self.turn % nodes.len()].clone();
             match self.update_from(&to, within).await {
                 Ok(()) => return Ok(()),
-                Err(reason) => reasons.push(format!("{to}: {reason}")),
+                Err(error) => failures.push((to, error)),
             }
             self.turn = self.turn.wrapping_add(1);
         }
-        Err(reasons.join("; "))
+        Err(failures)
     }
 
-    async fn update_from(&self, to: &Target, within: Duration) -> Result<(), String> {
+    async fn update_from(&self, to: &Target, within: Duration) -> Result<(), CallError> {
         let name = to.node.map_or_else(|| to.address.clone(), |node| node.to_string());
         let request = self.clock.ask();
         match self.wire.control(to.clone(), ControlRequest::Now, within).await {
@@ -128,11 +129,26 @@ impl ClockUpdater {
                 self.clock.take(request, &name, interval);
                 Ok(())
             }
-            Ok(_) => Err("unexpected answer".into()),
-            Err(CallError::Refused(error)) => Err(error.to_string()),
-            Err(CallError::Unreachable { reason, .. } | CallError::Lost { reason, .. }) => {
-                Err(reason)
-            }
+            Ok(_) => Err(Error::InvalidArgument("unexpected answer".into()).into()),
+            Err(error) => Err(error),
         }
     }
+}
+
+/// Explains why no node has told the time. The client has its map from an address that works, so
+/// if it reaches no node, it cannot use the addresses that the nodes advertise.
+fn no_bound(failures: Vec<(Target, CallError)>) -> ConnectError {
+    let reason = |error: &CallError| match error {
+        CallError::Refused(error) => error.to_string(),
+        CallError::Unreachable { reason, .. } | CallError::Lost { reason, .. } => reason.clone(),
+    };
+    if failures.iter().any(|(_, error)| matches!(error, CallError::Refused(_))) {
+        let all = failures.iter().map(|(to, error)| format!("{to}: {}", reason(error)));
+        return ConnectError::NoTime(all.collect::<Vec<String>>().join("; "));
+    }
+    let advice = "a node advertises this address, and clients must reach it; see --advertise";
+    let tried = failures
+        .into_iter()
+        .map(|(to, error)| (to.address, format!("{} ({advice})", reason(&error))));
+    ConnectError::Unreachable { tried: tried.collect() }
 }

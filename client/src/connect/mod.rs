@@ -131,7 +131,7 @@ impl Cluster {
                 let clock = Nodes::new(NodesConfig::default());
                 let mut updater =
                     ClockUpdater::new(wire.clone(), map.clone(), clock.clone(), used.clone());
-                updater.get_first_bound().await.map_err(ConnectError::NoTime)?;
+                updater.get_first_bound().await?;
                 tasks.0.push(tokio::spawn(updater.run()));
                 TrueTime::new(clock)
             }

@@ -233,6 +233,20 @@ async fn connection_errors_have_a_reason_and_a_hint() {
     assert!(error.to_string().contains("its masters are silent"), "T5: {error}");
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn an_advertised_address_that_cannot_be_reached_is_named() {
+    let (forwarded, unused) = (TestCluster::build("00aa", 1, None).await, unused_address().await);
+    let mut map = forwarded.map("00aa", 2);
+    map.nodes.values_mut().for_each(|info| info.address.clone_from(&unused));
+    forwarded.set_map(&map);
+    let error = refused(&[&forwarded.addresses[0]]).await;
+    assert!(
+        matches!(&error, ConnectError::Unreachable { tried } if tried[0].0 == unused),
+        "{error}"
+    );
+    assert!(error.to_string().contains("--advertise"), "{error}");
+}
+
 #[test]
 fn certificate_errors_have_their_own_hint() {
     let tried = vec![("h:1".to_owned(), "its certificate has expired".to_owned())];
