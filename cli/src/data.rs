@@ -4,6 +4,7 @@ use crate::clock::Clocks;
 use crate::exit::Exit;
 use clap::Args;
 use client::{Builder, OpenError, Universe};
+use spanserver::storage::StorageError;
 use std::path::{Path, PathBuf};
 
 /// The flags that select an in-process universe.
@@ -67,5 +68,9 @@ pub fn check_exists(folder: &Path) -> Result<(), Exit> {
 /// Converts an error from [`Builder::open`], and adds its hint.
 pub fn refused(error: OpenError) -> Exit {
     let hint = error.hint().map_or(String::new(), |hint| format!("\nHint: {hint}"));
-    Exit::failed(format!("{error}{hint}"))
+    let text = format!("{error}{hint}");
+    match error {
+        OpenError::Storage(StorageError::Full(_)) => Exit::Disk(text),
+        _ => Exit::Failed(text),
+    }
 }

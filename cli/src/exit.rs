@@ -11,6 +11,8 @@ pub enum Exit {
     Failed(String),
     /// Code 2: the command line is wrong.
     Usage(String),
+    /// Code 74: a disk is full or has failed.
+    Disk(String),
     /// Code 130: Ctrl-C. The message says how much work was completed, and may be empty.
     Interrupted(String),
 }
@@ -31,6 +33,7 @@ impl Exit {
         let (code, message) = match self {
             Exit::Failed(message) => (1, message),
             Exit::Usage(message) => (2, message),
+            Exit::Disk(message) => (74, message),
             Exit::Interrupted(message) => (130, message),
         };
         if !message.is_empty() {

@@ -268,7 +268,9 @@ impl Shell {
             // `\q` ends only the included script, not the shell.
             Ok(_) => Ok(Next::Continue),
             Err(Exit::Interrupted(_)) => Err(ShellError::Interrupted),
-            Err(Exit::Failed(message) | Exit::Usage(message)) => Err(ShellError::command(message)),
+            Err(Exit::Failed(message) | Exit::Usage(message) | Exit::Disk(message)) => {
+                Err(ShellError::command(message))
+            }
         }
     }
 

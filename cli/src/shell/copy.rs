@@ -58,7 +58,9 @@ pub async fn run(shell: &mut Shell, argument: &str) -> Result<(), ShellError> {
             eprintln!("{message}");
             ShellError::Interrupted
         }
-        Exit::Failed(message) | Exit::Usage(message) => ShellError::command(message),
+        Exit::Failed(message) | Exit::Usage(message) | Exit::Disk(message) => {
+            ShellError::command(message)
+        }
     })
 }
 

@@ -191,3 +191,17 @@ fn a_disk_is_full() {
     cluster.run(3);
     judge(&mut cluster, load, &fault);
 }
+
+#[test]
+fn a_start_on_a_full_disk_has_the_exit_code_of_a_disk_failure() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let Some(disk) = SmallDisk::mount(&folder.path().join("small")) else {
+        return println!("skipped: only root may mount a tmpfs");
+    };
+    disk.fill();
+    let server = ["server", "--node=1", "--init", "--listen=127.0.0.1:0", "--http=off"];
+    for words in [&server[..], &["sql", "-e", "SELECT 1"]] {
+        let ended = run(meridian().args(words).arg("--data").arg(disk.0.join(words[0])));
+        assert_eq!(ended.code, Some(EXIT_DISK), "{ended:?}");
+    }
+}
