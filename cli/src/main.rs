@@ -58,6 +58,7 @@ mod output;
 mod shell;
 mod target;
 mod temporary;
+mod threads;
 
 use clap::{CommandFactory, Parser, Subcommand};
 use exit::Exit;
@@ -191,18 +192,7 @@ fn main() -> ExitCode {
     }
 }
 
-/// The stack size of each thread, in bytes. A query may need 3 MiB while it runs. With the default
-/// stack of 2 MiB, a thread would have to allocate another stack for each query.
-const STACK_BYTES: usize = 8 << 20;
-
 /// Runs a command on a new runtime. Tasks that are still running when the command ends are dropped.
 fn block_on(command: impl Future<Output = Result<(), Exit>>) -> Result<(), Exit> {
-    let runtime = tokio::runtime::Builder::new_multi_thread()
-        .enable_all()
-        .thread_stack_size(STACK_BYTES)
-        .build()
-        .map_err(|error| Exit::failed(format!("cannot start the runtime: {error}")))?;
-    let result = runtime.block_on(command);
-    runtime.shutdown_background();
-    result
+    threads::Threads::new("worker")?.handle().block_on(command)
 }

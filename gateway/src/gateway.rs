@@ -6,7 +6,9 @@ use crate::faults::Faults;
 use crate::names::DatabaseName;
 use crate::registry::Registry;
 use crate::sessions::{Named, Sessions};
+use crate::stop::Stop;
 use crate::transactions::Transactions;
+use crate::web_pages::WebPages;
 use sql::{Database, Databases};
 use std::sync::Arc;
 use tables::encoding::Prefix;
@@ -22,6 +24,10 @@ pub struct Gateway {
     pub(crate) faults: Option<Arc<Faults>>,
     /// The task that deletes expired backups holds this lock.
     pub(crate) cleaner: Arc<tokio::sync::Mutex<()>>,
+    pub(crate) stop: Arc<Stop>,
+    pub(crate) web_pages: Arc<WebPages>,
+    /// The runtime for SQL statements, if it is not that of the connections.
+    pub(crate) statements: Option<tokio::runtime::Handle>,
 }
 
 /// A request's session and its database.
@@ -49,6 +55,9 @@ impl Gateway {
             transactions: Arc::new(Transactions::new()),
             faults: None,
             cleaner: Arc::default(),
+            stop: Arc::default(),
+            web_pages: Arc::default(),
+            statements: None,
         }
     }
 

@@ -16,6 +16,8 @@
 //! - `results`, `chunks`: results as streams that a client can resume.
 //! - `registry`: maps names in the API to databases of the universe.
 //! - `rest`, `body`, `json`: the same services for clients that speak HTTP/1.1 and JSON.
+//! - `kinds`, `stop`: the calls that a stopping server finishes, and those that it refuses.
+//! - `web_pages`: refuses the requests that a browser sends for a foreign page.
 //! - `refused`: calls that Meridian does not support.
 //! - `filter`, `pages`: list filtering and pagination.
 //! - `faults`: errors and delays on demand, for testing applications.
@@ -38,6 +40,7 @@ mod faults;
 mod filter;
 mod gateway;
 mod json;
+mod kinds;
 mod names;
 mod pages;
 mod protos;
@@ -48,9 +51,12 @@ mod results;
 mod server;
 mod services;
 mod sessions;
+mod stop;
 mod structs;
 mod tags;
 mod transactions;
+mod web_pages;
 
 pub use faults::Faults;
 pub use gateway::Gateway;
+pub use web_pages::Origin;

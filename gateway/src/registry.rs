@@ -10,6 +10,7 @@
 //! | `projects/P/instances/I/databases/D` | the name in the universe | the `Database` message |
 //! | `projects/P/instances/I/backups/B` | the name of its copy in the universe | see `admin::backups` |
 //! | `…/operations/O` | while it runs: when its server last reported | the `Operation` message |
+//! | `stopped/PROCESS` | | see `transactions::outcomes` |
 //!
 //! The row of a database that is being restored has no target. A database that was created outside
 //! the API, for example with `CREATE DATABASE`, belongs to the [`DEFAULT_INSTANCE`] instance in

@@ -18,11 +18,11 @@ use axum::body::{Body, Bytes};
 use axum::extract::State;
 use axum::http::{Method, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
+use futures::stream::BoxStream;
 use futures::{Stream, StreamExt, stream};
 use prost::Message;
 use serde_json::{Map, Value, json};
 use std::convert::Infallible;
-use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Code, Request, Status};
 
 /// The routes for all services.
@@ -37,6 +37,14 @@ async fn answer(State(gateway): State<Gateway>, method: Method, uri: Uri, body: 
         Call { gateway, form, resource, query: query(&uri), body }.answer().await
     };
     answered.await.unwrap_or_else(|status| error(&status))
+}
+
+/// Returns the verb of a request about sessions, such as `commit`, or an empty text if it has no
+/// verb. Returns `None` for any other request.
+pub(crate) fn session_verb(request: &axum::extract::Request) -> Option<String> {
+    let (form, _) = target(request.method(), &decoded(request.uri().path())).ok()?;
+    let rest = form.split_once(' ')?.1.strip_prefix("sessions")?;
+    Some(rest.split_once(':').map_or("", |(_, verb)| verb).to_owned())
 }
 
 /// Splits a path. Returns the request's form, such as `GET databases`, `PATCH databases/*` or
@@ -202,17 +210,17 @@ impl Call {
             "POST sessions/*:executeStreamingSql" => {
                 let request = self.read("google.spanner.v1.ExecuteSqlRequest", "session", None)?;
                 let rows = self.gateway.execute_streaming_sql(Request::new(request)).await?;
-                self.stream(rows.into_inner(), ROWS).await
+                self.stream(self.gateway.stop.cut(rows.into_inner()).boxed(), ROWS).await
             }
             "POST sessions/*:streamingRead" => {
                 let request = self.read("google.spanner.v1.ReadRequest", "session", None)?;
                 let rows = self.gateway.streaming_read(Request::new(request)).await?;
-                self.stream(rows.into_inner(), ROWS).await
+                self.stream(self.gateway.stop.cut(rows.into_inner()).boxed(), ROWS).await
             }
             "POST sessions/*:batchWrite" => {
                 let request = self.read("google.spanner.v1.BatchWriteRequest", "session", None)?;
                 let results = self.gateway.batch_write(Request::new(request)).await?;
-                self.stream(results.into_inner(), WRITTEN).await
+                self.stream(results.into_inner().boxed(), WRITTEN).await
             }
             _ => self.answer_whole().await,
         }
@@ -222,7 +230,7 @@ impl Call {
     /// fails.
     async fn stream<M: Message + 'static>(
         &self,
-        mut messages: ReceiverStream<Result<M, Status>>,
+        mut messages: BoxStream<'static, Result<M, Status>>,
         kind: &'static str,
     ) -> Result<Response, Status> {
         let first = messages.next().await.transpose()?;

@@ -3,24 +3,32 @@
 use crate::Gateway;
 use crate::failure;
 use crate::faults::FaultService;
+use crate::kinds::CallKind;
 use crate::refused;
 use crate::rest;
 use crate::services::database_admin_server::DatabaseAdminServer;
 use crate::services::instance_admin_server::InstanceAdminServer;
 use crate::services::operations_server::OperationsServer;
 use crate::services::spanner_server::SpannerServer;
+use crate::stop;
+use crate::web_pages::{self, Origin};
 use axum::Router;
 use axum::body::Body;
-use axum::extract::Request;
+use axum::extract::{Request, State};
+use axum::http::HeaderMap;
 use axum::http::header::CONTENT_TYPE;
-use axum::middleware::{Next, from_fn};
+use axum::middleware::{Next, from_fn, from_fn_with_state};
 use axum::response::Response;
 use futures::Stream;
 use std::future::Future;
 use std::io;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpListener;
+use tokio::runtime::Handle;
+use tokio::task::JoinSet;
+use tonic::Status;
 use tonic::codec::CompressionEncoding;
 use tonic::service::Routes;
 use tonic::transport::server::{Connected, TcpIncoming};
@@ -46,6 +54,29 @@ macro_rules! service {
 }
 
 impl Gateway {
+    /// Accepts the requests that a browser sends for web pages of these origins. Requests of all
+    /// other pages fail with `PERMISSION_DENIED`.
+    #[must_use]
+    pub fn with_origins(mut self, origins: Vec<Origin>) -> Gateway {
+        Arc::make_mut(&mut self.web_pages).allowed = origins;
+        self
+    }
+
+    /// Refuses JSON requests whose `Host` is a public name, unless an allowed origin has that name.
+    /// Use this for a port on loopback, which such a name reaches only through DNS rebinding.
+    #[must_use]
+    pub fn with_local_names_only(mut self) -> Gateway {
+        Arc::make_mut(&mut self.web_pages).is_local = true;
+        self
+    }
+
+    /// Runs SQL statements on another runtime, so that long ones do not delay other calls.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_statements_on(self, runtime: Handle) -> Gateway {
+        Gateway { statements: Some(runtime), ..self }
+    }
+
     /// Serves connections from a listener until `stop` completes, and then waits for calls in
     /// progress. Clients can use gRPC, or JSON over HTTP.
     ///
@@ -81,8 +112,13 @@ impl Gateway {
             .add_service(service!(DatabaseAdminServer, self))
             .add_service(service!(InstanceAdminServer, self))
             .add_service(service!(OperationsServer, self));
-        let routes =
-            Routes::from(with_refusals::<C::ConnectInfo>(routes.into_axum_router(), refusal));
+        // A request passes the layers from the last to the first.
+        let router = routes
+            .into_axum_router()
+            .layer(from_fn_with_state(self.statements.clone(), run_statements_apart))
+            .layer(from_fn_with_state(self.stop.clone(), stop::guard))
+            .layer(from_fn_with_state(self.web_pages.clone(), web_pages::guard));
+        let routes = Routes::from(with_refusals::<C::ConnectInfo>(router, refusal));
         let served = tonic::transport::Server::builder()
             .accept_http1(true)
             .http2_keepalive_interval(Some(PING_EVERY))
@@ -104,7 +140,8 @@ fn with_refusals<I: Send + Sync + 'static>(
 ) -> Router {
     router.layer(from_fn(move |request: Request, next: Next| {
         let reason = request.extensions().get::<I>().and_then(refusal);
-        let refused = reason.map(|reason| refuse(&request, reason));
+        let refused =
+            reason.map(|reason| refuse(is_grpc(request.headers()), failure::overloaded(reason)));
         async move {
             match refused {
                 Some(response) => response,
@@ -114,13 +151,35 @@ fn with_refusals<I: Send + Sync + 'static>(
     }))
 }
 
-/// Returns the error response for an overloaded server, as gRPC or as JSON to match the request.
-fn refuse(request: &Request, reason: &str) -> Response {
-    let status = failure::overloaded(reason);
-    let kind = request.headers().get(CONTENT_TYPE);
-    if kind.is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc")) {
-        status.into_http::<Body>()
-    } else {
-        rest::error(&status)
+/// Runs a call with SQL on the runtime for statements. The tasks that it starts run there too.
+async fn run_statements_apart(
+    State(runtime): State<Option<Handle>>,
+    request: Request,
+    next: Next,
+) -> Response {
+    let Some(runtime) = runtime.filter(|_| CallKind::of(&request) == CallKind::Statement) else {
+        return next.run(request).await;
+    };
+    let is_grpc = is_grpc(request.headers());
+    // Dropping the set cancels the call, as if it ran in this task.
+    let mut call = JoinSet::new();
+    call.spawn_on(next.run(request), &runtime);
+    match call.join_next().await {
+        Some(Ok(response)) => response,
+        Some(Err(error)) if error.is_panic() => {
+            refuse(is_grpc, Status::internal("The request failed"))
+        }
+        _ => refuse(is_grpc, stop::stopping()),
     }
+}
+
+/// Whether a request with these headers is a gRPC call.
+pub(crate) fn is_grpc(headers: &HeaderMap) -> bool {
+    let kind = headers.get(CONTENT_TYPE);
+    kind.is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc"))
+}
+
+/// Returns an error response, as gRPC or as JSON.
+pub(crate) fn refuse(is_grpc: bool, status: Status) -> Response {
+    if is_grpc { status.into_http::<Body>() } else { rest::error(&status) }
 }

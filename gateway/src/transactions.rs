@@ -11,6 +11,8 @@
 //! roll back either, so this module ends any transaction that is unused for [`IDLE_MAX`]. It does
 //! so sooner if another transaction in the same database is waiting.
 
+pub(crate) mod outcomes;
+
 use crate::failure::{self, Request};
 use bytes::Bytes;
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::{ExecuteBatchDmlResponse, ResultSet};
@@ -20,7 +22,7 @@ use sql::{Database, ErrorKind, SqlError, Transaction};
 use std::collections::{BTreeMap, VecDeque};
 use std::future::Future;
 use std::pin::pin;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tables::encoding::Prefix;
@@ -61,6 +63,8 @@ pub(crate) struct Transactions {
     /// Distinguishes this process's ids from those of other processes.
     process: u64,
     next: AtomicU64,
+    /// Whether new transactions are refused.
+    is_stopping: AtomicBool,
     known: Mutex<BTreeMap<u64, Arc<Open>>>,
     /// The last transaction of each regular session.
     last: Mutex<BTreeMap<String, u64>>,
@@ -154,6 +158,7 @@ impl Transactions {
         Transactions {
             process: rand::random(),
             next: AtomicU64::new(1),
+            is_stopping: AtomicBool::new(false),
             known: Mutex::default(),
             last: Mutex::default(),
             commits: Arc::default(),
@@ -169,6 +174,9 @@ impl Transactions {
         previous: &Bytes,
         session: Option<&str>,
     ) -> Result<Arc<Open>, Status> {
+        if self.is_stopping.load(Ordering::Relaxed) {
+            return Err(crate::stop::stopping());
+        }
         let number = self.next.fetch_add(1, Ordering::Relaxed);
         let before = session.and_then(|name| self.last.lock().insert(name.to_owned(), number));
         let before = before.and_then(|number| self.known.lock().get(&number).cloned());

@@ -48,6 +48,7 @@ use std::error::Error as _;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 use thiserror::Error;
+use tokio::runtime::Handle;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 use tonic::{Code, Status};
@@ -112,6 +113,8 @@ struct Inner {
     /// This process's universe, once it is known.
     cluster: OnceLock<String>,
     trace_context: OnceLock<TraceContext>,
+    /// The runtime that serves the connections, if it is not that of the first caller.
+    runtime: OnceLock<Handle>,
     faults: Arc<Faults>,
     targets: Targets,
     /// The connections for requests that are too large for a frame.
@@ -180,9 +183,18 @@ impl Connections {
     ) -> Connections {
         let (targets, large) = (Mutex::default(), Mutex::default());
         let (cluster, rng) = (OnceLock::new(), Mutex::new(SmallRng::seed_from_u64(seed)));
-        let trace_context = OnceLock::new();
-        let inner =
-            Inner { security, versions, cluster, trace_context, faults, targets, large, rng };
+        let (trace_context, runtime) = (OnceLock::new(), OnceLock::new());
+        let inner = Inner {
+            security,
+            versions,
+            cluster,
+            trace_context,
+            runtime,
+            faults,
+            targets,
+            large,
+            rng,
+        };
         Connections { inner: Arc::new(inner) }
     }
 
@@ -201,6 +213,13 @@ impl Connections {
     /// Restricts requests to servers in the given universe. The universe cannot be changed later.
     pub fn belong_to(&self, cluster: &str) {
         let _ = self.inner.cluster.set(cluster.to_owned());
+    }
+
+    /// Serves all later connections on `runtime`. Otherwise each connection runs on the runtime of
+    /// the call that opens it, and stalls for all callers while that runtime is busy.
+    #[doc(hidden)]
+    pub fn run_on(&self, runtime: Handle) {
+        let _ = self.inner.runtime.set(runtime);
     }
 
     /// Attaches a trace context to group requests. `context` is called in the caller's span each
@@ -477,7 +496,8 @@ impl Inner {
     ) -> watch::Receiver<Option<Result<Dialled<Client>, String>>> {
         let (done, outcome) = watch::channel(None);
         let inner = self.clone();
-        tokio::spawn(async move {
+        let runtime = self.runtime.get().cloned().unwrap_or_else(Handle::current);
+        runtime.spawn(async move {
             let is_for_large = entry.is_for_large;
             let dialled = dial_for_calls(&to, &inner.security, is_for_large, DIAL_WITHIN).await;
             inner.finish(&entry, &dialled);

@@ -11,7 +11,11 @@ mod emulator;
 mod plain;
 #[path = "spanner/protos.rs"]
 mod protos;
+#[path = "spanner/servers.rs"]
+mod servers;
 mod support;
+#[path = "spanner/web_pages.rs"]
+mod web_pages;
 
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::mutation::{Operation, Write as Rows};
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::spanner_client::SpannerClient;

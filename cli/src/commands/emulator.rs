@@ -4,9 +4,10 @@ use crate::data;
 use crate::exit::Exit;
 use crate::interrupt;
 use crate::temporary::TemporaryFolder;
+use crate::threads::Threads;
 use clap::Args;
 use client::Universe;
-use gateway::{Faults, Gateway};
+use gateway::{Faults, Gateway, Origin};
 use rpc::{Caller, ConnectionLimit, Security};
 use std::io::Write;
 use std::path::PathBuf;
@@ -70,6 +71,10 @@ pub struct Arguments {
     /// Inject the fault that a request names in its `x-meridian-fault` header.
     #[arg(long)]
     allow_fault_headers: bool,
+    /// Allow web pages of these origins, such as `http://localhost:3000`, to read and change all
+    /// data; may be repeated.
+    #[arg(long, value_name = "URL", value_delimiter = ',')]
+    allow_origin: Vec<Origin>,
 }
 
 /// Runs the command.
@@ -105,7 +110,13 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
         }
     };
     let universe = Universe::open(&folder).await.map_err(data::refused)?;
-    let mut gateway = Gateway::new(universe.databases().clone());
+    let threads = Threads::for_statements()?;
+    let mut gateway = Gateway::new(universe.databases().clone())
+        .with_origins(arguments.allow_origin)
+        .with_statements_on(threads.handle().clone());
+    if listener.local_addr().map_err(Exit::failed)?.ip().is_loopback() {
+        gateway = gateway.with_local_names_only();
+    }
     if let Some(faults) = faults {
         log_faults()?;
         gateway = gateway.with_faults(faults);

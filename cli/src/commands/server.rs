@@ -2,9 +2,10 @@
 //!
 //! Settings come from flags, environment variables and a file ([`sources`]). A single table lists
 //! all settings ([`fields`]). [`settings`] parses and checks them, and [`print`](mod@print)
-//! displays them. [`lifecycle`] starts the node, reports when it is ready, and stops it. [`logs`]
-//! formats the node's log.
+//! displays them. [`lifecycle`] starts the node, reports when it is ready, and stops it. [`api`]
+//! serves the Cloud Spanner API. [`logs`] formats the node's log.
 
+mod api;
 mod fields;
 mod lifecycle;
 mod logs;
@@ -34,10 +35,11 @@ receive replicas as nodes join, spread over zones. After a restart, a node finds
 data folder: start it with the same flags. --init has no effect on the folder of a node. A folder
 belongs to one node number of one universe, and is refused for any other.
 
-When the node serves, it prints one line to standard output: `ready: n1 at HOST:PORT, http
-HOST:PORT`. The log goes to standard error. On SIGTERM or Ctrl-C, the node hands over its
-leaderships for at most --drain-seconds, then exits with code 0. A second signal ends it at once
-with code 130. Acknowledged commits are safe in both cases.
+When the node is ready, it prints one line to standard output: `ready: n1 at HOST:PORT, http
+HOST:PORT`. The log goes to standard error. On SIGTERM or Ctrl-C, the node lets the open
+transactions of --spanner-listen end and hands over its leaderships, for about --drain-seconds at
+most. Then it exits with code 0. A second signal ends it at once with code 130. Acknowledged commits
+are safe in both cases.
 
 Examples:
   Run three nodes on this host, each in its own terminal:

@@ -99,6 +99,8 @@ impl Start {
         let security = self.config.security.clone();
         let connections =
             Connections::speaking(self.versions, security, faults.clone(), rand::random());
+        // Heartbeats share the connections with statements, which may run on another runtime.
+        connections.run_on(tokio::runtime::Handle::current());
         let (map, engine) = self.open_universe(&connections).await?;
         connections.belong_to(&map.founding.cluster);
         let key = self.folder.key()?;

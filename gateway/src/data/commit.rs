@@ -5,6 +5,7 @@ use super::read::spans;
 use crate::convert;
 use crate::failure::{self, Request};
 use crate::gateway::{Gateway, Session};
+use crate::transactions::outcomes::stored_commit;
 use crate::transactions::{Committed, must_run_again};
 use bytes::Bytes;
 use googleapis_tonic_google_spanner_v1::google::spanner::v1 as api;
@@ -109,6 +110,10 @@ async fn commit_open(
 ) -> Result<Committed, Status> {
     let transactions = &gateway.transactions;
     if transactions.is_foreign(id) {
+        let stored = stored_commit(&gateway.registry, session.database.prefix(), id).await?;
+        if let Some(committed) = stored {
+            return Ok(committed);
+        }
         // This process did not begin the transaction. An earlier attempt may have committed it
         // before the server that ran it stopped. The attempt number in the request's metadata
         // cannot rule this out, because some clients restart the count at 1 after an error. Return

@@ -208,6 +208,22 @@ impl Process {
         self.child.stdin.take()
     }
 
+    /// The process id.
+    pub fn id(&self) -> u32 {
+        self.child.id()
+    }
+
+    /// Sends SIGTERM.
+    pub fn terminate(&self) {
+        let sent = Command::new("kill").args(["-TERM", &self.id().to_string()]).status();
+        assert!(sent.is_ok_and(|status| status.success()), "it can be signalled");
+    }
+
+    /// Waits until the process exits, and returns its exit code.
+    pub fn wait(mut self) -> Option<i32> {
+        self.child.wait().expect("it is ours to wait for").code()
+    }
+
     /// Sends Ctrl-C, and returns the remaining output and the exit code.
     pub fn interrupt(mut self) -> (Vec<String>, Option<i32>) {
         let id = self.child.id().to_string();

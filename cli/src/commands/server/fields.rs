@@ -159,6 +159,15 @@ pub const FIELDS: &[Field] = &[
                read and change all data",
     },
     Field {
+        name: "allow-origin",
+        placeholder: "URL,…",
+        kind: List,
+        default: None,
+        heading: SECURITY,
+        help: "Allow web pages of these origins, such as http://localhost:3000, to use \
+               --spanner-listen; they can read and change all data",
+    },
+    Field {
         name: "allow-faults",
         placeholder: "",
         kind: Switch,
@@ -254,7 +263,7 @@ pub const FIELDS: &[Field] = &[
         kind: Number,
         default: Some("15"),
         heading: WATCHING,
-        help: "Hand over leaderships for at most this many seconds before stopping",
+        help: "Finish transactions and hand over leaderships for this many seconds before stopping",
     },
 ];
 

@@ -1,19 +1,20 @@
 //! Runs a server from startup to shutdown.
 
+use super::api::{Api, Port};
 use super::settings::Settings;
 use crate::exit::Exit;
 use crate::interrupt;
+use crate::threads::Threads;
 use cluster::{Server, StartError};
 use gateway::Gateway;
-use rpc::security::{Security, SecurityError};
-use rpc::{Caller, ConnectionLimit};
+use rpc::security::SecurityError;
+use spanserver::storage::StorageError;
 use sql::{Databases, Options, SqlError};
 use std::future::pending;
 use std::io::{self, Read, Write};
 use std::process;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::net::TcpListener;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::time::{Instant, sleep};
 use tracing::{info, warn};
@@ -24,6 +25,8 @@ const LOG: &str = "server";
 const POLL_EVERY: Duration = Duration::from_millis(20);
 /// How often to log why the server is not ready yet.
 const LOG_EVERY: Duration = Duration::from_secs(5);
+/// The longest time that open transactions get to end after a signal.
+const GRACE_MAX: Duration = Duration::from_secs(5);
 
 /// Runs a server until a signal stops it.
 ///
@@ -38,15 +41,17 @@ pub async fn run_until_stopped(settings: Settings, until_stdin_closes: bool) -> 
     let mut ends = StopEvents::listen(until_stdin_closes)?;
     let (node, drain) = (settings.node, settings.drain);
     let spanner_listen = settings.spanner_listen.clone();
+    let origins = settings.allow_origin.clone();
     let config = settings.config()?;
     let (security, insecure) = (config.security.clone(), config.insecure);
+    let port = spanner_listen.map(|address| Port { address, security, insecure });
     if config.insecure {
         let listen = &config.listen;
         warn!(target: LOG, "--insecure: every host that reaches {listen} can change all data");
     }
     let faults = config.allow_faults;
     let server = tokio::select! {
-        started = Server::start(config) => started.map_err(refused)?,
+        started = Server::start_unready(config, "the node has not opened all its ports") => started.map_err(refused)?,
         end = ends.next() => {
             info!(target: LOG, "{end}: stopped before the start was complete");
             return Ok(());
@@ -56,21 +61,24 @@ pub async fn run_until_stopped(settings: Settings, until_stdin_closes: bool) -> 
     if faults {
         warn!(target: LOG, "--allow-faults: clients can inject network and clock faults");
     }
+    let statements = Threads::for_statements()?;
     let databases = databases(&server);
+    let gateway = Gateway::new(databases.clone()).with_origins(origins);
+    let gateway = gateway.with_statements_on(statements.handle().clone());
+    let mut api = None;
     let serving = async {
-        serve(node, &server).await;
-        let spanner = async {
-            match &spanner_listen {
-                Some(address) => {
-                    let limit = server.connection_limit();
-                    serve_spanner(address, security, insecure, limit, databases.clone()).await
-                }
-                None => pending().await,
-            }
-        };
-        tokio::select! {
-            failed = spanner => Err(failed),
-            () = databases.work() => Ok(pending::<StopReason>().await),
+        wait_until(&server, Server::can_serve).await;
+        statements.handle().spawn(async move { databases.work().await });
+        if let Some(port) = port {
+            let open = api.insert(Api::open(port, gateway, server.connection_limit()).await?);
+            info!(target: LOG, "serving the API of Cloud Spanner on {}", open.address);
+        }
+        server.set_unready(None);
+        wait_until(&server, |server| server.ready().ready).await;
+        print_ready(node, &server);
+        match &mut api {
+            Some(api) => Err(api.failed().await),
+            None => pending::<Result<StopReason, Exit>>().await,
         }
     };
     let end = tokio::select! {
@@ -84,11 +92,23 @@ pub async fn run_until_stopped(settings: Settings, until_stdin_closes: bool) -> 
     info!(target: LOG, "{end}: stopping");
     if end != StopReason::Orphaned {
         tokio::spawn(end_at_once(ends));
-        hand_over(&server, drain).await;
+        let left = stop_api(&server, api, drain).await;
+        drop(statements);
+        hand_over(&server, left).await;
     }
     server.stop().await;
     info!(target: LOG, "stopped");
     Ok(())
+}
+
+/// Ends the calls and transactions of the Cloud Spanner API. This comes before the hand-over,
+/// because a group's locks are lost with its leader. Returns the part of `limit` that is left.
+async fn stop_api(server: &Server, api: Option<Api>, limit: Duration) -> Duration {
+    let Some(api) = api else { return limit };
+    let (begun, share) = (Instant::now(), limit / 3);
+    server.set_unready(Some("the node is closing its ports"));
+    api.stop(share.min(GRACE_MAX)).await;
+    limit.saturating_sub(begun.elapsed()).max(share)
 }
 
 /// Opens the universe's databases. The server needs them for the Cloud Spanner API and for
@@ -112,58 +132,34 @@ fn refused(error: StartError) -> Exit {
         | StartError::Nowhere { .. }
         | StartError::OtherNode { .. }
         | StartError::Security(SecurityError::Exposed { .. }) => Exit::Usage(text),
+        StartError::Storage(StorageError::Full(_)) => Exit::Disk(text),
+        StartError::Io { source, .. } if source.kind() == io::ErrorKind::StorageFull => {
+            Exit::Disk(text)
+        }
         _ => Exit::Failed(text),
     }
 }
 
-/// Waits until the server can serve requests, then prints the `ready` line to standard output.
-async fn serve(node: u32, server: &Server) {
+/// Waits for a condition, and meanwhile logs why the server is not ready.
+async fn wait_until(server: &Server, condition: impl Fn(&Server) -> bool) {
     let mut told = Instant::now();
-    loop {
-        let health = server.ready();
-        if health.ready {
-            break;
-        }
+    while !condition(server) {
         if told.elapsed() >= LOG_EVERY {
             told = Instant::now();
-            info!(target: LOG, "not serving yet: {}", health.reasons.join("; "));
+            info!(target: LOG, "not ready yet: {}", server.ready().reasons.join("; "));
         }
         sleep(POLL_EVERY).await;
     }
+}
+
+/// Prints the `ready` line to standard output.
+fn print_ready(node: u32, server: &Server) {
     let http = server.http_address().map_or("off".to_owned(), |address| address.to_string());
     let line = format!("ready: n{node} at {}, http {http}", server.address());
     info!(target: LOG, "{line}");
     // Ignore errors, because standard output may be closed and the line is also in the log.
     let mut out = io::stdout();
     let _ = writeln!(out, "{line}").and_then(|()| out.flush());
-}
-
-/// Serves the Cloud Spanner API. Returns only on error.
-async fn serve_spanner(
-    address: &str,
-    security: Security,
-    insecure: bool,
-    limit: Arc<ConnectionLimit>,
-    databases: Arc<Databases>,
-) -> Exit {
-    let served = async {
-        let listener = TcpListener::bind(address).await.map_err(Exit::failed)?;
-        let address = listener.local_addr().map_err(Exit::failed)?;
-        security.check_listen(address, insecure).map_err(|error| Exit::Usage(error.to_string()))?;
-        info!(target: LOG, "serving the API of Cloud Spanner on {address}");
-        let connections = rpc::connections(listener, security, limit);
-        let gateway = Gateway::new(databases);
-        let served =
-            gateway.serve_connections(connections, Caller::refusal_reason, pending()).await;
-        served.map_err(Exit::failed)
-    };
-    match served.await {
-        Ok(()) => Exit::failed("the API of Cloud Spanner has stopped"),
-        Err(exit) => match exit {
-            Exit::Failed(text) => Exit::Failed(format!("--spanner-listen {address}: {text}")),
-            exit => exit,
-        },
-    }
 }
 
 /// Hands leaderships over to other nodes, within the time limit.

@@ -4,6 +4,7 @@ use super::fields::{FIELDS, Field, find};
 use super::sources::{Effective, Source, SourcedValue};
 use crate::exit::Exit;
 use cluster::config::{Config, Init};
+use gateway::Origin;
 use rpc::security::{Security, SecurityError};
 use std::path::PathBuf;
 use std::time::Duration;
@@ -35,6 +36,7 @@ pub struct Settings {
     pub tls_key: Option<PathBuf>,
     pub tls_ca: Option<PathBuf>,
     pub insecure: bool,
+    pub allow_origin: Vec<Origin>,
     pub allow_faults: bool,
     pub init: Option<Init>,
     pub http: Option<String>,
@@ -71,6 +73,7 @@ impl Settings {
             tls_key: parser.optional("tls-key", path)?,
             tls_ca: parser.optional("tls-ca", path)?,
             insecure: parser.required("insecure", switch)?,
+            allow_origin: parser.optional("allow-origin", origins)?.unwrap_or_default(),
             allow_faults: parser.required("allow-faults", switch)?,
             init: parser.init()?,
             http: parser.http(&listen)?,
@@ -288,6 +291,10 @@ fn filter(text: &str) -> Result<String, String> {
              info,rpc=debug"
         )),
     }
+}
+
+fn origins(text: &str) -> Result<Vec<Origin>, String> {
+    text.split(',').map(|item| item.trim().parse()).collect()
 }
 
 fn addresses(text: &str) -> Result<Vec<String>, String> {

@@ -185,13 +185,14 @@ fn written(field: &Field, value: &Spanned<DeValue<'_>>) -> Result<String, String
         (Kind::List, DeValue::Array(items)) => {
             let text = |item: &Spanned<DeValue<'_>>| item.get_ref().as_str().map(str::to_owned);
             let texts: Option<Vec<String>> = items.iter().map(text).collect();
-            texts.map(|texts| texts.join(",")).ok_or_else(|| list_form(name))
+            texts.map(|texts| texts.join(",")).ok_or_else(|| list_form(field))
         }
         (Kind::List, DeValue::String(text)) => Ok(text.to_string()),
-        (Kind::List, _) => Err(list_form(name)),
+        (Kind::List, _) => Err(list_form(field)),
     }
 }
 
-fn list_form(name: &str) -> String {
-    format!("{name} = [\"HOST:PORT\", \"HOST:PORT\"]")
+fn list_form(field: &Field) -> String {
+    let item = field.placeholder.trim_end_matches(",…");
+    format!("{} = [\"{item}\", \"{item}\"]", field.name)
 }

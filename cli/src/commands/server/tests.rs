@@ -50,6 +50,7 @@ const SAMPLES: &[(&str, &str, &str)] = &[
     ("tls-key", "n2.key", "\"n2.key\""),
     ("tls-ca", "ca.crt", "\"ca.crt\""),
     ("insecure", "true", "true"),
+    ("allow-origin", "http://a:1,https://b", "[\"http://a:1\", \"https://b\"]"),
     ("allow-faults", "true", "true"),
     ("init", "true", "true"),
     ("groups", "8", "8"),
@@ -292,6 +293,7 @@ clock = \"local\"                          # default
 # tls-key =                              # not set
 # tls-ca =                               # not set
 insecure = false                         # default
+# allow-origin =                         # not set
 allow-faults = false                     # default
 
 # New universe

@@ -1,0 +1,62 @@
+//! Thread pools that keep one kind of work from delaying another.
+//!
+//! A statement may compute for minutes without yielding, and no other task runs on its thread
+//! meanwhile. So a server has three pools: the main one for links, calls and health pages, one for
+//! the connections of the Cloud Spanner API, and one for statements.
+
+use crate::exit::Exit;
+use std::num::NonZero;
+use tokio::runtime::{Builder, Handle, Runtime};
+
+/// The stack size of each thread, in bytes. A query may need 3 MiB while it runs. With the default
+/// stack of 2 MiB, a thread would have to allocate another stack for each query.
+const STACK_BYTES: usize = 8 << 20;
+/// The threads for statements, per core. A long query takes up to one per core, so short statements
+/// still find a thread beside several long ones.
+const STATEMENT_THREADS_PER_CORE: usize = 4;
+
+/// A pool of threads. Dropping it drops its tasks, without waiting for those that are running.
+pub struct Threads {
+    handle: Handle,
+    runtime: Option<Runtime>,
+}
+
+impl Threads {
+    /// Starts the default number of threads, one per core.
+    ///
+    /// # Errors
+    /// The system refuses the threads.
+    pub fn new(name: &str) -> Result<Threads, Exit> {
+        Threads::start(Builder::new_multi_thread().thread_name(name))
+    }
+
+    /// Starts the threads for statements and schema jobs.
+    ///
+    /// # Errors
+    /// The system refuses the threads.
+    pub fn for_statements() -> Result<Threads, Exit> {
+        let cores = std::thread::available_parallelism().map_or(1, NonZero::get);
+        let count = STATEMENT_THREADS_PER_CORE * cores.max(2);
+        Threads::start(Builder::new_multi_thread().thread_name("statements").worker_threads(count))
+    }
+
+    fn start(builder: &mut Builder) -> Result<Threads, Exit> {
+        let runtime = builder.enable_all().thread_stack_size(STACK_BYTES).build();
+        let runtime =
+            runtime.map_err(|error| Exit::failed(format!("cannot start the runtime: {error}")))?;
+        Ok(Threads { handle: runtime.handle().clone(), runtime: Some(runtime) })
+    }
+
+    /// The handle that runs tasks on these threads.
+    pub fn handle(&self) -> &Handle {
+        &self.handle
+    }
+}
+
+impl Drop for Threads {
+    fn drop(&mut self) {
+        if let Some(runtime) = self.runtime.take() {
+            runtime.shutdown_background();
+        }
+    }
+}
