@@ -10,6 +10,7 @@
 //! | `j` database:u32 | a dropped database, to be deleted (level 2) | `tables::databases` |
 //! | `j` database:u32 table:u32 … | the progress of a job (level 2) | `tables::jobs` |
 //! | `k` database:u32 | how long a database asks to keep old versions (level 2) | `tables::databases` |
+//! | `m` database:u32 name | a batch of schema statements; older programs never read it | `tables` |
 //! | `b` | progress of a restore | `backup` |
 //! | `d` mark:u64 | a backup is complete | `backup` |
 //! | `l` | the universe's [level](crate::level) | `cluster` |
@@ -50,6 +51,8 @@ pub const DATABASE: &[u8] = b"h";
 pub const JOB: &[u8] = b"j";
 /// The kind tag for rows that hold a database's requested retention period.
 pub const KEPT: &[u8] = b"k";
+/// The kind tag for rows that track a batch of schema statements.
+pub const BATCH: &[u8] = b"m";
 /// The first letter of every kind tag in the universe map. A second letter completes the tag.
 pub const MAP: &[u8] = b"u";
 /// The kind tag for the row that holds the universe's creation options.

@@ -57,6 +57,12 @@ pub mod parse;
 pub mod query;
 pub(crate) mod system;
 
+/// Items for the other crates of Meridian. They can change in any release.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::execute::databases::run_batch_once;
+}
+
 pub use execute::{
     COMMIT_DELAY_MAX, Database, Databases, JobProgress, JobWatcher, MoveWatcher, Mutation,
     MutationKind, Options, Params, ReadOnlyTransaction, ResultColumn, ResultSet, SCHEMA_LEASE,

@@ -12,6 +12,7 @@
 //! read       access paths: the primary key or an index, and key ranges
 //! write      rows, index entries, parents, children
 //! jobs       background work that adapts stored data to a new schema
+//! batch      runs a list of statements as a series of changes and jobs
 //! databases  create, drop and list the databases of a universe
 //! verify     compares indexes with tables
 //! ```
@@ -32,6 +33,7 @@
 
 #![deny(clippy::disallowed_types, clippy::disallowed_methods)]
 
+mod batch;
 pub mod catalog;
 pub mod change;
 pub mod databases;
@@ -40,11 +42,21 @@ mod error;
 pub mod formula;
 pub mod jobs;
 pub mod lease;
+mod plant;
 pub mod read;
 pub mod sequence;
 mod value;
 pub mod verify;
 pub mod write;
+
+/// Items for the other crates of Meridian. They can change in any release.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::batch::{RESULT_KEPT, is_idle, run, run_once};
+    pub use crate::change::plan::Plan;
+    #[cfg(feature = "plants")]
+    pub use crate::plant::{Fault, plant};
+}
 
 pub use encoding::Prefix;
 pub use error::{ErrorKind, Position, Result, SqlError, nearest};

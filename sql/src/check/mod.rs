@@ -26,6 +26,8 @@
 //! Two more checks look for statements and values that break the database, meaning that they cause
 //! a panic, take too long, or leak internal names in an error message ([`trial`]). [`texts`] runs
 //! mutated statements, and [`routes`] sends random values through the database.
+//!
+//! [`schemas`] compares batches of schema statements with the same statements sent one by one.
 
 mod calls;
 pub mod codings;
@@ -40,6 +42,8 @@ pub mod orders;
 pub mod random;
 pub mod relations;
 pub mod routes;
+#[doc(hidden)]
+pub mod schemas;
 pub mod shrink;
 pub mod statement;
 pub mod tables;

@@ -30,23 +30,32 @@ impl Databases {
     /// level when a statement needs a newer one. Pass `None` if the universe is already at the
     /// newest level.
     pub fn new(client: Client, options: Options, raise: Option<Raise>) -> Arc<Databases> {
-        Databases::with(client, options, raise, SharedEngine::default())
+        Databases::with(client, options, raise, Arc::default())
     }
 
     /// Returns the databases in a simulated universe that is shared by several clients. Queries
     /// take the time from the client's clock, and their plans are the same on every machine.
     pub fn simulated(client: Client) -> Arc<Databases> {
         let engine = SharedEngine::simulated(client.clone());
-        Databases::with(client, Options::shared(), None, engine)
+        Databases::with(client, Options::shared(), None, Arc::new(engine))
+    }
+
+    /// Returns the same databases for another client, which is the only one in use. Nothing but the
+    /// query engine is shared.
+    pub(crate) fn of_client(&self, client: Client) -> Arc<Databases> {
+        Databases::with(client, Options::default(), None, self.engine.clone())
+    }
+
+    pub(crate) fn client(&self) -> &Client {
+        &self.client
     }
 
     fn with(
         client: Client,
         options: Options,
         raise: Option<Raise>,
-        engine: SharedEngine,
+        engine: Arc<SharedEngine>,
     ) -> Arc<Databases> {
-        let engine = Arc::new(engine);
         let settings = Settings {
             lease: options.schema_lease,
             spawn: Arc::new(|work| drop(tokio::spawn(work))),
@@ -54,7 +63,8 @@ impl Databases {
             fill_rows: FILL_ROWS,
             formulas: engine.clone(),
         };
-        let known = databases::Databases::new(client.clone(), settings);
+        let known = databases::Databases::new(client.clone(), settings)
+            .with_log(|line| tracing::warn!(target: "repair", "{line}"));
         Arc::new(Databases { client, engine, known })
     }
 
@@ -249,12 +259,27 @@ impl Databases {
     }
 }
 
-/// Parses the statements for a new database.
+/// Runs schema statements as a batch with a name, or returns the result of the batch that has this
+/// name. Also returns the commit timestamp of each statement that has taken effect.
+#[doc(hidden)]
+pub async fn run_batch_once(
+    database: &Database,
+    name: &str,
+    statements: &[String],
+) -> (Vec<Timestamp>, Result<()>) {
+    let texts: Vec<&str> = statements.iter().map(String::as_str).collect();
+    match schema_statements(&texts) {
+        Ok(statements) => tables::internal::run_once(&database.schema, name, &statements).await,
+        Err(error) => (Vec::new(), Err(error)),
+    }
+}
+
+/// Parses statements that change the schema of one database.
 fn schema_statements(statements: &[&str]) -> Result<Vec<change::Statement>> {
     let read = |sql: &&str| {
         let mut statement = parse(sql)?;
         if let Statement::SetOptions(set) = &mut statement {
-            set.database = None; // any database name refers to the new database
+            set.database = None; // any name refers to that database
         }
         statement.into_schema_change().ok_or_else(|| {
             SqlError::unsupported("a new database takes only statements that change the schema")

@@ -5,8 +5,6 @@
 
 mod indexes;
 
-pub(crate) use indexes::place_new;
-
 use super::{Database, show};
 use crate::parse::placement::retention_text;
 use crate::parse::{DefinePlacement, Keys, Move, Name, SetOptions, Statement, parse};

@@ -33,6 +33,7 @@ pub use progress::{JobProgress, JobWatcher};
 use proto::request::Receipt;
 use std::sync::Arc;
 use std::time::Duration;
+use tables::catalog::Catalog;
 use tables::change;
 use tables::lease::Made;
 use tables::{ErrorKind, Result, SqlError};
@@ -459,12 +460,8 @@ impl Session {
         }
         let change = statement.clone().into_schema_change();
         let change = change.ok_or_else(|| SqlError::internal("not a schema change"))?;
-        if let change::Statement::CreateObject(object) = &change
-            && let change::NewObject::View { query, .. } = &object.kind
-        {
-            // Drop the error's position, because it refers to the view's stored query text rather
-            // than to the statement.
-            self.check_view(query).await.map_err(|error| SqlError { position: None, ..error })?;
+        if let Some(query) = view_query(&change) {
+            self.check_view(query, None).await?;
         }
         let tag = tag_of(&change);
         let position = match statement {
@@ -476,23 +473,29 @@ impl Session {
     }
 
     async fn apply_changes(&mut self, changes: &[change::Statement]) -> Result<Receipt> {
-        let (Made { from, receipt }, jobs) = self.database.schema.begin(changes).await?;
-        self.finish(&jobs, changes).await?;
+        let Made { from, receipt } = self.run_changes(changes).await?;
         self.token.observe(from.unwrap_or(Timestamp::MIN));
         self.has_committed(receipt.clone());
         Ok(receipt)
     }
 
-    /// Plans a new view's query, so that errors in it are caught when the view is created.
-    async fn check_view(&self, query: &str) -> Result<()> {
+    /// Plans a new view's query, so that errors in it are caught when the view is created. It
+    /// uses the `planned` catalog of a batch, or else the current one.
+    async fn check_view(&self, query: &str, planned: Option<Catalog>) -> Result<()> {
         let transaction = self.database.begin_read_only(TimestampBound::Strong).await?;
-        let catalog = transaction.schema.fresh().await?;
-        let prepared = self.database.engine.prepare(query)?;
+        let catalog = match planned {
+            Some(planned) => Arc::new(planned),
+            None => transaction.schema.fresh().await?,
+        };
+        // A position would refer to the view's stored query text rather than to the statement.
+        let unplaced = |error| SqlError { position: None, ..error };
+        let prepared = self.database.engine.prepare(query).map_err(unplaced)?;
         let Statement::Query(query) = prepared.statement() else {
             return Err(SqlError::internal("a view has a query"));
         };
         let reader = Reader::Snapshot(transaction.snapshot.clone());
-        self.database.engine.plan(&catalog, &reader, query, &NO_PARAMS).await.map(drop)
+        let planned = self.database.engine.plan(&catalog, &reader, query, &NO_PARAMS).await;
+        planned.map(drop).map_err(unplaced)
     }
 
     /// Runs a database-level statement.
@@ -572,6 +575,13 @@ impl Session {
         }
         Ok(result)
     }
+}
+
+/// Returns the query of a `CREATE VIEW`.
+fn view_query(change: &change::Statement) -> Option<&str> {
+    let change::Statement::CreateObject(object) = change else { return None };
+    let change::NewObject::View { query, .. } = &object.kind else { return None };
+    Some(query)
 }
 
 fn tag_of(change: &change::Statement) -> Tag {

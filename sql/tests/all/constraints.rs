@@ -280,3 +280,17 @@ async fn referring_rows_are_not_looked_up_in_an_index_that_lacks_some() {
     all(&mut s, script).await;
     answers(&mut s, &[("DELETE FROM p WHERE id = 1", "ForeignKey: the row with key")]).await;
 }
+
+#[tokio::test]
+async fn columns_without_an_order_cannot_have_an_enforced_foreign_key() {
+    let mut s = session().await;
+    all(&mut s, "CREATE TABLE t (id INT64, list ARRAY<INT64>, doc JSON) PRIMARY KEY (id)").await;
+    for column in ["list", "doc"] {
+        let add = format!(
+            "ALTER TABLE t ADD CONSTRAINT f FOREIGN KEY ({column}) REFERENCES t ({column})"
+        );
+        let refused = say(&mut s, &add).await;
+        let message = format!("Schema: column `{column}` cannot be part of foreign key `f`");
+        assert!(refused.starts_with(&message), "{refused}");
+    }
+}

@@ -438,6 +438,22 @@ impl Definition {
         self.columns.iter().find(|column| column.name.eq_ignore_ascii_case(name))
     }
 
+    /// Returns the definition as it will be once all its jobs have finished, for a table without
+    /// rows.
+    pub(crate) fn at_rest(mut self) -> Definition {
+        let replaced: Vec<u32> = self.indexes.iter().filter_map(|index| index.replaces).collect();
+        self.indexes.retain(|index| index.is_written() && !replaced.contains(&index.id));
+        for index in &mut self.indexes {
+            (index.phase, index.replaces) = (Phase::Public, None);
+        }
+        self.checks.iter_mut().for_each(|check| check.phase = Phase::Public);
+        self.foreign_keys.iter_mut().for_each(|key| key.phase = Phase::Public);
+        for column in &mut self.columns {
+            (column.unchecked, column.missing, column.filling) = (None, None, false);
+        }
+        self
+    }
+
     /// Returns the definition without the parts that do not change what a writer does: dropped
     /// indexes, synonyms, the row deletion policy, `HIDDEN`, and the progress of jobs.
     ///

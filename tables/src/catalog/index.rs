@@ -54,6 +54,13 @@ impl TableIndex {
         let placed: usize = above.iter().map(|level| level.parts.len()).sum();
         let parts = key[placed..].iter().map(|part| part.desc).collect();
         above.push(Level { table: index.id, parts });
+        let layout = KeyLayout::new(above).within(prefix);
+        let mut used = index.key.iter().map(|part| &part.column).chain(&index.storing);
+        if !index.is_written() && used.any(|id| table.column(*id).is_none()) {
+            // A repair has dropped the index. The layout suffices to find and delete its entries.
+            let path = Path::new(columns, layout, Vec::new(), Vec::new());
+            return Ok(TableIndex { definition: index.clone(), path, indexed: Vec::new() });
+        }
         let place = |id: u32| place_of(columns, id, &index.name);
         let parts = key.iter().map(|part| place(part.column)).collect::<Result<Vec<usize>>>()?;
         let stored = index.storing.iter().copied();
@@ -62,7 +69,7 @@ impl TableIndex {
         packed.extend(parts.iter().filter(|place| is_ambiguous(&columns[**place].data_type)));
         Ok(TableIndex {
             definition: index.clone(),
-            path: Path::new(columns, KeyLayout::new(above).within(prefix), parts.clone(), packed),
+            path: Path::new(columns, layout, parts.clone(), packed),
             indexed: parts[..index.key.len()].to_vec(),
         })
     }

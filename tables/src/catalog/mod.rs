@@ -15,6 +15,7 @@ mod names;
 pub mod object;
 mod path;
 pub mod record;
+pub(crate) mod repair;
 mod role;
 mod rules;
 mod statements;

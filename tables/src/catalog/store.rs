@@ -14,10 +14,11 @@
 
 use super::object::{Object, Objects};
 use super::record::{LEVEL_4, Needs, Record, unreadable};
+use super::repair;
 use super::timeline::Timeline;
 use crate::change::Changes;
 use crate::encoding::Prefix;
-use crate::error::Result;
+use crate::error::{Result, SqlError};
 use crate::jobs::pages;
 use crate::sequence;
 use proto::keys::{Row, prefix_end};
@@ -164,9 +165,11 @@ impl Stored {
     }
 
     fn timeline(&self, prefix: Prefix, rows: &[Row]) -> Result<Timeline> {
-        let records: Vec<Record> = self.records.values().cloned().collect();
+        let mut records: Vec<Record> = self.records.values().cloned().collect();
+        let repairs = repair::mend_records(&mut records);
         let zone = self.head.time_zone.as_deref();
-        let timeline = Timeline::in_zone(prefix, newest(rows), &records, &self.objects, zone)?;
+        let mut timeline = Timeline::in_zone(prefix, newest(rows), &records, &self.objects, zone)?;
+        timeline.repairs = repairs;
         let timeline = timeline.of(&self.head.name);
         // If the head is missing, the database was dropped and its rows have been deleted.
         let is_gone = prefix != Prefix::MAIN && !rows.iter().any(|row| row.key == head_key(prefix));
@@ -175,6 +178,22 @@ impl Stored {
             None => timeline,
         })
     }
+}
+
+/// Decodes the rows of a catalog. If only the head is valid, the timeline is marked as damaged. The
+/// database can then be dropped, and does not keep its folder from opening (J11).
+fn decode(prefix: Prefix, rows: &[Row]) -> Result<(Stored, Timeline)> {
+    let whole = |rows: &[Row]| {
+        let stored = Stored::decode(prefix, rows)?;
+        let timeline = stored.timeline(prefix, rows)?;
+        Ok((stored, timeline))
+    };
+    whole(rows).or_else(|damage| {
+        let head: Vec<Row> = rows.iter().filter(|r| r.key == head_key(prefix)).cloned().collect();
+        let (stored, mut timeline) = whole(&head)?;
+        timeline.damage = Some(damage);
+        Ok((stored, timeline))
+    })
 }
 
 fn newest(rows: &[Row]) -> Timestamp {
@@ -205,8 +224,15 @@ pub async fn pin(txn: &ReadWrite, prefix: Prefix) -> Result<Timestamp> {
 /// # Errors
 /// The read failed, or the rows are damaged (`Internal`).
 pub async fn load(snapshot: &Snapshot, prefix: Prefix) -> Result<Timeline> {
+    let timeline = load_unchecked(snapshot, prefix).await?;
+    timeline.check_valid()?;
+    Ok(timeline)
+}
+
+/// Like [`load`], but may return a damaged timeline.
+pub(crate) async fn load_unchecked(snapshot: &Snapshot, prefix: Prefix) -> Result<Timeline> {
     let rows = snapshot.scan_all(&rows_range(prefix)).await?;
-    Stored::decode(prefix, &rows)?.timeline(prefix, &rows)
+    Ok(decode(prefix, &rows)?.1)
 }
 
 /// The catalog, locked by a transaction that can change it.
@@ -218,6 +244,8 @@ pub struct Locked {
     /// is [pending](Timeline::pending), because only one change at a time may be waiting to take
     /// effect.
     pub timeline: Timeline,
+    /// A row outside the catalog that the transaction has locked too.
+    pub(crate) note: Option<Row>,
 }
 
 /// Reads and locks the catalog.
@@ -225,13 +253,47 @@ pub struct Locked {
 /// # Errors
 /// A read failed, or the rows are damaged (`Internal`).
 pub async fn lock(txn: &ReadWrite, prefix: Prefix) -> Result<Locked> {
+    let locked = lock_unchecked(txn, prefix).await?;
+    locked.timeline.check_valid()?;
+    Ok(locked)
+}
+
+/// Like [`lock`], but the timeline may be damaged.
+pub(crate) async fn lock_unchecked(txn: &ReadWrite, prefix: Prefix) -> Result<Locked> {
     let rows = txn.scan_all(&rows_range(prefix), LockMode::Exclusive).await?;
-    let stored = Stored::decode(prefix, &rows)?;
-    let timeline = stored.timeline(prefix, &rows)?;
-    Ok(Locked { prefix, stored, timeline })
+    let (stored, timeline) = decode(prefix, &rows)?;
+    Ok(Locked { prefix, stored, timeline, note: None })
+}
+
+/// Checks that the first catalog of a database is valid (J11).
+pub(crate) fn check_new(changes: &Changes) -> Result<()> {
+    let (stored, timeline) = decode(Prefix::MAIN, &[])?;
+    Locked { prefix: Prefix::MAIN, stored, timeline, note: None }.check(changes)
 }
 
 impl Locked {
+    /// Loads the catalog that a change would leave, and fails if it is invalid (J11).
+    pub(crate) fn check(&self, changes: &Changes) -> Result<()> {
+        if changes.records.is_empty() {
+            return Ok(());
+        }
+        let kept = self.stored.records.iter().filter(|(id, _)| !changes.records.contains_key(id));
+        let records = kept.map(|(_, record)| record).chain(changes.records.values().flatten());
+        let mut records: Vec<Record> = records.cloned().collect();
+        let repairs = repair::mend_records(&mut records);
+        let is_new = |repair: &&repair::Repair| {
+            changes.records.contains_key(&repair.table) || !self.timeline.repairs.contains(repair)
+        };
+        let loaded = match repairs.iter().find(is_new) {
+            Some(repair) => Err(SqlError::internal(format!("{} lacks a column", repair.part))),
+            None => Timeline::new(self.prefix, self.timeline.last().since, &records),
+        };
+        loaded.map(drop).map_err(|error| {
+            let message = format!("the change would damage the catalog: {}", error.message);
+            SqlError { message, ..error }
+        })
+    }
+
     /// Writes the changed records and [objects](Objects), and the head.
     pub fn write(&self, txn: &ReadWrite, changes: &Changes) {
         write(txn, self.prefix, self.stored.head.clone(), changes);

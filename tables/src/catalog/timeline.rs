@@ -16,9 +16,10 @@
 //! 2. The rows do not describe timestamps before the first entry. Older versions of the rows do.
 
 use super::object::Objects;
+use super::repair::Repair;
 use super::{Catalog, Record, Table};
 use crate::encoding::Prefix;
-use crate::error::Result;
+use crate::error::{Result, SqlError};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use truetime::{Interval, Timestamp};
@@ -29,6 +30,10 @@ pub struct Timeline {
     entries: Vec<Arc<Catalog>>,
     /// The database name, which is empty for `main`.
     database: String,
+    /// The parts of the stored records that the entries lack.
+    pub(crate) repairs: Vec<Repair>,
+    /// Why the rows describe no catalog. The entries are then empty.
+    pub(super) damage: Option<SqlError>,
 }
 
 impl Timeline {
@@ -72,8 +77,13 @@ impl Timeline {
             let catalog = Catalog::in_zone(prefix, start, records, time_zone.clone())?;
             Ok(Arc::new(Catalog { objects: objects.clone(), ..catalog }))
         };
-        let entries = starts.map(catalog);
-        Ok(Timeline { entries: entries.collect::<Result<_>>()?, database: String::new() })
+        let entries = starts.map(catalog).collect::<Result<_>>()?;
+        Ok(Timeline { entries, database: String::new(), repairs: Vec::new(), damage: None })
+    }
+
+    /// Fails if the stored catalog is invalid, so that the entries must not be used.
+    pub(crate) fn check_valid(&self) -> Result<()> {
+        self.damage.clone().map_or(Ok(()), Err)
     }
 
     /// Sets the database name, which is stored in the catalog head.

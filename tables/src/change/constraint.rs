@@ -7,7 +7,7 @@
 
 use super::draft::Draft;
 use super::statement::{Expression, NewCheck, NewForeignKey};
-use super::table::check_name;
+use super::table::{check_name, check_ordered};
 use crate::catalog::{
     Check, Definition, ForeignKey, Formula, Index, KeyColumn, Phase, Unknown, unknown_column,
     unknown_table,
@@ -55,6 +55,16 @@ impl Draft<'_> {
             ids(&other, &new.referenced)?
         };
         check_types(&name, table, &columns, &other, &referenced)?;
+        if new.is_enforced {
+            // The columns become keys of indexes.
+            for (table, ids) in [(&*table, &columns), (&other, &referenced)] {
+                let used = ids.iter().filter_map(|id| table.column(*id));
+                let mut used = used.filter(|column| !column.data_type.has_order());
+                used.try_for_each(|column| {
+                    check_ordered(&format!("foreign key `{name}`"), &column.name, column)
+                })?;
+            }
+        }
         // Stored rows are not checked if the constraint is not enforced.
         let has_rows = !self.is_new(table.id) && new.is_enforced;
         let phase = if has_rows { Phase::Building } else { Phase::Public };
@@ -88,7 +98,11 @@ impl Draft<'_> {
     /// Ensures that a table has the index that a constraint needs. Returns whether `table` has
     /// changed.
     fn need(&mut self, table: &mut Definition, need: &Need<'_>) -> bool {
-        if has_index(table, need) {
+        let is_planned = |(owner, index): &(u32, Index)| {
+            let columns = index.key.iter().map(|part| &part.column);
+            *owner == table.id && index.unique == need.is_unique && columns.eq(need.columns)
+        };
+        if has_index(table, need) || self.first.iter().any(is_planned) {
             return false;
         }
         let index = self.managed_index(table, need);
@@ -164,7 +178,8 @@ impl Draft<'_> {
         Ok(())
     }
 
-    /// Drops the indexes that were created for constraints but are no longer needed by any.
+    /// Drops the indexes that were created for constraints but are no longer needed by any, or
+    /// repeat an older one.
     /// `changed` is a table's new definition, which is not in the draft yet.
     pub(super) fn release_indexes(&mut self, changed: &mut Definition) {
         let others = self.tables().filter(|table| table.id != changed.id).cloned();
@@ -186,10 +201,20 @@ impl Draft<'_> {
                         || (key.table == table.id && index.unique && own == key.referenced)
                 })
             };
+            let is_twin = |index: &Index| {
+                let mut older = table.indexes.iter().filter(|other| other.id < index.id);
+                index.phase == Phase::Public
+                    && older.any(|other| {
+                        other.is_managed
+                            && other.phase == Phase::Public
+                            && (&other.key, other.unique) == (&index.key, index.unique)
+                    })
+            };
             let unneeded: Vec<u32> = table
                 .indexes
                 .iter()
-                .filter(|index| index.is_managed && index.is_written() && !is_needed(index))
+                .filter(|index| index.is_managed && index.is_written())
+                .filter(|index| !is_needed(index) || is_twin(index))
                 .map(|index| index.id)
                 .collect();
             if !release(table, &unneeded, &keys) {

@@ -30,8 +30,11 @@ pub struct Draft<'c> {
     pub(super) time_zone: Option<Option<String>>,
     /// The indexes that new constraints need on existing tables, each paired with its table's id.
     pub(super) first: Vec<(u32, Index)>,
+    /// The tables that the last statement has changed, each with the draft's previous definition.
+    /// `None` means that the draft had none.
+    pub(super) replaced: BTreeMap<u32, Option<Definition>>,
     first_id: u32,
-    next_id: u32,
+    pub(super) next_id: u32,
     notes: Vec<Write>,
 }
 
@@ -91,7 +94,7 @@ impl<'c> Draft<'c> {
         Draft::over(Base::Shared(catalog), PLANNED_ID)
     }
 
-    fn over(catalog: Base<'_>, next_id: u32) -> Draft<'_> {
+    pub(super) fn over(catalog: Base<'_>, next_id: u32) -> Draft<'_> {
         Draft {
             catalog,
             changed: BTreeMap::new(),
@@ -99,6 +102,7 @@ impl<'c> Draft<'c> {
             continued: BTreeSet::new(),
             time_zone: None,
             first: Vec::new(),
+            replaced: BTreeMap::new(),
             first_id: next_id,
             next_id,
             notes: Vec::new(),
@@ -173,6 +177,17 @@ impl<'c> Draft<'c> {
     /// Adds a row outside the catalog, to be written in the same transaction as the change.
     pub fn note(&mut self, row: Write) {
         self.notes.push(row);
+    }
+
+    /// Whether the draft has rows outside the catalog.
+    pub(crate) fn has_notes(&self) -> bool {
+        !self.notes.is_empty()
+    }
+
+    /// Returns the changed tables that may have rows, each before and after the change.
+    pub(super) fn altered(&self) -> impl Iterator<Item = (&Definition, Option<&Definition>)> {
+        let old = self.changed.range(..self.first_id);
+        old.filter_map(|(id, after)| Some((self.catalog.by_id(*id)?.definition(), after.as_ref())))
     }
 
     /// The ids of the changed tables.
@@ -316,8 +331,13 @@ impl<'c> Draft<'c> {
     }
 
     /// Replaces a table's definition.
-    pub fn set(&mut self, table: Definition) {
-        self.changed.insert(table.id, Some(table));
+    pub fn set(&mut self, mut table: Definition) {
+        let id = table.id;
+        if self.is_new(id) {
+            table.indexes.retain(Index::is_written); // there are no entries to delete
+        }
+        let previous = self.changed.insert(id, Some(table)).flatten();
+        self.replaced.entry(id).or_insert(previous);
     }
 
     pub(super) fn remove(&mut self, id: u32) {

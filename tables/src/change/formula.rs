@@ -7,7 +7,7 @@
 //! | generated, or with a different value per row | are written by a job ([`Column::filling`]) |
 
 use super::draft::Draft;
-use crate::catalog::{Column, Definition, Rules};
+use crate::catalog::{Column, Definition, Rules, repair};
 use crate::error::{Result, SqlError};
 use crate::formula::{Formulas, InZone, Text};
 use crate::value::Value;
@@ -19,28 +19,57 @@ impl Draft<'_> {
     /// # Errors
     /// An expression is invalid, or does not fit its column.
     pub fn check_formulas(&mut self, formulas: &dyn Formulas) -> Result<()> {
-        let zone = self.time_zone().map(str::to_owned);
-        let formulas = &InZone { formulas, zone: zone.as_deref() };
-        for id in self.touched() {
-            let Some(mut table) = self.by_id(id).cloned() else { continue };
-            let old = self.catalog.by_id(id).map(|table| table.definition());
-            if old == Some(&table) || !table.has_formulas() {
-                continue;
-            }
-            let explain = |error| explained(error, formulas, &table);
-            let rules = Rules::new(formulas, &table).map_err(explain)?;
-            rules.check_types(&table)?;
-            let defaults = defaults(&rules, &table).map_err(explain)?;
-            let Some(old) = old.cloned() else { continue };
-            for (place, default) in defaults.into_iter().enumerate() {
-                let column = &mut table.columns[place];
-                if old.column(column.id).is_none() {
-                    complete(column, default, rules.is_volatile(place));
-                }
-            }
-            self.set(table);
+        self.touched().into_iter().try_for_each(|id| {
+            let before = self.catalog.by_id(id).cloned();
+            self.check_formulas_of(id, before.as_ref().map(|table| table.definition()), formulas)
+        })
+    }
+
+    /// Like [`check_formulas`](Self::check_formulas), for one table that was defined as `before`.
+    pub(super) fn check_formulas_of(
+        &mut self,
+        id: u32,
+        before: Option<&Definition>,
+        formulas: &dyn Formulas,
+    ) -> Result<()> {
+        let Some(table) = self.by_id(id).filter(|table| table.has_formulas()) else {
+            return Ok(());
+        };
+        if before.is_some_and(|old| old.columns == table.columns && old.checks == table.checks) {
+            return Ok(());
         }
+        let formulas = &InZone { formulas, zone: self.time_zone() };
+        let explain = |error| explained(error, formulas, table);
+        let rules = Rules::new(formulas, table).map_err(explain)?;
+        rules.check_types(table)?;
+        let defaults = defaults(&rules, table).map_err(explain)?;
+        let Some(before) = before.filter(|_| !self.is_new(id)) else { return Ok(()) };
+        let mut table = table.clone();
+        for (place, default) in defaults.into_iter().enumerate() {
+            let column = &mut table.columns[place];
+            if before.column(column.id).is_none() {
+                complete(column, default, rules.is_volatile(place));
+            }
+        }
+        self.set(table);
         Ok(())
+    }
+
+    /// Rejects new uses of a column that a job is still computing. The job may fail, and drop the
+    /// column. `before` is a table's definition before the last statement.
+    pub(super) fn check_computed(&self, before: &Definition) -> Result<()> {
+        let Some(after) = self.by_id(before.id) else { return Ok(()) };
+        let mut filling = before.columns.iter().filter(|column| column.filling);
+        let used = filling.find(|column| uses(after, column.id) > uses(before, column.id));
+        used.map_or(Ok(()), |column| Err(not_computed(column)))
+    }
+
+    /// Like [`check_computed`](Self::check_computed), for the indexes that foreign keys need.
+    pub(super) fn check_prerequisites(&self) -> Result<()> {
+        let mut indexed = self.first.iter().flat_map(|(table, index)| {
+            index.key.iter().filter_map(|part| self.by_id(*table)?.column(part.column))
+        });
+        indexed.find(|column| column.filling).map_or(Ok(()), |column| Err(not_computed(column)))
     }
 
     /// Makes a column visible after a job has computed its values, or drops the column if the job
@@ -50,12 +79,39 @@ impl Draft<'_> {
         let found = table.columns.iter_mut().find(|found| found.id == column && found.filling);
         let Some(found) = found else { return false };
         found.filling = false;
-        if !is_filled {
-            table.columns.retain(|found| found.id != column);
+        if is_filled {
+            self.set(table);
+            return true;
         }
+        table.columns.retain(|found| found.id != column);
+        self.drop_identities(table.id, Some(&table));
         self.set(table);
+        // An older program may have added indexes or constraints that use the column.
+        let mut tables: Vec<Definition> = self.tables().cloned().collect();
+        let repairs = repair::mend(tables.iter_mut().collect());
+        tables.retain(|table| repairs.iter().any(|repair| repair.table == table.id));
+        tables.into_iter().for_each(|table| self.set(table));
         true
     }
+}
+
+/// Counts the parts of a table that use a column.
+fn uses(table: &Definition, column: u32) -> usize {
+    let written = || table.indexes.iter().filter(|index| index.is_written());
+    let keys = written().flat_map(|index| &index.key).map(|part| &part.column);
+    let generated = table.columns.iter().filter_map(|column| column.generated.as_ref());
+    let formulas = generated.chain(table.checks.iter().map(|check| &check.formula));
+    keys.chain(written().flat_map(|index| &index.storing))
+        .chain(formulas.flat_map(|formula| &formula.uses))
+        .chain(table.foreign_keys.iter().flat_map(|key| &key.columns))
+        .chain(table.deletion.iter().map(|policy| &policy.column))
+        .filter(|id| **id == column)
+        .count()
+}
+
+fn not_computed(column: &Column) -> SqlError {
+    let what = format!("cannot use column `{}` yet: its values are being computed", column.name);
+    SqlError::schema(what).with_hint("SHOW JOBS shows the progress")
 }
 
 /// Returns the default value of each column, and checks that it can be stored.

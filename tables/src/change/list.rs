@@ -1,10 +1,12 @@
-//! Applies lists of statements. An error names the statement that failed.
+//! Applies lists of statements, and decides which of them share a change (J8).
 
 use super::draft::Draft;
-use super::statement::{NewObject, Statement, TableChange};
+use super::statement::{NewObject, Statement};
 use crate::catalog::Catalog;
 use crate::error::{Result, SqlError};
-use crate::jobs::{Job, Kind};
+use crate::formula::Formulas;
+use crate::jobs::{Kind, pending};
+use crate::plant::{Fault, planted};
 use std::ops::Deref;
 use std::sync::Arc;
 
@@ -38,43 +40,94 @@ impl Draft<'_> {
         };
         statements.iter().enumerate().try_for_each(apply)
     }
+
+    /// Applies a statement, checks its expressions, and fixes the values that old rows have in its
+    /// new column. Later statements in the draft cannot change these values.
+    ///
+    /// # Errors
+    /// The statement is invalid. The draft must then be discarded.
+    pub(crate) fn apply_checked(
+        &mut self,
+        statement: &Statement,
+        formulas: &dyn Formulas,
+    ) -> Result<()> {
+        self.replaced.clear();
+        self.apply(statement)?;
+        for (id, before) in std::mem::take(&mut self.replaced) {
+            let before = before.or_else(|| Some(self.catalog.by_id(id)?.definition().clone()));
+            if let Some(before) = &before {
+                self.check_computed(before)?;
+            }
+            self.check_formulas_of(id, before.as_ref(), formulas)?;
+        }
+        self.check_prerequisites()
+    }
+
+    /// Applies as many of the first statements as can share a change, and returns their number.
+    /// The draft must be empty.
+    ///
+    /// # Errors
+    /// The first statement is invalid.
+    pub(crate) fn apply_neighbours(
+        &mut self,
+        statements: &[Statement],
+        formulas: &dyn Formulas,
+    ) -> Result<usize> {
+        let mut count = 0;
+        while let Some(statement) = statements.get(count).filter(|s| !self.must_end_before(s)) {
+            let applied = self.apply_checked(statement, formulas);
+            if applied.is_ok() && (!self.needs_jobs() || planted(Fault::JobsShared)) {
+                count += 1;
+            } else if count == 0 || (!self.first.is_empty() && planted(Fault::PrerequisitesShared))
+            {
+                return applied.map(|()| 1);
+            } else {
+                // The statement begins the next change, so make this one again without it.
+                self.first.clear();
+                self.reset();
+                return self.apply_neighbours(&statements[..count], formulas);
+            }
+        }
+        if planted(Fault::LastDefaultWins) {
+            self.check_formulas(formulas)?;
+        }
+        Ok(count)
+    }
+
+    /// Whether a statement must wait until the draft has taken effect. A view or a sequence changes
+    /// at the commit, while tables can keep their old definitions for another lease.
+    pub(super) fn must_end_before(&self, statement: &Statement) -> bool {
+        matches!(statement, Statement::CreateObject(_) | Statement::DropObject { .. })
+            && self.altered().next().is_some()
+    }
+
+    /// Whether the change leaves work on stored rows.
+    pub(super) fn needs_jobs(&self) -> bool {
+        !self.first.is_empty() || !self.jobs().is_empty()
+    }
+
+    /// Returns the kind, the table and the element of each job that the change starts.
+    pub(crate) fn jobs(&self) -> Vec<(Kind, u32, Option<u32>)> {
+        let mut jobs = Vec::new();
+        for (before, after) in self.altered() {
+            let Some(after) = after else {
+                jobs.push((Kind::Clear, before.id, None));
+                continue;
+            };
+            let earlier = pending(before);
+            let started = pending(after).into_iter().filter(|job| !earlier.contains(job));
+            jobs.extend(started.map(|(kind, element)| (kind, after.id, Some(element))));
+        }
+        jobs
+    }
 }
 
 /// If there are several statements, adds the failed statement's number and first words to an error.
-fn named(mut error: SqlError, statements: &[Statement], place: usize) -> SqlError {
-    if statements.len() > 1 {
-        let (number, name) = (place + 1, statements[place].title());
-        error.message = format!("statement {number}, {name}: {}", error.message);
+pub(crate) fn named(mut error: SqlError, statements: &[Statement], index: usize) -> SqlError {
+    if let Some(failed) = statements.get(index).filter(|_| statements.len() > 1) {
+        error.message = format!("statement {}, {}: {}", index + 1, failed.title(), error.message);
     }
     error
-}
-
-/// Adds the statement that started a failed job to the job's error.
-pub(crate) fn named_by_job(error: SqlError, statements: &[Statement], job: &Job) -> SqlError {
-    let cause = statements.iter().rposition(|statement| is_cause(statement, job));
-    let Some(place) = cause.filter(|_| statements.len() > 1) else { return error };
-    let mut error = named(error, statements, place);
-    error.hint.get_or_insert("the other statements of the batch are in effect".into());
-    error
-}
-
-fn is_cause(statement: &Statement, job: &Job) -> bool {
-    let is_named = |name: &str| job.name().eq_ignore_ascii_case(name);
-    match statement {
-        Statement::CreateIndex(index) => job.kind == Kind::Fill && is_named(&index.name),
-        Statement::AlterIndex(index) => job.kind == Kind::Fill && is_named(&index.name),
-        Statement::AlterTable { name, change: TableChange::AlterColumn(column) } => {
-            job.kind == Kind::Check && is_named(&format!("{name}.{}", column.name))
-        }
-        Statement::AlterTable { name, change: TableChange::AddColumn { column, .. } } => {
-            job.kind == Kind::Compute && is_named(&format!("{name}.{}", column.name))
-        }
-        Statement::AlterTable {
-            name,
-            change: TableChange::AddCheck(_) | TableChange::AddForeignKey(_),
-        } => job.kind == Kind::Validate && job.table.name().eq_ignore_ascii_case(name),
-        _ => false,
-    }
 }
 
 impl Statement {

@@ -3,9 +3,12 @@
 //! ```text
 //!   catalog, statements ─▶ Draft::apply ─▶ Draft::finish(from) ─▶ records, and when they apply
 //! ```
-//! A [`Draft`] applies a list of statements to the newest definitions. The whole list forms a
-//! single change. It takes effect immediately if clients that have not seen it yet can do no harm.
-//! Otherwise it takes effect at a later timestamp (S1).
+//! A [`Draft`] applies statements to the newest definitions, and becomes one change. The change
+//! takes effect immediately if clients that have not seen it yet can do no harm. Otherwise it takes
+//! effect at a later timestamp (S1).
+//!
+//! Statements of a batch share a change only if no stored row can tell the difference (J8). A
+//! statement that needs a job has a change of its own.
 
 mod alter;
 mod bundle;
@@ -18,13 +21,15 @@ mod index;
 mod list;
 mod object;
 mod options;
+pub(crate) mod plan;
 mod role;
 mod statement;
 mod table;
 
 pub use draft::{Changes, Draft};
 pub use index::INDEXES_MAX;
-pub(crate) use list::named_by_job;
+pub(crate) use list::named;
+pub(crate) use plan::Plan;
 pub use role::ROLES_MAX;
 pub use statement::{
     AlterIndex, BundleChange, ColumnDefinition, CreateIndex, CreateObject, CreateTable, Expression,

@@ -1,11 +1,24 @@
 //! Schema changes as data. Every SQL dialect parses its statements into these types.
+//!
+//! The record of an unfinished batch contains them as JSON, so their names are a stored format.
 
 use crate::catalog::{OnDelete, Privilege, Sequence};
 use crate::error::{Result, SqlError};
-use crate::value::Type;
+use crate::value::{Type, type_text};
+use serde::de::Error;
+use serde::{Deserialize, Deserializer, Serialize};
+
+/// The kind of a named element. With this alias, serde does not try to borrow it from its input.
+type ElementKind = &'static str;
+
+fn element_kind<'d, D: Deserializer<'d>>(from: D) -> Result<ElementKind, D::Error> {
+    let text = String::deserialize(from)?;
+    let found = ["table", "view", "sequence", "schema"].into_iter().find(|kind| *kind == text);
+    found.ok_or_else(|| D::Error::custom(format!("unknown kind `{text}`")))
+}
 
 /// A schema change.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Statement {
     /// `CREATE TABLE`.
     CreateTable(CreateTable),
@@ -54,7 +67,8 @@ pub enum Statement {
     /// `DROP VIEW`, `DROP SEQUENCE`, `DROP SCHEMA`.
     DropObject {
         /// The object kind: `view`, `sequence` or `schema`.
-        what: &'static str,
+        #[serde(deserialize_with = "element_kind")]
+        what: ElementKind,
         /// The name.
         name: String,
         /// Whether the statement has `IF EXISTS`.
@@ -77,7 +91,7 @@ pub enum Statement {
 }
 
 /// A change to the range of numbers that a sequence skips.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Skip {
     /// Removes the range.
     Nothing,
@@ -115,7 +129,7 @@ impl Skip {
 }
 
 /// A change to the proto bundle. Types are identified by their full names.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BundleChange {
     /// The types to add.
     pub insert: Vec<String>,
@@ -128,7 +142,7 @@ pub struct BundleChange {
 }
 
 /// A `GRANT` or `REVOKE` statement.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GrantOrRevoke {
     /// Whether the statement is `REVOKE`.
     pub is_revoked: bool,
@@ -139,14 +153,15 @@ pub struct GrantOrRevoke {
 }
 
 /// The privileges or memberships that `GRANT` gives a role.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Granted {
     /// Privileges on tables, views or named schemas.
     Privileges {
         /// The privileges, each with its columns. An empty column list means the whole table.
         privileges: Vec<(Privilege, Vec<String>)>,
         /// The kind of element that `names` refers to: `table`, `view` or `schema`.
-        kind: &'static str,
+        #[serde(deserialize_with = "element_kind")]
+        kind: ElementKind,
         /// The tables, views or named schemas.
         names: Vec<String>,
     },
@@ -155,7 +170,7 @@ pub enum Granted {
 }
 
 /// A new view, sequence or named schema.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct CreateObject {
     /// The name.
     pub name: String,
@@ -168,7 +183,7 @@ pub struct CreateObject {
 }
 
 /// The content of a new object.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum NewObject {
     /// `CREATE VIEW`.
     View {
@@ -188,7 +203,7 @@ pub enum NewObject {
 }
 
 /// An expression in a declaration.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Expression {
     /// The source text.
     pub text: String,
@@ -198,7 +213,7 @@ pub struct Expression {
 }
 
 /// A `CREATE TABLE` statement.
-#[derive(Clone, Debug, Default, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct CreateTable {
     /// The table's name.
     pub name: String,
@@ -222,7 +237,7 @@ pub struct CreateTable {
 }
 
 /// A declared `CHECK` constraint.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NewCheck {
     /// Its name, if it was given one.
     pub name: Option<String>,
@@ -231,7 +246,7 @@ pub struct NewCheck {
 }
 
 /// A declared `FOREIGN KEY` constraint.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NewForeignKey {
     /// Its name, if it was given one.
     pub name: Option<String>,
@@ -248,11 +263,12 @@ pub struct NewForeignKey {
 }
 
 /// A declared column.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ColumnDefinition {
     /// The column name.
     pub name: String,
     /// The column type.
+    #[serde(with = "type_text")]
     pub data_type: Type,
     /// The full name of a protocol buffer type. If it is set, `data_type` only indicates whether
     /// the column is an array of this type.
@@ -301,7 +317,7 @@ impl ColumnDefinition {
 }
 
 /// A `CREATE INDEX` statement.
-#[derive(Clone, Debug, Default, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct CreateIndex {
     /// The index name.
     pub name: String,
@@ -324,7 +340,7 @@ pub struct CreateIndex {
 }
 
 /// `ALTER INDEX … ADD STORED COLUMN` or `DROP STORED COLUMN`.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AlterIndex {
     /// The index.
     pub name: String,
@@ -335,7 +351,7 @@ pub struct AlterIndex {
 }
 
 /// The change made by an `ALTER TABLE` statement.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum TableChange {
     /// `ADD COLUMN`.
     AddColumn {

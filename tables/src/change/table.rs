@@ -242,27 +242,31 @@ pub(super) fn key_columns(
     let mut parts: Vec<KeyColumn> = Vec::new();
     for (name, desc) in declared {
         let found = columns.iter().find(|column| column.name.eq_ignore_ascii_case(name));
-        let Some(column @ Column { id, data_type, .. }) = found else {
+        let Some(column @ Column { id, .. }) = found else {
             return Err(SqlError::new(
                 ErrorKind::UnknownColumn,
                 format!("column `{name}` of {of} does not exist"),
             ));
         };
-        if !data_type.has_order() || column.is_message() {
-            let kind = match column.proto {
-                Some(_) => column.described_type(),
-                None => kind_name(data_type),
-            };
-            return Err(SqlError::schema(format!(
-                "column `{name}` cannot be part of {of}: its type is {kind}"
-            )));
-        }
+        check_ordered(of, name, column)?;
         if parts.iter().any(|part| part.column == *id) {
             return Err(SqlError::schema(format!("column `{name}` appears twice in {of}")));
         }
         parts.push(KeyColumn { column: *id, desc: *desc });
     }
     Ok(parts)
+}
+
+/// Checks that the column `name` has a type that keys can contain. `of` describes the key.
+pub(super) fn check_ordered(of: &str, name: &str, column: &Column) -> Result<()> {
+    if column.data_type.has_order() && !column.is_message() {
+        return Ok(());
+    }
+    let kind = match column.proto {
+        Some(_) => column.described_type(),
+        None => kind_name(&column.data_type),
+    };
+    Err(SqlError::schema(format!("column `{name}` cannot be part of {of}: its type is {kind}")))
 }
 
 /// Checks that an interleaved table's primary key begins with its parent's primary key.

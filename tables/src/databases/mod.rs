@@ -20,7 +20,7 @@ mod copy;
 mod load;
 mod names;
 mod restored;
-mod retention;
+pub(crate) mod retention;
 mod worker;
 
 pub use copy::CopyProgress;
@@ -28,12 +28,12 @@ pub use load::SavedDatabase;
 pub use names::{Named, check_name};
 pub use worker::Report;
 
+use crate::batch;
 use crate::catalog::record::LEVEL;
-use crate::catalog::{Catalog, Column, Definition, Phase, store};
-use crate::change::{Changes, Draft, Statement};
+use crate::catalog::{Catalog, Definition, store};
+use crate::change::{Changes, Draft, Statement, named};
 use crate::encoding::Prefix;
 use crate::error::{Result, SqlError, nearest};
-use crate::jobs;
 use crate::lease::{Schema, Settings, remembered};
 use futures::future::BoxFuture;
 use futures::lock::Mutex as AsyncMutex;
@@ -64,6 +64,8 @@ pub struct Databases {
     prefixes: u32,
     /// How long an incomplete copy is kept if the copying process stops.
     copy_lease: Duration,
+    /// Receives a line for each repair of a catalog.
+    log: fn(&str),
 }
 
 impl Databases {
@@ -71,7 +73,13 @@ impl Databases {
     pub fn new(client: Client, settings: Settings) -> Databases {
         let settings = Settings { raise: remembered(settings.raise), ..settings };
         let (loaded, copy_lease) = (Mutex::default(), copy::LEASE);
-        Databases { client, settings, loaded, prefixes: PREFIXES, copy_lease }
+        Databases { client, settings, loaded, prefixes: PREFIXES, copy_lease, log: |_| {} }
+    }
+
+    /// Sets the function that receives a line for each repair of a damaged catalog.
+    #[must_use]
+    pub fn with_log(self, log: fn(&str)) -> Databases {
+        Databases { log, ..self }
     }
 
     /// Limits the number of prefixes, so that a simulation reuses the prefixes of dropped
@@ -117,7 +125,8 @@ impl Databases {
         })
     }
 
-    /// Looks up a database by name, and returns it with its schema.
+    /// Looks up a database by name, and returns it with its schema. `main` opens even if its catalog
+    /// is invalid, because sessions begin there. Only its statements fail (J11).
     ///
     /// # Errors
     /// The database does not exist, or its catalog cannot be read.
@@ -125,15 +134,35 @@ impl Databases {
         Box::pin(async move {
             let named = self.find(name).await?;
             let schema = self.schema(&named).await?;
+            if named.prefix != Prefix::MAIN {
+                schema.check_valid()?;
+            }
             Ok((named, schema))
         })
     }
 
     /// Returns a database's schema. If the schema is not in memory, loads it. If no other process
-    /// uses the universe, also starts the jobs that the schema needs.
+    /// uses the universe, also continues its batches and jobs.
     fn schema<'a>(&'a self, named: &'a Named) -> BoxFuture<'a, Result<Arc<Schema>>> {
-        let load = Schema::load(&self.client, named.prefix, self.settings.clone());
-        self.schema_or(named, load)
+        self.schema_or(named, async {
+            let schema = Schema::load(&self.client, named.prefix, self.settings.clone()).await?;
+            // The catalog is already mended in memory. The worker reports errors that last.
+            let _ = self.repair(named, &schema).await;
+            batch::start(&schema).await;
+            Ok(schema)
+        })
+    }
+
+    /// Stores and logs the repairs of a catalog that an older program has damaged.
+    async fn repair(&self, named: &Named, schema: &Arc<Schema>) -> Result<()> {
+        for repair in schema.repair().await? {
+            (self.log)(&format!(
+                "repaired the catalog of database `{}`: dropped {}, which used a column that does \
+                 not exist; all rows are kept",
+                named.name, repair.part
+            ));
+        }
+        Ok(())
     }
 
     /// Like [`schema`](Self::schema), but uses `load` to get the schema if it is not in memory.
@@ -156,7 +185,6 @@ impl Databases {
             if !is_its(&schema) {
                 return Err(unknown(&named.name));
             }
-            jobs::start(&schema);
             *slot = Some(schema.clone());
             Ok(schema)
         })
@@ -190,8 +218,10 @@ impl Databases {
             let empty = Catalog::default();
             let mut draft = Draft::new(&empty, 1);
             draft.set_time_zone(time_zone)?;
-            draft.apply_all(statements)?;
-            draft.check_formulas(&*self.settings.formulas)?;
+            for (index, statement) in statements.iter().enumerate() {
+                let applied = draft.apply_checked(statement, &*self.settings.formulas);
+                applied.map_err(|error| named(error, statements, index))?;
+            }
             self.create_with(name, draft.finish(Timestamp::MIN)).await
         })
     }
@@ -209,13 +239,14 @@ impl Databases {
         Box::pin(async move {
             let (_, schema) = self.open(model).await?;
             let catalog = schema.newest().await;
+            schema.check_valid()?;
             if catalog.is_dropped {
                 return Err(unknown(model));
             }
             let empty = Catalog::default();
             let mut draft = Draft::new(&empty, next_id(&catalog));
             draft.set_time_zone(catalog.time_zone.as_deref())?;
-            catalog.tables().for_each(|table| draft.set(at_rest(table.definition())));
+            catalog.tables().for_each(|table| draft.set(table.definition().clone().at_rest()));
             draft.copy_objects(&catalog.objects);
             self.create_with(name, draft.finish(Timestamp::MIN)).await
         })
@@ -226,6 +257,7 @@ impl Databases {
         if name.eq_ignore_ascii_case(MAIN) {
             return Err(exists(name));
         }
+        store::check_new(&changes)?;
         (self.settings.raise)(LEVEL.max(changes.level())).await?;
         let mut created = names::create(&self.client, name, &changes, self.prefixes).await?;
         // The name may still belong to a database whose drop was interrupted. In that case, free
@@ -304,21 +336,4 @@ fn next_id(catalog: &Catalog) -> u32 {
     };
     let tables = catalog.tables().map(|table| ids(table.definition()));
     tables.chain(catalog.objects.iter().map(|object| object.id)).max().unwrap_or(0) + 1
-}
-
-/// Returns a definition as it will be once all its jobs have finished, for use in an empty copy of
-/// the table.
-fn at_rest(definition: &Definition) -> Definition {
-    let mut definition = definition.clone();
-    let replaced: Vec<u32> = definition.indexes.iter().filter_map(|i| i.replaces).collect();
-    definition.indexes.retain(|i| i.phase != Phase::Leaving && !replaced.contains(&i.id));
-    definition.indexes.iter_mut().for_each(|index| index.replaces = None);
-    definition.indexes.iter_mut().for_each(|index| index.phase = Phase::Public);
-    definition.checks.iter_mut().for_each(|check| check.phase = Phase::Public);
-    definition.foreign_keys.iter_mut().for_each(|key| key.phase = Phase::Public);
-    let at_rest = |column: &mut Column| {
-        (column.unchecked, column.missing, column.filling) = (None, None, false);
-    };
-    definition.columns.iter_mut().for_each(at_rest);
-    definition
 }

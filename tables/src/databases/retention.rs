@@ -25,7 +25,7 @@ use txn::client::{Client, ReadWrite, TimestampBound};
 /// The value of a `'k'` row (see the module documentation): the retention period set by one
 /// database.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-struct Asked {
+pub(crate) struct Asked {
     period_ms: u64,
     /// Fields written by newer programs.
     #[serde(flatten)]

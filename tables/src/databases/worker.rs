@@ -1,14 +1,16 @@
-//! A background worker for all databases. It completes jobs left behind by processes that have
-//! exited, deletes the rows of dropped databases, and applies row deletion policies. It also drops
+//! A background worker for all databases. It completes jobs and batches left behind by processes
+//! that have exited, deletes the rows of dropped databases, and applies row deletion policies. It also drops
 //! indexes that were created for a foreign key which was never added.
 
 use super::{Databases, Named, clear, names};
+use crate::batch;
 use crate::catalog::{Catalog, store};
 use crate::change::Draft;
 use crate::encoding::Prefix;
 use crate::error::{Result, SqlError};
 use crate::jobs::{self, Job, claim};
 use futures::future::BoxFuture;
+use proto::Key;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use truetime::Timestamp;
@@ -59,6 +61,8 @@ struct Seen {
     written: Timestamp,
     /// The ids of the jobs that the catalog needed.
     jobs: Vec<String>,
+    /// The keys of the unfinished batches.
+    batches: Vec<Key>,
     /// Whether anything was left to do, including work that is not a job.
     has_work: bool,
 }
@@ -81,6 +85,11 @@ impl Databases {
                 failures.add("delete the records of old jobs", &error);
             }
             failures.end_search();
+            if look == 0
+                && let Err(error) = self.expire_batches().await
+            {
+                report("delete the records of old batches", &error);
+            }
             // The next attempt is an hour later, so the first error is reported.
             if look == 0
                 && let Err(error) = self.expire().await
@@ -104,6 +113,11 @@ impl Databases {
             }
             result
         })
+    }
+
+    async fn expire_batches(&self) -> Result<()> {
+        let prefixes: Vec<Prefix> = self.list().await?.iter().map(|named| named.prefix).collect();
+        batch::expire(&self.client, &prefixes).await
     }
 
     async fn expire_in(&self, named: &Named) -> Result<()> {
@@ -157,10 +171,22 @@ impl Databases {
         let timeline = store::load(&snapshot, named.prefix).await?;
         let catalog = timeline.last();
         let jobs: Vec<String> = jobs::possible(catalog).iter().map(Job::id).collect();
-        let must_release = jobs.is_empty() && has_abandoned_indexes(catalog);
+        let unfinished = batch::unfinished(&self.client, named.prefix, timeline.database()).await?;
+        let batches: Vec<Key> = unfinished.iter().map(|batch| batch.key.clone()).collect();
+        let must_release = jobs.is_empty() && batches.is_empty() && has_abandoned_indexes(catalog);
         if known.is_some() && catalog.is_dropped {
             names::forget(&self.client, named).await?;
             return Ok(None);
+        }
+        if !timeline.repairs.is_empty() {
+            let schema = self.schema(named).await?;
+            schema.newest().await;
+            self.repair(named, &schema).await?;
+        }
+        if !catalog.is_dropped
+            && before.is_some_and(|seen| seen.batches.iter().any(|key| batches.contains(key)))
+        {
+            batch::resume(&self.schema(named).await?, unfinished).await?;
         }
         if known.is_some() && must_release {
             // The statement that adds the foreign key may still be running. If it has already seen
@@ -176,8 +202,9 @@ impl Databases {
         if known.is_some() || is_overdue {
             self.schema(named).await?.work().await?;
         }
-        let has_work = catalog.is_dropped || !jobs.is_empty() || must_release;
-        Ok(Some(Seen { written, jobs, has_work }))
+        let has_work =
+            catalog.is_dropped || !jobs.is_empty() || !batches.is_empty() || must_release;
+        Ok(Some(Seen { written, jobs, batches, has_work }))
     }
 }
 

@@ -104,7 +104,7 @@ pub(super) fn key(schema: &Schema, job: &Job) -> Key {
     Key::from([&prefix(schema)[..], &table, &[job.kind as u8], &element].concat())
 }
 
-pub(super) fn decode(row: &[u8]) -> Result<Progress> {
+pub(crate) fn decode(row: &[u8]) -> Result<Progress> {
     serde_json::from_slice(row)
         .map_err(|error| SqlError::internal(format!("the record of a job is damaged: {error}")))
 }
@@ -117,7 +117,7 @@ fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-fn unhex(text: &str) -> Option<Key> {
+pub(crate) fn unhex(text: &str) -> Option<Key> {
     let digits = |place| u8::from_str_radix(text.get(place..place + 2)?, 16).ok();
     (0..text.len()).step_by(2).map(digits).collect::<Option<Vec<u8>>>().map(Key::from)
 }
@@ -290,17 +290,21 @@ impl Claim {
         Ok(())
     }
 
-    /// Deletes the record, or keeps it to store the job's error.
+    /// Deletes the record of a job that has succeeded.
     ///
     /// # Errors
     /// `Aborted` if the job was cancelled, or another worker has claimed it.
-    pub async fn end(mut self, error: Option<&SqlError>) -> Result<()> {
-        let Some(error) = error.filter(|_| self.may_write) else {
-            return if self.is_written { self.write(None).await } else { Ok(()) };
-        };
-        self.progress.until = after(self.schema.client().now()?.latest(), KEPT);
-        self.progress.error = Some(error.message.clone());
-        self.write(Some(encode(&self.progress))).await
+    pub async fn end(self) -> Result<()> {
+        if self.is_written { self.write(None).await } else { Ok(()) }
+    }
+
+    /// Returns the write that records the job's error. The change that undoes the job commits it,
+    /// so no process sees one without the other.
+    pub fn failure(&self, error: &SqlError) -> Result<Write> {
+        let until = after(self.schema.client().now()?.latest(), KEPT);
+        let record =
+            Progress { until, error: Some(error.message.clone()), ..self.progress.clone() };
+        Ok(Write { key: self.key.clone(), value: Some(encode(&record)) })
     }
 
     fn write(&self, row: Option<proto::Value>) -> BoxFuture<'_, Result<()>> {

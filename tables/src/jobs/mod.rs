@@ -29,27 +29,30 @@ mod fill;
 mod list;
 pub(crate) mod pace;
 pub(crate) mod pages;
+mod place;
 mod running;
 mod validate;
 mod wait;
 
 pub use claim::Progress;
 pub use list::list;
+pub(crate) use place::place_new_indexes;
 pub(crate) use running::Running;
 pub use wait::Watcher;
+pub(crate) use wait::{Current, is_temporary, persist};
 
-use crate::catalog::{Catalog, Column, Phase, Table};
-use crate::change::{Draft, Statement, named_by_job};
+use crate::batch::{self, Runner};
+use crate::catalog::{Catalog, Definition, Phase, Table};
+use crate::change::{Draft, Statement};
 use crate::error::{ErrorKind, Result, SqlError};
 use crate::lease::{Made, Schema};
 use claim::Claim;
 use futures::future::BoxFuture;
-use parking_lot::Mutex;
+use proto::keys::Write;
 use proto::plant::{Plant, planted};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 /// How long to wait before retrying a job, either after a transient error or while another worker
@@ -124,19 +127,13 @@ impl Job {
         }
     }
 
-    /// For a `Check` job, returns the column whose stricter rule is being checked.
-    fn rule(&self) -> Option<&Column> {
-        let column = self.element.filter(|_| self.kind == Kind::Check)?;
-        self.table.definition().column(column)
-    }
-
     /// For a `Fill` job, returns the id of the old index that the new index replaces.
     fn replaced(&self) -> Option<u32> {
         let filled = self.element.filter(|_| self.kind == Kind::Fill)?;
         self.table.definition().indexes.iter().find(|index| index.id == filled)?.replaces
     }
 
-    fn is_same(&self, other: &Job) -> bool {
+    pub(crate) fn is_same(&self, other: &Job) -> bool {
         (self.kind, self.table.id(), self.element) == (other.kind, other.table.id(), other.element)
     }
 }
@@ -155,23 +152,30 @@ pub fn needed(catalog: &Catalog) -> Vec<Job> {
         jobs.push(Job { kind: Kind::Clear, table, element: None });
     }
     for table in catalog.tables() {
-        let job = |kind, element| Job { kind, table: table.clone(), element: Some(element) };
-        for index in &table.definition().indexes {
-            match index.phase {
-                Phase::Building => jobs.push(job(Kind::Fill, index.id)),
-                Phase::Leaving => jobs.push(job(Kind::Clear, index.id)),
-                Phase::Public => {}
-            }
-        }
-        let unchecked = table.columns().iter().filter(|column| column.unchecked.is_some());
-        jobs.extend(unchecked.map(|column| job(Kind::Check, column.id)));
-        let filling = table.columns().iter().filter(|column| column.filling);
-        jobs.extend(filling.map(|column| job(Kind::Compute, column.id)));
-        let checks = table.definition().checks.iter().map(|check| (check.phase, check.id));
-        let keys = table.definition().foreign_keys.iter().map(|key| (key.phase, key.id));
-        let building = checks.chain(keys).filter(|(phase, _)| *phase == Phase::Building);
-        jobs.extend(building.map(|(_, id)| job(Kind::Validate, id)));
+        let job = |(kind, element)| Job { kind, table: table.clone(), element: Some(element) };
+        jobs.extend(pending(table.definition()).into_iter().map(job));
     }
+    jobs
+}
+
+/// Returns the kind and the element of each job that a table in use needs.
+pub(crate) fn pending(table: &Definition) -> Vec<(Kind, u32)> {
+    let mut jobs = Vec::new();
+    for index in &table.indexes {
+        match index.phase {
+            Phase::Building => jobs.push((Kind::Fill, index.id)),
+            Phase::Leaving => jobs.push((Kind::Clear, index.id)),
+            Phase::Public => {}
+        }
+    }
+    let unchecked = table.columns.iter().filter(|column| column.unchecked.is_some());
+    jobs.extend(unchecked.map(|column| (Kind::Check, column.id)));
+    let filling = table.columns.iter().filter(|column| column.filling);
+    jobs.extend(filling.map(|column| (Kind::Compute, column.id)));
+    let checks = table.checks.iter().map(|check| (check.phase, check.id));
+    let keys = table.foreign_keys.iter().map(|key| (key.phase, key.id));
+    let building = checks.chain(keys).filter(|(phase, _)| *phase == Phase::Building);
+    jobs.extend(building.map(|(_, id)| (Kind::Validate, id)));
     jobs
 }
 
@@ -193,86 +197,46 @@ pub fn start(schema: &Arc<Schema>) {
 }
 
 impl Schema {
-    /// Applies statements as one change, and runs the resulting jobs.
+    /// Runs statements with the effect that they have one after another, and runs their jobs.
+    /// Returns the last change.
     ///
     /// # Errors
     /// If a statement violates a schema rule, nothing is changed. If the stored rows violate a new
-    /// rule, the affected column, index or constraint is rolled back. Also fails if the catalog
-    /// cannot be read or written.
+    /// rule, that statement is undone, and no later one runs. Also fails if the catalog cannot be
+    /// read or written.
     pub fn apply<'a>(
         self: &'a Arc<Self>,
         statements: &'a [Statement],
     ) -> BoxFuture<'a, Result<Made>> {
-        Box::pin(async move {
-            let (made, jobs) = self.begin(statements).await?;
-            self.finish(&jobs, statements, None).await?;
-            Ok(made)
-        })
+        batch::run(self, statements, None)
     }
 
-    /// Applies statements as one change, and returns the jobs that it needs. If new constraints
-    /// need indexes on existing tables, first creates and fills these indexes.
+    /// Like [`apply`](Self::apply), but returns the jobs of the last statement instead of running
+    /// them.
     ///
     /// # Errors
-    /// A statement violates a schema rule, or the catalog cannot be read or written.
+    /// The same as for [`apply`](Self::apply).
     pub fn begin<'a>(
         self: &'a Arc<Self>,
         statements: &'a [Statement],
     ) -> BoxFuture<'a, Result<(Made, Vec<Job>)>> {
         Box::pin(async move {
-            loop {
-                let (made, jobs, is_complete) = self.try_to_begin(statements).await?;
-                if is_complete {
-                    return Ok((made, jobs));
-                }
-                // The change has only created the indexes that new constraints need. Fill them, and
-                // then apply the statements.
-                self.complete_all(&jobs, statements).await?;
-            }
+            let mut runner = Runner::new(self, None, statements);
+            let first = runner.step().await?;
+            let made = runner.apply_all().await?.unwrap_or(first);
+            runner.failure().map_or_else(|| Ok((made, runner.jobs())), Err)
         })
     }
 
-    /// Applies the statements. If new constraints need indexes on existing tables, creates only
-    /// these indexes, and returns `false`. The caller must then apply the statements again once the
-    /// indexes are filled.
-    async fn try_to_begin(
-        self: &Arc<Self>,
-        statements: &[Statement],
-    ) -> Result<(Made, Vec<Job>, bool)> {
-        let before = needed(&self.last());
-        let is_new =
-            |job: &Job| !before.iter().any(|old| old.is_same(job) && old.rule() == job.rule());
-        let (touched, is_complete) = (Mutex::default(), AtomicBool::new(true));
-        let change = |draft: &mut Draft<'_>| {
-            draft.apply_all(statements)?;
-            is_complete.store(!draft.only_prerequisites(), Ordering::Relaxed);
-            *touched.lock() = draft.touched();
-            Ok(())
-        };
-        let made = self.change(&change).await?;
-        let is_complete = is_complete.into_inner();
-        if made.from.is_none() {
-            return Ok((made, Vec::new(), is_complete));
-        }
-        let touched = touched.into_inner();
-        let jobs = needed(&self.last()).into_iter();
-        // Omit jobs from earlier changes, because the clients that made those changes wait for
-        // them.
-        let jobs = jobs.filter(|job| touched.contains(&job.table.id()) && is_new(job));
-        Ok((made, jobs.collect(), is_complete))
-    }
-
     /// Completes a change's jobs. If rows violate several new rules, returns the first error.
-    async fn complete_all(self: &Arc<Self>, jobs: &[Job], statements: &[Statement]) -> Result<()> {
+    pub(crate) async fn complete_all(self: &Arc<Self>, jobs: &[Job]) -> Result<()> {
         let mut broken = Ok(());
         for job in jobs {
             match self.complete(job).await {
                 // Ignore the error. The dropped table or index is no longer in use, and the next
                 // worker deletes its remaining rows.
                 Err(_) if job.kind == Kind::Clear => {}
-                Err(error) if is_violation(&error) => {
-                    broken = broken.and(Err(named_by_job(error, statements, job)));
-                }
+                Err(error) if is_violation(&error) => broken = broken.and(Err(error)),
                 done => done?,
             }
         }
@@ -344,10 +308,10 @@ impl Schema {
         };
         match result {
             Ok(()) => {
-                if !self.advance(job, true).await? {
+                if !self.advance(job, None).await? {
                     claim::outcome(self, job).await?;
                 }
-                claim.end(None).await?;
+                claim.end().await?;
                 if let Some(replaced) = job.replaced() {
                     // Delete the replaced index's entries now, because its columns cannot be
                     // dropped while it has entries. After an error, the next worker deletes the
@@ -358,8 +322,10 @@ impl Schema {
                 Ok(())
             }
             Err(error) if is_violation(&error) => {
-                self.advance(job, false).await?;
-                claim.end(Some(&error)).await?;
+                if !self.advance(job, Some(claim.failure(&error)?)).await? {
+                    claim::check_cancelled(self, job).await?;
+                }
+                drop(claim);
                 if job.kind == Kind::Fill {
                     // Delete the entries that the job has written.
                     let clear = Job { kind: Kind::Clear, ..job.clone() };
@@ -372,13 +338,15 @@ impl Schema {
     }
 
     /// Moves a job's element to its next phase. Returns `false` if another process has already done
-    /// so, or has cancelled the job.
-    async fn advance(self: &Arc<Self>, job: &Job, satisfied: bool) -> Result<bool> {
+    /// so, or has cancelled the job. If the job has failed, `failure` is the write of its record.
+    async fn advance(self: &Arc<Self>, job: &Job, failure: Option<Write>) -> Result<bool> {
         if job.element.is_none() {
             return self.forget(job.table.id()).await.map(|()| true);
         }
         let change = |draft: &mut Draft<'_>| {
-            settle(draft, job, satisfied);
+            if settle(draft, job, failure.is_none()) {
+                failure.iter().for_each(|record| draft.note(record.clone()));
+            }
             Ok(())
         };
         Ok(self.change(&change).await?.from.is_some())
@@ -401,7 +369,7 @@ fn settle(draft: &mut Draft<'_>, job: &Job, satisfied: bool) -> bool {
 
 /// Whether the error means that a row violates the new schema, in which case retrying does not
 /// help.
-fn is_violation(error: &SqlError) -> bool {
+pub(crate) fn is_violation(error: &SqlError) -> bool {
     use ErrorKind::{
         AlreadyExists, CheckFailed, ForeignKey, Limit, NotNull, OutOfRange, Schema, Type,
     };

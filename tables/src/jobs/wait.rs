@@ -4,12 +4,13 @@
 //! abandoned or the watcher stops waiting.
 
 use super::{Job, LOOK_AGAIN, Progress, claim, needed};
-use crate::change::{Statement, named_by_job};
+use crate::change::{Statement, named};
 use crate::error::{ErrorKind, Result, SqlError};
 use crate::lease::Schema;
 use futures::FutureExt;
 use futures::channel::oneshot;
 use futures::future::{BoxFuture, Either, select};
+use parking_lot::Mutex;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
@@ -41,39 +42,50 @@ impl Schema {
         watcher: Option<Watcher<'a>>,
     ) -> BoxFuture<'a, Result<()>> {
         Box::pin(async move {
-            match watcher {
-                Some(tell) if !jobs.is_empty() => self.watch(jobs, statements, tell).await,
-                _ => self.complete_all(jobs, statements).await,
-            }
+            let completed = match watcher {
+                Some(tell) if !jobs.is_empty() => {
+                    let current = Mutex::new(Current { jobs: jobs.to_vec(), explain: None });
+                    let (schema, jobs) = (self.clone(), jobs.to_vec());
+                    let work = Box::pin(async move {
+                        persist(&schema, &|| Box::pin(schema.complete_all(&jobs))).await
+                    });
+                    self.watch(work, &current, tell).await.map(drop)
+                }
+                _ => self.complete_all(jobs).await,
+            };
+            completed.map_err(|error| named(error, statements, statements.len().saturating_sub(1)))
         })
     }
 
-    async fn watch(
+    /// Runs `work` in the background, and reports the progress of its `current` jobs. Returns `None`
+    /// if the watcher has stopped waiting.
+    pub(crate) async fn watch<T: Send + 'static>(
         self: &Arc<Self>,
-        jobs: &[Job],
-        statements: &[Statement],
+        work: BoxFuture<'static, Result<T>>,
+        current: &Mutex<Current>,
         tell: Watcher<'_>,
-    ) -> Result<()> {
+    ) -> Result<Option<T>> {
         let (done, mut ended) = oneshot::channel();
-        let (worker, own, causes) = (self.clone(), jobs.to_vec(), statements.to_vec());
         self.spawn(Box::pin(async move {
             // Sending fails only if the statement is no longer waiting for the result.
-            let _ = done.send(persist(&worker, &own, &causes).await);
+            let _ = done.send(work.await);
         }));
         for report in 1.. {
             let pause = self.client().pause(TOLD_EVERY).boxed();
             if let Either::Left((result, _)) = select(&mut ended, pause).await {
-                return result.unwrap_or_else(|_| Err(interrupted()));
+                return result.unwrap_or_else(|_| Err(interrupted())).map(Some);
             }
             if report % LOOK_AFTER == 0 {
                 self.newest().await;
             }
+            let Current { jobs, explain } = current.lock().clone();
             let open = needed(&self.last());
             let (open, gone): (Vec<&Job>, Vec<&Job>) =
                 jobs.iter().partition(|job| open.iter().any(|open| open.is_same(job)));
             for job in gone {
-                let cancelled = claim::check_cancelled(self, job).await;
-                cancelled.map_err(|error| named_by_job(error, statements, job))?;
+                if let Err(error) = claim::check_cancelled(self, job).await {
+                    return Err(explain.map_or(error.clone(), |explain| explain(error)));
+                }
             }
             if let Some(job) = open.first()
                 && tell(&claim::progress(self, job).await).is_break()
@@ -81,24 +93,36 @@ impl Schema {
                 break;
             }
         }
-        Ok(())
+        Ok(None)
     }
 }
 
-/// Completes jobs, retrying after errors that may be transient. For example, a transaction may hold
-/// a row lock until a request times out, or a group may have no leader for a while.
-async fn persist(schema: &Arc<Schema>, jobs: &[Job], statements: &[Statement]) -> Result<()> {
+/// The jobs that a statement waits for.
+#[derive(Clone, Default)]
+pub(crate) struct Current {
+    pub jobs: Vec<Job>,
+    /// Adds the statement to the error of a job.
+    pub explain: Option<Arc<dyn Fn(SqlError) -> SqlError + Send + Sync>>,
+}
+
+/// Repeats `attempt` after errors that may be transient. For example, a transaction may hold a row
+/// lock until a request times out, or a group may have no leader for a while.
+pub(crate) async fn persist<'a, T>(
+    schema: &Schema,
+    attempt: &(dyn Fn() -> BoxFuture<'a, Result<T>> + Sync),
+) -> Result<T> {
     for _ in 1..TRIES_MAX {
-        match schema.complete_all(jobs, statements).await {
-            Err(error) if is_temporary(&error) => schema.client().pause(LOOK_AGAIN).await,
+        match attempt().await {
+            Err(error) if is_temporary(&error) => {}
             done => return done,
         }
+        schema.client().pause(LOOK_AGAIN).await;
     }
-    schema.complete_all(jobs, statements).await
+    attempt().await
 }
 
-fn is_temporary(error: &SqlError) -> bool {
-    matches!(error.kind, ErrorKind::Unavailable | ErrorKind::DeadlineExceeded)
+pub(crate) fn is_temporary(error: &SqlError) -> bool {
+    error.is_retryable() || error.kind == ErrorKind::OutcomeUnknown
 }
 
 fn interrupted() -> SqlError {

@@ -13,14 +13,17 @@
 
 use super::gate::Closed;
 use super::{Schema, dropped, plus};
+use crate::catalog::repair::Repair;
 use crate::catalog::store::{self, Locked};
 use crate::change::{Changes, Draft};
 use crate::error::{Result, SqlError};
 use futures::FutureExt;
 use futures::future::{BoxFuture, Either, select};
 use parking_lot::Mutex;
+use proto::keys::key_after;
 use proto::plant::{Plant, planted};
-use proto::request::Receipt;
+use proto::request::{LockMode, Receipt};
+use proto::{Key, KeyRange};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
@@ -84,7 +87,8 @@ enum Step {
 ///
 /// Its second argument is a callback that returns the timestamp at which the change takes effect.
 /// The function passes `true` to the callback if the change can take effect immediately.
-type Work<'w> = &'w (dyn Fn(&Locked, &dyn Fn(bool) -> Timestamp) -> Result<Option<Changes>> + Sync);
+pub(crate) type Work<'w> =
+    &'w (dyn Fn(&Locked, &dyn Fn(bool) -> Timestamp) -> Result<Option<Changes>> + Sync);
 
 impl Schema {
     /// Changes the schema, and waits until the change takes effect. `work` may be called several
@@ -96,19 +100,50 @@ impl Schema {
         self: &Arc<Self>,
         work: &(dyn Fn(&mut Draft<'_>) -> Result<()> + Sync),
     ) -> Result<Made> {
-        self.write(&|locked, from| {
+        self.write(None, &|locked, from| {
             let mut draft = Draft::new(locked.timeline.last(), locked.stored.head.next_id);
             work(&mut draft)?;
             if draft.is_empty() {
                 return Ok(None);
             }
-            draft.check_writable()?;
             draft.check_formulas(self.formulas())?;
-            draft.objects_changed().for_each(|id| self.blocks.forget(id));
-            let from = from(draft.counts_at_once());
-            Ok(Some(draft.finish(from)))
+            self.changes(draft, from)
         })
         .await
+    }
+
+    /// Returns the rows that a draft writes, or `None` if there are none.
+    pub(crate) fn changes(
+        &self,
+        draft: Draft<'_>,
+        from: &dyn Fn(bool) -> Timestamp,
+    ) -> Result<Option<Changes>> {
+        if draft.is_empty() && !draft.has_notes() {
+            return Ok(None);
+        }
+        draft.check_writable()?;
+        draft.objects_changed().for_each(|id| self.blocks.forget(id));
+        let from = from(draft.counts_at_once());
+        Ok(Some(draft.finish(from)))
+    }
+
+    /// Stores the [repairs](crate::catalog::repair) that loading the catalog has made in memory,
+    /// and returns them.
+    pub(crate) async fn repair(self: &Arc<Self>) -> Result<Vec<Repair>> {
+        if self.known.load().timeline.repairs.is_empty() {
+            return Ok(Vec::new());
+        }
+        let stored = Mutex::new(Vec::new());
+        let store = |locked: &Locked, from: &dyn Fn(bool) -> Timestamp| {
+            let (catalog, repairs) = (locked.timeline.last(), &locked.timeline.repairs);
+            let mut draft = Draft::new(catalog, locked.stored.head.next_id);
+            let tables = repairs.iter().filter_map(|repair| catalog.by_id(repair.table));
+            tables.for_each(|table| draft.set(table.definition().clone()));
+            stored.lock().clone_from(repairs);
+            self.changes(draft, from)
+        };
+        self.write(None, &store).await?;
+        Ok(stored.into_inner())
     }
 
     /// Deletes a dropped table's record from the catalog, once the table's rows are gone.
@@ -116,7 +151,7 @@ impl Schema {
     /// # Errors
     /// The catalog cannot be read or written.
     pub async fn forget(self: &Arc<Self>, table: u32) -> Result<()> {
-        self.write(&|locked, _| Ok(locked.stored.forget(table))).await.map(drop)
+        self.write(None, &|locked, _| Ok(locked.stored.forget(table))).await.map(drop)
     }
 
     /// Drops the whole database. By the time this returns, no client is using it.
@@ -128,20 +163,35 @@ impl Schema {
             let head = &locked.stored.head;
             Ok(head.dropped.is_none().then(|| Changes::drop(head.next_id, from(false))))
         };
-        self.write(&end).await.map(drop)
+        Box::pin(self.write_unchecked(None, &end)).await.map(drop)
     }
 
-    fn write<'w>(self: &'w Arc<Self>, work: Work<'w>) -> BoxFuture<'w, Result<Made>> {
-        Box::pin(self.try_to_write(work))
+    /// Commits a change, and waits until it takes effect. The transaction also locks the row `note`,
+    /// and passes it to `work` in [`Locked::note`].
+    pub(crate) fn write<'w>(
+        self: &'w Arc<Self>,
+        note: Option<&'w Key>,
+        work: Work<'w>,
+    ) -> BoxFuture<'w, Result<Made>> {
+        Box::pin(async move {
+            let checked = |locked: &Locked, from: &dyn Fn(bool) -> Timestamp| {
+                locked.timeline.check_valid()?;
+                let changes = work(locked, from)?;
+                changes.iter().try_for_each(|changes| locked.check(changes))?;
+                Ok(changes)
+            };
+            self.write_unchecked(note, &checked).await
+        })
     }
 
-    async fn try_to_write(&self, work: Work<'_>) -> Result<Made> {
+    /// Like [`write`](Self::write), whether or not the catalog is valid.
+    async fn write_unchecked(&self, note: Option<&Key>, work: Work<'_>) -> Result<Made> {
         let tries = AtomicU32::new(0);
         loop {
             let closed = self.close_gate().await?;
             // The change may have committed even after an error, or if this future is dropped.
             self.is_doubtful.store(true, Ordering::Release);
-            let step = self.step(&tries, work).await;
+            let step = self.step(&tries, note, work).await;
             let renewed = self.renew().await;
             drop(closed);
             let (step, receipt) = step?;
@@ -189,9 +239,14 @@ impl Schema {
 
     /// Changes the catalog's rows in one transaction. `tries` counts the attempts of an announced
     /// change.
-    async fn step(&self, tries: &AtomicU32, work: Work<'_>) -> Result<(Step, Receipt)> {
+    async fn step(
+        &self,
+        tries: &AtomicU32,
+        note: Option<&Key>,
+        work: Work<'_>,
+    ) -> Result<(Step, Receipt)> {
         let change = |txn: ReadWrite| async move {
-            let locked = store::lock(&txn, self.prefix).await?;
+            let mut locked = store::lock_unchecked(&txn, self.prefix).await?;
             if locked.stored.head.name != self.name {
                 return Err(dropped()); // the rows are gone, or belong to another database
             }
@@ -199,9 +254,15 @@ impl Schema {
             if let Some(at) = locked.timeline.pending(now) {
                 return Ok(Step::Wait(at));
             }
+            if let Some(key) = note {
+                let range = KeyRange { start: key.clone(), end: key_after(key) };
+                locked.note = txn.scan_all(&range, LockMode::Exclusive).await?.pop();
+            }
             let begins = Mutex::new(Timestamp::MIN);
             let from = |at_once: bool| {
                 if let (Some(lease), false) = (self.settings.lease, at_once) {
+                    // Checking many statements takes time, which must not count for the commit.
+                    let now = self.client.now().unwrap_or(now);
                     let before = commit_before(now, lease, tries.fetch_add(1, Ordering::Relaxed));
                     txn.commit_before(before);
                     *begins.lock() = plus(before, lease);

@@ -154,8 +154,9 @@ impl Known {
         self.eras[self.eras.len() - 1].clone()
     }
 
-    fn current(&self, place: usize) -> (Arc<Catalog>, Arc<Era>) {
-        (self.timeline.entries()[place].clone(), self.eras[place].clone())
+    fn current(&self, place: usize) -> Result<(Arc<Catalog>, Arc<Era>)> {
+        self.timeline.check_valid()?;
+        Ok((self.timeline.entries()[place].clone(), self.eras[place].clone()))
     }
 }
 
@@ -212,7 +213,7 @@ impl Schema {
     /// The catalog cannot be read.
     pub async fn load(client: &Client, prefix: Prefix, settings: Settings) -> Result<Arc<Schema>> {
         let snapshot = client.snapshot(TimestampBound::Strong)?;
-        let timeline = store::load(&snapshot, prefix).await?;
+        let timeline = store::load_unchecked(&snapshot, prefix).await?;
         Ok(Schema::new(client, prefix, settings, timeline, snapshot.timestamp()))
     }
 
@@ -264,6 +265,11 @@ impl Schema {
     /// Returns the most recent known catalog, including all announced changes.
     pub fn last(&self) -> Arc<Catalog> {
         self.known.load().timeline.last().clone()
+    }
+
+    /// Fails if the most recent known catalog is invalid.
+    pub(crate) fn check_valid(&self) -> Result<()> {
+        self.known.load().timeline.check_valid()
     }
 
     /// Whether other processes may use the universe.
@@ -358,7 +364,7 @@ impl Schema {
                 return Err(dropped());
             }
             if self.settings.lease.is_none() {
-                return Ok(known.current(known.eras.len() - 1));
+                return known.current(known.eras.len() - 1);
             }
             let now = self.client.now()?;
             if now.latest() >= self.before(known.read_at.get()) {
@@ -374,7 +380,7 @@ impl Schema {
                 continue;
             }
             self.renew_soon(&known, now.latest());
-            return Ok(known.current(place));
+            return known.current(place);
         }
         Err(too_slow())
     }
@@ -399,7 +405,7 @@ impl Schema {
         let known = self.known.load();
         let last = known.timeline.last();
         let counts = last.since <= oldest && oldest < self.before(known.read_at.get());
-        counts.then(|| last.clone())
+        (counts && known.timeline.check_valid().is_ok()).then(|| last.clone())
     }
 
     /// Returns the catalog at a snapshot's timestamp (R6). It may lack root tables that other
@@ -433,6 +439,7 @@ impl Schema {
     async fn exactly_at(&self, known: &Known, snapshot: &Snapshot) -> Result<Arc<Catalog>> {
         let at = snapshot.timestamp();
         if at >= known.timeline.since() {
+            known.timeline.check_valid()?;
             let catalog = known.timeline.at(at).clone();
             return if catalog.is_dropped { Err(dropped()) } else { Ok(catalog) };
         }
@@ -492,7 +499,7 @@ impl Schema {
         let at = snapshot.timestamp();
         let written = store::written(snapshot, self.prefix).await?;
         let newer = if written > self.known.load().timeline.since() {
-            Some(self.own(store::load(snapshot, self.prefix).await?)?)
+            Some(self.own(store::load_unchecked(snapshot, self.prefix).await?)?)
         } else {
             None
         };

@@ -144,7 +144,7 @@ impl SchemaPin {
                 return Ok(());
             }
             if latest < schema.before(known.read_at.get()) {
-                let (_, era) = known.current(known.timeline.place_at(latest));
+                let (_, era) = known.current(known.timeline.place_at(latest))?;
                 if !Arc::ptr_eq(&era, &self.era) {
                     return Err(changed());
                 }

@@ -1,13 +1,11 @@
 //! Index key ranges. Index entries are stored separately from the table's rows, unless the index is
 //! interleaved. `MOVE TABLE` and a table's placement also apply to its indexes.
 
-use super::super::Database;
 use crate::parse::Name;
 use crate::query::explain::key_text;
 use proto::{GroupId, Key, KeyRange};
 use std::sync::Arc;
 use tables::catalog::{Catalog, Table, TableIndex};
-use tables::jobs::{Job, Kind};
 use tables::{Result, Row, SqlError, Value};
 
 /// The ranges of all indexes on a root table and on the tables interleaved in it. An interleaved
@@ -26,29 +24,6 @@ fn has_range(index: &TableIndex) -> bool {
 pub(super) fn name_of<'c>(catalog: &'c Catalog, range: &KeyRange) -> Option<&'c str> {
     let mut indexes = catalog.tables().flat_map(|table| table.indexes());
     indexes.find(|index| has_range(index) && index.path().range() == *range).map(TableIndex::name)
-}
-
-/// Gives each new index the same placement as its table.
-pub(crate) async fn place_new(db: &Database, jobs: &[Job]) -> Result<()> {
-    let filled: Vec<&Job> = jobs.iter().filter(|job| job.kind == Kind::Fill).collect();
-    if filled.is_empty() {
-        return Ok(());
-    }
-    let (catalog, placements) = (db.schema.last(), db.client.placements().await?);
-    for job in filled {
-        let mut root = &job.table;
-        while let Some(parent) = catalog.parent(root) {
-            root = parent;
-        }
-        let (range, indexes) = (root.range(), job.table.indexes());
-        let assigned = placements.assigned.iter().find(|assigned| assigned.range == range);
-        let index = indexes.iter().find(|index| Some(index.definition().id) == job.element);
-        if let (Some(assigned), Some(index)) = (assigned, index.filter(|index| has_range(index))) {
-            let range = index.path().range();
-            db.client.assign_placement(&range, Some(&assigned.placement)).await?;
-        }
-    }
-    Ok(())
 }
 
 /// The `SHOW RANGES` rows for one index.

@@ -1,19 +1,20 @@
 //! Applies several schema changes together: `START BATCH DDL`, `RUN BATCH`, `ABORT BATCH`.
 //!
 //! Each statement is parsed and checked when it is added, against the schema that the earlier
-//! statements in the batch produce. `RUN BATCH` applies either all statements, as one change, or
-//! none.
+//! statements in the batch produce. `RUN BATCH` has the effect of the statements run one after
+//! another (J8).
 
-use super::{Session, state_error};
+use super::{Session, state_error, view_query};
 use crate::parse::Statement;
 use crate::query::result::{ResultSet, Tag};
-use tables::Result;
-use tables::change::{self, Draft};
+use tables::change;
+use tables::internal::Plan;
+use tables::{ErrorKind, Result};
 
 /// The schema changes between `START BATCH DDL` and `RUN BATCH`.
 pub(super) struct Batch {
     statements: Vec<change::Statement>,
-    plan: Draft<'static>,
+    plan: Plan,
 }
 
 impl Session {
@@ -32,8 +33,33 @@ impl Session {
                 Some(_) => Ok(ResultSet::done(Tag::AbortBatch)),
                 None => Err(state_error("there is no batch to discard")),
             }),
-            _ => self.batch.as_mut().map(|batch| batch.add(statement)),
+            _ if self.in_batch() => Some(Box::pin(self.add_to_batch(statement)).await),
+            _ => None,
         }
+    }
+
+    /// Adds a statement to the open batch. If it is invalid, the batch is left unchanged.
+    async fn add_to_batch(&mut self, statement: &Statement) -> Result<ResultSet> {
+        let Some(change) = statement.clone().into_schema_change() else {
+            let what =
+                "a batch consists of CREATE, ALTER and DROP statements for tables and indexes";
+            return Err(state_error(what).with_hint(END));
+        };
+        if let (Some(query), Some(batch)) = (view_query(&change), &self.batch) {
+            // Only unknown names are refused. A schema from Cloud Spanner must load even if one of
+            // its views has a query that Meridian cannot plan.
+            let checked = self.check_view(query, Some(batch.plan.catalog()?)).await;
+            if let Err(error) = checked
+                && matches!(error.kind, ErrorKind::UnknownTable | ErrorKind::UnknownColumn)
+            {
+                return Err(error);
+            }
+        }
+        if let Some(batch) = &mut self.batch {
+            batch.plan.add(&change, self.database.schema.formulas())?;
+            batch.statements.push(change);
+        }
+        Ok(ResultSet::done(Tag::Batched))
     }
 
     async fn start_batch(&mut self) -> Result<ResultSet> {
@@ -45,7 +71,7 @@ impl Session {
             return Err(state_error("a batch is already open").with_hint(END));
         }
         let catalog = self.database.schema.newest().await;
-        self.batch = Some(Batch { statements: Vec::new(), plan: Draft::plan(catalog) });
+        self.batch = Some(Batch { statements: Vec::new(), plan: Plan::new(catalog) });
         Ok(ResultSet::done(Tag::StartBatch))
     }
 
@@ -65,17 +91,3 @@ impl Session {
 
 /// The error hint that explains how to end a batch.
 const END: &str = "RUN BATCH runs its statements, ABORT BATCH discards them";
-
-impl Batch {
-    /// Adds a statement. If it is invalid, the batch is left unchanged.
-    fn add(&mut self, statement: &Statement) -> Result<ResultSet> {
-        let Some(change) = statement.clone().into_schema_change() else {
-            let what =
-                "a batch consists of CREATE, ALTER and DROP statements for tables and indexes";
-            return Err(state_error(what).with_hint(END));
-        };
-        self.plan.apply(&change)?;
-        self.statements.push(change);
-        Ok(ResultSet::done(Tag::Batched))
-    }
-}

@@ -1,6 +1,5 @@
 //! Progress reporting for schema changes that process stored rows, and `CANCEL JOB`.
 
-use super::super::placement::place_new;
 use super::{Session, state_error};
 use crate::parse::Name;
 use crate::query::result::{ResultSet, Tag};
@@ -8,7 +7,8 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 use tables::Result;
 use tables::change;
-use tables::jobs::{Job, Kind, Progress};
+use tables::jobs::{Kind, Progress};
+use tables::lease::Made;
 
 /// The progress of one schema change [job](tables::jobs), such as filling an index.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -46,19 +46,10 @@ impl Session {
         Ok(ResultSet::done(Tag::CancelJob))
     }
 
-    /// Runs a schema change's jobs to completion. Each new index gets the same placement as its
-    /// table.
-    pub(super) async fn finish(&self, jobs: &[Job], changes: &[change::Statement]) -> Result<()> {
-        let placed = place_new(&self.database, jobs).await;
-        self.complete(jobs, changes).await?;
-        placed
-    }
-
-    async fn complete(&self, jobs: &[Job], changes: &[change::Statement]) -> Result<()> {
+    /// Runs schema statements and their jobs, and returns the last change.
+    pub(super) async fn run_changes(&self, changes: &[change::Statement]) -> Result<Made> {
         let (schema, engine) = (&self.database.schema, &self.database.engine);
-        let Some(watcher) = &self.job_watcher else {
-            return schema.finish(jobs, changes, None).await;
-        };
+        let Some(watcher) = &self.job_watcher else { return schema.apply(changes).await };
         let tell = |progress: &Progress| {
             let catalog = schema.last();
             let table = catalog.by_id(progress.table);
@@ -70,6 +61,6 @@ impl Session {
                 total: table.and_then(|table| engine.estimated_rows(table)),
             })
         };
-        schema.finish(jobs, changes, Some(&tell)).await
+        tables::internal::run(schema, changes, Some(&tell)).await
     }
 }

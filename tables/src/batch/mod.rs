@@ -1,0 +1,117 @@
+//! Runs a list of schema statements as if they had been sent one after another (J8 to J10).
+//!
+//! ```text
+//!   check all ─▶ change ─▶ its jobs ─▶ change ─▶ its jobs ─▶ … ─▶ close the record
+//!                  └─ stores the batch   └─ stops here if a job has failed
+//! ```
+//! - Neighbours share a change unless one of them needs a job (see [`crate::change`]).
+//! - A batch that needs several changes has a [record](record::Record). Each change rewrites it in
+//!   the same transaction, so any process can continue the batch, and several may do so at once.
+//! - A batch with a name always has a record. Running it again returns the first result.
+//!
+//! See `docs/decisions/0031-a-batch-is-a-series-of-changes.md` for the rationale.
+
+pub(crate) mod record;
+mod runner;
+mod step;
+
+pub use record::RESULT_KEPT;
+pub(crate) use record::{expire, unfinished};
+pub(crate) use runner::Runner;
+
+use crate::change::Statement;
+use crate::error::Result;
+use crate::jobs::{self, Watcher};
+use crate::lease::{Made, Schema};
+use futures::future::BoxFuture;
+use std::sync::Arc;
+use truetime::Timestamp;
+
+/// Runs statements with their jobs, and returns the last change.
+///
+/// With a watcher, the work after the first change runs in the background. When the watcher returns
+/// `Break`, this function returns, and the batch continues.
+///
+/// # Errors
+/// If a statement is invalid, nothing is changed. If stored rows break the rule of a statement, it
+/// is undone, and no later statement runs. Also fails if a read or a write fails.
+pub fn run<'a>(
+    schema: &'a Arc<Schema>,
+    statements: &'a [Statement],
+    watcher: Option<Watcher<'a>>,
+) -> BoxFuture<'a, Result<Made>> {
+    Box::pin(async move {
+        let mut runner = Runner::new(schema, None, statements);
+        let first = runner.step().await?;
+        let Some(watcher) = watcher.filter(|_| !runner.is_finished()) else {
+            return Ok(runner.finish().await?.unwrap_or(first));
+        };
+        let current = runner.watched();
+        let rest = Box::pin(async move { runner.finish().await });
+        Ok(schema.watch(rest, &current, watcher).await?.flatten().unwrap_or(first))
+    })
+}
+
+/// Like [`run`], for a batch that has a name. If the database has run a batch of that name within
+/// [`RESULT_KEPT`], its result is returned, after it has ended.
+///
+/// Also returns the commit timestamp of each statement that has taken effect.
+pub fn run_once<'a>(
+    schema: &'a Arc<Schema>,
+    name: &'a str,
+    statements: &'a [Statement],
+) -> BoxFuture<'a, (Vec<Timestamp>, Result<()>)> {
+    Box::pin(async move {
+        let mut runner = Runner::new(schema, Some(name), statements);
+        let result = async {
+            runner.step().await?;
+            runner.finish().await.map(drop)
+        };
+        let result = result.await;
+        (runner.commit_timestamps(), result)
+    })
+}
+
+/// Whether a database has no unfinished batch and no job.
+///
+/// # Errors
+/// A read failed.
+pub async fn is_idle(schema: &Arc<Schema>) -> Result<bool> {
+    let batches = unfinished(schema.client(), schema.prefix(), schema.name()).await?;
+    Ok(batches.is_empty() && jobs::needed(&*schema.newest().await).is_empty())
+}
+
+/// Continues a database's batches and jobs in the background, unless other processes use the
+/// universe (see [`jobs::start`]). After an error, the worker for all databases takes over.
+pub(crate) async fn start(schema: &Arc<Schema>) {
+    if schema.is_shared() {
+        return;
+    }
+    match unfinished(schema.client(), schema.prefix(), schema.name()).await {
+        Ok(batches) if !batches.is_empty() => {
+            let worker = schema.clone();
+            schema.spawn(Box::pin(async move {
+                drop(resume(&worker, batches).await);
+                drop(worker.work().await);
+            }));
+        }
+        _ => jobs::start(schema),
+    }
+}
+
+/// Finishes the stored batches of a database.
+///
+/// # Errors
+/// A read or a write failed. The failure of a statement is only stored in the batch's record.
+pub(crate) async fn resume(schema: &Arc<Schema>, batches: Vec<record::Unfinished>) -> Result<()> {
+    let mut result = Ok(());
+    for batch in batches {
+        let mut runner = Runner::resumed(schema, batch);
+        if let Err(error) = runner.finish().await
+            && !runner.is_finished()
+        {
+            result = result.and(Err(error));
+        }
+    }
+    result
+}

@@ -1,0 +1,222 @@
+//! One process's work on a batch: it commits the changes, and runs their jobs in between.
+
+use super::record::{self, Record, Unfinished};
+use super::step::{Step, counted};
+use crate::catalog::store::Locked;
+use crate::change::{Draft, Statement, named};
+use crate::error::{ErrorKind, Result, SqlError};
+use crate::jobs::{self, Current, Job, Kind, is_violation, persist};
+use crate::lease::{Made, Schema, dropped};
+use crate::plant::{Fault, planted};
+use parking_lot::Mutex;
+use proto::Key;
+use std::sync::Arc;
+use truetime::Timestamp;
+
+/// Runs a batch.
+pub(crate) struct Runner {
+    schema: Arc<Schema>,
+    key: Key,
+    /// The newest state that this process knows. A stored record takes precedence.
+    record: Record,
+    /// Whether the caller has chosen the key, and may run the batch again.
+    is_named: bool,
+    is_stored: bool,
+    /// See [`Step`].
+    violation: Option<SqlError>,
+    refusal: Option<SqlError>,
+    /// The jobs that were needed before the batch began. It does not wait for them.
+    foreign: Vec<Job>,
+    /// The jobs that a watcher reports. `None` without a watcher.
+    current: Option<Arc<Mutex<Current>>>,
+}
+
+impl Runner {
+    /// Prepares a new batch. Its first call must be [`step`](Self::step).
+    pub fn new(schema: &Arc<Schema>, name: Option<&str>, statements: &[Statement]) -> Runner {
+        let random = || format!("{:016x}", schema.client().unique());
+        let key = record::key(schema.prefix(), &name.map_or_else(random, str::to_owned));
+        let database = schema.name().to_owned();
+        let record = Record { database, statements: statements.to_vec(), ..Record::default() };
+        Runner {
+            is_named: name.is_some(),
+            is_stored: false,
+            foreign: jobs::needed(&schema.last()),
+            ..Runner::resumed(schema, Unfinished { key, record })
+        }
+    }
+
+    /// Continues a stored batch.
+    pub fn resumed(schema: &Arc<Schema>, batch: Unfinished) -> Runner {
+        Runner {
+            schema: schema.clone(),
+            key: batch.key,
+            record: batch.record,
+            is_named: false,
+            is_stored: true,
+            violation: None,
+            refusal: None,
+            foreign: Vec::new(),
+            current: None,
+        }
+    }
+
+    /// Whether no work is left.
+    pub fn is_finished(&self) -> bool {
+        self.record.is_finished()
+    }
+
+    /// The commit timestamps of the statements that have taken effect.
+    pub fn commit_timestamps(&self) -> Vec<Timestamp> {
+        let record = &self.record;
+        let is_settled = record.jobs.is_empty() || record.failure.is_some();
+        record.commits[..if is_settled { record.applied } else { record.waiting() }].to_vec()
+    }
+
+    /// Returns the place in which the runner reports its jobs from now on.
+    pub fn watched(&mut self) -> Arc<Mutex<Current>> {
+        self.current.insert(Arc::default()).clone()
+    }
+
+    /// Returns the jobs of the last change.
+    pub fn jobs(&self) -> Vec<Job> {
+        let catalog = self.schema.last();
+        self.record.jobs.iter().filter_map(|job| job.job(&catalog)).collect()
+    }
+
+    /// Runs the rest of the batch. Returns the last change, if it made any.
+    ///
+    /// # Errors
+    /// A statement has failed, or a read or a write has.
+    pub async fn finish(&mut self) -> Result<Option<Made>> {
+        let mut made = self.apply_all().await?;
+        while !self.is_finished() {
+            self.run_jobs().await?;
+            if !self.is_stored && self.record.failure.is_none() {
+                return self.violation.take().map_or(Ok(made), Err);
+            }
+            made = Some(self.step().await?);
+        }
+        self.failure().map_or(Ok(made), Err)
+    }
+
+    /// Runs the batch until its last statement is in the catalog, or until it has stopped. Returns
+    /// the last change, if it made any.
+    pub async fn apply_all(&mut self) -> Result<Option<Made>> {
+        let mut made = None;
+        while !self.record.is_exhausted() {
+            self.run_jobs().await?;
+            made = Some(match self.step().await {
+                Err(error) if self.is_stored && !jobs::is_temporary(&error) => {
+                    // Store the error. Otherwise a worker would try the statement again.
+                    self.refusal = Some(error);
+                    self.step().await?
+                }
+                made => made?,
+            });
+        }
+        Ok(made)
+    }
+
+    /// The error that has stopped the batch. Only the process that got it knows its kind.
+    pub fn failure(&self) -> Option<SqlError> {
+        let failure = self.record.failure.clone()?;
+        let own = self.refusal.as_ref().or(self.violation.as_ref());
+        let kind = own.map_or(ErrorKind::Schema, |error| error.kind);
+        Some(SqlError { hint: failure.hint, ..SqlError::new(kind, failure.message) })
+    }
+
+    /// Commits the next change.
+    ///
+    /// # Errors
+    /// A statement is invalid, or the catalog cannot be read or written.
+    pub async fn step(&mut self) -> Result<Made> {
+        // Only a record tells whether a failed attempt has committed.
+        let (made, record, is_stored) = if self.is_stored || self.is_named {
+            persist(&self.schema, &|| Box::pin(self.try_to_step(Some(&self.key)))).await?
+        } else {
+            self.try_to_step(None).await?
+        };
+        (self.record, self.is_stored) = (record, is_stored);
+        self.record.commits.resize(self.record.applied, made.receipt.timestamp);
+        Ok(made)
+    }
+
+    /// Returns the change, the record after it, and whether that record is stored.
+    async fn try_to_step(&self, stored: Option<&Key>) -> Result<(Made, Record, bool)> {
+        let after = Mutex::new((Record::default(), false));
+        let work = |locked: &Locked, from: &dyn Fn(bool) -> Timestamp| {
+            let catalog = locked.timeline.last();
+            if catalog.is_dropped {
+                return Err(dropped());
+            }
+            let found = self.stored_record(locked)?;
+            let mut record = found.as_ref().unwrap_or(&self.record).clone();
+            let mut draft = Draft::new(catalog, locked.stored.head.next_id);
+            let (violation, refusal) = (self.violation.as_ref(), self.refusal.as_ref());
+            let step = Step { catalog, formulas: self.schema.formulas(), violation, refusal };
+            step.take(&mut record, &mut draft)?;
+            let has_rest = record.statements.len() > 1 && !record.is_finished();
+            let is_stored =
+                found.is_some() || self.is_named || (has_rest && !planted(Fault::RestUnstored));
+            if is_stored && found.as_ref() != Some(&record) {
+                draft.note(record.write(&self.key));
+            }
+            *after.lock() = (record, is_stored);
+            self.schema.changes(draft, from)
+        };
+        let made = self.schema.write(stored, &work).await?;
+        let (record, is_stored) = after.into_inner();
+        Ok((made, record, is_stored))
+    }
+
+    fn stored_record(&self, locked: &Locked) -> Result<Option<Record>> {
+        let found = locked.note.as_ref().map(Record::decode).transpose()?;
+        match found.filter(|found| found.database == self.schema.name()) {
+            None if self.is_stored => Err(SqlError::schema("the result of the batch has expired")),
+            found => Ok(found),
+        }
+    }
+
+    /// Runs the jobs of the last change, and notes whether stored rows break a new rule.
+    async fn run_jobs(&mut self) -> Result<()> {
+        if self.record.jobs.is_empty() {
+            return Ok(());
+        }
+        let (schema, jobs) = (&self.schema, self.jobs());
+        self.report(&jobs);
+        let placed = jobs::place_new_indexes(schema, &jobs).await;
+        let completed = if self.is_stored || self.current.is_some() {
+            persist(schema, &|| Box::pin(schema.complete_all(&jobs))).await
+        } else {
+            schema.complete_all(&jobs).await
+        };
+        let violation = match completed {
+            Err(error) if !is_violation(&error) => return Err(error),
+            completed => completed.err(),
+        };
+        if self.is_stored || violation.is_some() {
+            // The end of a job can drop indexes. Their columns are in use until they are deleted.
+            let mut clears = jobs::needed(&schema.last());
+            clears.retain(|job| job.kind == Kind::Clear && job.element.is_some());
+            clears.retain(|job| !self.foreign.iter().any(|foreign| foreign.is_same(job)));
+            schema.complete_all(&clears).await?;
+        }
+        let is_stuck = self.record.jobs.iter().any(|job| job.is_undecided(&schema.last()));
+        match violation {
+            Some(error) if is_stuck => return Err(error),
+            Some(error) => self.violation = Some(error),
+            None if self.record.failure.is_none() => self.violation = None,
+            None => {}
+        }
+        placed
+    }
+
+    fn report(&self, jobs: &[Job]) {
+        let Some(current) = &self.current else { return };
+        let (statements, index) = (self.record.statements.clone(), self.record.waiting());
+        let explain =
+            move |error| counted(named(error, &statements, index), index, statements.len());
+        *current.lock() = Current { jobs: jobs.to_vec(), explain: Some(Arc::new(explain)) };
+    }
+}

@@ -1,0 +1,113 @@
+//! Computes the next change of a batch from its record and the locked catalog.
+
+use super::record::{AwaitedJob, ColumnRule, Failure, Record};
+use crate::catalog::Catalog;
+use crate::change::{Draft, Plan, Statement, named};
+use crate::error::{Result, SqlError};
+use crate::formula::Formulas;
+use crate::jobs::Kind;
+use crate::plant::{Fault, planted};
+use std::sync::Arc;
+
+/// The inputs of one change.
+pub(super) struct Step<'a> {
+    pub catalog: &'a Arc<Catalog>,
+    pub formulas: &'a dyn Formulas,
+    /// The error that this process got from the record's jobs.
+    pub violation: Option<&'a SqlError>,
+    /// The error of this process's last attempt to apply the next statement. It ends the batch.
+    pub refusal: Option<&'a SqlError>,
+}
+
+impl Step<'_> {
+    /// Fills an empty draft with the next change, and updates the record to match. Changes neither
+    /// while a job is undecided.
+    ///
+    /// # Errors
+    /// The next statement is invalid or, before the first change, any statement is.
+    pub fn take(&self, record: &mut Record, draft: &mut Draft<'_>) -> Result<()> {
+        if record.jobs.iter().any(|job| job.is_undecided(self.catalog)) {
+            return Ok(());
+        }
+        let has_failed = !record.jobs.iter().all(|job| job.has_succeeded(self.catalog));
+        if has_failed && !planted(Fault::FailureIgnored) {
+            self.stop_after_jobs(record, draft);
+        } else if let Some(refusal) = self.refusal.filter(|_| !record.is_exhausted()) {
+            stop(record, record.applied, refusal.clone());
+        } else if !record.is_exhausted() {
+            self.apply_next(record, draft)?;
+        }
+        record.jobs = awaited_jobs(draft);
+        Ok(())
+    }
+
+    /// Records that stored rows break the rule of a statement. Its job has already undone it (J9).
+    fn stop_after_jobs(&self, record: &mut Record, draft: &mut Draft<'_>) {
+        if record.is_preparing {
+            draft.release_abandoned_indexes();
+        }
+        let undone = || SqlError::schema("the statement was undone before its job had succeeded");
+        let error = self.violation.cloned().unwrap_or_else(undone);
+        let failed = record.waiting();
+        stop(record, failed, named(error, &record.statements, failed));
+    }
+
+    fn apply_next(&self, record: &mut Record, draft: &mut Draft<'_>) -> Result<()> {
+        let (statements, next) = (&record.statements, record.applied);
+        let count = draft.apply_neighbours(&statements[next..], self.formulas);
+        let count = count.map_err(|error| named(error, statements, next))?;
+        let is_first = next == 0 && record.jobs.is_empty();
+        if is_first && count < statements.len() && !planted(Fault::RestUnchecked) {
+            self.check_all(statements)?;
+        }
+        let was_preparing = record.is_preparing;
+        record.is_preparing = draft.only_prerequisites();
+        if was_preparing && record.is_preparing {
+            let what = "the statement still lacks an index after its indexes were filled";
+            let error = SqlError::schema(what).with_hint("run the statement again");
+            return Err(named(error, statements, next));
+        }
+        if !record.is_preparing {
+            record.applied += count;
+        }
+        Ok(())
+    }
+
+    /// Checks each statement against the schema that the earlier ones would leave (J8).
+    fn check_all(&self, statements: &[Statement]) -> Result<()> {
+        let mut plan = Plan::new(self.catalog.clone());
+        statements.iter().enumerate().try_for_each(|(index, statement)| {
+            plan.add(statement, self.formulas).map_err(|error| named(error, statements, index))
+        })
+    }
+}
+
+/// Ends a batch at the statement with the index `failed`.
+fn stop(record: &mut Record, failed: usize, error: SqlError) {
+    let SqlError { message, hint, .. } = counted(error, failed, record.statements.len());
+    record.failure = Some(Failure { message, hint });
+    record.applied = failed;
+    record.commits.truncate(failed);
+}
+
+/// Adds a hint that says how many of `total` statements are in effect.
+pub(super) fn counted(mut error: SqlError, in_effect: usize, total: usize) -> SqlError {
+    if total > 1 {
+        let count = match in_effect {
+            0 => format!("none of the {total} statements is in effect"),
+            1 => format!("only the first of the {total} statements is in effect"),
+            _ => format!("only the first {in_effect} of the {total} statements are in effect"),
+        };
+        error.hint = Some(error.hint.map_or(count.clone(), |hint| format!("{hint}; {count}")));
+    }
+    error
+}
+
+fn awaited_jobs(draft: &Draft<'_>) -> Vec<AwaitedJob> {
+    let awaited = |(kind, table, element): (Kind, u32, Option<u32>)| {
+        let column = element.filter(|_| kind == Kind::Check);
+        let column = column.and_then(|column| draft.by_id(table)?.column(column));
+        AwaitedJob { kind, table, element, rule: column.map(ColumnRule::of) }
+    };
+    draft.jobs().into_iter().map(awaited).collect()
+}

@@ -1,0 +1,32 @@
+//! Gives a new index the placement of its table.
+
+use super::{Job, Kind};
+use crate::error::Result;
+use crate::lease::Schema;
+
+/// Assigns the placement of its root table to each index that these jobs fill. An interleaved index
+/// has no range of its own.
+pub(crate) async fn place_new_indexes(schema: &Schema, jobs: &[Job]) -> Result<()> {
+    let filled: Vec<&Job> = jobs.iter().filter(|job| job.kind == Kind::Fill).collect();
+    if filled.is_empty() {
+        return Ok(());
+    }
+    let (catalog, placements) = (schema.last(), schema.client().placements().await?);
+    for job in filled {
+        let mut root = &job.table;
+        while let Some(parent) = catalog.parent(root) {
+            root = parent;
+        }
+        let range = root.range();
+        let assigned = placements.assigned.iter().find(|assigned| assigned.range == range);
+        let index = job.table.indexes().iter().find(|index| {
+            let index = index.definition();
+            Some(index.id) == job.element && index.is_written() && index.interleaved_in.is_none()
+        });
+        if let (Some(assigned), Some(index)) = (assigned, index) {
+            let range = index.path().range();
+            schema.client().assign_placement(&range, Some(&assigned.placement)).await?;
+        }
+    }
+    Ok(())
+}
