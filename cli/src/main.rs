@@ -169,6 +169,9 @@ fn main() -> ExitCode {
         eprintln!("{NEXT_STEPS}");
         return ExitCode::from(2);
     };
+    if !matches!(command, Command::Server(_)) {
+        log_to_standard_error();
+    }
     let result = match command {
         Command::Sql(arguments) => block_on(commands::sql::run(arguments)),
         Command::Import(arguments) => block_on(commands::import::run(arguments)),
@@ -190,6 +193,16 @@ fn main() -> ExitCode {
         Ok(()) => ExitCode::SUCCESS,
         Err(exit) => exit.report(),
     }
+}
+
+/// Logs injected faults and repairs of catalogs. A server configures its own log.
+fn log_to_standard_error() {
+    tracing_subscriber::fmt()
+        .with_env_filter("faults=info,repair=warn")
+        .with_writer(std::io::stderr)
+        .log_internal_errors(false) // reporting a failed write to standard error would panic
+        .with_ansi(false)
+        .init();
 }
 
 /// Runs a command on a new runtime. Tasks that are still running when the command ends are dropped.

@@ -157,6 +157,13 @@ pub use self::{
     faults::Faults,
     universe::{Builder, Universe, UniverseStats},
 };
+/// Items for the other crates of Meridian. They can change in any release.
+#[cfg(feature = "embedded")]
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::universe::replace_client;
+}
+
 pub use connect::{Cluster, ConnectError, ConnectOptions, ControlError};
 pub use derive::FromRow;
 pub use proto::control::{ControlReply, ControlRequest, NodeReport};

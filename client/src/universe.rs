@@ -19,7 +19,7 @@ use tempfile::TempDir;
 use tokio::task::JoinHandle;
 use truetime::spec::{ClockChange, ClockSpec, ClockSpecs};
 use truetime::{Timestamp, TrueTime};
-use txn::client::{Client, ClientConfig, SharedLayout};
+use txn::client::{Client, ClientConfig, SharedLayout, Transport};
 use txn::server::Origin;
 
 /// The maximum time to wait for a response before a request is retried. It can be long, because
@@ -243,7 +243,8 @@ impl Universe {
         }
         let nodes = start_nodes(&description, engines, &clocks, key)?;
         let faults = Faults::default();
-        let client = make_client(&description, &nodes, clocks.of(Whose::Client), &faults);
+        let client =
+            make_client(&description, &nodes, clocks.of(Whose::Client), &faults, &|own| own);
         let folder = Arc::new(folder);
         let raise = Some(raise(&folder, &nodes));
         let databases = Databases::new(client.clone(), sql::Options::default(), raise);
@@ -387,6 +388,17 @@ impl Drop for Universe {
     }
 }
 
+/// Returns a new client, as a restarted process would have. Its requests pass through the transport
+/// that `wrap` returns. The universe's own worker stops, so that it takes over none of its jobs.
+pub fn replace_client(
+    universe: &Universe,
+    wrap: &dyn Fn(Arc<dyn Transport>) -> Arc<dyn Transport>,
+) -> Client {
+    universe.worker.abort();
+    let clock = universe.clocks.of(Whose::Client);
+    make_client(&universe.description, &universe.nodes, clock, &universe.faults, wrap)
+}
+
 /// Returns the function that raises a folder's level when a statement needs it, and then notifies
 /// the servers.
 fn raise(folder: &Arc<Folder>, nodes: &[Arc<Node>]) -> sql::Raise {
@@ -460,6 +472,7 @@ fn make_client(
     nodes: &[Arc<Node>],
     clock: TrueTime,
     faults: &Faults,
+    wrap: &dyn Fn(Arc<dyn Transport>) -> Arc<dyn Transport>,
 ) -> Client {
     let config = ClientConfig {
         client: rand::random(),
@@ -470,5 +483,5 @@ fn make_client(
     };
     let clock = Arc::new(TokioClock::new(clock));
     let transport = Faulty::new(InProcess::new(nodes), clock.clone(), faults.clone());
-    Client::new(Arc::new(transport), clock, Arc::new(SharedLayout::default()), config)
+    Client::new(wrap(Arc::new(transport)), clock, Arc::new(SharedLayout::default()), config)
 }

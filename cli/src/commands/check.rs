@@ -1,6 +1,6 @@
 //! `meridian check`: compares replicas on disk and checks indexes against their tables. It also
 //! verifies recorded histories, certificates and backups, compares query results with a naive
-//! evaluator, and looks for statements and values that break the database.
+//! evaluator, checks batches of schema statements, and looks for statements and values that break the database.
 
 mod backup;
 mod certificates;
@@ -9,6 +9,7 @@ mod folders;
 mod history;
 mod indexes;
 mod queries;
+mod schemas;
 mod seeds;
 mod statements;
 mod values;
@@ -46,6 +47,9 @@ pub enum Command {
     /// Compare the results of random statements with those of a naive evaluator.
     #[command(after_help = queries::AFTER_HELP)]
     Queries(seeds::Arguments),
+    /// Compare random batches of schema statements with the same statements sent one by one.
+    #[command(after_help = schemas::AFTER_HELP)]
+    Schemas(seeds::Arguments),
     /// Run mutated statements, and look for panics, slow statements and errors that expose
     /// internals.
     #[command(after_help = statements::AFTER_HELP)]
@@ -97,6 +101,7 @@ pub fn run(command: Command) -> Result<(), Exit> {
         Command::Backup(arguments) => backup::run(&arguments),
         Command::Indexes(arguments) => indexes::run(&arguments),
         Command::Queries(arguments) => queries::run(arguments),
+        Command::Schemas(arguments) => schemas::run(arguments),
         Command::Statements(arguments) => statements::run(arguments),
         Command::Values(arguments) => values::run(arguments),
     }

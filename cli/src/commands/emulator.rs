@@ -118,7 +118,6 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
         gateway = gateway.with_local_names_only();
     }
     if let Some(faults) = faults {
-        log_faults()?;
         gateway = gateway.with_faults(faults);
     }
     let statements: Vec<String> =
@@ -164,17 +163,6 @@ async fn serve(
 ) -> Result<(), tonic::transport::Error> {
     let connections = rpc::connections(listener, Security::Plaintext, limit);
     gateway.serve_connections(connections, Caller::refusal_reason, future::pending()).await
-}
-
-/// Starts logging to standard error, with one line per injected fault.
-fn log_faults() -> Result<(), Exit> {
-    tracing_subscriber::fmt()
-        .with_env_filter("faults=info")
-        .with_writer(io::stderr)
-        .log_internal_errors(false) // reporting a failed write to standard error would panic
-        .with_ansi(false)
-        .try_init()
-        .map_err(Exit::failed)
 }
 
 /// Opens the client port and a second port. The second port is `--rest-port` if given, and

@@ -150,6 +150,11 @@ impl Groups {
         (self.clock.clone(), self.placement.clone())
     }
 
+    /// Returns a transport to these groups.
+    pub fn transport(self: &Arc<Self>) -> Arc<dyn Transport> {
+        Arc::new(Wire(self.clone()))
+    }
+
     /// Advances the clock.
     pub fn pass(&self, duration: Duration) {
         self.clock.micros.fetch_add(duration.as_micros() as u64, Ordering::SeqCst);

@@ -247,3 +247,31 @@ async fn an_ignored_null_filter_is_caught() {
     }
     panic!("no seed detects the fault");
 }
+
+#[tokio::test]
+async fn the_checker_of_batches_catches_each_planted_fault() {
+    use tables::internal::{Fault, plant};
+    // The faults, each with a text that shows the symptom in a failure.
+    let symptoms = [
+        (Fault::PrerequisitesShared, "would damage the catalog"),
+        (Fault::PrerequisitesShared, "still lacks an index"),
+        (Fault::JobsShared, "is being deleted"),
+        (Fault::LastDefaultWins, "found: rows of"),
+        (Fault::RestUnchecked, "expected: 0 statements"),
+        (Fault::FailureIgnored, "sent one by one"),
+        (Fault::RestUnstored, "after a kill"),
+    ];
+    for (fault, symptom) in symptoms {
+        plant(Some(fault));
+        let mut seed = 0;
+        loop {
+            let failure = crate::batches::first_difference(seed..seed + 1).await;
+            if failure.is_some_and(|failure| failure.to_string().contains(symptom)) {
+                break;
+            }
+            seed += 1;
+        }
+        println!("{fault:?} {symptom} {seed}");
+    }
+    plant(None);
+}
