@@ -7,6 +7,8 @@ mod bad_input;
 mod connections;
 #[path = "spanner/emulator.rs"]
 mod emulator;
+#[path = "spanner/migrations.rs"]
+mod migrations;
 #[path = "spanner/plain.rs"]
 mod plain;
 #[path = "spanner/protos.rs"]

@@ -1,9 +1,10 @@
 //! Databases and their schemas.
 
+use super::ddl::{self, is_alone};
 use super::operations::{self, ended};
 use super::{Reply, all_allowed, backups, is_there, no_policy, zones};
 use crate::convert;
-use crate::failure::{self, Request as Failed};
+use crate::failure;
 use crate::gateway::Gateway;
 use crate::names::{DatabaseName, InstanceName, check_id};
 use crate::pages::page;
@@ -17,7 +18,6 @@ use googleapis_tonic_google_iam_v1::google::iam::v1::{
 use googleapis_tonic_google_longrunning::google::longrunning::Operation;
 use googleapis_tonic_google_spanner_admin_database_v1::google::spanner::admin::database::v1::database::State;
 use googleapis_tonic_google_spanner_admin_database_v1::google::spanner::admin::database::v1::*;
-use prost_types::Timestamp;
 use sql::catalog::{SYSTEM_ROLES, is_system};
 use sql::parse::{SetOptions, Statement, parse};
 use sql::{MutationKind, SqlError};
@@ -29,7 +29,7 @@ pub(super) const KINDS: &str = "google.spanner.admin.database.v1";
 /// Maximum length of a database id, in characters.
 pub(super) const ID_MAX: usize = 30;
 
-fn kinds(metadata: &str, response: &str) -> [String; 2] {
+pub(super) fn kinds(metadata: &str, response: &str) -> [String; 2] {
     let response = match response {
         "Empty" => "google.protobuf.Empty".to_owned(),
         response => format!("{KINDS}.{response}"),
@@ -89,30 +89,6 @@ pub(super) async fn check_free(gateway: &Gateway, name: &DatabaseName) -> Result
     }
 }
 
-/// The keywords that an `UpdateDatabaseDdl` statement can start with.
-const DDL: [&str; 7] = ["CREATE", "ALTER", "DROP", "RENAME", "ANALYZE", "GRANT", "REVOKE"];
-
-/// Rejects statements that are not DDL.
-fn check_ddl(statement: &str) -> Result<(), Status> {
-    let mut words = statement.split_whitespace().map(str::to_uppercase);
-    let (first, second) = (words.next().unwrap_or_default(), words.next().unwrap_or_default());
-    let is_about_databases = first != "ALTER" && second == "DATABASE";
-    if DDL.contains(&&first[..]) && !is_about_databases {
-        return Ok(());
-    }
-    Err(failure::invalid(format!("Syntax error: {first} {second} is not a DDL statement")))
-}
-
-/// Whether a statement must run on its own rather than in a batch of schema changes.
-fn is_alone(statement: &str) -> bool {
-    let mut words = statement.split_whitespace().map(str::to_uppercase);
-    match words.next().as_deref() {
-        Some("ANALYZE") => true,
-        Some("ALTER") => words.next().as_deref() == Some("DATABASE"),
-        _ => false,
-    }
-}
-
 /// Whether a statement is an `ALTER DATABASE` that must run after the database is created. The time
 /// zone is the only option that can be set during creation.
 fn is_after_creation(statement: &str) -> bool {
@@ -125,22 +101,6 @@ fn is_after_creation(statement: &str) -> bool {
         })) => false,
         Ok(Statement::SetOptions(_)) => is_alone(statement),
         _ => false,
-    }
-}
-
-/// Replaces the name in `ALTER DATABASE name …` with `target`, the database's name in the universe.
-fn renamed(statement: &str, target: &str) -> String {
-    let mut rest = statement;
-    let mut next = || {
-        let (word, after) = rest.trim_start().split_once(char::is_whitespace)?;
-        rest = after;
-        Some(word)
-    };
-    match (next(), next(), next()) {
-        (Some(alter), Some(database), Some(_)) if database.eq_ignore_ascii_case("DATABASE") => {
-            format!("{alter} {database} `{target}` {rest}")
-        }
-        _ => statement.to_owned(),
     }
 }
 
@@ -297,36 +257,7 @@ impl DatabaseAdmin for Gateway {
         &self,
         request: Request<UpdateDatabaseDdlRequest>,
     ) -> Reply<Operation> {
-        let request = request.into_inner();
-        let name = DatabaseName::parse(&request.database)?;
-        let database = self.registry.open(&name).await?;
-        if request.statements.is_empty() {
-            return Err(failure::invalid("The request has no statements"));
-        }
-        let operation = operations::name(&name.to_string(), &request.operation_id);
-        if !request.operation_id.is_empty() && self.registry.get(&operation).await?.is_some() {
-            return Err(Status::already_exists(format!("Operation already exists: {operation}")));
-        }
-        let statements = protos::with_descriptors(&request.statements, &request.proto_descriptors)?;
-        check(&database, &statements).await?;
-        let metadata = UpdateDatabaseDdlMetadata {
-            database: name.to_string(),
-            statements: request.statements.clone(),
-            ..UpdateDatabaseDdlMetadata::default()
-        };
-        let kinds = kinds("UpdateDatabaseDdlMetadata", "Empty");
-        let started = Operation {
-            name: operation.clone(),
-            metadata: Some(super::any(&kinds[0], &metadata)),
-            ..Operation::default()
-        };
-        let work = async move {
-            let mut commit_timestamps = Vec::new();
-            let changed = change(&database, &statements, &mut commit_timestamps).await;
-            let metadata = UpdateDatabaseDdlMetadata { commit_timestamps, ..metadata };
-            ended(operation, [&kinds[0], &kinds[1]], &metadata, &changed)
-        };
-        operations::run(self, started, work).await
+        ddl::update(self, request).await
     }
 
     async fn drop_database(&self, request: Request<DropDatabaseRequest>) -> Reply<()> {
@@ -459,7 +390,9 @@ pub(crate) async fn create_database(
     let claimed = async {
         if !options.is_empty() {
             let database = registry.databases().open(&target).await.map_err(schema_status)?;
-            change(&database, &options, &mut Vec::new()).await?;
+            for option in &options {
+                ddl::run_alone(&database, option).await?;
+            }
         }
         let create_time = Some(convert::write_timestamp(gateway.now()));
         let record = Database { name: name.to_string(), create_time, ..Database::default() };
@@ -474,72 +407,6 @@ pub(crate) async fn create_database(
     gateway.database(name).await
 }
 
-/// Checks that all statements are DDL, and validates each schema change against the schema produced
-/// by the preceding statements.
-///
-/// # Errors
-/// Fails if a statement is invalid.
-async fn check(database: &Arc<sql::Database>, statements: &[String]) -> Result<(), Status> {
-    let mut session = database.session();
-    session.execute("START BATCH DDL").await.map_err(schema_status)?;
-    for statement in statements {
-        check_ddl(statement)?;
-        if !is_alone(statement) {
-            session.execute(statement).await.map_err(schema_status)?;
-        }
-    }
-    Ok(())
-}
-
-/// Runs statements. Consecutive schema changes run as one batch.
-async fn change(
-    database: &Arc<sql::Database>,
-    statements: &[String],
-    commits: &mut Vec<Timestamp>,
-) -> Result<(), Status> {
-    let mut session = database.session();
-    let mut waiting = 0;
-    for statement in statements {
-        if waiting == 0 {
-            session.execute("START BATCH DDL").await.map_err(schema_status)?;
-        }
-        if is_alone(statement) {
-            run(&mut session, &mut waiting, commits).await?;
-            let statement = zones::without_null(renamed(statement, database.name()));
-            session.execute(&statement).await.map_err(schema_status)?;
-            commits.push(now());
-        } else {
-            session.execute(statement).await.map_err(schema_status)?;
-            waiting += 1;
-        }
-    }
-    run(&mut session, &mut waiting, commits).await
-}
-
-/// Runs the pending statements in the session's batch, and ends the batch.
-async fn run(
-    session: &mut sql::Session,
-    waiting: &mut usize,
-    commits: &mut Vec<Timestamp>,
-) -> Result<(), Status> {
-    if session.in_batch() {
-        let ran = session.execute("RUN BATCH").await;
-        ran.map_err(|error| failure::status(&error, Failed::Schema))?;
-        let at = last_commit(session).unwrap_or_else(now);
-        commits.extend(std::iter::repeat_n(at, *waiting));
-    }
-    *waiting = 0;
-    Ok(())
-}
-
-fn now() -> Timestamp {
-    Timestamp::from(std::time::SystemTime::now())
-}
-
-fn last_commit(session: &sql::Session) -> Option<Timestamp> {
-    Some(convert::write_timestamp(session.last_commit()?.timestamp))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -548,13 +415,6 @@ mod tests {
     fn the_name_is_in_the_statement() {
         assert_eq!(created_name("CREATE DATABASE `a-b`").expect("valid"), "a-b");
         assert_eq!(created_name(" create database shop_1 ;").expect("valid"), "shop_1");
-        assert!(check_ddl("create index i ON t (a)").is_ok());
-        for wrong in ["RUN BATCH", "DELETE FROM t WHERE TRUE", "DROP DATABASE x", ""] {
-            assert!(check_ddl(wrong).is_err(), "{wrong}");
-        }
-        let altered = renamed("ALTER DATABASE `a-b` SET OPTIONS (x = 1)", "a-b-i");
-        assert_eq!(altered, "ALTER DATABASE `a-b-i` SET OPTIONS (x = 1)");
-        assert_eq!(renamed("ALTER  DATABASE\n  `a-b` SET OPTIONS (x = 1)", "a-b-i"), altered);
         for wrong in
             ["CREATE DATABASE", "CREATE DATABASE a", "CREATE DATABASE Shop", "DROP DATABASE ab"]
         {

@@ -3,6 +3,7 @@
 mod backups;
 mod copies;
 mod databases;
+mod ddl;
 mod instances;
 mod operations;
 mod zones;

@@ -1,6 +1,6 @@
 //! Long-running operations. Most of them finish before the call that starts them returns.
 
-use super::{Reply, any};
+use super::{Reply, any, ddl};
 use crate::failure;
 use crate::filter::Filter;
 use crate::gateway::Gateway;
@@ -59,24 +59,14 @@ pub(super) fn ended<M: Message, R: Message>(
 /// A running operation. The task that does the work keeps the metadata up to date.
 pub(super) type Running = Arc<Mutex<Operation>>;
 
-/// Runs an operation to completion, even if the client disconnects, and stores the result. If the
-/// work takes longer than `FIRST_WAIT`, returns the unfinished operation while the work continues
-/// in the background.
-pub(super) async fn run(
-    gateway: &Gateway,
-    started: Operation,
-    work: impl Future<Output = Operation> + Send + 'static,
-) -> Reply<Operation> {
-    gateway.registry.insert(&[&row(&started)]).await?;
-    follow(gateway, Arc::new(Mutex::new(started)), work).await
-}
-
 /// Returns a running operation's registry row, with the current time as its heartbeat.
 pub(super) fn row(running: &Operation) -> Resource {
     Resource::new(&running.name, Some(&now().to_string()), running)
 }
 
-/// Like [`run`], but for an operation whose registry row is already stored.
+/// Runs an operation to completion, even if the client disconnects, and stores the result. Its
+/// registry row must exist. If the work takes longer than `FIRST_WAIT`, returns the unfinished
+/// operation while the work continues in the background.
 pub(super) async fn follow(
     gateway: &Gateway,
     running: Running,
@@ -122,15 +112,26 @@ fn now() -> u64 {
 
 async fn get(gateway: &Gateway, name: &str) -> Result<Operation, Status> {
     let found = gateway.registry.get(name).await?;
-    settled(&found.ok_or_else(|| Status::not_found(format!("Operation not found: {name}")))?)
+    let found = found.ok_or_else(|| Status::not_found(format!("Operation not found: {name}")))?;
+    current(gateway, &found).await
+}
+
+/// Like [`settled`], but continues an abandoned schema change instead of reporting it as failed.
+async fn current(gateway: &Gateway, found: &Resource) -> Result<Operation, Status> {
+    ddl::take_over(gateway, found).await?.map_or_else(|| settled(found), Ok)
+}
+
+/// Returns the time since an operation's last heartbeat, or `None` if it has ended.
+pub(super) fn silence(found: &Resource) -> Option<Duration> {
+    let sign = found.target.as_ref()?.parse().ok()?;
+    Some(Duration::from_secs(now().saturating_sub(sign)))
 }
 
 /// Decodes an operation's registry row. An unfinished operation without a recent heartbeat is
 /// returned as failed.
 pub(super) fn settled(found: &Resource) -> Result<Operation, Status> {
     let operation: Operation = found.decode()?;
-    let sign = found.target.as_ref().and_then(|sign| sign.parse().ok()).unwrap_or(u64::MAX);
-    if operation.done || now().saturating_sub(sign) < SILENT_MAX.as_secs() {
+    if operation.done || silence(found).is_none_or(|silence| silence < SILENT_MAX) {
         return Ok(operation);
     }
     let what = "The server has stopped before the operation ended. If it has changed a schema, the \
@@ -149,7 +150,7 @@ pub(super) async fn list(
     let mut operations = Vec::new();
     for found in gateway.registry.list(prefix).await? {
         if found.name.contains("/operations/") {
-            let operation = settled(&found)?;
+            let operation = current(gateway, &found).await?;
             if filter.accepts("google.longrunning.Operation", &operation)? {
                 operations.push(operation);
             }
