@@ -42,6 +42,8 @@ mod error;
 pub mod formula;
 pub mod jobs;
 pub mod lease;
+#[cfg(test)]
+mod level_tests;
 mod plant;
 pub mod read;
 pub mod sequence;

@@ -143,21 +143,28 @@ fn vector_lengths_and_indexes_in_their_own_table_are_kept() {
     assert_eq!(json(&data, read).ok(), rows);
 }
 
-/// Opens a folder, and keeps it open until the jobs in its catalog have ended.
-fn finish_jobs(data: &Path) {
+/// Opens a database, and keeps it open until the jobs in its catalog have ended.
+fn finish_jobs_of(database: &str, data: &Path) {
+    let open = "SELECT COUNT(*) AS n FROM SPANNER_SYS.JOBS WHERE error_message IS NULL;";
+    wait_for_zero(database, data, open);
+}
+
+/// Opens a database, and keeps it open until a query counts no unfinished work.
+fn wait_for_zero(database: &str, data: &Path, query: &str) {
     let mut command = meridian();
-    command.args(["sql", "--format", "json", "-f", "-", "--data"]).arg(data);
+    command
+        .args(["sql", "--format", "json", "-f", "-", "--database", database, "--data"])
+        .arg(data);
     let mut process = Process::start(command.stdin(Stdio::piped()));
     let mut statements = process.stdin().expect("it is piped");
-    let open = "SELECT COUNT(*) AS n FROM SPANNER_SYS.JOBS WHERE error_message IS NULL;";
     let began = Instant::now();
     loop {
-        writeln!(statements, "{open}").expect("it reads");
+        writeln!(statements, "{query}").expect("it reads");
         let count = process.line().expect("it answers");
         if count == r#"{"n":0}"# {
             return;
         }
-        assert!(began.elapsed() < Duration::from_secs(60), "jobs have not ended: {count}");
+        assert!(began.elapsed() < Duration::from_secs(60), "the work has not ended: {count}");
     }
 }
 
@@ -165,7 +172,7 @@ fn finish_jobs(data: &Path) {
 fn interrupted_jobs_end_and_failed_checks_restore_former_defaults() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let data = unpack(4, "forms", folder.path());
-    finish_jobs(&data);
+    finish_jobs_of("main", &data);
     // The stored order breaks all three new rules. The failures prove that the checks were open.
     let read = "SELECT element_name AS failed FROM SPANNER_SYS.JOBS ORDER BY 1;
         INSERT INTO orders (id) VALUES (2)
@@ -389,4 +396,56 @@ fn a_cluster_of_level_1_starts_and_takes_an_index() {
     check_indexes(1, ("--connect", OsStr::new(&address)), &sql);
     let by_index = "SELECT seconds FROM songs@{FORCE_INDEX=Late} WHERE title = 'Sinnerman';";
     assert_eq!(feed(sql().args(["--format", "json"]), by_index).ok(), "{\"seconds\":623.0}\n");
+}
+
+/// The databases of the folder `damaged`, each with what the repair drops, and the rows of `t`.
+const DAMAGED: [(&str, &str, &str); 4] = [
+    ("main", "index `IDX_t_4` of table `t`", "1,1\n2,0\n"),
+    ("indexed", "index `by_c` of table `t`", "1,1\n2,0\n"),
+    ("stored", "a stored column of index `by_a` of table `t`", "1,1\n2,0\n"),
+    ("checked", "constraint `positive` of table `t`", "1,1\n2,0\n"),
+];
+
+#[test]
+fn catalogs_that_a_batch_has_damaged_are_repaired_with_all_rows() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let data = unpack(4, "damaged", folder.path());
+    let sql = |database: &str, text: &str| {
+        let mut command = meridian();
+        feed(
+            command.args(["sql", "--format", "csv", "--database", database, "--data"]).arg(&data),
+            text,
+        )
+    };
+    let script = DAMAGED.map(|(database, ..)| format!("USE {database};")).concat();
+    let log = sql("main", &script).stderr;
+    for (database, part, rows) in DAMAGED {
+        let line = format!("repaired the catalog of database `{database}`: dropped {part}");
+        assert_eq!(log.matches(&line).count(), 1, "{line} in: {log}");
+        let read =
+            sql(database, "INSERT INTO t (id, a) VALUES (3, 3); SELECT * FROM t ORDER BY id;");
+        assert!(!read.stderr.contains("repaired"), "the repair was stored: {}", read.stderr);
+        assert_eq!(read.ok(), format!("id,a\n{rows}3,3\n"));
+        finish_jobs_of(database, &data);
+        run(meridian().args(["check", "indexes", "--database", database, "--data"]).arg(&data))
+            .ok();
+    }
+    let again = "START BATCH DDL; ALTER TABLE t ADD COLUMN c INT64;
+        ALTER TABLE t ADD FOREIGN KEY (c) REFERENCES p (id); RUN BATCH;
+        INSERT INTO t (id, c) VALUES (4, 9);";
+    sql("main", again).fails(&["foreign key"]);
+}
+
+#[test]
+fn a_batch_that_a_kill_has_interrupted_is_finished() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let mut tar = Command::new("tar");
+    tar.arg("xzf").arg(repository().join("tests/levels/batches/interrupted.tar.gz"));
+    run(tar.arg("-C").arg(folder.path())).ok();
+    let data = folder.path().join("interrupted");
+    let missing =
+        "SELECT 1 - COUNT(*) AS n FROM INFORMATION_SCHEMA.TABLES WHERE table_name = 'done';";
+    wait_for_zero("main", &data, missing);
+    let read = "SELECT * FROM t@{FORCE_INDEX=by_c};";
+    assert_eq!(json(&data, read).ok(), "{\"id\":1,\"c\":7}\n");
 }

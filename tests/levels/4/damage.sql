@@ -1,0 +1,33 @@
+-- The statements that wrote the folder `damaged`. A process of its own ran each paragraph, and failed.
+CREATE TABLE p (id INT64 NOT NULL) PRIMARY KEY (id);
+CREATE TABLE t (id INT64 NOT NULL, a INT64) PRIMARY KEY (id);
+INSERT INTO t (id, a) VALUES (1, 1), (2, 0);
+CREATE DATABASE indexed LIKE main;
+CREATE DATABASE stored LIKE main;
+CREATE DATABASE checked LIKE main;
+USE indexed;
+INSERT INTO t (id, a) VALUES (1, 1), (2, 0);
+START BATCH DDL;
+ALTER TABLE t ADD COLUMN c INT64 AS (DIV(1, a)) STORED;
+CREATE INDEX by_c ON t (id, c), INTERLEAVE IN t;
+RUN BATCH;
+
+USE stored;
+INSERT INTO t (id, a) VALUES (1, 1), (2, 0);
+START BATCH DDL;
+ALTER TABLE t ADD COLUMN c INT64 AS (DIV(1, a)) STORED;
+CREATE INDEX by_a ON t (a) STORING (c);
+RUN BATCH;
+
+USE checked;
+INSERT INTO t (id, a) VALUES (1, 1), (2, 0);
+START BATCH DDL;
+ALTER TABLE t ADD COLUMN c INT64 AS (DIV(1, a)) STORED;
+ALTER TABLE t ADD COLUMN d INT64 AS (c + 1) STORED;
+ALTER TABLE t ADD CONSTRAINT positive CHECK (d > 0);
+RUN BATCH;
+
+START BATCH DDL;
+ALTER TABLE t ADD COLUMN c INT64;
+ALTER TABLE t ADD FOREIGN KEY (c) REFERENCES p (id);
+RUN BATCH;
