@@ -59,6 +59,9 @@ pub(super) struct Coordinator {
     pub group: GroupId,
     /// The deadline for all requests about the outcome. Servers reject later requests (X12).
     pub known_until: Timestamp,
+    /// Whether the group answers without commit wait. It does so if it is the only group of a
+    /// transaction that wrote nothing. The client then waits instead (X8).
+    pub answers_early: bool,
 }
 
 /// The part of a transaction that belongs to one group.
@@ -77,7 +80,7 @@ struct Part {
 
 impl Part {
     fn write(&mut self, key: Key, write: Buffered) {
-        let Buffered { value, places, is_new } = write;
+        let Buffered { value, places, is_new, .. } = write;
         let write = u32::try_from(self.writes.len()).expect("the bytes of a commit are limited");
         if !places.is_empty() {
             self.stamps.push(Stamps { write, places });
@@ -142,7 +145,7 @@ impl Drop for Undecided<'_> {
     fn drop(&mut self) {
         if !self.known {
             let (router, txn) = (&self.inner.router, self.request.txn);
-            let Coordinator { group, known_until } = self.request.coordinator;
+            let Coordinator { group, known_until, .. } = self.request.coordinator;
             if self.inner.clock.now().is_ok_and(|now| now.latest() < known_until) {
                 router.tell(group, Body::Resolve { txn });
             }
@@ -155,6 +158,7 @@ impl Drop for Undecided<'_> {
 
 impl ReadWrite {
     /// Commits the transaction. One that has neither read nor written commits at `now().latest`.
+    /// The call returns after the commit timestamp has passed, even if nothing was written (X8).
     ///
     /// It is safe to drop the future. The groups then settle the outcome promptly, and
     /// [`outcome`](Self::outcome) returns it.
@@ -163,7 +167,7 @@ impl ReadWrite {
     /// - `Aborted` if no write took effect and the transaction should be retried.
     /// - `OutcomeUnknown` if the coordinator did not reply in time. The transaction may have
     ///   committed.
-    /// - `ClockUnavailable` if the client has no clock bound. Nothing was sent (T5).
+    /// - `ClockUnavailable` if the client has no clock bound. Nothing was written (T5).
     /// - `DeadlineExceeded` if the transaction's deadline had passed. Nothing was sent, and the
     ///   locks are released.
     /// - `InvalidArgument` if the transaction writes too much or a stamp does not fit its value.
@@ -178,7 +182,19 @@ impl ReadWrite {
         {
             tell();
         }
-        answer
+        let receipt = answer?;
+        self.commit_wait(receipt.timestamp).await?;
+        Ok(receipt)
+    }
+
+    /// Waits until the commit timestamp has passed, unless a group has done so. Otherwise a
+    /// transaction that begins later could get a lower timestamp from another clock (X8).
+    async fn commit_wait(&self, timestamp: Timestamp) -> Result<(), Error> {
+        let coordinator = self.shared.state.lock().coordinator;
+        if coordinator.is_none_or(|coordinator| coordinator.answers_early) {
+            self.shared.inner.passed(timestamp).await?;
+        }
+        Ok(())
     }
 
     async fn settle(&self) -> Result<Receipt, Error> {
@@ -210,7 +226,8 @@ impl ReadWrite {
             };
         };
         let known_until = now.earliest().plus_micros(micros(KNOWN_FOR));
-        let coordinator = Coordinator { group, known_until };
+        let answers_early = parts.len() == 1 && parts[&group].writes.is_empty();
+        let coordinator = Coordinator { group, known_until, answers_early };
         self.shared.state.lock().coordinator = Some(coordinator);
         let participants = parts.keys().copied().filter(|other| *other != group).collect();
         let (txn, age) = (self.shared.txn, self.shared.age);
@@ -268,7 +285,10 @@ impl ReadWrite {
         let limits = Limits { deadline: None, ..self.shared.limits };
         let asked = Error::DeadlineExceeded("the coordinator did not answer".into());
         match resolve(inner, limits, self.shared.txn, coordinator, asked).await {
-            Ok(receipt) => Ok(Outcome::Committed(receipt.timestamp)),
+            Ok(receipt) => {
+                self.commit_wait(receipt.timestamp).await?;
+                Ok(Outcome::Committed(receipt.timestamp))
+            }
             Err(Error::Aborted { .. }) => Ok(Outcome::Aborted),
             Err(error) => Err(error),
         }
@@ -372,7 +392,7 @@ impl Request {
     }
 
     async fn commit(&self, inner: &Inner, limits: Limits) -> Result<Receipt, Error> {
-        let Coordinator { group, known_until } = self.coordinator;
+        let Coordinator { group, known_until, .. } = self.coordinator;
         let part = &self.parts[&group];
         // Allow time to send every group's writes, because the coordinator replies only after all
         // participants have received theirs.
@@ -406,7 +426,7 @@ async fn resolve(
     coordinator: Coordinator,
     lost: Error,
 ) -> Result<Receipt, Error> {
-    let Coordinator { group, known_until } = coordinator;
+    let Coordinator { group, known_until, .. } = coordinator;
     let limits = limits.until(known_until);
     for _ in 0..RESOLVE_ATTEMPTS {
         let body = Body::Resolve { txn };

@@ -59,6 +59,22 @@ impl ReadWrite {
         }
     }
 
+    /// Whether the client has started to commit or roll back.
+    #[doc(hidden)]
+    pub fn has_ended(&self) -> bool {
+        self.shared.state.lock().ended
+    }
+
+    /// Gives up the locks, as if an older transaction had taken them: the groups answer further
+    /// requests with `Aborted`. Has no effect once the commit has begun.
+    #[doc(hidden)]
+    pub fn give_up_locks(&self) {
+        let Ok(asked) = self.open_state().map(|state| state.asked.clone()) else { return };
+        for group in asked {
+            self.shared.inner.router.tell(group, Body::Rollback { txn: self.shared.txn });
+        }
+    }
+
     /// Awaits `work` while keeping the transaction alive. `work` runs to completion even if the
     /// transaction loses its locks, in which case the next read or the commit fails.
     pub async fn alive_while<T>(&self, work: impl Future<Output = T>) -> T {

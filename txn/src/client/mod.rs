@@ -223,6 +223,18 @@ impl Inner {
         }
     }
 
+    /// See [`Client::passed`].
+    async fn passed(&self, at: Timestamp) -> Result<(), Error> {
+        loop {
+            let now = self.clock.now()?;
+            if now.after(at) {
+                return Ok(());
+            }
+            let rest = at.next().since(now.earliest());
+            self.clock.sleep(rest.clamp(Duration::from_micros(1), PASSED_PAUSE_MAX)).await;
+        }
+    }
+
     /// Sleeps for a time that grows with `attempt`. Jitter keeps two clients from colliding again.
     pub(crate) fn back_off(&self, attempt: u32) -> BoxFuture<'static, ()> {
         let ceiling_us = 500u64 << attempt.min(8);
@@ -258,15 +270,7 @@ impl Client {
     /// # Errors
     /// `ClockUnavailable` if the clock has no error bound.
     pub async fn passed(&self, at: Timestamp) -> Result<(), Error> {
-        loop {
-            let now = self.now()?;
-            if now.after(at) {
-                return Ok(());
-            }
-            let rest = at.next().since(now.earliest());
-            let pause = rest.clamp(Duration::from_micros(1), PASSED_PAUSE_MAX);
-            self.inner.clock.sleep(pause).await;
-        }
+        self.inner.passed(at).await
     }
 
     /// Sleeps for `duration` on this client's clock.
@@ -363,6 +367,37 @@ impl Client {
     pub async fn run_with<T, E, F, Fut>(
         &self,
         options: TransactionOptions,
+        work: F,
+    ) -> Result<(T, Receipt), E>
+    where
+        E: Retryable,
+        F: FnMut(ReadWrite) -> Fut,
+        Fut: Future<Output = Result<T, E>>,
+    {
+        let first = self.begin_with(options)?;
+        self.run_from(first, work).await
+    }
+
+    /// Like [`run`](Self::run), but the transaction counts as older than all others (X2). It takes
+    /// the locks of open transactions instead of waiting for them.
+    ///
+    /// # Errors
+    /// Returns any error from the closure or the commit.
+    #[doc(hidden)]
+    pub async fn run_as_oldest<T, E, F, Fut>(&self, work: F) -> Result<(T, Receipt), E>
+    where
+        E: Retryable,
+        F: FnMut(ReadWrite) -> Fut,
+        Fut: Future<Output = Result<T, E>>,
+    {
+        let age = Age { start: Timestamp::MIN, first: self.inner.next_txn() };
+        self.run_from(self.begin_again(age), work).await
+    }
+
+    /// Runs attempts until one commits. `txn` is the first attempt.
+    async fn run_from<T, E, F, Fut>(
+        &self,
+        mut txn: ReadWrite,
         mut work: F,
     ) -> Result<(T, Receipt), E>
     where
@@ -370,8 +405,7 @@ impl Client {
         F: FnMut(ReadWrite) -> Fut,
         Fut: Future<Output = Result<T, E>>,
     {
-        let retries_max = options.retries_max.unwrap_or(self.inner.config.retries_max);
-        let mut txn = self.begin_with(options)?;
+        let retries_max = txn.shared.options.retries_max.unwrap_or(self.inner.config.retries_max);
         let mut attempt = 0;
         loop {
             let mut is_unknown = false;

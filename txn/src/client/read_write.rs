@@ -30,6 +30,8 @@ const LOOK_PAUSE_MAX: Duration = Duration::from_secs(1);
 #[derive(Clone)]
 pub struct ReadWrite {
     pub(super) shared: Arc<Shared>,
+    /// Reads through this handle see only the first `visible` writes of the transaction.
+    visible: usize,
 }
 
 pub(super) struct Shared {
@@ -56,6 +58,8 @@ pub(super) struct Buffered {
     pub places: Vec<u32>,
     /// Whether the key must have no row before the commit ([`ReadWrite::read_new`]).
     pub is_new: bool,
+    /// The index of the entry in [`State::undo`] that this write has added.
+    pub position: usize,
 }
 
 impl Buffered {
@@ -116,9 +120,28 @@ impl State {
     /// Buffers a write, replacing any earlier write to the same key.
     pub fn buffer(&mut self, key: Key, mut write: Buffered) {
         self.unknown.extend(write.unknown(&key));
+        write.position = self.undo.len();
         write.is_new |= self.writes.get(&key).is_some_and(|before| before.is_new);
         let before = self.writes.insert(key.clone(), write);
         self.undo.push((key, before));
+    }
+
+    /// Returns the write that a key had after the transaction's first `count` writes. `newest` is
+    /// the write that the key has now.
+    fn as_of<'s>(&'s self, newest: &'s Buffered, count: usize) -> Option<&'s Buffered> {
+        let mut write = newest;
+        while write.position >= count {
+            write = self.undo.get(write.position)?.1.as_ref()?;
+        }
+        Some(write)
+    }
+
+    /// Whether the first `count` writes include a key that gets the commit timestamp, and may fall
+    /// in `range`.
+    fn has_unknown_in(&self, range: &KeyRange, count: usize) -> bool {
+        let unknown = |(key, write)| self.as_of(write, count)?.unknown(key);
+        self.unknown.iter().any(|keys| keys.overlaps(range))
+            && self.writes.iter().filter_map(unknown).any(|keys| keys.overlaps(range))
     }
 }
 
@@ -166,7 +189,7 @@ impl ReadWrite {
         let age = age.unwrap_or(Age { start: now, first: txn });
         let (state, batches) = (Mutex::default(), Batches::default());
         let shared = Shared { inner, txn, age, options, limits, is_first, state, batches };
-        ReadWrite { shared: Arc::new(shared) }
+        ReadWrite { shared: Arc::new(shared), visible: usize::MAX }
     }
 
     /// Begins a new attempt at this aborted transaction, with a new id but the same age (X2),
@@ -191,6 +214,19 @@ impl ReadWrite {
     /// The transaction's deadline, if any.
     pub fn deadline(&self) -> Option<Timestamp> {
         self.shared.limits.deadline
+    }
+
+    /// The number of writes that reads through this handle see.
+    #[doc(hidden)]
+    pub fn visible_writes(&self) -> usize {
+        self.visible.min(self.shared.state.lock().undo.len())
+    }
+
+    /// Returns a handle to the same transaction whose reads see only its first `count` writes.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn as_of(&self, count: usize) -> ReadWrite {
+        ReadWrite { shared: self.shared.clone(), visible: count.min(self.visible_writes()) }
     }
 
     /// Reads a key under a shared lock. Returns `None` if it has no value.
@@ -226,7 +262,7 @@ impl ReadWrite {
         {
             let state = self.open_state()?;
             for (place, key) in keys.iter().enumerate() {
-                match state.writes.get(key) {
+                match state.writes.get(key).and_then(|own| state.as_of(own, self.visible)) {
                     Some(own) => found[place] = own.value.clone(),
                     None => missing.push((place, key)),
                 }
@@ -286,7 +322,7 @@ impl ReadWrite {
         mode: LockMode,
     ) -> Result<Page, Error> {
         let shared = &self.shared;
-        if shared.state.lock().unknown.iter().any(|keys| keys.overlaps(range)) {
+        if shared.state.lock().has_unknown_in(range, self.visible) {
             let what = "the transaction has written rows whose keys get its commit timestamp; such \
                         rows cannot be read before the commit";
             return Err(Error::FailedPrecondition(what.into()));
@@ -354,6 +390,7 @@ impl ReadWrite {
             .range(covered.start.clone()..)
             .take_while(|(key, _)| covered.contains(key))
             .filter(|(key, _)| placement.answers_for(group, key))
+            .filter_map(|(key, write)| Some((key, state.as_of(write, self.visible)?)))
             .map(|(key, write)| (key, &write.value, Timestamp::MAX));
         let mut page = page.overlaid(own);
         let max = usize::try_from(max_rows).unwrap_or(usize::MAX);
@@ -381,7 +418,7 @@ impl ReadWrite {
     /// level 4. Until the commit, the transaction cannot scan a range that may contain the final
     /// key.
     pub fn put_stamped(&self, key: Key, value: Value, places: Vec<u32>) {
-        let write = Buffered { value: Some(value), places, is_new: false };
+        let write = Buffered { value: Some(value), places, ..Buffered::default() };
         self.shared.state.lock().buffer(key, write);
     }
 

@@ -426,3 +426,21 @@ fn a_leader_that_cannot_be_reached_is_hardly_ever_asked() {
     assert!(slow.len() <= 5, "{} of 1,000 reads were slow: {slow:?}", slow.len());
     assert!(slow.iter().all(|took_us| *took_us < 45_000), "an attempt timed out: {slow:?}");
 }
+
+/// Otherwise a later transaction could get a lower timestamp from a clock that is behind (X8).
+#[test]
+fn a_commit_without_writes_returns_after_its_timestamp() {
+    let world = World::new(0, 1, 1);
+    world.0.lock().network.delay_us = 1..2;
+    let client = world.client(1);
+    world.run(async move {
+        for reads in [false, true] {
+            let txn = client.begin().expect("a clock");
+            if reads {
+                txn.get(&Key::from_static(b"key")).await.expect("reads");
+            }
+            let timestamp = txn.commit().await.expect("commits").timestamp;
+            assert!(client.now().expect("a clock").after(timestamp), "reads: {reads}");
+        }
+    });
+}

@@ -45,6 +45,8 @@ enum Step {
     Delete(u8),
     Savepoint,
     Back,
+    /// Takes a handle that must not see later writes.
+    Freeze,
     Scan(u8, u8, u32),
     Get(u8),
 }
@@ -56,6 +58,7 @@ fn step() -> impl Strategy<Value = Step> {
         3 => n.clone().prop_map(Step::Delete),
         1 => Just(Step::Savepoint),
         1 => Just(Step::Back),
+        1 => Just(Step::Freeze),
         3 => (n.clone(), n.clone(), 1..9u32).prop_map(|(a, b, max)| Step::Scan(a, b, max)),
         2 => n.prop_map(Step::Get),
     ]
@@ -82,6 +85,8 @@ proptest! {
 
             let txn = client.begin().expect("a clock");
             let (mut twin, mut saved) = (stored, Vec::new());
+            let mut frozen: Vec<(ReadWrite, BTreeMap<Key, Bytes>)> = Vec::new();
+            let mut counts: Vec<usize> = Vec::new();
             for (place, step) in steps.into_iter().enumerate() {
                 match step {
                     Step::Put(n) => {
@@ -98,7 +103,15 @@ proptest! {
                         if let Some((savepoint, then)) = saved.pop() {
                             txn.rollback_to(savepoint);
                             twin = then;
+                            // A handle that has seen a discarded write is of no further use.
+                            let left = txn.visible_writes();
+                            counts.retain(|count| *count <= left);
+                            frozen.truncate(counts.len());
                         }
+                    }
+                    Step::Freeze => {
+                        counts.push(txn.visible_writes());
+                        frozen.push((txn.as_of(txn.visible_writes()), twin.clone()));
                     }
                     Step::Scan(a, b, max) => {
                         let wanted = range(a, b);
@@ -116,6 +129,13 @@ proptest! {
                         assert_eq!(found, twin.get(&key(n)).cloned());
                     }
                 }
+            }
+            for (handle, then) in frozen {
+                let keys: Vec<Key> = (0..30).map(key).collect();
+                let found = handle.get_many(&keys, LockMode::Shared).await.expect("reads");
+                assert_eq!(found, keys.iter().map(|key| then.get(key).cloned()).collect::<Vec<_>>());
+                let (found, _) = scan(&handle, KeyRange::all(), 3).await;
+                assert_eq!(found, then.into_iter().collect::<Vec<_>>());
             }
             txn.commit().await.expect("commits");
             let after = client.begin().expect("a clock");
