@@ -131,6 +131,18 @@ async fn a_universe_that_opens_again_completes_the_work() {
     universe.close();
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_rows_of_a_dropped_table_are_deleted_although_they_are_locked() {
+    let dir = tempfile::tempdir().expect("a temporary folder");
+    let universe = Universe::open(dir.path()).await.expect("it opens");
+    let database = universe.database();
+    let (holder, mut s) = (locked(&database).await, database.session());
+    run(&mut s, "DROP TABLE t").await;
+    until(&mut s, "SHOW JOBS", str::is_empty).await;
+    drop((holder, s));
+    universe.close();
+}
+
 /// One session drops a column while another creates an index on it. Only one of them succeeds.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_column_is_not_dropped_and_indexed() {

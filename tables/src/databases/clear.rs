@@ -79,7 +79,8 @@ fn delete<'a>(
             }
             Ok::<_, SqlError>(is_unused)
         };
-        Ok(client.run(delete).await?.0)
+        // Open transactions may hold locks in the database, but they can no longer commit.
+        Ok(client.run_as_oldest(delete).await?.0)
     })
 }
 

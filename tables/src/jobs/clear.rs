@@ -49,7 +49,8 @@ async fn clear_pages(schema: &Arc<Schema>, path: &Path, claim: &mut Claim) -> Re
         let page = pages::next(schema, path, &from, PAGE_ROWS).await?;
         let keys: &Vec<Key> = &page.rows.iter().map(|row| row.key.clone()).collect();
         if !keys.is_empty() {
-            let batch = schema.client().run(|txn| async move {
+            // A transaction that was open at the drop may hold locks, but it can no longer commit.
+            let batch = schema.client().run_as_oldest(|txn| async move {
                 keys.iter().for_each(|key| txn.delete(key.clone()));
                 Ok::<(), SqlError>(())
             });
