@@ -9,6 +9,7 @@ use super::table::place_of;
 use crate::error::{ErrorKind, Result, SqlError};
 use crate::formula::{Compiled, Formulas, Text};
 use crate::value::{Row, Type, Value, kind_name};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// A table's compiled expressions, in the order in which a writer applies them.
@@ -18,6 +19,10 @@ pub struct Rules {
     /// The generated columns, in groups that are evaluated one after the other. An expression uses
     /// only generated columns from earlier groups.
     generated: Vec<Group>,
+    /// Like `generated`, but only the columns that the primary key needs.
+    key: Vec<Group>,
+    /// Each generated key column, with all columns that it depends on, directly or not.
+    key_inputs: Vec<(usize, BTreeSet<usize>)>,
     /// The `CHECK` constraints, identified by position in [`Definition::checks`].
     checks: Group,
     /// The columns that get their values from a sequence, each paired with the sequence id.
@@ -87,12 +92,17 @@ impl Rules {
         let all = || columns.iter().enumerate();
         let defaults = all().filter_map(|(place, c)| Some((place, c.default.as_ref()?)));
         let on_update = all().filter_map(|(place, c)| Some((place, c.on_update.as_ref()?)));
-        let mut generated = Vec::new();
+        let key_inputs = key_inputs(table)?;
+        let is_for_key = |(place, _): &(usize, &Formula)| {
+            key_inputs.iter().any(|(column, inputs)| column == place || inputs.contains(place))
+        };
+        let (mut generated, mut key) = (Vec::new(), Vec::new());
         for level in levels(table)? {
             let found = level
                 .iter()
                 .filter_map(|place| Some((*place, columns[*place].generated.as_ref()?)));
-            generated.push(Group::new(formulas, columns, columns, found)?);
+            generated.push(Group::new(formulas, columns, columns, found.clone())?);
+            key.push(Group::new(formulas, columns, columns, found.filter(is_for_key))?);
         }
         let checks = table.checks.iter().map(|check| &check.formula).enumerate();
         Ok(Rules {
@@ -101,6 +111,8 @@ impl Rules {
             defaults: Group::new(formulas, &[], columns, defaults)?,
             on_update: Group::new(formulas, &[], columns, on_update)?,
             generated,
+            key,
+            key_inputs,
             checks: Group::new(formulas, columns, &[], checks)?,
             sequences: all().filter_map(|(place, c)| Some((place, c.sequence?))).collect(),
         })
@@ -173,6 +185,17 @@ impl Rules {
         self.generated.iter().try_for_each(|group| group.set(rows, &|_| true))
     }
 
+    /// Computes only the generated columns that the primary key needs. The other expressions could
+    /// fail for a row that is not complete.
+    pub(crate) fn generate_key(&self, rows: &mut [Row]) -> Result<()> {
+        self.key.iter().try_for_each(|group| group.set(rows, &|_| true))
+    }
+
+    /// Returns each generated key column, with all columns that it depends on, directly or not.
+    pub(crate) fn key_inputs(&self) -> &[(usize, BTreeSet<usize>)] {
+        &self.key_inputs
+    }
+
     /// Whether a column's `DEFAULT` or `AS` expression can return different values for identical
     /// rows, for example because it calls a random function. Also true if any other expression that
     /// is evaluated together with it can do so.
@@ -210,6 +233,27 @@ fn fits(found: &Type, wanted: &Type) -> bool {
     found.same_kind(wanted)
         || matches!((found, wanted), (Type::Int64, Type::Float64 | Type::Float32 | Type::Numeric))
         || matches!((found, wanted), (Type::String(_), Type::Date | Type::Timestamp | Type::Uuid))
+}
+
+/// See [`Rules::key_inputs`].
+fn key_inputs(table: &Definition) -> Result<Vec<(usize, BTreeSet<usize>)>> {
+    let mut all = Vec::new();
+    for part in &table.key {
+        let column = place_of(&table.columns, part.column, &table.name)?;
+        let (mut inputs, mut open) = (BTreeSet::new(), vec![column]);
+        while let Some(place) = open.pop() {
+            for id in table.columns[place].generated.iter().flat_map(|formula| &formula.uses) {
+                let used = place_of(&table.columns, *id, &table.name)?;
+                if inputs.insert(used) {
+                    open.push(used);
+                }
+            }
+        }
+        if table.columns[column].generated.is_some() {
+            all.push((column, inputs));
+        }
+    }
+    Ok(all)
 }
 
 /// Sorts the generated columns into levels, so that each expression uses only generated columns

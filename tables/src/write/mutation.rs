@@ -19,8 +19,9 @@ pub enum MutationKind {
     Delete,
 }
 
-/// A change to one row. The columns must include the whole primary key. A deletion must have no
-/// other columns.
+/// A change to one row. The columns must include the whole primary key. For a generated key
+/// column, they include the columns that it depends on; an update may name the key column instead.
+/// A deletion must have all key columns and no others.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Mutation {
     /// The kind of change.

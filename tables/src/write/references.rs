@@ -136,6 +136,16 @@ impl References {
         std::mem::take(&mut self.released).into_values().collect()
     }
 
+    /// Whether the batch has deleted a key whose referring rows must be deleted too.
+    pub fn has_cascades(&self) -> bool {
+        self.released.values().any(Released::cascades)
+    }
+
+    /// Takes the deleted keys whose referring rows must be deleted too.
+    pub fn take_cascades(&mut self) -> Vec<Released> {
+        self.released.extract_if(.., |_, gone| gone.cascades()).map(|(_, gone)| gone).collect()
+    }
+
     /// Checks that all needed keys exist.
     ///
     /// # Errors

@@ -1,10 +1,11 @@
 //! Changes rows, with the same checks as `INSERT`, `UPDATE` and `DELETE`.
 
 mod conflicts;
+mod keys;
 
 use super::children::{Below, below};
 use super::entries::Entries;
-use super::references::{References, Released, referring};
+use super::references::{References, referring};
 use super::stamped;
 use crate::catalog::{Access, Catalog, Rules, Table};
 use crate::error::{ErrorKind, Result, SqlError};
@@ -12,6 +13,7 @@ use crate::formula::NoFormulas;
 use crate::lease::Schema;
 use crate::value::{Row, Value};
 use futures::future::try_join_all;
+use keys::{check_kept, decides_key};
 use proto::Key;
 use proto::request::LockMode;
 use std::collections::{BTreeMap, BTreeSet};
@@ -108,31 +110,34 @@ impl<'t> Writer<'t> {
     /// `AlreadyExists` if two rows have the same values in a UNIQUE index. `ForeignKey` if a row
     /// would refer to a row that does not exist. Also fails if a read fails.
     pub async fn finish(mut self) -> Result<()> {
-        let mut restricted: Vec<Released> = Vec::new();
-        // Deleting a row releases its keys only once, so this loop ends even if the foreign keys
-        // form a cycle.
-        loop {
-            std::mem::take(&mut self.entries).write(self.txn).await?;
-            let (cascading, others): (Vec<Released>, Vec<Released>) =
-                self.references.take_released().into_iter().partition(Released::cascades);
-            restricted.extend(others);
-            if cascading.is_empty() {
-                break;
-            }
-            for gone in cascading {
-                let rows = referring(self.txn, &gone).await?;
-                self.remove(&gone.from, rows).await?;
-            }
-        }
+        self.cascade().await?;
         // Foreign keys without `ON DELETE CASCADE` are checked last, because a cascade may have
         // deleted the referring rows.
-        for gone in restricted {
+        for gone in self.references.take_released() {
             referring(self.txn, &gone).await?;
         }
         if let Some(schema) = self.schema {
             stamped::prepare(self.txn, schema, self.newest).await?;
         }
         self.references.check(self.txn, self.schema).await
+    }
+
+    /// Writes the index entries, and deletes the rows that refer to deleted rows with `ON DELETE
+    /// CASCADE`.
+    async fn cascade(&mut self) -> Result<()> {
+        // Deleting a row releases its keys only once, so this loop ends even if the foreign keys
+        // form a cycle.
+        loop {
+            std::mem::take(&mut self.entries).write(self.txn).await?;
+            let cascading = self.references.take_cascades();
+            if cascading.is_empty() {
+                return Ok(());
+            }
+            for gone in cascading {
+                let rows = referring(self.txn, &gone).await?;
+                self.remove(&gone.from, rows).await?;
+            }
+        }
     }
 
     /// Fills each column that has no value with a number from its sequence, or with its default.
@@ -199,7 +204,8 @@ impl<'t> Writer<'t> {
         // For `OR UPDATE`, the omitted columns are not filled with defaults or checked yet, because
         // an existing row may already have values there.
         let is_partial = kind == InsertKind::OrUpdate && !whole;
-        let is_needed = |place: usize| !is_partial || table.key_places()[place].is_some();
+        let rules = self.rules(table)?;
+        let is_needed = |place: usize| !is_partial || decides_key(table, rules, place);
         let mut full: Vec<Row> = Vec::with_capacity(rows.len());
         for values in rows {
             let mut row = vec![Value::Null; table.columns().len()];
@@ -208,7 +214,6 @@ impl<'t> Writer<'t> {
             }
             full.push(row);
         }
-        let rules = self.rules(table)?;
         if let Some(rules) = rules {
             let is_open = |place: usize| is_missing(place) && is_needed(place);
             self.complete(rules, &mut full, &is_open).await?;
@@ -217,9 +222,12 @@ impl<'t> Writer<'t> {
         for row in &mut full {
             table.check_some(row, &|place| is_checked(place) && !is_generated(place))?;
         }
-        let has_generated_key = table.key().iter().any(|part| is_generated(part.column));
-        if let Some(rules) = rules.filter(|_| !is_partial || has_generated_key) {
-            rules.generate(&mut full)?;
+        if let Some(rules) = rules {
+            if is_partial {
+                rules.generate_key(&mut full)?;
+            } else {
+                rules.generate(&mut full)?;
+            }
             for row in &mut full {
                 table.check_some(row, &|place| is_generated(place) && is_needed(place))?;
             }
@@ -230,7 +238,13 @@ impl<'t> Writer<'t> {
 
     async fn insert_new(&mut self, table: &Arc<Table>, rows: Vec<Keyed>) -> Result<u64> {
         check_distinct(table, &rows)?;
-        let found = stamped::read_new(self.txn, table, &keys_of(&rows)).await?;
+        let keys = keys_of(&rows);
+        let mut found = stamped::read_new(self.txn, table, &keys).await?;
+        if found.iter().any(Option::is_some) && self.references.has_cascades() {
+            // An earlier deletion in the batch may take these rows with it.
+            Box::pin(self.cascade()).await?;
+            found = stamped::read_new(self.txn, table, &keys).await?;
+        }
         if let Some(place) = found.iter().position(Option::is_some) {
             return Err(exists(table, &rows[place].1));
         }
@@ -290,6 +304,10 @@ impl<'t> Writer<'t> {
                 }
                 None => {
                     if let Some(rules) = rules {
+                        // The defaults that the key depends on must not be computed a second time.
+                        let is_open = |place: usize| {
+                            is_open(place) && !decides_key(table, Some(rules), place)
+                        };
                         self.complete(rules, std::slice::from_mut(&mut row), &is_open).await?;
                     }
                     row
@@ -308,6 +326,7 @@ impl<'t> Writer<'t> {
         let keyed: Vec<Keyed> = keys.into_iter().zip(new).collect();
         self.check_parents(table, &keyed).await?;
         for ((key, new), old) in keyed.into_iter().zip(old) {
+            check_kept(table, rules, &key, &new)?;
             self.put(table, key, old.as_deref(), &new)?;
         }
         Ok(count)
@@ -333,17 +352,7 @@ impl<'t> Writer<'t> {
         rows: Vec<Row>,
     ) -> Result<u64> {
         self.check_update(table, columns)?;
-        check_given(table, columns)?;
-        let mut keyed = Vec::with_capacity(rows.len());
-        for values in rows {
-            let mut row = vec![Value::Null; table.columns().len()];
-            for (place, value) in columns.iter().zip(values) {
-                row[*place] = value;
-                table.check_value(&table.columns()[*place], &mut row[*place])?;
-            }
-            check_key(table, &mut row)?;
-            keyed.push((table.encode_key(&row)?, row));
-        }
+        let keyed = self.located(table, columns, rows)?;
         let found = stamped::get_many(self.txn, table, &keys_of(&keyed)).await?;
         if let Some(place) = found.iter().position(Option::is_none) {
             let row = &keyed[place].1;
@@ -393,7 +402,9 @@ impl<'t> Writer<'t> {
         new.iter_mut().try_for_each(|row| check_ungenerated(table, row))?;
         generate(table, rules, &mut new)?;
         for (old, new) in old.iter().zip(&new) {
-            self.put(table, table.encode_key(new)?, Some(old), new)?;
+            let key = table.encode_key(old)?;
+            check_kept(table, rules, &key, new)?;
+            self.put(table, key, Some(old), new)?;
         }
         Ok(())
     }
@@ -590,14 +601,6 @@ fn generate(table: &Table, rules: Option<&Rules>, rows: &mut [Row]) -> Result<()
         table.check_some(row, &|place| table.columns()[place].generated.is_some())?;
     }
     rules.check(table, rows)
-}
-
-/// Checks the values of all key columns, including those that were not given.
-fn check_key(table: &Table, row: &mut Row) -> Result<()> {
-    for part in table.key() {
-        table.check_value(&table.columns()[part.column], &mut row[part.column])?;
-    }
-    Ok(())
 }
 
 fn exists(table: &Table, row: &Row) -> SqlError {
