@@ -2,12 +2,12 @@
 
 use super::databases::Databases;
 use super::session::Session;
-use super::transaction::{ReadOnlyTransaction, Transaction};
+use super::transaction::{Pins, ReadOnlyTransaction, Transaction};
 use crate::query::engine::Engine;
 use crate::system::activity::Work;
 use futures::future::BoxFuture;
 use proto::request::Receipt;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tables::catalog::Catalog;
 use tables::databases::{MAIN, Named};
@@ -293,6 +293,7 @@ impl Database {
         let (engine, database) = (self.engine.clone(), self.schema.prefix());
         engine.activity.attempt(database, txn.age().first != txn.id());
         let active = engine.activity.begin(database, Work::Transaction(txn.id()), None);
-        Transaction { txn, pin, engine, active: Arc::new(active), request_tag: None }
+        let pins = Arc::new(Pins { begun: pin, used: OnceLock::new() });
+        Transaction { txn, pins, engine, active: Arc::new(active), request_tag: None }
     }
 }

@@ -15,9 +15,16 @@ use futures::future::BoxFuture;
 use proto::request::{Age, LockMode, Receipt};
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 use tables::catalog::{Access, Catalog, Table};
 use tables::read::{Reader, Span, TableRows};
+use tables::write::Writer;
 use tables::{ErrorKind, Field, Result, SqlError, Type};
+
+/// How often an open transaction checks whether the schema has changed.
+const SCHEMA_CHECK_EVERY: Duration = Duration::from_millis(100);
+/// How often a transaction gives up its locks again, because the message may be lost.
+const GIVE_UP_AGAIN: Duration = Duration::from_secs(2);
 
 impl Database {
     /// Begins a read-write transaction, which the caller ends with [`commit`](Transaction::commit)
@@ -117,7 +124,7 @@ impl Transaction {
     /// that the coordinator did not respond in time. Call `inner().outcome()` to ask it again.
     pub fn commit(&self) -> BoxFuture<'_, Result<Receipt>> {
         Box::pin(async move {
-            self.pin.bind(&self.txn).await?;
+            self.enter().await?.bind(&self.txn).await?;
             let commit = Commit::begin(self.active.clone(), self.txn.written_bytes());
             let committed = self.txn.commit().await;
             commit.end(committed.as_ref().is_err_and(|error| error.is_aborted()));
@@ -136,8 +143,8 @@ impl Transaction {
     }
 
     /// Runs a `SELECT`, `INSERT`, `UPDATE` or `DELETE`. If a DML statement fails, its writes are
-    /// undone and the transaction continues. Read all result rows before running the next
-    /// statement.
+    /// undone and the transaction continues. Later statements do not change the rows of the
+    /// result.
     ///
     /// # Errors
     /// Returns the statement's error. `Aborted` ends the transaction.
@@ -177,14 +184,56 @@ impl Transaction {
     /// # Errors
     /// `UnknownTable`.
     pub async fn table(&self, name: &str) -> Result<Arc<Table>> {
-        self.pin.check().await?;
-        match self.pin.catalog().table(name) {
-            Ok(table) => Ok(table.clone()),
-            Err(error) => {
-                let newer = self.pin.newer(self.pin.catalog(), error).await?;
-                newer.table(name).cloned()
+        self.catalog_with(&[name]).await?.table(name).cloned()
+    }
+
+    /// Returns a catalog that the transaction may use, and that has these tables.
+    ///
+    /// # Errors
+    /// `UnknownTable`.
+    #[doc(hidden)]
+    pub async fn catalog_with(&self, tables: &[&str]) -> Result<Arc<Catalog>> {
+        let pin = self.enter().await?;
+        let mut catalog = pin.catalog().clone();
+        for name in tables {
+            while let Some(error) = catalog.table(name).err() {
+                catalog = Box::pin(pin.newer(&catalog, error)).await?;
             }
         }
+        Ok(catalog)
+    }
+
+    /// Begins a batch of changes under a catalog from [`catalog_with`](Self::catalog_with). After
+    /// an error, the caller must roll the transaction back.
+    #[doc(hidden)]
+    pub fn writer<'t>(&'t self, catalog: &'t Catalog) -> Writer<'t> {
+        Writer::new(&self.txn, catalog).with(self.pin().schema())
+    }
+
+    /// Returns a handle for queries that see only the first `count` writes of the transaction.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn as_of(&self, count: usize) -> Transaction {
+        Transaction { txn: self.txn.as_of(count), ..self.clone() }
+    }
+
+    /// Returns a task that runs until the transaction ends. Once a schema change has made the
+    /// commit impossible, the task gives up the locks, so that they delay no job of the change.
+    #[doc(hidden)]
+    pub fn yield_to_schema_changes(&self) -> BoxFuture<'static, ()> {
+        let (txn, pins) = (self.txn.clone(), self.pins.clone());
+        Box::pin(async move {
+            let mut pause = SCHEMA_CHECK_EVERY;
+            while !txn.has_ended() {
+                if let Some(pin) = pins.used.get()
+                    && pin.check().await.is_err_and(|error| error.kind == ErrorKind::Aborted)
+                {
+                    txn.give_up_locks();
+                    pause = GIVE_UP_AGAIN;
+                }
+                pins.begun.schema().client().pause(pause).await;
+            }
+        })
     }
 
     /// Reads rows under locks, by primary key or index key. See [`TableRows::within`]. `access`
@@ -200,9 +249,8 @@ impl Transaction {
         mode: LockMode,
         access: Access<'_>,
     ) -> Result<TableRows> {
-        check_span_access(self.pin.catalog(), table, index, spans, access)?;
-        let reader = Reader::ReadWrite(self.txn.clone(), mode);
-        TableRows::within(reader, table.clone(), index, spans)
+        check_span_access(self.catalog(), table, index, spans, access)?;
+        TableRows::within(self.reader(mode), table.clone(), index, spans)
     }
 }
 

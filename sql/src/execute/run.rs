@@ -149,7 +149,7 @@ impl TransactionBuilder<'_> {
                 }
                 let working = (work.lock())(transaction.clone());
                 let value = working.await?;
-                transaction.pin.bind(&transaction.txn).await?;
+                transaction.enter().await?.bind(&transaction.txn).await?;
                 attempts.commit(&transaction);
                 Ok::<T, E>(value)
             };

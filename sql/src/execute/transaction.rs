@@ -16,7 +16,7 @@ use crate::system::activity::{Active, Tag as RequestTag, Work};
 use crate::system::statements::Execution;
 use futures::future::BoxFuture;
 use proto::request::LockMode;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use tables::catalog::{Access, Catalog, Statements, Table};
 use tables::lease::{SchemaPin, SnapshotSchema};
 use tables::read::TableRows;
@@ -32,13 +32,21 @@ use txn::client::{ReadWrite, Savepoint, Snapshot};
 #[derive(Clone)]
 pub struct Transaction {
     pub(crate) txn: ReadWrite,
-    /// The schema that the transaction uses.
-    pub(crate) pin: SchemaPin,
+    pub(super) pins: Arc<Pins>,
     pub(crate) engine: Arc<Engine>,
     /// Lists the transaction in `SPANNER_SYS` until the last clone is dropped.
     pub(crate) active: Arc<Active>,
     /// The tag for statements that run through this handle.
     pub(super) request_tag: RequestTag,
+}
+
+/// The schema of a read-write transaction. Its first use chooses it, so a schema change does not
+/// abort a transaction that has done nothing.
+pub(super) struct Pins {
+    /// The schema when the transaction began.
+    pub begun: SchemaPin,
+    /// The schema that the transaction relies on.
+    pub used: OnceLock<SchemaPin>,
 }
 
 /// A read-only transaction. All its reads use the same timestamp and take no locks.
@@ -73,8 +81,8 @@ impl Transaction {
         })
     }
 
-    /// Runs a `SELECT`, which sees the transaction's own writes. Read all its rows before running
-    /// the next statement.
+    /// Runs a `SELECT`, which sees the transaction's earlier writes. Later writes do not change its
+    /// rows.
     ///
     /// # Errors
     /// Returns the query's error. If it is `Aborted`, propagate it out of the closure.
@@ -100,11 +108,11 @@ impl Transaction {
         key: &'a [Value],
     ) -> BoxFuture<'a, Result<Option<Row>>> {
         Box::pin(async move {
-            self.pin.check().await?;
-            let mut catalog = self.pin.catalog().clone();
+            self.enter().await?;
+            let mut catalog = self.pin().catalog().clone();
             loop {
-                match read(&catalog, &self.reader(), table, key).await {
-                    Err(error) => catalog = Box::pin(self.pin.newer(&catalog, error)).await?,
+                match read(&catalog, &self.reader(LockMode::Shared), table, key).await {
+                    Err(error) => catalog = Box::pin(self.pin().newer(&catalog, error)).await?,
                     found => return found,
                 }
             }
@@ -122,12 +130,12 @@ impl Transaction {
         keys: &'a [&'a [Value]],
     ) -> BoxFuture<'a, Result<Vec<Option<Row>>>> {
         Box::pin(async move {
-            self.pin.check().await?;
-            let reader = Reader::ReadWrite(self.txn.clone(), LockMode::Exclusive);
-            let mut catalog = self.pin.catalog().clone();
+            self.enter().await?;
+            let reader = self.reader(LockMode::Exclusive);
+            let mut catalog = self.pin().catalog().clone();
             loop {
                 match read_many(&catalog, &reader, table, keys).await {
-                    Err(error) => catalog = Box::pin(self.pin.newer(&catalog, error)).await?,
+                    Err(error) => catalog = Box::pin(self.pin().newer(&catalog, error)).await?,
                     found => return found,
                 }
             }
@@ -148,11 +156,11 @@ impl Transaction {
     /// Fails with the same errors as the equivalent statements. On error, nothing is buffered.
     pub fn buffer_all<'a>(&'a self, mutations: &'a [Mutation]) -> BoxFuture<'a, Result<()>> {
         Box::pin(async move {
-            self.pin.check().await?;
-            let mut catalog = self.pin.catalog().clone();
+            self.enter().await?;
+            let mut catalog = self.pin().catalog().clone();
             loop {
                 let undo = Undo::new(&self.txn);
-                let mut writer = Writer::new(&self.txn, &catalog).with(self.pin.schema());
+                let mut writer = Writer::new(&self.txn, &catalog).with(self.pin().schema());
                 let applied = match writer.apply(mutations).await {
                     Ok(()) => writer.finish().await,
                     Err(error) => Err(error),
@@ -162,7 +170,7 @@ impl Transaction {
                     return Ok(());
                 };
                 drop(undo);
-                catalog = Box::pin(self.pin.newer(&catalog, error)).await?;
+                catalog = Box::pin(self.pin().newer(&catalog, error)).await?;
             }
         })
     }
@@ -175,30 +183,46 @@ impl Transaction {
     /// The schema that the transaction uses. It does not include root tables that other clients
     /// created after the schema was read, although statements can still use those tables.
     pub fn catalog(&self) -> &Arc<Catalog> {
-        self.pin.catalog()
+        self.pin().catalog()
     }
 
-    fn reader(&self) -> Reader {
-        Reader::ReadWrite(self.txn.clone(), LockMode::Shared)
+    /// The schema that the transaction relies on from now on.
+    pub(super) fn pin(&self) -> &SchemaPin {
+        self.pins.used.get_or_init(|| self.pins.begun.clone())
+    }
+
+    /// Like [`pin`](Self::pin), but a transaction that has done nothing gets the current schema.
+    /// Any other transaction fails with `Aborted` if the schema has changed.
+    pub(super) async fn enter(&self) -> Result<&SchemaPin> {
+        if let Some(used) = self.pins.used.get() {
+            return used.check().await.map(|()| used);
+        }
+        let current = Box::pin(self.pins.begun.renewed()).await?;
+        Ok(self.pins.used.get_or_init(|| current))
+    }
+
+    /// Returns a reader that does not see later writes, because its rows may be read after them.
+    pub(super) fn reader(&self, mode: LockMode) -> Reader {
+        Reader::ReadWrite(self.txn.as_of(self.txn.visible_writes()), mode)
     }
 
     /// Runs a statement inside the transaction. If it fails, its writes are undone.
     pub(crate) async fn run(&self, prepared: &Prepared, params: &Params) -> Result<ResultSet> {
-        let (activity, database) = (&self.engine.activity, self.pin.schema().prefix());
+        let (activity, database) = (&self.engine.activity, self.pins.begun.schema().prefix());
         let execution = Execution::begin(activity, database, &prepared.text, true);
         execution.of(self.run_newest(prepared, params).await)
     }
 
     async fn run_newest(&self, prepared: &Prepared, params: &Params) -> Result<ResultSet> {
-        self.pin.check().await?;
+        self.enter().await?;
         let mut catalog = if prepared.shows_schema {
-            self.pin.newest().await?
+            self.pin().newest().await?
         } else {
-            self.pin.catalog().clone()
+            self.pin().catalog().clone()
         };
         loop {
             match self.run_under(&catalog, prepared, params).await {
-                Err(error) => catalog = Box::pin(self.pin.newer(&catalog, error)).await?,
+                Err(error) => catalog = Box::pin(self.pin().newer(&catalog, error)).await?,
                 result => return result,
             }
         }
@@ -211,7 +235,8 @@ impl Transaction {
         params: &Params,
     ) -> Result<ResultSet> {
         let (engine, tag) = (&*self.engine, &self.request_tag);
-        let read = read_statement(engine, catalog, self.reader(), prepared, params, tag);
+        let reader = self.reader(LockMode::Shared);
+        let read = read_statement(engine, catalog, reader, prepared, params, tag);
         if let Some(result) = read.await {
             return result;
         }
@@ -223,13 +248,13 @@ impl Transaction {
                     Statement::Update(_) => Tag::Update,
                     _ => Tag::Delete,
                 };
-                let writer = Writer::new(&self.txn, catalog).with(self.pin.schema());
+                let writer = Writer::new(&self.txn, catalog).with(self.pin().schema());
                 let affected = point.write(&self.txn, writer, params).await;
                 affected.map(|affected| ResultSet::changed(tag, affected))
             }
             None => {
                 let _active = begin(engine, catalog, prepared, true, tag);
-                let (txn, schema) = (&self.txn, self.pin.schema());
+                let (txn, schema) = (&self.txn, self.pin().schema());
                 let within = prepared.within.as_ref();
                 let change = Change { engine: &self.engine, catalog, txn, schema, params, within };
                 Box::pin(change.run(prepared)).await

@@ -426,3 +426,54 @@ async fn the_fast_path_is_one_request() {
         assert_eq!(groups.counts(), counts, "{sql}: {answer}");
     }
 }
+
+#[tokio::test]
+async fn later_writes_do_not_change_the_rows_of_a_query() {
+    let (_, database, mut s) = bank().await;
+    all(&mut s, "INSERT INTO entries SELECT 1, n, 1 FROM UNNEST(GENERATE_ARRAY(1, 3000)) AS n")
+        .await;
+    let (txn, none) = (database.begin_transaction(None).await.expect("begins"), params(&[]));
+    let change = async |sql: &str| txn.execute(sql, &none).await.expect(sql);
+    change("UPDATE entries SET amount = 2 WHERE id = 1 AND n = 3000").await;
+    let result = txn.query("SELECT SUM(amount) FROM entries", &none).await.expect("it runs");
+    change("UPDATE entries SET amount = 50 WHERE id = 1 AND n = 3000").await;
+    change("DELETE FROM entries WHERE id = 1 AND n = 2999").await;
+    change("INSERT INTO entries VALUES (2, 1, 700)").await;
+    assert_eq!(result.collect().await.expect("rows"), [[Value::Int64(3_001)]]);
+}
+
+#[tokio::test]
+async fn an_unused_transaction_survives_a_schema_change() {
+    let (_, database, mut s) = bank().await;
+    let empty = database.begin_transaction(None).await.expect("begins");
+    let writer = database.begin_transaction(None).await.expect("begins");
+    all(&mut s, "ALTER TABLE accounts ADD COLUMN note STRING(MAX)").await;
+    empty.commit().await.expect("it has relied on no schema");
+    let update = "UPDATE accounts SET note = 'x' WHERE id = 1";
+    assert_eq!(writer.execute(update, &params(&[])).await, Ok(1));
+    writer.commit().await.expect("commits");
+}
+
+#[tokio::test]
+async fn a_generated_key_finds_its_row_and_never_changes() {
+    let (_, database, mut s) = bank().await;
+    all(
+        &mut s,
+        "CREATE TABLE tags (name STRING(9), id STRING(9) AS (LOWER(name)) STORED, n INT64) PRIMARY KEY (id);
+         INSERT INTO tags (name, n) VALUES (NULL, 0), ('Red', 0)",
+    )
+    .await;
+    let update =
+        Mutation::new(MutationKind::Update, "tags", &["name", "n"], vec!["RED".into(), 1.into()]);
+    database.apply(vec![update]).await.expect("applies");
+    for sql in [
+        "UPDATE tags SET name = 'Blue' WHERE id = 'red'",
+        "UPDATE tags SET name = 'Blue' WHERE n = 1",
+        "INSERT INTO tags (name) VALUES ('red') ON CONFLICT (id) DO UPDATE SET name = 'Blue'",
+    ] {
+        let refused = say(&mut s, sql).await;
+        assert!(refused.contains("would change its generated primary key"), "{sql}: {refused}");
+    }
+    assert_eq!(say(&mut s, "SELECT name, id, n FROM tags WHERE n = 1").await, "RED|red|1");
+    assert_eq!(say(&mut s, "SELECT COUNT(*) FROM tags").await, "2");
+}

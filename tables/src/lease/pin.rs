@@ -41,6 +41,20 @@ impl SchemaPin {
         Ok(SchemaPin { catalog: pin.limited(pin.catalog.clone())?, ..pin })
     }
 
+    /// Returns this pin, or a pin of the current schema if the schema has changed.
+    ///
+    /// # Errors
+    /// The same as for [`Schema::enter`] and [`for_role`](Self::for_role).
+    #[doc(hidden)]
+    pub async fn renewed(&self) -> Result<SchemaPin> {
+        match self.check().await {
+            Err(error) if error.kind == ErrorKind::Aborted => {
+                self.schema.enter().await?.for_role(self.role.as_ref())
+            }
+            checked => checked.map(|()| self.clone()),
+        }
+    }
+
     /// Returns the same catalog, restricted to the role's rights.
     fn limited(&self, catalog: Arc<Catalog>) -> Result<Arc<Catalog>> {
         let Some(role) = &self.role else { return Ok(catalog) };
