@@ -9,26 +9,49 @@ use sqlparser::ast::{ObjectName, VisitMut, visit_relations_mut};
 use sqlparser::keywords::{Keyword, RESERVED_FOR_TABLE_ALIAS};
 use sqlparser::tokenizer::{Token, TokenWithSpan, Word};
 use std::ops::ControlFlow;
+use tables::catalog::Table;
+use tables::read::{BASE_TABLE, Constraints, Way, choose};
 use tables::{Result, SqlError};
 
-/// Hints that are ignored, because Meridian makes these choices itself.
-const IGNORED: [&str; 15] = [
+/// Hints that are ignored, because Meridian makes these choices itself or lacks the feature.
+const IGNORED: [&str; 29] = [
     "allow_distributed_merge",
+    "allow_search_indexes_in_transaction",
+    "allow_timestamp_predicate_pushdown",
     "batch_mode",
+    "constant_folding",
+    "disable_inline",
+    "enable_adaptive_plans",
+    "enhance_query_timeout_ms",
     "execution_method",
+    "factorized_mode",
     "force_join_order",
-    "groupby_scan_optimization",
     "group_method",
+    "group_type",
+    "groupby_scan_optimization",
     "hash_join_build_side",
     "hash_join_execution",
+    "index_strategy",
     "join_method",
     "join_type",
     "lock_scanned_ranges",
     "optimizer_statistics_package",
     "optimizer_version",
+    "parameter_sensitive",
+    "pdml_max_parallelism",
+    "require_enhance_query",
     "scan_method",
+    "seekable_key_size",
     "use_additional_parallelism",
+    "use_unenforced_foreign_key",
 ];
+
+/// The hint that lets a query name a `NULL_FILTERED` index, although its conditions do not visibly
+/// exclude NULL. Google's emulator asks for it.
+const UNCHECKED_HINT: &str = "disable_query_null_filtered_index_check";
+
+/// The suffix of a forced index for which [`UNCHECKED_HINT`] applies.
+const UNCHECKED: char = '?';
 
 /// The separator between a table name and the name of its forced index.
 const MARK: char = '\u{2}';
@@ -46,6 +69,27 @@ pub(crate) fn split(name: &str) -> (&str, Option<&str>) {
             (table, (!index.is_empty()).then_some(index))
         }
         None => (name, None),
+    }
+}
+
+/// Chooses how a scan reads a table. `forced` is an index name from [`split`]. An unchecked index
+/// that may lack rows is passed over, so the result is right in either case.
+pub(crate) fn way(
+    table: &Table,
+    known: &Constraints,
+    columns: &[usize],
+    forced: Option<&str>,
+) -> Result<Way> {
+    let Some(name) = forced.and_then(|name| name.strip_suffix(UNCHECKED)) else {
+        return choose(table, known, columns, forced);
+    };
+    let is_filtered = table.indexes().iter().any(|index| {
+        let short = index.name().rsplit('.').next().unwrap_or_default();
+        index.is_public() && index.definition().null_filtered && short.eq_ignore_ascii_case(name)
+    });
+    match choose(table, known, columns, Some(name)) {
+        Err(_) if is_filtered => choose(table, known, columns, None),
+        chosen => chosen,
     }
 }
 
@@ -91,6 +135,7 @@ pub(super) fn take(tokens: Vec<TokenWithSpan>) -> Result<Vec<TokenWithSpan>> {
     }
     let mut kept: Vec<TokenWithSpan> = Vec::with_capacity(tokens.len());
     let mut rest = tokens.into_iter().peekable();
+    let mut of_statement = Hints::default();
     while let Some(token) = rest.next() {
         let Some(first) = begins(&token.token) else {
             kept.push(token);
@@ -101,8 +146,18 @@ pub(super) fn take(tokens: Vec<TokenWithSpan>) -> Result<Vec<TokenWithSpan>> {
         let inside = first.into_iter().chain(inside);
         let inside: Vec<TokenWithSpan> =
             inside.filter(|token| !matches!(token.token, Token::Whitespace(_))).collect();
-        let Some(index) = forced_index(&inside)? else { continue };
+        let hints = Hints::read(&inside)?;
         let place = kept.iter().rposition(|token| matches!(token.token, Token::Word(_)));
+        // A statement may ask for the primary keys of all its tables. That concerns only speed.
+        let is_base = |index: &String| index.eq_ignore_ascii_case(BASE_TABLE);
+        if place.is_none() && hints.index.as_ref().is_none_or(is_base) {
+            of_statement = hints;
+            continue;
+        }
+        let Some(mut index) = hints.index else { continue };
+        if hints.is_unchecked || of_statement.is_unchecked {
+            index.push(UNCHECKED);
+        }
         let Some(TokenWithSpan { token: Token::Word(word), span }) =
             place.and_then(|place| kept.get_mut(place))
         else {
@@ -132,36 +187,68 @@ fn begins(token: &Token) -> Option<Option<Token>> {
     Some((!name.is_empty()).then(|| Token::Word(word())))
 }
 
-/// Returns the index named by `FORCE_INDEX = i`, if that hint is present.
-fn forced_index(inside: &[TokenWithSpan]) -> Result<Option<String>> {
-    let mut forced = None;
-    for hint in inside.split(|token| token.token == Token::Comma) {
-        let [name, equal, value, ..] = hint else {
-            let place = hint.first().and_then(|token| position(token.span));
-            return Err(SqlError::syntax("expected a hint: @{name = value}").at(place));
+/// The hints in one list that have an effect.
+#[derive(Default)]
+struct Hints {
+    /// The index that `FORCE_INDEX` names.
+    index: Option<String>,
+    /// Whether [`UNCHECKED_HINT`] is true.
+    is_unchecked: bool,
+}
+
+impl Hints {
+    /// Reads the tokens between the braces. A hint has the form `[engine.]name = value`. Hints of
+    /// engines other than `spanner` are accepted, whatever their names.
+    fn read(inside: &[TokenWithSpan]) -> Result<Hints> {
+        let text = |token: &TokenWithSpan| match &token.token {
+            Token::Word(word) => word.value.to_lowercase(),
+            Token::SingleQuotedString(text) | Token::DoubleQuotedString(text) => {
+                text.to_lowercase()
+            }
+            other => other.to_string().to_lowercase(),
         };
-        let text = name.token.to_string().to_lowercase();
-        if equal.token != Token::Eq {
-            return Err(SqlError::syntax("expected `=` in the hint").at(position(equal.span)));
-        }
-        match &text[..] {
-            "force_index" => {
-                forced = Some(match &value.token {
-                    // The schema of an index is that of its table.
-                    Token::Word(word) => {
-                        word.value.rsplit('.').next().unwrap_or_default().to_lowercase()
-                    }
-                    other => other.to_string().to_lowercase(),
-                });
+        let mut hints = Hints::default();
+        for hint in separated(inside) {
+            let (engine, rest) = match hint {
+                [engine, dot, rest @ ..] if dot.token == Token::Period => (text(engine), rest),
+                _ => ("spanner".to_owned(), hint),
+            };
+            let [name, equal, .., value] = rest else {
+                let place = hint.first().and_then(|token| position(token.span));
+                return Err(SqlError::syntax("expected a hint: @{name = value}").at(place));
+            };
+            if equal.token != Token::Eq {
+                return Err(SqlError::syntax("expected `=` in the hint").at(position(equal.span)));
             }
-            text if IGNORED.contains(&text) => {}
-            _ => {
-                let error = SqlError::unsupported(format!("unknown hint `{}`", name.token));
-                return Err(error.at(position(name.span)));
+            match (&engine[..], &text(name)[..]) {
+                // The schema of an index is that of its table.
+                ("spanner", "force_index") => {
+                    hints.index = text(value).rsplit('.').next().map(str::to_owned);
+                }
+                ("spanner", known) if !IGNORED.contains(&known) => {
+                    let error = SqlError::unsupported(format!("unknown hint `{}`", name.token));
+                    return Err(error.at(position(name.span)));
+                }
+                ("spanner_emulator", UNCHECKED_HINT) => hints.is_unchecked = text(value) == "true",
+                _ => {}
             }
         }
+        Ok(hints)
     }
-    Ok(forced)
+}
+
+/// Splits a list at the commas that are outside of brackets.
+fn separated(list: &[TokenWithSpan]) -> Vec<&[TokenWithSpan]> {
+    let mut depth = 0;
+    let is_separator = |token: &TokenWithSpan| {
+        match token.token {
+            Token::LParen | Token::LBracket => depth += 1,
+            Token::RParen | Token::RBracket => depth -= 1,
+            _ => {}
+        }
+        depth == 0 && token.token == Token::Comma
+    };
+    list.split(is_separator).collect()
 }
 
 fn is_alias(token: &Token) -> bool {

@@ -6,6 +6,7 @@ use super::estimates::{Count, Estimates};
 use super::filters::{constraints, is_useful};
 use super::parts::{Part, divide};
 use super::stream::{PAGE_ROWS, batches};
+use crate::parse::hints;
 use async_trait::async_trait;
 use datafusion::arrow::compute::SortOptions;
 use datafusion::arrow::datatypes::SchemaRef;
@@ -33,7 +34,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tables::catalog::{Access, Rights, Table};
-use tables::read::{BASE_TABLE, KeySet, Way, choose, keys};
+use tables::read::{BASE_TABLE, KeySet, Way, keys};
 use tables::{SqlError, Type};
 
 /// If a table is estimated to have at least this many rows, a scan splits each group's rows into
@@ -179,7 +180,7 @@ impl TableProvider for TableScan {
         }
         let schema = Arc::new(self.schema.project(columns)?);
         let known = constraints(&self.table, filters);
-        let way = choose(&self.table, &known, columns, self.forced.as_deref());
+        let way = hints::way(&self.table, &known, columns, self.forced.as_deref());
         let way = way.map_err(external)?;
         let projection = Projection::new(self.table.clone(), way, columns, schema.clone());
         let keys = self.limited(keys(way.path(&self.table), &known));
