@@ -35,6 +35,7 @@ mod calls;
 mod chunks;
 mod convert;
 mod data;
+mod deadline;
 mod failure;
 mod faults;
 mod filter;

@@ -1,6 +1,7 @@
 //! Serves all services, as gRPC and as JSON, over network connections.
 
 use crate::Gateway;
+use crate::deadline;
 use crate::failure;
 use crate::faults::FaultService;
 use crate::kinds::CallKind;
@@ -30,7 +31,7 @@ use tokio::runtime::Handle;
 use tokio::task::JoinSet;
 use tonic::Status;
 use tonic::codec::CompressionEncoding;
-use tonic::service::Routes;
+use tonic::service::{InterceptorLayer, Routes};
 use tonic::transport::server::{Connected, TcpIncoming};
 
 /// Maximum message size: Cloud Spanner's limit plus some room for the envelope.
@@ -117,13 +118,15 @@ impl Gateway {
             .into_axum_router()
             .layer(from_fn_with_state(self.statements.clone(), run_statements_apart))
             .layer(from_fn_with_state(self.stop.clone(), stop::guard))
-            .layer(from_fn_with_state(self.web_pages.clone(), web_pages::guard));
+            .layer(from_fn_with_state(self.web_pages.clone(), web_pages::guard))
+            .layer(from_fn(deadline::enforce));
         let routes = Routes::from(with_refusals::<C::ConnectInfo>(router, refusal));
         let served = tonic::transport::Server::builder()
             .accept_http1(true)
             .http2_keepalive_interval(Some(PING_EVERY))
             .http2_keepalive_timeout(Some(PING_ANSWER))
             .http2_max_pending_accept_reset_streams(Some(CANCELLED_MAX))
+            .layer(InterceptorLayer::new(deadline::note))
             .add_routes(routes)
             .serve_with_incoming_shutdown(connections, stop);
         tokio::select! {

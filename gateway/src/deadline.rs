@@ -1,0 +1,65 @@
+//! Ends a call with `DEADLINE_EXCEEDED` when its deadline passes.
+//!
+//! tonic ends such a call with `CANCELLED`, which clients do not treat as a time-out. It starts its
+//! timer after [`note`] has run, so [`enforce`] answers first.
+
+use axum::body::Body;
+use axum::extract::Request;
+use axum::middleware::Next;
+use axum::response::Response;
+use std::time::Duration;
+use tokio::time::{Instant, timeout_at};
+use tonic::Status;
+
+/// How much earlier than tonic the gateway answers. Timers count whole milliseconds.
+const LEAD: Duration = Duration::from_millis(2);
+
+#[derive(Clone, Copy)]
+struct Deadline(Instant);
+
+/// Notes a call's deadline when the call arrives.
+pub(crate) fn note(mut request: tonic::Request<()>) -> Result<tonic::Request<()>, Status> {
+    let header = request.metadata().get("grpc-timeout");
+    if let Some(timeout) = header.and_then(|header| duration(header.to_str().ok()?)) {
+        request.extensions_mut().insert(Deadline(Instant::now() + timeout.saturating_sub(LEAD)));
+    }
+    Ok(request)
+}
+
+/// Waits for a call's response until the deadline that [`note`] has found.
+pub(crate) async fn enforce(request: Request, next: Next) -> Response {
+    let Some(Deadline(at)) = request.extensions().get().copied() else {
+        return next.run(request).await;
+    };
+    let late = |_| Status::deadline_exceeded("Deadline exceeded").into_http::<Body>();
+    timeout_at(at, next.run(request)).await.unwrap_or_else(late)
+}
+
+/// Reads a time-out as gRPC writes it: a number and one letter for the unit.
+fn duration(text: &str) -> Option<Duration> {
+    let (number, unit) = text.split_at_checked(text.len().checked_sub(1)?)?;
+    let unit = match unit {
+        "H" => Duration::from_secs(3_600),
+        "M" => Duration::from_secs(60),
+        "S" => Duration::from_secs(1),
+        "m" => Duration::from_millis(1),
+        "u" => Duration::from_micros(1),
+        "n" => Duration::from_nanos(1),
+        _ => return None,
+    };
+    unit.checked_mul(number.parse().ok()?)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_timeout_has_a_number_and_a_unit() {
+        assert_eq!(duration("2M"), Some(Duration::from_secs(120)));
+        assert_eq!(duration("200m"), Some(Duration::from_millis(200)));
+        for wrong in ["", "m", "5", "-1S", "1.5S", "5é"] {
+            assert_eq!(duration(wrong), None, "{wrong}");
+        }
+    }
+}
