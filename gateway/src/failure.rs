@@ -4,6 +4,8 @@
 //! message. An `ABORTED` status carries the retry delay twice, because some clients read only the
 //! details and others only the trailer.
 
+mod codes;
+
 use bytes::Bytes;
 use googleapis_tonic_google_rpc::google::rpc;
 use prost::Message;
@@ -42,8 +44,8 @@ pub(crate) fn status(error: &SqlError, request: Request) -> Status {
 }
 
 fn describe(error: &SqlError, request: Request, sql: &str) -> Status {
-    let code = code(error.kind, request);
-    let mut text = text(error, request);
+    let code = codes::of(error, request, sql);
+    let mut text = text(error, request, code);
     if let Some(position) = error.position {
         text.push_str(&format!(" [at {}:{}]", position.line, position.column));
         let line = sql.lines().nth((position.line as usize).saturating_sub(1));
@@ -66,7 +68,7 @@ fn describe(error: &SqlError, request: Request, sql: &str) -> Status {
 }
 
 /// Returns an error's message, including the phrases that Cloud Spanner applications match on.
-fn text(error: &SqlError, request: Request) -> String {
+fn text(error: &SqlError, request: Request, code: Code) -> String {
     use ErrorKind as K;
     let message = &error.message;
     let name = last_quoted(message).unwrap_or_default();
@@ -79,6 +81,10 @@ fn text(error: &SqlError, request: Request) -> String {
         (K::UnknownColumn, Request::Rows) => "Column not found in table: ",
         (K::Schema, _) if message.ends_with("already exists") => {
             return format!("Duplicate name in schema: {name}.");
+        }
+        (K::Schema, _) if code == Code::NotFound && message.ends_with("does not exist") => {
+            let object = message.split(' ').next().unwrap_or_default();
+            return format!("{} not found: {name}", capitalised(object));
         }
         (K::AlreadyExists, Request::Sql | Request::Rows) if message.contains("` is UNIQUE;") => {
             "UNIQUE violation on index: "
@@ -96,49 +102,6 @@ fn text(error: &SqlError, request: Request) -> String {
         _ => return capitalised(message),
     };
     format!("{begin}{}", capitalised(message))
-}
-
-fn code(kind: ErrorKind, request: Request) -> Code {
-    match (kind, request) {
-        (ErrorKind::UnknownTable | ErrorKind::UnknownColumn, Request::Rows) => Code::NotFound,
-        (ErrorKind::Type, Request::Rows) => Code::FailedPrecondition,
-        (ErrorKind::Schema, Request::Sql) => Code::InvalidArgument,
-        (ErrorKind::UnknownTable | ErrorKind::UnknownColumn, Request::Schema) => Code::NotFound,
-        (ErrorKind::AlreadyExists, Request::Schema) => Code::FailedPrecondition,
-        // A DML statement in a read-only transaction fails with this kind of error.
-        (ErrorKind::TransactionState, Request::Sql) => Code::InvalidArgument,
-        (
-            ErrorKind::Syntax
-            | ErrorKind::UnknownTable
-            | ErrorKind::UnknownColumn
-            | ErrorKind::UnknownFunction
-            | ErrorKind::Type
-            | ErrorKind::Parameter
-            | ErrorKind::Limit,
-            _,
-        ) => Code::InvalidArgument,
-        (ErrorKind::Unsupported, _) => Code::Unimplemented,
-        (ErrorKind::OutOfRange | ErrorKind::CheckFailed, _) => Code::OutOfRange,
-        (ErrorKind::AlreadyExists, _) => Code::AlreadyExists,
-        (ErrorKind::NotFound | ErrorKind::ParentMissing, _) => Code::NotFound,
-        (
-            ErrorKind::NotNull
-            | ErrorKind::ChildrenExist
-            | ErrorKind::ForeignKey
-            | ErrorKind::Schema
-            | ErrorKind::TransactionState
-            | ErrorKind::SnapshotTooOld
-            | ErrorKind::FutureTimestamp,
-            _,
-        ) => Code::FailedPrecondition,
-        (ErrorKind::PermissionDenied, _) => Code::PermissionDenied,
-        (ErrorKind::Aborted, _) => Code::Aborted,
-        // Clients retry a commit after `UNAVAILABLE`. The gateway then looks up the outcome of the
-        // first attempt.
-        (ErrorKind::OutcomeUnknown | ErrorKind::Unavailable, _) => Code::Unavailable,
-        (ErrorKind::DeadlineExceeded, _) => Code::DeadlineExceeded,
-        (ErrorKind::Internal, _) => Code::Internal,
-    }
 }
 
 /// Capitalises the first letter of a string, as in Cloud Spanner's messages.
