@@ -13,6 +13,8 @@
 //!   selection. A session name contains its database and role, and a read-only transaction id
 //!   contains its timestamp, so any server accepts them. A read-write transaction belongs to the
 //!   process that began it.
+//! - `answers`: recognises repeated DML requests.
+//! - `deadline`: ends calls whose time is up.
 //! - `results`, `chunks`: results as streams that a client can resume.
 //! - `registry`: maps names in the API to databases of the universe.
 //! - `rest`, `body`, `json`: the same services for clients that speak HTTP/1.1 and JSON.
@@ -30,6 +32,7 @@
 //! Meridian also has no users, so any client may request a session with any role, or with none.
 
 mod admin;
+mod answers;
 mod body;
 mod calls;
 mod chunks;

@@ -4,6 +4,9 @@
 //! digest of those rows. After a broken connection, any server can rerun the query at that
 //! timestamp and skip the rows already sent. If the digest differs because the query has no fixed
 //! order, the request fails, so a client never sees a duplicate row or misses one.
+//!
+//! A read-write transaction has no read timestamp. Its tokens have an [origin](Resume::origin)
+//! instead.
 
 use crate::chunks::{cut, size};
 use crate::convert;
@@ -57,7 +60,7 @@ pub(crate) trait Pages: Send {
 /// A client's position in a result.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Resume {
-    /// The read timestamp; zero in a read-write transaction.
+    /// The read timestamp, or the [origin](Self::origin) in a read-write transaction.
     pub at: Timestamp,
     rows: u64,
     digest: u64,
@@ -68,6 +71,17 @@ impl Resume {
     /// The position before the first row.
     pub fn start(database: Prefix, at: Timestamp) -> Resume {
         Resume { at, database, ..Resume::default() }
+    }
+
+    /// The position before the first row, in a read-write transaction.
+    pub fn start_from(database: Prefix, origin: u64) -> Resume {
+        Resume::start(database, Timestamp::from_micros(origin))
+    }
+
+    /// What identifies a result within its read-write transaction. For DML, it is the sequence
+    /// number. For a query or a read, it is the number of the transaction's writes that it sees.
+    pub fn origin(&self) -> u64 {
+        self.at.micros()
     }
 
     /// Checks that the position belongs to a result from `database`.
@@ -135,6 +149,7 @@ where
 }
 
 /// The description of a result.
+#[derive(Clone)]
 pub(crate) struct Head {
     pub metadata: ResultSetMetadata,
     pub stats: Option<ResultSetStats>,
@@ -200,6 +215,31 @@ pub(crate) async fn whole(head: Head, rows: &mut impl Pages) -> Result<ResultSet
     }
     let (metadata, stats) = (Some(head.metadata), head.stats);
     Ok(ResultSet { metadata, rows: all, stats, ..ResultSet::default() })
+}
+
+/// Returns a handle for a query or a read, and the position before its first row. The handle sees
+/// the writes that the transaction had when the stream first began.
+pub(crate) fn origin_of(
+    transaction: &sql::Transaction,
+    database: Prefix,
+    resume: Option<Resume>,
+) -> (sql::Transaction, Resume) {
+    let count = resume.and_then(|resume| usize::try_from(resume.origin()).ok());
+    let view = transaction.as_of(count.unwrap_or(usize::MAX));
+    let origin = view.inner().visible_writes() as u64;
+    (view, Resume::start_from(database, origin))
+}
+
+/// The approximate in-memory size of a row.
+pub(crate) fn weight(row: &Row) -> usize {
+    let of = |value: &sql::Value| match value {
+        sql::Value::String(text) | sql::Value::Json(text) => text.len(),
+        sql::Value::Bytes(bytes) => bytes.len(),
+        sql::Value::Array(elements) => weight(elements),
+        sql::Value::Struct(of) => weight(&of.values),
+        _ => 0,
+    };
+    row.iter().map(|value| size_of::<sql::Value>() + of(value)).sum()
 }
 
 /// Returns the statistics of a DML statement, with the number of changed rows.

@@ -10,16 +10,20 @@
 //! Clients do not send keep-alives, so this module sends them (X4). A client that has died does not
 //! roll back either, so this module ends any transaction that is unused for [`IDLE_MAX`]. It does
 //! so sooner if another transaction in the same database is waiting.
+//!
+//! `Rollback` succeeds only if the transaction can no longer commit. Once a commit has begun, the
+//! call waits for its outcome.
 
 pub(crate) mod outcomes;
 
+use crate::answers::{Answer, Answers, Change};
 use crate::failure::{self, Request};
 use bytes::Bytes;
-use googleapis_tonic_google_spanner_v1::google::spanner::v1::{ExecuteBatchDmlResponse, ResultSet};
+use futures::future::join;
 use parking_lot::Mutex;
 use proto::request::{Age, Outcome};
 use sql::{Database, ErrorKind, SqlError, Transaction};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::future::Future;
 use std::pin::pin;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -29,7 +33,7 @@ use tables::encoding::Prefix;
 use tokio::sync::OwnedMutexGuard;
 use tokio::task::AbortHandle;
 use tokio::time::{Instant, sleep};
-use tonic::Status;
+use tonic::{Code, Status};
 use truetime::Timestamp;
 use txn::client::ReadWrite;
 
@@ -55,8 +59,6 @@ const COMMITS_KEPT_FOR: Duration = Duration::from_secs(300);
 const COMMITS_MAX: usize = 500_000;
 /// The minimum time for which groups remember a commit's outcome.
 const OUTCOME_KNOWN_FOR: Duration = Duration::from_secs(240);
-/// Maximum number of DML responses that a transaction keeps for retried requests.
-const ANSWERS_MAX: usize = 8;
 
 /// The read-write transactions that clients have begun in this process.
 pub(crate) struct Transactions {
@@ -83,6 +85,11 @@ pub(crate) struct Open {
     number: u64,
     /// The transaction, for keep-alives and rollbacks. `None` once it has ended.
     alive: Mutex<Option<ReadWrite>>,
+    /// Set before a rollback takes `alive`. No further attempt begins then.
+    is_rolled_back: AtomicBool,
+    /// Set before a commit looks at `alive`. So if a rollback has taken `alive` and finds this flag
+    /// unset, no commit is ever sent.
+    has_begun_commit: AtomicBool,
     turn: Arc<tokio::sync::Mutex<Turn>>,
     last_use: Mutex<Instant>,
     keep_alive: Mutex<Option<AbortHandle>>,
@@ -92,10 +99,7 @@ pub(crate) struct Open {
 /// A transaction's state. Only one request can use it at a time.
 pub(crate) struct Turn {
     state: State,
-    /// The answers to the most recent DML requests.
-    answers: VecDeque<Answered>,
-    /// The highest sequence number of the DML requests that were answered.
-    highest: i64,
+    answers: Answers,
 }
 
 enum State {
@@ -114,43 +118,6 @@ pub(crate) struct Committed {
     pub timestamp: Timestamp,
     /// The number of written cells and index entries, and of deleted keys and ranges.
     pub mutations: i64,
-}
-
-/// The answer to a DML request.
-#[derive(Clone)]
-pub(crate) enum Answer {
-    One(Box<ResultSet>),
-    Batch(ExecuteBatchDmlResponse),
-}
-
-/// A DML request with its answer.
-struct Answered {
-    change: Change,
-    answer: Answer,
-}
-
-/// The identity of a DML request within its transaction.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Change {
-    /// The sequence number sent by the client.
-    pub number: i64,
-    /// A digest of the statements and their parameters.
-    pub digest: u64,
-    /// The client's call id, if it sent one.
-    pub call: Option<String>,
-}
-
-impl Change {
-    /// Whether this request is a retry of `earlier`, sent because the response was lost.
-    fn is_again(&self, earlier: &Change) -> bool {
-        match (&self.call, &earlier.call) {
-            (Some(one), Some(other)) if one == other => true,
-            // The sequence number 0 means that the client does not number its requests. In that
-            // case, different call ids mean different requests.
-            (Some(_), Some(_)) if self.number == 0 => false,
-            _ => self.number == earlier.number && self.digest == earlier.digest,
-        }
-    }
 }
 
 impl Transactions {
@@ -207,21 +174,42 @@ impl Transactions {
 
     fn open(&self, number: u64, database: &Arc<Database>, transaction: Transaction) -> Arc<Open> {
         let (age, alive) = (transaction.age(), Mutex::new(Some(transaction.inner().clone())));
-        let state = State::Active(transaction);
-        let turn = Turn { state, answers: VecDeque::new(), highest: 0 };
+        let turn = Turn { state: State::Active(transaction.clone()), answers: Answers::default() };
         let open = Arc::new(Open {
             id: self.id(number),
             database: database.clone(),
             age,
             number,
             alive,
+            is_rolled_back: AtomicBool::new(false),
+            has_begun_commit: AtomicBool::new(false),
             turn: Arc::new(tokio::sync::Mutex::new(turn)),
             last_use: Mutex::new(Instant::now()),
             keep_alive: Mutex::default(),
             commits: self.commits.clone(),
         });
-        open.start_keep_alive();
+        open.start_keep_alive(&transaction);
         open
+    }
+
+    /// Handles `Rollback`. A transaction that this process does not know has ended without a commit
+    /// here, so the call succeeds.
+    ///
+    /// # Errors
+    /// `FAILED_PRECONDITION` if the transaction has committed. `UNAVAILABLE` or `UNKNOWN` if the
+    /// outcome of its commit is not known.
+    pub async fn rollback(&self, database: Prefix, id: &Bytes) -> Result<(), Status> {
+        let mut committed = self.committed(database, id);
+        if committed.is_none()
+            && let Ok(open) = self.find(database, id)
+        {
+            open.rollback().await;
+            if open.has_begun_commit.load(Ordering::SeqCst) {
+                committed = open.turn().await.outcome().await?;
+            }
+        }
+        let what = "Cannot roll back a transaction that has committed";
+        committed.map_or(Ok(()), |_| Err(Status::failed_precondition(what)))
     }
 
     /// Ends the transaction of a regular session that was deleted.
@@ -324,8 +312,9 @@ impl Open {
     }
 
     /// Starts the transaction's keep-alive task, and stops the previous one.
-    fn start_keep_alive(self: &Arc<Self>) {
-        let task = tokio::spawn(keep_alive(Arc::downgrade(self)));
+    fn start_keep_alive(self: &Arc<Self>, transaction: &Transaction) {
+        let yielding = transaction.yield_to_schema_changes();
+        let task = tokio::spawn(join(keep_alive(Arc::downgrade(self)), yielding));
         if let Some(earlier) = self.keep_alive.lock().replace(task.abort_handle()) {
             earlier.abort();
         }
@@ -346,7 +335,7 @@ impl Open {
         if let State::Active(transaction) = &turn.state {
             transaction.rollback().await;
             turn.state = State::Aborted(transaction.age(), reason.to_owned());
-            turn.answers.clear();
+            turn.answers = Answers::default();
             *self.alive.lock() = None;
         }
     }
@@ -354,13 +343,14 @@ impl Open {
     /// Rolls the transaction back if it is active. Releases the locks immediately, even if a
     /// request is still using the transaction. A commit that was already sent is not affected.
     pub async fn rollback(&self) {
+        self.is_rolled_back.store(true, Ordering::SeqCst);
         let Some(transaction) = self.alive.lock().take() else { return };
         transaction.rollback().await;
         if let Ok(mut turn) = self.turn.clone().try_lock_owned()
             && let State::Active(_) = &turn.state
         {
             turn.state = State::Ended;
-            turn.answers.clear();
+            turn.answers = Answers::default();
         }
     }
 }
@@ -453,30 +443,32 @@ impl Lease {
         }
     }
 
-    /// Returns the stored answer if a DML request is a retry. Clients retry a request if its answer
-    /// was lost. Returns `None` if the request is new.
+    /// Returns the stored answer if a DML request is a repetition; see [`Answers::find`].
     ///
     /// # Errors
-    /// `INVALID_ARGUMENT` if a different request has already used this sequence number or a higher
-    /// one.
-    pub fn look_up(&self, change: &Change) -> Result<Option<Answer>, Status> {
-        let earlier = self.turn.answers.iter().find(|known| change.is_again(&known.change));
-        match earlier {
-            Some(known) => Ok(Some(known.answer.clone())),
-            None if change.number == 0 || change.number > self.turn.highest => Ok(None),
-            None => Err(failure::invalid(format!(
-                "Sequence number {} is out of order; the last one was {}",
-                change.number, self.turn.highest
-            ))),
+    /// The transaction has ended, or the request must not run.
+    pub async fn look_up(
+        &mut self,
+        change: &Change,
+        is_resumed: bool,
+    ) -> Result<Option<Answer>, Status> {
+        self.transaction()?;
+        match self.turn.answers.find(change, is_resumed) {
+            Err(status) if status.code() == Code::Aborted => {
+                let error = SqlError::new(ErrorKind::Aborted, status.message());
+                Err(self.failed(error, Request::Sql).await)
+            }
+            found => found,
         }
     }
 
-    /// Stores the answer to a DML request, in case the client retries it.
+    /// Stores the answer to a DML request, in case the client repeats it. A request runs again
+    /// after `UNAVAILABLE`, and after any error if it has no number.
     pub fn remember(&mut self, change: Change, answer: Answer) {
-        self.turn.highest = self.turn.highest.max(change.number);
-        self.turn.answers.push_back(Answered { change, answer });
-        if self.turn.answers.len() > ANSWERS_MAX {
-            self.turn.answers.pop_front();
+        let may_run_again = matches!(&answer, Answer::Failed(status)
+            if status.code() == Code::Unavailable || change.number == 0);
+        if !may_run_again && self.transaction().is_ok() {
+            self.turn.answers.add(change, answer);
         }
     }
 
@@ -487,12 +479,21 @@ impl Lease {
     /// `UNAVAILABLE` if the outcome is still unknown, or `UNKNOWN` if it can no longer be
     /// determined.
     pub async fn settled(&mut self) -> Result<Option<Committed>, Status> {
+        match self.outcome().await? {
+            None => self.transaction().map(|_| None),
+            committed => Ok(committed),
+        }
+    }
+
+    /// Returns the result of the transaction's commit, or `None` if it has not committed. Asks the
+    /// coordinator if its answer was lost.
+    async fn outcome(&mut self) -> Result<Option<Committed>, Status> {
         let (transaction, mutations, since) = match &self.turn.state {
             State::Committed(known) => return Ok(Some(*known)),
             State::Unsettled(transaction, mutations, since) => {
                 (transaction.clone(), *mutations, *since)
             }
-            _ => return self.transaction().map(|_| None),
+            _ => return Ok(None),
         };
         match transaction.inner().outcome().await {
             Ok(Outcome::Committed(timestamp)) => {
@@ -501,10 +502,8 @@ impl Lease {
                 Ok(Some(committed))
             }
             Ok(Outcome::Aborted) => {
-                let (age, reason) = (transaction.age(), "The commit did not arrive".to_owned());
-                let status = failure::aborted(&reason);
-                self.end(State::Aborted(age, reason));
-                Err(status)
+                self.end(State::Aborted(transaction.age(), "The commit did not arrive".to_owned()));
+                Ok(None)
             }
             Err(error) if since.elapsed() > OUTCOME_KNOWN_FOR => {
                 Err(Status::unknown(error.to_string()))
@@ -519,6 +518,7 @@ impl Lease {
     /// After `UNAVAILABLE`, the outcome is unknown: the client retries the request, and the gateway
     /// looks up the outcome. After any other error, the transaction has ended.
     pub async fn commit(&mut self, mutations: i64) -> Result<Committed, Status> {
+        self.open.has_begun_commit.store(true, Ordering::SeqCst);
         let transaction = self.transaction()?.clone();
         match transaction.commit().await {
             Ok(receipt) => {
@@ -540,16 +540,21 @@ impl Lease {
     }
 
     /// Restarts the transaction after a failed attempt. Returns `false` if the outcome of that
-    /// attempt is not known.
+    /// attempt is not known, or if the transaction was rolled back.
     pub async fn begin_again(&mut self) -> Result<bool, Status> {
         if let State::Unsettled(..) = &self.turn.state {
             return Ok(false);
         }
         let begun = self.open.database.begin_transaction(Some(self.open.age)).await;
         let transaction = begun.map_err(|error| failure::status(&error, Request::Sql))?;
-        *self.open.alive.lock() = Some(transaction.inner().clone());
+        let mut alive = self.open.alive.lock();
+        if self.open.is_rolled_back.load(Ordering::SeqCst) {
+            return Ok(false);
+        }
+        *alive = Some(transaction.inner().clone());
+        drop(alive);
+        self.open.start_keep_alive(&transaction);
         self.turn.state = State::Active(transaction);
-        self.open.start_keep_alive(); // the earlier task may have ended with the failed attempt
         Ok(true)
     }
 
@@ -589,7 +594,7 @@ impl Lease {
         }
         *self.open.alive.lock() = None;
         self.turn.state = state;
-        self.turn.answers.clear();
+        self.turn.answers = Answers::default();
     }
 }
 
@@ -597,29 +602,13 @@ impl Lease {
 mod tests {
     use super::*;
 
-    fn change(number: i64, digest: u64, call: Option<&str>) -> Change {
-        Change { number, digest, call: call.map(str::to_owned) }
-    }
-
-    #[test]
-    fn a_repeated_change_is_recognised() {
-        let first = change(0, 7, Some("a"));
-        assert!(change(0, 7, Some("a")).is_again(&first), "the same call, sent again");
-        assert!(change(5, 7, Some("a")).is_again(&first), "with another number");
-        assert!(!change(0, 7, Some("b")).is_again(&first), "the same statement, run twice");
-        assert!(change(0, 7, None).is_again(&first), "without a call, the number counts");
-        let numbered = change(3, 7, Some("a"));
-        assert!(change(3, 7, Some("b")).is_again(&numbered));
-        assert!(!change(3, 8, Some("b")).is_again(&numbered));
-    }
-
     #[test]
     fn ids_of_other_processes_are_recognised() {
         let (here, there) = (Transactions::new(), Transactions::new());
         assert!(here.is_foreign(&there.id(1)) && !here.is_foreign(&here.id(1)));
         assert!(!here.is_foreign(&Bytes::from_static(b"w1")));
         let code = |id: Bytes| here.find(Prefix::MAIN, &id).err().expect("not known").code();
-        assert_eq!(code(there.id(1)), tonic::Code::Aborted);
-        assert_eq!(code(here.id(9)), tonic::Code::NotFound);
+        assert_eq!(code(there.id(1)), Code::Aborted);
+        assert_eq!(code(here.id(9)), Code::NotFound);
     }
 }

@@ -2,12 +2,14 @@
 
 use super::cascades::Cascades;
 use super::read::spans;
+use super::selector::check_can_end;
 use crate::convert;
 use crate::failure::{self, Request};
 use crate::gateway::{Gateway, Session};
 use crate::transactions::outcomes::stored_commit;
 use crate::transactions::{Committed, must_run_again};
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use googleapis_tonic_google_spanner_v1::google::spanner::v1 as api;
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::commit_request::Transaction as Chosen;
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::commit_response::CommitStats;
@@ -18,7 +20,9 @@ use googleapis_tonic_google_spanner_v1::google::spanner::v1::{
 };
 use sql::{COMMIT_DELAY_MAX, Mutation, MutationKind, Row, SqlError, Transaction};
 use std::sync::Arc;
-use tables::catalog::Table;
+use tables::catalog::{Catalog, Table};
+use tables::read::Span;
+use tables::write::Writer;
 use tokio::sync::mpsc;
 use tonic::Status;
 use txn::client::Retryable;
@@ -123,6 +127,7 @@ async fn commit_open(
              known; read the rows to find out",
         ));
     }
+    check_can_end(session.database.prefix(), id)?;
     let open = transactions.find(session.database.prefix(), id)?;
     let mut lease = open.turn().await;
     if let Some(committed) = lease.settled().await? {
@@ -193,81 +198,170 @@ pub(super) async fn batch_write(
     Ok(Receiver::new(receiver))
 }
 
-/// State accumulated while converting a commit's mutations.
-#[derive(Default)]
-struct Ready {
-    /// The converted mutations that the transaction has not buffered yet.
-    mutations: Vec<Mutation>,
+/// Buffers mutations in a transaction, in order, and checks the constraints at their end. Returns
+/// the mutation count: the number of written cells and index entries, and of deleted keys and
+/// ranges. After an error, the transaction must be rolled back.
+fn apply<'a>(
+    transaction: &'a Transaction,
+    mutations: &'a [api::Mutation],
+) -> BoxFuture<'a, Result<i64, Refusal>> {
+    Box::pin(async move {
+        let steps = mutations.iter().map(Step::of).collect::<Result<Vec<Step<'_>>, Status>>()?;
+        let tables: Vec<&str> = steps.iter().map(Step::table).collect();
+        let catalog = transaction.catalog_with(&tables).await?;
+        let mut batch = Batch {
+            transaction,
+            catalog: &catalog,
+            writer: transaction.writer(&catalog),
+            waiting: Vec::new(),
+            cascades: Cascades::default(),
+        };
+        let mut count = 0;
+        for step in steps {
+            let table = catalog.table(step.table())?;
+            count += match step {
+                Step::Write(write, kind) => batch.write(table, write, kind)?,
+                Step::Replace(write) => batch.replace(table, write).await?,
+                Step::Delete(delete) => batch.delete(table, delete).await?,
+            };
+        }
+        batch.flush().await?;
+        batch.writer.finish().await?;
+        Ok(i64::try_from(count).unwrap_or(i64::MAX))
+    })
+}
+
+/// The operation of a mutation.
+enum Step<'m> {
+    Write(&'m Write, MutationKind),
+    Replace(&'m Write),
+    Delete(&'m Delete),
+}
+
+impl<'m> Step<'m> {
+    fn of(mutation: &'m api::Mutation) -> Result<Step<'m>, Status> {
+        match &mutation.operation {
+            Some(Operation::Insert(write)) => Ok(Step::Write(write, MutationKind::Insert)),
+            Some(Operation::Update(write)) => Ok(Step::Write(write, MutationKind::Update)),
+            Some(Operation::InsertOrUpdate(write)) => {
+                Ok(Step::Write(write, MutationKind::InsertOrUpdate))
+            }
+            Some(Operation::Replace(write)) => Ok(Step::Replace(write)),
+            Some(Operation::Delete(delete)) => Ok(Step::Delete(delete)),
+            Some(Operation::Send(_) | Operation::Ack(_)) => {
+                Err(Status::unimplemented("Queues are not supported"))
+            }
+            None => Err(failure::invalid("A mutation has no operation")),
+        }
+    }
+
+    fn table(&self) -> &'m str {
+        match self {
+            Step::Write(write, _) | Step::Replace(write) => &write.table,
+            Step::Delete(delete) => &delete.table,
+        }
+    }
+}
+
+/// The mutations of one commit. They share one writer, which checks UNIQUE indexes and foreign keys
+/// when it finishes. Each method returns a mutation count.
+struct Batch<'t> {
+    transaction: &'t Transaction,
+    catalog: &'t Catalog,
+    writer: Writer<'t>,
+    /// Mutations that the writer has not seen yet. It reads the rows of similar ones together.
+    waiting: Vec<Mutation>,
     cascades: Cascades,
 }
 
-impl Ready {
-    fn write(&mut self, transaction: &Transaction, table: &Table, mutation: Mutation) {
-        self.cascades.write(transaction.catalog(), table, &mutation);
-        self.mutations.push(mutation);
+impl Batch<'_> {
+    async fn flush(&mut self) -> Result<(), SqlError> {
+        self.writer.apply(&std::mem::take(&mut self.waiting)).await
     }
 
-    fn delete(&mut self, table: &Table, mutation: Mutation) -> Result<(), Status> {
-        self.cascades.delete(table, &mutation.values)?;
-        self.mutations.push(mutation);
-        Ok(())
+    fn write(
+        &mut self,
+        table: &Table,
+        write: &Write,
+        kind: MutationKind,
+    ) -> Result<usize, Refusal> {
+        let (_, mutations) = self.convert(table, write, kind)?;
+        self.waiting.extend(mutations);
+        Ok(cells(table, write))
     }
-}
 
-/// Buffers mutations in a transaction, in order. Returns the mutation count: the number of written
-/// cells and index entries, and of deleted keys and ranges.
-async fn apply(transaction: &Transaction, mutations: &[api::Mutation]) -> Result<i64, Refusal> {
-    let (mut ready, mut count) = (Ready::default(), 0);
-    for mutation in mutations {
-        let operation = mutation.operation.as_ref();
-        let operation = operation.ok_or_else(|| failure::invalid("A mutation has no operation"))?;
-        match operation {
-            Operation::Insert(write) => {
-                count += add(transaction, &mut ready, write, MutationKind::Insert).await?;
-            }
-            Operation::Update(write) => {
-                count += add(transaction, &mut ready, write, MutationKind::Update).await?;
-            }
-            Operation::InsertOrUpdate(write) => {
-                count += add(transaction, &mut ready, write, MutationKind::InsertOrUpdate).await?;
-            }
-            Operation::Replace(write) => {
-                count += replace(transaction, &mut ready, write).await?;
-            }
-            Operation::Delete(delete) => count += remove(transaction, &mut ready, delete).await?,
-            Operation::Send(_) | Operation::Ack(_) => {
-                return Err(Status::unimplemented("Queues are not supported").into());
+    /// Deletes rows and inserts them again. Omitted columns become NULL or get their defaults.
+    async fn replace(&mut self, table: &Arc<Table>, write: &Write) -> Result<usize, Refusal> {
+        let (places, insertions) = self.convert(table, write, MutationKind::Insert)?;
+        let rows: Vec<Row> = insertions.into_iter().map(|insertion| insertion.values).collect();
+        self.flush().await?;
+        self.writer.delete_and_insert(table, &places, rows).await?;
+        Ok(cells(table, write))
+    }
+
+    /// Deletes the rows in a key set.
+    async fn delete(&mut self, table: &Arc<Table>, delete: &Delete) -> Result<usize, Refusal> {
+        let spans = spans(table, None, delete.key_set.as_ref())?;
+        let count = spans.len();
+        for span in spans {
+            let deletions = match span {
+                Span::Row(key) => vec![Mutation::deletion(table, key)],
+                range => {
+                    // The earlier mutations determine which rows are in the range.
+                    self.flush().await?;
+                    self.transaction.deletions(table, range).await?
+                }
+            };
+            for deletion in deletions {
+                self.cascades.delete(table, &deletion.values)?;
+                self.waiting.push(deletion);
             }
         }
+        Ok(count)
     }
-    transaction.buffer_all(&ready.mutations).await?;
-    Ok(count)
+
+    /// Returns the positions of a write's columns, and one mutation for each of its rows.
+    fn convert(
+        &mut self,
+        table: &Table,
+        write: &Write,
+        kind: MutationKind,
+    ) -> Result<(Vec<usize>, Vec<Mutation>), Refusal> {
+        let places = places(table, write)?;
+        if kind != MutationKind::Update {
+            self.writer.check_key_inputs(table, &places)?;
+        }
+        let mut mutations = Vec::with_capacity(write.values.len());
+        for values in rows(table, &places, write)? {
+            let (name, columns) = (write.table.clone(), write.columns.clone());
+            let mutation = Mutation { kind, table: name, columns, values };
+            self.cascades.write(self.catalog, table, &mutation);
+            mutations.push(mutation);
+        }
+        Ok((places, mutations))
+    }
 }
 
-async fn find(transaction: &Transaction, name: &str) -> Result<Arc<Table>, Refusal> {
-    Ok(transaction.table(name).await?)
+/// The number of cells and index entries that a write sets.
+fn cells(table: &Table, write: &Write) -> usize {
+    write.values.len() * (write.columns.len() + table.indexes().len())
 }
 
-/// Adds a write's rows to `ready`. Returns their mutation count.
-async fn add(
-    transaction: &Transaction,
-    ready: &mut Ready,
-    write: &Write,
-    kind: MutationKind,
-) -> Result<i64, Refusal> {
-    let table = find(transaction, &write.table).await?;
-    for row in rows(&table, write)? {
-        let (name, columns) = (write.table.clone(), write.columns.clone());
-        ready.write(transaction, &table, Mutation { kind, table: name, columns, values: row });
+/// Returns the positions of a write's columns.
+fn places(table: &Table, write: &Write) -> Result<Vec<usize>, Refusal> {
+    let mut places = Vec::with_capacity(write.columns.len());
+    for name in &write.columns {
+        let place = table.column(name)?;
+        if places.contains(&place) {
+            return Err(failure::invalid(format!("Multiple values for column {name}")).into());
+        }
+        places.push(place);
     }
-    let entries = table.indexes().len();
-    Ok(i64::try_from(write.values.len() * (write.columns.len() + entries)).unwrap_or(i64::MAX))
+    Ok(places)
 }
 
 /// Converts a write's values to rows, using the column types.
-fn rows(table: &Table, write: &Write) -> Result<Vec<Row>, Refusal> {
-    let places = write.columns.iter().map(|name| table.column(name));
-    let places = places.collect::<Result<Vec<usize>, SqlError>>()?;
+fn rows(table: &Table, places: &[usize], write: &Write) -> Result<Vec<Row>, Status> {
     let row = |row: &prost_types::ListValue| -> Result<Row, Status> {
         if row.values.len() != places.len() {
             return Err(failure::invalid(format!(
@@ -277,7 +371,7 @@ fn rows(table: &Table, write: &Write) -> Result<Vec<Row>, Refusal> {
                 row.values.len()
             )));
         }
-        let values = row.values.iter().zip(&places);
+        let values = row.values.iter().zip(places);
         let value = |(value, place): (&prost_types::Value, &usize)| {
             let column = &table.columns()[*place];
             convert::read_written(value, &tables::unbounded(&column.data_type)).map_err(|status| {
@@ -291,54 +385,5 @@ fn rows(table: &Table, write: &Write) -> Result<Vec<Row>, Refusal> {
         };
         values.map(value).collect()
     };
-    Ok(write.values.iter().map(row).collect::<Result<Vec<Row>, Status>>()?)
-}
-
-/// Replaces rows by deleting each one and inserting it again. Omitted columns become NULL or get
-/// their defaults.
-async fn replace(
-    transaction: &Transaction,
-    ready: &mut Ready,
-    write: &Write,
-) -> Result<i64, Refusal> {
-    let table = find(transaction, &write.table).await?;
-    for row in rows(&table, write)? {
-        let mut key = Vec::with_capacity(table.key().len());
-        for part in table.key() {
-            let column = &table.columns()[part.column].name;
-            let place = write.columns.iter().position(|name| name.eq_ignore_ascii_case(column));
-            key.push(place.map_or(sql::Value::Null, |place| row[place].clone()));
-        }
-        ready.mutations.push(Mutation::deletion(&table, key));
-        let (name, columns) = (write.table.clone(), write.columns.clone());
-        let insertion = Mutation { kind: MutationKind::Insert, table: name, columns, values: row };
-        ready.write(transaction, &table, insertion);
-    }
-    let cells = write.values.len() * (write.columns.len() + table.indexes().len());
-    Ok(i64::try_from(cells).unwrap_or(i64::MAX))
-}
-
-/// Deletes the rows in a key set.
-async fn remove(
-    transaction: &Transaction,
-    ready: &mut Ready,
-    delete: &Delete,
-) -> Result<i64, Refusal> {
-    let table = find(transaction, &delete.table).await?;
-    let spans = spans(&table, None, delete.key_set.as_ref())?;
-    let mut count = 0;
-    for span in spans {
-        if let tables::read::Span::Row(key) = span {
-            ready.delete(&table, Mutation::deletion(&table, key))?;
-            count += 1;
-            continue;
-        }
-        // Buffer the earlier mutations first, because they determine which rows are in the range.
-        transaction.buffer_all(&std::mem::take(&mut ready.mutations)).await?;
-        for deletion in transaction.deletions(&table, span).await? {
-            ready.delete(&table, deletion)?;
-        }
-        count += 1;
-    }
-    Ok(count)
+    write.values.iter().map(row).collect()
 }

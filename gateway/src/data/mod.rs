@@ -18,7 +18,7 @@ use crate::tags::Tags;
 use crate::transactions::is_read_write;
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::*;
 use std::future::Future;
-use tonic::{Request, Response, Status};
+use tonic::{Code, Request, Response, Status};
 
 /// Maximum number of sessions that one request creates.
 const SESSIONS_MAX: i32 = 100;
@@ -165,13 +165,15 @@ impl Spanner for Gateway {
 
     async fn rollback(&self, request: Request<RollbackRequest>) -> Reply<()> {
         let request = request.into_inner();
-        self.sessions.find(&request.session)?;
-        // An unknown transaction has already ended, so rolling it back is a successful no-op.
-        if let Some(database) = self.database_of(&request.session).await
-            && let Ok(open) = self.transactions.find(database, &request.transaction_id)
-        {
-            open.rollback().await;
-        }
+        let named = self.sessions.find(&request.session)?;
+        let database = match self.registry.open(&named.database).await {
+            Ok(database) => database.prefix(),
+            // The transactions of a dropped database have ended.
+            Err(status) if status.code() == Code::NotFound => return Ok(Response::new(())),
+            Err(status) => return Err(status),
+        };
+        selector::check_can_end(database, &request.transaction_id)?;
+        self.transactions.rollback(database, &request.transaction_id).await?;
         Ok(Response::new(()))
     }
 

@@ -3,14 +3,15 @@
 use super::partitions;
 use super::plan;
 use super::selector::{Chosen, check_directed, choose};
+use crate::answers::{Answer, Change, Changed};
 use crate::convert;
 use crate::failure::{self, Request};
 use crate::gateway::{Gateway, Session};
 use crate::protos;
-use crate::results::{self, Head, Pages, Resume, Sender, changed, row_type};
+use crate::results::{self, Head, Pages, Resume, Sender, changed, row_type, weight};
 use crate::structs;
 use crate::tags::Tags;
-use crate::transactions::{Answer, Change, Lease, Open};
+use crate::transactions::{Lease, Open};
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::execute_sql_request::QueryMode;
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::result_set_stats::RowCount;
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::{
@@ -21,7 +22,7 @@ use prost::Message;
 use prost_types::Struct;
 use sql::{Field, Params, Row, SqlError, StatementKind, Tag};
 use std::collections::BTreeMap;
-use std::hash::{DefaultHasher, Hasher};
+use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 use std::time::Instant;
 use tonic::{Code, Status};
@@ -80,14 +81,11 @@ async fn run(
     let session = gateway.session(&request.session).await?;
     partitions::check_query(&session, &request)?;
     check_directed(request.transaction.as_ref(), request.directed_read_options.as_ref())?;
-    if let Output::Stream(_, Some(resume)) = &output {
+    if let Some(resume) = output.resume() {
         resume.check(session.database.prefix())?;
     }
-    let resumed = match &output {
-        Output::Stream(_, Some(resume)) if resume.at > Timestamp::MIN => Some(resume.at),
-        _ => None,
-    };
-    let statement = Statement::read(&session, &request, call).await?;
+    let resumed = output.resume().map(|resume| resume.at).filter(|at| *at > Timestamp::MIN);
+    let statement = Statement::read(&session, &request, call, output.resume()).await?;
     if statement.mode == QueryMode::Plan {
         let chosen = choose(gateway, &session, request.transaction, None).await?;
         let result = plan::describe(&session, &chosen, &statement.sql, &statement.params).await;
@@ -142,13 +140,16 @@ impl Statement {
         session: &Session,
         request: &ExecuteSqlRequest,
         call: Option<String>,
+        resume: Option<Resume>,
     ) -> Result<Statement, Status> {
         let mode = QueryMode::try_from(request.query_mode)
             .map_err(|_| failure::invalid("The query mode does not exist"))?;
         let digest = digest([(&request.sql[..], request.params.as_ref())]);
+        // Some clients give a request a new number when they resume its stream.
+        let number = resume.map_or(request.seqno, |resume| resume.origin().cast_signed());
         Ok(Statement {
             mode,
-            change: Change { number: request.seqno, digest, call },
+            change: Change::new(number, digest, call),
             tags: Tags::of(request.request_options.as_ref()),
             ..Statement::prepare(
                 session,
@@ -193,7 +194,7 @@ impl Statement {
         let protos = protos::selected(sql, declared)?;
         let (mode, sql) = (QueryMode::Normal, structs::write_in(sql, &params, declared)?);
         let sql = sql.into_owned();
-        let change = Change { number: 0, digest: 0, call: None };
+        let change = Change::default();
         Ok(Statement { sql, params, undeclared, protos, mode, change, tags: Tags::default() })
     }
 
@@ -246,6 +247,14 @@ impl Statement {
 }
 
 impl Output<'_> {
+    /// The position at which the client resumes a stream.
+    fn resume(&self) -> Option<Resume> {
+        match self {
+            Output::Stream(_, resume) => *resume,
+            Output::Whole(_) => None,
+        }
+    }
+
     /// Sends a complete result.
     async fn send(self, result: ResultSet) -> Result<(), Status> {
         match self {
@@ -279,7 +288,9 @@ impl Output<'_> {
         match self {
             Output::Whole(to) => {
                 let mut result = results::whole(head, rows).await?;
-                result.stats = profile.map(|profile| profile.stats(result.rows.len() as u64));
+                if let Some(profile) = profile {
+                    result.stats = Some(profile.stats(result.rows.len() as u64));
+                }
                 *to = Some(result);
                 Ok(())
             }
@@ -362,18 +373,7 @@ async fn first_rows(
     Ok(first)
 }
 
-/// The approximate in-memory size of a row.
-fn weight(row: &Row) -> usize {
-    let of = |value: &sql::Value| match value {
-        sql::Value::String(text) | sql::Value::Json(text) => text.len(),
-        sql::Value::Bytes(bytes) => bytes.len(),
-        sql::Value::Array(elements) => weight(elements),
-        sql::Value::Struct(of) => weight(&of.values),
-        _ => 0,
-    };
-    row.iter().map(|value| size_of::<sql::Value>() + of(value)).sum()
-}
-
+/// Runs a statement in a read-write transaction, and sends its result.
 async fn in_transaction(
     gateway: &Gateway,
     open: &Arc<Open>,
@@ -381,57 +381,83 @@ async fn in_transaction(
     statement: &Statement,
     output: Output<'_>,
 ) -> Result<(), Status> {
-    let reply = is_new.then(|| Transaction { id: open.id.clone(), ..Transaction::default() });
     let mut lease = open.turn().await;
     lease.transaction()?;
     let kind = sql::kind_of(&statement.sql);
     let kind = kind.map_err(|error| failure::of_statement(&error, &statement.sql))?;
-    if kind != StatementKind::Query
-        && let Some(Answer::One(answer)) = lease.look_up(&statement.change)?
-    {
-        return output.send(*answer).await;
+    let reply = is_new.then(|| Transaction { id: open.id.clone(), ..Transaction::default() });
+    if kind == StatementKind::Query {
+        return query(gateway, open, lease, reply, statement, output).await;
     }
-    let started = Instant::now();
-    let (transaction, before, mut result, first) = loop {
+    let earlier = lease.look_up(&statement.change, output.resume().is_some()).await?;
+    let answer = match earlier {
+        Some(answer) => answer,
+        None => {
+            let (started, tags) = (Instant::now(), &statement.tags);
+            let is_whole = matches!(output, Output::Whole(_));
+            let answer = loop {
+                let reply = reply.clone();
+                match change(gateway, open, &mut lease, statement, tags, reply, is_whole).await {
+                    Ok(changed) => break Answer::One(Arc::new(changed)),
+                    Err(_) if is_new && lease.repeat_first(started.elapsed()).await? => {}
+                    Err(status) => break Answer::Failed(status),
+                }
+            };
+            lease.remember(statement.change.clone(), answer.clone());
+            answer
+        }
+    };
+    drop(lease);
+    let start = Resume::start_from(open.database.prefix(), statement.change.number.cast_unsigned());
+    match answer {
+        Answer::One(one) => output.rows(one.head.clone(), &mut one.pages(), start, None).await,
+        Answer::Failed(status) => Err(status),
+        Answer::Batch(_) => Err(other_call()),
+    }
+}
+
+/// The error for a sequence number that both a batch and a single statement have.
+fn other_call() -> Status {
+    failure::invalid("The sequence number was already used by a different request")
+}
+
+/// Runs a query in a read-write transaction. `reply` describes the transaction if the request has
+/// begun it.
+async fn query(
+    gateway: &Gateway,
+    open: &Arc<Open>,
+    mut lease: Lease,
+    reply: Option<Transaction>,
+    statement: &Statement,
+    output: Output<'_>,
+) -> Result<(), Status> {
+    let (started, database) = (Instant::now(), open.database.prefix());
+    let (result, first, start) = loop {
         let transaction = statement.tags.apply(lease.transaction()?);
-        let before = transaction.inner().savepoint();
-        let running = match (statement.mode, kind) {
-            (QueryMode::Profile, StatementKind::Query) => {
-                transaction.profile(&statement.sql, &statement.params)
-            }
+        let (transaction, start) = results::origin_of(&transaction, database, output.resume());
+        let running = match statement.mode {
+            QueryMode::Profile => transaction.profile(&statement.sql, &statement.params),
             _ => transaction.run_statement(&statement.sql, &statement.params),
         };
         let transactions = &gateway.transactions;
         let running = transactions.free_locks_during(&open.database, Some(open.age), running);
         let status = match running.await {
-            Ok(mut result) if result.tag == Tag::Select => {
-                match first_rows(gateway, open, &mut lease, &mut result).await {
-                    Ok(first) => break (transaction, before, result, first),
-                    Err(status) => status,
-                }
-            }
-            Ok(result) => break (transaction, before, result, First::default()),
+            Ok(mut result) => match first_rows(gateway, open, &mut lease, &mut result).await {
+                Ok(first) => break (result, first, start),
+                Err(status) => status,
+            },
             Err(error) => lease.failed_statement(error, &statement.sql).await,
         };
-        if !is_new || !lease.repeat_first(started.elapsed()).await? {
+        if reply.is_none() || !lease.repeat_first(started.elapsed()).await? {
             return Err(status);
         }
     };
-    let mut head = statement.head(&result, reply);
+    drop(lease);
+    let head = statement.head(&result, reply);
     let lines = statement.wants_plan().then(|| vec!["Statement under locks".to_owned()]);
     let profile = statement.wants_stats().then(|| plan::Profile::new(started, lines, &result));
-    if result.tag != Tag::Select {
-        head.stats = result.affected.map(exact);
-        let answer = results::whole(head, &mut Plain(&mut result)).await;
-        let answer = answer.inspect_err(|_| transaction.inner().rollback_to(before))?;
-        lease.remember(statement.change.clone(), Answer::One(Box::new(answer.clone())));
-        drop(lease);
-        return output.send(answer).await;
-    }
-    drop(lease);
     let rest = (!first.is_all).then_some(result);
     let mut rows = Locked { gateway, open, ready: first.rows, rest };
-    let start = Resume::start(open.database.prefix(), Timestamp::MIN);
     output.rows(head, &mut rows, start, profile).await
 }
 
@@ -472,14 +498,16 @@ pub(super) async fn batch(
     }
     let statements = request.statements.iter();
     let digest = digest(statements.map(|one| (&one.sql[..], one.params.as_ref())));
-    let repeated = Change { number: request.seqno, digest, call };
+    let repeated = Change::new(request.seqno, digest, call);
     let chosen = choose(gateway, &session, request.transaction, None).await?;
     let Chosen::ReadWrite { open, is_new } = chosen else {
         return Err(failure::invalid("A batch of changes needs a read-write transaction"));
     };
     let mut lease = open.turn().await;
-    if let Some(Answer::Batch(answer)) = lease.look_up(&repeated)? {
-        return Ok(answer);
+    match lease.look_up(&repeated, false).await? {
+        Some(Answer::Batch(answer)) => return Ok(answer),
+        Some(Answer::One(_) | Answer::Failed(_)) => return Err(other_call()),
+        None => {}
     }
     let (tags, started) = (Tags::of(request.request_options.as_ref()), Instant::now());
     let mut response = loop {
@@ -531,7 +559,8 @@ async fn changes(
                 false,
             );
             let statement = statement.await?;
-            change(gateway, open, lease, &statement, tags).await
+            let one = change(gateway, open, lease, &statement, tags, None, true).await?;
+            results::whole(one.head.clone(), &mut one.pages()).await
         };
         match done.await {
             Ok(mut result) => {
@@ -551,14 +580,17 @@ async fn changes(
     Ok(response)
 }
 
-/// Runs a statement that must be DML.
+/// Runs a statement that must be DML. `reply` describes the transaction if the request has begun
+/// it. If the result must fit into one message (`is_whole`) and does not, the statement is undone.
 async fn change(
     gateway: &Gateway,
     open: &Open,
     lease: &mut Lease,
     statement: &Statement,
     tags: &Tags,
-) -> Result<ResultSet, Status> {
+    reply: Option<Transaction>,
+    is_whole: bool,
+) -> Result<Changed, Status> {
     let transaction = tags.apply(lease.transaction()?);
     let before = transaction.inner().savepoint();
     let running = transaction.run_statement(&statement.sql, &statement.params);
@@ -567,11 +599,18 @@ async fn change(
         Ok(result) if result.tag == Tag::Select => {
             Err(failure::invalid("ExecuteBatchDml accepts only INSERT, UPDATE and DELETE"))
         }
-        Ok(mut result) => {
-            let mut head = statement.head(&result, None);
-            head.stats = result.affected.map(exact);
-            let answer = results::whole(head, &mut Plain(&mut result)).await;
-            answer.inspect_err(|_| transaction.inner().rollback_to(before))
+        Ok(result) => {
+            let head = Head { stats: result.affected.map(exact), ..statement.head(&result, reply) };
+            let changed = async {
+                let rows = result.collect().await;
+                let rows = rows.map_err(|error| failure::status(&error, Request::Sql))?;
+                let changed = Changed { head, rows };
+                if is_whole && !changed.rows.is_empty() {
+                    results::whole(changed.head.clone(), &mut changed.pages()).await?;
+                }
+                Ok::<Changed, Status>(changed)
+            };
+            changed.await.inspect_err(|_| transaction.inner().rollback_to(before))
         }
         Err(error) => Err(lease.failed_statement(error, &statement.sql).await),
     }
@@ -581,8 +620,7 @@ async fn change(
 fn digest<'s>(statements: impl IntoIterator<Item = (&'s str, Option<&'s Struct>)>) -> u64 {
     let mut hasher = DefaultHasher::new();
     for (sql, params) in statements {
-        hasher.write(sql.as_bytes());
-        hasher.write(&params.map(Message::encode_to_vec).unwrap_or_default());
+        (sql, params.map(Message::encode_to_vec).unwrap_or_default()).hash(&mut hasher);
     }
     hasher.finish()
 }

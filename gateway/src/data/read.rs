@@ -85,7 +85,7 @@ impl Wanted {
         let columns = request.columns.iter().map(|name| {
             let place = table.column(name).map_err(status)?;
             if !path.covers(place) {
-                return Err(Status::unimplemented(format!(
+                return Err(Status::not_found(format!(
                     "Reading non-indexed columns using an index is not supported. Consider adding {name} \
                      to the index using a STORING clause."
                 )));
@@ -131,7 +131,9 @@ pub(super) fn spans(
         }
         let types = path.parts().iter().map(|place| &table.columns()[*place].data_type);
         let values = key.values.iter().zip(types);
-        values.map(|(value, of)| convert::read(value, &tables::unbounded(of))).collect()
+        let values = values.map(|(value, of)| convert::read(value, &tables::unbounded(of)));
+        let values = values.collect::<Result<Row, Status>>();
+        values.map_err(|status| Status::failed_precondition(status.message()))
     };
     let single = keys.keys.iter().map(|values| {
         if values.values.len() < wanted {
@@ -243,11 +245,11 @@ async fn begin(
         }
         Chosen::ReadWrite { open, is_new } => {
             let new = is_new.then(|| open.clone());
-            let begun = under_locks(&open, is_new, &request).await;
+            let begun = under_locks(&open, is_new, &request, resume).await;
             end_if_failed(&begun, new.clone()).await;
-            let (head, rows, columns) = begun?;
+            let (head, rows, columns, start) = begun?;
             let rows = Rows { gateway, rows, columns, limit, open: Some(open) };
-            Ok(Begun { head, rows, start: Resume::start(database, Timestamp::MIN), open: new })
+            Ok(Begun { head, rows, start, open: new })
         }
         Chosen::Partitioned => {
             Err(failure::invalid("A transaction for partitioned DML cannot read rows"))
@@ -259,9 +261,11 @@ async fn under_locks(
     open: &Arc<Open>,
     is_new: bool,
     request: &ReadRequest,
-) -> Result<(Head, TableRows, Vec<usize>), Status> {
+    resume: Option<Resume>,
+) -> Result<(Head, TableRows, Vec<usize>, Resume), Status> {
     let mut lease = open.turn().await;
     let transaction = Tags::of(request.request_options.as_ref()).apply(lease.transaction()?);
+    let (transaction, start) = results::origin_of(&transaction, open.database.prefix(), resume);
     let table = match transaction.table(&request.table).await {
         Ok(table) => table,
         Err(error) => return Err(lease.failed(error, Request::Rows).await),
@@ -271,7 +275,7 @@ async fn under_locks(
     let rows = transaction.rows_within(&table, index, &spans, LockMode::Shared, access);
     let rows = rows.map_err(|error| failure::status(&error, Request::Rows))?;
     let reply = is_new.then(|| Transaction { id: open.id.clone(), ..Transaction::default() });
-    Ok((head(&table, &columns, reply), rows, columns))
+    Ok((head(&table, &columns, reply), rows, columns, start))
 }
 
 fn head(table: &Table, columns: &[usize], transaction: Option<Transaction>) -> Head {

@@ -103,6 +103,18 @@ pub(super) fn check_directed(
     Ok(())
 }
 
+/// Rejects `Commit` and `Rollback` for the kinds of transactions that have no end.
+///
+/// # Errors
+/// `FAILED_PRECONDITION`.
+pub(super) fn check_can_end(database: Prefix, id: &Bytes) -> Result<(), Status> {
+    if timestamp_of(database, id).is_some() || *id == partitioned_id(database) {
+        let what = "A read-only or partitioned DML transaction has no commit and no rollback";
+        return Err(Status::failed_precondition(what));
+    }
+    Ok(())
+}
+
 /// Begins a transaction, for `BeginTransaction`.
 ///
 /// # Errors
