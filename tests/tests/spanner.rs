@@ -336,6 +336,23 @@ fn the_page_about_compatibility_is_right() {
 }
 
 #[test]
+fn mutations_hints_and_errors_get_the_answers_of_the_other_emulator() {
+    let emulator = Emulator::start(free_port(), &[]);
+    let compare = |file: &Path| run(emulator.client("python3", "answers.py").arg(file)).ok();
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let wrong = folder.path().join("wrong.txt");
+    std::fs::write(&wrong, "## A wrong answer\nNOT_FOUND | SELECT TRUE\n").expect("a file");
+    assert_eq!(compare(&wrong), "line 2: SELECT TRUE: expected NOT_FOUND, found [[true]]\ndone\n");
+    assert_eq!(compare(&repository().join("tests/clients/answers.txt")), "done\n");
+}
+
+#[test]
+fn repeated_reordered_and_interrupted_requests_lose_no_write() {
+    let emulator = Emulator::start(free_port(), &[]);
+    assert_eq!(run(&mut emulator.client("python3", "transactions.py")).ok(), "done\n");
+}
+
+#[test]
 fn a_server_with_tls_accepts_only_clients_with_its_certificates() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let (own, other) = (folder.path().join("own"), folder.path().join("other"));
