@@ -18,6 +18,7 @@ pub(crate) mod outcomes;
 
 use crate::answers::{Answer, Answers, Change};
 use crate::failure::{self, Request};
+use crate::registry::Registry;
 use bytes::Bytes;
 use futures::future::join;
 use parking_lot::Mutex;
@@ -192,15 +193,25 @@ impl Transactions {
         open
     }
 
-    /// Handles `Rollback`. A transaction that this process does not know has ended without a commit
-    /// here, so the call succeeds.
+    /// Handles `Rollback`. The call succeeds for a transaction that this process does not know,
+    /// unless a stopped process has stored its commit in `registry`.
     ///
     /// # Errors
     /// `FAILED_PRECONDITION` if the transaction has committed. `UNAVAILABLE` or `UNKNOWN` if the
     /// outcome of its commit is not known.
-    pub async fn rollback(&self, database: Prefix, id: &Bytes) -> Result<(), Status> {
+    pub async fn rollback(
+        &self,
+        registry: &Registry,
+        database: Prefix,
+        id: &Bytes,
+    ) -> Result<(), Status> {
         let mut committed = self.committed(database, id);
-        if committed.is_none()
+        if self.is_foreign(id) {
+            committed = match outcomes::stored_commit(registry, database, id).await {
+                Err(status) if status.code() == Code::Aborted => None,
+                stored => stored?,
+            };
+        } else if committed.is_none()
             && let Ok(open) = self.find(database, id)
         {
             open.rollback().await;

@@ -173,7 +173,7 @@ impl Spanner for Gateway {
             Err(status) => return Err(status),
         };
         selector::check_can_end(database, &request.transaction_id)?;
-        self.transactions.rollback(database, &request.transaction_id).await?;
+        self.transactions.rollback(&self.registry, database, &request.transaction_id).await?;
         Ok(Response::new(()))
     }
 
