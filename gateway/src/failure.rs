@@ -38,6 +38,11 @@ pub(crate) fn of_statement(error: &SqlError, sql: &str) -> Status {
     describe(error, Request::Sql, sql)
 }
 
+/// Converts an error from one statement of a schema change.
+pub(crate) fn of_change(error: &SqlError, sql: &str) -> Status {
+    describe(error, Request::Schema, sql)
+}
+
 /// Converts an error.
 pub(crate) fn status(error: &SqlError, request: Request) -> Status {
     describe(error, request, "")

@@ -226,7 +226,8 @@ async fn check(database: &Arc<sql::Database>, statements: &[String]) -> Result<(
         if is_alone(statement) {
             sql::parse::parse(&renamed(statement, database.name())).map_err(schema_status)?;
         } else {
-            session.execute(statement).await.map_err(schema_status)?;
+            let checked = session.execute(statement).await;
+            checked.map_err(|error| failure::of_change(&error, statement))?;
         }
     }
     Ok(())

@@ -5,7 +5,7 @@
 //! messages (decision 0025). The programs in `tests/clients/` cause each of them.
 
 use super::Request;
-use sql::{ErrorKind, SqlError};
+use sql::{ErrorKind, Position, SqlError};
 use tonic::Code;
 
 /// For errors of one kind: the code that they get if their message matches one of the patterns. In
@@ -125,6 +125,11 @@ const OF_SCHEMA_CHANGES: &[Exception] = &[
 
 /// Returns the code of an error. `sql` is the failed statement, or empty if it is not known.
 pub(super) fn of(error: &SqlError, request: Request, sql: &str) -> Code {
+    if request == Request::Schema
+        && let Some(code) = of_unknown_name(error, sql)
+    {
+        return code;
+    }
     let special = match request {
         Request::Sql if is_failed_cast(error, sql) => return Code::OutOfRange,
         Request::Sql => OF_STATEMENTS,
@@ -138,6 +143,23 @@ pub(super) fn of(error: &SqlError, request: Request, sql: &str) -> Code {
         Some((_, code, _)) => *code,
         None => of_kind(error.kind, request),
     }
+}
+
+/// Returns the code for an unknown name in a clause of a schema change. `NOT_FOUND` is only for the
+/// objects that the statement changes or builds on.
+fn of_unknown_name(error: &SqlError, sql: &str) -> Option<Code> {
+    let Position { line, column } = error.position?;
+    let mut lines = sql.lines();
+    let earlier: Vec<&str> = lines.by_ref().take((line as usize).saturating_sub(1)).collect();
+    let last: String = lines.next()?.chars().take((column as usize).saturating_sub(1)).collect();
+    let before = format!("{} {last}", earlier.join(" ")).to_uppercase();
+    let mut words = before.rsplit(|letter: char| !letter.is_alphanumeric() && letter != '_');
+    words.find_map(|word| match (error.kind, word) {
+        (ErrorKind::UnknownColumn, "FOREIGN" | "REFERENCES") => Some(Code::FailedPrecondition),
+        (ErrorKind::UnknownColumn, "AS" | "CHECK" | "OLDER_THAN" | "STORING")
+        | (ErrorKind::UnknownTable, "VIEW") => Some(Code::InvalidArgument),
+        _ => None,
+    })
 }
 
 /// Whether a text could not be converted while the statement ran. In contrast, the statement itself
