@@ -4,6 +4,7 @@ use super::cell_parser::{Cell, CellParser};
 use super::columns::Columns;
 use super::options::{BytesForm, ValueFormat};
 use super::rows::{Origin, ReadError, RejectedRow, Rows, Step};
+use super::separators::Separators;
 use sql::{Row, Value};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
@@ -62,6 +63,7 @@ pub struct RowReader {
     columns: Arc<Columns>,
     parser: CellParser,
     bytes: Vec<BytesForm>,
+    separators: Separators,
 }
 
 impl RowReader {
@@ -71,8 +73,9 @@ impl RowReader {
         columns: Arc<Columns>,
         value_format: &ValueFormat,
         bytes: Vec<BytesForm>,
+        separators: Separators,
     ) -> RowReader {
-        RowReader { rows, columns, parser: CellParser::new(value_format), bytes }
+        RowReader { rows, columns, parser: CellParser::new(value_format), bytes, separators }
     }
 
     /// Returns the next row, or `None` at the end of the file.
@@ -84,7 +87,11 @@ impl RowReader {
             let mut values = Vec::with_capacity(self.columns.targets.len());
             let mut visit = |place: usize, cell: Cell<'_>| {
                 let column = &self.columns.targets[place];
-                values.push(self.parser.read(cell, column, self.bytes[place])?);
+                let value = self.parser.read(cell, column, self.bytes[place])?;
+                if !value.is_null() {
+                    self.separators.check(place, cell)?;
+                }
+                values.push(value);
                 Ok(())
             };
             match self.rows.step(&mut visit)? {

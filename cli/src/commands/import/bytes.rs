@@ -37,7 +37,7 @@ pub fn forms(
         let mut visit = |place: usize, cell: Cell<'_>| {
             if is_bytes(place)
                 && !parser.is_null(cell, columns.targets[place].data_type)
-                && let Cell::Bare(text) | Cell::Quoted(text) = cell
+                && let Cell::Bare(text) | Cell::Word(text) | Cell::Quoted(text) = cell
             {
                 seen[place].add(text.trim());
             }

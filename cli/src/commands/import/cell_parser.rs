@@ -18,8 +18,10 @@ use sql::{Type, Value};
 pub enum Cell<'c> {
     /// `null` in JSON.
     Null,
-    /// An unquoted cell, or a JSON number or boolean.
+    /// An unquoted cell.
     Bare(&'c str),
+    /// A JSON number or boolean. A point in it is always the decimal point.
+    Word(&'c str),
     /// A quoted cell, or a JSON string.
     Quoted(&'c str),
     /// The source text of a JSON array or object.
@@ -61,9 +63,9 @@ impl CellParser {
         match (cell, data_type) {
             (Cell::Null, _) => true,
             (Cell::Nested(_), _) => false,
-            (Cell::Bare(text), Type::String(_)) => is_listed(text),
+            (Cell::Bare(text) | Cell::Word(text), Type::String(_)) => is_listed(text),
             (Cell::Quoted(_), Type::String(_) | Type::Bytes(_)) => false,
-            (Cell::Bare(text) | Cell::Quoted(text), _) => {
+            (Cell::Bare(text) | Cell::Word(text) | Cell::Quoted(text), _) => {
                 text.trim().is_empty() || is_listed(text.trim())
             }
         }
@@ -77,32 +79,31 @@ impl CellParser {
         let text = match cell {
             _ if !self.is_null(cell, column.data_type) => match cell {
                 Cell::Null => "",
-                Cell::Bare(text) | Cell::Quoted(text) => text,
+                Cell::Bare(text) | Cell::Word(text) | Cell::Quoted(text) => text,
                 Cell::Nested(text) => return read_nested(text, column),
             },
             _ if !column.not_null => return Ok(Value::Null),
             Cell::Null | Cell::Bare("") | Cell::Quoted("") => {
                 return Err("is empty, which means NULL, but the column is NOT NULL".into());
             }
-            Cell::Bare(text) | Cell::Quoted(text) | Cell::Nested(text) => {
+            Cell::Bare(text) | Cell::Word(text) | Cell::Quoted(text) | Cell::Nested(text) => {
                 return Err(format!("'{text}' means NULL, but the column is NOT NULL"));
             }
         };
+        let decimal = if matches!(cell, Cell::Word(_)) { Some('.') } else { self.decimal };
         // Try SQL notation first, because it is unambiguous. Skip this step for numbers with a
         // decimal comma.
         let has_decimals =
             matches!(column.data_type, Type::Float64 | Type::Float32 | Type::Numeric);
-        let is_plain = !(has_decimals && self.decimal == Some(','));
+        let is_plain = !(has_decimals && decimal == Some(','));
         if is_plain && let Ok(value) = Value::parse(text, &column.data_type) {
             return Ok(value);
         }
         let spelled = match column.data_type {
             Type::String(_) => return parse(text, text, column),
             Type::Bool => truth(text.trim()).map(str::to_owned),
-            Type::Int64 => numbers::integer(text.trim(), self.decimal),
-            Type::Float64 | Type::Float32 | Type::Numeric => {
-                numbers::plain(text.trim(), self.decimal)
-            }
+            Type::Int64 => numbers::integer(text.trim(), decimal),
+            Type::Float64 | Type::Float32 | Type::Numeric => numbers::plain(text.trim(), decimal),
             Type::Date => dates::date(text.trim(), self.dates),
             Type::Timestamp => dates::timestamp(text.trim(), self.dates, self.truncate),
             Type::Bytes(_) => return read_bytes(text.trim(), column, bytes),

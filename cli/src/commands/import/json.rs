@@ -31,7 +31,7 @@ impl Member {
     pub fn cell(&self) -> Cell<'_> {
         match self.kind {
             Kind::Null => Cell::Null,
-            Kind::Word => Cell::Bare(&self.text),
+            Kind::Word => Cell::Word(&self.text),
             Kind::Text => Cell::Quoted(&self.text),
             Kind::Nested => Cell::Nested(&self.text),
         }
@@ -99,11 +99,11 @@ mod tests {
         let found: Vec<_> =
             members.iter().map(|member| (&member.name[..], member.cell())).collect();
         let wanted = [
-            ("a", Cell::Bare("1.50")),
+            ("a", Cell::Word("1.50")),
             ("b", Cell::Null),
             ("c", Cell::Quoted("x\"}\n")),
-            ("d", Cell::Bare("true")),
-            ("e", Cell::Bare("12345678901234567890")),
+            ("d", Cell::Word("true")),
+            ("e", Cell::Word("12345678901234567890")),
             ("f", Cell::Nested(r#"{"g": [1]}"#)),
         ];
         assert_eq!(found, wanted);

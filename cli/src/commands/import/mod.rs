@@ -27,6 +27,7 @@ mod records;
 mod rejects;
 mod report;
 mod rows;
+mod separators;
 mod source;
 #[cfg(test)]
 mod tests;
@@ -45,6 +46,7 @@ use options::Format;
 use rejects::Rejects;
 use report::Report;
 use rows::{ReadError, Rows};
+use separators::Separators;
 use sql::{ErrorKind, SqlError};
 use std::collections::{HashSet, VecDeque};
 use std::path::PathBuf;
@@ -155,7 +157,8 @@ pub async fn import(database: &Arc<Database>, arguments: &Options) -> Result<(),
     };
     let forms = bytes::forms(file, format, &columns).map_err(unreadable)?;
     let began = Instant::now();
-    let reader = RowReader::new(rows, columns.clone(), &format.value_format, forms);
+    let separators = Separators::new(file, format, &columns);
+    let reader = RowReader::new(rows, columns.clone(), &format.value_format, forms, separators);
     let batches = reader.read_ahead(arguments.batch as usize, rejects.is_some());
     let writer = Writer::new(database.clone(), columns);
     let mut report = Report::new(progress, arguments.report_batches);

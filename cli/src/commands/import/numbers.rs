@@ -42,7 +42,8 @@ pub fn integer(text: &str, decimal: Option<char>) -> Result<String, String> {
     }
 }
 
-const DECIMAL: &str = "Hint: choose the decimal separator with --decimal . or --decimal ,";
+/// The hint for a number whose separators are ambiguous.
+pub const DECIMAL: &str = "Hint: choose the decimal separator with --decimal . or --decimal ,";
 
 /// Removes thousands separators, and normalises the decimal separator to a point.
 ///
@@ -75,9 +76,39 @@ pub fn plain(text: &str, decimal: Option<char>) -> Result<String, String> {
     Ok(decimals.map_or(whole.clone(), |decimals| format!("{whole}.{decimals}")))
 }
 
+/// What a cell reveals about the decimal separator of its column.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Notation {
+    /// The cell is a number only with a decimal point, as `12.5` and `1,234,567` are.
+    Point,
+    /// The cell is a number only with a decimal comma, as `12,5` and `1.234.567` are.
+    Comma,
+    /// The cell is a different number with each, as `1.250` and `1,250` are.
+    Either,
+}
+
+/// Returns `None` if the text has no point or comma, or is not a number.
+pub fn notation(text: &str) -> Option<Notation> {
+    if !text.contains(['.', ',']) {
+        return None;
+    }
+    let fits = |decimal| plain(text, Some(decimal)).is_ok_and(|text| text.parse::<f64>().is_ok());
+    match (fits('.'), fits(',')) {
+        (true, true) => Some(Notation::Either),
+        (true, false) => Some(Notation::Point),
+        (false, true) => Some(Notation::Comma),
+        (false, false) => None,
+    }
+}
+
 /// Whether the digits are in groups of three. The first group may be shorter.
 fn is_grouped(text: &str, separator: char) -> bool {
     let digits = text.trim_start_matches(['-', '+']);
+    // No notation writes 125 as `0,125`.
+    if digits.rsplit_once(separator).is_some_and(|(rest, _)| rest.bytes().all(|byte| byte == b'0'))
+    {
+        return false;
+    }
     let groups = digits.split(separator).enumerate().try_fold((), |(), (place, group)| {
         let is_long = if place == 0 { (1..=3).contains(&group.len()) } else { group.len() == 3 };
         if is_long && group.bytes().all(|byte| byte.is_ascii_digit()) {

@@ -5,6 +5,7 @@ use super::bytes;
 use super::columns::{Columns, tests::columns};
 use super::options::{DateOrder, Format, Quote};
 use super::rows::{ReadError, Rows};
+use super::separators::Separators;
 use crate::output::{self, Heading, Printer};
 use clap::Parser;
 use proptest::prelude::*;
@@ -25,7 +26,8 @@ fn read(file: &[u8], columns: &Columns, format: &Format) -> Vec<Result<Row, Stri
         Ok(opened) => opened,
         Err(message) => return vec![Err(message)],
     };
-    let mut reader = RowReader::new(rows, columns.clone(), &format.value_format, forms);
+    let separators = Separators::new(&path, format, &columns);
+    let mut reader = RowReader::new(rows, columns.clone(), &format.value_format, forms, separators);
     let mut found = Vec::new();
     loop {
         found.push(match reader.next() {
@@ -201,6 +203,67 @@ fn booleans_and_timestamps_of_other_tools_are_read() {
     let refused = with_flags("", nanos, seen);
     assert!(refused.contains("line 2, column seen") && refused.contains("--truncate"), "{refused}");
     assert_eq!(with_flags("--truncate", nanos, seen), wanted);
+}
+
+/// Imports cells into a column `n`. Returns their values, with `?` for each one that is refused
+/// with a hint to use `--decimal`.
+fn numbers(line: &str, data_type: &str, cells: &str) -> String {
+    let file = cells.split(';').fold("n;id\n".to_owned(), |file, cell| file + cell + ";1\n");
+    let declared = format!("n {data_type}, id INT64 KEY");
+    let rows = texts(file.as_bytes(), &declared, &flags(line).expect(line));
+    let shown = rows.iter().map(|row| match row.strip_suffix("|1") {
+        Some(value) => value,
+        None if row.contains("--decimal") => "?",
+        None => row,
+    });
+    shown.collect::<Vec<&str>>().join(";")
+}
+
+#[test]
+fn zero_is_not_a_group_of_thousands() {
+    assert_eq!(numbers("", "INT64", "0,125;-0,500;00,250;0 125;3"), "?;?;?;?;3");
+    assert_eq!(numbers("", "INT64", "1,234;10,000;1,000,125"), "1234;10000;1000125");
+    for data_type in ["INT64", "FLOAT32", "FLOAT64", "NUMERIC"] {
+        assert_eq!(numbers("--decimal .", data_type, "0,125;1,125"), "?;1125", "{data_type}");
+        assert_eq!(numbers("--decimal ,", data_type, "0.125;1.125"), "?;1125", "{data_type}");
+    }
+}
+
+#[test]
+fn a_decimal_comma_makes_other_numbers_ambiguous() {
+    for data_type in ["FLOAT32", "FLOAT64", "NUMERIC"] {
+        for (line, cells, wanted) in [
+            ("", "1.250;7;980,50;-12.500", "?;7;?;?"),
+            ("", "1.250;1.000.000,5", "?;?"),
+            ("--decimal ,", "1.250;980,50", "1250;980.5"),
+            ("--decimal .", "1.250;980,50", "1.25;?"),
+            ("", "1.250;12.500", "1.25;12.5"),
+            // One stray comma does not outweigh the points.
+            ("", "1.250;0.5;2.75;3,5", "1.25;0.5;2.75;?"),
+        ] {
+            assert_eq!(numbers(line, data_type, cells), wanted, "{line} {cells} as {data_type}");
+        }
+    }
+    assert_eq!(numbers("", "INT64", "1,250;4;2,5"), "?;4;?");
+    let declared = "id INT64 KEY, kg FLOAT64, price NUMERIC";
+    let rows = with_flags("", "id;kg;price\n1;1.250;3\n2;4;9,99\n", declared);
+    assert!(rows.starts_with("file, line 2, column kg: '1.250' is ambiguous"), "{rows}");
+    let rows = with_flags("", "id;kg;price\n1;1.250;3\n2;4.5;9,99\n", declared);
+    assert!(rows.starts_with("1|1.25|3\n"), "{rows}");
+}
+
+#[test]
+fn a_point_in_a_json_number_is_the_decimal_point() {
+    for line in ["", "--decimal .", "--decimal ,"] {
+        for data_type in ["FLOAT32", "FLOAT64", "NUMERIC"] {
+            let file = "{\"n\":1.125}\n{\"n\":-2.5}\n{\"n\":\"3,5\"}\n";
+            let rows = with_flags(line, file, &format!("n {data_type} KEY"));
+            assert!(rows.starts_with("1.125\n-2.5\n"), "{line} {data_type}: {rows}");
+            assert_eq!(rows.ends_with("\n3.5"), line == "--decimal ,", "{line} {data_type}");
+        }
+        let rows = with_flags(line, "{\"n\":2.000}\n{\"n\":1.125}\n", "n INT64 KEY");
+        assert!(rows.starts_with("2\n") && rows.contains("a whole number"), "{line}: {rows}");
+    }
 }
 
 #[test]
