@@ -17,13 +17,15 @@ use proto::{Key, KeyRange};
 use sqlparser::ast::{Expr, visit_relations};
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
-use tables::{Result, SqlError};
+use tables::{ErrorKind, Result, SqlError};
 use txn::client::TimestampBound;
 
 /// The number of matching rows per range.
 const RANGE_ROWS: usize = 1_000;
 /// A range is split further if its transaction would write more than this many bytes.
 const RANGE_BYTES_MAX: usize = 4 << 20;
+/// The number of parts for a range whose statement has stopped at a limit, and so has no known size.
+const PARTS: usize = 32;
 
 /// A statement that runs as one transaction per key range.
 struct Partitioned<'p> {
@@ -96,17 +98,21 @@ impl Partitioned<'_> {
         self.change(KeyRange { start: key.clone(), end: key }, false).await?;
         let mut open = self.divide(KeyRange::all(), RANGE_ROWS).await?;
         let (mut count, mut may_divide) = (0, true);
-        while let Some(range) = open.pop() {
-            match self.change(range.clone(), may_divide).await? {
-                Outcome::Changed(rows) => {
+        while let Some((range, rows)) = open.pop() {
+            match self.change(range.clone(), may_divide).await {
+                Ok(Outcome::Changed(rows)) => {
                     count += rows;
                     may_divide = true;
                 }
-                Outcome::TooLarge(rows) => {
+                Ok(Outcome::TooLarge(rows)) => {
                     let parts = self.divide(range, rows).await?;
                     may_divide = parts.len() > 1;
                     open.extend(parts);
                 }
+                Err(error) if error.kind == ErrorKind::Limit && rows > 1 => {
+                    open.extend(self.divide(range, rows.div_ceil(PARTS)).await?);
+                }
+                Err(error) => return Err(error),
             }
         }
         Ok(count)
@@ -131,14 +137,14 @@ impl Partitioned<'_> {
     }
 
     /// Splits `range` into subranges of `rows` matching rows each, and returns them in descending
-    /// order.
-    async fn divide(&self, range: KeyRange, rows: usize) -> Result<Vec<KeyRange>> {
+    /// order, each paired with `rows`.
+    async fn divide(&self, range: KeyRange, rows: usize) -> Result<Vec<(KeyRange, usize)>> {
         let snapshot = self.database.read_only(TimestampBound::Strong).await?;
         let catalog = snapshot.current_catalog().await?;
         let table = catalog.table(&self.table.text)?;
         let query = keys_where(table, self.alias, self.filter)?;
         if sequences::is_called_by(&query) {
-            return Ok(vec![range]); // a snapshot read cannot advance a sequence
+            return Ok(vec![(range, rows)]); // a snapshot read cannot advance a sequence
         }
         let reader = Reader::Snapshot(snapshot.snapshot.clone());
         let within = Some(&range).filter(|range| **range != KeyRange::all());
@@ -157,7 +163,8 @@ impl Partitioned<'_> {
         }
         let mut end = range.end.clone();
         let part = |start: Key| KeyRange { end: std::mem::replace(&mut end, start.clone()), start };
-        Ok(starts.into_iter().rev().filter(|start| range.contains(start)).map(part).collect())
+        let parts = starts.into_iter().rev().filter(|start| range.contains(start)).map(part);
+        Ok(parts.map(|part| (part, rows)).collect())
     }
 }
 

@@ -111,6 +111,7 @@ impl<'t> Writer<'t> {
     /// would refer to a row that does not exist. Also fails if a read fails.
     pub async fn finish(mut self) -> Result<()> {
         self.cascade().await?;
+        self.txn.check_size()?;
         // Foreign keys without `ON DELETE CASCADE` are checked last, because a cascade may have
         // deleted the referring rows.
         for gone in self.references.take_released() {
@@ -466,7 +467,7 @@ impl<'t> Writer<'t> {
             updates.push(old.is_some());
         }
         stamped::put(self.txn, table, table.path(), key, table.encode_row(new)?);
-        Ok(())
+        Ok(self.txn.check_size()?)
     }
 
     /// Checks that every row's parent exists, with one read per parent.
@@ -549,6 +550,7 @@ impl<'t> Writer<'t> {
             self.references.change(self.catalog, table, &key, Some(&row), None)?;
             self.txn.delete(key);
         }
+        self.txn.check_size()?;
         Ok(count)
     }
 

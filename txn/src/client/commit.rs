@@ -299,17 +299,13 @@ impl ReadWrite {
     /// looking up the key's group.
     fn take_parts(&self, now: Timestamp) -> Result<BTreeMap<GroupId, Part>, Error> {
         let mut state = self.open_state()?;
-        let bytes = state.written_bytes();
-        if bytes > COMMIT_BYTES_MAX {
-            return Err(Error::InvalidArgument(format!(
-                "the transaction writes {bytes} bytes; one commit may write {COMMIT_BYTES_MAX}"
-            )));
-        }
+        state.check_size()?;
         for (key, write) in &state.writes {
             stamp::check_places(key, write.value.as_ref(), &write.places)?;
         }
         state.ended = true;
         state.undo.clear();
+        state.written_bytes = 0;
         let mut parts: BTreeMap<GroupId, Part> = BTreeMap::new();
         for (group, ballot) in &state.locked {
             parts.entry(*group).or_default().locked = Some(*ballot);

@@ -4,7 +4,7 @@
 //! ([`commit`](super::commit)), but are visible to the transaction's own reads (the *overlay*).
 
 use super::batch::{Batches, KEYS_MAX, Values};
-use super::commit::{Coordinator, size};
+use super::commit::{COMMIT_BYTES_MAX, Coordinator, size};
 use super::options::{Limits, TransactionOptions};
 use super::read_only::unexpected;
 use super::{Inner, Placement};
@@ -80,6 +80,8 @@ impl Buffered {
 pub(super) struct State {
     /// The buffered writes, indexed by key.
     pub writes: BTreeMap<Key, Buffered>,
+    /// The total size of the keys and values in `writes`, in bytes.
+    pub written_bytes: usize,
     /// The undo log for savepoints. It lists every change to `writes`, oldest first, as the key and
     /// its previous entry.
     pub undo: Vec<(Key, Option<Buffered>)>,
@@ -112,9 +114,27 @@ pub(super) struct State {
 }
 
 impl State {
-    /// The total size of the buffered keys and values, in bytes.
-    pub fn written_bytes(&self) -> usize {
-        self.writes.iter().map(|(key, write)| size(key, &write.value)).sum()
+    /// Fails if the buffered writes do not fit into one commit.
+    pub fn check_size(&self) -> Result<(), Error> {
+        let bytes = self.written_bytes;
+        if bytes <= COMMIT_BYTES_MAX {
+            return Ok(());
+        }
+        Err(Error::InvalidArgument(format!(
+            "the transaction writes {bytes} bytes; one commit may write {COMMIT_BYTES_MAX}"
+        )))
+    }
+
+    /// Sets or removes the buffered write for a key. Returns the previous one.
+    fn replace(&mut self, key: &Key, write: Option<Buffered>) -> Option<Buffered> {
+        let bytes = |write: &Option<Buffered>| write.as_ref().map_or(0, |of| size(key, &of.value));
+        self.written_bytes += bytes(&write);
+        let before = match write {
+            Some(write) => self.writes.insert(key.clone(), write),
+            None => self.writes.remove(key),
+        };
+        self.written_bytes -= bytes(&before);
+        before
     }
 
     /// Buffers a write, replacing any earlier write to the same key.
@@ -122,7 +142,7 @@ impl State {
         self.unknown.extend(write.unknown(&key));
         write.position = self.undo.len();
         write.is_new |= self.writes.get(&key).is_some_and(|before| before.is_new);
-        let before = self.writes.insert(key.clone(), write);
+        let before = self.replace(&key, Some(write));
         self.undo.push((key, before));
     }
 
@@ -440,7 +460,16 @@ impl ReadWrite {
 
     /// The total size of the buffered keys and values, in bytes.
     pub fn written_bytes(&self) -> usize {
-        self.shared.state.lock().written_bytes()
+        self.shared.state.lock().written_bytes
+    }
+
+    /// Checks the size of the buffered writes, as [`commit`](Self::commit) does.
+    ///
+    /// # Errors
+    /// `InvalidArgument` if they exceed [`COMMIT_BYTES_MAX`].
+    #[doc(hidden)]
+    pub fn check_size(&self) -> Result<(), Error> {
+        self.shared.state.lock().check_size()
     }
 
     /// Makes the commit abort unless its timestamp is below `before`. Use this for data that no
@@ -477,10 +506,7 @@ impl ReadWrite {
         let mut state = self.shared.state.lock();
         while state.undo.len() > savepoint.0 {
             let Some((key, before)) = state.undo.pop() else { break };
-            match before {
-                Some(write) => state.writes.insert(key, write),
-                None => state.writes.remove(&key),
-            };
+            state.replace(&key, before);
         }
         if !state.unknown.is_empty() {
             let left = state.writes.iter().filter_map(|(key, write)| write.unknown(key));
