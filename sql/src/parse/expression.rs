@@ -2,6 +2,7 @@
 //! and views.
 
 use super::{expected, from_parser, paths, position};
+use crate::query::dialect::aggregates::is_aggregate;
 use sqlparser::ast::{
     AccessExpr, Expr, FunctionArg, FunctionArgExpr, FunctionArguments, ObjectName, Query,
     TableFactor, Value as Literal, Visit, VisitMut, Visitor, visit_expressions,
@@ -75,16 +76,20 @@ pub(super) fn of_one_row(parser: &mut Parser<'_>) -> Result<Expr> {
     Ok(expr)
 }
 
-/// Refuses subqueries, window functions and parameters, because the expression must depend on one
-/// row only.
+/// Refuses subqueries, aggregate and window functions, and parameters, because the expression must
+/// depend on one row only.
 fn check(expr: &Expr) -> Result<()> {
     let refused = visit_expressions(expr, |part| match part {
         Expr::Subquery(_) | Expr::Exists { .. } | Expr::InSubquery { .. } => {
             ControlFlow::Break("a subquery")
         }
+        Expr::Function(function) if matches!(function.args, FunctionArguments::Subquery(_)) => {
+            ControlFlow::Break("a subquery")
+        }
         Expr::Function(function) if function.over.is_some() => {
             ControlFlow::Break("a window function")
         }
+        Expr::Function(_) if is_aggregate(part) => ControlFlow::Break("an aggregate function"),
         Expr::Value(value) if matches!(value.value, Literal::Placeholder(_)) => {
             ControlFlow::Break("a parameter")
         }

@@ -138,7 +138,7 @@ fn tables() {
 fn changes() {
     reads!(
         "INSERT INTO T (a, `B`) VALUES (1, 'x'), (@p, \"y\")" =>
-            "insert Insert T Some([\"a\", \"b\"]) 1, 'x'; @p, 'y'",
+            "insert Insert T Some([\"a\", \"B\"]) 1, 'x'; @p, 'y'",
         "INSERT t SELECT * FROM u" => "insert Insert t None SELECT * FROM u",
         "INSERT INTO t (SELECT 1)" => "insert Insert t None (SELECT 1)",
         "INSERT OR UPDATE t VALUES (1)" => "insert OrUpdate t None 1",

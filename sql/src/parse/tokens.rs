@@ -27,16 +27,7 @@ pub(super) fn tokenize(dialect: &GoogleSql, sql: &str) -> Result<Vec<TokenWithSp
             .with_hint("check for an unclosed quote or comment")
     })?;
     tokens.dedup_by(|next, first| join_hexadecimal(first, next) || join_prefix(first, next));
-    let first_word = tokens.iter().find_map(|t| match &t.token {
-        Token::Word(word) => Some(word.value.to_uppercase()),
-        _ => None,
-    });
-    // Names are case-insensitive, but DataFusion compares quoted names exactly. Quoted names are
-    // therefore lowercased, except in declarations, which preserve the case for display.
-    let declares = matches!(first_word.as_deref(), Some("CREATE" | "DROP" | "ALTER"));
-    for token in &mut tokens {
-        normalise(token, declares)?;
-    }
+    tokens.iter_mut().try_for_each(normalise)?;
     Ok(spelling::respelled(arrays::typed(tokens)))
 }
 
@@ -143,7 +134,7 @@ fn hexadecimal_integer(digits: &str, token: &TokenWithSpan) -> Option<Result<Tok
     }))
 }
 
-fn normalise(token: &mut TokenWithSpan, declares: bool) -> Result<()> {
+fn normalise(token: &mut TokenWithSpan) -> Result<()> {
     if let Token::HexStringLiteral(digits) = &token.token
         && let Some(integer) = hexadecimal_integer(digits, token)
     {
@@ -197,9 +188,6 @@ fn normalise(token: &mut TokenWithSpan, declares: bool) -> Result<()> {
         }
         Token::Word(mut word) if word.quote_style == Some('`') => {
             word.value = word.value.replace("``", "`");
-            if !declares {
-                word.value = word.value.to_lowercase();
-            }
             Token::Word(word)
         }
         other => other,

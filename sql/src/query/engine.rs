@@ -7,8 +7,8 @@ mod optimising;
 mod planning;
 mod stopping;
 
-use super::dialect::access;
 use super::dialect::types::GoogleTypes;
+use super::dialect::{access, folding};
 use super::failures::{from_datafusion, from_panic};
 use super::functions::expressions;
 use super::functions::expressions::GoogleOperators;
@@ -27,7 +27,7 @@ use crate::system::{self, Loaded};
 use chrono::DateTime;
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::config::ConfigOptions;
-use datafusion::common::tree_node::TransformedResult;
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
 use datafusion::common::{DFSchema, TableReference};
 use datafusion::datasource::{MemTable, provider_as_source};
 use datafusion::error::DataFusionError;
@@ -36,7 +36,7 @@ use datafusion::execution::disk_manager::{DiskManagerBuilder, DiskManagerMode};
 use datafusion::execution::runtime_env::{RuntimeEnv, RuntimeEnvBuilder};
 use datafusion::execution::{FunctionRegistry, SessionState, SessionStateBuilder, TaskContext};
 use datafusion::logical_expr::planner::{ExprPlanner, RelationPlanner, TypePlanner};
-use datafusion::logical_expr::simplify::SimplifyContext;
+use datafusion::logical_expr::simplify::{ExprSimplifyResult, SimplifyContext};
 use datafusion::logical_expr::{
     AggregateUDF, Expr, HigherOrderUDF, ScalarUDF, TableSource, WindowUDF,
 };
@@ -68,6 +68,10 @@ const BATCHES_AHEAD: usize = 2;
 /// in bytes.
 const PREPARED_MAX: usize = 1_024;
 const PREPARED_BYTES_MAX: usize = 4_096;
+
+/// The functions that DataFusion cannot evaluate, because it expects its optimiser to replace them.
+const REPLACED: [&str; 7] =
+    ["arrow_cast", "arrow_try_cast", "cast_to_type", "coalesce", "nvl", "nvl2", "try_cast_to_type"];
 
 /// Expressions that DataFusion can evaluate.
 pub(crate) type CompiledExprs = Arc<[Arc<dyn PhysicalExpr>]>;
@@ -238,12 +242,13 @@ impl Engine {
     /// An expression is invalid.
     pub(crate) fn expressions(
         &self,
-        all: Vec<ast::Expr>,
+        mut all: Vec<ast::Expr>,
         schema: &DFSchema,
         zone: Option<&Zone>,
     ) -> Result<Vec<Expr>> {
         let (catalog, named) = (Catalog::default(), Mutex::default());
         let planners = self.planners_for(access::Members::of(&all), zone);
+        folding::fold(&mut all);
         let tables = Tables {
             engine: self,
             catalog: &catalog,
@@ -279,16 +284,31 @@ impl Engine {
             .with_config_options(planner.config_options().clone())
             .with_query_execution_start_time(planner.execution_props().query_execution_start_time)
             .build();
-        let simplifier = ExprSimplifier::new(context);
+        let simplifier = ExprSimplifier::new(context.clone());
         let compile = |expr: &Expr| {
-            let mut expr = expr.clone();
-            if has_time {
-                expr = simplifier.simplify(simplifier.coerce(expr, schema)?)?;
-            }
+            let expr = simplifier.coerce(expr.clone(), schema)?;
+            let expr = if has_time {
+                simplifier.simplify(expr)?
+            } else {
+                expr.transform_up(|part| replaced(part, &context)).data()?
+            };
             planner.create_physical_expr(expr, schema)
         };
         let compiled = all.iter().map(compile).collect::<datafusion::error::Result<_>>();
         compiled.map_err(|error| from_datafusion(error, &[]))
+    }
+}
+
+/// Replaces a call of a function in [`REPLACED`] with the expression that computes it.
+fn replaced(expr: Expr, context: &SimplifyContext) -> datafusion::error::Result<Transformed<Expr>> {
+    match expr {
+        Expr::ScalarFunction(call) if REPLACED.contains(&call.func.name()) => {
+            Ok(match call.func.simplify(call.args, context)? {
+                ExprSimplifyResult::Simplified(expr) => Transformed::yes(expr),
+                ExprSimplifyResult::Original(args) => Transformed::no(call.func.call(args)),
+            })
+        }
+        other => Ok(Transformed::no(other)),
     }
 }
 

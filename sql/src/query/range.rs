@@ -63,8 +63,8 @@ impl Range {
         let statement = zones::in_zone(statement, zone.as_ref()).ok()?;
         let Statement::Query(query) = &*statement else { return None };
         let simple = Simple::of(query, catalog)?;
-        // If a query selects `*` plus other columns, DataFusion spells the result column names
-        // differently from the fast path. So leave the query to DataFusion.
+        // If a query selects `*` plus other columns, a name can be ambiguous. So leave the query
+        // to DataFusion.
         if simple.has_star_and_more {
             return None;
         }

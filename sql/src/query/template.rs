@@ -37,6 +37,8 @@ pub(crate) struct Template {
     pub(super) plan: Plan,
     /// The result column names as written in the query, or `None` if the query has a star.
     pub(super) names: Option<Vec<String>>,
+    /// For a query with a star, the spellings of the result column names that it determines.
+    pub(super) spellings: Vec<String>,
     /// The names that were replaced with `$0`, `$1` …, because two columns had the same name.
     pub(super) aliases: Vec<String>,
     /// The aliases that only resemble the name of a repeated column.

@@ -7,7 +7,7 @@ use sql::kind_name;
 
 /// The types used in signatures, each with a sample constant. Table `t` has a column and an array
 /// column of each type.
-const TYPES: [(&str, &str); 10] = [
+pub const TYPES: [(&str, &str); 10] = [
     ("BOOL", "TRUE"),
     ("INT64", "1"),
     ("FLOAT32", "CAST(1 AS FLOAT32)"),
@@ -22,11 +22,11 @@ const TYPES: [(&str, &str); 10] = [
 /// The number of calls per statement.
 const BATCH: usize = 25;
 
-fn column(of: &str) -> String {
+pub fn column(of: &str) -> String {
     format!("c_{}", of.to_lowercase().replace('<', "_").replace('>', ""))
 }
 
-fn create() -> String {
+pub fn create() -> String {
     let types = TYPES.iter().flat_map(|(of, _)| [(*of).to_owned(), format!("ARRAY<{of}>")]);
     let declared = |of: String| {
         let sized = of.replace("STRING", "STRING(MAX)").replace("BYTES", "BYTES(MAX)");
@@ -107,7 +107,7 @@ fn call(function: &Function, list: &str, result: &str) -> String {
 }
 
 /// Returns a call for each of a function's signatures, along with its result type.
-fn calls(function: &Function) -> Vec<(String, String)> {
+pub fn calls(function: &Function) -> Vec<(String, String)> {
     let mut calls = Vec::new();
     for signature in function.signatures().into_iter().flat_map(instances) {
         let (arguments, result) = signature[1..].split_once(") -> ").expect(&signature);

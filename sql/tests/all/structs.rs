@@ -167,3 +167,49 @@ async fn a_parameter_can_be_a_struct_without_fields() {
     let result = s.execute_with(sql, &given).await.expect(sql);
     assert_eq!(result.collect().await.expect(sql), [[Value::Bool(false), Value::Bool(true)]]);
 }
+
+#[tokio::test]
+async fn a_union_matches_fields_by_position() {
+    let mut s = session().await;
+    let both = |one: &str, other: &str| {
+        format!(
+            "SELECT ARRAY(SELECT p FROM (SELECT 1 AS n, {one} AS p UNION ALL SELECT 2, {other}) ORDER BY n)"
+        )
+    };
+    let first = "STRUCT(1 AS a, 2 AS b)";
+    for (one, other, wanted) in [
+        (first, "STRUCT(3 AS b, 4 AS a)", r#"[{"a":1,"b":2},{"a":3,"b":4}]"#),
+        (first, "STRUCT(3 AS a, 4 AS c)", r#"[{"a":1,"b":2},{"a":3,"b":4}]"#),
+        (first, "(NULL, 4.5)", r#"[{"a":1,"b":2.0},{"a":null,"b":4.5}]"#),
+        (
+            "STRUCT(DATE '2024-01-01' AS d)",
+            "STRUCT('2024-01-02')",
+            r#"[{"d":"2024-01-01"},{"d":"2024-01-02"}]"#,
+        ),
+        (first, "NULL", r#"[{"a":1,"b":2},null]"#),
+        ("(NULL, 0.5)", "STRUCT('x' AS a, 4 AS b)", r#"[{"":null,"":0.5},{"":"x","":4.0}]"#),
+        (
+            "STRUCT([STRUCT(1 AS a, 2 AS b)] AS c)",
+            "STRUCT([STRUCT(3 AS b, 4 AS a)] AS c)",
+            r#"[{"c":[{"a":1,"b":2}]},{"c":[{"a":3,"b":4}]}]"#,
+        ),
+        (
+            first,
+            "STRUCT(3 AS a)",
+            "Type: column 2 of a set operation has STRUCTs of different types",
+        ),
+        (
+            first,
+            "STRUCT('x' AS a, 4 AS b)",
+            "Type: column 2 of a set operation has STRUCTs of different types",
+        ),
+    ] {
+        answers(&mut s, &[(&both(one, other), wanted)]).await;
+    }
+    answers(&mut s, &[
+        ("SELECT p.a, p.b FROM (SELECT STRUCT(1 AS a, 2 AS b) AS p UNION ALL SELECT STRUCT(3 AS b, 4 AS a)
+          UNION ALL SELECT (Id, price) FROM orders WHERE Id = 11) WHERE p.a > 1 ORDER BY 1", "3|4\n11|7.5"),
+        ("SELECT e.a FROM (SELECT [STRUCT(1 AS a, 2 AS b)] AS v UNION ALL SELECT [STRUCT(3 AS b, 4 AS a)]
+          UNION ALL SELECT []), UNNEST(v) AS e ORDER BY 1", "1\n3"),
+    ]).await;
+}

@@ -41,6 +41,32 @@ async fn functions_use_the_default_zone() {
 }
 
 #[tokio::test]
+async fn the_date_of_a_text_is_that_of_its_timestamp() {
+    let mut s = session().await;
+    for (text, date) in [
+        ("2024-06-01T02:00:00Z", "2024-05-31"),
+        ("2024-06-01 08:00:00+02", "2024-05-31"),
+        ("2024-06-01 23:00:00-07:00", "2024-06-01"),
+        ("2024-06-01 09:00:00 Asia/Tokyo", "2024-05-31"),
+        ("2024-06-01 02:00:00", "2024-06-01"),
+        ("2024-06-01", "2024-06-01"),
+    ] {
+        let sql = format!(
+            "SELECT DATE('{text}'), SAFE.DATE('{text}'), DATE(@at), DATE(at), DATE(TIMESTAMP(at))
+             FROM UNNEST([@at]) AS at"
+        );
+        let found = s.execute_with(&sql, &params(&[("at", text.into())])).await.expect(text);
+        let dates = found.collect().await.expect(text).concat();
+        assert_eq!(dates.iter().map(Value::to_string).collect::<Vec<_>>(), [date; 5], "{text}");
+        let same = format!(
+            "SELECT STRING('{text}') = STRING(at), STRING('{text}', 'UTC') = STRING(at, 'UTC'),
+               EXTRACT(DAY FROM '{text}') = EXTRACT(DAY FROM at) FROM UNNEST([TIMESTAMP '{text}']) AS at"
+        );
+        assert_eq!(say(&mut s, &same).await, "true|true|true", "{text}");
+    }
+}
+
+#[tokio::test]
 async fn a_parameter_can_name_the_zone() {
     let mut s = session().await;
     let sql = "SELECT EXTRACT(HOUR FROM TIMESTAMP '2024-02-29T12:34:56Z' AT TIME ZONE @zone)";

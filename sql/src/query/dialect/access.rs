@@ -74,20 +74,20 @@ fn position(index: &Expr) -> Option<(&'static str, Expr)> {
 /// This planner therefore remembers the original spelling.
 #[derive(Debug, Default)]
 pub(crate) struct Members {
-    /// Maps each name that follows a dot, in lower case, to its spelling in the query, or to `None`
-    /// if the query spells it in several ways.
-    written: BTreeMap<String, Option<String>>,
+    /// Maps the two names around each dot, in lower case, to the spelling of the second in the query,
+    /// or to `None` if the query spells it in several ways.
+    written: BTreeMap<[String; 2], Option<String>>,
 }
 
 impl Members {
     /// Returns a planner that knows how each name after a dot is spelled in a query or an
     /// expression list.
     pub(crate) fn of(query: &impl Visit) -> Arc<dyn ExprPlanner> {
-        let mut written: BTreeMap<String, Option<String>> = BTreeMap::new();
+        let mut written: BTreeMap<[String; 2], Option<String>> = BTreeMap::new();
         let _: ControlFlow<()> = visit_expressions(query, |expr| {
             if let Expr::CompoundIdentifier(names) = expr {
-                for name in &names[1..] {
-                    let known = written.entry(name.value.to_lowercase());
+                for (before, name) in names.iter().zip(&names[1..]) {
+                    let known = written.entry([before, name].map(|of| of.value.to_lowercase()));
                     let known = known.or_insert_with(|| Some(name.value.clone()));
                     if known.as_ref().is_some_and(|known| *known != name.value) {
                         *known = None;
@@ -99,9 +99,13 @@ impl Members {
         Arc::new(Members { written })
     }
 
-    /// Returns a name as the query spells it.
-    fn spelling(&self, name: &str) -> EngineResult<String> {
-        let written = self.written.get(name).cloned().unwrap_or_else(|| Some(name.to_owned()));
+    /// Returns the name after `before.` as the query spells it.
+    fn spelling(&self, before: &str, name: &str) -> EngineResult<String> {
+        let written = self
+            .written
+            .get(&[before, name].map(str::to_lowercase))
+            .cloned()
+            .unwrap_or_else(|| Some(name.to_owned()));
         written.ok_or_else(|| DataFusionError::Plan(format!("`{name}` is written in several ways")))
     }
 }
@@ -124,7 +128,7 @@ impl ExprPlanner for Members {
         };
         let mut data_type = field.data_type().clone();
         let mut value = Planned::Column(Column::new(qualifier.cloned(), field.name()));
-        for name in names {
+        for (before, name) in std::iter::once(field.name()).chain(names).zip(names) {
             let name = match &data_type {
                 DataType::Struct(fields) => {
                     let wanted = ScalarValue::from(&name[..]);
@@ -134,7 +138,7 @@ impl ExprPlanner for Members {
                     }
                     name.clone()
                 }
-                _ => self.spelling(name)?,
+                _ => self.spelling(before, name)?,
             };
             value = function.call(vec![value, lit(name)]);
         }

@@ -146,6 +146,10 @@ fn column(select: &Select) -> Result<(Expr, Option<Ident>)> {
 /// If a sort key refers to the column by alias or position, replaces the key with the column's
 /// expression.
 fn resolved(mut key: OrderByExpr, value: &Expr, name: Option<&Ident>) -> OrderByExpr {
+    let name = match value {
+        Expr::Identifier(own) => name.or(Some(own)),
+        _ => name,
+    };
     let is_column = match &key.expr {
         Expr::Identifier(by) => name.is_some_and(|name| name.value.eq_ignore_ascii_case(&by.value)),
         Expr::Value(by) => matches!(&by.value, Literal::Number(digits, _) if digits == "1"),

@@ -100,6 +100,10 @@ pub(super) fn translated(function: &Function) -> Result<Option<Expr>> {
             let days = |expr: &Expr| cast(expr.clone(), DataType::Date);
             Some(call("date_diff", vec![days(left), days(right), text(&unit.to_string())]))
         }
+        ("STRING", [of, zone @ ..]) if zone.len() < 2 && is_timestamp_text(of) => {
+            let all = once(arrays::cast(of, &Type::Timestamp, false)).chain(zone.iter().cloned());
+            Some(call(if zone.is_empty() { "string" } else { "$string_in" }, all.collect()))
+        }
         ("STRING", [of, zone]) => Some(call("$string_in", vec![of.clone(), zone.clone()])),
         ("SIGN", _) => rename("signum"),
         ("LTRIM" | "RTRIM", [of]) => {
@@ -162,6 +166,13 @@ pub(super) fn translated(function: &Function) -> Result<Option<Expr>> {
         ("PENDING_COMMIT_TIMESTAMP", []) => rename(PENDING),
         _ => composed::rewrite(&name, function, &args)?,
     })
+}
+
+/// Whether an expression is a string literal that can stand for a TIMESTAMP.
+fn is_timestamp_text(of: &Expr) -> bool {
+    let Expr::Value(literal) = of else { return false };
+    let Literal::SingleQuotedString(text) = &literal.value else { return false };
+    functions::casts::cast(text[..].into(), &Type::Timestamp).is_ok()
 }
 
 /// The number of whole units between two timestamps.

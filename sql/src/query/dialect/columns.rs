@@ -21,7 +21,7 @@ pub(super) type Defined = (String, Option<Vec<String>>);
 
 /// Returns the positions of the result columns that Cloud Spanner leaves unnamed.
 pub(crate) fn unnamed(query: &Query, catalog: &Catalog, result: &[Field]) -> Vec<usize> {
-    let names = Tables { catalog, with: Vec::new() }.of_query(query);
+    let names = Tables::new(catalog).of_query(query);
     let names = names.filter(|names| names.len() == result.len());
     // The planner names such a column `unnest` or `$column0`, or uses its expression text.
     let is_invented = |name: &str| {
@@ -35,15 +35,27 @@ pub(crate) fn unnamed(query: &Query, catalog: &Catalog, result: &[Field]) -> Vec
     (0..result.len()).filter(is_unnamed).collect()
 }
 
+/// Returns the names of the result columns as the query or the schema spells them. The list is in
+/// column order, but lacks the columns of system tables and the fields of an array's elements.
+pub(crate) fn spellings(query: &Query, catalog: &Catalog) -> Vec<String> {
+    Tables { is_partial: true, ..Tables::new(catalog) }.of_query(query).unwrap_or_default()
+}
+
 /// The tables that are in scope for part of a query.
 #[derive(Clone)]
 pub(super) struct Tables<'c> {
     pub(super) catalog: &'c Catalog,
     /// The `WITH` queries, outermost first.
     pub(super) with: Vec<Defined>,
+    /// Whether columns that are not known are left out, instead of making the whole list unknown.
+    is_partial: bool,
 }
 
-impl Tables<'_> {
+impl<'c> Tables<'c> {
+    pub(super) fn new(catalog: &'c Catalog) -> Tables<'c> {
+        Tables { catalog, with: Vec::new(), is_partial: false }
+    }
+
     /// Brings the queries in a `WITH` clause into scope.
     pub(super) fn define(&mut self, query: &Query) {
         for table in query.with.iter().flat_map(|with| &with.cte_tables) {
@@ -61,6 +73,10 @@ impl Tables<'_> {
 
     /// Returns the columns that `*` expands to for a FROM item.
     pub(super) fn of_table(&self, table: &TableFactor) -> Option<Vec<String>> {
+        self.all_of(table).or_else(|| self.is_partial.then(|| aliases_of_array(table)))
+    }
+
+    fn all_of(&self, table: &TableFactor) -> Option<Vec<String>> {
         match table {
             TableFactor::Table { alias: Some(alias), .. }
             | TableFactor::Derived { alias: Some(alias), .. }
@@ -115,9 +131,13 @@ impl Tables<'_> {
                 SelectItem::QualifiedWildcard(Name(name), options) => {
                     let name = Some(name_of(name).to_lowercase());
                     let mut tables = tables_of(&select.from).into_iter();
-                    let table = tables.find(|table| alias_of(table) == name)?;
-                    names.extend(kept(self.of_table(table)?, options)?);
+                    match tables.find(|table| alias_of(table) == name) {
+                        Some(table) => names.extend(kept(self.of_table(table)?, options)?),
+                        None if self.is_partial => {}
+                        None => return None,
+                    }
                 }
+                _ if self.is_partial => {}
                 _ => return None,
             }
             if names.len() > COLUMNS_MAX {
@@ -146,6 +166,13 @@ impl Tables<'_> {
     }
 }
 
+/// The names that `UNNEST(…) AS x WITH OFFSET AS y` defines. Other FROM items have none.
+fn aliases_of_array(table: &TableFactor) -> Vec<String> {
+    let TableFactor::UNNEST { alias, with_offset_alias, .. } = table else { return Vec::new() };
+    let names = alias.iter().map(|alias| &alias.name).chain(with_offset_alias);
+    names.map(|name| name.value.clone()).collect()
+}
+
 /// Whether a query is a `SELECT AS VALUE`.
 pub(super) fn has_values(query: &Query) -> bool {
     use ValueTableMode::{AsValue, DistinctAsValue};
@@ -171,8 +198,19 @@ pub(super) fn is_standard(options: &WildcardAdditionalOptions) -> bool {
     others == WildcardAdditionalOptions::default()
 }
 
-fn kept(mut names: Vec<String>, options: &WildcardAdditionalOptions) -> Option<Vec<String>> {
+/// Applies the `EXCEPT` and `REPLACE` lists of a star to the names of its columns.
+pub(super) fn kept(
+    mut names: Vec<String>,
+    options: &WildcardAdditionalOptions,
+) -> Option<Vec<String>> {
     names.retain(|name| !excepted(options).any(|but| but.value.eq_ignore_ascii_case(name)));
+    for new in options.opt_replace.iter().flat_map(|list| &list.items) {
+        let new = &new.column_name.value;
+        names
+            .iter_mut()
+            .filter(|name| name.eq_ignore_ascii_case(new))
+            .for_each(|name| name.clone_from(new));
+    }
     is_standard(options).then_some(names)
 }
 

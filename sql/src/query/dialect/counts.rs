@@ -6,8 +6,7 @@ use super::syntax::literal_of;
 use crate::query::Params;
 use crate::query::scalar::param_name;
 use sqlparser::ast::{
-    Expr, Function, LimitClause, NamedWindowExpr, Query, Select, Value as Literal,
-    WindowFrameBound, WindowSpec, WindowType,
+    Expr, Function, LimitClause, Query, Value as Literal, WindowFrameBound, WindowSpec, WindowType,
 };
 use tables::Value;
 
@@ -16,15 +15,6 @@ pub(super) fn of_query(query: &mut Query, params: &Params) {
     if let Some(LimitClause::LimitOffset { limit, offset, .. }) = &mut query.limit_clause {
         for count in limit.iter_mut().chain(offset.iter_mut().map(|offset| &mut offset.value)) {
             write(count, params);
-        }
-    }
-}
-
-/// Replaces parameters in the frames of a `WINDOW` clause with literals.
-pub(super) fn of_select(select: &mut Select, params: &Params) {
-    for named in &mut select.named_window {
-        if let NamedWindowExpr::WindowSpec(window) = &mut named.1 {
-            of_window(window, params);
         }
     }
 }

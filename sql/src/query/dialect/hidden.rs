@@ -38,7 +38,7 @@ use tables::{Result, SqlError};
 /// `Unsupported` or `UnknownColumn` if the columns of a `*` with `USING` cannot be found.
 pub(crate) fn leave_out(query: &mut Query, catalog: &Catalog) -> Result<()> {
     let has_hidden = catalog.tables().any(|table| table.columns().iter().any(is_hidden));
-    let tables = Tables { catalog, with: Vec::new() };
+    let tables = Tables::new(catalog);
     match query.visit(&mut Stars { tables, has_hidden, unnamed: 0, scopes: Vec::new() }) {
         ControlFlow::Continue(()) => Ok(()),
         ControlFlow::Break(error) => Err(error),
@@ -144,6 +144,7 @@ impl Stars<'_> {
 
     fn rewrite(&mut self, select: &mut Select, order: &mut Option<OrderBy>) -> Result<()> {
         join_commas(select);
+        rows::list_fields(select, &self.tables);
         rows::without_offsets(select);
         rows::prefer_elements(select, order, &self.tables);
         rows::as_structs(select, order, &self.tables);

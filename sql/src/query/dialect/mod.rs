@@ -12,6 +12,7 @@ mod composed;
 mod counts;
 mod expressions;
 mod extremes;
+pub(crate) mod folding;
 pub(crate) mod growth;
 pub(crate) mod hidden;
 mod intervals;
@@ -29,6 +30,7 @@ pub(crate) mod syntax;
 mod templates;
 pub(crate) mod types;
 pub(crate) mod views;
+mod windows;
 pub(crate) mod zones;
 
 use super::{NO_PARAMS, Params};
@@ -46,6 +48,7 @@ pub(crate) fn rewrite<'p>(query: &mut Query, params: impl Into<Option<&'p Params
         return Err(structs::no_column());
     }
     growth::check(query)?;
+    windows::resolve(query)?;
     match query.visit(&mut Rewriter { params: params.into(), unnamed: 0, depth: 0 }) {
         ControlFlow::Continue(()) => Ok(()),
         ControlFlow::Break(error) => Err(error),
@@ -85,7 +88,6 @@ impl VisitorMut for Rewriter<'_> {
             return ControlFlow::Break(error);
         }
         structs::keep_distinct(select);
-        counts::of_select(select, self.params.unwrap_or(&NO_PARAMS));
         having_aliases(select);
         group_by_aliases(select);
         qualify_keys(select);

@@ -6,7 +6,8 @@ use crate::query::failures::from_datafusion;
 use crate::query::rules::each_row::{self, Scope};
 use crate::query::rules::repairs::{Repair, is_on};
 use crate::query::rules::{
-    conditions, constants, correlation, distant, lateral, membership, orders, subqueries, unnest,
+    conditions, constants, correlation, counts, distant, lateral, membership, orders, subqueries,
+    unnest,
 };
 use datafusion::error::DataFusionError;
 use datafusion::execution::SessionState;
@@ -64,6 +65,7 @@ fn failure(error: DataFusionError) -> SqlError {
 
 /// Rewrites or refuses the parts of a plan for which DataFusion would return wrong rows.
 fn repaired(mut logical: LogicalPlan) -> datafusion::error::Result<LogicalPlan> {
+    counts::check(&logical)?;
     logical = conditions::rewrite(logical)?;
     if is_on(Repair::Membership) {
         logical = membership::rewrite(logical)?;

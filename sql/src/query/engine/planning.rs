@@ -6,7 +6,7 @@
 
 use super::{Demand, Engine, Planned, Tables, name_of, optimising, parser_options};
 use crate::parse::{Statement, parse};
-use crate::query::dialect::{self, access, hidden, sorted, views, zones};
+use crate::query::dialect::{self, access, columns, folding, hidden, sorted, views, zones};
 use crate::query::failures::{from_datafusion, from_panic};
 use crate::query::functions::zones::Zone;
 use crate::query::prepared::Prepared;
@@ -36,6 +36,8 @@ struct Rewritten {
     query: ast::Query,
     /// See [`Template::names`].
     names: Option<Vec<String>>,
+    /// See [`Template::spellings`].
+    spellings: Vec<String>,
 }
 
 impl Engine {
@@ -144,13 +146,15 @@ impl Engine {
         reader: Option<&Reader>,
         system: &[Loaded],
     ) -> Result<Template> {
-        let Rewritten { mut query, names } = rewritten;
+        let Rewritten { mut query, names, spellings } = rewritten;
         let named = Mutex::default();
         let planners = self.planners_for(access::Members::of(&query), Zone::of(catalog)?.as_ref());
         let tables = Tables { engine: self, catalog, reader, system, named: &named, planners };
         let sql = SqlToRel::new_with_options(&tables, parser_options());
         let plan = |query: &ast::Query| {
-            sql.sql_statement_to_plan(ast::Statement::Query(Box::new(query.clone())))
+            let mut query = Box::new(query.clone());
+            folding::fold(&mut query);
+            sql.sql_statement_to_plan(ast::Statement::Query(query))
         };
         let (mut aliases, numbered) = (Vec::new(), repeats::Written::of(&query));
         let plan = match plan(&query) {
@@ -174,7 +178,7 @@ impl Engine {
         let plan = plan.and_then(|plan| captures::check(&plan, &query).map(|()| plan));
         let plan = plan.map_err(|error| from_datafusion(error, &catalog_columns(catalog)))?;
         let tables = named.lock().values().cloned().collect();
-        Ok(Template { plan: Box::new(Box::new(plan)), names, aliases, numbered, tables })
+        Ok(Template { plan: Box::new(Box::new(plan)), names, spellings, aliases, numbered, tables })
     }
 
     /// Binds the parameter values and the reader for one run to a template.
@@ -244,10 +248,16 @@ fn repeats_name(error: &DataFusionError) -> bool {
 fn rewritten(query: &ast::Query, catalog: &Catalog, params: Option<&Params>) -> Result<Rewritten> {
     let (names, mut query) = (dialect::names::output_names(query), query.clone());
     views::expand(&mut query, catalog)?;
+    let spelled = |query: &ast::Query| {
+        if names.is_none() { columns::spellings(query, catalog) } else { Vec::new() }
+    };
+    let mut spellings = spelled(&query);
     hidden::leave_out(&mut query, catalog)?;
     zones::write(&mut query, Zone::of(catalog)?.as_ref())?;
     dialect::rewrite(&mut query, params)?;
-    Ok(Rewritten { query, names })
+    // The fields of `value.*` are known only now. Other names may have lost their spelling.
+    spellings.extend(spelled(&query).into_iter().filter(|name| *name != name.to_lowercase()));
+    Ok(Rewritten { query, names, spellings })
 }
 
 /// The names of all columns that the session is allowed to see.
@@ -271,11 +281,16 @@ fn result_columns(plan: &LogicalPlan, template: &Template, catalog: &Catalog) ->
     let fields = plan.schema().fields();
     let written = names.as_deref().filter(|names| names.len() == fields.len());
     let tables = tables_of(plan, catalog);
-    let declared = |place: usize, name: &str| {
-        if let Some(place) = name.strip_prefix('$')
-            && let Some(written) = place.parse().ok().and_then(|place: usize| aliases.get(place))
-        {
-            return written.clone();
+    let mut spellings = template.spellings.clone();
+    if written.is_none() {
+        spellings.extend(unnest::field_names(plan));
+    }
+    let mut declared = |place: usize, name: &str| {
+        let number = name.strip_prefix('$').and_then(|number| number.parse::<usize>().ok());
+        let name = number.and_then(|number| aliases.get(number)).map_or(name, String::as_str);
+        let lowercase = name.to_lowercase();
+        if let Some(found) = spellings.iter().position(|own| own.to_lowercase() == lowercase) {
+            return spellings.remove(found);
         }
         // Several tables may spell a name differently. The column's own table takes precedence.
         let (qualifier, _) = plan.schema().qualified_field(place);

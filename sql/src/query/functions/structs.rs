@@ -130,7 +130,8 @@ pub(crate) fn position(fields: &Fields, wanted: Option<&ScalarValue>) -> Result<
             .filter(|place| *place < fields.len())
             .ok_or_else(|| refuse(format!("the STRUCT has no field at position {place}"))),
         Some(ScalarValue::Utf8(Some(name))) => {
-            let is_it = |field: &FieldRef| field.name().eq_ignore_ascii_case(name);
+            let lowercase = name.to_lowercase();
+            let is_it = |field: &FieldRef| field.name().to_lowercase() == lowercase;
             match (fields.iter().position(is_it), fields.iter().filter(|of| is_it(of)).count()) {
                 (Some(place), 1) => Ok(place),
                 (None, _) => Err(refuse(format!("the STRUCT has no field `{name}`"))),

@@ -132,7 +132,7 @@ pub(crate) fn is_zoned(from: &Type, to: &Type) -> bool {
 }
 
 /// Whether a timestamp string specifies a time zone.
-fn names_zone(text: &str) -> bool {
+pub(crate) fn names_zone(text: &str) -> bool {
     !stamps::split(text).1.is_empty()
 }
 

@@ -11,6 +11,7 @@ mod calls;
 mod empties;
 mod literals;
 mod outer;
+mod positions;
 
 use super::operands::{Known, common_type, convert};
 use super::{frames, intervals, multisets, nans, nulls, zeros, zones};
@@ -89,7 +90,7 @@ fn unite(node: LogicalPlan, zone: Option<&Zone>) -> Result<Transformed<LogicalPl
     let LogicalPlan::Union(Union { inputs, schema }) = node else {
         return Ok(Transformed::no(node));
     };
-    let inputs = empties::typed(&inputs)?;
+    let inputs = positions::typed(empties::typed(&inputs)?, zone)?;
     let mut wanted = Vec::with_capacity(schema.fields().len());
     for place in 0..schema.fields().len() {
         let column =

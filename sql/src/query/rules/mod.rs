@@ -12,6 +12,7 @@ pub(crate) mod conditions;
 pub(crate) mod constants;
 pub(crate) mod conversions;
 pub(crate) mod correlation;
+pub(crate) mod counts;
 mod dependencies;
 pub(crate) mod distant;
 mod distinct;

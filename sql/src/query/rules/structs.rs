@@ -6,6 +6,7 @@
 use super::conversions::Operands;
 use super::operands::{ARRAY, Known};
 use super::repeats::{Written, original};
+use super::unnest;
 use crate::query::functions::by_value::external;
 use crate::query::functions::nans::signed;
 use crate::query::functions::structs::{construct, field, is_constructor};
@@ -100,6 +101,9 @@ fn declared_names(plan: &LogicalPlan) -> Result<BTreeMap<String, String>> {
         }
         Ok(TreeNodeRecursion::Continue)
     })?;
+    for name in unnest::field_names(plan) {
+        names.entry(name.to_lowercase()).or_insert(name);
+    }
     Ok(names)
 }
 

@@ -98,6 +98,22 @@ fn elements(array: &Expr, table: &TableReference, name: String) -> Result<Vec<Ex
     fields.iter().enumerate().map(field).collect()
 }
 
+/// Returns the field names of the STRUCTs that a plan takes out of arrays, in their own spelling.
+pub(crate) fn field_names(plan: &LogicalPlan) -> Vec<String> {
+    let mut names = Vec::new();
+    let visited = plan.apply(|node| {
+        if let LogicalPlan::Unnest(unnest) = node
+            && let Ok(element) = unnest.schema.field_with_unqualified_name(ELEMENT)
+            && let DataType::Struct(fields) = element.data_type()
+        {
+            names.extend(fields.iter().map(|field| field.name().clone()));
+        }
+        Ok(TreeNodeRecursion::Continue)
+    });
+    debug_assert!(visited.is_ok(), "the visitor has no errors of its own");
+    names
+}
+
 fn column(name: &str) -> Expr {
     Expr::Column(Column::new_unqualified(name))
 }

@@ -6,7 +6,7 @@
 //! `AT TIME ZONE` have other types.
 
 use crate::query::functions::strings::concat;
-use crate::query::functions::zones::{Zone, is_zoned};
+use crate::query::functions::zones::{Zone, is_zoned, names_zone};
 use crate::query::functions::{casts, offsets};
 use crate::query::scan::convert::sql_type;
 use datafusion::arrow::array::timezone::Tz;
@@ -65,15 +65,22 @@ fn type_of(expr: &Expr, schema: &DFSchema) -> Option<Type> {
 }
 
 fn cast_in_zone(of: &Cast, schema: &DFSchema, zone: &Zone) -> Option<Expr> {
-    // The dialect writes TIMESTAMP parameters and literals as strings that end in `Z`, so they are
-    // in UTC.
-    if let Expr::Literal(ScalarValue::Utf8(Some(text)), _) = &*of.expr
-        && text.ends_with('Z')
-    {
-        return None;
-    }
     let (from, to) = (type_of(&of.expr, schema)?, sql_type(of.field.data_type())?);
-    is_zoned(&from, &to).then(|| zone.function(&to, false).call(vec![(*of.expr).clone()]))
+    let literal = match &*of.expr {
+        Expr::Literal(ScalarValue::Utf8(Some(text)), _) => Some(text),
+        _ => None,
+    };
+    let convert = |value: Expr, to: &Type| zone.function(to, false).call(vec![value]);
+    match (from, to) {
+        // `DATE(text)` is the date, in the default zone, at the time that the text names.
+        (Type::String(_), Type::Date) if literal.is_none_or(|text| names_zone(text)) => {
+            Some(convert(convert((*of.expr).clone(), &Type::Timestamp), &to))
+        }
+        // The dialect writes TIMESTAMP parameters and literals as strings that end in `Z`, so they
+        // are in UTC.
+        _ if literal.is_some_and(|text| text.ends_with('Z')) => None,
+        _ => is_zoned(&from, &to).then(|| convert((*of.expr).clone(), &to)),
+    }
 }
 
 fn call_in_zone(call: &ScalarFunction, schema: &DFSchema, zone: &Zone) -> Option<Expr> {
@@ -92,6 +99,13 @@ fn call_in_zone(call: &ScalarFunction, schema: &DFSchema, zone: &Zone) -> Option
         ("date_part", [part, of]) if is_time(of) => {
             let local = DataType::Timestamp(TimeUnit::Microsecond, Some(zone.name().into()));
             Some(call.func.call(vec![part.clone(), cast(of.clone(), local)]))
+        }
+        ("date_part", [part, of @ Expr::Literal(ScalarValue::Utf8(Some(text)), _)])
+            if names_zone(text) =>
+        {
+            let time = zone.function(&Type::Timestamp, false).call(vec![of.clone()]);
+            let call = ScalarFunction::new_udf(call.func.clone(), vec![part.clone(), time]);
+            call_in_zone(&call, schema, zone)
         }
         _ => None,
     }

@@ -9,14 +9,16 @@
 use super::exclude;
 use crate::parse::expression::name_of;
 use crate::query::dialect::arrays::quoted;
-use crate::query::dialect::columns::{Tables, has_values};
+use crate::query::dialect::columns::{Tables, excepted, has_values, kept};
 use crate::query::dialect::joins::{
     constraint_of, joins_of, name_of as alias_of, names_of, tables_of,
 };
+use crate::query::dialect::names::item_name;
 use crate::query::dialect::substitution::{Meanings, replace, replace_in_select};
 use sqlparser::ast::{
-    Expr, JoinConstraint, OrderBy, Select, SelectItem, SelectItemQualifiedWildcardKind,
-    TableAliasColumnDef, TableFactor,
+    Expr, Ident, Join, JoinConstraint, OrderBy, Select, SelectItem,
+    SelectItemQualifiedWildcardKind, TableAliasColumnDef, TableFactor, TableWithJoins,
+    ValueTableMode,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -48,6 +50,75 @@ pub(super) fn as_structs(select: &mut Select, order: &mut Option<OrderBy>, table
     if !meant.is_empty() {
         replace_in_select(select, order, &meant);
     }
+}
+
+/// Replaces the stars of a `SELECT AS STRUCT` with their columns if it reads a subquery, a view or a
+/// `WITH` query. The plan does not know how the names of such columns are spelled.
+pub(super) fn list_fields(select: &mut Select, tables: &Tables<'_>) {
+    use ValueTableMode::{AsStruct, DistinctAsStruct};
+    let is_query = |table: &TableFactor| match table {
+        TableFactor::Table { name, .. } => tables.defined(name).is_some(),
+        other => matches!(other, TableFactor::Derived { .. }),
+    };
+    if !matches!(select.value_table_mode, Some(AsStruct | DistinctAsStruct))
+        || !tables_of(&select.from).into_iter().any(is_query)
+    {
+        return;
+    }
+    let items = select.projection.iter().map(|item| listed(item, &select.from, tables));
+    let Some(items) = items.collect::<Option<Vec<Vec<SelectItem>>>>() else { return };
+    let items = items.concat();
+    let names = items.iter().filter_map(item_name).map(|name| name.to_lowercase());
+    if names.collect::<BTreeSet<String>>().len() == items.len() {
+        select.projection = items;
+    }
+}
+
+/// Returns the columns of a star, or `None` if only the planner can find them. Any other item is
+/// returned unchanged.
+fn listed(
+    item: &SelectItem,
+    from: &[TableWithJoins],
+    tables: &Tables<'_>,
+) -> Option<Vec<SelectItem>> {
+    use SelectItemQualifiedWildcardKind::ObjectName as Name;
+    let has_keys = |join: &Join| {
+        !matches!(
+            constraint_of(&join.join_operator),
+            Some(JoinConstraint::On(_) | JoinConstraint::None)
+        )
+    };
+    let mut sources = tables_of(from);
+    let is_alone = sources.len() == 1;
+    let options = match item {
+        SelectItem::Wildcard(_) if joins_of(from).into_iter().any(has_keys) => return None,
+        SelectItem::Wildcard(options) => options,
+        SelectItem::QualifiedWildcard(Name(name), options) => {
+            sources.retain(|table| alias_of(table) == Some(name_of(name).to_lowercase()));
+            options
+        }
+        other => return Some(vec![other.clone()]),
+    };
+    let (mut items, mut count) = (Vec::new(), 0);
+    for table in sources {
+        if matches!(table, TableFactor::Derived { subquery, .. } if has_values(subquery)) {
+            return None;
+        }
+        let columns = tables.of_table(table).filter(|names| !names.contains(&String::new()))?;
+        count += columns.len();
+        for name in kept(columns, options)? {
+            let column = quoted(&name.to_lowercase());
+            let expr = if is_alone {
+                Expr::Identifier(column)
+            } else {
+                Expr::CompoundIdentifier(vec![quoted(&alias_of(table)?), column])
+            };
+            items.push(SelectItem::ExprWithAlias { expr, alias: Ident::new(name) });
+        }
+    }
+    // The planner reports an unknown name in `EXCEPT`.
+    let is_valid = !items.is_empty() && items.len() + excepted(options).count() == count;
+    (is_valid && options.opt_replace.is_none()).then_some(items)
 }
 
 /// Qualifies the name of an array's element if a table has a column of that name. The element takes
