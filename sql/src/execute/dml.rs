@@ -5,6 +5,7 @@
 mod aggregates;
 mod conflict;
 mod numbers;
+mod size;
 pub(super) mod subqueries;
 
 use super::locate::name_column;
@@ -27,6 +28,7 @@ use crate::query::scan::batch::name_in_queries;
 use conflict::Resolution;
 use proto::KeyRange;
 use proto::request::LockMode;
+use size::Written;
 use sqlparser::ast::{
     Expr, Ident, Query, Select, SelectItem, SetExpr, TableFactor, TableWithJoins, visit_expressions,
 };
@@ -35,10 +37,14 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 use tables::catalog::{Access, Catalog, Column, Path, Table};
 use tables::lease::Schema;
-use tables::write::Writer;
+use tables::write::{InsertKind, Writer};
 use tables::{ErrorKind, Field, Result, SqlError};
 use tables::{Row, Value};
 use txn::client::ReadWrite;
+
+/// The number of rows that are handed to the row writer at a time. Defaults, generated columns and
+/// copies enlarge them, and the writer can check the limit of a commit only after that.
+const WRITE_ROWS: usize = 1_024;
 
 /// Runs an `INSERT`, `UPDATE` or `DELETE` statement inside a transaction.
 pub(crate) struct Change<'c> {
@@ -68,7 +74,7 @@ impl Change<'_> {
     /// `THEN RETURN` rows. Also runs queries that call `GET_NEXT_SEQUENCE_VALUE`.
     pub(crate) async fn run(&self, prepared: &Prepared) -> Result<ResultSet> {
         if let Statement::Query(query) = prepared.statement() {
-            return Box::pin(self.numbered(query, LockMode::Shared)).await;
+            return Box::pin(self.numbered(query, LockMode::Shared, Written::default())).await;
         }
         let zone = Zone::of(self.catalog)?;
         let statement = zones::in_zone(prepared.statement(), zone.as_ref())?;
@@ -133,15 +139,15 @@ impl Change<'_> {
         Writer::new(self.txn, self.catalog).with(self.schema)
     }
 
-    /// Runs a query in the transaction and returns all its rows.
-    async fn query(&self, query: &Query, mode: LockMode) -> Result<Vec<Row>> {
+    /// Runs a query in the transaction and returns all its rows. `written` counts them.
+    async fn query(&self, query: &Query, mode: LockMode, mut written: Written) -> Result<Vec<Row>> {
         if sequences::is_called_by(query) {
-            return Box::pin(self.numbered(query, mode)).await?.collect().await;
+            return Box::pin(self.numbered(query, mode, written)).await?.collect().await;
         }
         let reader = Reader::ReadWrite(self.txn.clone(), mode);
         let planned =
             self.engine.plan_within(self.catalog, &reader, query, self.params, self.within).await?;
-        ResultSet::of_query(Tag::Select, planned.columns.clone(), planned.stream()?).collect().await
+        planned.collect(|row| written.add(row)).await
     }
 
     async fn insert(&self, insert: &Insert, conflict: Option<&OnConflict>) -> Result<ResultSet> {
@@ -167,7 +173,13 @@ impl Change<'_> {
         }
         let (columns, rows) = match &insert.source {
             InsertSource::Query(query) => {
-                let rows = self.query(query, LockMode::Shared).await?;
+                // The other kinds of `INSERT` skip rows, or write several rows to one key.
+                let written = if insert.kind == InsertKind::Insert && conflict.is_none() {
+                    Written::of(table, columns.iter().copied().enumerate())
+                } else {
+                    Written::default()
+                };
+                let rows = self.query(query, LockMode::Shared, written).await?;
                 if let Some(row) = rows.first()
                     && row.len() != columns.len()
                 {
@@ -185,7 +197,13 @@ impl Change<'_> {
         };
         let (inserted, updated) = match &resolution {
             Some(resolution) => resolution.write(self, &mut writer, table, &columns, rows).await?,
-            None => (writer.insert(table, &columns, rows, insert.kind).await?, 0),
+            None => {
+                let mut inserted = 0;
+                for rows in in_parts(rows) {
+                    inserted += writer.insert(table, &columns, rows, insert.kind).await?;
+                }
+                (inserted, 0)
+            }
         };
         let (written, updates) = (writer.take_written(), writer.take_updates());
         writer.finish().await?;
@@ -251,7 +269,7 @@ impl Change<'_> {
         let mut query = template("SELECT 1")?;
         let values = expressions.iter().map(|expr| &**expr).enumerate();
         select_of(&mut query)?.projection = values.map(aliased).collect();
-        let mut rows = self.query(&query, LockMode::Shared).await?;
+        let mut rows = self.query(&query, LockMode::Shared, Written::default()).await?;
         rows.pop().ok_or_else(|| SqlError::internal("a row of values was not returned"))
     }
 
@@ -281,34 +299,48 @@ impl Change<'_> {
         let set = set.enumerate().map(|(place, expr)| aliased((place, &*expr)));
         select_of(&mut query)?.projection.extend(set);
         let width = table.columns().len();
-        let rows = self.query(&query, LockMode::Exclusive).await?;
+        let kept = (0..width).filter(|place| !places.contains(place) && !reset.contains(place));
+        let stored = kept.map(|place| (place, place)).chain((width..).zip(places.iter().copied()));
+        let written = Written::of(table, stored);
+        let rows = self.query(&query, LockMode::Exclusive, written).await?;
         let count = rows.len() as u64;
         let mut writer = self.writer();
         if returned.is_some() {
             writer.record();
         }
-        let (mut old, mut set) = (Vec::with_capacity(rows.len()), Vec::with_capacity(rows.len()));
-        for mut before in rows {
-            set.push(before.split_off(width));
-            old.push(before);
+        for rows in in_parts(rows) {
+            self.replace(&mut writer, table, &places, &reset, rows).await?;
         }
-        let mut new = old.clone();
-        for (after, set) in new.iter_mut().zip(self.fitted(table, &places, set)?) {
-            for (place, value) in places.iter().zip(set) {
-                after[*place] = value;
-            }
-        }
-        if !reset.is_empty() {
-            writer.reset(table, &reset, &mut new).await?;
-            places.extend(&reset);
-        }
-        writer.replace(table, &places, old.into_iter().zip(new).collect())?;
         let written = writer.take_written();
         writer.finish().await?;
         match returned {
             Some(returned) => returned.result(self, Tag::Update, written).await,
             None => Ok(ResultSet::changed(Tag::Update, count)),
         }
+    }
+
+    /// Writes rows of an `UPDATE`. Each row has its old values, followed by the new values for the
+    /// columns in `set`. The columns in `reset` get their defaults.
+    async fn replace(
+        &self,
+        writer: &mut Writer<'_>,
+        table: &Arc<Table>,
+        set: &[usize],
+        reset: &[usize],
+        mut old: Vec<Row>,
+    ) -> Result<()> {
+        let width = table.columns().len();
+        let values = old.iter_mut().map(|row| row.split_off(width)).collect();
+        let mut new = old.clone();
+        for (after, values) in new.iter_mut().zip(self.fitted(table, set, values)?) {
+            for (place, value) in set.iter().zip(values) {
+                after[*place] = value;
+            }
+        }
+        if !reset.is_empty() {
+            writer.reset(table, reset, &mut new).await?;
+        }
+        writer.replace(table, &[set, reset].concat(), old.into_iter().zip(new).collect())
     }
 
     async fn delete(&self, delete: &Delete) -> Result<ResultSet> {
@@ -330,21 +362,22 @@ impl Change<'_> {
         let column =
             |place: &usize| SelectItem::UnnamedExpr(qualified(source, &table.columns()[*place]));
         select_of(&mut query)?.projection = needed.iter().map(column).collect();
-        let mut rows = Vec::new();
-        for values in self.query(&query, LockMode::Exclusive).await? {
-            let mut row = vec![Value::Null; width];
-            for (place, value) in needed.iter().zip(values) {
-                row[*place] = value;
-            }
-            rows.push(row);
-        }
-        // Subqueries in `THEN RETURN` must run before the rows are deleted.
+        let pairs = needed.iter().copied().enumerate();
+        let key = pairs.filter(|(_, column)| table.key_places()[*column].is_some());
+        let written = Written::of(table, key);
+        let rows = self.query(&query, LockMode::Exclusive, written).await?;
+        // Subqueries in `THEN RETURN` must run before the rows are deleted. With that clause, the
+        // rows have all columns.
         let result = match returned {
             Some(returned) => Some(returned.result(self, Tag::Delete, rows.clone()).await?),
             None => None,
         };
         let mut writer = self.writer();
-        let count = writer.delete_found(table, rows).await?;
+        let mut count = 0;
+        for rows in in_parts(rows) {
+            let rows = rows.into_iter().map(|values| widened(values, &needed, width)).collect();
+            count += writer.delete_found(table, rows).await?;
+        }
         writer.finish().await?;
         Ok(result.unwrap_or_else(|| ResultSet::changed(Tag::Delete, count)))
     }
@@ -377,6 +410,23 @@ impl Change<'_> {
         let reader = Reader::ReadWrite(self.txn.clone(), LockMode::Shared);
         self.engine.plan(self.catalog, &reader, &query, self.params).await.map(drop)
     }
+}
+
+/// Splits rows into parts of [`WRITE_ROWS`]. There is always a first part, because the writer checks
+/// privileges even without rows.
+fn in_parts(rows: Vec<Row>) -> impl Iterator<Item = Vec<Row>> {
+    let count = rows.len().div_ceil(WRITE_ROWS).max(1);
+    let mut rest = rows.into_iter();
+    (0..count).map(move |_| rest.by_ref().take(WRITE_ROWS).collect())
+}
+
+/// Returns a row of `width` columns that has `values` in `columns`, and NULL elsewhere.
+fn widened(values: Row, columns: &[usize], width: usize) -> Row {
+    let mut row = vec![Value::Null; width];
+    for (place, value) in columns.iter().zip(values) {
+        row[*place] = value;
+    }
+    row
 }
 
 /// Builds a `SELECT` with a `WHERE` clause that returns every column in the table.

@@ -1,6 +1,7 @@
 //! DataFusion, configured once for all databases of a universe. Each query gets the tables of one
 //! catalog and one reader.
 
+mod collecting;
 mod each_row;
 pub(crate) mod memory;
 mod optimising;

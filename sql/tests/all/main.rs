@@ -10,6 +10,7 @@ mod batches;
 mod changes;
 mod coercions;
 mod columns;
+mod commits;
 mod conflicts;
 mod constraints;
 mod correlated;

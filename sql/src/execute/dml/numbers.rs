@@ -1,6 +1,7 @@
 //! Runs queries that call `GET_NEXT_SEQUENCE_VALUE`. Their plans are not cached.
 
 use super::Change;
+use super::size::Written;
 use crate::parse::sequence::NEXT_VALUE;
 use crate::query::dialect::{columns::unnamed, sequences};
 use crate::query::result::{ResultSet, RowStream, Tag};
@@ -11,7 +12,12 @@ use tables::{Result, SqlError, Value};
 
 impl Change<'_> {
     /// Runs a query. Each call to `GET_NEXT_SEQUENCE_VALUE` returns a new number for each row.
-    pub(super) async fn numbered(&self, query: &Query, mode: LockMode) -> Result<ResultSet> {
+    pub(super) async fn numbered(
+        &self,
+        query: &Query,
+        mode: LockMode,
+        mut written: Written,
+    ) -> Result<ResultSet> {
         if self.catalog.rights.is_some() {
             let what = format!("{NEXT_VALUE} is not supported in a session with a role");
             return Err(SqlError::unsupported(what).with_hint("use it as the DEFAULT of a column"));
@@ -27,8 +33,7 @@ impl Change<'_> {
             .plan_within(self.catalog, &reader, &numbered.query, self.params, self.within)
             .await?;
         let columns = planned.columns.clone();
-        let result = ResultSet::of_query(Tag::Select, columns.clone(), planned.stream()?);
-        let mut rows = result.collect().await?;
+        let mut rows = planned.collect(|row| written.add(row)).await?;
         for (place, sequence) in &numbered.columns {
             let numbers = self.numbers(sequence, rows.len()).await?;
             for (row, number) in rows.iter_mut().zip(numbers) {
