@@ -55,6 +55,8 @@ mod driver;
 mod effects;
 pub mod executor;
 pub mod faults;
+#[cfg(test)]
+mod horizon_tests;
 pub mod lab;
 #[cfg(test)]
 mod leader_tests;

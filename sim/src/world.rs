@@ -587,13 +587,14 @@ impl World {
         self.schedule(MAP_EVERY_NS, Action::Map);
     }
 
-    /// R5: removes old versions on a node. As in production, the limit is the horizon that the
+    /// R5, R10: removes old versions on a node. As in production, the limit is the horizon that the
     /// server reported at the previous collection.
     fn collect(&mut self, node: NodeId) {
         let every_ns = self.options.retention_ms * 1_000_000 / COLLECTIONS;
         let this = self.node(node);
         let Some(server) = this.server.as_ref().filter(|_| every_ns > 0) else { return };
-        if let Some(needed_from) = std::mem::replace(&mut this.needed_from, server.horizon()) {
+        let reported = server.horizons().of_disk();
+        if let Some(needed_from) = std::mem::replace(&mut this.needed_from, reported) {
             this.engine.keep_history_from(needed_from).expect("memory writes");
         }
         let life = this.life;

@@ -1,11 +1,15 @@
 //! One replica of one group: a Paxos replica, a transaction manager, and the tablet that they
 //! update.
 
+mod collect;
 mod leadership;
 mod safe_time;
 mod unreadable;
 #[cfg(test)]
 mod unreadable_tests;
+
+#[doc(hidden)]
+pub use collect::collect_request;
 
 use crate::levels::Levels;
 use crate::meta;
@@ -261,6 +265,7 @@ impl Group {
             return out.reply.push(Answer { id, result: Err(error), lease_end: None });
         }
         let mut fx = Effects::default();
+        fx.propose.extend(self.collection_for(now, &body));
         self.manager.request(now, id, (ballot, deadline), body, &mut fx);
         self.carry_out(fx, out, mine);
     }

@@ -47,6 +47,8 @@ pub mod snapshot;
 pub mod storage;
 mod wakes;
 
+#[doc(hidden)]
+pub use group::collect_request;
 pub use levels::Levels;
 pub use meta::{found, hosted};
 pub use server::{Answer, Beat, BeatTaken, Event, Message, Output, Persist, Places, Server};

@@ -2,10 +2,13 @@
 //! the disk has synced.
 
 mod answer;
+mod horizon;
 mod relay;
 mod retire;
 
 pub use answer::Answer;
+#[doc(hidden)]
+pub use horizon::Horizons;
 
 use crate::beats::{Beats, Outcome};
 use crate::group::{Group, GroupOutput};
@@ -357,22 +360,6 @@ impl Server {
     /// on the clock (T5, L1, L2).
     pub fn clock_mended(&mut self) {
         self.clock_mended = true;
-    }
-
-    /// The oldest timestamp that reads of this server's groups may need. Older versions may be
-    /// collected, because no new read of them can start (R5). `None` if no group needs old
-    /// versions.
-    ///
-    /// Groups without a known leader are ignored. Their horizon does not advance, so they would
-    /// prevent the collection of old versions in all other groups. Snapshots pinned by clients are
-    /// still safe: every group that holds keys knows about all of them, so one group with a leader
-    /// preserves the pinned versions for all groups. If a group needs older versions later, the
-    /// engine reports that they are gone.
-    pub fn horizon(&self) -> Option<Timestamp> {
-        let is_led = |group: &Group| group.replica().leader_hint().is_some();
-        let here = self.groups.values();
-        let here = here.filter(|group| !group.replica().is_removed() && is_led(group));
-        here.filter_map(|group| group.manager().needed_from()).min()
     }
 
     /// Sets the group locations, so that local groups can send messages to groups that have no

@@ -1,71 +1,172 @@
-//! The thread that frees disk space. It removes rows that no group holds any more, and old
-//! versions. No other thread waits for it.
+//! The thread that frees disk space. It removes rows that no group holds any more, raises the
+//! engine's horizon (R5, R10), and compacts deleted rows (R11). No other thread waits for it.
+//!
+//! All work is done in short steps. Between two steps the thread can stop, or accept a request to
+//! compact the whole disk.
 
 use super::node::Shared;
 use super::shard::ShardEvent;
 use super::{fatal, spawn};
+use crate::server::Horizons;
 use crate::storage::Engine;
-use crossbeam::channel::{self, Receiver, RecvTimeoutError};
+use crossbeam::channel::{self, Receiver, RecvTimeoutError, Sender};
+use proto::Error;
 use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
-use truetime::Timestamp;
+use tokio::sync::oneshot;
 
 /// How often the horizon is raised. Versions that are visible only below the horizon may then be
 /// removed (R5). A read that has already begun has one interval to finish.
-const COLLECT_EVERY: Duration = Duration::from_secs(60);
+pub(super) const COLLECT_EVERY: Duration = Duration::from_secs(60);
 
-/// Pause between rounds of row removal, so that other work can use the disk. If there are no rows
-/// to remove, the thread checks again after `LOOK_EVERY`.
-const SWEEP_EVERY: Duration = Duration::from_millis(20);
+/// Pause between two steps, so that other work can use the disk. If there is nothing to do, the
+/// thread checks again after `LOOK_EVERY`.
+const STEP_EVERY: Duration = Duration::from_millis(20);
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 
-/// Starts the thread that frees disk space. It runs until the sender of `end` is dropped.
+/// How long to wait for the shards. A shard without a clock bound answers too.
+const SHARDS_WAIT: Duration = Duration::from_secs(10);
+
+/// A request to compact the whole disk. The reply has the disk's size before and after, in bytes.
+pub(super) type Compact = oneshot::Sender<Result<(u64, u64), Error>>;
+
+/// A requested compaction in progress.
+struct Compaction {
+    reply: Compact,
+    bytes_before: u64,
+    /// The position for [`Engine::compact_from`].
+    from: Vec<u8>,
+}
+
+struct Housekeeper<'a> {
+    shared: &'a Shared,
+    engine: &'a dyn Engine,
+    /// What the shards reported in the previous round.
+    reported: Horizons,
+    compaction: Option<Compaction>,
+}
+
+/// Starts the thread that frees disk space. It runs until the sender of `requests` is dropped.
 pub(super) fn start(
     shared: Arc<Shared>,
     engine: Arc<dyn Engine>,
-    end: Receiver<()>,
+    requests: Receiver<Compact>,
+    collect_every: Duration,
 ) -> JoinHandle<()> {
     let name = format!("{}-house", shared.node);
-    spawn(name, move || run(&shared, engine.as_ref(), &end))
+    spawn(name, move || {
+        let (shared, engine) = (shared.as_ref(), engine.as_ref());
+        let reported = Horizons::default();
+        Housekeeper { shared, engine, reported, compaction: None }.run(&requests, collect_every);
+    })
 }
 
-fn run(shared: &Shared, engine: &dyn Engine, end: &Receiver<()>) {
-    let mut collected = Instant::now();
-    let mut horizons = ask(shared);
-    let mut pause = LOOK_EVERY;
-    while end.recv_timeout(pause) == Err(RecvTimeoutError::Timeout) {
-        match engine.sweep() {
-            Ok(more) => pause = if more { SWEEP_EVERY } else { LOOK_EVERY },
-            Err(error) => fatal("removing rows of moved ranges", &error),
-        }
-        if collected.elapsed() >= COLLECT_EVERY {
-            collect(shared, engine, &mut horizons);
-            collected = Instant::now();
+impl Housekeeper<'_> {
+    fn run(&mut self, requests: &Receiver<Compact>, collect_every: Duration) {
+        let idle_pause = LOOK_EVERY.min(collect_every);
+        let mut collected = Instant::now();
+        let mut pause = idle_pause;
+        loop {
+            match requests.recv_timeout(pause) {
+                Ok(reply) => self.begin_compaction(reply),
+                Err(RecvTimeoutError::Timeout) => {}
+                Err(RecvTimeoutError::Disconnected) => return,
+            }
+            if collected.elapsed() >= collect_every {
+                self.collect();
+                collected = Instant::now();
+            }
+            pause = if self.step() { STEP_EVERY } else { idle_pause };
         }
     }
-}
 
-/// Asks each shard for its horizon. The thread does not wait for the replies, but reads them at the
-/// next collection.
-fn ask(shared: &Shared) -> Receiver<Timestamp> {
-    let (answer, answers) = channel::bounded(shared.inboxes.len());
-    for inbox in &shared.inboxes {
-        let _ = inbox.send(ShardEvent::Horizon(answer.clone())); // fails during shutdown
+    /// Does one step of the pending work. Returns whether more may be left.
+    fn step(&mut self) -> bool {
+        let sweeps = self.engine.sweep();
+        let sweeps = sweeps.unwrap_or_else(|error| fatal("removing rows of moved ranges", &error));
+        // A compaction ends if its caller has left.
+        self.compaction.take_if(|compaction| compaction.reply.is_closed());
+        // A requested compaction follows the sweep, so that it frees the swept rows too.
+        if let Some(compaction) = self.compaction.take_if(|_| !sweeps) {
+            self.continue_compaction(compaction);
+            return true;
+        }
+        // A failed compaction loses nothing. If the disk is unusable, the next write fails too.
+        let reclaims = self.engine.reclaim().unwrap_or_else(|error| {
+            tracing::warn!(%error, "cannot free the space of deleted rows");
+            false
+        });
+        sweeps || reclaims
     }
-    answers
-}
 
-/// Raises the engine's horizon to the lowest value that the shards reported in the previous round
-/// (R5). Since then, the shards have refused reads below that value, so no read in progress needs
-/// the removed versions.
-fn collect(shared: &Shared, engine: &dyn Engine, horizons: &mut Receiver<Timestamp>) {
-    let asked = std::mem::replace(horizons, ask(shared));
-    let wanted: Vec<Timestamp> = asked.try_iter().collect();
-    let horizon = wanted.iter().min().filter(|_| wanted.len() == shared.inboxes.len());
-    if let Some(horizon) = horizon.filter(|horizon| **horizon < Timestamp::MAX)
-        && let Err(error) = engine.keep_history_from(*horizon)
-    {
-        fatal("collecting old versions", &error);
+    /// Raises the engine's horizon to what the shards reported in the previous round (R5). Since
+    /// then, the shards have refused reads below that value, so no read in progress needs the
+    /// removed versions.
+    fn collect(&mut self) {
+        let Some(horizons) = self.horizons() else { return };
+        let previous = std::mem::replace(&mut self.reported, horizons);
+        self.raise(previous);
+        if let Err(error) = self.engine.note_deletions(horizons.newest_write()) {
+            fatal("flushing deletions", &error);
+        }
+    }
+
+    fn raise(&self, horizons: Horizons) {
+        if let Some(horizon) = horizons.of_disk()
+            && let Err(error) = self.engine.keep_history_from(horizon)
+        {
+            fatal("collecting old versions", &error);
+        }
+    }
+
+    /// Accepts a request. The horizon rises at once: a read in progress below it fails as too old,
+    /// as it would when its group checks the result.
+    fn begin_compaction(&mut self, reply: Compact) {
+        let node = self.shared.node;
+        let refusal = if self.compaction.as_ref().is_some_and(|other| !other.reply.is_closed()) {
+            Error::FailedPrecondition(format!("{node} is already compacting its disk"))
+        } else if let Some(horizons) = self.horizons() {
+            let bytes_before = self.engine.stats().disk_bytes;
+            self.raise(horizons);
+            self.compaction = Some(Compaction { reply, bytes_before, from: Vec::new() });
+            return;
+        } else {
+            Error::ResourceExhausted(format!("{node} is too busy to compact its disk; try again"))
+        };
+        let _ = reply.send(Err(refusal)); // fails if the caller has left
+    }
+
+    fn continue_compaction(&mut self, compaction: Compaction) {
+        let result = match self.engine.compact_from(&compaction.from) {
+            Ok(Some(from)) => {
+                self.compaction = Some(Compaction { from, ..compaction });
+                return;
+            }
+            Ok(None) => {
+                // A shard's cursor keeps the replaced files on disk.
+                self.ask(ShardEvent::DropCursor);
+                Ok((compaction.bytes_before, self.engine.stats().disk_bytes))
+            }
+            Err(error) => Err(Error::FailedPrecondition(error.to_string())),
+        };
+        let _ = compaction.reply.send(result); // fails if the caller has left
+    }
+
+    /// The horizons of all groups of the node, or `None` if a shard does not answer.
+    fn horizons(&self) -> Option<Horizons> {
+        self.ask(ShardEvent::Horizons)?.into_iter().reduce(Horizons::and)
+    }
+
+    /// Sends a question to every shard. Returns `None` if a shard does not answer.
+    fn ask<T>(&self, question: impl Fn(Sender<T>) -> ShardEvent) -> Option<Vec<T>> {
+        let inboxes = &self.shared.inboxes;
+        let (answer, answers) = channel::bounded(inboxes.len());
+        for inbox in inboxes {
+            inbox.send(question(answer.clone())).ok()?; // fails during shutdown
+        }
+        drop(answer); // a shard that stops then ends the wait
+        let deadline = Instant::now() + SHARDS_WAIT;
+        inboxes.iter().map(|_| answers.recv_deadline(deadline).ok()).collect()
     }
 }

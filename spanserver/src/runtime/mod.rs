@@ -25,6 +25,8 @@ mod node;
 mod polling;
 mod reader;
 mod shard;
+#[cfg(test)]
+mod space_tests;
 mod version_writer;
 
 pub use in_process::{InProcess, TokioClock};

@@ -137,8 +137,8 @@ pub struct Node {
     log: Sender<log_writer::Job>,
     reads: Sender<reader::Job>,
     versions: Sender<version_writer::Job>,
-    /// The housekeeper stops when this value is dropped.
-    house: Mutex<Option<Sender<()>>>,
+    /// Requests to the housekeeper. It stops when this value is dropped.
+    house: Mutex<Option<Sender<housekeeper::Compact>>>,
 }
 
 impl Node {
@@ -147,6 +147,14 @@ impl Node {
     /// # Errors
     /// I/O errors and corruption during recovery.
     pub fn start(config: NodeConfig) -> Result<Node, StorageError> {
+        Node::start_with(config, housekeeper::COLLECT_EVERY)
+    }
+
+    /// Like [`start`](Self::start), with the interval at which the engine's horizon is raised.
+    pub(super) fn start_with(
+        config: NodeConfig,
+        collect_every: Duration,
+    ) -> Result<Node, StorageError> {
         let NodeConfig { node, groups, settings, engine, clock, shards, readers } = config;
         let shards = shards.max(1);
         let (inboxes, queues): (Vec<_>, Vec<_>) = (0..shards).map(|_| channel::unbounded()).unzip();
@@ -163,11 +171,11 @@ impl Node {
             overrun: AtomicU64::new(0),
             outbound: RwLock::new(None),
         });
-        let (house, end) = channel::bounded(0);
+        let (house, compactions) = channel::bounded(1);
         let mut threads = vec![
             log_writer::start(shared.clone(), engine.clone(), log_jobs),
             version_writer::start(shared.clone(), engine.clone(), version_jobs),
-            housekeeper::start(shared.clone(), engine.clone(), end),
+            housekeeper::start(shared.clone(), engine.clone(), compactions, collect_every),
         ];
         threads.extend(
             (0..readers.max(1))
@@ -254,6 +262,23 @@ impl Node {
     pub fn range_bytes(&self, group: GroupId, range: &KeyRange) -> u64 {
         let engine = self.engine.lock().clone();
         engine.map_or(0, |engine| engine.range_bytes(group, range))
+    }
+
+    /// Compacts the whole disk, which removes all versions that the groups' horizons have passed.
+    /// Returns the disk's size before and after, in bytes. Dropping the future ends the work.
+    ///
+    /// # Errors
+    /// The node is stopping or already compacting, or the compaction fails.
+    #[doc(hidden)]
+    pub async fn compact(&self) -> Result<(u64, u64), Error> {
+        let (reply, replied) = oneshot::channel();
+        if let Some(house) = self.house.lock().as_ref() {
+            let _ = house.try_send(reply); // a failure drops `reply`
+        }
+        replied.await.unwrap_or_else(|_| {
+            let node = self.id();
+            Err(Error::FailedPrecondition(format!("{node} is stopping or already compacting")))
+        })
     }
 
     /// Calls `look` on each shard's `Server`, between steps. Shards that are stopping are omitted

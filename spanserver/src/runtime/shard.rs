@@ -4,7 +4,7 @@ use super::in_process::unavailable;
 use super::node::Shared;
 use super::polling::Polling;
 use super::{GROUPS_MAX, Responder, fatal, log_writer, reader, spawn, version_writer};
-use crate::server::{Answer, LONG_BYTES, Output};
+use crate::server::{Answer, Horizons, LONG_BYTES, Output};
 use crate::storage::{Durability, Engine, PointReads, WriteOp};
 use crate::{Event, Pins, Places, Server, Settings};
 use crossbeam::channel::{Receiver, RecvTimeoutError, Sender};
@@ -45,8 +45,10 @@ pub(super) enum ShardEvent {
     FolderNames(u32),
     /// The universe level, up to which data may be written (E2).
     MayWrite(u32),
-    /// Asks for the oldest timestamp that reads may need.
-    Horizon(Sender<Timestamp>),
+    /// Asks for the horizons of the groups.
+    Horizons(Sender<Horizons>),
+    /// Drops the cached cursor, then replies.
+    DropCursor(Sender<()>),
     /// Creates a replica of a new group with this node as a founding member.
     Found {
         group: GroupId,
@@ -217,9 +219,12 @@ impl Shard<'_> {
                 ShardEvent::FolderNames(level) => self.server.folder_names(level),
                 ShardEvent::MayWrite(level) => self.server.may_write(level),
                 ShardEvent::Found { group, voters } => self.found(group, &voters),
-                ShardEvent::Horizon(asked) => {
-                    let horizon = self.server.horizon();
-                    let _ = asked.send(horizon.unwrap_or(Timestamp::MAX)); // fails while stopping
+                ShardEvent::Horizons(asked) => {
+                    let _ = asked.send(self.server.horizons()); // fails while stopping
+                }
+                ShardEvent::DropCursor(asked) => {
+                    self.points.rest();
+                    let _ = asked.send(()); // fails while stopping
                 }
                 ShardEvent::Inspect(look) => look(&self.server),
                 ShardEvent::Written => admitted.extend(self.catch_up()),

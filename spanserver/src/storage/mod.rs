@@ -399,6 +399,41 @@ pub trait Engine: Send + Sync {
         Ok(false)
     }
 
+    /// Notes the deletions that were written so far, for [`reclaim`](Self::reclaim). None of them
+    /// should be newer than `newest_write`. Call this about once a minute.
+    ///
+    /// The defaults of this and the next two methods suit an engine that frees space when its
+    /// horizon rises.
+    ///
+    /// # Errors
+    /// I/O errors.
+    #[doc(hidden)]
+    fn note_deletions(&self, newest_write: Timestamp) -> Result<(), StorageError> {
+        let _ = newest_write;
+        Ok(())
+    }
+
+    /// Frees the space of some noted deletions that the horizon has passed (R11). Returns whether
+    /// more may be left.
+    ///
+    /// # Errors
+    /// I/O errors and corruption.
+    #[doc(hidden)]
+    fn reclaim(&self) -> Result<bool, StorageError> {
+        Ok(false)
+    }
+
+    /// Frees all unused space in one part of the disk. `from` is empty for the first part. Returns
+    /// `from` for the next part, or `None` after the last.
+    ///
+    /// # Errors
+    /// I/O errors and corruption.
+    #[doc(hidden)]
+    fn compact_from(&self, from: &[u8]) -> Result<Option<Vec<u8>>, StorageError> {
+        let _ = from;
+        Ok(None)
+    }
+
     /// The current horizon.
     fn horizon(&self) -> Timestamp;
 

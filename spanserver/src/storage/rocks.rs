@@ -54,6 +54,7 @@ mod parts;
 mod pin;
 mod points;
 mod size;
+mod space;
 mod tablets;
 mod torn_tail;
 mod versions;
@@ -65,6 +66,7 @@ use self::log_starts::LogStarts;
 use self::parts::Part;
 use self::pin::{PinCount, View};
 use self::points::Points;
+use self::space::Space;
 use self::tablets::Tablets;
 use super::cut;
 use super::folder::create_folder;
@@ -131,6 +133,7 @@ pub struct Rocks {
     log_starts: Mutex<LogStarts>,
     tablets: RwLock<Tablets>,
     garbage: Mutex<Garbage>,
+    space: Mutex<Space>,
     horizon: AtomicU64,
     /// The last horizon passed to RocksDB.
     raising: Mutex<Timestamp>,
@@ -173,6 +176,7 @@ impl Rocks {
         let tablets = forget_stages(&db)?;
         Ok(Rocks {
             garbage: Mutex::new(Garbage::find(&db, &tablets)?),
+            space: Mutex::default(),
             tablets: RwLock::new(tablets),
             log_starts: Mutex::new(log_starts),
             db: Arc::new(db),
@@ -456,6 +460,20 @@ impl Engine for Rocks {
         Ok(())
     }
 
+    fn note_deletions(&self, newest_write: Timestamp) -> Result<(), StorageError> {
+        self.space.lock().note(&self.db, newest_write)
+    }
+
+    fn reclaim(&self) -> Result<bool, StorageError> {
+        // Compaction follows RocksDB's horizon, which lags while a view is pinned.
+        let horizon = *self.raising.lock();
+        self.space.lock().step(&self.db, horizon)
+    }
+
+    fn compact_from(&self, from: &[u8]) -> Result<Option<Vec<u8>>, StorageError> {
+        self.space.lock().compact_from(&self.db, from)
+    }
+
     fn horizon(&self) -> Timestamp {
         Timestamp::from_micros(self.horizon.load(Ordering::Acquire))
     }
@@ -592,5 +610,7 @@ mod damage_tests;
 mod heal_tests;
 #[cfg(test)]
 mod range_tests;
+#[cfg(test)]
+mod space_tests;
 #[cfg(test)]
 mod tests;
