@@ -325,6 +325,16 @@ impl Universe {
         }
     }
 
+    /// Compacts the disk of one server, and returns its size before and after, in bytes.
+    ///
+    /// # Errors
+    /// The server does not exist or is already compacting, or the compaction fails.
+    #[doc(hidden)]
+    pub async fn compact_disk(&self, node: NodeId) -> Result<(u64, u64), proto::Error> {
+        let unknown = || proto::Error::InvalidArgument(format!("unknown node {node}"));
+        self.nodes.iter().find(|each| each.id() == node).ok_or_else(unknown)?.compact().await
+    }
+
     /// Returns the universe's identity, as recorded in its folder.
     pub fn id(&self) -> &str {
         &self.description.id

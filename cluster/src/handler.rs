@@ -140,6 +140,11 @@ impl Handler for Service {
         }
     }
 
+    async fn compact(&self) -> Result<(u64, u64), Error> {
+        tracing::info!("compacting the disk on request");
+        self.inner.node.compact().await
+    }
+
     fn cluster(&self) -> String {
         self.inner.map_cache.get().founding.cluster.clone()
     }

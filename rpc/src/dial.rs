@@ -136,6 +136,16 @@ pub(crate) async fn dial_for_calls(
 }
 
 async fn connect(to: &Target, security: &Security) -> Result<Dialled<GrpcClient>, String> {
+    let Dialled { client: channel, state } = channel(to, security).await?;
+    let size = MESSAGE_BYTES_MAX + ENVELOPE_BYTES;
+    let client = MeridianClient::new(channel)
+        .max_decoding_message_size(size)
+        .max_encoding_message_size(size);
+    Ok(Dialled { client: Box::new(client), state })
+}
+
+/// Opens a gRPC connection.
+pub(crate) async fn channel(to: &Target, security: &Security) -> Result<Dialled<Channel>, String> {
     let stream = open(to, security).await?;
     let state = stream.state.clone();
     let mut stream = Some(TokioIo::new(stream));
@@ -144,11 +154,7 @@ async fn connect(to: &Target, security: &Security) -> Result<Dialled<GrpcClient>
     let channel = endpoint().connect_with_connector(connector).await;
     let channel = channel.map_err(|error| state.broken().unwrap_or_else(|| error.to_string()))?;
     state.opened().await?;
-    let size = MESSAGE_BYTES_MAX + ENVELOPE_BYTES;
-    let client = MeridianClient::new(channel)
-        .max_decoding_message_size(size)
-        .max_encoding_message_size(size);
-    Ok(Dialled { client: Box::new(client), state })
+    Ok(Dialled { client: channel, state })
 }
 
 /// Opens a connection's byte stream.

@@ -27,6 +27,7 @@
 //! - [`connection`]: calls, and whether a call without a reply may have been executed (X9, X11).
 //! - `calls`: requests and replies as numbered frames, and when gRPC is used instead.
 //! - `frames`: the frame format for calls and links, and how both ends negotiate it.
+//! - `disk`: a second gRPC service on the same port, which compacts a server's disk.
 //! - [`faults`]: injects loss, duplication, reordering and delay.
 //! - [`server`]: the service, and the [`Handler`] behind it.
 //! - [`trace`]: a request's trace context, for the server log.
@@ -53,6 +54,8 @@ mod accept;
 mod calls;
 pub mod connection;
 mod dial;
+#[doc(hidden)]
+pub mod disk;
 mod envelope;
 pub mod faults;
 mod frames;

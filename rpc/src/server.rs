@@ -76,6 +76,13 @@ pub trait Handler: Send + Sync + 'static {
         let _ = hello;
         Ok(())
     }
+
+    /// Compacts this process's disk, and returns its size before and after, in bytes. The future is
+    /// dropped when the caller gives up.
+    #[doc(hidden)]
+    async fn compact(&self) -> Result<(u64, u64), Error> {
+        Err(Error::FailedPrecondition("this server cannot compact its disk".into()))
+    }
 }
 
 /// A running server. Dropping it without [`shutdown`](Self::shutdown) stops accepting connections
@@ -121,6 +128,7 @@ impl Server {
         let (accepted, accepting) =
             accept(listener, security, Plaintext::Grpc, limit, cut.subscribe());
         let size = MESSAGE_BYTES_MAX + ENVELOPE_BYTES;
+        let disk = crate::disk::service(handler.clone());
         let service = Arc::new(Service { handler, links: links.clone() });
         let grpc = MeridianServer::from_arc(service.clone())
             .max_decoding_message_size(size)
@@ -150,6 +158,7 @@ impl Server {
             // Raise this limit, because callers often cancel calls before the server has read them.
             .http2_max_pending_accept_reset_streams(Some(CALLS_MAX))
             .add_service(grpc)
+            .add_service(disk)
             .serve_with_incoming_shutdown(without_frames, async move {
                 let _ = stopped.wait_for(|stop| *stop).await; // an error also means stop
             });
@@ -363,7 +372,7 @@ fn check_sender(caller: &Caller, request: &ControlRequest) -> Result<(), String>
     }
 }
 
-fn caller<T>(request: &tonic::Request<T>) -> Result<&Caller, Status> {
+pub(crate) fn caller<T>(request: &tonic::Request<T>) -> Result<&Caller, Status> {
     let caller = request.extensions().get::<Caller>();
     caller.ok_or_else(|| Status::internal("a connection without a caller"))
 }

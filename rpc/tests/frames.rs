@@ -321,3 +321,35 @@ async fn a_server_without_frames_is_asked_once() {
         assert_eq!(opened.load(Ordering::SeqCst), 2, "one for the question, one for gRPC");
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_a_newer_server_of_the_same_universe_is_asked_to_compact() {
+    let refusal = async |to: &Target, cluster: &str| match rpc::disk::compact(
+        to,
+        &Security::Plaintext,
+        cluster,
+    )
+    .await
+    {
+        Err(CallError::Refused(Error::FailedPrecondition(reason))) => reason,
+        other => panic!("{other:?}"),
+    };
+    let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
+    let old = Target::address(listener.local_addr().expect("bound").to_string());
+    let limit = rpc::ConnectionLimit::new(usize::MAX);
+    let incoming = rpc::connections(listener, Security::Plaintext, limit);
+    let server = tonic::transport::Server::builder().add_service(MeridianServer::new(Old));
+    tokio::spawn(server.serve_with_incoming(incoming));
+    assert!(refusal(&old, "c1").await.ends_with("upgrade the server"));
+
+    let node = Node::start(Plan::new(1)).await;
+    assert_eq!(
+        refusal(&Target::address(node.address()), "c2").await,
+        "the server belongs to another universe"
+    );
+    // This is the answer of a handler without a disk.
+    assert_eq!(
+        refusal(&Target::address(node.address()), "c1").await,
+        "this server cannot compact its disk"
+    );
+}
