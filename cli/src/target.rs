@@ -136,6 +136,14 @@ impl Target {
         self.open().await
     }
 
+    /// Reads the certificate files of the TLS flags.
+    ///
+    /// # Errors
+    /// A file is missing or invalid.
+    pub fn security(&self) -> Result<Security, Exit> {
+        self.tls.security()
+    }
+
     /// Whether the flags select a universe.
     pub fn is_given(&self) -> bool {
         self.data.is_some() || !self.connect.is_empty()

@@ -3,6 +3,7 @@
 mod change;
 mod clock;
 mod cluster_state;
+mod compact;
 mod connection;
 mod data_placement;
 mod gather;
@@ -67,6 +68,9 @@ pub enum Command {
     /// Move a directory to another group while it is in use.
     #[command(after_help = data_placement::AFTER_HELP_MOVE)]
     MoveDirectory(MoveDirectoryArguments),
+    /// Return the disk space of deleted rows and old versions now.
+    #[command(after_help = compact::AFTER_HELP)]
+    Compact(compact::Arguments),
     /// Show clock readings: interval, ε, status and time masters.
     #[command(after_help = clock::AFTER_HELP)]
     Clock(clock::Arguments),
@@ -285,6 +289,7 @@ pub async fn run(command: Command) -> Result<(), Exit> {
         Command::MoveDirectory(MoveDirectoryArguments { directory, to, target }) => {
             data_placement::move_directory(&target, &directory, to).await
         }
+        Command::Compact(arguments) => compact::run(arguments).await,
         Command::Clock(arguments) => clock::run(arguments).await,
     }
 }
