@@ -1,7 +1,8 @@
 //! File writes, renames and removals, behind a trait so that tests can interrupt them.
 
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io::{self, Write};
+use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::Path;
 
 /// File operations. `append` and `rename` are durable when they return. A file created by `write`
@@ -17,12 +18,13 @@ pub(crate) trait Disk: Send + Sync {
     fn remove(&self, file: &Path) -> io::Result<()>;
 }
 
-/// The real file system.
+/// The real file system. Only their owner can open new files.
 pub(crate) struct Real;
 
 impl Disk for Real {
     fn write(&self, file: &Path, bytes: &[u8]) -> io::Result<()> {
-        let mut file = File::create(file)?;
+        let mut file =
+            OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(file)?;
         file.write_all(bytes)?;
         file.sync_all()
     }
@@ -44,7 +46,7 @@ impl Disk for Real {
 }
 
 /// Creates a folder and its missing parents. Syncs the parent of each new folder, so that a power
-/// failure cannot lose a folder that holds a finished backup.
+/// failure cannot lose a folder that holds a finished backup. Only the owner can open a new folder.
 pub(crate) fn create_folder(path: &Path) -> io::Result<()> {
     if path.is_dir() {
         return Ok(());
@@ -52,7 +54,7 @@ pub(crate) fn create_folder(path: &Path) -> io::Result<()> {
     let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty());
     let parent = parent.unwrap_or(Path::new("."));
     create_folder(parent)?;
-    match fs::create_dir(path) {
+    match DirBuilder::new().mode(0o700).create(path) {
         // Another process created it first.
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists && path.is_dir() => {}
         created => created?,

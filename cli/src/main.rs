@@ -55,6 +55,7 @@ mod history;
 mod input;
 mod interrupt;
 mod output;
+mod private;
 mod shell;
 mod target;
 mod temporary;

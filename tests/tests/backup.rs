@@ -1,5 +1,9 @@
 //! Tests `meridian backup` and `meridian restore` with real processes, some of which are killed.
 
+#[path = "backup/compact.rs"]
+mod compact;
+#[path = "backup/modes.rs"]
+mod modes;
 mod support;
 
 use std::fs;

@@ -1,5 +1,7 @@
 //! Tests `meridian sql` with statements from standard input, the command line and files.
 
+#[path = "shell/stored_text.rs"]
+mod stored_text;
 mod support;
 
 use std::io::{BufRead, BufReader};

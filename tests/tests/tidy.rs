@@ -13,6 +13,7 @@
 //! | [`every_dependency_has_a_reason`] | a crate is easier to add than to remove |
 //! | [`features::one_feature_set`] | otherwise DataFusion is compiled once per selection of crates |
 //! | [`features::only_embedded_universes_need_rocksdb`] | RocksDB accounts for most of the build time |
+//! | [`modes::new_files_are_private`] | other users of a machine must not read rows |
 //! | [`wording::messages_are_plain`] | users read messages without seeing the source |
 //! | [`wording::commit_subjects_are_short`] | `git log --oneline` stays readable |
 //! | [`writer::rows_have_one_writer`] | a row that is written elsewhere lacks its index entries |
@@ -24,6 +25,8 @@
 
 #[path = "tidy/features.rs"]
 mod features;
+#[path = "tidy/modes.rs"]
+mod modes;
 #[path = "tidy/wording.rs"]
 mod wording;
 #[path = "tidy/writer.rs"]

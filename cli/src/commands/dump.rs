@@ -13,6 +13,7 @@ use crate::exit::Exit;
 use crate::interrupt;
 use crate::output::progress::ProgressDisplay;
 use crate::output::{Heading, Printer, RowFormat, Style};
+use crate::private;
 use crate::target::{Choice, Opened, Target};
 use clap::Args;
 use client::SqlError;
@@ -21,7 +22,7 @@ use snapshot::KeptSnapshot;
 use sql::catalog::{Catalog, Column, Object, Table};
 use sql::timestamp_text;
 use std::collections::BTreeSet;
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::{self, BufWriter, IsTerminal, Write};
 use std::iter;
 use std::path::{Path, PathBuf};
@@ -91,7 +92,7 @@ async fn write(snapshot: &mut KeptSnapshot, arguments: &Arguments) -> Result<(),
     let mut out: BufWriter<Box<dyn Write + Send>> = BufWriter::new(match &arguments.csv {
         None => Box::new(io::stdout()),
         Some(folder) => {
-            fs::create_dir_all(folder).map_err(|error| unwritable(folder, &error))?;
+            private::create_folder(folder).map_err(|error| unwritable(folder, &error))?;
             if has_schema {
                 Box::new(create(&folder.join("schema.sql"))?)
             } else {
@@ -204,7 +205,7 @@ fn headings(table: &Table) -> Vec<Heading> {
 }
 
 fn create(path: &Path) -> Result<File, Exit> {
-    File::create(path).map_err(|error| unwritable(path, &error))
+    private::create_file(path).map_err(|error| unwritable(path, &error))
 }
 
 fn unwritable(path: &Path, error: &io::Error) -> Exit {

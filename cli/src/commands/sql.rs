@@ -22,8 +22,8 @@ have their own lines: `\\set NAME` stores the first cell of the last result, and
 it into later statements, in quotes too.
 
 Formats: `table` aligns columns; `csv` has a header line, an empty cell for NULL, and \"\" for an
-empty string; `json` prints one object per row, each on its own line; `markdown` prints a table, and
-`insert` INSERT statements.
+empty string; `spreadsheet` is CSV in which no text is read as a formula; `json` prints one object
+per row, each on its own line; `markdown` prints a table, and `insert` INSERT statements.
 
 Examples:
   meridian sql                                       a prompt on a temporary universe

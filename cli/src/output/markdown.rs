@@ -1,6 +1,6 @@
 //! Prints results as Markdown tables.
 
-use super::{Heading, table::escape};
+use super::{Heading, escape};
 use sql::Value;
 use std::io::{self, Write};
 
@@ -24,13 +24,39 @@ fn write_line(out: &mut dyn Write, cells: impl Iterator<Item = String>) -> io::R
     writeln!(out, "|")
 }
 
-/// Escapes characters that would end a cell or start HTML.
+/// Escapes text so that a renderer shows it as it is: within its cell, and without links, images,
+/// HTML or emphasis.
 fn cell(text: &str) -> String {
-    let lines: Vec<String> = text.lines().map(|line| escape(line).into_owned()).collect();
-    lines
-        .join("\n")
-        .replace('\\', "\\\\")
-        .replace('|', "\\|")
-        .replace('<', "&lt;")
-        .replace('\n', "<br>")
+    text.lines().map(|line| escape_markup(&escape(line))).collect::<Vec<_>>().join("<br>")
+}
+
+fn escape_markup(line: &str) -> String {
+    let mut escaped = String::with_capacity(line.len());
+    for (at, c) in line.char_indices() {
+        let (before, after) = (&line[..at], &line[at + c.len_utf8()..]);
+        match c {
+            '<' => escaped.push_str("&lt;"),
+            '&' => escaped.push_str("&amp;"),
+            _ if is_markup(before, c, after) => escaped.extend(['\\', c]),
+            _ => escaped.push(c),
+        }
+    }
+    escaped
+}
+
+/// Whether a character has a meaning between the texts `before` and `after`.
+fn is_markup(before: &str, c: char, after: &str) -> bool {
+    match c {
+        '\\' | '|' | '[' | ']' | '`' | '*' | '~' => true,
+        '_' => {
+            !(before.ends_with(char::is_alphanumeric) && after.starts_with(char::is_alphanumeric))
+        }
+        // Many renderers make links of bare addresses.
+        ':' => after.starts_with("//"),
+        '.' => {
+            before.as_bytes().last_chunk::<3>().is_some_and(|end| end.eq_ignore_ascii_case(b"www"))
+        }
+        '@' => !before.is_empty(),
+        _ => false,
+    }
 }

@@ -4,6 +4,7 @@
 //! |---|---|---|---|
 //! | `table` | a line with aligned columns | `NULL` | [`sql::Value`], control characters escaped |
 //! | `csv` | a line below a header | an empty cell | an empty string is `""` |
+//! | `spreadsheet` | as in CSV | an empty cell | an apostrophe before text that looks like a formula |
 //! | `json` | an object on one line | `null` | JSON values; NUMERIC, BYTES, dates … as strings |
 //! | `markdown` | a line with a bar between cells | `NULL` | as in a table, Markdown's characters escaped |
 //! | `insert` | a line in an INSERT statement | `NULL` | literals |
@@ -12,8 +13,11 @@
 //! is complete. A table is printed in pages of [`PAGE_ROWS`] rows, because the column widths depend
 //! on the values in the page. A column never gets narrower from one page to the next. In the
 //! [vertical layout](Turned), each value has its own line.
+//!
+//! Messages can quote stored text, so [`print_line`] and [`print_message`] escape all that they print.
 
 mod csv;
+mod escape;
 mod inserts;
 mod json;
 mod markdown;
@@ -24,12 +28,13 @@ mod table;
 mod turned;
 
 use crate::exit::Exit;
+use csv::Reader;
+pub use escape::{escape, escape_json, escape_message};
 use inserts::Inserts;
 use sql::{Row, Type};
 use std::fmt;
 use std::io::{self, Write};
 pub use style::{Format, RowFormat, Style, Turned};
-pub use table::escape;
 
 /// A result column.
 #[derive(Clone, Debug)]
@@ -52,22 +57,16 @@ impl Heading {
 /// Number of table rows that are aligned together.
 pub const PAGE_ROWS: usize = 1_000;
 
-/// Escapes the control characters in a message, except line breaks and tabs.
-pub fn escape_message(text: &str) -> String {
-    let line = |line: &str| line.split('\t').map(escape).collect::<Vec<_>>().join("\t");
-    text.split('\n').map(line).collect::<Vec<_>>().join("\n")
-}
-
 /// Prints a line to standard output. Exits the process if the output is closed.
 pub fn print_line(text: fmt::Arguments<'_>) {
-    if let Err(error) = writeln!(io::stdout(), "{text}") {
+    if let Err(error) = writeln!(io::stdout(), "{}", escape_message(&text.to_string())) {
         std::process::exit(Exit::from(error).print().into());
     }
 }
 
 /// Prints a line to standard error. A failure is ignored, because there is no place to report it.
 pub fn print_message(text: fmt::Arguments<'_>) {
-    let _ = writeln!(io::stderr(), "{text}");
+    let _ = writeln!(io::stderr(), "{}", escape_message(&text.to_string()));
 }
 
 /// Prints one result.
@@ -100,7 +99,8 @@ impl<'w> Printer<'w> {
         let headings =
             if style.format == RowFormat::Json { json::distinct(headings) } else { headings };
         match style.format {
-            RowFormat::Csv => csv::write_header(out, &headings)?,
+            RowFormat::Csv => csv::write_header(out, &headings, Reader::Exact)?,
+            RowFormat::Spreadsheet => csv::write_header(out, &headings, Reader::Spreadsheet)?,
             RowFormat::Markdown => markdown::write_header(out, &headings)?,
             RowFormat::Table | RowFormat::Json | RowFormat::Insert => {}
         }
@@ -121,7 +121,8 @@ impl<'w> Printer<'w> {
     pub fn row(&mut self, row: Row) -> io::Result<()> {
         self.rows += 1;
         match self.style.format {
-            RowFormat::Csv => csv::write_row(self.out, &row),
+            RowFormat::Csv => csv::write_row(self.out, &row, Reader::Exact),
+            RowFormat::Spreadsheet => csv::write_row(self.out, &row, Reader::Spreadsheet),
             RowFormat::Json => json::write_row(self.out, &self.headings, &row),
             RowFormat::Markdown => markdown::write_row(self.out, &row, &self.style.null),
             RowFormat::Insert => self.inserts.row(self.out, &row),
@@ -233,6 +234,48 @@ mod tests {
             "",
         ];
         assert_eq!(print(RowFormat::Markdown, all), wanted.join("\n"));
+    }
+
+    /// The line that a format prints for a row with this value and the number -1.
+    fn line(format: RowFormat, value: impl Into<Value>) -> String {
+        let header = print(format, vec![]);
+        print(format, vec![vec![value.into(), (-1).into()]])[header.len()..].trim_end().to_owned()
+    }
+
+    #[test]
+    fn markdown_keeps_links_images_and_html_as_text() {
+        for (text, cell) in [
+            ("[a](b) ![c](d) [e][f]", r"\[a\](b) !\[c\](d) \[e\]\[f\]"),
+            (r"\[a](b)", r"\\\[a\](b)"),
+            ("<img src=x> &lt;", "&lt;img src=x> &amp;lt;"),
+            ("https://a.test WWW.a.test me@a.test", r"https\://a.test WWW\.a.test me\@a.test"),
+            ("`a` *b* ~c~ _d_", r"\`a\` \*b\* \~c\~ \_d\_"),
+            ("first_name, 12:30, é1.5", "first_name, 12:30, é1.5"),
+        ] {
+            assert_eq!(line(RowFormat::Markdown, text), format!("| {cell} | -1 |"));
+        }
+    }
+
+    #[test]
+    fn only_the_format_for_spreadsheets_disarms_formulas() {
+        for formula in ["=1+1", "+1", "-1", "@SUM(A1)", " =1", "\u{0}=1", "＝1"] {
+            assert_eq!(line(RowFormat::Csv, formula), format!("{formula},-1"));
+            assert_eq!(line(RowFormat::Spreadsheet, formula), format!("'{formula},-1"));
+        }
+        for (value, cell) in [
+            (Value::from("a=1"), "a=1"),
+            ("a;=1".into(), "\"a;=1\""),
+            ("\t=1".into(), "\"'\t=1\""),
+            (Value::Float64(-1.5), "-1.5"),
+            (Value::Numeric(-2_500_000_000), "-2.5"),
+            (Value::Float64(f64::NEG_INFINITY), "'-inf"),
+        ] {
+            assert_eq!(line(RowFormat::Spreadsheet, value), format!("{cell},-1"));
+        }
+        let mut out = Vec::new();
+        Printer::new(&mut out, RowFormat::Spreadsheet, vec![Heading::new("=a", Type::Int64)])
+            .unwrap();
+        assert_eq!(out, b"'=a\n");
     }
 
     #[test]

@@ -36,7 +36,7 @@ impl ProgressDisplay {
     /// Shows the current position with a message.
     pub fn update(&self, position: u64, message: impl Fn() -> String) {
         if let Some(bar) = &self.bar {
-            bar.set_message(message());
+            bar.set_message(super::escape(&message()).into_owned());
             bar.set_position(position);
             return bar.tick();
         }

@@ -22,6 +22,8 @@ pub enum RowFormat {
     Table,
     /// Print CSV: a header, and one line per row.
     Csv,
+    /// Print CSV for a spreadsheet: text that looks like a formula gets a leading apostrophe.
+    Spreadsheet,
     /// Print JSON lines: one object per row.
     Json,
     /// Print a Markdown table.

@@ -1,12 +1,11 @@
 //! Prints results as aligned tables.
 
-use super::Heading;
+use super::{Heading, escape};
 use comfy_table::{
     CellAlignment, ColumnConstraint, ContentArrangement, ContentLineStyle, LineStyle, Table,
     TableStyle, Width,
 };
 use sql::Value;
-use std::borrow::Cow;
 use std::io::{self, Write};
 use unicode_width::UnicodeWidthStr;
 
@@ -68,15 +67,4 @@ pub fn width(headings: &[Heading], rows: &[Vec<Value>], null: &str) -> usize {
 
 fn text(value: &Value, null: &str) -> String {
     if value.is_null() { null.to_owned() } else { escape(&value.to_string()).into_owned() }
-}
-
-/// Escapes control characters, so that a row stays on one line and cannot control the terminal.
-pub fn escape(text: &str) -> Cow<'_, str> {
-    if !text.contains(char::is_control) {
-        return Cow::Borrowed(text);
-    }
-    let escaped = text.chars().flat_map(|c| -> Box<dyn Iterator<Item = char>> {
-        if c.is_control() { Box::new(c.escape_default()) } else { Box::new(std::iter::once(c)) }
-    });
-    Cow::Owned(escaped.collect())
 }

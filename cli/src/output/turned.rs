@@ -1,6 +1,6 @@
 //! Prints each row as a record with a line for each column.
 
-use super::{Heading, table::escape};
+use super::{Heading, escape};
 use sql::Value;
 use std::io::{self, Write};
 use unicode_width::UnicodeWidthStr;

@@ -5,7 +5,8 @@ use super::source::run_file;
 use super::{Next, Shell, ShellError, certificate, copy, describe, settings};
 use crate::exit::Exit;
 use crate::interrupt::ctrl_c;
-use crate::output::{Heading, Printer, RowFormat, Style, escape, escape_message};
+use crate::output::{Heading, Printer, RowFormat, Style, escape};
+use crate::private;
 use crate::temporary::TemporaryFolder;
 use futures::FutureExt;
 use futures::future::BoxFuture;
@@ -23,7 +24,7 @@ pub const COMMANDS: &str = r"\d  \dt \dv \di     list tables, views, indexes
 \d TABLE  \d+ TABLE describe a table; + also indexes, rules, rows and size
 \df [TEXT]          list the functions whose name contains the text
 \l  \c NAME         list the databases; use another one
-\format F           print table, csv, json, markdown or insert [TABLE]
+\format F           print table, csv, spreadsheet, json, markdown or insert [TABLE]
 \x [on|off|auto]    print a line for each value instead of each row
 \null TEXT          print this text for NULL
 \pager  \timing     show long results in $PAGER; print durations [on|off]
@@ -142,7 +143,7 @@ impl Shell {
                     () = ctrl_c() => return Err(ShellError::Interrupted),
                 };
                 let lines = lines.map_err(|error| ShellError::command(error.message))?;
-                lines.iter().for_each(|line| println!("{}", escape_message(line)));
+                lines.iter().for_each(|line| println!("{line}"));
                 Ok(())
             }
         }
@@ -283,7 +284,8 @@ impl Shell {
         let editor = editors.find(|name| !name.is_empty()).unwrap_or_else(|| "vi".into());
         let folder = TemporaryFolder::inside(&std::env::temp_dir(), "edit")?;
         let file = folder.path().join("statement.sql");
-        fs::write(&file, self.last.as_deref().unwrap_or_default())?;
+        private::create_file(&file)?
+            .write_all(self.last.as_deref().unwrap_or_default().as_bytes())?;
         // Start the editor through `sh`, because its command may have arguments, for example
         // `code --wait`.
         let mut command = Command::new("sh");
@@ -334,7 +336,7 @@ fn print_texts(out: &mut Screen, style: Style, names: &[&str], rows: Vec<Row>) -
 
 fn create(path: &str) -> Result<Arc<File>, String> {
     let path = unquoted(path);
-    File::create(path).map(Arc::new).map_err(|error| format!("{path}: {error}"))
+    private::create_file(Path::new(path)).map(Arc::new).map_err(|error| format!("{path}: {error}"))
 }
 
 /// Removes the quotes around an argument.

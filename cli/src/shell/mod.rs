@@ -27,7 +27,7 @@ mod variables;
 
 use crate::interrupt::ctrl_c;
 use crate::output::progress::{ProgressDisplay, of_move};
-use crate::output::{Heading, Printer, RowFormat, Style};
+use crate::output::{Heading, Printer, RowFormat, Style, escape};
 use client::Database;
 pub use clocks::ClockView;
 use jobs::{Decision, JobView};
@@ -99,6 +99,9 @@ impl ShellError {
 
     fn statement(error: &SqlError, sql: &str) -> ShellError {
         let line = error.position.map_or(1, |Position { line, .. }| u64::from(line));
+        // A line break in a stored value must not look like the start of another message.
+        let mut error = error.clone();
+        error.message = escape(&error.message).into_owned();
         ShellError::Statement(error.render(sql), line)
     }
 }

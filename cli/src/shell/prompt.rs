@@ -5,12 +5,11 @@ use super::script::Splitter;
 use super::{Next, Shell, ShellError, commands};
 use crate::exit::Exit;
 use crate::interrupt;
-use crate::output::escape_message;
+use crate::private;
 use rustyline::Editor;
 use rustyline::error::ReadlineError;
 use rustyline::history::FileHistory;
 use std::env;
-use std::fs;
 use std::io::ErrorKind;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -87,7 +86,7 @@ async fn run_entry(shell: &mut Shell, entry: &str) -> Next {
             Ok(Next::Continue) => {}
             Ok(next) => return next,
             Err(ShellError::Statement(message, _)) => {
-                eprintln!("error: {}", escape_message(&message));
+                eprintln!("error: {message}");
                 if let Some(note) = shell.transaction_note() {
                     eprintln!("{note}");
                 }
@@ -133,13 +132,14 @@ async fn learn_names(shell: &Shell, assistant: &mut EditorHelper) {
     }
 }
 
-/// Returns the path of the prompt's history file, if the user has a home folder.
+/// Returns the path of the prompt's history file, if the user has a home folder. The editor gives
+/// the file the mode 0600.
 fn history_file() -> Option<PathBuf> {
     let folder = match env::var_os("XDG_STATE_HOME").filter(|folder| !folder.is_empty()) {
         Some(folder) => PathBuf::from(folder),
         None => PathBuf::from(env::var_os("HOME")?).join(".local/state"),
     };
     let folder = folder.join("meridian");
-    fs::create_dir_all(&folder).ok()?;
+    private::create_folder(&folder).ok()?;
     Some(folder.join("history"))
 }

@@ -1,8 +1,12 @@
 //! Data folder utilities: an exclusive process lock and atomic file writes.
+//!
+//! New folders and files are private to their owner. RocksDB's files have the default mode, and
+//! rely on the mode of their folder.
 
 use rustix::fs::{FlockOperation, flock};
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io::{self, Read, Seek, Write};
+use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::Path;
 use thiserror::Error;
 
@@ -21,7 +25,8 @@ pub enum LockError {
 }
 
 /// Creates a folder and its missing parents durably. Each parent is synced after a folder is
-/// created in it, so that the new folder survives a power failure.
+/// created in it, so that the new folder survives a power failure. Only the owner can open a
+/// new folder; an existing folder keeps its mode.
 ///
 /// # Errors
 /// Returns the operating system error.
@@ -36,7 +41,7 @@ fn create_with(path: &Path, sync: &mut impl FnMut(&Path) -> io::Result<()>) -> i
     let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty());
     let parent = parent.unwrap_or(Path::new("."));
     create_with(parent, sync)?;
-    match fs::create_dir(path) {
+    match DirBuilder::new().mode(0o700).create(path) {
         // Another process has created the folder in the meantime.
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists && path.is_dir() => {}
         created => created?,
@@ -51,8 +56,9 @@ fn create_with(path: &Path, sync: &mut impl FnMut(&Path) -> io::Result<()>) -> i
 /// See [`LockError`].
 pub fn take_lock(folder: &Path, name: &str) -> Result<File, LockError> {
     let path = folder.join(name);
-    let mut file =
-        OpenOptions::new().read(true).write(true).create(true).truncate(false).open(path)?;
+    let mut options = OpenOptions::new();
+    options.read(true).write(true).create(true).truncate(false).mode(0o600);
+    let mut file = options.open(path)?;
     if flock(&file, FlockOperation::NonBlockingLockExclusive).is_err() {
         let mut holder = String::new();
         let _ = file.read_to_string(&mut holder); // the process id is used only in the message
@@ -73,7 +79,8 @@ pub fn take_lock(folder: &Path, name: &str) -> Result<File, LockError> {
 /// Returns the operating system error.
 pub fn write_whole(folder: &Path, name: &str, content: &[u8]) -> io::Result<()> {
     let draft = folder.join(format!("{name}.new"));
-    let mut out = File::create(&draft)?;
+    let mut out =
+        OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&draft)?;
     out.write_all(content)?;
     out.sync_all()?;
     fs::rename(&draft, folder.join(name))?;

@@ -78,7 +78,7 @@ pub async fn placement(target: &Target, paused: Option<bool>) -> Result<(), Exit
         shell.run(&Piece::of(statement)).await.map_err(failed)?;
     }
     for line in differs {
-        writeln!(out, "{line}")?;
+        println!("{line}");
     }
     opened.close();
     Ok(())
@@ -138,9 +138,8 @@ fn placed(map: &UniverseMap, members: &Members) -> BTreeMap<String, Replicas> {
 pub async fn why(connection: &Connection, group: GroupId) -> Result<(), Exit> {
     let reply = connection.order(ControlRequest::Why(group)).await.map_err(Exit::failed)?;
     let ControlReply::Why(told) = reply else { return Err(unexpected()) };
-    let mut out = io::stdout();
     for line in told {
-        writeln!(out, "{line}")?;
+        println!("{line}");
     }
     Ok(())
 }

@@ -177,7 +177,7 @@ impl Drop for Children {
 /// could change its settings.
 fn start(binary: &Path, plan: &Plan, node: &Node, folder: &Folder) -> io::Result<Server> {
     let log = folder.log(node.number);
-    let out = File::options().create(true).append(true).open(&log)?;
+    let out = crate::private::append_to(&log)?;
     let log_begin = out.metadata()?.len();
     let mut command = Command::new(binary);
     for (name, _) in std::env::vars_os() {

@@ -13,6 +13,7 @@
 
 use super::settings::{LogForm, Settings};
 use crate::exit::Exit;
+use crate::output::{escape, escape_json};
 use serde_json::{Map, Value, json};
 use std::fmt;
 use std::io::{self, IsTerminal};
@@ -107,7 +108,7 @@ impl Lines {
         if !fields.is_empty() {
             line.insert("fields".to_owned(), Value::Object(fields));
         }
-        writeln!(writer, "{}", Value::Object(line))
+        writeln!(writer, "{}", escape_json(&Value::Object(line).to_string()))
     }
 }
 
@@ -121,7 +122,8 @@ impl TextFields<'_> {
     /// Writes a field without line breaks or control characters, so that each event stays on one
     /// line.
     fn write(&mut self, field: &Field, text: &str) {
-        let text = text.replace('\n', "; ").replace(|letter: char| letter.is_control(), " ");
+        let text = text.replace('\n', "; ");
+        let text = escape(&text);
         self.result = self.result.and_then(|()| match field.name() {
             "message" => write!(self.writer, " {text}"),
             name => write!(self.writer, " {name}={text}"),

@@ -341,7 +341,7 @@ impl Write for Lines {
     }
 }
 
-fn logged(form: LogForm) -> String {
+fn logged(form: LogForm, reason: &str) -> String {
     let lines = Lines::default();
     let writer = lines.clone();
     let subscriber = tracing_subscriber::fmt()
@@ -350,7 +350,7 @@ fn logged(form: LogForm) -> String {
         .event_format(logs::Lines { node: 3, form })
         .finish();
     tracing::subscriber::with_default(subscriber, || {
-        tracing::warn!(target: "rpc", node = 2, reason = "one\ntwo", "refused {}", "it");
+        tracing::warn!(target: "rpc", node = 2, reason, "refused {}", "it");
     });
     let bytes = lines.0.lock().unwrap().clone();
     String::from_utf8(bytes).unwrap()
@@ -358,15 +358,22 @@ fn logged(form: LogForm) -> String {
 
 #[test]
 fn an_event_is_one_line_with_time_level_and_node() {
-    let line = logged(LogForm::Text);
+    let line = logged(LogForm::Text, "one\ntwo");
     let (time, rest) = line.split_at("2026-11-21T23:41:07.123456Z".len());
     assert!(time.starts_with("20") && time.ends_with('Z'), "{line}");
     assert_eq!(rest, "  WARN n3 rpc: refused it node=2 reason=one; two\n");
 }
 
 #[test]
+fn an_event_cannot_control_a_terminal() {
+    let text = "\x1b\u{9b}\u{202e}";
+    assert!(logged(LogForm::Text, text).ends_with("reason=\\u{1b}\\u{9b}\\u{202e}\n"));
+    assert!(logged(LogForm::Json, text).contains(r"\u001b\u009b\u202e"));
+}
+
+#[test]
 fn an_event_is_one_object_of_json() {
-    let line = logged(LogForm::Json);
+    let line = logged(LogForm::Json, "one\ntwo");
     assert_eq!(line.matches('\n').count(), 1, "{line}");
     let object: serde_json::Value = serde_json::from_str(&line).unwrap();
     assert_eq!(object["level"], "WARN");
