@@ -4,6 +4,8 @@
 mod cluster;
 
 use cluster::{Cluster, GROUPS};
+use proto::command::Retention;
+use proto::request::Body;
 use proto::{Ballot, GroupId, NodeId};
 use spanserver::{Beat, BeatTaken, Event, Message};
 use std::collections::BTreeSet;
@@ -111,4 +113,20 @@ fn a_beat_speaks_for_no_group_whose_vote_was_given_away_in_the_same_step() {
     assert!(said.iter().any(promised), "the vote was available: {said:?}");
     let agreed = |m: &Message| matches!(m, Message::BeatTaken(BeatTaken { agrees: true, .. }));
     assert!(!said.iter().any(agreed), "L1: the vote was granted to the candidate: {said:?}");
+}
+
+/// R10: the disk's horizon follows a shortened retention period at once.
+#[test]
+fn a_shorter_retention_period_does_not_wait_for_a_step_of_the_longer_one() {
+    let (mut c, group) = (Cluster::new(), GroupId(1));
+    c.pass(5_000);
+    let write = c.write(group, "a", "value");
+    c.pass(100);
+    let written = c.committed(write);
+    let retention = Retention { version: 1, period_ms: 1_000, ..Retention::default() };
+    c.ask_leader(group, Body::Retain(retention));
+    c.pass(3_000);
+    for server in c.servers.values() {
+        assert!(server.horizons().of_disk() > Some(written), "{:?}", server.horizons());
+    }
 }

@@ -104,7 +104,7 @@ impl Manager {
             }
             Command::Decide { txn, outcome } => self.apply_decide(now, txn, outcome, out),
             Command::Copy(part) => self.apply_copy(part, out),
-            Command::Retain(retention) => self.apply_retention(retention, out),
+            Command::Retain(retention) => self.apply_retention(now, retention, out),
             Command::Collect { at } => self.apply_collect(at),
             Command::Forget { txns } => {
                 for txn in &txns {

@@ -29,6 +29,8 @@ use truetime::{Interval, Timestamp};
 
 /// The number of times that the horizon advances per retention period. Each step is a log entry.
 const STEPS: u64 = 16;
+/// The longest time between two steps, so that disk space returns soon after a long period too.
+const STEP_US_MAX: u64 = 300_000_000;
 
 impl Manager {
     /// The oldest timestamp that can be read. The versions that an older read would need may be
@@ -67,7 +69,7 @@ impl Manager {
 
     /// The time at which the leader next checks whether versions may be collected.
     pub(super) fn next_collection(&self, now: Timestamp) -> Timestamp {
-        now.plus_micros(self.period_us() / STEPS)
+        now.plus_micros((self.period_us() / STEPS).min(STEP_US_MAX))
     }
 
     /// The time at which a sleeping group must wake up to collect old versions, or `Timestamp::MAX`
@@ -109,6 +111,7 @@ impl Manager {
 
     pub(super) fn apply_retention(
         &mut self,
+        now: Interval,
         retention: Retention,
         out: &mut Effects,
     ) -> Vec<StateChange> {
@@ -120,6 +123,11 @@ impl Manager {
             return Vec::new();
         }
         self.replicated.retention = Some(retention.clone());
+        // A shorter period must not wait for the next step of the longer one.
+        let next = self.next_collection(now.latest());
+        if let Some(leading) = &mut self.leading {
+            leading.collect_at = leading.collect_at.min(next);
+        }
         vec![StateChange::Retention(retention)]
     }
 }
