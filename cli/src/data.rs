@@ -71,6 +71,9 @@ pub fn refused(error: OpenError) -> Exit {
     let text = format!("{error}{hint}");
     match error {
         OpenError::Storage(StorageError::Full(_)) => Exit::Disk(text),
+        OpenError::Io { source, .. } if source.kind() == std::io::ErrorKind::StorageFull => {
+            Exit::Disk(text)
+        }
         _ => Exit::Failed(text),
     }
 }
