@@ -50,11 +50,12 @@ impl Mutation {
 
 impl Writer<'_> {
     /// Applies the mutations in order. For speed, adjacent mutations with the same kind, table and
-    /// columns are checked together.
+    /// columns are checked together. `CHECK` constraints fail only in [`finish`](Self::finish).
     ///
     /// # Errors
     /// The same as for the corresponding statements.
     pub async fn apply(&mut self, mutations: &[Mutation]) -> Result<()> {
+        self.defer_checks();
         let same = |a: &Mutation, b: &Mutation| {
             a.kind == b.kind && a.table == b.table && a.columns == b.columns
         };

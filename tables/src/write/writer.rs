@@ -1,5 +1,6 @@
 //! Changes rows, with the same checks as `INSERT`, `UPDATE` and `DELETE`.
 
+mod checks;
 mod conflicts;
 mod keys;
 
@@ -12,6 +13,7 @@ use crate::error::{ErrorKind, Result, SqlError};
 use crate::formula::NoFormulas;
 use crate::lease::Schema;
 use crate::value::{Row, Value};
+use checks::Suspects;
 use futures::future::try_join_all;
 use keys::{check_kept, decides_key};
 use proto::Key;
@@ -55,6 +57,8 @@ pub struct Writer<'t> {
     updates: Option<Vec<bool>>,
     /// The newest caller-supplied timestamp in any column that accepts the commit timestamp.
     newest: Timestamp,
+    /// The rows that may break a `CHECK` constraint, or `None` if such a row fails at once.
+    suspects: Option<Vec<Suspects>>,
 }
 
 impl<'t> Writer<'t> {
@@ -62,7 +66,17 @@ impl<'t> Writer<'t> {
     pub fn new(txn: &'t ReadWrite, catalog: &'t Catalog) -> Writer<'t> {
         let (entries, references) = (Entries::default(), References::default());
         let (schema, written, newest) = (None, None, Timestamp::MIN);
-        Writer { txn, catalog, schema, entries, references, written, updates: None, newest }
+        Writer {
+            txn,
+            catalog,
+            schema,
+            entries,
+            references,
+            written,
+            updates: None,
+            newest,
+            suspects: None,
+        }
     }
 
     /// Starts recording written rows for [`take_written`](Self::take_written).
@@ -108,8 +122,10 @@ impl<'t> Writer<'t> {
     ///
     /// # Errors
     /// `AlreadyExists` if two rows have the same values in a UNIQUE index. `ForeignKey` if a row
-    /// would refer to a row that does not exist. Also fails if a read fails.
+    /// would refer to a row that does not exist. `CheckFailed` if mutations leave a row that breaks
+    /// a `CHECK` constraint. Also fails if a read fails.
     pub async fn finish(mut self) -> Result<()> {
+        self.check_suspects()?;
         self.cascade().await?;
         self.txn.check_size()?;
         // Foreign keys without `ON DELETE CASCADE` are checked last, because a cascade may have
@@ -324,6 +340,7 @@ impl<'t> Writer<'t> {
             new.push(after);
         }
         generate(table, rules, &mut new)?;
+        self.check_rows(table, &new)?;
         let keyed: Vec<Keyed> = keys.into_iter().zip(new).collect();
         self.check_parents(table, &keyed).await?;
         for ((key, new), old) in keyed.into_iter().zip(old) {
@@ -402,6 +419,7 @@ impl<'t> Writer<'t> {
         }
         new.iter_mut().try_for_each(|row| check_ungenerated(table, row))?;
         generate(table, rules, &mut new)?;
+        self.check_rows(table, &new)?;
         for (old, new) in old.iter().zip(&new) {
             let key = table.encode_key(old)?;
             check_kept(table, rules, &key, new)?;
@@ -438,9 +456,9 @@ impl<'t> Writer<'t> {
 
     fn put_new(&mut self, table: &Arc<Table>, rows: Vec<Keyed>) -> Result<u64> {
         let count = rows.len() as u64;
-        if let Some(rules) = self.rules(table)? {
+        if !table.definition().checks.is_empty() {
             let rows: Vec<Row> = rows.iter().map(|(_, row)| row.clone()).collect();
-            rules.check(table, &rows)?;
+            self.check_rows(table, &rows)?;
         }
         for (key, row) in rows {
             self.put(table, key, None, &row)?;
@@ -595,14 +613,14 @@ fn check_ungenerated(table: &Table, row: &mut Row) -> Result<()> {
     table.check_some(row, &|place| table.columns()[place].generated.is_none())
 }
 
-/// Computes and checks each row's generated columns, and then checks the `CHECK` constraints.
+/// Computes and checks each row's generated columns.
 fn generate(table: &Table, rules: Option<&Rules>, rows: &mut [Row]) -> Result<()> {
     let Some(rules) = rules else { return Ok(()) };
     rules.generate(rows)?;
     for row in rows.iter_mut() {
         table.check_some(row, &|place| table.columns()[place].generated.is_some())?;
     }
-    rules.check(table, rows)
+    Ok(())
 }
 
 fn exists(table: &Table, row: &Row) -> SqlError {

@@ -21,6 +21,7 @@ impl Writer<'_> {
         columns: &[usize],
         rows: Vec<Row>,
     ) -> Result<u64> {
+        self.defer_checks();
         let (rows, _) = self.proposed(table, columns, rows, InsertKind::Insert).await?;
         let rows: BTreeMap<Key, Row> = rows.into_iter().collect();
         self.delete(table, rows.keys().cloned().collect()).await?;
