@@ -7,7 +7,7 @@
 use super::position;
 use sqlparser::ast::{ObjectName, VisitMut, visit_relations_mut};
 use sqlparser::keywords::{Keyword, RESERVED_FOR_TABLE_ALIAS};
-use sqlparser::tokenizer::{Token, TokenWithSpan, Word};
+use sqlparser::tokenizer::{Token, TokenWithSpan, Whitespace, Word};
 use std::ops::ControlFlow;
 use tables::catalog::Table;
 use tables::read::{BASE_TABLE, Constraints, Way, choose};
@@ -129,7 +129,8 @@ pub(super) fn refuse_marks(part: &mut impl VisitMut) -> Result<()> {
 }
 
 /// Removes the hints from a statement.
-pub(super) fn take(tokens: Vec<TokenWithSpan>) -> Result<Vec<TokenWithSpan>> {
+pub(super) fn take(mut tokens: Vec<TokenWithSpan>) -> Result<Vec<TokenWithSpan>> {
+    join_starts(&mut tokens);
     if !tokens.iter().any(|token| begins(&token.token).is_some()) {
         return Ok(tokens);
     }
@@ -168,7 +169,7 @@ pub(super) fn take(tokens: Vec<TokenWithSpan>) -> Result<Vec<TokenWithSpan>> {
         *word = quoted(format!("{name}{MARK}{index}"));
         let blank = rest.next_if(|token| matches!(token.token, Token::Whitespace(_)));
         if !rest.peek().is_some_and(|next| is_alias(&next.token)) {
-            let space = Token::Whitespace(sqlparser::tokenizer::Whitespace::Space);
+            let space = Token::Whitespace(Whitespace::Space);
             let alias =
                 [space.clone(), Token::Word(keyword_as()), space, Token::Word(quoted(name))];
             kept.extend(alias.map(|token| TokenWithSpan { token, span }));
@@ -176,6 +177,26 @@ pub(super) fn take(tokens: Vec<TokenWithSpan>) -> Result<Vec<TokenWithSpan>> {
         kept.extend(blank);
     }
     Ok(kept)
+}
+
+/// Rewrites `@ {`, with white space between the signs, as `@{`.
+fn join_starts(tokens: &mut [TokenWithSpan]) {
+    let mut sign: Option<usize> = None;
+    for place in 0..tokens.len() {
+        sign = match &tokens[place].token {
+            Token::Whitespace(_) => sign,
+            Token::AtSign => Some(place),
+            Token::Placeholder(text) if text == "@" => Some(place),
+            Token::LBrace => {
+                if let Some(sign) = sign {
+                    tokens[sign].token = Token::Placeholder("@{".to_owned());
+                    tokens[place].token = Token::Whitespace(Whitespace::Space);
+                }
+                None
+            }
+            _ => None,
+        };
+    }
 }
 
 /// Returns `None` unless `token` starts a hint list. The tokenizer reads `@{name` as a single
