@@ -92,6 +92,16 @@ const CASES: &[(&str, &str, &str)] = &[
         "v",
         r#"[{"InEuro":50}]"#,
     ),
+    (
+        "SELECT (SELECT AS STRUCT <Fee> AS <Paid> FROM <Gigs> GROUP BY 1 ORDER BY <PAID> + 1 LIMIT 1).<Paid>",
+        "Paid",
+        "50",
+    ),
+    (
+        "SELECT ARRAY(SELECT AS STRUCT RANK() OVER (ORDER BY <Fee>) AS <Place> FROM <Gigs> WHERE TRUE QUALIFY <PLACE> = 1) AS v",
+        "v",
+        r#"[{"Place":1}]"#,
+    ),
     ("SELECT <s>.* FROM (SELECT STRUCT(1 AS <One>) AS <S>)", "One", "1"),
     ("SELECT <B>.<Doc>.<TITLE> IS NULL AS v, <B>.<Title> FROM <Bands> <B>", "v|Title", "true|a"),
     ("SELECT ARRAY(SELECT DISTINCT <Fee> FROM <Gigs> ORDER BY <FEE>) AS v", "v", "[50]"),

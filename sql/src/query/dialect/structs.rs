@@ -1,7 +1,9 @@
 //! STRUCT syntax: constructors, types, `SELECT AS STRUCT` and `value.*`.
 
+use super::aggregates::aggregates;
 use super::arrays::{self, quoted};
 use super::columns::excepted;
+use super::substitution::{Meanings, replace_outside_aggregates};
 use super::syntax::{binary, call, is_literal, number, plain, text};
 use super::templates;
 use super::types::named;
@@ -233,6 +235,10 @@ pub(super) fn pack(query: &mut Query, keys: &mut [OrderByExpr]) -> Result<()> {
     };
     let mut all = own.iter_mut().chain(keys.iter_mut());
     all.try_for_each(|key| resolve(&mut key.expr, &select.projection))?;
+    // The aliases in `GROUP BY` are already resolved in `QUALIFY`.
+    let mut windows = aliases(&select.projection);
+    windows.retain(|_, expr| aggregates(expr));
+    replace_outside_aggregates(&mut select.qualify, &windows);
     select.value_table_mode = None;
     if select.distinct.is_some()
         && !keys.iter().all(|key| is_selected(&key.expr, &select.projection))
@@ -313,10 +319,23 @@ fn resolve(key: &mut Expr, items: &[SelectItem]) -> Result<()> {
         },
         _ => None,
     };
-    if let Some((_, expr)) = by.and_then(expression) {
-        *key = expr.clone();
+    match by.and_then(expression) {
+        Some((_, expr)) => *key = expr.clone(),
+        None => replace_outside_aggregates(key, &aliases(items)),
     }
     Ok(())
+}
+
+/// Returns the expression behind each alias. The planner would not find an alias that [`pack`] has
+/// quoted.
+fn aliases(items: &[SelectItem]) -> Meanings {
+    let meaning = |item: &SelectItem| match item {
+        SelectItem::ExprWithAlias { expr, alias } => {
+            Some((alias.value.to_lowercase(), Expr::Nested(Box::new(expr.clone()))))
+        }
+        _ => None,
+    };
+    items.iter().filter_map(meaning).collect()
 }
 
 /// Returns a column's name and expression, or `None` for a star.
