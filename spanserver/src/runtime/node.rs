@@ -272,8 +272,9 @@ impl Node {
     #[doc(hidden)]
     pub async fn compact(&self) -> Result<(u64, u64), Error> {
         let (reply, replied) = oneshot::channel();
-        if let Some(house) = self.house.lock().as_ref() {
-            let _ = house.try_send(reply); // a failure drops `reply`
+        match self.house.lock().as_ref() {
+            Some(house) => drop(house.try_send(reply)), // a failure drops `reply`
+            None => drop(reply),
         }
         replied.await.unwrap_or_else(|_| {
             let node = self.id();
