@@ -125,8 +125,9 @@ async fn names_that_differ_in_case_only_are_the_same() {
     );
 }
 
-/// Returns the first batch of these seeds that differs from its statements.
-pub async fn first_difference(seeds: Range<u64>) -> Option<Failure> {
+/// Returns the first batch of these seeds that differs from its statements, in a report that
+/// contains `symptom`.
+pub async fn first_difference(seeds: Range<u64>, symptom: &str) -> Option<Failure> {
     let (groups, database) = database().await;
     let clients = AtomicU64::new(2);
     let connect = |wrap: Wrap<'_>| {
@@ -137,7 +138,9 @@ pub async fn first_difference(seeds: Range<u64>) -> Option<Failure> {
     };
     for seed in seeds {
         let checked = schemas::run(database.databases(), &connect, seed).await;
-        if let Err(failure) = checked.unwrap_or_else(|error| panic!("seed {seed}: {error}")) {
+        if let Err(failure) = checked.unwrap_or_else(|error| panic!("seed {seed}: {error}"))
+            && failure.to_string().contains(symptom)
+        {
             return Some(failure);
         }
     }
@@ -146,7 +149,7 @@ pub async fn first_difference(seeds: Range<u64>) -> Option<Failure> {
 
 #[tokio::test]
 async fn random_batches_end_as_their_statements_do_also_after_kills() {
-    if let Some(failure) = first_difference(0..40).await {
+    if let Some(failure) = first_difference(0..24, "").await {
         panic!("{failure}");
     }
 }

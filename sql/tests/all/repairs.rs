@@ -1,6 +1,7 @@
 //! Shows that each repair (a DataFusion workaround) is needed: without it, random queries or fixed
 //! statements return wrong results. Also checks that the access path tests detect a planted fault.
 
+use crate::batches::first_difference;
 use crate::double::{all, database, say};
 use crate::paths;
 use sql::check::codings::CODINGS;
@@ -251,27 +252,24 @@ async fn an_ignored_null_filter_is_caught() {
 #[tokio::test]
 async fn the_checker_of_batches_catches_each_planted_fault() {
     use tables::internal::{Fault, plant};
-    // The faults, each with a text that shows the symptom in a failure.
+    // Each fault with a text that shows its symptom, and the seed at which the search begins.
     let symptoms = [
-        (Fault::PrerequisitesShared, "would damage the catalog"),
-        (Fault::PrerequisitesShared, "still lacks an index"),
-        (Fault::JobsShared, "is being deleted"),
-        (Fault::LastDefaultWins, "found: rows of"),
-        (Fault::RestUnchecked, "expected: 0 statements"),
-        (Fault::FailureIgnored, "sent one by one"),
-        (Fault::RestUnstored, "after a kill"),
+        (Fault::PrerequisitesShared, "would damage the catalog", 0),
+        (Fault::PrerequisitesShared, "still lacks an index", 0),
+        (Fault::JobsShared, "is being deleted", 0),
+        (Fault::LastDefaultWins, "found: rows of", 0),
+        (Fault::RestUnchecked, "expected: 0 statements", 0),
+        (Fault::FailureIgnored, "sent one by one", 0),
+        (Fault::RestUnstored, "after a kill", 0),
     ];
-    for (fault, symptom) in symptoms {
+    let mut missed = Vec::new();
+    for (fault, symptom, seed) in symptoms {
         plant(Some(fault));
-        let mut seed = 0;
-        loop {
-            let failure = crate::batches::first_difference(seed..seed + 1).await;
-            if failure.is_some_and(|failure| failure.to_string().contains(symptom)) {
-                break;
-            }
-            seed += 1;
+        match first_difference(seed..seed + SEEDS_MAX, symptom).await {
+            Some(failure) => println!("{fault:?}, {symptom}: {failure}"),
+            None => missed.push((fault, symptom)),
         }
-        println!("{fault:?} {symptom} {seed}");
     }
     plant(None);
+    assert_eq!(missed, []);
 }
