@@ -143,7 +143,7 @@ impl Case<'_> {
         let (_, database) = self.create("empty", &[]).await?;
         let mut session = database.session();
         let count = 2 + generator.random.below(STATEMENTS_MAX - 1);
-        let invalid_at = generator.random.percent(20).then(|| generator.random.below(count));
+        let invalid_from = generator.random.percent(20).then(|| generator.random.below(count));
         while self.batch.len() < count {
             let statement = generator.statement();
             let error = session.execute(&statement).await.err();
@@ -151,7 +151,8 @@ impl Case<'_> {
                 let what = format!("seed {}: {statement}: {error}", self.seed);
                 return Err(SqlError::internal(what));
             }
-            if error.is_some() == (invalid_at == Some(self.batch.len())) {
+            let is_due = invalid_from.is_some_and(|from| self.batch.len() >= from);
+            if error.is_none() || (is_due && self.invalid.is_none()) {
                 self.invalid = self.invalid.or(error.map(|error| error.kind));
                 self.batch.push(statement);
             }
