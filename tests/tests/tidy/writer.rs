@@ -23,6 +23,7 @@ const WRITERS: &[(&str, &str)] = &[
     ("tables/src/write/", "rows and entries: this is the row writer"),
     ("tables/src/catalog/store.rs", "the catalog"),
     ("tables/src/sequence.rs", "the counters of sequences"),
+    ("tables/src/batch/record.rs", "the records of batches"),
     ("tables/src/jobs/claim.rs", "the records of jobs"),
     ("tables/src/jobs/clear.rs", "deletions in dropped tables and indexes"),
     ("tables/src/databases/clear.rs", "deletions in dropped databases"),
