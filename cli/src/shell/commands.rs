@@ -24,7 +24,7 @@ pub const COMMANDS: &str = r"\d  \dt \dv \di     list tables, views, indexes
 \d TABLE  \d+ TABLE describe a table; + also indexes, rules, rows and size
 \df [TEXT]          list the functions whose name contains the text
 \l  \c NAME         list the databases; use another one
-\format F           print table, csv, spreadsheet, json, markdown or insert [TABLE]
+\format F           table, csv, spreadsheet, json, markdown or insert [TABLE]
 \x [on|off|auto]    print a line for each value instead of each row
 \null TEXT          print this text for NULL
 \pager  \timing     show long results in $PAGER; print durations [on|off]
