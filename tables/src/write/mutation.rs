@@ -1,7 +1,7 @@
 //! Mutations, which change rows in batches without SQL.
 
 use super::writer::{InsertKind, Writer};
-use crate::catalog::Table;
+use crate::catalog::{OnDelete, Table};
 use crate::error::{ErrorKind, Result, SqlError};
 use crate::value::{Row, Value};
 
@@ -65,6 +65,13 @@ impl Writer<'_> {
             let columns = places(table, &first.columns)?;
             let rows = run.iter().map(|mutation| values(mutation, columns.len()));
             let rows = rows.collect::<Result<Vec<Row>>>()?;
+            if matches!(first.kind, MutationKind::InsertOrUpdate | MutationKind::Update)
+                && self.has_cascades()
+                && keeps_cascading_references(table, &columns)
+            {
+                // Otherwise the write would succeed, and an earlier deletion would remove its row.
+                Box::pin(self.cascade()).await?;
+            }
             match first.kind {
                 MutationKind::Insert => {
                     self.insert(table, &columns, rows, InsertKind::Insert).await?;
@@ -84,6 +91,18 @@ impl Writer<'_> {
         }
         Ok(())
     }
+}
+
+/// Whether a table has foreign keys with `ON DELETE CASCADE`, and a write of `columns` changes none
+/// of them. A write that does change one can save its row from a deletion.
+fn keeps_cascading_references(table: &Table, columns: &[usize]) -> bool {
+    let keys = table.definition().foreign_keys.iter();
+    let keys = keys.filter(|key| key.is_enforced() && key.on_delete == OnDelete::Cascade);
+    let referring: Vec<u32> = keys.flat_map(|key| key.columns.iter().copied()).collect();
+    let is_changed = |place: &usize| {
+        table.key_places()[*place].is_none() && referring.contains(&table.columns()[*place].id)
+    };
+    !referring.is_empty() && !columns.iter().any(is_changed)
 }
 
 fn places(table: &Table, names: &[String]) -> Result<Vec<usize>> {

@@ -139,9 +139,14 @@ impl<'t> Writer<'t> {
         self.references.check(self.txn, self.schema).await
     }
 
+    /// Whether deleted rows still have referring rows that must be deleted too.
+    pub(super) fn has_cascades(&self) -> bool {
+        self.references.has_cascades()
+    }
+
     /// Writes the index entries, and deletes the rows that refer to deleted rows with `ON DELETE
     /// CASCADE`.
-    async fn cascade(&mut self) -> Result<()> {
+    pub(super) async fn cascade(&mut self) -> Result<()> {
         // Deleting a row releases its keys only once, so this loop ends even if the foreign keys
         // form a cycle.
         loop {
@@ -257,7 +262,7 @@ impl<'t> Writer<'t> {
         check_distinct(table, &rows)?;
         let keys = keys_of(&rows);
         let mut found = stamped::read_new(self.txn, table, &keys).await?;
-        if found.iter().any(Option::is_some) && self.references.has_cascades() {
+        if found.iter().any(Option::is_some) && self.has_cascades() {
             // An earlier deletion in the batch may take these rows with it.
             Box::pin(self.cascade()).await?;
             found = stamped::read_new(self.txn, table, &keys).await?;
