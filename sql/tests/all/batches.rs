@@ -197,6 +197,7 @@ async fn expressions_and_views_are_checked_when_they_are_added() {
         "CREATE INDEX ByV ON old (v)" => "OK",
         "ALTER TABLE old ADD COLUMN w INT64 DEFAULT ('text')" => "Type: ",
         "CREATE VIEW ws SQL SECURITY INVOKER AS SELECT o.w FROM old AS o" => "UnknownColumn: ",
+        "CREATE VIEW ws SQL SECURITY INVOKER AS SELECT LOWR('A') AS w" => "UnknownFunction: ",
         "ALTER TABLE old ADD COLUMN w INT64 AS (v + 1) STORED" => "OK",
         "CREATE VIEW ws SQL SECURITY INVOKER AS SELECT o.w FROM old AS o" => "OK",
         "RUN BATCH" => "OK",

@@ -46,11 +46,11 @@ impl Session {
             return Err(state_error(what).with_hint(END));
         };
         if let (Some(query), Some(batch)) = (view_query(&change), &self.batch) {
-            // Only unknown names are refused. A schema from Cloud Spanner must load even if one of
-            // its views has a query that Meridian cannot plan.
+            // A schema from Cloud Spanner must load even if a view uses a feature that Meridian
+            // does not support.
             let checked = self.check_view(query, Some(batch.plan.catalog()?)).await;
             if let Err(error) = checked
-                && matches!(error.kind, ErrorKind::UnknownTable | ErrorKind::UnknownColumn)
+                && error.kind != ErrorKind::Unsupported
             {
                 return Err(error);
             }
