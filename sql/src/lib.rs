@@ -60,7 +60,7 @@ pub(crate) mod system;
 /// Items for the other crates of Meridian. They can change in any release.
 #[doc(hidden)]
 pub mod internal {
-    pub use crate::execute::databases::run_batch_once;
+    pub use crate::execute::databases::{finish_batch, run_batch_once};
 }
 
 pub use execute::{

@@ -2,7 +2,8 @@
 //!
 //! The statements run as batches that are named after the operation. The database runs a batch of
 //! one name only once (J10). So any server can take over an operation whose server has stopped: it
-//! runs the operation again, and gets the true result.
+//! runs the operation again, and gets the true result. Only a request begins a batch. A server that is
+//! merely asked about the operation must not, because the schema and the rows may have changed since.
 
 use super::databases::kinds;
 use super::operations::{self, Running, ended};
@@ -20,7 +21,7 @@ use googleapis_tonic_google_spanner_admin_database_v1::google::spanner::admin::d
 };
 use parking_lot::Mutex;
 use prost::Message;
-use sql::internal::run_batch_once;
+use sql::internal::{finish_batch, run_batch_once};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 use tables::internal::RESULT_KEPT;
@@ -60,7 +61,7 @@ pub(super) async fn update(
     let started =
         Operation { name: operation, metadata: Some(packed(&metadata)), ..Operation::default() };
     gateway.registry.insert(&[&operations::row(&started)]).await?;
-    follow(gateway, started, metadata, database, statements).await
+    follow(gateway, started, metadata, database, Some(statements)).await
 }
 
 /// The operation that belongs to a request.
@@ -131,7 +132,7 @@ async fn join(
 ) -> Reply<Operation> {
     match decode(row).filter(|_| is_resumable(row)) {
         Some((operation, metadata)) => {
-            follow(gateway, operation, metadata, database, statements).await
+            follow(gateway, operation, metadata, database, Some(statements)).await
         }
         None => operations::settled(row).map(Response::new),
     }
@@ -153,26 +154,24 @@ pub(super) async fn take_over(
     // The new heartbeat keeps other servers from taking it over too.
     if gateway.registry.replace(row, Some(&operations::row(&operation))).await? {
         let (gateway, running) = (gateway.clone(), operation.clone());
-        let statements = metadata.statements.clone();
-        tokio::spawn(
-            async move { follow(&gateway, running, metadata, database, statements).await },
-        );
+        tokio::spawn(async move { follow(&gateway, running, metadata, database, None).await });
     }
     Ok(Some(operation))
 }
 
 /// Runs the statements that have no commit timestamp in `metadata` yet, and stores the result.
+/// Without the statements of a request, only finishes the batches that have begun.
 async fn follow(
     gateway: &Gateway,
     operation: Operation,
     mut metadata: Metadata,
     database: Arc<sql::Database>,
-    statements: Vec<String>,
+    requested: Option<Vec<String>>,
 ) -> Reply<Operation> {
     let running = Arc::new(Mutex::new(operation));
     let reported = running.clone();
     let work = async move {
-        let result = run(&database, &statements, &mut metadata, &reported).await;
+        let result = run(&database, requested, &mut metadata, &reported).await;
         let (name, kinds) =
             (reported.lock().name.clone(), kinds("UpdateDatabaseDdlMetadata", "Empty"));
         ended(name, [&kinds[0], &kinds[1]], &metadata, &result)
@@ -183,10 +182,12 @@ async fn follow(
 /// Runs statements, and adds their commit timestamps. Consecutive schema changes are one batch.
 async fn run(
     database: &Arc<sql::Database>,
-    statements: &[String],
+    requested: Option<Vec<String>>,
     metadata: &mut Metadata,
     running: &Running,
 ) -> Result<(), Status> {
+    let may_begin = requested.is_some();
+    let statements = requested.unwrap_or_else(|| metadata.statements.clone());
     loop {
         let done = metadata.commit_timestamps.len();
         let Some(rest @ [first, ..]) = statements.get(done..) else { return Ok(()) };
@@ -196,7 +197,11 @@ async fn run(
         } else {
             let count = rest.iter().take_while(|statement| !is_alone(statement)).count();
             let name = format!("{}/{done}", running.lock().name);
-            let (commits, result) = run_batch_once(database, &name, &rest[..count]).await;
+            let (commits, result) = if may_begin {
+                run_batch_once(database, &name, &rest[..count]).await
+            } else {
+                finish_batch(database, &name).await
+            };
             metadata.commit_timestamps.extend(commits.into_iter().map(convert::write_timestamp));
             result.map_err(schema_status)?;
         }

@@ -269,9 +269,17 @@ pub async fn run_batch_once(
 ) -> (Vec<Timestamp>, Result<()>) {
     let texts: Vec<&str> = statements.iter().map(String::as_str).collect();
     match schema_statements(&texts) {
-        Ok(statements) => tables::internal::run_once(&database.schema, name, &statements).await,
+        Ok(statements) => {
+            tables::internal::run_once(&database.schema, name, Some(&statements)).await
+        }
         Err(error) => (Vec::new(), Err(error)),
     }
+}
+
+/// Like [`run_batch_once`], but fails if no batch has this name.
+#[doc(hidden)]
+pub async fn finish_batch(database: &Database, name: &str) -> (Vec<Timestamp>, Result<()>) {
+    tables::internal::run_once(&database.schema, name, None).await
 }
 
 /// Parses statements that change the schema of one database.

@@ -3,7 +3,7 @@
 use crate::double::{Groups, all, database, say};
 use sql::catalog::Record;
 use sql::check::schemas::{self, Failure, Wrap};
-use sql::internal::run_batch_once;
+use sql::internal::{finish_batch, run_batch_once};
 use sql::{Database, ErrorKind, Prefix, Session, SqlError};
 use std::ops::Range;
 use std::sync::Arc;
@@ -218,10 +218,12 @@ async fn a_batch_with_a_name_runs_once_and_is_forgotten_after_a_day() {
         "ALTER TABLE t DROP COLUMN v",
     ];
     let statements = statements.map(str::to_owned);
+    assert!(finish_batch(&database, "m").await.1.is_err(), "no such batch has begun");
     let (commits, first) = run_batch_once(&database, "m", &statements).await;
     assert!(matches!(commits[..], [column, index] if column < index), "{commits:?}");
     let (again, second) = run_batch_once(&database, "m", &statements).await;
     assert_eq!(again, commits);
+    assert_eq!(finish_batch(&database, "m").await.0, commits);
     assert_eq!(second.expect_err("it failed").message, first.expect_err("duplicates").message);
 
     let rows = groups.rows();

@@ -55,14 +55,21 @@ pub fn run<'a>(
 /// Like [`run`], for a batch that has a name. If the database has run a batch of that name within
 /// [`RESULT_KEPT`], its result is returned, after it has ended.
 ///
-/// Also returns the commit timestamp of each statement that has taken effect.
+/// Without `statements`, no new batch begins. Also returns the commit timestamp of each statement
+/// that has taken effect.
 pub fn run_once<'a>(
     schema: &'a Arc<Schema>,
     name: &'a str,
-    statements: &'a [Statement],
+    statements: Option<&'a [Statement]>,
 ) -> BoxFuture<'a, (Vec<Timestamp>, Result<()>)> {
     Box::pin(async move {
-        let mut runner = Runner::new(schema, Some(name), statements);
+        let mut runner = match statements {
+            Some(statements) => Runner::new(schema, Some(name), statements),
+            None => {
+                let key = record::key(schema.prefix(), name);
+                Runner::resumed(schema, record::Unfinished { key, record: Default::default() })
+            }
+        };
         let result = async {
             runner.step().await?;
             runner.finish().await.map(drop)

@@ -173,7 +173,10 @@ impl Runner {
     fn stored_record(&self, locked: &Locked) -> Result<Option<Record>> {
         let found = locked.note.as_ref().map(Record::decode).transpose()?;
         match found.filter(|found| found.database == self.schema.name()) {
-            None if self.is_stored => Err(SqlError::schema("the result of the batch has expired")),
+            None if self.is_stored => {
+                Err(SqlError::schema("the statements have not run, or their result has expired")
+                    .with_hint("check the schema, and send them again"))
+            }
             found => Ok(found),
         }
     }
