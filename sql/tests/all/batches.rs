@@ -141,7 +141,7 @@ pub async fn first_difference(seeds: Range<u64>, symptom: &str) -> Option<Failur
         if let Err(failure) = checked.unwrap_or_else(|error| panic!("seed {seed}: {error}"))
             && failure.to_string().contains(symptom)
         {
-            return Some(failure);
+            return Some(*failure);
         }
     }
     None
@@ -215,7 +215,7 @@ async fn a_batch_with_a_name_runs_once_and_is_forgotten_after_a_day() {
         "ALTER TABLE t ADD COLUMN w INT64",
         "CREATE INDEX ByW ON t (w)",
         "CREATE UNIQUE INDEX ByV ON t (v)",
-        "ALTER TABLE t DROP COLUMN v",
+        "ALTER TABLE t ADD COLUMN late INT64",
     ];
     let statements = statements.map(str::to_owned);
     assert!(finish_batch(&database, "m").await.1.is_err(), "no such batch has begun");

@@ -95,7 +95,7 @@ pub async fn run(
     model: &Databases,
     connect: Connect<'_>,
     seed: u64,
-) -> Result<Result<Summary, Failure>> {
+) -> Result<Result<Summary, Box<Failure>>> {
     let mut generator = Generator::new(seed);
     let (schema, rows) = (generator.schema(), generator.rows());
     let mut case = Case { seed, model, connect, schema, rows, batch: Vec::new(), invalid: None };
@@ -111,7 +111,7 @@ pub async fn run(
     }
     for commit in &kills {
         if let Some(failure) = Box::pin(case.killed(*commit, &expected)).await? {
-            return Ok(Err(failure));
+            return Ok(Err(Box::new(failure)));
         }
     }
     let refused = expected.error.map(|kind| {
@@ -174,7 +174,7 @@ impl Case<'_> {
     }
 
     /// Runs the batch to its end, and returns the number of its commits.
-    async fn whole(&self, expected: &Expected) -> Result<Result<u32, Failure>> {
+    async fn whole(&self, expected: &Expected) -> Result<Result<u32, Box<Failure>>> {
         let (process, database) = self.create("batch", &self.rows).await?;
         let ran = process.until(u32::MAX, self.submit(&database)).await;
         let ((in_effect, error), commits) = ran.expect("the process is not killed");
@@ -186,7 +186,7 @@ impl Case<'_> {
         found.push(outcome(in_effect.unwrap_or(expected.in_effect), kind));
         remove(&database).await?;
         let failure = self.compare("sent one by one", wanted, found);
-        Ok(failure.map_or(Ok(commits), |failure| Err(Failure { error, ..failure })))
+        Ok(failure.map_or(Ok(commits), |failure| Err(Box::new(Failure { error, ..failure }))))
     }
 
     /// Kills the process after a commit of the batch, and opens the database in another process.
