@@ -248,7 +248,12 @@ impl Universe {
         let folder = Arc::new(folder);
         let raise = Some(raise(&folder, &nodes));
         let databases = Databases::new(client.clone(), sql::Options::default(), raise);
-        let database = databases.open(MAIN).await.map_err(OpenError::NotServing)?;
+        let database = match databases.open(MAIN).await {
+            // The first read waits for an election, which can outlast a short retention period.
+            Err(error) if error.kind == ErrorKind::SnapshotTooOld => databases.open(MAIN).await,
+            opened => opened,
+        };
+        let database = database.map_err(OpenError::NotServing)?;
         client.look_up_layout().await.map_err(|e| OpenError::NotServing(e.into()))?;
         let _folder = folder;
         let worker = tokio::spawn(async move { databases.work().await });

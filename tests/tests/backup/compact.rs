@@ -26,7 +26,8 @@ fn script() -> String {
     )
 }
 
-const SHORT_RETENTION: &str = "ALTER DATABASE SET OPTIONS (version_retention_period = '1s');";
+/// A read must end within this period, also on a busy machine.
+const SHORT_RETENTION: &str = "ALTER DATABASE SET OPTIONS (version_retention_period = '5s');";
 
 /// The size of each node after the command.
 fn sizes(compacted: Ended) -> Vec<u64> {
