@@ -398,12 +398,13 @@ fn a_cluster_of_level_1_starts_and_takes_an_index() {
     assert_eq!(feed(sql().args(["--format", "json"]), by_index).ok(), "{\"seconds\":623.0}\n");
 }
 
-/// The databases of the folder `damaged`, each with what the repair drops, and the rows of `t`.
-const DAMAGED: [(&str, &str, &str); 4] = [
-    ("main", "index `IDX_t_4` of table `t`", "1,1\n2,0\n"),
-    ("indexed", "index `by_c` of table `t`", "1,1\n2,0\n"),
-    ("stored", "a stored column of index `by_a` of table `t`", "1,1\n2,0\n"),
-    ("checked", "constraint `positive` of table `t`", "1,1\n2,0\n"),
+/// The databases of the folder `damaged`, each with what the repair drops. In `checked`, a failed
+/// job could not drop its column, because other parts use it.
+const DAMAGED: [(&str, Option<&str>); 4] = [
+    ("main", Some("index `IDX_t_4` of table `t`")),
+    ("indexed", Some("index `by_c` of table `t`")),
+    ("stored", Some("a stored column of index `by_a` of table `t`")),
+    ("checked", None),
 ];
 
 #[test]
@@ -419,14 +420,14 @@ fn catalogs_that_a_batch_has_damaged_are_repaired_with_all_rows() {
     };
     let script = DAMAGED.map(|(database, ..)| format!("USE {database};")).concat();
     let log = sql("main", &script).stderr;
-    for (database, part, rows) in DAMAGED {
-        let line = format!("repaired the catalog of database `{database}`: dropped {part}");
-        assert_eq!(log.matches(&line).count(), 1, "{line} in: {log}");
-        let read =
-            sql(database, "INSERT INTO t (id, a) VALUES (3, 3); SELECT * FROM t ORDER BY id;");
-        assert!(!read.stderr.contains("repaired"), "the repair was stored: {}", read.stderr);
-        assert_eq!(read.ok(), format!("id,a\n{rows}3,3\n"));
+    for (database, part) in DAMAGED {
+        let line = format!("database `{database}`: dropped {}", part.unwrap_or_default());
+        assert_eq!(log.matches(&line).count(), part.iter().count(), "{line} in: {log}");
         finish_jobs_of(database, &data);
+        let read =
+            sql(database, "INSERT INTO t (id, a) VALUES (3, 0); SELECT * FROM t ORDER BY id;");
+        assert!(!read.stderr.contains("repaired"), "the repair was stored: {}", read.stderr);
+        assert_eq!(read.ok(), "id,a\n1,1\n2,0\n3,0\n");
         run(meridian().args(["check", "indexes", "--database", database, "--data"]).arg(&data))
             .ok();
     }
