@@ -398,8 +398,8 @@ fn a_cluster_of_level_1_starts_and_takes_an_index() {
     assert_eq!(feed(sql().args(["--format", "json"]), by_index).ok(), "{\"seconds\":623.0}\n");
 }
 
-/// The databases of the folder `damaged`, each with what the repair drops. In `checked`, a failed
-/// job could not drop its column, because other parts use it.
+/// The databases of the folder `damaged`, each with what the repair drops. In `checked`, the
+/// jobs could not run, because an expression uses a column that is being computed.
 const DAMAGED: [(&str, Option<&str>); 4] = [
     ("main", Some("index `IDX_t_4` of table `t`")),
     ("indexed", Some("index `by_c` of table `t`")),

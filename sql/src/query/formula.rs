@@ -78,7 +78,10 @@ impl SharedEngine {
         zone: Option<&Zone>,
     ) -> Result<Expressions> {
         let items = texts.iter().map(parse_item).collect::<Result<Vec<SelectItem>>>()?;
-        Expressions::new(self.get()?, columns, items, &NO_PARAMS, zone)
+        // Unlike queries, a table's own expressions see the columns that are being computed.
+        let visible = |column: &Column| Column { filling: false, ..column.clone() };
+        let columns: Vec<Column> = columns.iter().map(visible).collect();
+        Expressions::new(self.get()?, &columns, items, &NO_PARAMS, zone)
     }
 }
 
