@@ -2,7 +2,7 @@
 
 use crate::double::{Groups, all, database, say};
 use sql::catalog::Record;
-use sql::check::schemas::{self, Failure, Wrap};
+use sql::check::schemas::{self, Wrap};
 use sql::internal::{finish_batch, run_batch_once};
 use sql::{Database, ErrorKind, Prefix, Session, SqlError};
 use std::ops::Range;
@@ -127,7 +127,7 @@ async fn names_that_differ_in_case_only_are_the_same() {
 
 /// Returns the first batch of these seeds that differs from its statements, in a report that
 /// contains `symptom`.
-pub async fn first_difference(seeds: Range<u64>, symptom: &str) -> Option<Failure> {
+pub async fn first_difference(seeds: Range<u64>, symptom: &str) -> Option<String> {
     let (groups, database) = database().await;
     let clients = AtomicU64::new(2);
     let connect = |wrap: Wrap<'_>| {
@@ -137,11 +137,13 @@ pub async fn first_difference(seeds: Range<u64>, symptom: &str) -> Option<Failur
         Client::new(wrap(groups.transport()), clock, Arc::new(placement), config)
     };
     for seed in seeds {
-        let checked = schemas::run(database.databases(), &connect, seed).await;
-        if let Err(failure) = checked.unwrap_or_else(|error| panic!("seed {seed}: {error}"))
-            && failure.to_string().contains(symptom)
-        {
-            return Some(*failure);
+        let report = match schemas::run(database.databases(), &connect, seed).await {
+            Ok(Ok(_)) => continue,
+            Ok(Err(failure)) => failure.to_string(),
+            Err(error) => format!("seed {seed}: {error}"),
+        };
+        if report.contains(symptom) {
+            return Some(report);
         }
     }
     None

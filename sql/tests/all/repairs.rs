@@ -255,7 +255,7 @@ async fn the_checker_of_batches_catches_each_planted_fault() {
     // Each fault with a text that shows its symptom, and the seed at which the search begins.
     let symptoms = [
         (Fault::PrerequisitesShared, "would damage the catalog", 0),
-        (Fault::PrerequisitesShared, "still lacks an index", 0),
+        (Fault::JobsShared, "still lacks an index", 0),
         (Fault::JobsShared, "is being deleted", 0),
         (Fault::LastDefaultWins, "found: rows of", 0),
         (Fault::RestUnchecked, "expected: 0 statements", 0),
