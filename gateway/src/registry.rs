@@ -240,13 +240,15 @@ impl Registry {
         if let Some(known) = known.filter(|known| !known.is_dropped()) {
             return Ok(known);
         }
-        let Some(target) = self.target(name).await? else {
-            return Err(match self.get(&text).await? {
-                Some(_) => {
+        let target = match self.target(name).await? {
+            Some(target) => target,
+            // A concurrent request may have created the database since the first read.
+            None => {
+                let row = self.get(&text).await?.ok_or_else(|| failure::no_database(&text))?;
+                row.target.ok_or_else(|| {
                     Status::failed_precondition(format!("Database {text} is being restored"))
-                }
-                None => failure::no_database(&text),
-            });
+                })?
+            }
         };
         let opened = match self.databases.open(&target).await {
             Err(error) if error.kind == ErrorKind::Schema => Err(failure::no_database(&text)),
