@@ -191,7 +191,9 @@ impl ReadWrite {
     /// transaction that begins later could get a lower timestamp from another clock (X8).
     async fn commit_wait(&self, timestamp: Timestamp) -> Result<(), Error> {
         let coordinator = self.shared.state.lock().coordinator;
-        if coordinator.is_none_or(|coordinator| coordinator.answers_early) {
+        if coordinator.is_none_or(|coordinator| coordinator.answers_early)
+            && !planted(Plant::EarlyReleaseWithoutWait)
+        {
             self.shared.inner.passed(timestamp).await?;
         }
         Ok(())
