@@ -1,4 +1,4 @@
-//! The Rust code blocks from `docs/embedding.md`. `tests/tests/documents/passages.rs` checks that
+//! The Rust code blocks from `docs/embedding.md`. `tests/tests/repository/documents/passages.rs` checks that
 //! each of them is in this file.
 
 use client::{

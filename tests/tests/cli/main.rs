@@ -1,0 +1,27 @@
+//! End-to-end tests of the `meridian` command, with real files, processes and terminals.
+
+#[path = "../support/mod.rs"]
+mod support;
+
+mod backup;
+mod bad_input;
+mod certificates;
+mod clock;
+mod connect;
+mod crash;
+mod demo;
+mod dump;
+mod history;
+mod import;
+mod kill;
+mod kill_clients;
+mod lab;
+mod levels;
+mod masters;
+mod past;
+mod prompt;
+mod server;
+mod shell;
+mod shell_jobs;
+mod terminal;
+mod tour;

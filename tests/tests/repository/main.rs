@@ -1,0 +1,9 @@
+//! Tests of the repository itself: its rules, its manual, its examples and its packages.
+
+#[path = "../support/mod.rs"]
+mod support;
+
+mod documents;
+mod examples;
+mod package;
+mod tidy;
