@@ -71,7 +71,7 @@ bench: ## benchmarks, with the release profile
 	@$(ENV) && cargo bench --locked --workspace
 
 # MERIDIAN names another binary to measure.
-peers: ## Meridian beside etcd and PostgreSQL; writes a table into docs/performance.md
+peers: ## Meridian beside etcd and PostgreSQL; writes a table into docs/internals/performance.md
 	@[ -n "$(MERIDIAN)" ] || $(MAKE) release
 	@scripts/peers.sh "$(or $(MERIDIAN),$(TARGET)/release/meridian)"
 

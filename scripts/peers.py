@@ -491,7 +491,7 @@ def main():
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--scale", type=float, default=0.1)
     parser.add_argument("--flights", default="examples/flights")
-    parser.add_argument("--document", type=pathlib.Path, default="docs/performance.md")
+    parser.add_argument("--document", type=pathlib.Path, default="docs/internals/performance.md")
     options = parser.parse_args()
     if options.document.read_text().count(BEGIN) != 1:
         sys.exit(f"peers: {options.document} has no line {BEGIN}")

@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
 # Measures Meridian beside etcd and PostgreSQL on this machine, and writes the table of
-# docs/performance.md. `make peers` calls it; usage: peers.sh PATH/TO/meridian
+# docs/internals/performance.md. `make peers` calls it; usage: peers.sh PATH/TO/meridian
 #
 #   PEERS_SECONDS    seconds for each measurement (10)
 #   PEERS_ROUNDS     number of times that each measurement is made; the median counts (3)
 #   PEERS_FLIGHTS    folder with the flights (examples/flights, which has two weeks)
 #   PEERS_SCALE      scale factor of TPC-H (0.1)
-#   PEERS_DOCUMENT   file with the markers of the table (docs/performance.md)
+#   PEERS_DOCUMENT   file with the markers of the table (docs/internals/performance.md)
 #
 # Programs that are missing are installed in the cache, without root and without services. Where
 # Google's emulator of Cloud Spanner (gateway_main) is on the path or part of gcloud, it is measured too.
@@ -64,4 +64,4 @@ POSTGRES=$(find_postgres) || missing PostgreSQL "postgresql"
 
 exec python3 scripts/peers.py --meridian "$MERIDIAN" --etcd "$ETCD/etcd" --postgres "$POSTGRES" \
     --seconds "${PEERS_SECONDS:-10}" --rounds "${PEERS_ROUNDS:-3}" --scale "${PEERS_SCALE:-0.1}" \
-    --flights "${PEERS_FLIGHTS:-examples/flights}" --document "${PEERS_DOCUMENT:-docs/performance.md}"
+    --flights "${PEERS_FLIGHTS:-examples/flights}" --document "${PEERS_DOCUMENT:-docs/internals/performance.md}"

@@ -215,10 +215,10 @@ pub(crate) fn move_keys(
 }
 
 /// Creates an empty group. Like every group, the new group begins with one voter
-/// (`docs/decisions/0012-groups-begin-with-one-voter.md`); the driver adds more voters later. The
-/// group's row in the root group is written before any replica is created. The row prevents the
-/// group number from being reused. It also lets a new root group leader repeat the request to
-/// create the replicas.
+/// (`docs/internals/decisions/0012-groups-begin-with-one-voter.md`); the driver adds more voters
+/// later. The group's row in the root group is written before any replica is created. The row
+/// prevents the group number from being reused. It also lets a new root group leader repeat the
+/// request to create the replicas.
 pub(crate) fn create_group(
     root: &Arc<Root>,
     group: GroupId,

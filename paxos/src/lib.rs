@@ -24,8 +24,8 @@
 //! from the promises. Textbook Paxos picks the value with the highest ballot for each slot; here
 //! that decision is made once for the whole log. Deciding slot by slot would also be safe, but it
 //! could mix the logs of several leaders, and command timestamps would then not always increase
-//! with the slot number (`docs/decisions/0004` and `0006`). Every replica's log is contiguous, so
-//! there are no holes to fill.
+//! with the slot number (`docs/internals/decisions/0004` and `0006`). Every replica's log is
+//! contiguous, so there are no holes to fill.
 //!
 //! *Phase 2* (`proposer`). Entries keep the ballot under which they were first proposed. A member
 //! accepts entries if its log contains the preceding entry with a matching ballot. By induction,
@@ -88,8 +88,8 @@
 //! `ballot`, `log`, `quorum` and `configuration` define the data types. `acceptor` is the part that
 //! is active in every replica, whatever its role. `election`, `proposer`, `lease`, `progress`,
 //! `catch_up`, `membership`, `transfer` and `sleep` add the rest, and `replica` ties them together.
-//! `docs/messages.md` lists every message, along with the writes that must be on disk before it is
-//! sent. `tests/scripts/paxos` has example runs.
+//! `docs/internals/messages.md` lists every message, along with the writes that must be on disk
+//! before it is sent. `tests/scripts/paxos` has example runs.
 //!
 //! ## Deliberately absent
 //! The crate does not handle reads, because the lease lets the leader and its group serve them

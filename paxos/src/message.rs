@@ -1,5 +1,5 @@
-//! The messages that replicas exchange, and the output of a step. See `docs/messages.md` for a
-//! table.
+//! The messages that replicas exchange, and the output of a step. See `docs/internals/messages.md`
+//! for a table.
 
 use crate::acceptor::HardState;
 use crate::ballot::Position;

@@ -1,5 +1,5 @@
 //! The SQL function reference. It is used for `\df`, completion and hints in the shell, and for
-//! `docs/functions.md`. Tests run each example and check each signature.
+//! `docs/reference/functions.md`. Tests run each example and check each signature.
 
 /// The signatures of all functions. Each line holds a function name followed by one signature.
 const SIGNATURES: &str = include_str!("functions/signatures.txt");
@@ -125,7 +125,8 @@ const fn other(name: &'static str, arguments: &'static str, help: &'static str) 
     Function::new("other", name, arguments, help)
 }
 
-/// All functions, ordered by group and then by name. `docs/functions.md` uses the same order.
+/// All functions, ordered by group and then by name. `docs/reference/functions.md` uses the same
+/// order.
 pub static FUNCTIONS: &[Function] = &[
     conversion("BOOL", "json", "a JSON boolean as BOOL; fails otherwise")
         .example("BOOL(JSON 'true')", "true"),

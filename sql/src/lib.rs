@@ -38,7 +38,7 @@
 //!   Times without a zone are in the database's default time zone, which is UTC unless an option
 //!   changes it.
 //! - If other clients must learn of a schema change first, the change takes effect at a timestamp
-//!   after its commit (S1); see `docs/decisions/0010-schema-leases.md`.
+//!   after its commit (S1); see `docs/internals/decisions/0010-schema-leases.md`.
 //!
 //! ## Boxed futures
 //! Functions that run a statement either return a [`BoxFuture`](futures::future::BoxFuture) or just

@@ -1,4 +1,4 @@
-"""Compares docs/compatibility.md with the server, with the official Python clients.
+"""Compares docs/reference/compatibility.md with the server, with the official Python clients.
 
 Arguments: the page, and a new database. SPANNER_EMULATOR_HOST names the server. The rows
 of the page have examples in code: calls, options, statements or system tables. Each example runs.

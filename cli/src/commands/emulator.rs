@@ -30,7 +30,8 @@ aborts the second commit:
   call = \"Commit\"
   nth = 2
   action = \"abort\"
-The other actions are unavailable, break-stream and lose-answer. docs/cloud-spanner.md has all keys.
+The other actions are unavailable, break-stream and lose-answer.
+docs/guide/cloud-spanner.md has all keys.
 
 Examples:
   meridian emulator                                   keep data until Ctrl-C

@@ -1,5 +1,5 @@
-//! The Rust code blocks from `docs/embedding.md`. `tests/tests/repository/documents/passages.rs` checks that
-//! each of them is in this file.
+//! The Rust code blocks from `docs/guide/rust.md`. `tests/tests/repository/documents/passages.rs`
+//! checks that each of them is in this file.
 
 use client::{
     Database, ErrorKind, FaultRates, FromRow, SqlError, TimestampBound, Typed, Universe, params,

@@ -1,4 +1,4 @@
-//! Connections on which tests write frames by hand, following `docs/messages.md`.
+//! Connections on which tests write frames by hand, following `docs/internals/messages.md`.
 
 use super::Node;
 use bytes::BufMut;

@@ -14,8 +14,8 @@
 //! *generation*, a number that distinguishes its keys from those of earlier tablets ([`keys`]). A
 //! key's timestamp is a RocksDB *user-defined timestamp*: a read at a timestamp sees one version of
 //! each key, and compaction removes versions below the horizon
-//! (`docs/decisions/0002-user-defined-timestamps.md`). Compaction also sets the timestamp of the
-//! oldest version that it keeps to zero. That is why the value starts with the row's commit
+//! (`docs/internals/decisions/0002-user-defined-timestamps.md`). Compaction also sets the timestamp
+//! of the oldest version that it keeps to zero. That is why the value starts with the row's commit
 //! timestamp.
 //!
 //! ## How it fulfils the contract

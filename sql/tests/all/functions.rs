@@ -149,8 +149,8 @@ async fn every_example_of_the_reference_is_right() {
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 
-/// `docs/functions.md` is generated from `sql::functions::FUNCTIONS`. Set `MERIDIAN_WRITE_DOCS=1`
-/// to regenerate it.
+/// `docs/reference/functions.md` is generated from `sql::functions::FUNCTIONS`. Set
+/// `MERIDIAN_WRITE_DOCS=1` to regenerate it.
 #[test]
 fn the_page_of_functions_is_up_to_date() {
     let mut page = "# Functions\n\nThe functions of GoogleSQL that Meridian has. `\\df` lists them in the shell. \
@@ -185,13 +185,13 @@ fn the_page_of_functions_is_up_to_date() {
             "| `{name}({arguments})` | `{types}` | {help} | `{example}`{result} |\n"
         ));
     }
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/functions.md");
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/functions.md");
     if std::env::var_os("MERIDIAN_WRITE_DOCS").is_some() {
         std::fs::write(path, &page).expect("the page is written");
     }
     let written = std::fs::read_to_string(path).unwrap_or_default();
     assert!(
         written == page,
-        "run this test with MERIDIAN_WRITE_DOCS=1 and commit docs/functions.md"
+        "run this test with MERIDIAN_WRITE_DOCS=1 and commit docs/reference/functions.md"
     );
 }

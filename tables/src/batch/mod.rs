@@ -9,7 +9,7 @@
 //!   the same transaction, so any process can continue the batch, and several may do so at once.
 //! - A batch with a name always has a record. Running it again returns the first result.
 //!
-//! See `docs/decisions/0031-a-batch-is-a-series-of-changes.md` for the rationale.
+//! See `docs/internals/decisions/0031-a-batch-is-a-series-of-changes.md` for the rationale.
 
 pub(crate) mod record;
 mod runner;

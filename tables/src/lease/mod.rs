@@ -26,7 +26,7 @@
 //! If only one process uses the universe, the catalog in memory is always the newest. A change then
 //! takes effect as soon as it commits, and waits only for the commits in flight.
 //!
-//! See `docs/decisions/0010-schema-leases.md` for the rationale.
+//! See `docs/internals/decisions/0010-schema-leases.md` for the rationale.
 
 mod change;
 mod gate;

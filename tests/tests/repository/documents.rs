@@ -54,7 +54,14 @@ fn commands_in_documents_exist() -> Result<()> {
 fn documents() -> Result<Vec<String>> {
     let mut paths =
         Vec::from(["ARCHITECTURE.md", "CONTRIBUTING.md", "README.md"].map(String::from));
-    for folder in ["docs", "docs/decisions", "examples/flights"] {
+    for folder in [
+        "docs",
+        "docs/guide",
+        "docs/reference",
+        "docs/internals",
+        "docs/internals/decisions",
+        "examples/flights",
+    ] {
         for entry in fs::read_dir(repository().join(folder))? {
             let name = entry?.file_name().to_string_lossy().into_owned();
             if name.ends_with(".md") {

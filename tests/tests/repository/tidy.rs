@@ -205,7 +205,7 @@ fn no_path_of_a_machine() -> Result<()> {
 
 #[test]
 fn every_dependency_has_a_reason() -> Result<()> {
-    report(check_dependency_rows(&read("Cargo.toml")?, &read("docs/dependencies.md")?)?)
+    report(check_dependency_rows(&read("Cargo.toml")?, &read("docs/internals/dependencies.md")?)?)
 }
 
 // ------------------------------------------------------------------------------------- scanning
@@ -331,7 +331,7 @@ fn check_machine_paths(path: &str, text: &str) -> Vec<String> {
 }
 
 /// Finds dependencies in the root manifest that have no row (`` | `name` | … ``) in
-/// `docs/dependencies.md`, and rows that have no dependency.
+/// `docs/internals/dependencies.md`, and rows that have no dependency.
 fn check_dependency_rows(manifest: &str, document: &str) -> Result<Vec<String>> {
     let manifest: toml::Table = manifest.parse()?;
     let table = manifest["workspace"].get("dependencies").and_then(toml::Value::as_table);
@@ -346,7 +346,7 @@ fn check_dependency_rows(manifest: &str, document: &str) -> Result<Vec<String>> 
     let without_row = named.difference(&rows).map(|name| format!("{name} has no row"));
     let without_dependency = rows.difference(&named).map(|name| format!("{name} is not in use"));
     let findings = without_row.chain(without_dependency);
-    Ok(findings.map(|text| format!("docs/dependencies.md: {text}")).collect())
+    Ok(findings.map(|text| format!("docs/internals/dependencies.md: {text}")).collect())
 }
 
 // ---------------------------------------------------------------------------------------- tools

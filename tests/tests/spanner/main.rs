@@ -325,7 +325,7 @@ fn the_page_about_compatibility_is_right() {
     ] {
         assert!(differences.contains(difference), "{differences}");
     }
-    assert_eq!(compare(&repository().join("docs/compatibility.md")).ok(), "done\n");
+    assert_eq!(compare(&repository().join("docs/reference/compatibility.md")).ok(), "done\n");
 }
 
 #[test]

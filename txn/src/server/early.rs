@@ -21,7 +21,7 @@
 //!
 //! Lock-free reads are not affected, because they see only applied versions and wait for log
 //! entries that are not applied yet (`Leading::in_flight`). The proof is in
-//! `docs/decisions/0009-locks-end-when-the-commit-is-chosen.md`.
+//! `docs/internals/decisions/0009-locks-end-when-the-commit-is-chosen.md`.
 
 use super::coordinator::TOO_LATE;
 use super::participant::writes_at;

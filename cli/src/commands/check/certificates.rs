@@ -17,7 +17,7 @@ pub const AFTER_HELP: &str = "\
 A commit certificate contains the coordinator's clock readings at the arrival of the request and at
 the end of its commit wait, and the prepare timestamps of the other groups. `meridian bench transfer
 --certificates FILE` records them, with the times at which each client began and was answered.
-docs/certificates.md describes the format and the proof.
+docs/reference/certificates.md describes the format and the proof.
 
 Each certificate is checked alone: its timestamp is above every prepare timestamp and above the time
 of arrival; it had passed when the wait ended; the clock was the leader's and had a bound; the parts

@@ -12,7 +12,8 @@ const NOT_SETTINGS: &[&str] = &["config", "print-config"];
 
 #[test]
 fn all_commands_are_listed() -> Result<()> {
-    let (commands, simulation) = (read("docs/commands.md")?, read("docs/simulation.md")?);
+    let (commands, simulation) =
+        (read("docs/reference/commands.md")?, read("docs/internals/simulation.md")?);
     let mut listed = Vec::new();
     for row in table(&commands, "# Commands") {
         // If the second column has code spans, they name the subcommands.
@@ -27,32 +28,36 @@ fn all_commands_are_listed() -> Result<()> {
     for row in table(&simulation, "## A run") {
         listed.extend(code(row[0]).map(|scenario| format!("sim {scenario}")));
     }
-    compare("docs/commands.md or docs/simulation.md", listed, commands_below(""))
+    compare(
+        "docs/reference/commands.md or docs/internals/simulation.md",
+        listed,
+        commands_below(""),
+    )
 }
 
 #[test]
 fn all_shell_commands_are_listed() -> Result<()> {
-    let text = read("docs/commands.md")?;
+    let text = read("docs/reference/commands.md")?;
     let rows = table(&text, "### Shell commands");
     let listed = rows.iter().flat_map(|row| code(row[0])).flat_map(shell_commands).collect();
     let page = run(meridian().args(["sql", "--temporary", "-e", "\\?"])).ok();
-    compare("docs/commands.md", listed, shell_commands(&page))
+    compare("docs/reference/commands.md", listed, shell_commands(&page))
 }
 
 #[test]
 fn all_exit_codes_are_listed() -> Result<()> {
-    let text = read("docs/commands.md")?;
+    let text = read("docs/reference/commands.md")?;
     let listed = table(&text, "## Exit codes").iter().map(|row| row[0].to_owned()).collect();
-    compare("docs/commands.md", listed, section(&help(""), "Exit codes:"))
+    compare("docs/reference/commands.md", listed, section(&help(""), "Exit codes:"))
 }
 
 #[test]
 fn all_settings_are_listed_with_their_names_and_defaults() -> Result<()> {
-    let text = read("docs/operations.md")?;
+    let text = read("docs/guide/operations.md")?;
     let rows = table(&text, "## Configuration");
     let listed = rows.iter().map(|row| setting_of_row(row)).collect();
     let actual = help("server").lines().filter_map(setting_of_help).collect();
-    compare("docs/operations.md", listed, actual)
+    compare("docs/guide/operations.md", listed, actual)
 }
 
 /// Fails unless a document lists the same items as the program.
