@@ -26,28 +26,28 @@ import textwrap
 import time
 import urllib.request
 
-# The rows of the table: the work, its name in the results of Meridian and of the other program, and
-# the ratio to reach. A name is a program, an operation and a number of clients.
+# The rows of the table: the work, and its name in the results of Meridian and of the other program.
+# A name is a program, an operation and a number of clients.
 ROWS = [
-    ("stale read, 64 clients", ("stale", 64), ("etcd", "serializable", 64), 2),
-    ("stale read, one client", ("stale", 1), ("etcd", "serializable", 1), 1),
-    ("strong read, 64 clients", ("strong", 64), ("etcd", "linearizable", 64), 2.5),
-    ("strong read, one client", ("strong", 1), ("etcd", "linearizable", 1), 1.5),
-    ("`SELECT` of one row, 64 clients", ("SELECT", 64), ("PostgreSQL", "SELECT", 64), 0.8),
-    ("`INSERT` of one row, 64 clients", ("INSERT", 64), ("etcd", "put", 64), 2),
-    ("`INSERT` of one row, 64 clients", ("INSERT", 64), ("PostgreSQL", "INSERT", 64), 1.2),
-    ("`INSERT` of one row, one client", ("INSERT", 1), ("etcd", "put", 1), 1.2),
-    ("`INSERT` of one row, one client", ("INSERT", 1), ("PostgreSQL", "INSERT", 1), 0.8),
-    ("import of the flights", ("import", 1), ("PostgreSQL", "COPY", 1), 1),
-    ("grouping of the flights", ("flights carriers", 1), ("PostgreSQL", "flights carriers", 1), 0.4),
-    ("join of three tables", ("flights makers", 1), ("PostgreSQL", "flights makers", 1), 0.4),
-    ("all 32 queries", ("queries", 1), ("PostgreSQL", "queries", 1), 0.4),
+    ("stale read, 64 clients", ("stale", 64), ("etcd", "serializable", 64)),
+    ("stale read, one client", ("stale", 1), ("etcd", "serializable", 1)),
+    ("strong read, 64 clients", ("strong", 64), ("etcd", "linearizable", 64)),
+    ("strong read, one client", ("strong", 1), ("etcd", "linearizable", 1)),
+    ("`SELECT` of one row, 64 clients", ("SELECT", 64), ("PostgreSQL", "SELECT", 64)),
+    ("`INSERT` of one row, 64 clients", ("INSERT", 64), ("etcd", "put", 64)),
+    ("`INSERT` of one row, 64 clients", ("INSERT", 64), ("PostgreSQL", "INSERT", 64)),
+    ("`INSERT` of one row, one client", ("INSERT", 1), ("etcd", "put", 1)),
+    ("`INSERT` of one row, one client", ("INSERT", 1), ("PostgreSQL", "INSERT", 1)),
+    ("import of the flights", ("import", 1), ("PostgreSQL", "COPY", 1)),
+    ("grouping of the flights", ("flights carriers", 1), ("PostgreSQL", "flights carriers", 1)),
+    ("join of three tables", ("flights makers", 1), ("PostgreSQL", "flights makers", 1)),
+    ("all 32 queries", ("queries", 1), ("PostgreSQL", "queries", 1)),
 ]
 EMULATOR_ROWS = [
-    ("transactions, 16 clients", ("transaction", 16), ("emulator", "transaction", 16), 20),
-    ("reads of one row of 100,000, 16 clients", ("read", 16), ("emulator", "read", 16), 10),
-    ("create a database with 530 statements", ("create", 1), ("emulator", "create", 1), 5),
-    ("start to the first answer", ("start", 1), ("emulator", "start", 1), None),
+    ("transactions, 16 clients", ("transaction", 16), ("emulator", "transaction", 16)),
+    ("reads of one row of 100,000, 16 clients", ("read", 16), ("emulator", "read", 16)),
+    ("create a database with 530 statements", ("create", 1), ("emulator", "create", 1)),
+    ("start to the first answer", ("start", 1), ("emulator", "start", 1)),
 ]
 
 VALUE_BYTES = 1_000
@@ -398,12 +398,12 @@ def table(rows, speeds):
         per_second, p50_ms = speed
         latency = f"{p50_ms:,.0f} ms" if p50_ms >= 100 else f"{p50_ms:.2f} ms"
         return latency if per_second < 10 else f"{per_second:,.0f}/s, {latency}"
-    lines = ["| work | Meridian | beside it | ratio | goal |", "|---|---|---|---|---|"]
-    for work, ours, theirs, goal in rows:
+    lines = ["| work | Meridian | beside it | ratio |", "|---|---|---|---|"]
+    for work, ours, theirs in rows:
         mine, other = speeds.median("Meridian", *ours), speeds.median(*theirs)
         ratio = mine[0] / other[0]
         lines.append(f"| {work} | {cell(mine)} | {theirs[0]} `{theirs[1]}`: {cell(other)} "
-                     f"| {ratio:.2f} | {'≥ ' + str(goal) if goal else ''} |")
+                     f"| {ratio:.2f} |")
     return lines
 
 

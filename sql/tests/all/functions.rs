@@ -161,7 +161,7 @@ fn the_page_of_functions_is_up_to_date() {
                     `INT64` for `FLOAT64`.\n\n\
                     `GET_NEXT_SEQUENCE_VALUE`, `GET_INTERNAL_SEQUENCE_STATE` and \
                     `GET_TABLE_COLUMN_IDENTITY_STATE` need a sequence.\n\
-                    They are described under [columns](sql.md#columns).\n"
+                    They are described under [columns](sql/schema.md#columns).\n"
         .to_owned();
     let mut group = "";
     for function in sql::functions::FUNCTIONS {

@@ -253,11 +253,11 @@ async fn if_exists_ignores_only_a_missing_element() {
     }
 }
 
-/// Runs the examples from the table "Differences from Cloud Spanner" in `docs/reference/sql.md`.
+/// Runs the examples from the table "Features of Cloud Spanner" in `docs/reference/limits.md`.
 #[tokio::test]
 async fn differences_from_cloud_spanner_are_refused_by_name() {
-    let manual = include_str!("../../../docs/reference/sql.md");
-    let (_, section) = manual.split_once("## Differences from Cloud Spanner").expect("a section");
+    let manual = include_str!("../../../docs/reference/limits.md");
+    let (_, section) = manual.split_once("## Features of Cloud Spanner").expect("a section");
     let lines = section.lines().take_while(|line| !line.starts_with('#'));
     let rows: Vec<&str> = lines.filter(|line| line.starts_with("| `")).collect();
     assert!(!rows.is_empty());

@@ -38,7 +38,7 @@ fn all_commands_are_listed() -> Result<()> {
 #[test]
 fn all_shell_commands_are_listed() -> Result<()> {
     let text = read("docs/reference/commands.md")?;
-    let rows = table(&text, "### Shell commands");
+    let rows = table(&text, "## Shell commands");
     let listed = rows.iter().flat_map(|row| code(row[0])).flat_map(shell_commands).collect();
     let page = run(meridian().args(["sql", "--temporary", "-e", "\\?"])).ok();
     compare("docs/reference/commands.md", listed, shell_commands(&page))
@@ -53,11 +53,11 @@ fn all_exit_codes_are_listed() -> Result<()> {
 
 #[test]
 fn all_settings_are_listed_with_their_names_and_defaults() -> Result<()> {
-    let text = read("docs/guide/operations.md")?;
+    let text = read("docs/reference/settings.md")?;
     let rows = table(&text, "## Configuration");
     let listed = rows.iter().map(|row| setting_of_row(row)).collect();
     let actual = help("server").lines().filter_map(setting_of_help).collect();
-    compare("docs/guide/operations.md", listed, actual)
+    compare("docs/reference/settings.md", listed, actual)
 }
 
 /// Fails unless a document lists the same items as the program.
