@@ -21,6 +21,7 @@ mod masters;
 mod past;
 mod prompt;
 mod server;
+mod sessions;
 mod shell;
 mod shell_jobs;
 mod terminal;

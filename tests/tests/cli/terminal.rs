@@ -94,6 +94,15 @@ impl Terminal {
         self.until(text, |shown| shown.screen.screen().contents().contains(text).then_some(()));
     }
 
+    /// Waits until the whole screen equals `text`, after `simplify` was applied to both.
+    #[track_caller]
+    pub fn displays_like(&self, text: &str, simplify: impl Fn(&str) -> String) {
+        let expected = simplify(text);
+        self.until(text, |shown| {
+            (simplify(&shown.screen.screen().contents()) == expected).then_some(())
+        });
+    }
+
     /// Waits until the current line has exactly `text` before the cursor.
     #[track_caller]
     pub fn waits_at(&self, text: &str) {

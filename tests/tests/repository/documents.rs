@@ -6,7 +6,10 @@
 //! scanning functions take text and return findings, so they can be tested with violations too.
 //!
 //! [`tables`] checks that lists are complete, and [`passages`] checks the Rust code blocks.
+//! [`pages`] checks the manual as a whole, and [`chart`] the chart from the laboratory.
 
+mod chart;
+mod pages;
 mod passages;
 mod tables;
 
@@ -58,6 +61,7 @@ fn documents() -> Result<Vec<String>> {
         "docs",
         "docs/guide",
         "docs/reference",
+        "docs/reference/sql",
         "docs/internals",
         "docs/internals/decisions",
         "examples/flights",
