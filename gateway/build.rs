@@ -1,6 +1,7 @@
 //! Generates the server traits for Cloud Spanner's services. The message types come from other
 //! crates.
 
+use heck::ToSnakeCase;
 use prost::Message;
 use tonic_build::manual::{Builder, Method, Service};
 
@@ -124,21 +125,10 @@ fn build((name, request, reply, is_stream): &Row, messages: &str) -> Method {
         message => format!("{messages}::{message}"),
     };
     let method = Method::builder()
-        .name(snake_case(name))
+        .name(name.to_snake_case())
         .route_name(name)
         .input_type(path(request))
         .output_type(path(reply))
         .codec_path(CODEC);
     if *is_stream { method.server_streaming().build() } else { method.build() }
-}
-
-fn snake_case(name: &str) -> String {
-    let mut snake = String::new();
-    for letter in name.chars() {
-        if letter.is_uppercase() && !snake.is_empty() {
-            snake.push('_');
-        }
-        snake.extend(letter.to_lowercase());
-    }
-    snake
 }

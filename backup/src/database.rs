@@ -9,7 +9,6 @@ use crate::catalog::{Catalog, OTHER_DATABASES, PREFIX_BYTES};
 use crate::chain::Chain;
 use crate::error::{BackupError, Result};
 use crate::manifest::About;
-use crate::seal::from_hex;
 use crate::source;
 use crate::time::text;
 use proto::keys::{Row, key_after, prefix_end};
@@ -126,7 +125,7 @@ pub(crate) async fn keys(client: &Client, name: Option<&str>, at: Timestamp) -> 
     let snapshot = &snapshot.map_err(|error| source::explain(error, false))?;
     let key = root_rows::key(root_rows::DATABASE, name.to_lowercase().as_bytes());
     let named = record::<Named>(client, snapshot, &key).await?.ok_or_else(unknown)?;
-    let prefix = from_hex(&named.prefix).filter(|prefix| prefix.len() == PREFIX_BYTES);
+    let prefix = hex::decode(&named.prefix).ok().filter(|prefix| prefix.len() == PREFIX_BYTES);
     let prefix = prefix.ok_or_else(|| damaged(format!("invalid prefix `{}`", named.prefix)))?;
     // A dropped database keeps its name for a while, so check that it was not dropped by `at`.
     let head = record::<Head>(client, snapshot, &head_key(&prefix)).await?.ok_or_else(unknown)?;

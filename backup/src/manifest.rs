@@ -6,7 +6,7 @@
 //! 2. A base is older than the backup.
 
 use crate::catalog::tables;
-use crate::seal::{Seal, from_hex, hex};
+use crate::seal::Seal;
 use crate::time;
 use proto::Key;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
@@ -147,12 +147,12 @@ impl Manifest {
 }
 
 fn write_key<S: Serializer>(key: &Key, to: S) -> Result<S::Ok, S::Error> {
-    to.serialize_str(&hex(key))
+    to.serialize_str(&hex::encode(key))
 }
 
 fn read_key<'de, D: Deserializer<'de>>(from: D) -> Result<Key, D::Error> {
     let written = String::deserialize(from)?;
-    let bytes = from_hex(&written).ok_or_else(|| de::Error::custom("a key is not hexadecimal"))?;
+    let bytes = hex::decode(&written).map_err(|_| de::Error::custom("a key is not hexadecimal"))?;
     Ok(Key::from(bytes))
 }
 

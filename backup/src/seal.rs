@@ -37,19 +37,7 @@ struct Head {
 
 /// Returns the SHA-256 of `bytes`, as `sha256sum` prints it.
 pub(crate) fn sha256(bytes: &[u8]) -> String {
-    hex(&Sha256::digest(bytes))
-}
-
-pub(crate) fn hex(bytes: &[u8]) -> String {
-    const DIGITS: &[u8; 16] = b"0123456789abcdef";
-    let digits = bytes.iter().flat_map(|byte| [byte >> 4, byte & 15]);
-    digits.map(|digit| char::from(DIGITS[usize::from(digit)])).collect()
-}
-
-pub(crate) fn from_hex(text: &str) -> Option<Vec<u8>> {
-    let digit = |byte: u8| char::from(byte).to_digit(16).and_then(|digit| u8::try_from(digit).ok());
-    let pairs = text.as_bytes().chunks(2);
-    pairs.map(|pair| Some(digit(pair[0])? << 4 | digit(*pair.get(1)?)?)).collect()
+    hex::encode(Sha256::digest(bytes))
 }
 
 /// Returns a value as sealed JSON on one line.
@@ -118,10 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn hexadecimal_there_and_back() {
-        assert_eq!(hex(&[0, 0x1f, 0xff]), "001fff");
-        assert_eq!(from_hex("001fff"), Some(vec![0, 0x1f, 0xff]));
-        assert_eq!((from_hex("0"), from_hex("0g")), (None, None));
+    fn checksums_are_hexadecimal() {
         assert_eq!(&sha256(b"")[..8], "e3b0c442");
     }
 }

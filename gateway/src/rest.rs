@@ -20,6 +20,8 @@ use axum::http::{Method, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
 use futures::stream::BoxStream;
 use futures::{Stream, StreamExt, stream};
+use heck::{ToShoutySnakeCase, ToUpperCamelCase};
+use percent_encoding::percent_decode_str;
 use prost::Message;
 use serde_json::{Map, Value, json};
 use std::convert::Infallible;
@@ -103,35 +105,12 @@ pub(crate) fn error(status: &Status) -> Response {
 
 /// Returns a code's name, such as `INVALID_ARGUMENT`.
 fn name(code: Code) -> String {
-    let mut name = String::new();
-    for letter in format!("{code:?}").chars() {
-        if letter.is_uppercase() && !name.is_empty() {
-            name.push('_');
-        }
-        name.extend(letter.to_uppercase());
-    }
-    name
+    format!("{code:?}").to_shouty_snake_case()
 }
 
 /// Decodes percent escapes such as `%2F` in a path.
 fn decoded(text: &str) -> String {
-    let mut bytes = Vec::with_capacity(text.len());
-    let mut rest = text.as_bytes();
-    while let [first, after @ ..] = rest {
-        let code = after.get(..2).and_then(|digits| std::str::from_utf8(digits).ok());
-        let code = code.and_then(|digits| u8::from_str_radix(digits, 16).ok());
-        match (first, code) {
-            (b'%', Some(code)) => {
-                bytes.push(code);
-                rest = &after[2..];
-            }
-            _ => {
-                bytes.push(*first);
-                rest = after;
-            }
-        }
-    }
-    String::from_utf8_lossy(&bytes).into_owned()
+    percent_decode_str(text).decode_utf8_lossy().into_owned()
 }
 
 fn query(uri: &Uri) -> Vec<(String, String)> {
@@ -166,7 +145,7 @@ macro_rules! answer {
     })*) => {
         match &$call.form[..] {
             $($($form => {
-                let name = camel_case(concat!("_", stringify!($method)));
+                let name = stringify!($method).to_upper_camel_case();
                 let message = format!("{}.{name}", $package);
                 let body: Option<&str> = None$(.or(Some($body)))?;
                 let request = $call.read(&format!("{message}Request"), $field, body)?;
@@ -197,7 +176,7 @@ impl Call {
         for (name, value) in &self.query {
             // Some clients use snake case in field masks, so convert the names to camel case.
             let is_mask = name.ends_with("Mask");
-            set(&mut params, name, if is_mask { camel_case(value) } else { value.clone() });
+            set(&mut params, name, if is_mask { json_mask(value) } else { value.clone() });
         }
         set(&mut params, field, self.resource.clone());
         json::request(kind, body, &self.body, Value::Object(params))
@@ -317,17 +296,18 @@ fn set(params: &mut Map<String, Value>, name: &str, value: String) {
     }
 }
 
-/// Converts `expire_time` to `expireTime`, and `_expire_time` to `ExpireTime`.
-fn camel_case(name: &str) -> String {
-    let (mut written, mut is_first) = (String::new(), false);
-    for letter in name.chars() {
-        match letter {
-            '_' => is_first = true,
-            _ if std::mem::take(&mut is_first) => written.extend(letter.to_uppercase()),
-            _ => written.push(letter),
-        }
+/// Returns the JSON form of a field mask: `expire_time,a.b_c` becomes `expireTime,a.bC`.
+///
+/// Only the letter after an underscore changes. `heck` would also remove the commas and dots, and
+/// change the case of other letters.
+fn json_mask(mask: &str) -> String {
+    let mut parts = mask.split('_').map(str::chars);
+    let mut json: String = parts.next().into_iter().flatten().collect();
+    for mut letters in parts {
+        json.extend(letters.next().into_iter().flat_map(char::to_uppercase));
+        json.extend(letters);
     }
-    written
+    json
 }
 
 /// Writes the messages of a stream as one JSON array if `is_array` is true. Otherwise writes one
@@ -385,7 +365,8 @@ mod tests {
         let operations = format!("{database}/operations");
         assert_eq!(target(&get, &format!("/v1/{operations}")).expect("valid").1, operations);
         assert!(target(&get, "/v2/projects/p").is_err() && target(&get, "/v1/projects").is_err());
-        assert_eq!([camel_case("expire_time"), camel_case("_a_b")], ["expireTime", "AB"]);
+        assert_eq!([json_mask("expire_time"), json_mask("_a_b")], ["expireTime", "AB"]);
+        assert_eq!(json_mask("expire_time,a.b_c,nodeCount"), "expireTime,a.bC,nodeCount");
     }
 
     #[test]

@@ -21,6 +21,7 @@ use crate::lines;
 pub use crate::lines::Malformed;
 use crate::{Cell, CellValue, Ending, Kind, Operation};
 use bytes::Bytes;
+use percent_encoding::percent_decode_str;
 use proto::TxnId;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -323,23 +324,12 @@ fn key(key: &[u8]) -> String {
 
 /// Parses a key.
 fn read_key(text: &str) -> Result<Bytes, String> {
-    if !text.contains('%') {
-        return Ok(Bytes::copy_from_slice(text.as_bytes()));
-    }
-    let mut key = Vec::with_capacity(text.len());
-    let mut rest = text.as_bytes();
-    while let Some((byte, after)) = rest.split_first() {
-        rest = after;
-        if *byte != b'%' {
-            key.push(*byte);
-            continue;
-        }
-        let digits = rest.get(..2).and_then(|digits| std::str::from_utf8(digits).ok());
-        let byte = digits.and_then(|digits| u8::from_str_radix(digits, 16).ok());
-        key.push(byte.ok_or_else(|| {
-            format!("invalid key `{text}`: `%` must be followed by two hexadecimal digits")
-        })?);
-        rest = &rest[2..];
+    let key: Vec<u8> = percent_decode_str(text).collect();
+    // An escape is two bytes longer than its byte. The decoder copies a `%` that begins no escape.
+    if key.len() + 2 * text.matches('%').count() != text.len() {
+        return Err(format!(
+            "invalid key `{text}`: `%` must be followed by two hexadecimal digits"
+        ));
     }
     Ok(key.into())
 }

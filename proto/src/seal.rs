@@ -40,7 +40,7 @@ impl Certificate {
 /// it.
 pub fn fingerprint(key: &Key) -> String {
     let tag = key.tag(b"meridian certificate key\0");
-    tag.iter().take(8).map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(&tag[..8])
 }
 
 #[cfg(test)]

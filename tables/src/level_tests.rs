@@ -69,7 +69,7 @@ fn rewritten(key: &[u8], row: &[u8]) -> Vec<u8> {
 fn stored_rows_keep_their_bytes() {
     for line in CATALOGS.lines().chain(BATCHES.lines()) {
         let (key, row) = line.split_once(' ').expect("a key and a row");
-        let key = claim::unhex(key).expect("hexadecimal digits");
+        let key = hex::decode(key).expect("hexadecimal digits");
         assert_eq!(String::from_utf8_lossy(&rewritten(&key, row.as_bytes())), row);
     }
 }

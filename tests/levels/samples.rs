@@ -17,7 +17,7 @@ use proto::codec;
 use serde::de::{self, DeserializeOwned, DeserializeSeed, IntoDeserializer, Visitor};
 use serde::{Deserializer, Serialize};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::fmt::{Debug, Write};
+use std::fmt::Debug;
 
 /// Checks encoded types against stored samples. Tracks the samples that no check has used yet and
 /// those that are missing from the files.
@@ -37,7 +37,7 @@ impl Words {
     #[track_caller]
     pub fn check<T: Serialize + DeserializeOwned + Debug>(&mut self, name: &str) {
         for (variant, value) in samples::<T>() {
-            let line = format!("{name} {variant} {}", hex(&codec::encode(&value)));
+            let line = format!("{name} {variant} {}", hex::encode(codec::encode(&value)));
             if !self.lines.contains(&line[..]) {
                 self.missing.push(line);
             }
@@ -45,7 +45,8 @@ impl Words {
         let prefix = format!("{name} ");
         self.lines.retain(|line| {
             let Some(rest) = line.strip_prefix(&prefix) else { return true };
-            let bytes = unhex(rest.rsplit(' ').next().unwrap_or_default());
+            let digits = rest.rsplit(' ').next().unwrap_or_default();
+            let bytes = hex::decode(digits).expect("hexadecimal");
             let value: T = codec::decode(&bytes).unwrap_or_else(|e| panic!("{e}: {line}"));
             assert_eq!(codec::encode(&value), bytes, "{line}\nreads as {value:?}");
             false
@@ -59,18 +60,6 @@ impl Words {
         assert!(missing.is_empty(), "add these samples to the newest level:\n{missing}");
         assert!(self.lines.is_empty(), "of no type: {:?}", self.lines);
     }
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().fold(String::new(), |mut text, byte| {
-        write!(text, "{byte:02x}").expect("a string takes all");
-        text
-    })
-}
-
-fn unhex(text: &str) -> Vec<u8> {
-    let digits = text.as_bytes().chunks(2).map(|two| str::from_utf8(two).expect("hexadecimal"));
-    digits.map(|two| u8::from_str_radix(two, 16).expect("hexadecimal")).collect()
 }
 
 /// An enum's name, and its variant names in declaration order.

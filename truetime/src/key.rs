@@ -1,5 +1,6 @@
 //! The secret key that time masters share with their clients.
 
+use hex::FromHex;
 use hmac::{Hmac, KeyInit, Mac};
 use rand::Rng;
 use sha2::Sha256;
@@ -57,18 +58,15 @@ impl Key {
         if length != 2 * Key::BYTES {
             return Err(KeyError::Length(length));
         }
-        let mut bytes = [0; Key::BYTES];
-        for (index, digit) in text.chars().enumerate() {
-            let value = digit.to_digit(16).and_then(|value| u8::try_from(value).ok());
-            let value = value.ok_or(KeyError::Digit(index + 1))?;
-            bytes[index / 2] = bytes[index / 2] << 4 | value;
-        }
-        Ok(Key(bytes))
+        <[u8; Key::BYTES]>::from_hex(text).map(Key).map_err(|_| {
+            let digits = text.chars().take_while(char::is_ascii_hexdigit);
+            KeyError::Digit(digits.count() + 1)
+        })
     }
 
     /// Returns the key as 64 hexadecimal digits. Store them only where no other user can read them.
     pub fn to_hex(&self) -> String {
-        self.0.iter().map(|byte| format!("{byte:02x}")).collect()
+        hex::encode(self.0)
     }
 
     /// Returns whether this is [`Key::PUBLIC`].
@@ -111,7 +109,7 @@ mod tests {
     fn the_tag_is_hmac_sha256() {
         // The expected tag was computed with a different HMAC implementation.
         let key = Key::from_hex(&"0b".repeat(32)).unwrap();
-        let hex: String = key.tag(b"Hi There").iter().map(|byte| format!("{byte:02x}")).collect();
+        let hex = hex::encode(key.tag(b"Hi There"));
         assert_eq!(hex, "198a607eb44bfbc69903a0f1cf2bbdc5");
     }
 

@@ -270,7 +270,7 @@ mod tests {
     fn the_layout_is_stable() {
         let content = Content::Time { earliest_ns: 0x0102, latest_ns: 0x0304 };
         let datagram = Answer { id: 0x0506, kind: MasterKind::Atomic, content }.encode(&KEY);
-        let hex: String = datagram.iter().map(|byte| format!("{byte:02x}")).collect();
+        let hex = hex::encode(datagram);
         let body = "4d54494d01010200060500000000000002010000000000000403000000000000";
         assert_eq!(hex[..64], *body);
         assert_eq!(hex.len(), 104);

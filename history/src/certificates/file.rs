@@ -218,7 +218,7 @@ impl CertificateText {
                 overlap: overlap_us,
                 epsilon: epsilon_us,
             },
-            seal: certificate.seal.iter().map(|byte| format!("{byte:02x}")).collect(),
+            seal: hex::encode(&certificate.seal),
         }
     }
 
@@ -284,16 +284,8 @@ fn read_ballot(text: &str) -> Result<Ballot, String> {
     canonical(text, Ballot { round, node: read_node(node)? })
 }
 
+/// Parses a seal. Like every field, it has only one spelling, so upper-case digits are refused.
 fn read_seal(text: &str) -> Result<Bytes, String> {
-    let digit = |byte: u8| match byte {
-        b'0'..=b'9' => Some(byte - b'0'),
-        b'a'..=b'f' => Some(byte - b'a' + 10),
-        _ => None,
-    };
-    let byte = |pair: &[u8]| match pair {
-        [high, low] => Some(digit(*high)? << 4 | digit(*low)?),
-        _ => None,
-    };
-    let bytes: Option<Vec<u8>> = text.as_bytes().chunks(2).map(byte).collect();
+    let bytes = hex::decode(text).ok().filter(|bytes| hex::encode(bytes) == text);
     bytes.map(Bytes::from).ok_or_else(|| "a seal has hexadecimal digits, two for each byte".into())
 }

@@ -214,27 +214,9 @@ fn unknown(key: &str, parameters: &[Parameter]) -> SetupError {
 
 /// The name that is most similar to `word`, if fewer than half of the letters differ.
 pub fn nearest<'n>(word: &str, names: &[&'n str]) -> Option<&'n str> {
-    let distances = names.iter().map(|name| (edits(word, name), *name));
+    let distances = names.iter().map(|name| (strsim::levenshtein(word, name), *name));
     let (distance, name) = distances.min_by_key(|(distance, _)| *distance)?;
     (2 * distance < word.chars().count().max(name.chars().count())).then_some(name)
-}
-
-/// The edit distance between two words.
-fn edits(from: &str, to: &str) -> usize {
-    let to: Vec<char> = to.chars().collect();
-    // `row[n]` is the edit distance from the processed part of `from` to the first n letters of
-    // `to`.
-    let mut row: Vec<usize> = (0..=to.len()).collect();
-    for (seen, letter) in from.chars().enumerate() {
-        let mut diagonal = row[0];
-        row[0] = seen + 1;
-        for place in 0..to.len() {
-            let replaced = diagonal + usize::from(letter != to[place]);
-            diagonal = row[place + 1];
-            row[place + 1] = replaced.min(diagonal + 1).min(row[place] + 1);
-        }
-    }
-    row[to.len()]
 }
 
 fn did_you_mean(nearest: &Option<&'static str>) -> String {
@@ -307,8 +289,8 @@ mod tests {
 
     #[test]
     fn the_nearest_name_is_found() {
-        assert_eq!(edits("kitten", "sitting"), 3);
-        assert_eq!(edits("", "abc"), 3);
+        assert_eq!(nearest("kitten", &["sitting"]), Some("sitting"));
+        assert_eq!(nearest("", &["abc"]), None);
         assert_eq!(nearest("comit-wait", &["sawtooth", "commit-wait"]), Some("commit-wait"));
         assert_eq!(nearest("qqqqqq", &["sawtooth", "commit-wait"]), None);
         assert_eq!(nearest("a", &[]), None);

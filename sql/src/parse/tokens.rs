@@ -5,7 +5,6 @@ use super::dialect::GoogleSql;
 use super::{arrays, position, quoted, spelling};
 use sqlparser::tokenizer::{Token, TokenWithSpan, Tokenizer};
 use std::borrow::Cow;
-use std::fmt::Write;
 use tables::unescape_bytes;
 use tables::{Position, Result, SqlError};
 
@@ -177,11 +176,7 @@ fn normalise(token: &mut TokenWithSpan) -> Result<()> {
             let bytes = unescape_bytes(&text).ok_or_else(|| {
                 SqlError::syntax("invalid escape sequence in a BYTES literal").at(place)
             })?;
-            let mut hex = String::with_capacity(2 * bytes.len());
-            for byte in bytes {
-                write!(hex, "{byte:02x}").expect("a string takes everything");
-            }
-            Token::HexStringLiteral(hex)
+            Token::HexStringLiteral(hex::encode(bytes))
         }
         Token::Word(word) if word.quote_style.is_none() && word.value.starts_with('@') => {
             Token::Placeholder(word.value)

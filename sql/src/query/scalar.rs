@@ -11,7 +11,7 @@ use sqlparser::ast::{BinaryOperator, CastKind, DataType, Expr, UnaryOperator, Va
 use tables::catalog::Table;
 use tables::numeric::{self, Digits};
 use tables::{ErrorKind, Result, SqlError};
-use tables::{Value, kind_name, unescape_bytes};
+use tables::{Value, kind_name};
 
 /// An expression over one row.
 #[derive(Clone, Debug, PartialEq)]
@@ -265,7 +265,7 @@ fn literal_value(literal: &Literal) -> Option<Value> {
     Some(match literal {
         Literal::Number(digits, _) => Value::Int64(digits.parse().ok()?),
         Literal::SingleQuotedString(text) => Value::String(text.clone()),
-        Literal::HexStringLiteral(hex) => Value::Bytes(hex_bytes(hex)?),
+        Literal::HexStringLiteral(digits) => Value::Bytes(hex::decode(digits).ok()?),
         Literal::Boolean(value) => Value::Bool(*value),
         Literal::Null => Value::Null,
         _ => return None,
@@ -274,13 +274,4 @@ fn literal_value(literal: &Literal) -> Option<Value> {
 
 fn is_integer(digits: &str) -> bool {
     digits.bytes().all(|byte| byte.is_ascii_digit())
-}
-
-fn hex_bytes(hex: &str) -> Option<Vec<u8>> {
-    let escaped: String = hex
-        .as_bytes()
-        .chunks(2)
-        .map(|pair| format!("\\x{}", String::from_utf8_lossy(pair)))
-        .collect();
-    unescape_bytes(&escaped)
 }

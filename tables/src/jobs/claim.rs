@@ -113,15 +113,6 @@ fn encode(progress: &Progress) -> proto::Value {
     serde_json::to_vec(progress).expect("a record has text keys only").into()
 }
 
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
-pub(crate) fn unhex(text: &str) -> Option<Key> {
-    let digits = |place| u8::from_str_radix(text.get(place..place + 2)?, 16).ok();
-    (0..text.len()).step_by(2).map(digits).collect::<Option<Vec<u8>>>().map(Key::from)
-}
-
 /// Returns a job's progress. It comes from memory if this process is running the job, and from the
 /// job record otherwise.
 pub(super) async fn progress(schema: &Schema, job: &Job) -> Progress {
@@ -268,7 +259,7 @@ impl Claim {
 
     /// The key at which to resume.
     pub fn next(&self) -> Option<Key> {
-        unhex(self.progress.next.as_ref()?)
+        hex::decode(self.progress.next.as_ref()?).ok().map(Key::from)
     }
 
     /// Adds `rows` to the job's count of processed rows, and records `next` as the key at which the
@@ -278,7 +269,7 @@ impl Claim {
     /// `Aborted` if the job was cancelled, or another worker has claimed it.
     pub async fn advance(&mut self, rows: usize, next: Option<Key>) -> Result<()> {
         self.progress.rows += rows as u64;
-        self.progress.next = next.map(|next| hex(&next)).or(self.progress.next.take());
+        self.progress.next = next.map(hex::encode).or(self.progress.next.take());
         self.schema.running().note(&self.key, &self.progress);
         let now = self.schema.client().now()?.latest();
         if now < after(self.noted, NOTED) || !self.may_write {

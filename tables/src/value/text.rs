@@ -23,6 +23,7 @@ use crate::error::Result;
 use chrono::{DateTime, Datelike, NaiveDate, NaiveDateTime, NaiveTime, TimeDelta, Timelike};
 use std::collections::BTreeMap;
 use std::fmt;
+use uuid::Uuid;
 
 impl fmt::Display for Value {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -44,7 +45,7 @@ impl fmt::Display for Value {
             Value::Float32(value) => write_float(f, &format!("{value:?}")),
             Value::Numeric(units) => f.write_str(&numeric::text(*units)),
             Value::Json(text) => f.write_str(text),
-            Value::Uuid(bytes) => write_uuid(f, bytes),
+            Value::Uuid(bytes) => write!(f, "{}", Uuid::from_bytes(*bytes)),
             Value::Array(_) | Value::Struct(_) => write_json(f, self),
         }
     }
@@ -296,27 +297,14 @@ fn parse_element(json: Json, wanted: &Type) -> Result<Value> {
     }
 }
 
-fn write_uuid(f: &mut fmt::Formatter<'_>, bytes: &[u8; 16]) -> fmt::Result {
-    for (place, byte) in bytes.iter().enumerate() {
-        f.write_str(if matches!(place, 4 | 6 | 8 | 10) { "-" } else { "" })?;
-        write!(f, "{byte:02x}")?;
-    }
-    Ok(())
-}
-
-/// Parses 32 hexadecimal digits. A single hyphen may appear between any two digits.
+/// Parses 32 hexadecimal digits. A single hyphen may appear between any two digits, which is more
+/// than [`Uuid`] allows.
 pub(super) fn parse_uuid(text: &str) -> Option<[u8; 16]> {
-    let digits: Vec<u8> = text.bytes().filter(|byte| *byte != b'-').collect();
-    let is_misplaced = text.starts_with('-') || text.ends_with('-') || text.contains("--");
-    if digits.len() != 32 || is_misplaced {
+    let digits = text.replace('-', "");
+    if digits.len() != uuid::fmt::Simple::LENGTH || text.split('-').any(str::is_empty) {
         return None;
     }
-    let digit = |digit: u8| char::from(digit).to_digit(16);
-    let mut bytes = [0; 16];
-    for (byte, pair) in bytes.iter_mut().zip(digits.chunks(2)) {
-        *byte = u8::try_from(digit(pair[0])? << 4 | digit(pair[1])?).ok()?;
-    }
-    Some(bytes)
+    Uuid::try_parse(&digits).ok().map(Uuid::into_bytes)
 }
 
 /// Parses a float. A number that is out of range is rejected instead of becoming infinity.

@@ -343,21 +343,6 @@ fn error(message: String, text: &str, at: usize, hint: Option<String>) -> SpecEr
 /// Returns the name that is most similar to `written`, if one is similar enough.
 fn nearest<'a>(written: &str, names: &[&'a str]) -> Option<&'a str> {
     let limit = 1 + written.chars().count() / 4;
-    let near = names.iter().map(|name| (distance(written, name), *name));
+    let near = names.iter().map(|name| (strsim::levenshtein(written, name), *name));
     near.filter(|(distance, _)| *distance <= limit).min().map(|(_, name)| name)
-}
-
-/// Returns the Levenshtein distance, which is the number of letters to add, remove or replace.
-fn distance(a: &str, b: &str) -> usize {
-    let b: Vec<char> = b.chars().collect();
-    let mut row: Vec<usize> = (0..=b.len()).collect();
-    for (i, from) in a.chars().enumerate() {
-        let mut diagonal = std::mem::replace(&mut row[0], i + 1);
-        for (j, to) in b.iter().enumerate() {
-            let replaced = diagonal + usize::from(from != *to);
-            diagonal = row[j + 1];
-            row[j + 1] = replaced.min(row[j] + 1).min(diagonal + 1);
-        }
-    }
-    row[b.len()]
 }

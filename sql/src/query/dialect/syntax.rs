@@ -134,7 +134,7 @@ fn number_text(expr: &Expr) -> Option<String> {
 }
 
 fn hexadecimal(bytes: &[u8]) -> Expr {
-    plain(Literal::HexStringLiteral(bytes.iter().map(|byte| format!("{byte:02x}")).collect()))
+    plain(Literal::HexStringLiteral(hex::encode(bytes)))
 }
 
 pub(crate) fn plain(literal: Literal) -> Expr {

@@ -24,9 +24,7 @@ pub(crate) fn function_for(name: &str) -> Option<Arc<ScalarUDF>> {
 }
 
 pub(super) const FORMS: &[Form] = &[
-    form("to_hex", &[BYTES], STRING, |of| {
-        Ok(bytes(&of[0])?.iter().map(|byte| format!("{byte:02x}")).collect::<String>().into())
-    }),
+    form("to_hex", &[BYTES], STRING, |of| Ok(hex::encode(bytes(&of[0])?).into())),
     form("from_hex", &[STRING], BYTES, from_hex),
     form("to_base64", &[BYTES], STRING, |of| Ok(STANDARD.encode(bytes(&of[0])?).into())),
     form("from_base64", &[STRING], BYTES, |of| {
@@ -91,15 +89,9 @@ fn bytes(of: &Value) -> Result<&[u8]> {
 /// of its own.
 fn from_hex(of: &[Value]) -> Result<Value> {
     let digits = bytes(&of[0])?;
-    let digit = |byte: &u8| {
-        let digit = char::from(*byte).to_digit(16);
-        digit.ok_or_else(|| out_of_range("FROM_HEX: the text has other characters than 0-9, a-f"))
-    };
-    let digits = digits.iter().map(digit).collect::<Result<Vec<u32>>>()?;
-    let (first, pairs) = digits.split_at(digits.len() % 2);
-    let pairs = pairs.chunks_exact(2).map(|pair| pair[0] * 16 + pair[1]);
-    let all = first.iter().copied().chain(pairs);
-    Ok(Value::Bytes(all.map(|byte| byte as u8).collect()))
+    let padding = &b"0"[..digits.len() % 2];
+    let decoded = hex::decode([padding, digits].concat()).map(Value::Bytes);
+    decoded.map_err(|_| out_of_range("FROM_HEX: the text has other characters than 0-9, a-f"))
 }
 
 fn hash<D: Digest>(of: &[Value]) -> Result<Value> {

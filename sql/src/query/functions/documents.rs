@@ -10,6 +10,7 @@ use super::casts;
 use super::json::contents::contains;
 use super::json::conversions;
 use super::json::indented::indented;
+use base64::prelude::{BASE64_STANDARD, Engine};
 use datafusion::logical_expr::ScalarUDF;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -300,7 +301,7 @@ pub(super) fn json_of(value: &Value, wide_as_text: bool) -> Result<Json> {
         Value::Float64(float) => float_of(*float),
         Value::Float32(float) => Json::parse(&float.to_string(), Numbers::Rounded)
             .unwrap_or_else(|_| float_of((*float).into())),
-        Value::Bytes(bytes) => Json::String(base64(bytes)),
+        Value::Bytes(bytes) => Json::String(BASE64_STANDARD.encode(bytes)),
         Value::Timestamp(_) => {
             let text = value.to_string();
             let text = text.trim_end_matches('Z').trim_end_matches("000").trim_end_matches('.');
@@ -321,20 +322,6 @@ pub(super) fn json_of(value: &Value, wide_as_text: bool) -> Result<Json> {
         }
         Value::String(_) | Value::Date(_) | Value::Uuid(_) => Json::String(value.to_string()),
     })
-}
-
-fn base64(bytes: &[u8]) -> String {
-    const DIGITS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    let mut text = String::with_capacity(bytes.len().div_ceil(3) * 4);
-    for three in bytes.chunks(3) {
-        let byte = |place: usize| u32::from(three.get(place).copied().unwrap_or(0));
-        let bits = byte(0) << 16 | byte(1) << 8 | byte(2);
-        for place in 0..4 {
-            let digit = DIGITS[(bits >> (18 - 6 * place) & 63) as usize];
-            text.push(if place <= three.len() { char::from(digit) } else { '=' });
-        }
-    }
-    text
 }
 
 fn float_of(float: f64) -> Json {

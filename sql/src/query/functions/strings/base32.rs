@@ -1,15 +1,18 @@
 //! `TO_BASE32` and `FROM_BASE32`, as specified in RFC 4648.
-//!
-//! Five bytes are 40 bits, and become eight digits of five bits. If the last group has fewer bytes,
-//! it is padded to eight characters with `=`.
 
 use crate::query::functions::by_value::{Function, misuse, udf};
 use crate::query::functions::forms::{out_of_range, unchecked};
+use data_encoding::{BASE32, BASE32_NOPAD, Encoding};
 use datafusion::logical_expr::ScalarUDF;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use tables::{Result, Type, Value};
 
-const DIGITS: &[u8; 32] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
+/// Decodes digits without padding, and ignores the unused bits of the last digit.
+static DIGITS: LazyLock<Encoding> = LazyLock::new(|| {
+    let mut specification = BASE32_NOPAD.specification();
+    specification.check_trailing_bits = false;
+    specification.encoding().expect("Base32 is a valid encoding")
+});
 
 /// Looks up one of this module's functions by name.
 pub(super) fn function(name: &str) -> Option<Arc<ScalarUDF>> {
@@ -37,7 +40,7 @@ impl Function for Base32 {
 
     fn value(&self, of: Vec<Value>) -> Result<Value> {
         match (self, &of[0]) {
-            (Base32::Encode, Value::Bytes(bytes)) => Ok(encode(bytes).into()),
+            (Base32::Encode, Value::Bytes(bytes)) => Ok(BASE32.encode(bytes).into()),
             (Base32::Decode, Value::String(text)) => match decode(text) {
                 Some(bytes) => Ok(Value::Bytes(bytes)),
                 None => Err(out_of_range("FROM_BASE32: the text is not base32")),
@@ -47,39 +50,13 @@ impl Function for Base32 {
     }
 }
 
-fn encode(of: &[u8]) -> String {
-    let mut text = String::with_capacity(of.len().div_ceil(5) * 8);
-    for group in of.chunks(5) {
-        let byte = |place: usize| u64::from(group.get(place).copied().unwrap_or(0));
-        let bits = (0..5).fold(0_u64, |bits, place| (bits << 8) | byte(place));
-        for place in 0..8 {
-            let digit = (bits >> (35 - 5 * place)) & 31;
-            let is_used = place < (group.len() * 8).div_ceil(5);
-            text.push(if is_used { char::from(DIGITS[digit as usize]) } else { '=' });
-        }
-    }
-    text
-}
-
-fn decode(of: &str) -> Option<Vec<u8>> {
-    let digits = of.trim_end_matches('=').as_bytes();
-    // A final group of one, three or six digits is invalid, because it would end in a partial byte.
-    if of.len() != digits.len().next_multiple_of(8) || matches!(digits.len() % 8, 1 | 3 | 6) {
+/// Decodes a text that is padded at its end only. [`BASE32`] would also accept padding inside it.
+fn decode(text: &str) -> Option<Vec<u8>> {
+    let digits = text.trim_end_matches('=');
+    if text.len() != digits.len().next_multiple_of(8) {
         return None;
     }
-    let mut bytes = Vec::with_capacity(digits.len() * 5 / 8);
-    for group in digits.chunks(8) {
-        let mut bits = 0_u64;
-        for place in 0..8 {
-            let digit = match group.get(place) {
-                Some(digit) => DIGITS.iter().position(|known| known == digit)?,
-                None => 0,
-            };
-            bits = (bits << 5) | digit as u64;
-        }
-        bytes.extend_from_slice(&bits.to_be_bytes()[3..3 + group.len() * 5 / 8]);
-    }
-    Some(bytes)
+    DIGITS.decode(digits.as_bytes()).ok()
 }
 
 #[cfg(test)]
@@ -98,11 +75,17 @@ mod tests {
             (b"abcde\xff", "MFRGGZDF74======"),
         ];
         for (bytes, text) in all {
-            assert_eq!(encode(bytes), text);
+            assert_eq!(BASE32.encode(bytes), text);
             assert_eq!(decode(text).as_deref(), Some(bytes), "{text}");
         }
         for text in ["M", "MY", "MY=====", "my======", "M1======", "MZX=====", "========"] {
             assert_eq!(decode(text), None, "{text}");
         }
+    }
+
+    #[test]
+    fn unused_bits_are_ignored_and_inner_padding_is_refused() {
+        assert_eq!(decode("MZ======"), Some(b"f".to_vec()));
+        assert_eq!(decode("MY======MY======"), None);
     }
 }
