@@ -58,6 +58,7 @@
 pub mod bound;
 mod clock;
 pub mod daemon;
+mod duration;
 mod interval;
 pub mod key;
 pub mod limiter;
@@ -73,6 +74,12 @@ pub use clock::{Clock, ClockError, MasterSeen, Reading, Sources, Status, Verdict
 pub use interval::Interval;
 pub use timestamp::Timestamp;
 pub use truetime::TrueTime;
+
+/// What other crates of the workspace need. It is not part of the API.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::duration::{parse_nanoseconds, unit_nanoseconds};
+}
 
 #[cfg(doctest)]
 #[doc = include_str!("../README.md")]

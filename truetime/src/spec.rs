@@ -276,8 +276,8 @@ impl SpecError {
     }
 }
 
-/// Parses a duration in clock specification syntax. A bare number is in seconds. Returns `None` if
-/// the input is invalid.
+/// Parses a duration such as `1.5ms`, `2m` or `7d`. The units are `ns`, `us` or `µs`, `ms`, `s`,
+/// `m` or `min`, `h` and `d`. A bare number is in seconds. Returns `None` if the input is invalid.
 pub fn parse_duration(text: &str) -> Option<Duration> {
     parse::nanoseconds(text).map(Duration::from_nanos)
 }

@@ -1,5 +1,7 @@
 //! Experiment parameters, and their values for a run.
 
+use truetime::internal::{parse_nanoseconds, unit_nanoseconds};
+
 /// An experiment parameter. These invariants are asserted when a [`Setup`] is created:
 ///
 /// 1. `min ≤ default ≤ max`, all finite;
@@ -120,7 +122,7 @@ pub enum SetupError {
 
 impl Setup {
     /// Creates a setup from the defaults in `parameters` and the name-value pairs in `overrides`.
-    /// Numbers may contain `_` between digits.
+    /// Numbers may contain `_` between digits. A time may have a unit of its own, as in `2min`.
     ///
     /// # Errors
     /// Fails on an unknown name, an invalid number, an out-of-range value, or a parameter that is
@@ -193,6 +195,7 @@ impl Setup {
 fn parse(parameter: &Parameter, text: &str) -> Result<f64, SetupError> {
     let Parameter { name, unit, default, min, max, whole, .. } = *parameter;
     let number = text.trim().replace('_', "").parse::<f64>().ok();
+    let number = number.or_else(|| duration_in(unit, text.trim()));
     let number = number.filter(|number| number.is_finite() && !(whole && number.fract() != 0.0));
     let Some(number) = number else {
         return Err(SetupError::NotANumber { name, text: text.into(), whole, example: default });
@@ -201,6 +204,11 @@ fn parse(parameter: &Parameter, text: &str) -> Result<f64, SetupError> {
         return Err(SetupError::OutOfRange { name, text: text.into(), min, max, unit });
     }
     Ok(number)
+}
+
+/// Converts a duration such as `2min` to a number of `unit`, if that is a unit of time.
+fn duration_in(unit: &str, text: &str) -> Option<f64> {
+    Some(parse_nanoseconds(text, None)? as f64 / unit_nanoseconds(unit)? as f64)
 }
 
 fn unknown(key: &str, parameters: &[Parameter]) -> SetupError {
@@ -252,6 +260,13 @@ mod tests {
         assert_eq!(setup.count("transactions"), 20_000);
         let names: Vec<_> = setup.values().map(|(parameter, _)| parameter.name).collect();
         assert_eq!(names, ["poll", "applied_drift", "transactions"]);
+    }
+
+    #[test]
+    fn only_times_may_have_a_unit() {
+        assert_eq!(setup(&[("poll", "2m")]).unwrap().get("poll"), 120.0);
+        assert_eq!(setup(&[("poll", "1500ms")]).unwrap().get("poll"), 1.5);
+        assert!(matches!(setup(&[("applied_drift", "2s")]), Err(SetupError::NotANumber { .. })));
     }
 
     #[test]

@@ -13,6 +13,7 @@ use sqlparser::tokenizer::Token;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tables::{Position, Result, SqlError};
+use truetime::internal::parse_nanoseconds;
 
 /// The valid range for the retention period, in seconds.
 const RETENTION_S: std::ops::RangeInclusive<u64> = 1..=7 * 86_400;
@@ -358,20 +359,18 @@ fn no_option(name: &Name, known: &str) -> SqlError {
         .with_hint(format!("options are {known}"))
 }
 
-/// Parses a retention period: `7d`, `12h`, `30m`, `3600s`.
+/// Parses a retention period: `7d`, `12h`, `30m`, `3600s`. A fraction of a second is dropped, as
+/// it is for a server's `--retention`.
 ///
 /// # Errors
 /// `Syntax`, or `Limit` if the period is too short or too long.
 pub fn retention(text: &str) -> Result<Duration> {
-    let digits = text.bytes().take_while(u8::is_ascii_digit).count();
-    let (amount, unit) = text.split_at(digits);
-    let unit_s = UNITS.iter().find(|(name, _)| *name == unit).map(|(_, seconds)| *seconds);
-    let amount = amount.parse::<u64>().ok();
-    let (Some(amount), Some(unit_s)) = (amount, unit_s) else {
+    let Some(nanos) = parse_nanoseconds(text, None) else {
         return Err(SqlError::syntax(format!("cannot read '{text}' as a retention period"))
             .with_hint("write a number and a unit (d, h, m or s): '7d'"));
     };
-    let seconds = amount.checked_mul(unit_s).filter(|seconds| RETENTION_S.contains(seconds));
+    let seconds =
+        u64::try_from(nanos / 1_000_000_000).ok().filter(|seconds| RETENTION_S.contains(seconds));
     let outside = || {
         SqlError::new(
             crate::ErrorKind::Limit,

@@ -9,6 +9,7 @@ use sqlparser::tokenizer::Token;
 use std::time::Duration;
 use tables::timestamp_from_text;
 use tables::{Result, SqlError};
+use truetime::internal::parse_nanoseconds;
 use txn::client::{SessionToken, TimestampBound};
 
 /// The transaction kind.
@@ -205,25 +206,13 @@ pub fn staleness(text: &str) -> Result<TimestampBound> {
     }
 }
 
-/// Parses `10s`, `150ms`, `5us`, `7ns`, `2m` or `1h`.
+/// Parses a duration with a unit, such as `10s` or `1.5ms`.
 pub(super) fn duration(text: &str) -> Result<Duration> {
-    let digits = text.bytes().take_while(u8::is_ascii_digit).count();
-    let (amount, unit) = text.split_at(digits);
-    let nanos: u64 = match unit {
-        "h" => 3_600_000_000_000,
-        "m" => 60_000_000_000,
-        "s" => 1_000_000_000,
-        "ms" => 1_000_000,
-        "us" => 1_000,
-        "ns" => 1,
-        _ => 0,
-    };
-    let total = amount.parse::<u64>().ok().and_then(|amount| amount.checked_mul(nanos));
-    match total {
-        Some(total) if nanos > 0 => Ok(Duration::from_nanos(total)),
-        _ => Err(SqlError::syntax(format!("cannot read '{text}' as a duration"))
-            .with_hint("write a number and a unit (h, m, s, ms, us or ns): 10s")),
-    }
+    let nanos = parse_nanoseconds(text, None).and_then(|nanos| u64::try_from(nanos).ok());
+    nanos.map(Duration::from_nanos).ok_or_else(|| {
+        SqlError::syntax(format!("cannot read '{text}' as a duration"))
+            .with_hint("write a number and a unit (h, m, s, ms, us or ns): 10s")
+    })
 }
 
 /// Formats a staleness bound so that [`staleness`] can parse it.

@@ -1,6 +1,7 @@
 //! Parses clock specifications and reports the position of an error.
 
 use super::{ClockChange, ClockSpec, ClockSpecs, MastersSpec, SimulatedSpec, SpecError};
+use crate::duration::{UNITS, parse_nanoseconds};
 use crate::providers::Local;
 
 /// The maximum offset or bound: one day, in microseconds. Larger values are assumed to be typos.
@@ -8,15 +9,6 @@ const DAY_US: i64 = 86_400_000_000;
 /// The maximum drift rate, in microseconds per second.
 const PPM_MAX: i64 = 500_000;
 
-/// Unit names and their lengths in nanoseconds.
-const UNITS: [(&str, u64); 6] = [
-    ("ns", 1),
-    ("us", 1_000),
-    ("µs", 1_000),
-    ("ms", 1_000_000),
-    ("s", 1_000_000_000),
-    ("min", 60_000_000_000),
-];
 const US: u64 = 1_000;
 const MS: u64 = 1_000_000;
 const S: u64 = 1_000_000_000;
@@ -317,21 +309,8 @@ pub fn nanoseconds(text: &str) -> Option<u64> {
 /// Parses a duration such as `30s`, `1.5ms` or `7`, and returns it in whole units of `unit`
 /// nanoseconds. A bare number such as `7` is interpreted in units of `plain` nanoseconds.
 fn time(text: &str, plain: u64, unit: u64) -> Option<u64> {
-    let split = text.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(text.len());
-    let (number, name) = text.split_at(split);
-    let scale = match name {
-        "" => plain,
-        _ => UNITS.iter().find(|(other, _)| *other == name).map(|(_, ns)| *ns)?,
-    };
-    let (whole, fraction) = number.split_once('.').unwrap_or((number, "0"));
-    if fraction.len() > 9 || fraction.is_empty() {
-        return None;
-    }
-    let power = 10u128.pow(fraction.len() as u32);
-    let digits = whole.parse::<u128>().ok()?.checked_mul(power)?;
-    let scaled = digits.checked_add(fraction.parse().ok()?)?.checked_mul(u128::from(scale))?;
-    let per_unit = power * u128::from(unit);
-    (scaled % per_unit == 0).then(|| u64::try_from(scaled / per_unit).ok()).flatten()
+    let ns = parse_nanoseconds(text, Some(plain)).filter(|ns| ns.is_multiple_of(unit.into()))?;
+    u64::try_from(ns / u128::from(unit)).ok()
 }
 
 /// Creates an error at byte offset `at` in `text`.

@@ -158,7 +158,7 @@ fn durations_need_units() {
     for (text, ns) in [("7", 7_000_000_000), ("1.5ms", 1_500_000), ("2min", 120_000_000_000)] {
         assert_eq!(parse_duration(text), Some(Duration::from_nanos(ns)), "{text}");
     }
-    for text in ["", "s", "1h", "-1s", "1.", "99999999999999999999"] {
+    for text in ["", "s", "1w", "-1s", "1.", "99999999999999999999"] {
         assert_eq!(parse_duration(text), None, "{text}");
     }
 }
