@@ -5,9 +5,10 @@ use crate::root::{ALIVE_FOR, LeaderState, Root};
 use crate::rows;
 use futures::future::join_all;
 use placement::{Action, Group, Node, Situation, Step, plan};
+use proto::control::ControlReply;
 use proto::request::{Body, Members};
 use proto::universe::{NodeInfo, NodeState, UniverseMap};
-use proto::{GroupId, Key, NodeId, Slot};
+use proto::{Error, GroupId, Key, NodeId, Slot};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -28,6 +29,8 @@ const RETRY_AFTER: Duration = Duration::from_secs(2);
 const RELOAD_EVERY: Duration = Duration::from_secs(10);
 /// How long a new root group leader collects heartbeats before making its first plan.
 const COLLECT_FOR: Duration = Duration::from_millis(1_500);
+/// How often `why` checks whether this leader has received heartbeats from all nodes.
+const HEARTBEATS_POLL: Duration = Duration::from_millis(100);
 
 /// Plans and starts changes whenever this node is the root group leader. Runs for the lifetime of
 /// the node.
@@ -83,6 +86,22 @@ pub(crate) async fn run(root: Arc<Root>) {
     }
 }
 
+/// Explains a group's placement in text form.
+pub(crate) async fn why(root: &Root, group: GroupId) -> Result<ControlReply, Error> {
+    root.check_leader().await?;
+    if !root.map_cache.get().groups.contains_key(&group) {
+        return Err(Error::InvalidArgument(format!("unknown group {group}")));
+    }
+    // A new leader has not received all heartbeats yet, and would report live nodes as silent.
+    while !has_all_heartbeats(root) {
+        tokio::time::sleep(HEARTBEATS_POLL).await;
+        root.check_leader().await?;
+    }
+    let mut lines = placement::why(&situation(root).await, group);
+    lines.extend(root.operations.lock().describe(group));
+    Ok(ControlReply::Why(lines))
+}
+
 /// Whether this node has been the root group leader long enough to have received a heartbeat from
 /// every live node. Also `true` while the plan needs no heartbeats ([`is_founding`]).
 pub(crate) fn has_all_heartbeats(root: &Root) -> bool {
@@ -110,7 +129,7 @@ fn is_founding(map: &UniverseMap) -> bool {
 }
 
 /// Collects the planner's input.
-pub(crate) async fn situation(root: &Root) -> Situation {
+async fn situation(root: &Root) -> Situation {
     let limits = root.limits.clone();
     let fragments = operations::fragments(root, &limits).await;
     let map = root.map_cache.get();

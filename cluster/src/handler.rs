@@ -1,5 +1,6 @@
 //! Handles requests and messages from the network.
 
+use crate::driver;
 use crate::health::READINESS;
 use crate::root::check_clocks;
 use crate::server::Inner;
@@ -96,7 +97,7 @@ impl Handler for Service {
                 Ok(ControlReply::Done)
             }
             ControlRequest::Pause(paused) => inner.root.pause(paused).await,
-            ControlRequest::Why(group) => inner.root.why(group).await,
+            ControlRequest::Why(group) => driver::why(&inner.root, group).await,
             ControlRequest::Hot => inner.root.hot().await,
             ControlRequest::Found(descriptor) => {
                 let map = inner.map_cache.get();

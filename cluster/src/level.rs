@@ -11,22 +11,16 @@
 //! one that raises the level sees the new node. Otherwise the node is admitted only if it supports
 //! level n.
 
-use crate::folder;
 use crate::root::Root;
 use crate::rows;
 use futures::FutureExt;
 use futures::future::{BoxFuture, ready};
-use parking_lot::Mutex;
 use proto::control::{ControlReply, ControlRequest};
-use proto::level::UniverseLevel;
 use proto::universe::NodeState;
-use proto::{Error, Key, NodeId, root_rows};
-use spanserver::runtime::Node;
+use proto::{Error, NodeId};
 use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::watch;
 use txn::client::{RaiseSteps, ReadWrite, raise};
 
 /// How long the root group leader may take to raise the level.
@@ -37,57 +31,6 @@ const HINTS_MAX: u32 = 3;
 const REPLY_TIMEOUT: Duration = Duration::from_secs(5);
 /// How often this node reads the universe's level while a raise is in progress.
 const ASK_EVERY: Duration = Duration::from_secs(2);
-
-/// The level recorded in this node's data folder.
-pub(crate) struct FolderLevel {
-    folder: PathBuf,
-    node: Arc<Node>,
-    newest: u32,
-    named: watch::Sender<u32>,
-    /// Held while the file that contains the level is replaced.
-    raising: Mutex<()>,
-}
-
-impl FolderLevel {
-    /// Creates the `FolderLevel` for a folder that is at level `named`. `newest` is the newest
-    /// level that the program can read.
-    pub fn new(folder: &Path, node: Arc<Node>, named: u32, newest: u32) -> FolderLevel {
-        let (folder, named) = (folder.to_owned(), watch::Sender::new(named));
-        FolderLevel { folder, node, newest, named, raising: Mutex::default() }
-    }
-
-    /// The newest level that this program can read.
-    pub fn newest(&self) -> u32 {
-        self.newest
-    }
-
-    /// The folder's current level.
-    pub fn get(&self) -> u32 {
-        *self.named.borrow()
-    }
-
-    /// Raises the folder's level. This must happen before data of that level arrives (E4). Does
-    /// nothing if the folder already has this level or a higher one.
-    ///
-    /// # Errors
-    /// Returns `FailedPrecondition` if this program cannot read the level or the file cannot be
-    /// written.
-    pub fn raise(&self, level: u32) -> Result<(), Error> {
-        if level > self.newest {
-            let what = format!("level {level} is unknown here, {} is the newest", self.newest);
-            return Err(Error::FailedPrecondition(what));
-        }
-        let _one_at_a_time = self.raising.lock();
-        if level > self.get() {
-            folder::raise_level(&self.folder, level)
-                .map_err(|error| Error::FailedPrecondition(error.to_string()))?;
-            self.node.folder_names(level);
-            self.named.send_replace(level);
-            tracing::info!(level, "the data folder names a newer level");
-        }
-        Ok(())
-    }
-}
 
 /// A handle for raising the universe's level. It works on any node.
 #[derive(Clone)]
@@ -111,28 +54,19 @@ impl Levels {
     }
 }
 
-fn row() -> Key {
-    root_rows::key(root_rows::LEVEL, b"")
-}
-
-/// Reads the universe's level and locks its row.
-pub(crate) async fn read(txn: &ReadWrite) -> Result<u32, Error> {
-    let Some(bytes) = txn.get(&row()).await? else { return Ok(1) };
-    let read = serde_json::from_slice::<UniverseLevel>(&bytes);
-    let unreadable =
-        |e| Error::FailedPrecondition(format!("the universe's level is unreadable: {e}"));
-    read.map(|record| record.level).map_err(unreadable)
-}
-
 /// Tracks the universe's level, which limits the encodings that this node may write (E2). The
 /// universe's level never exceeds the level of the node's folder, so this task polls only while the
 /// last known level is below the folder's.
 pub(crate) async fn keep_level(root: Arc<Root>) {
-    let mut named = root.level.named.subscribe();
+    let mut named = root.level.subscribe();
     let mut known = 1;
     loop {
         while known < *named.borrow_and_update() {
-            match root.client.run(|txn: ReadWrite| async move { read(&txn).await }).await {
+            match root
+                .client
+                .run(|txn: ReadWrite| async move { rows::read_level(&txn).await })
+                .await
+            {
                 Ok((level, _)) if level > known => {
                     known = level;
                     root.node.may_write(level);
@@ -160,7 +94,7 @@ impl Root {
 
 impl RaiseSteps for Root {
     fn current(&self) -> BoxFuture<'_, Result<u32, Error>> {
-        let current = |txn: ReadWrite| async move { read(&txn).await };
+        let current = |txn: ReadWrite| async move { rows::read_level(&txn).await };
         async move { self.client.run(current).await.map(|(level, _)| level) }.boxed()
     }
 
@@ -185,15 +119,14 @@ impl RaiseSteps for Root {
         nodes: &'a BTreeSet<NodeId>,
     ) -> BoxFuture<'a, Result<(), Error>> {
         let write = move |txn: ReadWrite| async move {
-            if read(&txn).await? >= level {
+            if rows::read_level(&txn).await? >= level {
                 return Ok(());
             }
             if !rows::present_nodes(&txn).await?.is_subset(nodes) {
                 let what = "a node has joined meanwhile: ask again";
                 return Err(Error::FailedPrecondition(what.into()));
             }
-            let record = serde_json::to_vec(&UniverseLevel { level }).expect("a number");
-            txn.put(row(), record.into());
+            rows::write_level(&txn, level);
             Ok(())
         };
         async move {

@@ -24,12 +24,12 @@
 //! - `root`, `driver`: the work of the root group leader. Everything that must survive a leader
 //!   change is in the root group's rows. A new leader learns from heartbeats which nodes are alive.
 //! - `level`: reads and raises the universe's level, which determines the encodings that programs
-//!   may write.
+//!   may write. `folder_level`: the level of this node's folder.
 //! - `heartbeat`: heartbeats to the root group leader, once a second and after each change to this
 //!   node's groups.
 //! - `transport`: requests that this node sends. `handler`: requests that it receives.
 //! - `usage`: the load on the groups that this node leads. `operations`: key moves and group
-//!   creation.
+//!   creation. `operation_state`: their progress.
 //! - `hand_over`: transfers leaderships before a node stops (P10). `leader_backoff`: a node that
 //!   hands leaderships back gets no new ones for a minute.
 //! - [`http`], [`metrics`], `health`: monitoring. `catch_up`: whether the node's voters have the
@@ -52,6 +52,7 @@ pub mod config;
 mod driver;
 mod error;
 mod folder;
+mod folder_level;
 mod hand_over;
 mod handler;
 mod health;
@@ -63,6 +64,7 @@ mod leader_backoff;
 mod level;
 mod map_cache;
 pub mod metrics;
+mod operation_state;
 mod operations;
 mod root;
 mod rows;

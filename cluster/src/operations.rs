@@ -1,7 +1,8 @@
 //! Long-running operations started by the placement driver: moving keys between groups and creating
 //! groups. An operation that fails is planned again and resumes where it stopped.
 
-use crate::root::Root;
+use crate::operation_state::KeyMove;
+use crate::root::{ALIVE_FOR, Root};
 use crate::rows;
 use futures::future::join_all;
 use placement::{Cause, Fragment, Sample};
@@ -9,88 +10,18 @@ use proto::control::{ControlReply, ControlRequest, RangeUsage};
 use proto::request::Members;
 use proto::universe::Descriptor;
 use proto::{Error, GroupId, KeyRange};
-use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::time::timeout;
 use truetime::Timestamp;
 use txn::client::{MovedRange, TimestampBound};
 
-/// Number of decisions that are kept for `meridian admin why`.
-const DECISIONS_MAX: usize = 200;
 /// How long a failed move waits before the next attempt.
 const RETRY_AFTER: Duration = Duration::from_secs(10);
 /// How long a group may take to report whether a range has rows.
 const SCAN_TIMEOUT: Duration = Duration::from_millis(500);
 /// How long a node may take to create its replica of a new group.
 const CREATE_TIMEOUT: Duration = Duration::from_secs(5);
-
-/// A move of keys between groups.
-#[derive(Clone, Debug)]
-pub(crate) struct KeyMove {
-    pub range: KeyRange,
-    pub from: GroupId,
-    pub to: GroupId,
-    cause: Cause,
-    done: MovedRange,
-    /// The earliest time for the next attempt, if the previous attempt failed.
-    retry_at: Option<Instant>,
-    /// The handle to cancel the move.
-    stop: Option<tokio::task::AbortHandle>,
-}
-
-/// Key moves in progress, and recent placement decisions.
-#[derive(Default)]
-pub(crate) struct Operations {
-    moves: Vec<KeyMove>,
-    decisions: VecDeque<(Instant, Option<GroupId>, String)>,
-}
-
-impl Operations {
-    /// Records a placement decision or its result.
-    pub fn record(&mut self, group: Option<GroupId>, what: String) {
-        if self.decisions.len() == DECISIONS_MAX {
-            self.decisions.pop_front();
-        }
-        self.decisions.push_back((Instant::now(), group, what));
-    }
-
-    /// Describes the key moves into and out of a group, and the recent decisions about it.
-    pub fn describe(&self, group: GroupId) -> Vec<String> {
-        let moves = self.moves.iter().filter(|of| of.from == group || of.to == group);
-        let moves = moves.map(|of| {
-            let MovedRange { step, versions, bytes, .. } = of.done;
-            let (from, to, cause) = (of.from, of.to, of.cause);
-            format!(
-                "moving keys from {from} to {to} ({cause:?}): {step:?}, {versions} versions, {bytes} B"
-            )
-        });
-        let decisions =
-            self.decisions.iter().rev().filter(|(_, of, _)| of.is_none_or(|of| of == group));
-        let decisions = decisions
-            .take(8)
-            .map(|(at, _, what)| format!("{} s ago: {what}", at.elapsed().as_secs()));
-        moves.chain(decisions).collect()
-    }
-
-    /// Cancels all moves. Called when this node is no longer the root group leader, because the new
-    /// leader could split the same keys differently.
-    pub fn stop_moves(&mut self) {
-        for key_move in self.moves.drain(..) {
-            if let Some(stop) = key_move.stop {
-                stop.abort();
-            }
-        }
-    }
-
-    fn is_moving(&self, range: &KeyRange) -> bool {
-        self.moves.iter().any(|of| of.range.overlaps(range))
-    }
-
-    fn remove_due(&mut self) {
-        self.moves.retain(|of| of.retry_at.is_none_or(|until| Instant::now() < until));
-    }
-}
 
 /// Returns the fragments of all data groups, with their placement options and load. Returns no
 /// fragments if the clock has no bound.
@@ -99,8 +30,7 @@ pub(crate) async fn fragments(root: &Root, limits: &placement::Limits) -> Vec<Fr
     let (layout, placement_options) = (root.layout.get(), root.placement_options.lock().clone());
     let usage: Vec<RangeUsage> = {
         let state = root.state.lock();
-        let beats =
-            state.heartbeats.values().filter(|(at, _)| at.elapsed() < crate::root::ALIVE_FOR);
+        let beats = state.heartbeats.values().filter(|(at, _)| at.elapsed() < ALIVE_FOR);
         beats.flat_map(|(_, beat)| beat.usage.iter().cloned()).collect()
     };
     let mut all = Vec::new();

@@ -13,11 +13,10 @@
 //!   orders ────▶ row `un` (drain, replace), which the driver then carries out
 //! ```
 
-use crate::driver;
+use crate::folder_level::FolderLevel;
 use crate::leader_backoff::LeaderBackoff;
-use crate::level::FolderLevel;
 use crate::map_cache::MapCache;
-use crate::operations::Operations;
+use crate::operation_state::Operations;
 use crate::rows;
 use crate::transport::NodeTransport;
 use parking_lot::Mutex;
@@ -34,8 +33,6 @@ use txn::client::{Client, Placements, SharedLayout};
 /// A node counts as dead if it has sent no heartbeat for this long. Placement, status output and
 /// operator commands use this limit. Data replication does not.
 pub(crate) const ALIVE_FOR: Duration = Duration::from_secs(4);
-/// How often `why` checks whether this leader has received heartbeats from all nodes.
-const HEARTBEATS_POLL: Duration = Duration::from_millis(100);
 
 /// The state that the root group leader keeps only in memory.
 #[derive(Default)]
@@ -235,22 +232,6 @@ impl Root {
         self.reload().await?;
         tracing::info!(paused, "paused or resumed placement");
         Ok(ControlReply::Done)
-    }
-
-    /// Explains a group's placement in text form.
-    pub async fn why(&self, group: GroupId) -> Result<ControlReply, Error> {
-        self.check_leader().await?;
-        if !self.map_cache.get().groups.contains_key(&group) {
-            return Err(Error::InvalidArgument(format!("unknown group {group}")));
-        }
-        // A new leader has not received all heartbeats yet, and would report live nodes as silent.
-        while !driver::has_all_heartbeats(self) {
-            tokio::time::sleep(HEARTBEATS_POLL).await;
-            self.check_leader().await?;
-        }
-        let mut lines = placement::why(&driver::situation(self).await, group);
-        lines.extend(self.operations.lock().describe(group));
-        Ok(ControlReply::Why(lines))
     }
 
     /// Lists the key ranges with their load and size, busiest first.

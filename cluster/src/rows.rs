@@ -2,9 +2,9 @@
 //! ordinary transactions, so concurrent changes by two root group leaders are serialized.
 //! [`proto::root_rows`] lists their keys.
 
-use crate::level;
 use proto::keys::Row;
 use proto::layout::ROOT_PREFIX;
+use proto::level::UniverseLevel;
 use proto::request::LockMode;
 use proto::universe::{Descriptor, NodeInfo, NodeState, PlacementOptions, UniverseMap};
 use proto::{Error, GroupId, Key, KeyRange, NodeId, codec, root_rows};
@@ -195,7 +195,7 @@ pub(crate) async fn admit_node(
 ) -> Result<u32, Error> {
     let change = &change;
     let write = |txn: ReadWrite| async move {
-        let level = level::read(&txn).await?;
+        let level = read_level(&txn).await?;
         if reads < level {
             return Err(Error::FailedPrecondition(format!(
                 "this universe has data of level {level}, and {node} reads up to {reads}: upgrade {node}"
@@ -251,6 +251,25 @@ pub(crate) async fn store_descriptors(
         Ok::<(), Error>(())
     };
     client.run(write).await.map(|_| ())
+}
+
+fn level_key() -> Key {
+    root_rows::key(root_rows::LEVEL, b"")
+}
+
+/// Reads the universe's level and locks its row.
+pub(crate) async fn read_level(txn: &ReadWrite) -> Result<u32, Error> {
+    let Some(bytes) = txn.get(&level_key()).await? else { return Ok(1) };
+    let read = serde_json::from_slice::<UniverseLevel>(&bytes);
+    let unreadable =
+        |e| Error::FailedPrecondition(format!("the universe's level is unreadable: {e}"));
+    read.map(|record| record.level).map_err(unreadable)
+}
+
+/// Writes the universe's level.
+pub(crate) fn write_level(txn: &ReadWrite, level: u32) {
+    let record = serde_json::to_vec(&UniverseLevel { level }).expect("a number");
+    txn.put(level_key(), record.into());
 }
 
 #[cfg(test)]
