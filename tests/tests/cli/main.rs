@@ -11,6 +11,7 @@ mod connect;
 mod crash;
 mod demo;
 mod dump;
+mod durations;
 mod history;
 mod import;
 mod kill;
