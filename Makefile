@@ -13,7 +13,7 @@ export PROPTEST_RNG_SEED ?= 1
 export BOLERO_RANDOM_SEED ?= 1
 TARGET := $(or $(CARGO_TARGET_DIR),target)
 
-.PHONY: help demo lab test ci controls installs setup build release package fmt fmt-check clippy doc bench peers clean-demo
+.PHONY: help demo lab test ci controls installs setup build release package fmt fmt-check clippy lint-scripts doc bench peers clean-demo
 
 help: ## this list
 	@sed -nE 's/^([a-z-]+):[^#]*## (.*)/  make \1\t\2/p' Makefile | expand -t 20
@@ -29,7 +29,7 @@ lab: ## all experiments with clocks, and their pages opened in a browser
 test: ## every test of the workspace, also after one has failed
 	@$(ENV) && cargo test $(CARGO_FLAGS) --workspace --no-fail-fast
 
-ci: setup fmt-check clippy doc test controls ## what a change must pass: format, lints, documentation, tests
+ci: setup fmt-check clippy lint-scripts doc test controls ## what a change must pass: format, lints, documentation, tests
 
 controls: ## planted faults, which checkers must catch
 	@$(ENV) && cargo test $(CARGO_FLAGS) -p sim -p txn -p paxos --features plants \
@@ -61,6 +61,9 @@ fmt-check:
 
 clippy: ## lints, warnings are errors
 	@$(ENV) && cargo clippy $(CARGO_FLAGS) --workspace --all-targets -- -D warnings
+
+lint-scripts: ## shellcheck, ruff and mypy on the scripts
+	@scripts/lint-scripts.sh
 
 doc: ## the API documentation, warnings are errors
 	@$(ENV) && export RUSTDOCFLAGS="-D warnings" && cargo doc $(CARGO_FLAGS) --no-deps --workspace

@@ -235,8 +235,6 @@ def alchemy(database):
 
 
 def main():
-    if not shutil.which("gcloud"):
-        print("gcloud is not installed, so it is not tested", file=sys.stderr)
     sys.stderr = sys.stdout  # the test reads only this
     warnings.simplefilter("ignore")
     database = spanner.Client(project="test").instance("default").database("drivers", ddl_statements=[

@@ -1,5 +1,8 @@
 //! Tests the time daemon against real time masters over loopback (T3–T5).
 
+#[path = "../../tests/tests/support/skip.rs"]
+mod skip;
+
 use std::net::{SocketAddr, UdpSocket};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -299,6 +302,8 @@ fn masters_can_have_host_names() {
     if UdpSocket::bind("[::1]:0").is_ok() {
         masters.push(start(|config| config.listen = "[::1]:0".parse().unwrap()));
         names.push(masters[2].address().to_string());
+    } else {
+        skip::skip("IPv6 is not available, so only host names and IPv4 are tested");
     }
     let clock = Masters::start(config(names.clone(), 50)).unwrap();
     let tt_names: Vec<String> =

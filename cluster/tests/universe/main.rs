@@ -2,6 +2,9 @@
 //! and port. The servers create the universe, join it, drain, restart and get replaced. Real
 //! processes and faults are covered by the end-to-end tests.
 
+#[path = "../../../tests/tests/support/skip.rs"]
+mod skip;
+
 mod large;
 mod raise;
 
@@ -330,7 +333,7 @@ async fn new_folders_and_files_are_synced() {
     strace.args(["--exact", "new_folders_and_files_are_synced"]);
     match strace.env(TRACED, outer.path().join("new/n1")).status() {
         Ok(ended) if ended.code() != Some(1) => assert!(ended.success(), "{ended}"),
-        refused => return println!("skipped: strace is missing or not permitted: {refused:?}"),
+        refused => return skip::skip(&format!("strace is missing or not permitted: {refused:?}")),
     }
     let calls = std::fs::read_to_string(log).expect("it was traced");
     let calls: Vec<&str> = calls.lines().filter(|call| !call.contains(" = -1 ")).collect();

@@ -1,6 +1,7 @@
 //! Tests that invalid input produces a message describing the error and a non-zero exit code, and
 //! that the failed statement or batch changes nothing. Also tests full disks.
 
+use crate::support::skip::skip;
 use crate::support::{Process, Universe, binary, feed, meridian, run};
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -225,8 +226,7 @@ fn a_full_disk_ends_an_import_and_loses_nothing_acknowledged() {
     let universe = Universe::new(1);
     let folder = universe.data();
     let Some(disk) = SmallDisk::mount(&folder, "64m") else {
-        println!("skipped: a small file system cannot be mounted here");
-        return;
+        return skip("a small file system cannot be mounted here");
     };
     universe.sql("CREATE TABLE t (id INT64 NOT NULL, pad STRING(MAX)) PRIMARY KEY (id);").ok();
     let csv = padded(50_000); // 80 MB
@@ -281,8 +281,7 @@ fn an_index_is_completed_after_the_disk_was_full() {
     let universe = Universe::new(1);
     let disk = universe.beside("disk");
     let Some(mounted) = SmallDisk::mount(&disk, "256m") else {
-        println!("skipped: a small file system cannot be mounted here");
-        return;
+        return skip("a small file system cannot be mounted here");
     };
     let data = disk.join("data");
     let command = |words: &[&str]| {

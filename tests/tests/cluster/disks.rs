@@ -6,6 +6,7 @@ use crate::crashes::AROUND;
 use crate::figures::fault_lasts;
 use crate::nodes::{Cluster, LOOK_EVERY, PATIENCE, Plan, signal_to};
 use crate::placement::{insist, mark_groups};
+use crate::support::skip::skip;
 use crate::support::{meridian, run};
 use crate::verdict::{Fault, cannot, judge};
 use crate::work::Load;
@@ -196,7 +197,7 @@ fn a_disk_is_full() {
 fn a_start_on_a_full_disk_has_the_exit_code_of_a_disk_failure() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let Some(disk) = SmallDisk::mount(&folder.path().join("small")) else {
-        return println!("skipped: only root may mount a tmpfs");
+        return skip("only root may mount a tmpfs");
     };
     disk.fill();
     let server = ["server", "--node=1", "--init", "--listen=127.0.0.1:0", "--http=off"];

@@ -2,6 +2,7 @@
 
 use crate::figures::{Figures, Moment, fault_lasts};
 use crate::nodes::Cluster;
+use crate::support::skip::skip;
 use crate::support::{feed, meridian, run};
 use crate::work::{FinishedWorkload, Load};
 use std::io::Write;
@@ -130,9 +131,10 @@ fn row(fault: &Fault, work: &FinishedWorkload, figures: &Figures) {
     }
 }
 
-/// Reports that a fault cannot be injected on this machine.
+/// Skips the test of a fault that cannot be injected on this machine, and notes it in the table.
+#[track_caller]
 pub fn cannot(name: &str, why: &str) {
-    println!("not run: {name}: {why}");
+    skip(why);
     if let Some(file) = std::env::var_os("MERIDIAN_FAULT_TABLE") {
         let file = std::fs::File::options().create(true).append(true).open(file);
         writeln!(file.expect("the table's file"), "| {name} | not run: {why} |")

@@ -5,5 +5,6 @@ mod support;
 
 mod documents;
 mod examples;
+mod gate;
 mod package;
 mod tidy;

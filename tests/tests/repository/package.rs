@@ -1,6 +1,7 @@
 //! Tests packaging and `cargo install` by having the binary run statements in an empty folder,
 //! without the checkout. Also tests the script that removes old build products.
 
+use crate::support::skip::skip;
 use crate::support::{binary, cargo, feed, repository, run};
 use std::fs::File;
 use std::io::Read;
@@ -55,6 +56,8 @@ fn a_packed_binary_works_in_an_empty_folder() {
         let mut sql = Command::new(root.join("usr/bin/meridian"));
         sql.current_dir(&root).args(["sql", "--data", "universe", "--format", "csv"]);
         assert_eq!(feed(&mut sql, MAIN_JOB).ok(), "id\n7\n");
+    } else {
+        skip("dpkg-deb is missing, so the .deb is not tested");
     }
 }
 

@@ -27,6 +27,7 @@ use std::process::{Command, Stdio};
 use std::sync::OnceLock;
 use support::ports::free_port;
 use support::servers::Servers;
+use support::skip::skip;
 use support::{Process, meridian, repository, run};
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Request};
@@ -109,6 +110,10 @@ fn the_python_client_works_also_over_restarts() {
 
 #[test]
 fn the_clients_for_node_go_and_rust_work_also_over_restarts() {
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    if !std::env::split_paths(&path).any(|folder| folder.join("gcloud").is_file()) {
+        skip("gcloud is not installed, so only the other clients are tested");
+    }
     let folder = tempfile::tempdir().expect("a temporary folder");
     let data = folder.path().join("data").display().to_string();
     let port = free_port();

@@ -7,6 +7,7 @@
 
 pub mod ports;
 pub mod servers;
+pub mod skip;
 
 use std::env;
 use std::io::{BufRead, BufReader, Write};

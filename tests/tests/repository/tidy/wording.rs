@@ -2,6 +2,7 @@
 
 use std::process::Command;
 
+use crate::support::skip::skip;
 use anyhow::Result;
 
 use super::{is_test_module, members, names, read, report, root, sources, without_tests};
@@ -47,9 +48,10 @@ fn commit_subjects_are_short() -> Result<()> {
         Ok(log) if log.status.success() => {
             report(check_subjects(&String::from_utf8_lossy(&log.stdout)))
         }
-        // There is nothing to check without git, outside a repository, or in a shallow clone that
-        // lacks the `SUBJECTS_AFTER` commit.
-        _ => Ok(()),
+        _ => {
+            skip("git is missing, or this checkout lacks the history of commits");
+            Ok(())
+        }
     }
 }
 

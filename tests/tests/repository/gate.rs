@@ -1,0 +1,78 @@
+//! The gate reports skipped tests, and rejects faulty scripts.
+
+use crate::support::skip::skip;
+use crate::support::{repository, run};
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+fn write(folder: &Path, name: &str, text: &str) {
+    let path = folder.join(name);
+    fs::create_dir_all(path.parent().expect("a file has a folder")).expect("a folder");
+    fs::write(path, text).expect("a file");
+}
+
+/// Runs `.ci/run` on a project whose only step runs this test again, in a mode in which it skips.
+#[test]
+fn skipped_and_ignored_tests_are_counted() {
+    const MODE: &str = "MERIDIAN_PLANTED_SKIP";
+    if std::env::var_os(MODE).is_some() {
+        return skip("the tool is missing");
+    }
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let gate = fs::read_to_string(repository().join(".ci/run")).expect("the gate");
+    write(folder.path(), ".ci/run", &gate);
+    let name = "gate::skipped_and_ignored_tests_are_counted";
+    let program = std::env::current_exe().expect("the test program");
+    let steps = [
+        format!("{MODE}=1 '{}' --test-threads=2 --exact {name}", program.display()),
+        "echo 'test slow ... ignored, takes a day'".to_owned(),
+        "echo 'test result: ok. 3 passed; 0 failed; 1 ignored; 0 measured'".to_owned(),
+        "exit $(STATUS)".to_owned(),
+    ];
+    write(folder.path(), "Makefile", &format!("ci:\n\t@{}\n", steps.join("\n\t@")));
+
+    for (status, result) in [("0", "ci: ok after "), ("1", "ci: FAILED after ")] {
+        let mut gate = Command::new("bash");
+        gate.arg(folder.path().join(".ci/run")).env("STATUS", status).env_remove("MAKEFLAGS");
+        let ended = run(gate.env("MERIDIAN_CACHE", folder.path().join("cache")));
+        assert_eq!(ended.code == Some(0), status == "0", "{ended:?}");
+        let lines: Vec<&str> = ended.stdout.lines().collect();
+        let [.., skipped, ignored, last] = lines[..] else { panic!("{ended:?}") };
+        assert!(skipped.starts_with(&format!("ci: skipped test {name} (")), "{skipped}");
+        assert!(skipped.ends_with("): the tool is missing"), "{skipped}");
+        assert_eq!(ignored, "ci: test slow ... ignored, takes a day");
+        assert!(last.starts_with(result) && last.ends_with("; tests skipped: 2"), "{last}");
+    }
+}
+
+#[test]
+fn each_linter_rejects_a_planted_fault() {
+    const UNQUOTED: &str = "#!/bin/sh\nls $1\n";
+    const WRONG_TYPE: &str = "count: int = \"one\"\n";
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = folder.path();
+    run(Command::new("git").args(["init", "--quiet"]).arg(folder)).ok();
+    let script = repository().join("scripts/lint-scripts.sh");
+    let lint = || run(Command::new(&script).current_dir(folder));
+
+    write(folder, "scripts/unlinted.txt", "exempt.sh\n");
+    write(folder, "exempt.sh", UNQUOTED);
+    write(folder, "tests/types.py", WRONG_TYPE);
+    lint().ok();
+
+    write(folder, "no-extension", UNQUOTED);
+    write(folder, "tests/unused.py", "import os\n");
+    write(folder, "wrong_type.py", WRONG_TYPE);
+    let ended = lint();
+    assert_eq!(ended.code, Some(1), "{ended:?}");
+    let findings = ended.stderr.lines().filter_map(|line| line.strip_prefix("lint-scripts: "));
+    let mut findings: Vec<&str> = findings.collect();
+    findings.sort_unstable();
+    let expected = [
+        "mypy rejects wrong_type.py",
+        "ruff rejects tests/unused.py",
+        "shellcheck rejects no-extension",
+    ];
+    assert_eq!(findings, expected);
+}
