@@ -346,7 +346,7 @@ def compare_queries(speeds, postgres):
 
 
 def statement(database, name):
-    text = pathlib.Path(f"cli/src/commands/bench/queries/{database}.sql").read_text()
+    text = pathlib.Path(f"crates/bench/src/queries/{database}.sql").read_text()
     return re.search(rf"^-- {name}: .*?\n(.*?);$", text, re.M | re.S)[1]
 
 

@@ -22,7 +22,7 @@ PARTS = [
     ("RocksDB: reads and writes", r"rocksdb|LZ4|XXH"),
     ("DataFusion and Arrow", r"datafusion|arrow"),
     ("gRPC and HTTP/2", r"\b(h2|hyper|hyper_util|tonic|http|tower|axum)::"),
-    ("SQL, rows and the client program", r"\b(sql|tables|gateway|meridian|client|csv_core)::"),
+    ("SQL, rows and the client program", r"\b(sql|tables|gateway|meridian\w*|client|csv_core)::"),
     ("transactions, Paxos and shards", r"\b(txn|paxos|spanserver|truetime)::"),
     ("messages, tasks and channels", r"\b(rpc|cluster|proto|prost|postcard|serde\w*|tokio\w*|futures\w*|crossbeam\w*)::"),
     ("other", r""),

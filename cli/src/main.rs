@@ -4,7 +4,7 @@
 //!
 //! | command | purpose |
 //! |---|---|
-//! | `sql` | runs SQL from a prompt or a script ([`shell`]) |
+//! | `sql` | runs SQL from a prompt or a script |
 //! | `import` | loads a CSV or JSON lines file into a table, in batches of one transaction each |
 //! | `backup` | writes the tables of a universe at one timestamp to files |
 //! | `restore` | creates the tables of a backup in an empty universe |
@@ -26,43 +26,19 @@
 //! | `timemaster` | serves time to nodes |
 //! | `bench` | measures a universe while its invariants are checked |
 //!
-//! Commands open a universe in their own process ([`data`]) or connect to servers ([`target`]),
-//! using the clocks from [`clock`]. They print results through [`output`] to standard output and
-//! everything else to standard error, and exit with a code from [`exit`]. No protocol is
-//! implemented here: commands call `client`, and `server` calls `cluster`. `check replicas` reads
-//! the storage of stopped servers.
+//! A module defines the flags and the help of its command. The large commands call a crate:
+//! [`meridian_shell`], [`meridian_import`], [`meridian_bench`] and [`meridian_check`]. All commands
+//! open their universe, print and end through [`meridian_command`]. No protocol is implemented
+//! here.
 
-/// Prints a line like the standard macro, but exits with a message and code 1 if the output is
-/// closed, for example by `| head`. The standard macro would panic.
-macro_rules! println {
-    () => { $crate::output::print_line(format_args!("")) };
-    ($($text:tt)*) => { $crate::output::print_line(format_args!($($text)*)) };
-}
+#[macro_use]
+extern crate meridian_command;
 
-/// Prints a line to standard error like the standard macro, but drops it if it cannot be written,
-/// for example after `2>&1 | head`. The standard macro would panic.
-macro_rules! eprintln {
-    () => {{ $crate::output::print_message(format_args!("")); }};
-    ($($text:tt)*) => {{ $crate::output::print_message(format_args!($($text)*)); }};
-}
-
-mod certificates;
-mod clock;
 mod commands;
-mod data;
-mod exit;
-mod history;
-mod input;
-mod interrupt;
-mod output;
-mod private;
-mod shell;
-mod target;
-mod temporary;
 mod threads;
 
 use clap::{CommandFactory, Parser, Subcommand};
-use exit::Exit;
+use meridian_command::exit::Exit;
 use proto::level::NEWEST;
 use std::process::ExitCode;
 use std::sync::OnceLock;

@@ -4,7 +4,7 @@
 //! meanwhile. So a server has three pools: the main one for links, calls and health pages, one for
 //! the connections of the Cloud Spanner API, and one for statements.
 
-use crate::exit::Exit;
+use meridian_command::exit::Exit;
 use std::num::NonZero;
 use tokio::runtime::{Builder, Handle, Runtime};
 

@@ -19,13 +19,13 @@ pub use cluster_state::ClusterState;
 pub use connection::Connection;
 pub use gather::collect;
 
-use crate::clock::Clocks;
-use crate::data::{check_exists, refused};
-use crate::exit::Exit;
-use crate::target::Target;
 use clap::{ArgGroup, Args};
 use client::Universe;
 use connection::{Connect, ConnectOr};
+use meridian_command::clock::Clocks;
+use meridian_command::data::{check_exists, refused};
+use meridian_command::exit::Exit;
+use meridian_command::target::Target;
 use proto::{GroupId, NodeId};
 use std::io::{self, Write};
 use std::path::PathBuf;

@@ -1,15 +1,15 @@
 //! `meridian backup`: writes a universe's tables, as of one timestamp, to files. This module also
 //! has helpers shared with `meridian restore` and `meridian check backup`.
 
-use crate::exit::Exit;
-use crate::interrupt;
-use crate::output::progress::ProgressDisplay;
-use crate::target::{Opened, Target};
 use backup::{
     BackupError, Catalog, Manifest, Progress, Wanted, back_up, back_up_database, from_text, text,
 };
 use clap::Args;
 use indicatif::{HumanBytes, HumanCount};
+use meridian_command::exit::Exit;
+use meridian_command::interrupt;
+use meridian_command::output::progress::ProgressDisplay;
+use meridian_command::target::{Opened, Target};
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 use truetime::Timestamp;

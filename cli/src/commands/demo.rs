@@ -8,12 +8,12 @@ mod children;
 mod plan;
 
 use super::admin::{ClusterState, Connection, collect};
-use crate::exit::Exit;
-use crate::interrupt::{self, ctrl_c};
-use crate::output::short;
 use children::Children;
 use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
+use meridian_command::exit::Exit;
+use meridian_command::interrupt::{self, ctrl_c};
+use meridian_command::output::short;
 use plan::{Folder, Plan};
 use rpc::Security;
 use std::io::{self, Write};

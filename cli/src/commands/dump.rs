@@ -9,15 +9,15 @@
 
 mod snapshot;
 
-use crate::exit::Exit;
-use crate::interrupt;
-use crate::output::progress::ProgressDisplay;
-use crate::output::{Heading, Printer, RowFormat, Style};
-use crate::private;
-use crate::target::{Choice, Opened, Target};
 use clap::Args;
 use client::SqlError;
 use indicatif::HumanCount;
+use meridian_command::exit::Exit;
+use meridian_command::interrupt;
+use meridian_command::output::progress::ProgressDisplay;
+use meridian_command::output::{Heading, Printer, RowFormat, Style};
+use meridian_command::private;
+use meridian_command::target::{Choice, Opened, Target};
 use snapshot::KeptSnapshot;
 use sql::catalog::{Catalog, Column, Object, Table};
 use sql::timestamp_text;

@@ -1,13 +1,13 @@
 //! `meridian emulator`: a replacement for the Cloud Spanner emulator.
 
-use crate::data;
-use crate::exit::Exit;
-use crate::interrupt;
-use crate::temporary::TemporaryFolder;
 use crate::threads::Threads;
 use clap::Args;
 use client::Universe;
 use gateway::{Faults, Gateway, Origin};
+use meridian_command::data;
+use meridian_command::exit::Exit;
+use meridian_command::interrupt;
+use meridian_command::temporary::TemporaryFolder;
 use rpc::{Caller, ConnectionLimit, Security};
 use std::io::Write;
 use std::path::PathBuf;

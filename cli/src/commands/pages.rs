@@ -1,8 +1,8 @@
 //! `meridian pages`: writes the man pages and shell completions, for packages.
 
-use crate::exit::Exit;
 use clap::{Args, Command};
 use clap_complete::{Shell, generate_to};
+use meridian_command::exit::Exit;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};

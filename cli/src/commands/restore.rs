@@ -4,15 +4,15 @@
 mod database;
 
 use super::backup::{catalog, per_second, refused};
-use crate::exit::Exit;
-use crate::interrupt;
-use crate::output::progress::ProgressDisplay;
-use crate::target::{Opened, Target};
 use backup::{Chain, restore, text};
 use clap::Args;
 use client::Universe;
 use database::Chosen;
 use indicatif::{HumanBytes, HumanCount};
+use meridian_command::exit::Exit;
+use meridian_command::interrupt;
+use meridian_command::output::progress::ProgressDisplay;
+use meridian_command::target::{Opened, Target};
 use std::path::PathBuf;
 use std::sync::OnceLock;
 use std::time::Instant;

@@ -15,9 +15,9 @@ mod sources;
 #[cfg(test)]
 mod tests;
 
-use crate::exit::Exit;
 use clap::{Arg, ArgAction, ArgMatches, FromArgMatches};
 use fields::{CONFIG, FIELDS, Field, Kind};
+use meridian_command::exit::Exit;
 use settings::Settings;
 use sources::{Effective, Source, SourcedValue};
 use std::collections::BTreeMap;

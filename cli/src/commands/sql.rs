@@ -1,14 +1,14 @@
 //! `meridian sql`: runs SQL from a prompt or a script.
 
-use crate::clock::Faults;
-use crate::exit::Exit;
-use crate::output::RowFormat;
-use crate::shell::source::{Script, Source, run_script};
-use crate::shell::{ClockView, Next, Shell, prompt};
-use crate::target::{Choice, Target};
-use crate::temporary::TemporaryFolder;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, value_parser};
 use client::Universe;
+use meridian_command::clock::Faults;
+use meridian_command::exit::Exit;
+use meridian_command::output::RowFormat;
+use meridian_command::target::{Choice, Target};
+use meridian_command::temporary::TemporaryFolder;
+use meridian_shell::source::{Script, Source, run_script};
+use meridian_shell::{ClockView, Next, Shell, prompt};
 use std::io::{self, IsTerminal};
 use std::path::PathBuf;
 

@@ -3,13 +3,13 @@
 mod servers;
 
 use super::connection::{ConnectOr, Connection};
-use crate::clock::{Clocks, show};
-use crate::data::{check_exists, refused};
-use crate::exit::Exit;
-use crate::interrupt::ctrl_c;
-use crate::output::Format;
 use clap::Args;
 use client::{NodeClock, Universe};
+use meridian_command::clock::{Clocks, show};
+use meridian_command::data::{check_exists, refused};
+use meridian_command::exit::Exit;
+use meridian_command::interrupt::ctrl_c;
+use meridian_command::output::Format;
 use std::io::{self, Write};
 use std::path::PathBuf;
 use std::time::{Duration, Instant};

@@ -3,13 +3,13 @@
 //! The leader of each group first advances the group's horizon. When the replicas have applied that
 //! step, the nodes compact their disks, one after the other.
 
-use crate::exit::Exit;
-use crate::interrupt;
-use crate::output::short;
-use crate::target::{Opened, Target};
 use clap::Args;
 use client::GroupStatus;
 use futures::future::join_all;
+use meridian_command::exit::Exit;
+use meridian_command::interrupt;
+use meridian_command::output::short;
+use meridian_command::target::{Opened, Target};
 use proto::{GroupId, NodeId, Slot};
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};

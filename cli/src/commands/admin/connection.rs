@@ -2,11 +2,11 @@
 //! catalog, so it works even if the cluster cannot serve requests.
 
 use super::gather::Control;
-use crate::exit::Exit;
-use crate::target::Tls;
 use clap::Args;
 use client::ConnectError;
 use futures::stream::{FuturesUnordered, StreamExt};
+use meridian_command::exit::Exit;
+use meridian_command::target::Tls;
 use proto::control::{ControlReply, ControlRequest};
 use proto::request::{Reply, Request};
 use proto::universe::{NodeState, UniverseMap};

@@ -2,12 +2,12 @@
 
 use super::Connection;
 use super::gather::Control;
-use crate::exit::Exit;
-use crate::interrupt;
-use crate::output::progress::{ProgressDisplay, of_move};
-use crate::output::{Format, Heading, Printer};
-use crate::shell::{ClockView, Piece, Shell, ShellError};
-use crate::target::{Opened, Target};
+use meridian_command::exit::Exit;
+use meridian_command::interrupt;
+use meridian_command::output::progress::{ProgressDisplay, of_move};
+use meridian_command::output::{Format, Heading, Printer};
+use meridian_command::target::{Opened, Target};
+use meridian_shell::{ClockView, Piece, Shell, ShellError};
 use proto::GroupId;
 use proto::control::{ControlReply, ControlRequest};
 use proto::request::Members;

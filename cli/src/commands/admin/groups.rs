@@ -3,7 +3,7 @@
 use super::cluster_state::{ClusterState, Group, Replica, Role};
 use super::replicas::{self, int};
 use super::warnings::names;
-use crate::output::{Format, Heading, Printer, short};
+use meridian_command::output::{Format, Heading, Printer, short};
 use proto::NodeId;
 use serde_json::json;
 use sql::{Row, Type, timestamp_text};

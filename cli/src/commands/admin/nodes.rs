@@ -1,7 +1,7 @@
 //! `meridian admin nodes`: lists all nodes, including removed ones.
 
 use super::cluster_state::ClusterState;
-use crate::output::{Format, Heading, Printer, short};
+use meridian_command::output::{Format, Heading, Printer, short};
 use proto::NodeId;
 use proto::universe::{NodeInfo, NodeState};
 use serde_json::json;

@@ -3,7 +3,7 @@
 use super::cluster_state::{ClusterState, Group};
 use super::nodes;
 use super::warnings::{self, Severity, Warning};
-use crate::output::short;
+use meridian_command::output::short;
 use proto::{GroupId, NodeId};
 use serde_json::json;
 use std::io::{self, Write};

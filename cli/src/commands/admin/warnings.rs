@@ -1,7 +1,7 @@
 //! Warnings about a cluster, with hints.
 
 use super::cluster_state::{ClusterState, Group};
-use crate::output::short;
+use meridian_command::output::short;
 use proto::universe::NodeState;
 use proto::{GroupId, NodeId};
 use std::collections::{BTreeMap, BTreeSet};

@@ -3,9 +3,9 @@
 
 use crate::commands::backup::{line, refused};
 use crate::commands::restore;
-use crate::exit::Exit;
 use backup::Chain;
 use clap::Args;
+use meridian_command::exit::Exit;
 use std::path::PathBuf;
 
 pub const AFTER_HELP: &str = "\

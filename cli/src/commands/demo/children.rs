@@ -6,7 +6,7 @@
 //! process, which then stops the servers.
 
 use super::plan::{Folder, Node, Plan};
-use crate::exit::Exit;
+use meridian_command::exit::Exit;
 use std::fs::{self, File};
 use std::io::{self, Read, Seek, SeekFrom};
 use std::os::unix::process::{CommandExt, ExitStatusExt};
@@ -177,7 +177,7 @@ impl Drop for Children {
 /// could change its settings.
 fn start(binary: &Path, plan: &Plan, node: &Node, folder: &Folder) -> io::Result<Server> {
     let log = folder.log(node.number);
-    let out = crate::private::append_to(&log)?;
+    let out = meridian_command::private::append_to(&log)?;
     let log_begin = out.metadata()?.len();
     let mut command = Command::new(binary);
     for (name, _) in std::env::vars_os() {

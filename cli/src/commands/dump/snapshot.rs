@@ -1,8 +1,8 @@
 //! The snapshot that a dump reads. It is pinned, so it stays readable while the dump runs, even
 //! beyond the retention period.
 
-use crate::exit::Exit;
 use client::{Database, ReadOnlyTransaction, TimestampBound};
+use meridian_command::exit::Exit;
 use std::sync::Arc;
 use std::time::Duration;
 use txn::client::{Client, Pinned};

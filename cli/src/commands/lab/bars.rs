@@ -1,7 +1,7 @@
 //! Progress bars for experiments. Ctrl-C stops the experiments at their next step.
 
-use crate::interrupt;
 use indicatif::{MultiProgress, ProgressBar, ProgressDrawTarget, ProgressStyle};
+use meridian_command::interrupt;
 use sim::lab::Progress;
 use std::io::IsTerminal;
 use std::sync::Arc;

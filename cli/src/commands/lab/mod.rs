@@ -3,9 +3,9 @@
 mod bars;
 mod print;
 
-use crate::exit::Exit;
 use bars::{Bar, Bars};
 use clap::Args;
+use meridian_command::exit::Exit;
 use sim::lab::report::{files, json};
 use sim::lab::{self, Experiment, LabError, Report, Setup};
 use std::io::{self, Write};

@@ -1,8 +1,8 @@
 //! Terminal output for `meridian lab`.
 
 use super::Ended;
-use crate::exit::Exit;
-use crate::output::{Format, Heading, Printer};
+use meridian_command::exit::Exit;
+use meridian_command::output::{Format, Heading, Printer};
 use sim::lab::report::Table;
 use sim::lab::{self, Experiment, Parameter, Report};
 use sql::{Type, Value};

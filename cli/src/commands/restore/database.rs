@@ -2,12 +2,12 @@
 
 use super::reporter;
 use crate::commands::backup::{catalog, per_second, refused};
-use crate::exit::Exit;
-use crate::interrupt;
-use crate::output::progress::ProgressDisplay;
-use crate::target::Opened;
 use backup::{Chain, text};
 use indicatif::HumanCount;
+use meridian_command::exit::Exit;
+use meridian_command::interrupt;
+use meridian_command::output::progress::ProgressDisplay;
+use meridian_command::target::Opened;
 use sql::{Prefix, SavedDatabase, SqlError};
 use std::time::Instant;
 

@@ -1,9 +1,9 @@
 //! The port of the Cloud Spanner API, on threads of its own.
 
-use crate::exit::Exit;
 use crate::threads::Threads;
 use futures::FutureExt;
 use gateway::Gateway;
+use meridian_command::exit::Exit;
 use rpc::security::Security;
 use rpc::{Caller, ConnectionLimit};
 use std::net::SocketAddr;

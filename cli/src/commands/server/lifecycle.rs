@@ -2,11 +2,11 @@
 
 use super::api::{Api, Port};
 use super::settings::Settings;
-use crate::exit::Exit;
-use crate::interrupt;
 use crate::threads::Threads;
 use cluster::{Server, StartError};
 use gateway::Gateway;
+use meridian_command::exit::Exit;
+use meridian_command::interrupt;
 use rpc::security::SecurityError;
 use spanserver::storage::StorageError;
 use sql::{Databases, Options, SqlError};

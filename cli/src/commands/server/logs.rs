@@ -12,8 +12,8 @@
 //! Log times come from the host's clock, not from the clock that the protocol uses (T1).
 
 use super::settings::{LogForm, Settings};
-use crate::exit::Exit;
-use crate::output::{escape, escape_json};
+use meridian_command::exit::Exit;
+use meridian_command::output::{escape, escape_json};
 use serde_json::{Map, Value, json};
 use std::fmt;
 use std::io::{self, IsTerminal};

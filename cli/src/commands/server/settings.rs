@@ -2,9 +2,9 @@
 
 use super::fields::{FIELDS, Field, find};
 use super::sources::{Effective, Source, SourcedValue};
-use crate::exit::Exit;
 use cluster::config::{Config, Init};
 use gateway::Origin;
+use meridian_command::exit::Exit;
 use rpc::security::{Security, SecurityError};
 use std::path::PathBuf;
 use std::time::Duration;

@@ -1,7 +1,7 @@
 //! The sources of settings, highest priority first: flags, environment, file, defaults.
 
 use super::fields::{CONFIG, FIELDS, Field, Kind, PREFIX, find, suggestion};
-use crate::exit::Exit;
+use meridian_command::exit::Exit;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::path::{Path, PathBuf};

@@ -2,9 +2,9 @@
 
 mod print;
 
-use crate::exit::Exit;
 use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
+use meridian_command::exit::Exit;
 use print::Done;
 use proto::plant::{self, Plant};
 use sim::history::Violation;

@@ -18,13 +18,11 @@ const CREATES: &[&str] = &[
 
 /// Paths whose code may use the default mode, each with the reason.
 const DEFAULT_MODE: &[(&str, &str)] = &[
-    ("cli/src/certificates.rs", "the timestamps of a benchmark's commits"),
-    ("cli/src/commands/bench/", "generated rows and measurements"),
-    ("cli/src/commands/check/", "generated statements"),
     ("cli/src/commands/demo/plan.rs", "the addresses of the demo's servers"),
     ("cli/src/commands/lab/", "reports of experiments"),
     ("cli/src/commands/pages.rs", "man pages and completions"),
-    ("cli/src/history.rs", "the transactions of a benchmark"),
+    ("crates/bench/src/", "generated rows, measurements, and the transactions of a benchmark"),
+    ("crates/check/src/", "generated statements"),
     ("sim/src/lab/", "reports of experiments"),
 ];
 

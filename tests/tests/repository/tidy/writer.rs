@@ -15,6 +15,7 @@ const FOLDERS: &[&str] = &[
     "backup/src",
     "gateway/src",
     "cli/src",
+    "crates",
     "sim/src/schema",
 ];
 
@@ -33,10 +34,7 @@ const WRITERS: &[(&str, &str)] = &[
     ("tables/src/databases/retention.rs", "the retention periods of databases"),
     ("backup/src/restore.rs", "rows with their entries, into a universe that is not in use"),
     ("backup/src/source.rs", "the mark of a backup"),
-    (
-        "cli/src/commands/bench/overhead.rs",
-        "rows of its own table, to measure the cost of the writer",
-    ),
+    ("crates/bench/src/overhead.rs", "rows of its own table, to measure the cost of the writer"),
 ];
 
 /// The `ReadWrite` methods that write.

@@ -2,7 +2,7 @@
 //! less than an in-process clock does: only the provider, status and interval.
 
 use crate::commands::admin::ClusterState;
-use crate::output::{Format, Heading, Printer, short};
+use meridian_command::output::{Format, Heading, Printer, short};
 use proto::universe::NodeState;
 use serde_json::json;
 use sql::{Type, timestamp_text};

@@ -1,0 +1,68 @@
+//! `meridian bench`: measures a universe's performance while checking that its results are correct.
+
+mod help;
+
+use meridian_bench::{
+    append, databases, endure, indexes, overhead, peers, queries, read, transfer, write,
+};
+use meridian_command::exit::Exit;
+
+/// The subcommands of `meridian bench`.
+#[derive(Debug, clap::Subcommand)]
+pub enum Command {
+    /// Move units between accounts in concurrent transactions, while an auditor checks the sum.
+    #[command(after_help = help::TRANSFER)]
+    Transfer(transfer::Arguments),
+    /// Append to shared lists in concurrent transactions, and record a history for `meridian check
+    /// history`.
+    #[command(after_help = help::APPEND)]
+    Append(append::Arguments),
+    /// Commit single rows, and count the disk writes per commit.
+    #[command(after_help = help::WRITE)]
+    Write(write::Arguments),
+    /// Read single rows without locks: strong and stale reads by key, and SELECT statements.
+    #[command(after_help = help::READ)]
+    Read(read::Arguments),
+    /// Compare the Rust API with the transaction layer below it, for reads and commits of one row.
+    #[command(after_help = help::OVERHEAD)]
+    Overhead(overhead::Arguments),
+    /// Measure inserts and reads on indexed tables, and index builds while clients write.
+    #[command(after_help = help::INDEXES)]
+    Indexes(indexes::Arguments),
+    /// Create and drop databases with many clients.
+    #[command(after_help = help::DATABASES)]
+    Databases(databases::Arguments),
+    /// Run analytical queries over flights and over the tables of TPC-H.
+    #[command(after_help = help::QUERIES)]
+    Queries(queries::Arguments),
+    /// Read and write keys of an etcd cluster, to compare it with this database.
+    #[command(after_help = help::ETCD)]
+    Etcd(peers::etcd::Arguments),
+    /// Measure a server that implements the Cloud Spanner API, for example Google's emulator.
+    #[command(after_help = help::SPANNER)]
+    Spanner(peers::spanner::Arguments),
+    /// Run transactions until the process is killed, and record a history for `meridian check
+    /// history`.
+    #[command(after_help = help::ENDURE)]
+    Endure(endure::Arguments),
+}
+
+/// Runs the command.
+///
+/// # Errors
+/// The universe fails, or a check fails.
+pub async fn run(command: Command) -> Result<(), Exit> {
+    match command {
+        Command::Transfer(arguments) => transfer::run(arguments).await,
+        Command::Append(arguments) => append::run(arguments).await,
+        Command::Write(arguments) => write::run(arguments).await,
+        Command::Read(arguments) => read::run(arguments).await,
+        Command::Overhead(arguments) => overhead::run(arguments).await,
+        Command::Indexes(arguments) => indexes::run(arguments).await,
+        Command::Databases(arguments) => databases::run(arguments).await,
+        Command::Queries(arguments) => queries::run(arguments).await,
+        Command::Etcd(arguments) => peers::etcd::run(arguments).await,
+        Command::Spanner(arguments) => peers::spanner::run(arguments).await,
+        Command::Endure(arguments) => endure::run(arguments).await,
+    }
+}

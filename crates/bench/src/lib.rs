@@ -1,0 +1,140 @@
+//! # The benchmarks
+//!
+//! Each public module is one workload of `meridian bench`, with its options and a function `run`.
+//! A workload measures a universe while it checks that the results are correct.
+//!
+//! | modules | workload |
+//! |---|---|
+//! | [`transfer`], [`append`], [`endure`] | concurrent transactions; they can record a history for `meridian check` |
+//! | [`read`], [`write`](mod@write), [`overhead`] | reads and commits of single rows |
+//! | [`indexes`], [`databases`] | index builds, and the creation of databases |
+//! | [`queries`] | analytical queries over flights and the tables of TPC-H |
+//! | [`peers`] | etcd, and any server of the Cloud Spanner API, for comparison |
+//!
+//! This crate is a part of the `meridian` command, and offers no API to programs.
+
+#[macro_use]
+extern crate meridian_command;
+
+pub mod append;
+mod certificate_recorder;
+mod clock_fault;
+pub mod databases;
+mod disk;
+pub mod endure;
+mod history_recorder;
+pub mod indexes;
+mod load;
+pub mod overhead;
+pub mod peers;
+pub mod queries;
+pub mod read;
+mod recorded_accounts;
+mod recording;
+mod results;
+mod tally;
+pub mod transfer;
+pub mod write;
+
+use client::{Database, SqlError, Transaction};
+use meridian_command::exit::Exit;
+use sql::{Mutation, MutationKind, Row, Value};
+use std::sync::Arc;
+use std::time::Duration;
+use tally::retry;
+
+fn failed(error: SqlError) -> Exit {
+    let hint = error.hint.as_ref().map_or(String::new(), |hint| format!("\nHint: {hint}"));
+    Exit::failed(format!("{error}{hint}"))
+}
+
+/// Creates a table if it does not exist. Another client may be creating it concurrently.
+async fn create(database: &Arc<Database>, table: &str, schema: &str) -> Result<(), SqlError> {
+    let is_there = async || database.catalog().await.table(table).is_ok();
+    if is_there().await {
+        return Ok(());
+    }
+    match database.session().execute(schema).await {
+        Err(_) if is_there().await => Ok(()),
+        created => created.map(drop),
+    }
+}
+
+/// Returns the three quartiles of `keys`, which must be sorted.
+fn quarters<T: Clone + Into<Value>>(keys: &[T]) -> Vec<Value> {
+    let at = |quarter: usize| keys.get(quarter * keys.len() / 4).cloned().map(Into::into);
+    (1..4).filter_map(at).collect()
+}
+
+/// Spreads a table over the groups, so that transactions span several groups, as in a universe that
+/// has been in use for a long time. Retries after temporary errors, such as a leader change.
+async fn spread_table(
+    database: &Arc<Database>,
+    table: &str,
+    cuts: &[Value],
+) -> Result<(), SqlError> {
+    retry(async || database.deal(table, cuts).await).await
+}
+
+/// A simple random number generator (SplitMix64).
+struct Random(u64);
+
+impl Random {
+    fn next(&mut self) -> u64 {
+        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
+        let mut mixed = self.0;
+        mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+        mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
+        mixed ^ (mixed >> 31)
+    }
+
+    fn below(&mut self, below: usize) -> usize {
+        ((self.next() >> 32) as usize) % below
+    }
+
+    fn bytes(&mut self, count: usize) -> Vec<u8> {
+        let words = (0..count.div_ceil(8)).flat_map(|_| self.next().to_le_bytes());
+        words.take(count).collect()
+    }
+}
+
+/// Returns a percentile of sorted durations. `share` is 0.99 for p99.
+fn percentile(sorted: &[Duration], share: f64) -> Duration {
+    let place = (sorted.len() as f64 * share).ceil() as usize;
+    sorted.get(place.saturating_sub(1)).copied().unwrap_or_default()
+}
+
+fn millis(duration: Duration) -> f64 {
+    duration.as_secs_f64() * 1e3
+}
+
+/// Writes a whole row and its index entries.
+async fn write_row(txn: &Transaction, table: &str, row: Row) -> Result<(), SqlError> {
+    let catalog = txn.catalog();
+    let columns = catalog.table(table)?.columns().iter().map(|column| &column.name[..]);
+    let columns: Vec<&str> = columns.collect();
+    txn.buffer(Mutation::new(MutationKind::InsertOrUpdate, table, &columns, row)).await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn percentiles_are_values_that_occurred() {
+        let sorted: Vec<Duration> = (1..=100).map(Duration::from_millis).collect();
+        assert_eq!(percentile(&sorted, 0.5), Duration::from_millis(50));
+        assert_eq!(percentile(&sorted, 0.99), Duration::from_millis(99));
+        assert_eq!(percentile(&sorted[..1], 0.5), Duration::from_millis(1));
+        assert_eq!(percentile(&[], 0.5), Duration::ZERO);
+    }
+
+    #[test]
+    fn random_bytes_are_as_many_as_asked_for() {
+        let mut random = Random(1);
+        for count in [0, 1, 8, 100] {
+            assert_eq!(random.bytes(count).len(), count);
+        }
+        assert_ne!(random.bytes(8), random.bytes(8));
+    }
+}

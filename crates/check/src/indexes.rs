@@ -1,0 +1,47 @@
+//! `meridian check indexes`: compares indexes with their tables.
+
+use meridian_command::exit::Exit;
+use meridian_command::output::progress::ProgressDisplay;
+use meridian_command::output::{Format, Heading, Printer};
+use meridian_command::target::{Choice, Opened, Target};
+use sql::{Type, Value};
+use std::io;
+
+/// Checks every index of the chosen database.
+///
+/// # Errors
+/// The universe cannot be opened, or an index differs from its table.
+pub fn run(target: &Target, choice: &Choice) -> Result<(), Exit> {
+    let runtime = tokio::runtime::Runtime::new()
+        .map_err(|error| Exit::failed(format!("cannot start the runtime: {error}")))?;
+    runtime.block_on(async {
+        let opened = target.open_existing().await?;
+        let checked = check(&opened, choice).await;
+        opened.close();
+        checked
+    })
+}
+
+async fn check(opened: &Opened, choice: &Choice) -> Result<(), Exit> {
+    let database = choice.open(opened).await?;
+    let progress = ProgressDisplay::new(None);
+    let tell = |index: &str, read| progress.update(read, || format!("{index}: {read} rows read"));
+    let verified = database.verify_indexes(&tell).await;
+    progress.end();
+    let verified = verified.map_err(Exit::failed)?;
+    let int = |n: u64| Value::Int64(i64::try_from(n).unwrap_or(i64::MAX));
+    let counts = ["rows", "entries", "differences"].map(|name| Heading::new(name, Type::Int64));
+    let headings = [Heading::new("index", Type::String(None))].into_iter().chain(counts);
+    let mut out = io::stdout();
+    let mut printer = Printer::new(&mut out, Format::Table, headings.collect())?;
+    for (name, found) in &verified {
+        let counts = [found.rows, found.entries, found.differences].map(int);
+        printer.row([Value::from(&name[..])].into_iter().chain(counts).collect())?;
+    }
+    printer.end()?;
+    let told = verified.iter().flat_map(|(name, found)| {
+        found.told.iter().map(move |difference| format!("{name}: {difference}"))
+    });
+    let told: Vec<String> = told.collect();
+    if told.is_empty() { Ok(()) } else { Err(Exit::failed(told.join("\n"))) }
+}

@@ -1,0 +1,26 @@
+//! # The checkers
+//!
+//! Each public module is one check of `meridian check`. Its function `run` prints a report, and
+//! fails if the check finds a fault.
+//!
+//! | modules | input | judged by |
+//! |---|---|---|
+//! | [`replicas`] | the folders of stopped servers | the other replicas of each group |
+//! | [`history`], [`certificates`] | files that a benchmark has recorded | the crate `history` |
+//! | [`indexes`] | a universe that is in use | the tables of the indexes |
+//! | [`queries`], [`schemas`], [`statements`], [`values`] | a range of seeds, in a temporary universe | `sql::check` |
+//!
+//! This crate is a part of the `meridian` command, and offers no API to programs.
+
+#[macro_use]
+extern crate meridian_command;
+
+pub mod certificates;
+pub mod history;
+pub mod indexes;
+pub mod queries;
+pub mod replicas;
+pub mod schemas;
+mod seeds;
+pub mod statements;
+pub mod values;

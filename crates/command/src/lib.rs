@@ -1,0 +1,45 @@
+//! # The inputs and outputs of a command
+//!
+//! Every `meridian` command opens a universe, reads and prints text, and ends with an exit code.
+//! This crate does each of these in one way, so that the shell, the importer, the benchmarks and
+//! the checkers behave alike.
+//!
+//! | a command | modules |
+//! |---|---|
+//! | opens a folder, or connects to servers | [`target`], [`data`], with the clocks of [`clock`] |
+//! | reads text in any encoding | [`input`] |
+//! | prints tables, CSV, JSON and progress | [`output`] |
+//! | writes files that other users cannot read | [`private`], [`temporary`] |
+//! | ends early | [`interrupt`], [`exit`] |
+//!
+//! Results go to standard output, and everything else to standard error. A crate that prints
+//! declares `#[macro_use] extern crate meridian_command`. That replaces the standard `println!` and
+//! `eprintln!` with macros that escape control characters and never panic.
+//!
+//! This crate is a part of the `meridian` command, and offers no API to programs.
+
+/// Prints a line like the standard macro, but exits with a message and code 1 if the output is
+/// closed, for example by `| head`. The standard macro would panic.
+#[macro_export]
+macro_rules! println {
+    () => { $crate::output::print_line(format_args!("")) };
+    ($($text:tt)*) => { $crate::output::print_line(format_args!($($text)*)) };
+}
+
+/// Prints a line to standard error like the standard macro, but drops it if it cannot be written,
+/// for example after `2>&1 | head`. The standard macro would panic.
+#[macro_export]
+macro_rules! eprintln {
+    () => {{ $crate::output::print_message(format_args!("")); }};
+    ($($text:tt)*) => {{ $crate::output::print_message(format_args!($($text)*)); }};
+}
+
+pub mod clock;
+pub mod data;
+pub mod exit;
+pub mod input;
+pub mod interrupt;
+pub mod output;
+pub mod private;
+pub mod target;
+pub mod temporary;

@@ -1,0 +1,361 @@
+//! Shell commands, which begin with a backslash.
+
+use super::screen::Screen;
+use super::source::run_file;
+use super::{Next, Shell, ShellError, certificate, copy, describe, settings};
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use meridian_command::exit::Exit;
+use meridian_command::interrupt::ctrl_c;
+use meridian_command::output::{Heading, Printer, RowFormat, Style, escape};
+use meridian_command::private;
+use meridian_command::temporary::TemporaryFolder;
+use sql::{Row, Type};
+use std::fs::{self, File};
+use std::io::{self, Write};
+use std::path::Path;
+use std::process::Command;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::task::block_in_place;
+
+/// The help text for shell commands. It fits an 80×24 terminal.
+pub const COMMANDS: &str = r"\d  \dt \dv \di     list tables, views, indexes
+\d TABLE  \d+ TABLE describe a table; + also indexes, rules, rows and size
+\df [TEXT]          list the functions whose name contains the text
+\l  \c NAME         list the databases; use another one
+\format F           table, csv, spreadsheet, json, markdown or insert [TABLE]
+\x [on|off|auto]    print a line for each value instead of each row
+\null TEXT          print this text for NULL
+\pager  \timing     show long results in $PAGER; print durations [on|off]
+\g [FILE]  \gx      run the statement before it, or the last one, with its
+                    result in a file, or a line for each value
+\watch [N]          run it every N seconds [default: 2] until Ctrl-C
+\e                  edit it in $EDITOR
+\i FILE  \o [FILE]  run a script; write results to a file, or print them again
+\copy T from FILE   load a file into a table, with the options of import
+\copy T to FILE     write a table, or a (QUERY), as .csv, .json, .md or .sql
+\set [NAME]         list variables, or store the first cell of the last result
+                    in one; :{NAME} inserts it into later statements
+\clock [n2 drift=9] show all clocks, or change a simulated one: offset, drift,
+                    epsilon, lie=TIME, hasty=on|off; `honest` removes errors
+\certificate        show the proof of the last commit, and its duration
+\?  \q              show this help; quit, as Ctrl-D does";
+
+/// Names of all commands, for completion.
+pub const NAMES: [&str; 27] = [
+    "\\?",
+    "\\c",
+    "\\certificate",
+    "\\clock",
+    "\\copy",
+    "\\d",
+    "\\d+",
+    "\\df",
+    "\\di",
+    "\\dt",
+    "\\dv",
+    "\\e",
+    "\\format",
+    "\\g",
+    "\\gx",
+    "\\h",
+    "\\i",
+    "\\l",
+    "\\null",
+    "\\o",
+    "\\pager",
+    "\\q",
+    "\\set",
+    "\\timing",
+    "\\watch",
+    "\\x",
+    "\\pset",
+];
+
+/// Maximum nesting depth of scripts that run other scripts with `\i`.
+const DEPTH_MAX: u32 = 16;
+
+impl Shell {
+    /// Runs a shell command. The future is boxed because a command can run a script.
+    pub(super) fn command<'s>(
+        &'s mut self,
+        text: &'s str,
+    ) -> BoxFuture<'s, Result<Next, ShellError>> {
+        async move {
+            let (command, argument) = text.split_once(char::is_whitespace).unwrap_or((text, ""));
+            // A semicolon after a command is ignored.
+            let command = command.trim_end_matches(';');
+            let argument = argument.trim().trim_end_matches(';').trim_end();
+            match command {
+                "\\q" => return Ok(Next::Quit),
+                "\\e" => return self.edit().await,
+                "\\i" => return self.include(argument).await,
+                "\\?" | "\\h" => println!("{COMMANDS}\n"),
+                "\\d" | "\\d+" | "\\dt" | "\\dv" | "\\di" | "\\df" | "\\l" => {
+                    self.describe(command, argument).await?;
+                }
+                "\\c" if argument.is_empty() => println!("{}", self.database.name()),
+                "\\c" => self.internal(&format!("USE {argument}")).await?,
+                "\\g" | "\\gx" | "\\watch" => self.again(command, argument).await?,
+                "\\copy" => copy::run(self, argument).await?,
+                "\\set" => self.set(argument)?,
+                "\\clock" => {
+                    let lines = self.clocks.command(argument).await.map_err(ShellError::command)?;
+                    lines.iter().for_each(|line| println!("{line}"));
+                }
+                "\\certificate" => {
+                    let none = "this session has not committed a transaction";
+                    let receipt =
+                        self.session.last_commit().ok_or_else(|| ShellError::command(none))?;
+                    certificate::lines(receipt).iter().for_each(|line| println!("{line}"));
+                }
+                other => self.set_option(other, argument)?,
+            }
+            Ok(Next::Continue)
+        }
+        .boxed()
+    }
+
+    /// Runs the SQL statement behind a shell command, for example `USE` for `\c`. The statement is
+    /// not remembered, so `\g` still repeats the user's last statement.
+    pub(super) async fn internal(&mut self, sql: &str) -> Result<(), ShellError> {
+        let settings = self.settings.clone();
+        self.statement_with(sql, settings).await
+    }
+
+    async fn describe(&mut self, command: &str, argument: &str) -> Result<(), ShellError> {
+        match (command, argument) {
+            ("\\d" | "\\dt", "") => self.internal("SHOW TABLES").await,
+            ("\\d" | "\\dt", table) => self.internal(&format!("DESCRIBE {table}")).await,
+            ("\\l", _) => self.internal("SHOW DATABASES").await,
+            ("\\di", "") => self.internal("SHOW INDEXES").await,
+            ("\\di", table) => self.internal(&format!("SHOW INDEXES FROM {table}")).await,
+            ("\\dv", _) => self.internal(describe::VIEWS).await,
+            ("\\df", part) => {
+                self.show(&["function", "types", "result"], describe::functions(part))
+            }
+            (_, "") => self.internal(describe::TABLES).await,
+            (_, table) => {
+                self.internal(&format!("DESCRIBE {table}")).await?;
+                let lines = tokio::select! {
+                    lines = describe::table(&self.database, table) => lines,
+                    () = ctrl_c() => return Err(ShellError::Interrupted),
+                };
+                let lines = lines.map_err(|error| ShellError::command(error.message))?;
+                lines.iter().for_each(|line| println!("{line}"));
+                Ok(())
+            }
+        }
+    }
+
+    /// Prints rows that a shell command produced.
+    fn show(&self, names: &[&str], rows: Vec<Row>) -> Result<(), ShellError> {
+        let mut screen = Screen::new(&self.settings, None, self.is_paging.clone());
+        let printed = print_texts(&mut screen, self.settings.style(), names, rows);
+        // Ignore write errors if the user has quit the pager, because they are expected in that
+        // case.
+        if !screen.is_closed() {
+            printed?;
+            screen.finish()?;
+        }
+        Ok(())
+    }
+
+    fn set(&mut self, name: &str) -> Result<(), ShellError> {
+        if name.is_empty() {
+            for (name, value) in self.variables.iter() {
+                println!("{name} = {}", escape(value));
+            }
+            return Ok(());
+        }
+        let wanted = "\\set needs a result with at least one row before it";
+        let value = self.first_cell.clone().ok_or_else(|| ShellError::command(wanted))?;
+        self.variables.set(name, value).map_err(ShellError::command)
+    }
+
+    /// Runs a command that changes a setting.
+    fn set_option(&mut self, command: &str, argument: &str) -> Result<(), ShellError> {
+        let settings = &mut self.settings;
+        let changed =
+            match (command, argument.split_once(char::is_whitespace)) {
+                // Accept psql syntax too: `\pset null X` means `\null X`.
+                ("\\pset", Some((option @ ("null" | "format" | "pager"), value))) => {
+                    return self.set_option(&format!("\\{option}"), unquoted(value));
+                }
+                ("\\format", _) => settings.set_format(argument),
+                ("\\x", _) => settings.set_turned(argument).map(|state| println!("{state}")),
+                ("\\null", _) => {
+                    settings.set_null(unquoted(argument));
+                    Ok(())
+                }
+                ("\\pager", _) => settings::on_or_off(argument, settings.pager)
+                    .map(|state| settings.pager = state),
+                ("\\timing", _) => settings::on_or_off(argument, settings.timing)
+                    .map(|state| settings.timing = state),
+                ("\\o", _) => match argument {
+                    "" => {
+                        settings.output = None;
+                        Ok(())
+                    }
+                    path => create(path).map(|file| settings.output = Some(file)),
+                },
+                _ => Err(format!("unknown command {command}; \\? lists all commands")),
+            };
+        changed.map_err(ShellError::command)
+    }
+
+    /// Runs the last statement again: `\g`, `\gx` and `\watch`.
+    async fn again(&mut self, command: &str, argument: &str) -> Result<(), ShellError> {
+        let none = format!("{command} needs a statement before it");
+        let statement = self.last.clone().ok_or_else(|| ShellError::command(none))?;
+        let mut settings = self.settings.clone();
+        if command == "\\watch" {
+            let invalid = || ShellError::command(format!("invalid number of seconds {argument}"));
+            let seconds = if argument.is_empty() { "2" } else { argument };
+            let seconds: f64 = seconds.parse().map_err(|_| invalid())?;
+            let pause = Duration::try_from_secs_f64(seconds).map_err(|_| invalid())?;
+            settings.pager = false;
+            return self.watch(&statement, pause, settings).await;
+        }
+        if command == "\\gx" {
+            settings.set_turned("on").map_err(ShellError::command)?;
+        }
+        if !argument.is_empty() {
+            settings.output = Some(create(argument).map_err(ShellError::command)?);
+        }
+        self.statement_with(&statement, settings).await
+    }
+
+    async fn watch(
+        &mut self,
+        statement: &str,
+        pause: Duration,
+        settings: settings::Settings,
+    ) -> Result<(), ShellError> {
+        loop {
+            let stopped = ctrl_c();
+            match self.statement_with(statement, settings.clone()).await {
+                Err(ShellError::Interrupted) if self.is_prompt => return Ok(()),
+                ended => ended?,
+            }
+            tokio::select! {
+                () = tokio::time::sleep(pause) => {}
+                () = stopped => {
+                    return if self.is_prompt { Ok(()) } else { Err(ShellError::Interrupted) };
+                }
+            }
+        }
+    }
+
+    /// Runs the script in a file.
+    async fn include(&mut self, path: &str) -> Result<Next, ShellError> {
+        if path.is_empty() {
+            return Err(ShellError::command("\\i needs the path of a script"));
+        }
+        if self.is_prompt && unquoted(path) == "-" {
+            // Reject `-` (standard input), because the prompt reads from it too. The script would
+            // read ahead, and consume statements that were typed for the prompt.
+            return Err(ShellError::command("\\i needs a file"));
+        }
+        if self.depth == DEPTH_MAX {
+            let message = format!("more than {DEPTH_MAX} scripts run each other");
+            return Err(ShellError::command(message));
+        }
+        self.depth += 1;
+        let ended = run_file(self, Path::new(unquoted(path))).await;
+        self.depth -= 1;
+        match ended {
+            // `\q` ends only the included script, not the shell.
+            Ok(_) => Ok(Next::Continue),
+            Err(Exit::Interrupted(_)) => Err(ShellError::Interrupted),
+            Err(Exit::Failed(message) | Exit::Usage(message) | Exit::Disk(message)) => {
+                Err(ShellError::command(message))
+            }
+        }
+    }
+
+    /// Opens the last statement in the user's editor, and returns the edited text.
+    async fn edit(&mut self) -> Result<Next, ShellError> {
+        if !self.is_prompt {
+            return Err(ShellError::command("\\e works at a prompt only"));
+        }
+        let mut editors = ["VISUAL", "EDITOR"].iter().filter_map(|name| std::env::var(name).ok());
+        let editor = editors.find(|name| !name.is_empty()).unwrap_or_else(|| "vi".into());
+        let folder = TemporaryFolder::inside(&std::env::temp_dir(), "edit")?;
+        let file = folder.path().join("statement.sql");
+        private::create_file(&file)?
+            .write_all(self.last.as_deref().unwrap_or_default().as_bytes())?;
+        // Start the editor through `sh`, because its command may have arguments, for example
+        // `code --wait`.
+        let mut command = Command::new("sh");
+        command.args(["-c", &format!("{editor} \"$0\"")]).arg(&file);
+        let status = block_in_place(|| command.status())?;
+        if !status.success() {
+            return Err(ShellError::command(format!("{editor} failed: {status}")));
+        }
+        Ok(Next::Edit(fs::read_to_string(&file)?.trim_end().to_owned()))
+    }
+
+    /// Runs a query, and writes its rows to a file. The file extension determines the format.
+    /// `table` is the table name for INSERT statements.
+    pub(super) async fn export(
+        &mut self,
+        query: &str,
+        table: &str,
+        path: &str,
+    ) -> Result<(), ShellError> {
+        let ending = Path::new(path).extension().and_then(|ending| ending.to_str());
+        let format = match ending.unwrap_or_default().to_lowercase().as_str() {
+            "csv" => RowFormat::Csv,
+            "json" | "jsonl" | "ndjson" => RowFormat::Json,
+            "md" => RowFormat::Markdown,
+            "sql" => RowFormat::Insert,
+            _ => {
+                let message = format!("{path}: name the file .csv, .json, .md or .sql");
+                return Err(ShellError::command(message));
+            }
+        };
+        let mut settings = settings::Settings::new(format);
+        settings.set_table(table);
+        settings.output = Some(create(path).map_err(ShellError::command)?);
+        self.statement_with(query, settings).await?;
+        println!("{} written to {path}", super::plural(self.rows, "row"));
+        Ok(())
+    }
+}
+
+/// Prints a table of strings, followed by an empty line.
+fn print_texts(out: &mut Screen, style: Style, names: &[&str], rows: Vec<Row>) -> io::Result<()> {
+    let headings = names.iter().map(|name| Heading::new(*name, Type::String(None)));
+    let mut printer = Printer::new(out, style, headings.collect())?;
+    rows.into_iter().try_for_each(|row| printer.row(row))?;
+    printer.end()?;
+    writeln!(out)
+}
+
+fn create(path: &str) -> Result<Arc<File>, String> {
+    let path = unquoted(path);
+    private::create_file(Path::new(path)).map(Arc::new).map_err(|error| format!("{path}: {error}"))
+}
+
+/// Removes the quotes around an argument.
+pub(super) fn unquoted(text: &str) -> &str {
+    let text = text.trim();
+    let inner = |quote: char| text.strip_prefix(quote)?.strip_suffix(quote);
+    inner('\'').or_else(|| inner('"')).unwrap_or(text)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_help_fits_one_screen() {
+        assert!(COMMANDS.lines().count() <= 22);
+        assert!(COMMANDS.lines().all(|line| line.chars().count() <= 80));
+        for name in NAMES.iter().filter(|name| !["\\h", "\\pset", "\\dt"].contains(name)) {
+            assert!(COMMANDS.contains(name), "{name}");
+        }
+    }
+}

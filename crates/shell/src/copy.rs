@@ -1,0 +1,136 @@
+//! `\copy`: loads a file into a table, or writes rows to a file.
+
+use super::commands::unquoted;
+use super::{Shell, ShellError};
+use clap::Parser;
+use meridian_command::exit::Exit;
+use meridian_import::{Options, import};
+use sql::catalog::{Column, quoted_name};
+use sql::parts;
+
+const USAGE: &str =
+    "write \\copy TABLE from FILE [OPTIONS], \\copy TABLE to FILE or \\copy (QUERY) to FILE";
+
+/// The options of `meridian import`, parsed without a program name or the flags that select a
+/// universe.
+#[derive(Debug, Parser)]
+#[command(no_binary_name = true, disable_help_flag = true)]
+struct Copy {
+    #[command(flatten)]
+    options: Options,
+}
+
+/// Runs the command with the given argument.
+///
+/// # Errors
+/// The argument is incomplete, or the import or the query fails.
+pub async fn run(shell: &mut Shell, argument: &str) -> Result<(), ShellError> {
+    let wrong = || ShellError::command(USAGE);
+    let (what, rest) = subject(argument).ok_or_else(wrong)?;
+    let (direction, rest) = rest.split_once(char::is_whitespace).ok_or_else(wrong)?;
+    if direction.eq_ignore_ascii_case("to") {
+        let path = unquoted(rest);
+        return match what.strip_prefix('(').and_then(|what| what.strip_suffix(')')) {
+            Some(query) => shell.export(query, "result", path).await,
+            None => {
+                let columns = columns(shell, what).await;
+                shell.export(&format!("SELECT {columns} FROM {what}"), what, path).await
+            }
+        };
+    }
+    if !direction.eq_ignore_ascii_case("from") {
+        return Err(wrong());
+    }
+    if shell.is_open() {
+        let message = "\\copy FROM commits its own transactions; end the open one first";
+        return Err(ShellError::command(message));
+    }
+    let words = words(rest).ok_or_else(wrong)?;
+    let table = ["--table".to_owned(), what.replace('`', "")];
+    let Copy { options } =
+        Copy::try_parse_from(table.into_iter().chain(words)).map_err(|error| {
+            let text = error.to_string();
+            let text = text.split("\n\nUsage:").next().unwrap_or(&text);
+            ShellError::command(text.trim_start_matches("error: ").trim())
+        })?;
+    import(&shell.database, &options).await.map_err(|exit| match exit {
+        Exit::Interrupted(message) => {
+            eprintln!("{message}");
+            ShellError::Interrupted
+        }
+        Exit::Failed(message) | Exit::Usage(message) | Exit::Disk(message) => {
+            ShellError::command(message)
+        }
+    })
+}
+
+/// Returns the table columns that `\copy TABLE from` can load back in. Generated columns cannot be
+/// written, and queries do not see columns that a job is still filling. Returns `*` for a view.
+async fn columns(shell: &Shell, table: &str) -> String {
+    let catalog = shell.database.catalog().await;
+    let Some(table) = catalog.find(&table.replace('`', "")) else { return "*".into() };
+    let is_written = |column: &&Column| column.generated.is_none() && !column.filling;
+    let written = table.columns().iter().filter(is_written);
+    written.map(|column| quoted_name(&column.name)).collect::<Vec<_>>().join(", ")
+}
+
+/// Splits the argument into the table name or parenthesised query at its start, and the rest.
+fn subject(argument: &str) -> Option<(&str, &str)> {
+    let parts = parts(argument);
+    let mut depth = 0_u32;
+    let mut end = 0;
+    for part in parts {
+        // Stop at the first space outside parentheses. A name such as `sales.orders` has several
+        // tokens without spaces between them.
+        if depth == 0 && end > 0 && part.range.start > end {
+            break;
+        }
+        match &argument[part.range.clone()] {
+            "(" => depth += 1,
+            ")" => depth = depth.checked_sub(1)?,
+            _ => {}
+        }
+        end = part.range.end;
+    }
+    let (what, rest) = argument.split_at(end);
+    (depth == 0 && !what.is_empty()).then_some((what, rest.trim_start()))
+}
+
+/// Splits the options into words on unquoted whitespace. Returns `None` if a quote is left open.
+fn words(text: &str) -> Option<Vec<String>> {
+    let (mut words, mut word, mut quote) = (Vec::new(), None::<String>, None);
+    for c in text.chars() {
+        match (quote, c) {
+            (Some(open), c) if c == open => quote = None,
+            (None, '\'' | '"') => {
+                quote = Some(c);
+                word.get_or_insert_default();
+            }
+            (None, c) if c.is_whitespace() => words.extend(word.take()),
+            (_, c) => word.get_or_insert_default().push(c),
+        }
+    }
+    words.extend(word);
+    quote.is_none().then_some(words)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_table_or_query_comes_first() {
+        assert_eq!(subject("t from 'go to it.csv'"), Some(("t", "from 'go to it.csv'")));
+        assert_eq!(subject("s.`my t` to a"), Some(("s.`my t`", "to a")));
+        let query = "(SELECT f(a), ' to ' FROM t)";
+        assert_eq!(subject(&format!("{query} to b.csv")), Some((query, "to b.csv")));
+        assert_eq!(subject("(SELECT 1 to b.csv"), None);
+    }
+
+    #[test]
+    fn quotes_keep_words_together() {
+        let found = words("'my file.csv'  --null '' --map \"Flight Date\"=day").expect("closed");
+        assert_eq!(found, ["my file.csv", "--null", "", "--map", "Flight Date=day"]);
+        assert_eq!(words("'open"), None);
+    }
+}

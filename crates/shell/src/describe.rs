@@ -1,0 +1,71 @@
+//! `\d`, `\df` and similar commands: describe schema objects.
+
+use client::{Database, SqlError, TimestampBound};
+use meridian_command::output::short;
+use sql::Row;
+use sql::functions::Function;
+use std::sync::Arc;
+
+/// `\d+`: all tables, with their column and index counts.
+pub const TABLES: &str = "\
+SELECT t.table_name AS `table`, t.parent_table_name AS parent,
+  (SELECT COUNT(*) FROM information_schema.columns AS c
+   WHERE c.table_schema = t.table_schema AND c.table_name = t.table_name) AS columns,
+  (SELECT COUNT(*) FROM information_schema.indexes AS i
+   WHERE i.table_schema = t.table_schema AND i.table_name = t.table_name
+     AND i.index_type = 'INDEX') AS indexes
+FROM information_schema.tables AS t
+WHERE t.table_type = 'BASE TABLE' AND t.table_schema NOT IN ('INFORMATION_SCHEMA', 'SPANNER_SYS')
+ORDER BY t.table_schema, t.table_name";
+
+/// `\dv`: the views.
+pub const VIEWS: &str = "\
+SELECT table_name AS view, view_definition AS definition FROM information_schema.views
+ORDER BY table_schema, table_name";
+
+/// `\df`: returns a row for each function that has `part` in its name.
+pub fn functions(part: &str) -> Vec<Row> {
+    let all = sql::functions::FUNCTIONS.iter();
+    let found = all.filter(|function| function.name.contains(&part.to_uppercase()));
+    let call = |function: &Function| format!("{}({})", function.name, function.arguments);
+    let row = |function: &Function| -> Row {
+        let types = function.signatures().join("; ");
+        vec![call(function).into(), types.into(), function.help.into()]
+    };
+    found.map(row).collect()
+}
+
+/// Returns the table properties that `DESCRIBE` does not show, one per line.
+///
+/// # Errors
+/// The table does not exist, or cannot be read.
+pub async fn table(database: &Arc<Database>, name: &str) -> Result<Vec<String>, SqlError> {
+    let reads = database.read_only(TimestampBound::Strong).await?;
+    let catalog = reads.current_catalog().await?;
+    let statements = reads.statements(&catalog).await?;
+    let table = catalog.table(&name.replace('`', ""))?;
+    let definition = table.definition();
+    let mut lines = Vec::new();
+    if let (Some(parent), Some(interleave)) = (catalog.parent(table), table.interleave()) {
+        let on_delete = sql::catalog::action(interleave.on_delete);
+        lines.push(format!("interleaved in {}, ON DELETE {on_delete}", parent.name()));
+    }
+    let indexes = table.declared_indexes().filter(|index| !index.definition().is_managed);
+    lines.extend(indexes.map(|index| statements.index(table, index)));
+    lines.extend(
+        definition
+            .checks
+            .iter()
+            .map(|check| format!("CONSTRAINT {} CHECK ({})", check.name, check.formula.text)),
+    );
+    lines.extend(statements.references(table).into_iter().map(|text| {
+        text.split_once(" ADD ").map_or(text.clone(), |(_, constraint)| constraint.to_owned())
+    }));
+    lines
+        .extend(statements.deletion(table).map(|policy| format!("ROW DELETION POLICY ({policy})")));
+    let (rows, bytes) = reads.rows(table)?.measure().await?;
+    let noun = if rows == 1 { "row" } else { "rows" };
+    lines.push(format!("{} {noun}, {}", short::count(rows), short::bytes(bytes)));
+    lines.push(String::new());
+    Ok(lines)
+}

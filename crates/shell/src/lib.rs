@@ -1,0 +1,434 @@
+//! # The shell
+//!
+//! Executes the statements and shell commands of `meridian sql`, and prints their results.
+//!
+//! ```text
+//! prompt ─ editor ─┐                 ┌─ commands ─ describe, copy …
+//!                  ├─ script: pieces ┤
+//! source (files) ──┘                 └─ statement ─ output::Printer ─ screen: terminal, pager, file
+//! ```
+//!
+//! A [`Shell`] is one session. It reads lines from a [script](source) or a [`prompt`].
+//! `script::Splitter` splits these lines into [`Piece`]s. A script stops at the first error,
+//! whereas the prompt prints the error and continues.
+//!
+//! This crate is a part of the `meridian` command, and offers no API to programs.
+
+#[macro_use]
+extern crate meridian_command;
+
+mod certificate;
+mod clocks;
+mod commands;
+mod copy;
+mod describe;
+mod editor;
+mod jobs;
+mod progress;
+pub mod prompt;
+mod screen;
+mod script;
+mod settings;
+pub mod source;
+mod variables;
+
+use client::Database;
+pub use clocks::ClockView;
+use jobs::{Decision, JobView};
+use meridian_command::interrupt::ctrl_c;
+use meridian_command::output::progress::{ProgressDisplay, of_move};
+use meridian_command::output::{Heading, Printer, RowFormat, Style, escape};
+use progress::QueryProgress;
+use screen::Screen;
+pub use script::Piece;
+use settings::Settings;
+use sql::{MoveWatcher, Position, ResultSet, Session, SqlError, timestamp_text};
+use std::io::{self, IsTerminal, Write};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::time::{Duration, Instant};
+use tokio::task::{JoinError, JoinHandle};
+use variables::Variables;
+
+/// A session and its output settings.
+pub struct Shell {
+    database: Arc<Database>,
+    session: Session,
+    clocks: ClockView,
+    settings: Settings,
+    variables: Variables,
+    /// The first cell of the previous result, for `\set`.
+    first_cell: Option<String>,
+    /// The number of rows in the previous result.
+    rows: u64,
+    /// The last statement, for `\g`, `\watch` and `\e`.
+    last: Option<String>,
+    /// Whether a user is typing the statements and can answer questions.
+    is_prompt: bool,
+    /// Whether a pager is showing a result.
+    is_paging: Arc<AtomicBool>,
+    /// The nesting depth of scripts started with `\i`.
+    depth: u32,
+}
+
+/// What the caller does after a [`Piece`] (a statement or shell command) has run.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Next {
+    /// Run the next piece.
+    Continue,
+    /// Let the user edit this text at the prompt.
+    Edit(String),
+    /// Exit the shell.
+    Quit,
+}
+
+/// Why a statement or shell command failed.
+#[derive(Debug)]
+pub enum ShellError {
+    /// The statement or command failed. Holds the message and the line number within the piece.
+    Statement(String, u64),
+    /// The output cannot be written.
+    Output(io::Error),
+    /// Ctrl-C was pressed.
+    Interrupted,
+}
+
+impl From<io::Error> for ShellError {
+    fn from(error: io::Error) -> ShellError {
+        ShellError::Output(error)
+    }
+}
+
+impl ShellError {
+    fn command(message: impl Into<String>) -> ShellError {
+        ShellError::Statement(message.into(), 1)
+    }
+
+    fn statement(error: &SqlError, sql: &str) -> ShellError {
+        let line = error.position.map_or(1, |Position { line, .. }| u64::from(line));
+        // A line break in a stored value must not look like the start of another message.
+        let mut error = error.clone();
+        error.message = escape(&error.message).into_owned();
+        ShellError::Statement(error.render(sql), line)
+    }
+}
+
+impl Shell {
+    /// Creates a shell with a new session.
+    pub fn new(database: Arc<Database>, clocks: ClockView, format: impl Into<RowFormat>) -> Shell {
+        let session = database.session();
+        Shell {
+            database,
+            session,
+            clocks,
+            settings: Settings::new(format.into()),
+            variables: Variables::default(),
+            first_cell: None,
+            rows: 0,
+            last: None,
+            is_prompt: false,
+            is_paging: Arc::default(),
+            depth: 0,
+        }
+    }
+
+    /// Executes a statement or shell command, and prints its result.
+    ///
+    /// # Errors
+    /// The piece fails. The session remains usable.
+    pub async fn run(&mut self, piece: &Piece) -> Result<Next, ShellError> {
+        let text = self.variables.substitute(&piece.text).map_err(ShellError::command)?;
+        if piece.is_command() {
+            if let Some(statement) = &piece.statement {
+                let statement = self.variables.substitute(statement);
+                self.last = Some(statement.map_err(ShellError::command)?);
+            }
+            return self.command(&text).await;
+        }
+        self.statement(&text).await?;
+        Ok(Next::Continue)
+    }
+
+    /// Describes what happened to the open transaction after a statement failed. Returns `None` if
+    /// no transaction is open.
+    pub fn transaction_note(&self) -> Option<&'static str> {
+        if self.session.is_failed() {
+            Some(
+                "The transaction was aborted and has no effect. ROLLBACK ends it; then run it again.",
+            )
+        } else if self.session.in_transaction() {
+            Some(
+                "The transaction is still open, without this statement. COMMIT or ROLLBACK ends it.",
+            )
+        } else {
+            None
+        }
+    }
+
+    /// Whether a transaction or a batch is open.
+    pub fn is_open(&self) -> bool {
+        self.session.in_transaction() || self.session.in_batch()
+    }
+
+    /// Ends an open transaction or batch with a warning, and returns whether there was one.
+    pub async fn close(&mut self) -> bool {
+        if self.session.in_batch() {
+            eprintln!("meridian: warning: the batch that was still open has not run");
+        } else if self.session.in_transaction() {
+            eprintln!("meridian: warning: the transaction that was still open is rolled back");
+            self.roll_back().await;
+        } else {
+            return false;
+        }
+        true
+    }
+
+    async fn roll_back(&mut self) {
+        if let Err(error) = self.session.execute("ROLLBACK").await {
+            // A warning is enough, because the servers end the transaction after a timeout.
+            eprintln!("meridian: warning: cannot roll back: {error}");
+        }
+    }
+
+    /// Runs a statement in its own task, so that Ctrl-C works while a query is computing and a
+    /// panic ends only the session. Dropping a session rolls back its transaction.
+    async fn statement(&mut self, sql: &str) -> Result<(), ShellError> {
+        let settings = self.settings.clone();
+        self.last = Some(sql.to_owned());
+        self.statement_with(sql, settings).await
+    }
+
+    /// Like [`statement`](Self::statement), but uses `settings` instead of the shell's own.
+    async fn statement_with(&mut self, sql: &str, settings: Settings) -> Result<(), ShellError> {
+        let successor = self.session.successor();
+        let session = std::mem::replace(&mut self.session, successor);
+        let was_in_transaction = session.in_transaction();
+        let jobs = JobView::new();
+        let view = View { settings, jobs: jobs.clone(), is_paging: self.is_paging.clone() };
+        let work = tokio::spawn(execute(session, sql.to_owned(), view));
+        let Some(ended) = self.end_of(work, &jobs).await else {
+            if was_in_transaction {
+                eprintln!("meridian: the transaction of the stopped statement is rolled back");
+            }
+            return Err(ShellError::Interrupted);
+        };
+        // If the statement panicked, the panic has already printed its message.
+        let Ok((session, result)) = ended else {
+            return Err(ShellError::command(
+                "an internal error ended the statement (see above)\nHint: a new session has begun, \
+                 and an open transaction was rolled back",
+            ));
+        };
+        // A USE statement may have switched to another database.
+        self.database = session.database().clone();
+        self.session = session;
+        if let Some(Printed { rows, first_cell }) = result? {
+            (self.rows, self.first_cell) = (rows, first_cell);
+        }
+        match jobs.left(self.continues()) {
+            Some(left) => {
+                eprintln!("meridian: {left}");
+                if self.is_prompt { Ok(()) } else { Err(ShellError::Interrupted) }
+            }
+            None => Ok(()),
+        }
+    }
+
+    /// Waits for a statement to finish. Returns `None` if Ctrl-C stopped the statement. If the
+    /// statement is waiting for a job, such as filling an index, Ctrl-C either cancels the job or
+    /// lets it continue in the background.
+    async fn end_of<T>(
+        &self,
+        mut work: JoinHandle<T>,
+        jobs: &JobView,
+    ) -> Option<Result<T, JoinError>> {
+        loop {
+            tokio::select! {
+                ended = &mut work => return Some(ended),
+                // Ignore Ctrl-C while a pager is running, because the pager handles it.
+                () = ctrl_c() => if !self.is_paging.load(Ordering::Relaxed) { match jobs.interrupt(self.is_prompt) {
+                    Decision::Leave => {}
+                    Decision::Cancel(job) => self.cancel(&job).await,
+                    Decision::Stop => {
+                        work.abort();
+                        stopped(work).await;
+                        return None;
+                    }
+                } },
+            }
+        }
+    }
+
+    /// Returns a phrase that says when or where a job continues after its statement has stopped
+    /// waiting for it.
+    fn continues(&self) -> &'static str {
+        match (&self.clocks, self.is_prompt) {
+            (_, true) => "in the background",
+            (ClockView::Here(_), false) => "when the universe is opened again",
+            (ClockView::Elsewhere(_), false) => "at a server",
+        }
+    }
+
+    /// Cancels one of the running statement's jobs, which makes the statement fail.
+    async fn cancel(&self, job: &str) {
+        if let Err(error) = self.database.session().execute(&format!("CANCEL JOB {job}")).await {
+            // `CANCEL JOB` fails if the job has just finished.
+            eprintln!("meridian: {error}");
+        }
+    }
+}
+
+/// Waits until a statement has stopped. That may take a while if the statement is computing. A
+/// second Ctrl-C terminates the process, which is safe for acknowledged commits.
+async fn stopped(work: JoinHandle<impl Sized>) {
+    eprintln!("stopping; Ctrl-C again ends the program at once");
+    tokio::select! {
+        _ = work => {}
+        () = ctrl_c() => std::process::exit(130),
+    }
+}
+
+/// The state that a statement's task needs in order to show its result.
+struct View {
+    settings: Settings,
+    jobs: Arc<JobView>,
+    is_paging: Arc<AtomicBool>,
+}
+
+/// The table that a statement has printed.
+struct Printed {
+    /// The number of rows, or 0 if the user quit the pager early.
+    rows: u64,
+    /// `None` if the table has no rows.
+    first_cell: Option<String>,
+}
+
+/// Runs a statement and prints its result.
+async fn execute(
+    mut session: Session,
+    sql: String,
+    view: View,
+) -> (Session, Result<Option<Printed>, ShellError>) {
+    let result = print_result(&mut session, &sql, &view).await;
+    (session, result)
+}
+
+/// Returns a function that shows the progress of key range moves. The display appears with the
+/// first report.
+fn watcher() -> MoveWatcher {
+    let progress = OnceLock::new();
+    Arc::new(move |done| {
+        let progress = progress.get_or_init(|| ProgressDisplay::new(None));
+        progress.update(done.versions, || of_move(&done));
+    })
+}
+
+async fn print_result(
+    session: &mut Session,
+    sql: &str,
+    view: &View,
+) -> Result<Option<Printed>, ShellError> {
+    let began = Instant::now();
+    let settings = &view.settings;
+    let is_query = ["SELECT", "WITH", "INSERT", "UPDATE", "DELETE", "("]
+        .iter()
+        .any(|word| sql.get(..word.len()).is_some_and(|start| start.eq_ignore_ascii_case(word)));
+    let progress = (is_query && io::stderr().is_terminal() && io::stdout().is_terminal())
+        .then(|| QueryProgress::start(session.database().clone()));
+    session.watch_moves(Some(watcher()));
+    session.watch_jobs(Some(view.jobs.watcher()));
+    let executed = session.execute(sql).await;
+    session.watch_moves(None);
+    session.watch_jobs(None);
+    view.jobs.end();
+    let mut result = executed.map_err(|error| ShellError::statement(&error, sql))?;
+    let mut screen = Screen::new(settings, progress, view.is_paging.clone());
+    let (mut rows, mut first_cell) = (None, None);
+    if !result.columns.is_empty() {
+        let style = settings.style();
+        match print_rows(&mut result, sql, &mut screen, style, &mut first_cell).await {
+            Ok(count) => rows = Some(count),
+            // The user quit the pager early.
+            Err(ShellError::Output(_)) if screen.is_closed() => {
+                return Ok(Some(Printed { rows: 0, first_cell }));
+            }
+            Err(error) => return Err(error),
+        }
+    }
+    let remarked = remark(&mut screen, rows, began.elapsed(), &result, settings);
+    // Ignore write errors if the user has quit the pager, because they are expected in that case.
+    if !screen.is_closed() {
+        remarked?;
+        screen.finish()?;
+    }
+    Ok(rows.map(|rows| Printed { rows, first_cell }))
+}
+
+/// Prints the rows of a result, and returns the row count. Sets `first_cell` from the first row.
+async fn print_rows(
+    result: &mut ResultSet,
+    sql: &str,
+    out: &mut Screen,
+    style: Style,
+    first_cell: &mut Option<String>,
+) -> Result<u64, ShellError> {
+    let columns = result.columns.iter();
+    let headings = columns.map(|column| Heading::new(&column.name, column.data_type));
+    let mut printer = Printer::new(out, style, headings.collect())?;
+    while let Some(batch) =
+        result.next_batch().await.map_err(|error| ShellError::statement(&error, sql))?
+    {
+        for row in batch {
+            if first_cell.is_none() {
+                *first_cell = row.first().map(ToString::to_string);
+            }
+            printer.row(row)?;
+        }
+    }
+    Ok(printer.end()?)
+}
+
+/// Prints a summary line after a result. On a terminal, the line shows the number of affected or
+/// returned rows, and the commit timestamp. Elsewhere, the line is printed only in the `table`
+/// format, and shows only the number of affected rows. If `timing` is on, the duration is added,
+/// except when writing to a `\o` file.
+fn remark(
+    out: &mut dyn Write,
+    rows: Option<u64>,
+    took: Duration,
+    result: &ResultSet,
+    settings: &Settings,
+) -> io::Result<()> {
+    let affected = result.affected.map(|count| format!("{} affected", plural(count, "row")));
+    let returned = rows.map(|count| plural(count, "row"));
+    let is_timed = settings.timing && settings.output.is_none();
+    let time = if is_timed { format!(", {}", milliseconds(took)) } else { String::new() };
+    if settings.is_watched() {
+        let what = affected.or(returned).unwrap_or_else(|| result.tag.to_string());
+        let at = result.receipt.as_ref().map(|receipt| timestamp_text(receipt.timestamp));
+        let at = at.map_or(String::new(), |at| format!(", committed at {at}"));
+        writeln!(out, "({what}{time}{at})\n")?;
+    } else if settings.format() == RowFormat::Table {
+        if rows.is_some() {
+            writeln!(out)?;
+        }
+        if let Some(affected) = affected {
+            writeln!(out, "{affected}{time}")?;
+        } else if is_timed {
+            writeln!(out, "{}", milliseconds(took))?;
+        }
+    }
+    out.flush()
+}
+
+/// A count with its noun: `1 row`, `2 rows`.
+fn plural(count: u64, noun: &str) -> String {
+    if count == 1 { format!("1 {noun}") } else { format!("{count} {noun}s") }
+}
+
+fn milliseconds(took: Duration) -> String {
+    match took.as_secs_f64() * 1e3 {
+        ms if ms < 1_000.0 => format!("{ms:.1} ms"),
+        ms => format!("{:.2} s", ms / 1e3),
+    }
+}

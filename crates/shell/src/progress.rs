@@ -1,0 +1,61 @@
+//! Shows how many rows a long query has read.
+
+use client::Database;
+use indicatif::HumanCount;
+use meridian_command::output::progress::ProgressDisplay;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
+use tokio::task::AbortHandle;
+
+/// How long a query runs before its progress appears.
+const SHOWN_AFTER: Duration = Duration::from_secs(1);
+const UPDATED_EVERY: Duration = Duration::from_millis(200);
+
+/// The progress display for a query. It is removed when this value is dropped.
+pub struct QueryProgress {
+    shown: Arc<Mutex<Shown>>,
+    task: AbortHandle,
+}
+
+enum Shown {
+    NotYet,
+    Now(ProgressDisplay),
+    NoLonger,
+}
+
+impl QueryProgress {
+    /// Starts the display for a query that begins now.
+    pub fn start(database: Arc<Database>) -> QueryProgress {
+        let shown = Arc::new(Mutex::new(Shown::NotYet));
+        let task = tokio::spawn(update(database, shown.clone())).abort_handle();
+        QueryProgress { shown, task }
+    }
+}
+
+impl Drop for QueryProgress {
+    fn drop(&mut self) {
+        self.task.abort();
+        *self.shown.lock().unwrap_or_else(PoisonError::into_inner) = Shown::NoLonger;
+    }
+}
+
+async fn update(database: Arc<Database>, shown: Arc<Mutex<Shown>>) {
+    let (began, before) = (Instant::now(), database.rows_read());
+    tokio::time::sleep(SHOWN_AFTER).await;
+    loop {
+        let rows = database.rows_read() - before;
+        let rate = rows as f64 / began.elapsed().as_secs_f64();
+        {
+            let mut shown = shown.lock().unwrap_or_else(PoisonError::into_inner);
+            if let Shown::NotYet = *shown {
+                *shown = Shown::Now(ProgressDisplay::new(None));
+            }
+            let Shown::Now(display) = &*shown else { return };
+            display.update(rows, || match rows {
+                0 => "running".to_owned(), // the query reads no table, or has not read any rows yet
+                _ => format!("{} rows read, {}/s", HumanCount(rows), HumanCount(rate as u64)),
+            });
+        }
+        tokio::time::sleep(UPDATED_EVERY).await;
+    }
+}

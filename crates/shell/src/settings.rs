@@ -1,0 +1,127 @@
+//! Shell settings: how results are formatted and where they go.
+
+use clap::ValueEnum;
+use console::Term;
+use meridian_command::output::{RowFormat, Style, Turned};
+use std::fs::File;
+use std::io::{self, IsTerminal};
+use std::sync::Arc;
+
+/// How results are shown.
+#[derive(Clone)]
+pub struct Settings {
+    /// The row format, without a width. [`style`](Self::style) adds the terminal width.
+    style: Style,
+    /// Whether the duration of each statement is printed.
+    pub timing: bool,
+    /// Whether a long result is shown in a pager.
+    pub pager: bool,
+    /// The file set by `\o`. `None` means standard output.
+    pub output: Option<Arc<File>>,
+}
+
+impl Settings {
+    /// Creates the settings for a script. Durations are printed only on a terminal.
+    pub fn new(format: RowFormat) -> Settings {
+        let timing = io::stdout().is_terminal();
+        Settings { style: format.into(), timing, pager: false, output: None }
+    }
+
+    /// Switches to the defaults for an interactive prompt.
+    pub fn at_prompt(&mut self) {
+        self.style.turned = Turned::Auto;
+        self.pager = true;
+    }
+
+    /// The row format.
+    pub fn format(&self) -> RowFormat {
+        self.style.format
+    }
+
+    /// The style of the next result.
+    pub fn style(&self) -> Style {
+        let is_terminal = self.output.is_none() && io::stdout().is_terminal();
+        Style { width: is_terminal.then(|| size().1), ..self.style.clone() }
+    }
+
+    /// Returns the terminal height in lines if long results go to a pager, and `None` otherwise.
+    pub fn page_lines(&self) -> Option<usize> {
+        let is_text = matches!(self.style.format, RowFormat::Table | RowFormat::Markdown);
+        let is_paged = self.pager && is_text && io::stdout().is_terminal();
+        is_paged.then(|| size().0)
+    }
+
+    /// Whether the output goes to a terminal. If so, each result is followed by a summary such as
+    /// `(2 rows, 1.5 ms)`.
+    pub fn is_watched(&self) -> bool {
+        self.output.is_none() && io::stdout().is_terminal()
+    }
+
+    /// Sets the row format, for `\format FORMAT [TABLE]`.
+    ///
+    /// # Errors
+    /// The format is unknown.
+    pub fn set_format(&mut self, text: &str) -> Result<(), String> {
+        let (name, table) = text.split_once(char::is_whitespace).unwrap_or((text, ""));
+        self.style.format = choice(name)?;
+        if !table.trim().is_empty() {
+            self.set_table(table);
+        }
+        Ok(())
+    }
+
+    /// Sets the table name for INSERT statements.
+    pub fn set_table(&mut self, name: &str) {
+        self.style.table = name.trim().replace('`', "");
+    }
+
+    /// Sets the vertical layout, for `\x [on|off|auto]`. Without an argument, toggles between on
+    /// and off. Returns the new state.
+    ///
+    /// # Errors
+    /// The argument is unknown.
+    pub fn set_turned(&mut self, text: &str) -> Result<&'static str, String> {
+        self.style.turned = match (text, self.style.turned) {
+            ("", Turned::On) => Turned::Off,
+            ("", _) => Turned::On,
+            (text, _) => choice(text)?,
+        };
+        Ok(match self.style.turned {
+            Turned::On => "each value has its own line",
+            Turned::Off => "each row has one line",
+            Turned::Auto => "rows that are wider than the terminal have a line for each value",
+        })
+    }
+
+    /// Sets the string shown for NULL in tables.
+    pub fn set_null(&mut self, text: &str) {
+        self.style.null = text.into();
+    }
+}
+
+/// Parses `on` or `off`. If `text` is empty, toggles the current state, `now`.
+///
+/// # Errors
+/// `text` is anything else.
+pub fn on_or_off(text: &str, now: bool) -> Result<bool, String> {
+    match text {
+        "" => Ok(!now),
+        "on" => Ok(true),
+        "off" => Ok(false),
+        other => Err(format!("unknown choice {other}; choose on or off")),
+    }
+}
+
+fn choice<T: ValueEnum>(text: &str) -> Result<T, String> {
+    T::from_str(text, true).map_err(|_| {
+        let all = T::value_variants().iter().filter_map(ValueEnum::to_possible_value);
+        let names: Vec<String> = all.map(|value| value.get_name().to_owned()).collect();
+        format!("unknown choice {text}; choose one of {}", names.join(", "))
+    })
+}
+
+/// Returns the terminal size in lines and columns.
+fn size() -> (usize, usize) {
+    let (lines, columns) = Term::stdout().size();
+    (lines.into(), columns.into())
+}
