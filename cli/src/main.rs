@@ -27,15 +27,14 @@
 //! | `bench` | measures a universe while its invariants are checked |
 //!
 //! A module defines the flags and the help of its command. The large commands call a crate:
-//! [`meridian_shell`], [`meridian_import`], [`meridian_bench`] and [`meridian_check`]. All commands
-//! open their universe, print and end through [`meridian_command`]. No protocol is implemented
-//! here.
+//! [`meridian_shell`], [`meridian_import`], [`meridian_bench`], [`meridian_check`] and
+//! [`meridian_node`]. All commands open their universe, print and end through
+//! [`meridian_command`]. No protocol is implemented here.
 
 #[macro_use]
 extern crate meridian_command;
 
 mod commands;
-mod threads;
 
 use clap::{CommandFactory, Parser, Subcommand};
 use meridian_command::exit::Exit;
@@ -184,5 +183,5 @@ fn log_to_standard_error() {
 
 /// Runs a command on a new runtime. Tasks that are still running when the command ends are dropped.
 fn block_on(command: impl Future<Output = Result<(), Exit>>) -> Result<(), Exit> {
-    threads::Threads::new("worker")?.handle().block_on(command)
+    meridian_node::Threads::new("worker").map_err(Exit::failed)?.handle().block_on(command)
 }

@@ -1,17 +1,16 @@
 //! `meridian emulator`: a replacement for the Cloud Spanner emulator.
 
-use crate::threads::Threads;
 use clap::Args;
 use client::Universe;
-use gateway::{Faults, Gateway, Origin};
+use gateway::{Faults, Origin};
 use meridian_command::data;
 use meridian_command::exit::Exit;
 use meridian_command::interrupt;
 use meridian_command::temporary::TemporaryFolder;
-use rpc::{Caller, ConnectionLimit, Security};
+use meridian_node::{Threads, serve_spanner_api, spanner_gateway};
+use rpc::{ConnectionLimit, Security};
 use std::io::Write;
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::{env, fs, future, io};
 use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
@@ -111,10 +110,9 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
         }
     };
     let universe = Universe::open(&folder).await.map_err(data::refused)?;
-    let threads = Threads::for_statements()?;
-    let mut gateway = Gateway::new(universe.databases().clone())
-        .with_origins(arguments.allow_origin)
-        .with_statements_on(threads.handle().clone());
+    let threads = Threads::for_statements().map_err(Exit::failed)?;
+    let mut gateway =
+        spanner_gateway(universe.databases().clone(), arguments.allow_origin, &threads);
     if listener.local_addr().map_err(Exit::failed)?.ip().is_loopback() {
         gateway = gateway.with_local_names_only();
     }
@@ -141,29 +139,28 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
             _ = terminated.recv() => {}
         }
     };
+    let serve = |listener| {
+        serve_spanner_api(
+            gateway.clone(),
+            listener,
+            Security::Plaintext,
+            limit.clone(),
+            future::pending(),
+        )
+    };
     let json = async {
         match second {
-            Some(second) => serve(&gateway, second, limit.clone()).await,
+            Some(second) => serve(second).await,
             None => future::pending().await,
         }
     };
     let served = tokio::select! {
-        served = serve(&gateway, listener, limit.clone()) => served,
+        served = serve(listener) => served,
         served = json => served,
         () = stop => Ok(()),
     };
     universe.close();
     served.map_err(Exit::failed)
-}
-
-/// Serves one port. Returns only on error.
-async fn serve(
-    gateway: &Gateway,
-    listener: TcpListener,
-    limit: Arc<ConnectionLimit>,
-) -> Result<(), tonic::transport::Error> {
-    let connections = rpc::connections(listener, Security::Plaintext, limit);
-    gateway.serve_connections(connections, Caller::refusal_reason, future::pending()).await
 }
 
 /// Opens the client port and a second port. The second port is `--rest-port` if given, and

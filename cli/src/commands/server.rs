@@ -2,24 +2,27 @@
 //!
 //! Settings come from flags, environment variables and a file ([`sources`]). A single table lists
 //! all settings ([`fields`]). [`settings`] parses and checks them, and [`print`](mod@print)
-//! displays them. [`lifecycle`] starts the node, reports when it is ready, and stops it. [`api`]
-//! serves the Cloud Spanner API. [`logs`] formats the node's log.
+//! displays them. [`meridian_node`] runs the node until one of the [`signals`] arrives. [`logs`]
+//! formats the node's log.
 
-mod api;
 mod fields;
-mod lifecycle;
 mod logs;
 mod print;
 mod settings;
+mod signals;
 mod sources;
 #[cfg(test)]
 mod tests;
 
 use clap::{Arg, ArgAction, ArgMatches, FromArgMatches};
+use cluster::StartError;
 use fields::{CONFIG, FIELDS, Field, Kind};
 use meridian_command::exit::Exit;
+use meridian_node::{Error, LOG, Options};
+use rpc::security::SecurityError;
 use settings::Settings;
 use sources::{Effective, Source, SourcedValue};
+use spanserver::storage::StorageError;
 use std::collections::BTreeMap;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
@@ -86,9 +89,44 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
     let settings = Settings::new(&effective)?;
     logs::start(&settings)?;
     for warning in unknown_variables {
-        tracing::warn!(target: "server", "{warning}");
+        tracing::warn!(target: LOG, "{warning}");
     }
-    lifecycle::run_until_stopped(settings, arguments.until_stdin_closes).await
+    let stop = signals::stop_request(settings.drain, arguments.until_stdin_closes)?;
+    let options = Options {
+        spanner_listen: settings.spanner_listen.clone(),
+        origins: settings.allow_origin.clone(),
+        config: settings.config()?,
+    };
+    meridian_node::run(options, stop, print_ready).await.map_err(|error| match error {
+        Error::Start(error) => refused(error),
+        Error::ApiExposed(_) => Exit::Usage(error.to_string()),
+        _ => Exit::failed(error),
+    })
+}
+
+/// Prints the `ready` line to standard output.
+fn print_ready(line: &str) {
+    // Ignore errors, because standard output may be closed and the line is also in the log.
+    let mut out = io::stdout();
+    let _ = writeln!(out, "{line}").and_then(|()| out.flush());
+}
+
+fn refused(error: StartError) -> Exit {
+    let hint = error.hint().map_or(String::new(), |hint| format!("\nHint: {hint}"));
+    let text = format!("{error}{hint}");
+    match error {
+        // The following errors would recur on every start. The exit code tells process supervisors
+        // not to restart the server.
+        StartError::Invalid(_)
+        | StartError::Nowhere { .. }
+        | StartError::OtherNode { .. }
+        | StartError::Security(SecurityError::Exposed { .. }) => Exit::Usage(text),
+        StartError::Storage(StorageError::Full(_)) => Exit::Disk(text),
+        StartError::Io { source, .. } if source.kind() == io::ErrorKind::StorageFull => {
+            Exit::Disk(text)
+        }
+        _ => Exit::Failed(text),
+    }
 }
 
 fn read(path: &Path) -> Result<String, Exit> {

@@ -4,7 +4,7 @@
 //! meanwhile. So a server has three pools: the main one for links, calls and health pages, one for
 //! the connections of the Cloud Spanner API, and one for statements.
 
-use meridian_command::exit::Exit;
+use crate::Error;
 use std::num::NonZero;
 use tokio::runtime::{Builder, Handle, Runtime};
 
@@ -26,7 +26,7 @@ impl Threads {
     ///
     /// # Errors
     /// The system refuses the threads.
-    pub fn new(name: &str) -> Result<Threads, Exit> {
+    pub fn new(name: &str) -> Result<Threads, Error> {
         Threads::start(Builder::new_multi_thread().thread_name(name))
     }
 
@@ -34,16 +34,15 @@ impl Threads {
     ///
     /// # Errors
     /// The system refuses the threads.
-    pub fn for_statements() -> Result<Threads, Exit> {
+    pub fn for_statements() -> Result<Threads, Error> {
         let cores = std::thread::available_parallelism().map_or(1, NonZero::get);
         let count = STATEMENT_THREADS_PER_CORE * cores.max(2);
         Threads::start(Builder::new_multi_thread().thread_name("statements").worker_threads(count))
     }
 
-    fn start(builder: &mut Builder) -> Result<Threads, Exit> {
-        let runtime = builder.enable_all().thread_stack_size(STACK_BYTES).build();
+    fn start(builder: &mut Builder) -> Result<Threads, Error> {
         let runtime =
-            runtime.map_err(|error| Exit::failed(format!("cannot start the runtime: {error}")))?;
+            builder.enable_all().thread_stack_size(STACK_BYTES).build().map_err(Error::Threads)?;
         Ok(Threads { handle: runtime.handle().clone(), runtime: Some(runtime) })
     }
 

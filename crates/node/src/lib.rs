@@ -1,0 +1,25 @@
+//! # A whole server
+//!
+//! One call, [`run`], starts a node of a cluster with all its parts, and stops them when it is
+//! asked to. The parts depend on each other, so the order matters:
+//!
+//! | part | starts | stops |
+//! |---|---|---|
+//! | `cluster::Server`: groups, links, health pages | first | last, after it has handed over its leaderships |
+//! | schema jobs, on the threads for statements | when the node can serve | second |
+//! | the port of the Cloud Spanner API | before the node reports that it is ready | first, because locks are lost with a leader |
+//!
+//! The caller owns the process: settings, signals, the format of the log, and exit codes. The
+//! emulator has no cluster, and uses only [`Threads`], [`spanner_gateway`] and [`serve_spanner_api`].
+//!
+//! This crate is a part of the `meridian` command, and offers no API to programs.
+
+mod error;
+mod lifecycle;
+mod spanner_api;
+mod threads;
+
+pub use error::Error;
+pub use lifecycle::{LOG, Options, Stop, run};
+pub use spanner_api::{serve_spanner_api, spanner_gateway};
+pub use threads::Threads;
