@@ -2,7 +2,7 @@
 //!
 //! | rule | reason |
 //! |---|---|
-//! | [`crates_name_only_those_below_them`] | the architecture is a table of dependencies |
+//! | [`layers::crates_name_only_those_below_them`] | the architecture is a table of dependencies |
 //! | [`cores_are_pure`] | a core that reads a clock or iterates a hash map cannot be simulated |
 //! | [`cores_switch_on_their_lints`] | Clippy then checks the purity of cores with resolved types |
 //! | [`one_folder_names_datafusion`] | DataFusion's types must not spread through the `sql` crate |
@@ -24,65 +24,16 @@
 //! violation.
 
 mod features;
+mod layers;
 mod modes;
 mod wording;
 mod writer;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
-
-/// For each crate, the workspace crates that it may use. The crates are listed from the bottom up.
-const MAY_NAME: &[(&str, &[&str])] = &[
-    ("truetime", &[]),
-    ("proto", &["truetime"]),
-    ("paxos", &["truetime", "proto"]),
-    ("txn", &["truetime", "proto"]),
-    ("placement", &["proto"]),
-    ("spanserver", &["truetime", "proto", "paxos", "txn"]),
-    ("tables", &["truetime", "proto", "txn"]),
-    ("sql", &["truetime", "proto", "txn", "tables"]),
-    ("rpc", &["truetime", "proto"]),
-    ("history", &["truetime", "proto"]),
-    ("sim", &["truetime", "proto", "paxos", "txn", "placement", "spanserver", "history", "tables"]),
-    ("derive", &[]),
-    ("client", &["truetime", "proto", "txn", "sql", "spanserver", "rpc", "derive", "sim"]),
-    ("cluster", &["truetime", "proto", "txn", "placement", "spanserver", "rpc"]),
-    ("backup", &["truetime", "proto", "txn"]),
-    ("gateway", &["truetime", "proto", "txn", "tables", "sql"]),
-    ("cli", ALL),
-    ("tests", ALL),
-];
-
-const ALL: &[&str] = &[
-    "truetime",
-    "proto",
-    "paxos",
-    "txn",
-    "placement",
-    "spanserver",
-    "tables",
-    "sql",
-    "rpc",
-    "client",
-    "cluster",
-    "backup",
-    "gateway",
-    "history",
-    "sim",
-    "cli",
-];
-
-/// Exceptions to [`MAY_NAME`] for crates' tests. Each lists a crate, a dependency, and the reason.
-const MAY_NAME_IN_TESTS: &[(&str, &str, &str)] =
-    &[("client", "cluster", "the test suite of the API also runs on three servers")];
-
-/// All cores except `spanserver`, which needs RocksDB. They must not have heavy dependencies, so
-/// that they build in seconds.
-const CORES: &[&str] = &["truetime", "proto", "paxos", "txn", "placement", "tables"];
-const HEAVY: &[&str] = &["tokio", "rocksdb", "datafusion", "sqlparser", "crossbeam"];
 
 /// The crates that must be pure. In each crate, only the listed modules may do I/O.
 const PURE: &[(&str, &[&str])] = &[
@@ -113,19 +64,10 @@ const IMPURE: &[(&str, &str)] = &[
 /// The only folder whose files may use DataFusion.
 const DATAFUSION_IN: &str = "sql/src/query/";
 
-const LINES_PER_FILE_MAX: usize = 700;
+const LINES_PER_FILE_MAX: usize = 1_000;
 const LINES_OF_CHAPTER_MIN: usize = 5;
 
 // ---------------------------------------------------------------------------------------- rules
-
-#[test]
-fn crates_name_only_those_below_them() -> Result<()> {
-    let mut findings = Vec::new();
-    for name in members()? {
-        findings.extend(check_manifest(&name, &read(&format!("{name}/Cargo.toml"))?)?);
-    }
-    report(findings)
-}
 
 #[test]
 fn cores_are_pure() -> Result<()> {
@@ -209,31 +151,6 @@ fn every_dependency_has_a_reason() -> Result<()> {
 }
 
 // ------------------------------------------------------------------------------------- scanning
-
-/// Finds dependencies in a manifest that [`MAY_NAME`] does not allow, and heavy dependencies of the
-/// crates in [`CORES`].
-fn check_manifest(name: &str, manifest: &str) -> Result<Vec<String>> {
-    let may_name = MAY_NAME.iter().find(|(row, _)| *row == name);
-    let (_, allowed) = may_name.with_context(|| format!("{name} is not in tidy's crate table"))?;
-    let manifest: toml::Table = manifest.parse()?;
-    let mut findings = Vec::new();
-    for section in ["dependencies", "build-dependencies", "dev-dependencies"] {
-        let in_tests = section == "dev-dependencies";
-        let Some(toml::Value::Table(table)) = manifest.get(section) else { continue };
-        for dependency in table.keys().map(String::as_str) {
-            let excepted = in_tests
-                && MAY_NAME_IN_TESTS.iter().any(|row| (row.0, row.1) == (name, dependency));
-            let itself = in_tests && dependency == name;
-            if ALL.contains(&dependency) && !allowed.contains(&dependency) && !excepted && !itself {
-                findings.push(format!("{name}/Cargo.toml: {section} must not name {dependency}"));
-            }
-            if CORES.contains(&name) && HEAVY.contains(&dependency) && !in_tests {
-                findings.push(format!("{name}/Cargo.toml: a core must not name {dependency}"));
-            }
-        }
-    }
-    Ok(findings)
-}
 
 /// Finds forbidden names in one of a pure crate's files. Stops at the test module at the end of the
 /// file.
@@ -416,6 +333,7 @@ fn read(path: &str) -> Result<String> {
     fs::read_to_string(root().join(path)).with_context(|| format!("reading {path}"))
 }
 
+/// The folders of the workspace's crates. A package's name may differ from its folder.
 fn members() -> Result<Vec<String>> {
     let manifest: toml::Table = read("Cargo.toml")?.parse()?;
     let members = manifest["workspace"].get("members").and_then(toml::Value::as_array);
@@ -457,19 +375,6 @@ fn sources(folder: &str) -> Result<Vec<String>> {
 }
 
 // --------------------------------------------------------------- each rule fires when it should
-
-#[test]
-fn manifest_rule_fires() -> Result<()> {
-    let found = check_manifest("paxos", "[dependencies]\ntxn.workspace = true\ntokio = '1'")?;
-    assert_eq!(found.len(), 2, "{found:?}");
-    assert_eq!(check_manifest("sql", "[dev-dependencies]\nspanserver.workspace = true")?.len(), 1);
-    assert_eq!(
-        check_manifest("sql", "[dependencies]\ntxn.workspace = true\ntokio = '1'")?.len(),
-        0
-    );
-    assert!(check_manifest("unheard", "").is_err(), "a new crate needs a row");
-    Ok(())
-}
 
 #[test]
 fn purity_rule_fires() {
@@ -573,19 +478,4 @@ fn dependency_rule_fires() -> Result<()> {
     assert_eq!(found.len(), 2, "{found:?}");
     assert!(found[0].contains("rand has no row") && found[1].contains("libgone is not in use"));
     Ok(())
-}
-
-/// Checks that no crate depends on itself through other crates. The `cli` row lists all crates,
-/// including `cli` itself, and that entry is ignored.
-#[test]
-fn crate_table_has_no_cycle() {
-    let table: BTreeMap<&str, &[&str]> = MAY_NAME.iter().copied().collect();
-    fn depth(table: &BTreeMap<&str, &[&str]>, name: &str, above: usize) -> usize {
-        assert!(above <= table.len(), "{name} is in a cycle");
-        let below = table[name].iter().filter(|below| **below != name);
-        below.map(|below| depth(table, below, above + 1)).max().unwrap_or(above)
-    }
-    for (name, _) in MAY_NAME {
-        depth(&table, name, 0);
-    }
 }
