@@ -54,9 +54,9 @@ impl Running {
     fn end(mut self, signal: &str) -> (Option<i32>, String) {
         let kill = format!("kill -{signal} {}", self.process.id());
         assert!(Command::new("sh").args(["-c", &kill]).status().unwrap().success());
-        let mut said = String::new();
-        self.process.stderr.as_mut().unwrap().read_to_string(&mut said).unwrap();
-        (self.process.wait().unwrap().code(), said)
+        let mut stderr = String::new();
+        self.process.stderr.as_mut().unwrap().read_to_string(&mut stderr).unwrap();
+        (self.process.wait().unwrap().code(), stderr)
     }
 }
 
@@ -79,10 +79,13 @@ fn answers_until_it_is_stopped_and_then_prints_its_counts() {
         let Content::Time { latest_ns, .. } = answer.content else { panic!("{answer:?}") };
         let behind_ns = HostTime::new().now_ns() - latest_ns;
         assert!((1_900_000_000..60_000_000_000).contains(&behind_ns), "{behind_ns}");
-        let (code, said) = master.end(signal);
-        assert_eq!(code, Some(0), "SIG{signal}: {said}");
-        assert!(said.contains("warning: without --key-file, every process on this host"), "{said}");
-        assert!(said.contains("1 answered, 0 refused, 0 malformed, 0 forged"), "{said}");
+        let (code, stderr) = master.end(signal);
+        assert_eq!(code, Some(0), "SIG{signal}: {stderr}");
+        assert!(
+            stderr.contains("warning: without --key-file, every process on this host"),
+            "{stderr}"
+        );
+        assert!(stderr.contains("1 answered, 0 refused, 0 malformed, 0 forged"), "{stderr}");
     }
 }
 
@@ -91,12 +94,12 @@ fn a_key_file_is_written_once_and_allows_a_public_master() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("masters.key");
     let file = path.to_str().unwrap();
-    let (code, said) = ends(&["--new-key", file]);
-    assert_eq!(code, Some(0), "{said}");
+    let (code, stderr) = ends(&["--new-key", file]);
+    assert_eq!(code, Some(0), "{stderr}");
     let text = fs::read_to_string(&path).unwrap();
-    assert!(!said.contains(text.trim()), "a key is not printed");
-    let (code, said) = ends(&["--new-key", file]);
-    assert_eq!(code, Some(1), "{said}");
+    assert!(!stderr.contains(text.trim()), "a key is not printed");
+    let (code, stderr) = ends(&["--new-key", file]);
+    assert_eq!(code, Some(1), "{stderr}");
     assert_eq!(fs::read_to_string(&path).unwrap(), text);
 
     let listen = ["--kind", "gps", "--listen", "0.0.0.0:0", "--key-file", file];
@@ -105,15 +108,15 @@ fn a_key_file_is_written_once_and_allows_a_public_master() {
     master.address.set_ip([127, 0, 0, 1].into());
     let key = read_key_file(&path).unwrap();
     assert_eq!(master.ask(&key).expect("an answer").kind, MasterKind::Gps);
-    let (code, said) = master.end("TERM");
-    assert_eq!((code, said.contains("warning")), (Some(0), false), "{said}");
+    let (code, stderr) = master.end("TERM");
+    assert_eq!((code, stderr.contains("warning")), (Some(0), false), "{stderr}");
 }
 
 #[test]
 fn invalid_arguments_are_refused_with_a_hint() {
-    let (code, said) = ends(&["--kind", "gps", "--listen", "0.0.0.0:0"]);
-    assert_eq!(code, Some(2), "{said}");
-    assert!(said.contains("--new-key FILE"), "{said}");
+    let (code, stderr) = ends(&["--kind", "gps", "--listen", "0.0.0.0:0"]);
+    assert_eq!(code, Some(2), "{stderr}");
+    assert!(stderr.contains("--new-key FILE"), "{stderr}");
     for wrong in [
         &[][..],
         &["--kind", "quartz"],
@@ -121,15 +124,15 @@ fn invalid_arguments_are_refused_with_a_hint() {
         &["--kind", "gps", "--listen", "localhost"],
         &["--kind", "gps", "--new-key", "x"],
     ] {
-        let (code, said) = ends(wrong);
-        assert_eq!(code, Some(2), "{wrong:?}: {said}");
+        let (code, stderr) = ends(wrong);
+        assert_eq!(code, Some(2), "{wrong:?}: {stderr}");
     }
     let taken = UdpSocket::bind("127.0.0.1:0").unwrap();
     let address = taken.local_addr().unwrap().to_string();
-    let (code, said) = ends(&["--kind", "gps", "--listen", &address]);
-    assert_eq!(code, Some(1), "{said}");
-    assert!(said.contains(&address), "{said}");
-    let (code, said) = ends(&["--kind", "gps", "--key-file", "does-not-exist"]);
-    assert_eq!(code, Some(1), "{said}");
-    assert!(said.contains("key file does-not-exist"), "{said}");
+    let (code, stderr) = ends(&["--kind", "gps", "--listen", &address]);
+    assert_eq!(code, Some(1), "{stderr}");
+    assert!(stderr.contains(&address), "{stderr}");
+    let (code, stderr) = ends(&["--kind", "gps", "--key-file", "does-not-exist"]);
+    assert_eq!(code, Some(1), "{stderr}");
+    assert!(stderr.contains("key file does-not-exist"), "{stderr}");
 }

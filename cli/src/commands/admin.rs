@@ -279,8 +279,8 @@ pub async fn run(command: Command) -> Result<(), Exit> {
             change::decommission(&cluster.open().await?, node, !off, &wait).await
         }
         Command::Placement(PlacementArguments { target, pause, resume }) => {
-            let wanted = (pause || resume).then_some(pause);
-            data_placement::placement(&target, wanted).await
+            let paused = (pause || resume).then_some(pause);
+            data_placement::placement(&target, paused).await
         }
         Command::Why(WhyArguments { group, cluster }) => {
             data_placement::why(&cluster.open().await?, group).await
@@ -296,29 +296,29 @@ pub async fn run(command: Command) -> Result<(), Exit> {
 
 async fn connect(cluster: &Connect) -> Result<(Connection, ClusterState), Exit> {
     let connection = cluster.open().await?;
-    let seen = collect(&connection).await.map_err(Exit::failed)?;
-    Ok((connection, seen))
+    let state = collect(&connection).await.map_err(Exit::failed)?;
+    Ok((connection, state))
 }
 
 async fn show_status(arguments: StatusArguments) -> Result<(), Exit> {
-    let (_, seen) = connect(&arguments.cluster).await?;
+    let (_, cluster) = connect(&arguments.cluster).await?;
     let mut out = io::stdout();
     if arguments.json {
-        writeln!(out, "{}", status::object(&seen))?;
+        writeln!(out, "{}", status::object(&cluster))?;
     } else {
-        status::print(&mut out, &seen)?;
+        status::print(&mut out, &cluster)?;
     }
-    let healthy = warnings::is_healthy(&warnings::of(&seen));
+    let healthy = warnings::is_healthy(&warnings::of(&cluster));
     if arguments.check && !healthy { Err(Exit::Failed(String::new())) } else { Ok(()) }
 }
 
 async fn show_nodes(arguments: NodesArguments) -> Result<(), Exit> {
-    let (_, seen) = connect(&arguments.cluster).await?;
+    let (_, cluster) = connect(&arguments.cluster).await?;
     let mut out = io::stdout();
     if !arguments.json {
-        return Ok(nodes::print(&mut out, &seen)?);
+        return Ok(nodes::print(&mut out, &cluster)?);
     }
-    for object in nodes::objects(&seen) {
+    for object in nodes::objects(&cluster) {
         writeln!(out, "{object}")?;
     }
     Ok(())
@@ -327,12 +327,12 @@ async fn show_nodes(arguments: NodesArguments) -> Result<(), Exit> {
 async fn show_groups(arguments: GroupsArguments) -> Result<(), Exit> {
     let mut out = io::stdout();
     if let Some(cluster) = arguments.cluster.cluster() {
-        let (_, seen) = connect(&cluster).await?;
+        let (_, state) = connect(&cluster).await?;
         if !arguments.json {
-            return Ok(groups::print(&mut out, &seen)?);
+            return Ok(groups::print(&mut out, &state)?);
         }
-        for group in seen.groups() {
-            writeln!(out, "{}", groups::object(&seen, &group))?;
+        for group in state.groups() {
+            writeln!(out, "{}", groups::object(&state, &group))?;
         }
         return Ok(());
     }
@@ -363,9 +363,9 @@ async fn open(arguments: &GroupsArguments) -> Result<Universe, Exit> {
 }
 
 async fn show_group(arguments: GroupArguments) -> Result<(), Exit> {
-    let (connection, seen) = connect(&arguments.cluster).await?;
-    let group = change::known_group(&seen, arguments.group)?;
-    let safe = gather::safe_times(&connection, &seen, &group).await;
+    let (connection, cluster) = connect(&arguments.cluster).await?;
+    let group = change::known_group(&cluster, arguments.group)?;
+    let safe = gather::safe_times(&connection, &cluster, &group).await;
     let locks = match group.leader.filter(|_| arguments.locks) {
         Some(leader) => {
             Some(gather::locks(&connection, leader, group.id).await.map_err(Exit::failed)?)
@@ -380,14 +380,14 @@ async fn show_group(arguments: GroupArguments) -> Result<(), Exit> {
     };
     let mut out = io::stdout();
     if arguments.json {
-        let mut object = groups::object_one(&seen, &group, &safe);
+        let mut object = groups::object_one(&cluster, &group, &safe);
         if let Some(locks) = locks {
             object["lock_report"] = locks.into();
         }
         writeln!(out, "{object}")?;
         return Ok(());
     }
-    groups::print_one(&mut out, &seen, &group, &safe)?;
+    groups::print_one(&mut out, &cluster, &group, &safe)?;
     if let Some(locks) = locks {
         writeln!(out, "\n{}", locks.trim_end())?;
     }

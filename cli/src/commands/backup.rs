@@ -81,7 +81,8 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
 async fn write(opened: &Opened, arguments: &Arguments) -> Result<(), Exit> {
     let began = Instant::now();
     let Arguments { to, database, at, since, restart, .. } = arguments;
-    let wanted = Wanted { universe: opened.id(), at: *at, since: since.clone(), restart: *restart };
+    let request =
+        Wanted { universe: opened.id(), at: *at, since: since.clone(), restart: *restart };
     let (client, catalog) = (opened.database().client().clone(), catalog());
     let progress = ProgressDisplay::new(None);
     let report = |Progress { rows, bytes }| {
@@ -91,8 +92,8 @@ async fn write(opened: &Opened, arguments: &Arguments) -> Result<(), Exit> {
     };
     let writing = async {
         match database {
-            Some(name) => back_up_database(&client, &catalog, &wanted, name, to, &report).await,
-            None => back_up(&client, &catalog, &wanted, to, &report).await,
+            Some(name) => back_up_database(&client, &catalog, &request, name, to, &report).await,
+            None => back_up(&client, &catalog, &request, to, &report).await,
         }
     };
     let manifest = tokio::select! {
@@ -132,8 +133,10 @@ pub fn catalog() -> Catalog {
     Catalog {
         range: store::rows_range(sql::Prefix::MAIN),
         tables: |rows| transfer::names(rows).map_err(|error| error.message),
-        reserve: |there, rows| transfer::reserve(there, rows).map_err(|error| error.message),
-        adopt: |there, rows, at| transfer::adopt(there, rows, at).map_err(|error| error.message),
+        reserve: |existing, rows| transfer::reserve(existing, rows).map_err(|error| error.message),
+        adopt: |existing, rows, at| {
+            transfer::adopt(existing, rows, at).map_err(|error| error.message)
+        },
     }
 }
 

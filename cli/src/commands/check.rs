@@ -11,7 +11,7 @@ use meridian_check::{
     certificates, history, indexes, queries, replicas, schemas, statements, values,
 };
 use meridian_command::exit::Exit;
-use meridian_command::target::{Choice, Target};
+use meridian_command::target::{DatabaseChoice, Target};
 use std::ops::Range;
 use std::path::PathBuf;
 
@@ -94,7 +94,7 @@ pub struct IndexesArguments {
     #[command(flatten)]
     target: Target,
     #[command(flatten)]
-    choice: Choice,
+    choice: DatabaseChoice,
 }
 
 /// Arguments for the commands that run seeds.

@@ -13,7 +13,7 @@ use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
 use meridian_command::exit::Exit;
 use meridian_command::interrupt::{self, ctrl_c};
-use meridian_command::output::short;
+use meridian_command::output::units;
 use plan::{Folder, Plan};
 use rpc::Security;
 use std::io::{self, Write};
@@ -81,9 +81,9 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
     let result = run_nodes(&plan, &folder, &mut children, &mut signals, began).await;
     stop(&mut children, &mut signals).await;
     drop(children);
-    let what = folder.finish();
+    let summary = folder.finish();
     if result.is_ok() {
-        eprintln!("meridian: all nodes have ended{what}");
+        eprintln!("meridian: all nodes have ended{summary}");
     }
     result
 }
@@ -176,7 +176,7 @@ fn show(
     writeln!(
         out,
         "serving after {}: {groups} groups, {} replicas each; logs in {}",
-        short::time(took),
+        units::time(took),
         plan.replicas,
         folder.path().display()
     )?;
@@ -194,8 +194,8 @@ fn show(
 /// Reports nodes as they exit. Returns when none is left.
 async fn watch(children: &mut Children) -> Exit {
     loop {
-        for told in children.newly_ended() {
-            eprintln!("meridian: {told}");
+        for message in children.newly_ended() {
+            eprintln!("meridian: {message}");
         }
         if children.all_ended() {
             return Exit::failed("all nodes have ended");

@@ -16,8 +16,8 @@ use meridian_command::exit::Exit;
 use meridian_command::interrupt;
 use meridian_command::output::progress::ProgressDisplay;
 use meridian_command::output::{Heading, Printer, RowFormat, Style};
-use meridian_command::private;
-use meridian_command::target::{Choice, Opened, Target};
+use meridian_command::private_files;
+use meridian_command::target::{DatabaseChoice, Opened, Target};
 use snapshot::KeptSnapshot;
 use sql::catalog::{Catalog, Column, Object, Table};
 use sql::timestamp_text;
@@ -49,7 +49,7 @@ pub struct Arguments {
     #[command(flatten)]
     target: Target,
     #[command(flatten)]
-    choice: Choice,
+    choice: DatabaseChoice,
     /// Write only the schema, without the rows.
     #[arg(long)]
     schema_only: bool,
@@ -92,7 +92,7 @@ async fn write(snapshot: &mut KeptSnapshot, arguments: &Arguments) -> Result<(),
     let mut out: BufWriter<Box<dyn Write + Send>> = BufWriter::new(match &arguments.csv {
         None => Box::new(io::stdout()),
         Some(folder) => {
-            private::create_folder(folder).map_err(|error| unwritable(folder, &error))?;
+            private_files::create_folder(folder).map_err(|error| unwritable(folder, &error))?;
             if has_schema {
                 Box::new(create(&folder.join("schema.sql"))?)
             } else {
@@ -173,12 +173,12 @@ async fn write_rows(
         };
         let style = Style { table: table.name().into(), ..format.into() };
         let mut printer = Printer::new(out, style, headings(table))?;
-        let places = written(table);
+        let column_indexes = written(table);
         let mut rows = snapshot.reads.rows(table).map_err(failed)?;
         while let Some(page) = rows.next_page().await.map_err(failed)? {
             count += page.len() as u64;
             for row in page {
-                printer.row(places.iter().map(|place| row[*place].clone()).collect())?;
+                printer.row(column_indexes.iter().map(|column| row[*column].clone()).collect())?;
             }
             if let Some(progress) = &progress {
                 progress.update(count, || {
@@ -196,16 +196,16 @@ async fn write_rows(
 /// computed from other columns. Columns that a job is still filling are left out too.
 fn written(table: &Table) -> Vec<usize> {
     let is_written = |column: &Column| column.generated.is_none() && !column.filling;
-    (0..table.columns().len()).filter(|place| is_written(&table.columns()[*place])).collect()
+    (0..table.columns().len()).filter(|index| is_written(&table.columns()[*index])).collect()
 }
 
 fn headings(table: &Table) -> Vec<Heading> {
-    let columns = written(table).into_iter().map(|place| &table.columns()[place]);
+    let columns = written(table).into_iter().map(|index| &table.columns()[index]);
     columns.map(|column| Heading::new(&column.name, column.data_type)).collect()
 }
 
 fn create(path: &Path) -> Result<File, Exit> {
-    private::create_file(path).map_err(|error| unwritable(path, &error))
+    private_files::create_file(path).map_err(|error| unwritable(path, &error))
 }
 
 fn unwritable(path: &Path, error: &io::Error) -> Exit {

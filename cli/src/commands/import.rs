@@ -33,7 +33,7 @@ pub struct Arguments {
     #[command(flatten)]
     target: target::Target,
     #[command(flatten)]
-    choice: target::Choice,
+    choice: target::DatabaseChoice,
     #[command(flatten)]
     options: Options,
 }

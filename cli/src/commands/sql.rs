@@ -5,7 +5,7 @@ use client::Universe;
 use meridian_command::clock::Faults;
 use meridian_command::exit::Exit;
 use meridian_command::output::RowFormat;
-use meridian_command::target::{Choice, Target};
+use meridian_command::target::{DatabaseChoice, Target};
 use meridian_command::temporary::TemporaryFolder;
 use meridian_shell::source::{Script, Source, run_script};
 use meridian_shell::{ClockView, Next, Shell, prompt};
@@ -49,7 +49,7 @@ pub struct Arguments {
     #[arg(long, group = "universe")]
     temporary: bool,
     #[command(flatten)]
-    choice: Choice,
+    choice: DatabaseChoice,
     #[command(flatten)]
     faults: Faults,
     #[command(flatten)]
@@ -96,12 +96,12 @@ impl FromArgMatches for Sources {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Sources, clap::Error> {
         let texts = matches.get_many::<String>("execute").into_iter().flatten();
         let files = matches.get_many::<PathBuf>("file").into_iter().flatten();
-        let places = |id| matches.indices_of(id).into_iter().flatten();
-        let mut sources: Vec<(usize, Source)> = places("execute")
+        let positions = |id| matches.indices_of(id).into_iter().flatten();
+        let mut sources: Vec<(usize, Source)> = positions("execute")
             .zip(texts.cloned().map(Source::Text))
-            .chain(places("file").zip(files.cloned().map(Source::File)))
+            .chain(positions("file").zip(files.cloned().map(Source::File)))
             .collect();
-        sources.sort_by_key(|(place, _)| *place);
+        sources.sort_by_key(|(position, _)| *position);
         Ok(Sources(sources.into_iter().map(|(_, source)| source).collect()))
     }
 

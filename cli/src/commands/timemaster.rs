@@ -92,7 +92,7 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
         return new_key(path);
     }
     let config = config(&arguments)?;
-    let lonely = config.key.is_public();
+    let has_public_key = config.key.is_public();
     interrupt::install_handler();
     let mut terminated = signal(SignalKind::terminate())
         .map_err(|error| Exit::failed(format!("cannot handle signals: {error}")))?;
@@ -101,7 +101,7 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
     let mut out = io::stdout();
     writeln!(out, "listening on {}", master.address())?;
     out.flush()?;
-    if lonely {
+    if has_public_key {
         eprintln!(
             "meridian: warning: without --key-file, every process on this host can pretend to be \
              a time master"

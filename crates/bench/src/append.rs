@@ -102,7 +102,7 @@ async fn append(opened: &Opened, arguments: &Arguments, bar: &ProgressBar) -> Re
         recording: Recording::begin(database, &arguments.history, header)?,
         tally: Arc::new(Tally::begin()),
         first,
-        turns: (0..arguments.keys).map(|_| AtomicU64::new(0)).collect(),
+        generations: (0..arguments.keys).map(|_| AtomicU64::new(0)).collect(),
     };
     let worked = work(&lists, arguments, seed, bar).await;
     let unsettled = or_stopped(lists.settle()).await?;
@@ -185,24 +185,24 @@ struct Lists {
     first: u64,
     /// A run uses `--keys` lists at a time, each at its own index ("place"). For each place, this
     /// counts how many times a long list has been replaced by a new one.
-    turns: Arc<[AtomicU64]>,
+    generations: Arc<[AtomicU64]>,
 }
 
 impl Lists {
-    /// Returns the id of the list currently in use at index `place`.
-    fn at(&self, place: usize) -> i64 {
-        let turn = self.turns[place].load(Ordering::Relaxed);
-        let number = turn * self.turns.len() as u64 + place as u64;
+    /// Returns the id of the list currently in use at index `slot`.
+    fn at(&self, slot: usize) -> i64 {
+        let generation = self.generations[slot].load(Ordering::Relaxed);
+        let number = generation * self.generations.len() as u64 + slot as u64;
         i64::try_from(self.first + number % LISTS_OF_RUN).unwrap_or(i64::MAX)
     }
 
     /// Replaces a list if it has become too long.
     fn seen(&self, id: i64, length: usize) {
         let number = (id as u64).wrapping_sub(self.first);
-        let (places, place) = (self.turns.len() as u64, number % self.turns.len() as u64);
+        let (slots, slot) = (self.generations.len() as u64, number % self.generations.len() as u64);
         if length >= LENGTH_MAX {
-            let turn = number / places;
-            self.turns[place as usize].fetch_max(turn + 1, Ordering::Relaxed);
+            let generation = number / slots;
+            self.generations[slot as usize].fetch_max(generation + 1, Ordering::Relaxed);
         }
     }
 
@@ -226,12 +226,12 @@ fn row(id: i64, writers: &[u8]) -> Row {
 
 /// Decodes the list in a row.
 fn cell(row: &[Value]) -> Result<Cell, SqlError> {
-    let strange = |what: String| SqlError::new(ErrorKind::Internal, what);
+    let internal_error = |message: String| SqlError::new(ErrorKind::Internal, message);
     match row.get(1) {
         Some(Value::Bytes(bytes)) => {
-            Cell::decode(bytes).map_err(|error| strange(format!("{row:?}: {error}")))
+            Cell::decode(bytes).map_err(|error| internal_error(format!("{row:?}: {error}")))
         }
-        _ => Err(strange(format!("{row:?} is not a list"))),
+        _ => Err(internal_error(format!("{row:?} is not a list"))),
     }
 }
 
@@ -277,17 +277,17 @@ impl Client {
 
     /// Chooses one to four different lists.
     fn choose(&mut self) -> Vec<i64> {
-        let places = self.lists.turns.len();
-        let count = 1 + self.random.below(LISTS_MAX.min(places));
+        let slots = self.lists.generations.len();
+        let count = 1 + self.random.below(LISTS_MAX.min(slots));
         let mut chosen = BTreeSet::new();
         while chosen.len() < count {
-            chosen.insert(self.random.below(places));
+            chosen.insert(self.random.below(slots));
         }
         // The transaction appends to the lists at the start of `ids`. Rotate `ids` randomly, so
         // that any list can come first.
-        let mut ids: Vec<i64> = chosen.into_iter().map(|place| self.lists.at(place)).collect();
-        let turn = self.random.below(count);
-        ids.rotate_left(turn);
+        let mut ids: Vec<i64> = chosen.into_iter().map(|slot| self.lists.at(slot)).collect();
+        let rotation = self.random.below(count);
+        ids.rotate_left(rotation);
         ids
     }
 
@@ -314,9 +314,9 @@ impl Client {
         let key = |id: &i64| table.encode_key(&row(*id, &[]));
         let keys = plan.ids.iter().map(key).collect::<Result<Vec<_>, _>>()?;
         let values = txn.inner().get_many(&keys, plan.mode).await?;
-        for (place, ((id, key), value)) in plan.ids.iter().zip(&keys).zip(values).enumerate() {
+        for (slot, ((id, key), value)) in plan.ids.iter().zip(&keys).zip(values).enumerate() {
             let before = value.map(|value| decoded(table, key, &value)).transpose()?.flatten();
-            if place < plan.appended {
+            if slot < plan.appended {
                 let after = Cell::append(txn.inner().id(), before.as_ref());
                 super::write_row(txn, TABLE, row(*id, &after.encode())).await?;
                 draft.write(name(*id), after);
@@ -340,8 +340,8 @@ impl Client {
         let read = recording.database().read_only(bound).await?;
         let mut reads: BTreeMap<Bytes, Option<Cell>> =
             ids.iter().map(|id| (name(*id), None)).collect();
-        let wanted: Vec<String> = ids.iter().map(ToString::to_string).collect();
-        let all = format!("SELECT id, writers FROM {TABLE} WHERE id IN ({})", wanted.join(", "));
+        let id_texts: Vec<String> = ids.iter().map(ToString::to_string).collect();
+        let all = format!("SELECT id, writers FROM {TABLE} WHERE id IN ({})", id_texts.join(", "));
         for row in read.query(&all, &params(&[])).await?.collect().await? {
             if let Some(Value::Int64(id)) = row.first() {
                 let cell = cell(&row)?;

@@ -92,9 +92,12 @@ mod tests {
         inject(faults.clone(), free.clone()).await.expect("they are allowed");
         let offs: Vec<_> = free.all().iter().map(|clock| clock.off_ns).collect();
         assert_eq!(offs, [Some(0), Some(-7_000_000), Some(0), Some(0)]);
-        let Err(Exit::Failed(said)) = inject(faults, clocks(false)).await else {
+        let Err(Exit::Failed(message)) = inject(faults, clocks(false)).await else {
             panic!("allowed")
         };
-        assert!(said.contains("--fault '1ms n1 offset=5ms'") && said.contains("Hint"), "{said}");
+        assert!(
+            message.contains("--fault '1ms n1 offset=5ms'") && message.contains("Hint"),
+            "{message}"
+        );
     }
 }

@@ -60,7 +60,7 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
     let universe = arguments.data.open().await?;
     let shown = arguments.journal.display();
     let journal = Journal::open(&arguments.journal, universe.id());
-    let journal = journal.map_err(|what| Exit::failed(format!("{shown}: {what}")))?;
+    let journal = journal.map_err(|message| Exit::failed(format!("{shown}: {message}")))?;
     let clients = Clients { database: universe.database(), journal: Arc::new(journal) };
     let result = match &arguments.finish {
         None => clients.work(arguments.clients).await,
@@ -134,16 +134,16 @@ struct Journal {
 impl Journal {
     /// Creates a journal, or appends to an existing one.
     fn open(path: &Path, universe: &str) -> Result<Journal, String> {
-        let told = |error: io::Error| error.to_string();
+        let describe = |error: io::Error| error.to_string();
         let host = HostTime::new();
-        let options = || OpenOptions::new().append(true).create(true).open(path).map_err(told);
+        let options = || OpenOptions::new().append(true).create(true).open(path).map_err(describe);
         if fs::metadata(path).is_ok_and(|found| found.len() > 0) {
-            let lines = Lines::open(BufReader::new(File::open(path).map_err(told)?));
+            let lines = Lines::open(BufReader::new(File::open(path).map_err(describe)?));
             let header = lines.map_err(|error| error.to_string())?.header().clone();
             if header.universe != universe {
                 return Err(format!("the journal belongs to the universe {}", header.universe));
             }
-            cut(path).map_err(told)?;
+            cut(path).map_err(describe)?;
             return Ok(Journal { file: options()?, host, zero_ns: header.zero_us * 1_000 });
         }
         let zero_us = host.now_ns() / 1_000;
@@ -156,8 +156,8 @@ impl Journal {
         };
         let journal = Journal { file: options()?, host, zero_ns: zero_us * 1_000 };
         let mut line = Vec::new();
-        write_header(&mut line, &header).map_err(told)?;
-        (&journal.file).write_all(&line).map_err(told)?;
+        write_header(&mut line, &header).map_err(describe)?;
+        (&journal.file).write_all(&line).map_err(describe)?;
         Ok(journal)
     }
 
@@ -314,11 +314,11 @@ impl Clients {
                 writes: BTreeMap::new(),
                 reads: BTreeMap::new(),
             });
-            let (mine, working) = (draft.clone(), work(txn, draft.clone()));
+            let (own_draft, working) = (draft.clone(), work(txn, draft.clone()));
             async move {
                 before?;
                 working.await?;
-                lock(&mine).as_ref().map_or(Ok(()), |op| journal.write(op))
+                lock(&own_draft).as_ref().map_or(Ok(()), |op| journal.write(op))
             }
         });
         match ended.await {
@@ -354,7 +354,8 @@ fn account(row: &[Value]) -> Result<Cell, SqlError> {
     else {
         return Err(SqlError::new(ErrorKind::Internal, format!("{row:?} is not an account")));
     };
-    let writer = transaction(writer).map_err(|what| SqlError::new(ErrorKind::Internal, what))?;
+    let writer =
+        transaction(writer).map_err(|message| SqlError::new(ErrorKind::Internal, message))?;
     Ok(Cell::number(writer, *balance))
 }
 

@@ -111,7 +111,7 @@ impl Bench<'_> {
         for clients in &self.arguments.clients {
             let mut base = None;
             for (table, indexed) in TABLES {
-                let what = match indexed.len() {
+                let label = match indexed.len() {
                     0 => "insert, no index".to_owned(),
                     1 => "insert, 1 index".to_owned(),
                     count => format!("insert, {count} indexes"),
@@ -119,7 +119,7 @@ impl Bench<'_> {
                 let end = self.some_seconds();
                 let ((load, ()), syncs) = self.insert(table, *clients, end).await?;
                 let of = *base.get_or_insert(load.per_second());
-                Line::of(&what, *clients, &load).share(of).syncs(syncs).print();
+                Line::of(&label, *clients, &load).share(of).syncs(syncs).print();
             }
         }
         self.fill().await?;
@@ -150,14 +150,14 @@ impl Bench<'_> {
         let line = Line::of("insert during a fill", clients, &meanwhile);
         line.share(before.per_second()).syncs(syncs).print();
 
-        for (what, statement) in [
+        for (label, statement) in [
             ("fill, rows", "CREATE INDEX by_c ON imported (c)"),
             ("fill a UNIQUE index, rows", "CREATE UNIQUE INDEX by_a ON imported (a)"),
         ] {
             let inserted = (before.count() + meanwhile.count()) as u64;
             let took = self.rows.index(statement).await.map_err(failed)?;
             let per_second = (self.rows.imported + inserted) as f64 / took.as_secs_f64();
-            Line::new(what, 1, per_second).share(imported).print();
+            Line::new(label, 1, per_second).share(imported).print();
         }
         Ok(())
     }
@@ -227,18 +227,19 @@ impl Rows {
     /// Looks up an imported row by its value in `column`.
     async fn read(self, column: &'static str, number: u64) -> Result<(), SqlError> {
         let id = Random(number).next() % self.imported * GAP;
-        let (wanted, sql) = match column {
+        let (column_index, sql) = match column {
             "id" => (0, "SELECT * FROM imported WHERE id = @value"),
             _ => (1, "SELECT * FROM imported WHERE a = @value"),
         };
-        let wanted = params(&[("value", row(id).swap_remove(wanted))]);
+        let parameters = params(&[("value", row(id).swap_remove(column_index))]);
         let read = self.database.begin_read_only(TimestampBound::Strong).await?;
-        let found = read.query(sql, &wanted).await?.collect().await?;
+        let found = read.query(sql, &parameters).await?.collect().await?;
         match &found[..] {
             [found] if *found == row(id) => Ok(()),
             _ => {
-                let what = format!("row {id}, read by `{column}`, is missing or has wrong values");
-                Err(SqlError::new(ErrorKind::Internal, what))
+                let message =
+                    format!("row {id}, read by `{column}`, is missing or has wrong values");
+                Err(SqlError::new(ErrorKind::Internal, message))
             }
         }
     }
@@ -259,7 +260,7 @@ fn row(id: u64) -> Row {
 
 /// A line of the printed results.
 struct Line<'l> {
-    what: &'l str,
+    label: &'l str,
     clients: u16,
     per_second: f64,
     /// The p50 and p99 latencies, in milliseconds.
@@ -269,13 +270,13 @@ struct Line<'l> {
 }
 
 impl Line<'_> {
-    fn new(what: &str, clients: u16, per_second: f64) -> Line<'_> {
-        Line { what, clients, per_second, millis: None, share: None, syncs: None }
+    fn new(label: &str, clients: u16, per_second: f64) -> Line<'_> {
+        Line { label, clients, per_second, millis: None, share: None, syncs: None }
     }
 
-    fn of<'l>(what: &'l str, clients: u16, load: &Load) -> Line<'l> {
+    fn of<'l>(label: &'l str, clients: u16, load: &Load) -> Line<'l> {
         let millis = Some((load.millis(0.50), load.millis(0.99)));
-        Line { millis, ..Line::new(what, clients, load.per_second()) }
+        Line { millis, ..Line::new(label, clients, load.per_second()) }
     }
 
     fn share(self, of: f64) -> Self {
@@ -291,7 +292,7 @@ impl Line<'_> {
         let millis = |value: Option<f64>| cell(value.map(|value| format!("{value:.2}")));
         format!(
             "{:<26} {:>7} {:>11.0} {:>8} {:>8} {:>8} {:>8}",
-            self.what,
+            self.label,
             self.clients,
             self.per_second,
             millis(self.millis.map(|(p50, _)| p50)),

@@ -50,12 +50,12 @@ fn failed(error: SqlError) -> Exit {
 
 /// Creates a table if it does not exist. Another client may be creating it concurrently.
 async fn create(database: &Arc<Database>, table: &str, schema: &str) -> Result<(), SqlError> {
-    let is_there = async || database.catalog().await.table(table).is_ok();
-    if is_there().await {
+    let exists = async || database.catalog().await.table(table).is_ok();
+    if exists().await {
         return Ok(());
     }
     match database.session().execute(schema).await {
-        Err(_) if is_there().await => Ok(()),
+        Err(_) if exists().await => Ok(()),
         created => created.map(drop),
     }
 }
@@ -100,8 +100,8 @@ impl Random {
 
 /// Returns a percentile of sorted durations. `share` is 0.99 for p99.
 fn percentile(sorted: &[Duration], share: f64) -> Duration {
-    let place = (sorted.len() as f64 * share).ceil() as usize;
-    sorted.get(place.saturating_sub(1)).copied().unwrap_or_default()
+    let rank = (sorted.len() as f64 * share).ceil() as usize;
+    sorted.get(rank.saturating_sub(1)).copied().unwrap_or_default()
 }
 
 fn millis(duration: Duration) -> f64 {

@@ -100,10 +100,10 @@ impl Bench {
         let (mut random, mut latencies) = (Random(1), [Vec::new(), Vec::new()]);
         let mut sides = [Side::Layer, Side::Api];
         for _ in 0..rounds {
-            let places: Vec<usize> = (0..ROUND_CALLS).map(|_| random.below(ROWS)).collect();
+            let indexes: Vec<usize> = (0..ROUND_CALLS).map(|_| random.below(ROWS)).collect();
             for side in sides {
-                for place in &places {
-                    let row = &self.rows[*place];
+                for index in &indexes {
+                    let row = &self.rows[*index];
                     let took = match operation {
                         Operation::Read => self.read(side, row).await?,
                         Operation::Commit => self.commit(side, row).await?,

@@ -181,11 +181,12 @@ async fn read_for(
 
 /// Checks a row's value.
 fn check(id: i64, row: Option<&[Value]>) -> Result<(), SqlError> {
-    let wrong = |what: &str| Err(SqlError::new(ErrorKind::Internal, format!("row {id} {what}")));
+    let fail =
+        |problem: &str| Err(SqlError::new(ErrorKind::Internal, format!("row {id} {problem}")));
     match row {
         Some([_, Value::Bytes(value)]) if value[..] == value_of(id, value.len())[..] => Ok(()),
-        Some(_) => wrong("has a wrong value"),
-        None => wrong("is missing"),
+        Some(_) => fail("has a wrong value"),
+        None => fail("is missing"),
     }
 }
 

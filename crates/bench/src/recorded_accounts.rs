@@ -180,7 +180,8 @@ fn account(row: &[Value]) -> Result<Cell, SqlError> {
     else {
         return Err(SqlError::new(ErrorKind::Internal, format!("{row:?} is not an account")));
     };
-    let writer = transaction(writer).map_err(|what| SqlError::new(ErrorKind::Internal, what))?;
+    let writer =
+        transaction(writer).map_err(|message| SqlError::new(ErrorKind::Internal, message))?;
     Ok(Cell::number(writer, *balance))
 }
 
@@ -196,17 +197,17 @@ async fn spread(universe: &Universe) -> BTreeMap<GroupId, NodeId> {
     let began = Instant::now();
     loop {
         let leaders = leaders(&universe.status().await);
-        let wanted = |group: GroupId| NodeId(1 + group.0 % replicas);
+        let target_node = |group: GroupId| NodeId(1 + group.0 % replicas);
         let groups = (0..universe.stats().groups).map(GroupId);
-        let astray: Vec<GroupId> =
-            groups.filter(|group| leaders.get(group) != Some(&wanted(*group))).collect();
-        if astray.is_empty() || began.elapsed() >= SPREAD_TIMEOUT {
+        let misplaced: Vec<GroupId> =
+            groups.filter(|group| leaders.get(group) != Some(&target_node(*group))).collect();
+        if misplaced.is_empty() || began.elapsed() >= SPREAD_TIMEOUT {
             return leaders;
         }
         let router = universe.client();
-        for group in astray {
+        for group in misplaced {
             // If a leadership transfer fails, it is requested again in the next round.
-            let _ = router.router().ask(group, Body::Transfer { to: wanted(group) }).await;
+            let _ = router.router().ask(group, Body::Transfer { to: target_node(group) }).await;
         }
         tokio::time::sleep(SPREAD_EVERY).await;
     }

@@ -86,7 +86,7 @@ async fn transfer(opened: &Opened, arguments: &Arguments) -> Result<(), Exit> {
     let is_over = Arc::new(AtomicBool::new(false));
     let faults = tokio::spawn(make_faults(arguments.fault.clone(), opened));
     let accounts = preparation.accounts.clone();
-    let auditor = tokio::spawn(watch(accounts, preparation.wanted, is_over.clone()));
+    let auditor = tokio::spawn(watch(accounts, preparation.expected_sum, is_over.clone()));
     let worked = work(arguments, &preparation, &tally).await;
     is_over.store(true, Ordering::Relaxed);
     let audits = or_stopped(async { auditor.await.map_err(Exit::failed)?.map_err(failed) }).await?;
@@ -105,7 +105,7 @@ async fn transfer(opened: &Opened, arguments: &Arguments) -> Result<(), Exit> {
     } else {
         report.print(arguments, opened).await;
     }
-    match report.wrong {
+    match report.wrong_sum {
         Some(_) => Err(Exit::Failed("the sum of all accounts changed".into())),
         None if report.totals.commits() == 0 => Err(Exit::Failed("nothing was committed".into())),
         None => Ok(()),
@@ -117,7 +117,7 @@ struct Preparation {
     accounts: Accounts,
     certificates: Option<Arc<Recorder>>,
     /// The expected sum of all accounts.
-    wanted: i64,
+    expected_sum: i64,
     before: Counts,
 }
 
@@ -129,8 +129,8 @@ async fn prepare(opened: &Opened, arguments: &Arguments) -> Result<Preparation, 
     let certificates = certificates(opened, arguments)?;
     let accounts = Accounts { database: opened.database(), recorded };
     retry(async || accounts.prepare().await).await.map_err(failed)?;
-    let wanted = retry(async || accounts.audit().await).await.map_err(failed)?;
-    Ok(Preparation { accounts, certificates, wanted, before: opened.counts().await })
+    let expected_sum = retry(async || accounts.audit().await).await.map_err(failed)?;
+    Ok(Preparation { accounts, certificates, expected_sum, before: opened.counts().await })
 }
 
 /// Checks the sum of all accounts once more, and completes the `--history` and `--certificates`
@@ -141,7 +141,7 @@ async fn finish(
     audits: Audits,
     totals: Totals,
 ) -> Result<Report, Exit> {
-    let Preparation { accounts, certificates, wanted, before } = preparation;
+    let Preparation { accounts, certificates, expected_sum, before } = preparation;
     let after = opened.counts().await;
     let last = retry(async || accounts.audit().await).await.map_err(failed)?;
     let unsettled = match &accounts.recorded {
@@ -151,8 +151,8 @@ async fn finish(
     if let Some(certificates) = &certificates {
         certificates.finish().map_err(Exit::failed)?;
     }
-    let wrong = audits.wrong.or((last != wanted).then_some(last));
-    Ok(Report { totals, before, after, audits: audits.count, wanted, wrong, unsettled })
+    let wrong_sum = audits.wrong_sum.or((last != expected_sum).then_some(last));
+    Ok(Report { totals, before, after, audits: audits.count, expected_sum, wrong_sum, unsettled })
 }
 
 /// Changes clocks during the run. Only clocks in this process can be changed.
@@ -209,9 +209,9 @@ struct Report {
     before: Counts,
     after: Counts,
     audits: u64,
-    wanted: i64,
+    expected_sum: i64,
     /// The first audited sum that differed from the expected sum, if any.
-    wrong: Option<i64>,
+    wrong_sum: Option<i64>,
     /// The number of outcomes that remained unknown.
     unsettled: usize,
 }
@@ -234,8 +234,8 @@ impl Report {
         }
         println!("audits          {} read-only transactions", self.audits);
         if arguments.target.clocks.is_given() {
-            for (place, line) in opened.clock_lines().await.iter().enumerate() {
-                println!("{:<16}{line}", if place == 0 { "clocks" } else { "" });
+            for (index, line) in opened.clock_lines().await.iter().enumerate() {
+                println!("{:<16}{line}", if index == 0 { "clocks" } else { "" });
             }
         }
         if let Some(file) = &arguments.history {
@@ -244,9 +244,9 @@ impl Report {
         if let Some(file) = &arguments.certificates {
             println!("certificates    {}", file.display());
         }
-        match self.wrong {
-            None => println!("sum constant    yes, {} every time", self.wanted),
-            Some(seen) => println!("sum constant    NO: {seen} instead of {}", self.wanted),
+        match self.wrong_sum {
+            None => println!("sum constant    yes, {} every time", self.expected_sum),
+            Some(seen) => println!("sum constant    NO: {seen} instead of {}", self.expected_sum),
         }
     }
 
@@ -259,8 +259,8 @@ impl Report {
             ("groups", json!(self.after.groups)),
             ("syncs", json!(self.syncs())),
             ("audits", json!(self.audits)),
-            ("sum", json!(self.wanted)),
-            ("sum_wrong", json!(self.wrong)),
+            ("sum", json!(self.expected_sum)),
+            ("sum_wrong", json!(self.wrong_sum)),
             ("outcomes_unsettled", json!(self.unsettled)),
         ];
         object.extend(more.into_iter().map(|(name, value)| (name.to_owned(), value)));
@@ -334,20 +334,20 @@ async fn audit(database: &Database) -> Result<i64, SqlError> {
 struct Audits {
     count: u64,
     /// The first audited sum that differed from the expected sum, if any.
-    wrong: Option<i64>,
+    wrong_sum: Option<i64>,
 }
 
 async fn watch(
     accounts: Accounts,
-    wanted: i64,
+    expected_sum: i64,
     is_over: Arc<AtomicBool>,
 ) -> Result<Audits, SqlError> {
     let mut audits = Audits::default();
-    while !is_over.load(Ordering::Relaxed) && audits.wrong.is_none() {
+    while !is_over.load(Ordering::Relaxed) && audits.wrong_sum.is_none() {
         match accounts.audit().await {
             Ok(total) => {
                 audits.count += 1;
-                audits.wrong = (total != wanted).then_some(total);
+                audits.wrong_sum = (total != expected_sum).then_some(total);
             }
             Err(error) => wait_after_failure(error).await?,
         }
@@ -417,11 +417,11 @@ impl Client {
     ) -> Result<(), SqlError> {
         let Some(recorder) = &self.certificates else { return Ok(()) };
         let acknowledged_ns = recorder.now_ns();
-        let told =
+        let commit =
             AcknowledgedCommit { client: self.number, txn, began_ns, acknowledged_ns, receipt };
-        let what = "the certificates cannot be written";
-        let failed = |error| SqlError::new(ErrorKind::Internal, format!("{what}: {error}"));
-        recorder.record(told).map_err(failed)
+        let message = "the certificates cannot be written";
+        let failed = |error| SqlError::new(ErrorKind::Internal, format!("{message}: {error}"));
+        recorder.record(commit).map_err(failed)
     }
 }
 

@@ -115,8 +115,8 @@ async fn print_disk_speed(folder: &Path, replicas: u32) -> Result<(), Exit> {
         let folder = folder.to_owned();
         let measured = tokio::task::spawn_blocking(move || Syncs::measure(&folder, files));
         let syncs = measured.await.map_err(Exit::failed)?.map_err(Exit::failed)?;
-        let what = if files == 1 { "one file".to_owned() } else { format!("{files} at once") };
-        println!("  {what:<14}{}", syncs.describe());
+        let label = if files == 1 { "one file".to_owned() } else { format!("{files} at once") };
+        println!("  {label:<14}{}", syncs.describe());
     }
     Ok(())
 }
@@ -380,12 +380,12 @@ mod tests {
     #[tokio::test(flavor = "multi_thread")]
     async fn a_short_run_finds_its_rows_and_leaves_nothing() {
         let parent = std::env::temp_dir();
-        let mine = parent.join(format!("meridian-bench-{}", std::process::id()));
+        let own_folder = parent.join(format!("meridian-bench-{}", std::process::id()));
         for with in ["", "--sql"] {
             let words = format!("--writers 2 --seconds 1 {with} --folder {}", parent.display());
             let arguments = parse(&words).expect("a valid command line");
             run(arguments).await.expect("every row is found");
         }
-        assert!(!mine.exists());
+        assert!(!own_folder.exists());
     }
 }

@@ -48,7 +48,7 @@ fn judge(path: &Path, key: Option<Key>) -> Result<Verdict, Exit> {
     let bar = bar(file.metadata().map_err(unreadable)?.len());
     let verdict = read(BufReader::with_capacity(1 << 16, file), key, &bar);
     bar.finish_and_clear();
-    verdict.map_err(|what| Exit::failed(format!("{shown}:{what}")))
+    verdict.map_err(|message| Exit::failed(format!("{shown}:{message}")))
 }
 
 fn read(file: impl BufRead, key: Option<Key>, bar: &ProgressBar) -> Result<Verdict, String> {
@@ -230,10 +230,10 @@ mod tests {
     fn valid_certificates_pass_and_unverified_seals_are_reported() {
         let entries = [entry(1, "synchronized"), entry(2, "holdover")];
         let verdict = judged(Some(key("1")), &entries).unwrap();
-        let wanted = "universe        00ab\ncommits         2, 2 with a certificate\n\
+        let expected = "universe        00ab\ncommits         2, 2 with a certificate\n\
                       seals           verified with the key, 2 of 2 have one\n\
                       2 certificates, nothing wrong\n";
-        assert_eq!(printed(&verdict), wanted);
+        assert_eq!(printed(&verdict), expected);
         assert_eq!(verdict.object(1)["seals_verified"], json!(true));
         let without = judged(None, &entries).unwrap();
         assert!(without.is_good(), "{}", printed(&without));
@@ -272,7 +272,7 @@ mod tests {
     fn other_files_are_refused_with_their_line() {
         let bar = ProgressBar::hidden();
         let refused = read(&b"{\"format\":\"meridian-history\",\"version\":2}\n"[..], None, &bar);
-        let wanted = "1: the format is meridian-history, not meridian-certificates";
-        assert_eq!(refused.err().as_deref(), Some(wanted));
+        let expected = "1: the format is meridian-history, not meridian-certificates";
+        assert_eq!(refused.err().as_deref(), Some(expected));
     }
 }

@@ -131,8 +131,8 @@ impl Verdict {
         let share = few as f64 * 1e3 / (counts.committed + counts.reads).max(1) as f64;
         writeln!(out, "VIOLATION of external_consistency (X7/X8): {}", first.headline)?;
         writeln!(out, "  {few} transactions are out of order, {share:.1} of 1,000; the first:")?;
-        let told = first.to_string();
-        told.lines().skip(1).try_for_each(|line| writeln!(out, "{line}"))
+        let text = first.to_string();
+        text.lines().skip(1).try_for_each(|line| writeln!(out, "{line}"))
     }
 
     fn print_stories(&self, stories: usize, out: &mut dyn Write) -> io::Result<()> {

@@ -3,7 +3,7 @@
 use meridian_command::exit::Exit;
 use meridian_command::output::progress::ProgressDisplay;
 use meridian_command::output::{Format, Heading, Printer};
-use meridian_command::target::{Choice, Opened, Target};
+use meridian_command::target::{DatabaseChoice, Opened, Target};
 use sql::{Type, Value};
 use std::io;
 
@@ -11,7 +11,7 @@ use std::io;
 ///
 /// # Errors
 /// The universe cannot be opened, or an index differs from its table.
-pub fn run(target: &Target, choice: &Choice) -> Result<(), Exit> {
+pub fn run(target: &Target, choice: &DatabaseChoice) -> Result<(), Exit> {
     let runtime = tokio::runtime::Runtime::new()
         .map_err(|error| Exit::failed(format!("cannot start the runtime: {error}")))?;
     runtime.block_on(async {
@@ -22,11 +22,12 @@ pub fn run(target: &Target, choice: &Choice) -> Result<(), Exit> {
     })
 }
 
-async fn check(opened: &Opened, choice: &Choice) -> Result<(), Exit> {
+async fn check(opened: &Opened, choice: &DatabaseChoice) -> Result<(), Exit> {
     let database = choice.open(opened).await?;
     let progress = ProgressDisplay::new(None);
-    let tell = |index: &str, read| progress.update(read, || format!("{index}: {read} rows read"));
-    let verified = database.verify_indexes(&tell).await;
+    let on_progress =
+        |index: &str, read| progress.update(read, || format!("{index}: {read} rows read"));
+    let verified = database.verify_indexes(&on_progress).await;
     progress.end();
     let verified = verified.map_err(Exit::failed)?;
     let int = |n: u64| Value::Int64(i64::try_from(n).unwrap_or(i64::MAX));
@@ -39,9 +40,9 @@ async fn check(opened: &Opened, choice: &Choice) -> Result<(), Exit> {
         printer.row([Value::from(&name[..])].into_iter().chain(counts).collect())?;
     }
     printer.end()?;
-    let told = verified.iter().flat_map(|(name, found)| {
+    let differences = verified.iter().flat_map(|(name, found)| {
         found.told.iter().map(move |difference| format!("{name}: {difference}"))
     });
-    let told: Vec<String> = told.collect();
-    if told.is_empty() { Ok(()) } else { Err(Exit::failed(told.join("\n"))) }
+    let differences: Vec<String> = differences.collect();
+    if differences.is_empty() { Ok(()) } else { Err(Exit::failed(differences.join("\n"))) }
 }

@@ -74,8 +74,8 @@ impl Clocks {
                 );
             }
         }
-        let tell = |text: &str| eprintln!("meridian: {text}");
-        Ok(builder.clocks(specs).on_wait(tell))
+        let on_wait = |text: &str| eprintln!("meridian: {text}");
+        Ok(builder.clocks(specs).on_wait(on_wait))
     }
 }
 

@@ -9,7 +9,7 @@
 //! | opens a folder, or connects to servers | [`target`], [`data`], with the clocks of [`clock`] |
 //! | reads text in any encoding | [`input`] |
 //! | prints tables, CSV, JSON and progress | [`output`] |
-//! | writes files that other users cannot read | [`private`], [`temporary`] |
+//! | writes files that other users cannot read | [`private_files`], [`temporary`] |
 //! | ends early | [`interrupt`], [`exit`] |
 //!
 //! Results go to standard output, and everything else to standard error. A crate that prints
@@ -40,6 +40,6 @@ pub mod exit;
 pub mod input;
 pub mod interrupt;
 pub mod output;
-pub mod private;
+pub mod private_files;
 pub mod target;
 pub mod temporary;

@@ -37,13 +37,13 @@ pub struct Target {
 
 /// The `--database` flag, which selects a database other than `main`.
 #[derive(Clone, Debug, Default, Args)]
-pub struct Choice {
+pub struct DatabaseChoice {
     /// Use this database of the universe [default: main].
     #[arg(long, value_name = "NAME")]
     database: Option<String>,
 }
 
-impl Choice {
+impl DatabaseChoice {
     /// Opens the database that the flag names, or `main` if the flag is absent.
     ///
     /// # Errors
@@ -337,8 +337,8 @@ mod tests {
         let nowhere = parse("--data does-not-exist --tls-ca x").unwrap().open().await;
         let Err(Exit::Usage(message)) = nowhere else { panic!("opened") };
         assert!(message.contains("add --connect"), "{message}");
-        let nobody = parse("--connect 127.0.0.1:1").unwrap().open().await;
-        let Err(Exit::Failed(message)) = nobody else { panic!("opened") };
+        let unreachable = parse("--connect 127.0.0.1:1").unwrap().open().await;
+        let Err(Exit::Failed(message)) = unreachable else { panic!("opened") };
         assert!(message.contains("127.0.0.1:1: ") && message.contains("Hint: "), "{message}");
     }
 }

@@ -28,8 +28,8 @@ pub struct FileRow {
 
 impl FileRow {
     fn new(origin: Origin, values: Row, columns: &Columns) -> FileRow {
-        let value = |place: &usize| {
-            let given = origin.places.iter().position(|column| column == place);
+        let value = |index: &usize| {
+            let given = origin.column_indexes.iter().position(|column| column == index);
             given.map_or(Value::Null, |given| values[given].clone())
         };
         let key: Row = columns.key.iter().map(value).collect();
@@ -85,11 +85,11 @@ impl RowReader {
     pub fn next(&mut self) -> Result<Option<FileRow>, ReadError> {
         loop {
             let mut values = Vec::with_capacity(self.columns.targets.len());
-            let mut visit = |place: usize, cell: Cell<'_>| {
-                let column = &self.columns.targets[place];
-                let value = self.parser.read(cell, column, self.bytes[place])?;
+            let mut visit = |index: usize, cell: Cell<'_>| {
+                let column = &self.columns.targets[index];
+                let value = self.parser.read(cell, column, self.bytes[index])?;
                 if !value.is_null() {
-                    self.separators.check(place, cell)?;
+                    self.separators.check(index, cell)?;
                 }
                 values.push(value);
                 Ok(())
@@ -122,7 +122,7 @@ impl RowReader {
                     Err(ReadError::Row(rejected)) if collect_rejected => {
                         batch.refused.push(rejected)
                     }
-                    Err(trouble) => return drop(sender.blocking_send(Err(trouble))),
+                    Err(error) => return drop(sender.blocking_send(Err(error))),
                 }
                 if batch.rows.len().max(batch.refused.len()) >= rows_max
                     && sender.blocking_send(Ok(std::mem::take(&mut batch))).is_err()

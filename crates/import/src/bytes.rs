@@ -24,7 +24,7 @@ pub fn forms(
     if let Some(given) = format.value_format.bytes {
         return Ok(vec![given; all]);
     }
-    let is_bytes = |place: usize| matches!(columns.targets[place].data_type, Type::Bytes(_));
+    let is_bytes = |column: usize| matches!(columns.targets[column].data_type, Type::Bytes(_));
     // A pipe can be read only once, so its columns cannot be examined first.
     let can_be_read_twice = path.metadata().is_ok_and(|metadata| metadata.is_file());
     if !can_be_read_twice || !(0..all).any(is_bytes) {
@@ -32,14 +32,14 @@ pub fn forms(
     }
     let (mut rows, _) = Rows::open(path, format, columns)?;
     let parser = CellParser::new(&format.value_format);
-    let mut seen = vec![Seen::default(); all];
+    let mut evidence = vec![NotationEvidence::default(); all];
     loop {
-        let mut visit = |place: usize, cell: Cell<'_>| {
-            if is_bytes(place)
-                && !parser.is_null(cell, columns.targets[place].data_type)
+        let mut visit = |column: usize, cell: Cell<'_>| {
+            if is_bytes(column)
+                && !parser.is_null(cell, columns.targets[column].data_type)
                 && let Cell::Bare(text) | Cell::Word(text) | Cell::Quoted(text) = cell
             {
-                seen[place].add(text.trim());
+                evidence[column].add(text.trim());
             }
             Ok(())
         };
@@ -50,15 +50,15 @@ pub fn forms(
             Err(ReadError::File(error)) => return Err(error),
         }
     }
-    let form = |(seen, target): (&Seen, &super::columns::Target)| {
-        seen.form().map_err(|why| format!("column {}: {why}", target.name))
+    let form = |(evidence, target): (&NotationEvidence, &super::columns::Target)| {
+        evidence.form().map_err(|reason| format!("column {}: {reason}", target.name))
     };
-    seen.iter().zip(&columns.targets).map(form).collect()
+    evidence.iter().zip(&columns.targets).map(form).collect()
 }
 
 /// What a column's cells reveal about its notation.
 #[derive(Clone, Debug, Default)]
-struct Seen {
+struct NotationEvidence {
     /// The first cell, for error messages.
     example: Option<String>,
     /// Each of these flags is set when a cell rules out the corresponding notation. The notations
@@ -72,7 +72,7 @@ struct Seen {
     odd: Option<String>,
 }
 
-impl Seen {
+impl NotationEvidence {
     fn add(&mut self, text: &str) {
         if text.is_empty() || self.odd.is_some() {
             return;
@@ -118,9 +118,9 @@ mod tests {
     use super::*;
 
     fn form(cells: &[&str]) -> Result<BytesForm, String> {
-        let mut seen = Seen::default();
-        cells.iter().for_each(|cell| seen.add(cell));
-        seen.form()
+        let mut evidence = NotationEvidence::default();
+        cells.iter().for_each(|cell| evidence.add(cell));
+        evidence.form()
     }
 
     #[test]

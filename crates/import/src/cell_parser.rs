@@ -113,8 +113,8 @@ impl CellParser {
         };
         let value = match spelled {
             Ok(spelled) => parse(&spelled, text, column),
-            Err(why) => {
-                Err(format!("cannot read '{}' as {}: {why}", shortened(text), column.data_type))
+            Err(reason) => {
+                Err(format!("cannot read '{}' as {}: {reason}", shortened(text), column.data_type))
             }
         };
         value.map_err(|message| {
@@ -247,9 +247,9 @@ mod tests {
             ("ARRAY<INT64>", &[("[1, null]", "[1,null]"), ("\"[]\"", "[]"), ("", "NULL")]),
         ];
         for (data_type, cells) in table {
-            for (text, wanted) in *cells {
+            for (text, expected) in *cells {
                 let found = read(data_type, text, &ValueFormat::default(), BytesForm::Literal);
-                assert_eq!(found, *wanted, "{text} as {data_type}");
+                assert_eq!(found, *expected, "{text} as {data_type}");
             }
         }
         let bytes = |text, form| read("BYTES", text, &ValueFormat::default(), form);
@@ -275,9 +275,9 @@ mod tests {
             ("ARRAY<INT64>", "1,2", "write an array as JSON"),
             ("INT64 NOT NULL", "", "NOT NULL"),
         ];
-        for (data_type, text, wanted) in table {
+        for (data_type, text, expected) in table {
             let found = read(data_type, text, &ValueFormat::default(), BytesForm::Literal);
-            assert!(found.contains(wanted), "{text} as {data_type}: no {wanted} in {found}");
+            assert!(found.contains(expected), "{text} as {data_type}: no {expected} in {found}");
         }
     }
 

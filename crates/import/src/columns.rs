@@ -34,7 +34,7 @@ pub struct Columns {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Matched {
     /// For each name, the position of its table column, or `None` if the file's column is skipped.
-    pub places: Vec<Option<usize>>,
+    pub column_indexes: Vec<Option<usize>>,
     /// Names that match no column, except those that --map skips.
     pub unknown: Vec<String>,
 }
@@ -43,10 +43,10 @@ impl Columns {
     /// Returns the columns of `table`.
     pub fn of(table: &Table, map: &[(String, String)]) -> Columns {
         let columns = table.columns().iter().zip(table.key_places());
-        let targets = columns.map(|(column, place)| Target {
+        let targets = columns.map(|(column, index)| Target {
             name: column.name.clone(),
             data_type: column.data_type,
-            in_key: place.is_some(),
+            in_key: index.is_some(),
             not_null: column.not_null,
         });
         let key = table.key().iter().map(|part| part.column).collect();
@@ -70,19 +70,19 @@ impl Columns {
     pub fn match_names<'n>(&self, names: impl Iterator<Item = &'n str>) -> Result<Matched, String> {
         let mut matched = Matched::default();
         for name in names {
-            let place = self.find(name)?;
-            if place.is_some() && matched.places.contains(&place) {
+            let index = self.find(name)?;
+            if index.is_some() && matched.column_indexes.contains(&index) {
                 return Err(format!(
                     "column {name} occurs twice\nHint: skip it with --map '{name}='"
                 ));
             }
-            if place.is_none() && !name.trim().is_empty() && self.mapped(name).is_none() {
+            if index.is_none() && !name.trim().is_empty() && self.mapped(name).is_none() {
                 matched.unknown.push(name.trim().to_owned());
             }
-            matched.places.push(place);
+            matched.column_indexes.push(index);
         }
         let all = self.targets.iter().enumerate();
-        let missing = all.filter(|(place, _)| !matched.places.contains(&Some(*place)));
+        let missing = all.filter(|(index, _)| !matched.column_indexes.contains(&Some(*index)));
         let (needed, optional): (Vec<_>, Vec<_>) =
             missing.map(|(_, target)| target).partition(|target| target.in_key || target.not_null);
         if needed.is_empty() && (optional.is_empty() || matched.unknown.is_empty()) {
@@ -111,8 +111,8 @@ impl Columns {
         if !needed.is_empty() {
             message += &format!(", of which every row needs {}", list(needed));
         }
-        let meant = needed.iter().chain(optional).next().map_or("", |target| &target.name);
-        message += &format!("\nHint: name its column with --map '{first}={meant}'");
+        let example = needed.iter().chain(optional).next().map_or("", |target| &target.name);
+        message += &format!("\nHint: name its column with --map '{first}={example}'");
         if needed.is_empty() {
             message += &format!(", or skip it with --map '{first}='");
         }
@@ -130,27 +130,27 @@ impl Columns {
     /// columns.
     fn find(&self, name: &str) -> Result<Option<usize>, String> {
         let mapped = self.mapped(name);
-        let wanted = mapped.unwrap_or(name).trim().to_lowercase();
-        if wanted.is_empty() {
+        let lower_name = mapped.unwrap_or(name).trim().to_lowercase();
+        if lower_name.is_empty() {
             return Ok(None);
         }
-        let place = |same: &dyn Fn(&str) -> bool| {
-            let mut places =
-                (0..self.targets.len()).filter(|place| same(&self.targets[*place].name));
-            (places.next(), places.next())
+        let matching = |same: &dyn Fn(&str) -> bool| {
+            let mut column_indexes =
+                (0..self.targets.len()).filter(|index| same(&self.targets[*index].name));
+            (column_indexes.next(), column_indexes.next())
         };
-        if let (Some(place), _) = place(&|column| column.to_lowercase() == wanted) {
-            return Ok(Some(place));
+        if let (Some(index), _) = matching(&|column| column.to_lowercase() == lower_name) {
+            return Ok(Some(index));
         }
-        match place(&|column| bare(column) == bare(&wanted)) {
+        match matching(&|column| bare(column) == bare(&lower_name)) {
             (Some(one), Some(other)) => Err(format!(
                 "column {name} can be {} or {}\nHint: name its column with --map '{name}={}'",
                 self.targets[one].name, self.targets[other].name, self.targets[one].name
             )),
             (None, _) if mapped.is_some() => {
-                Err(format!("--map {name}={wanted}: table {} has no such column", self.table))
+                Err(format!("--map {name}={lower_name}: table {} has no such column", self.table))
             }
-            (place, _) => Ok(place),
+            (index, _) => Ok(index),
         }
     }
 }
@@ -183,7 +183,7 @@ pub mod tests {
             Target { name, data_type, in_key, not_null: declared.contains("NOT NULL") }
         };
         let targets: Vec<Target> = list.split(',').map(target).collect();
-        let key = (0..targets.len()).filter(|place| targets[*place].in_key).collect();
+        let key = (0..targets.len()).filter(|index| targets[*index].in_key).collect();
         Columns { table: "t".into(), targets, key, map: Vec::new() }
     }
 
@@ -191,7 +191,7 @@ pub mod tests {
         let mut columns =
             columns("id INT64 NOT NULL KEY, last_seen DATE, lastseen DATE, flight_date DATE");
         columns.map = map.iter().map(|(a, b)| ((*a).into(), (*b).into())).collect();
-        columns.match_names(names.split(',')).map(|matched| matched.places)
+        columns.match_names(names.split(',')).map(|matched| matched.column_indexes)
     }
 
     #[test]
@@ -202,7 +202,7 @@ pub mod tests {
         assert_eq!(matched("id,Notes", &[("Notes", "")]), Ok(vec![Some(0), None]));
         // A file that has all of the table's columns may also have extra ones, which are skipped.
         let all = "id,last_seen,lastseen,flight_date,Notes";
-        assert_eq!(matched(all, &[]).map(|places| places[4]), Ok(None));
+        assert_eq!(matched(all, &[]).map(|column_indexes| column_indexes[4]), Ok(None));
     }
 
     #[test]

@@ -68,7 +68,7 @@ fn day(text: &str, order: Option<DateOrder>) -> Result<String, String> {
     };
     let name = month.get(..3).map(str::to_lowercase);
     let named = MONTHS.iter().position(|month| Some(*month) == name.as_deref());
-    let month = named.map_or(month.to_owned(), |place| (place + 1).to_string());
+    let month = named.map_or(month.to_owned(), |index| (index + 1).to_string());
     Ok(format!("{year}-{month:0>2}-{day:0>2}"))
 }
 
@@ -122,7 +122,7 @@ mod tests {
 
     #[test]
     fn dates_without_or_with_two() {
-        for (text, wanted) in [
+        for (text, expected) in [
             ("03/04/2024", "--date-format"),
             ("31/01/24", "four digits"),
             ("45321", "like 2024-01-31"),
@@ -130,13 +130,13 @@ mod tests {
             ("", "like 2024-01-31"),
         ] {
             let message = date(text, None).expect_err(text);
-            assert!(message.contains(wanted), "{text}: {message}");
+            assert!(message.contains(expected), "{text}: {message}");
         }
     }
 
     #[test]
     fn timestamps() {
-        for (text, wanted) in [
+        for (text, expected) in [
             ("2024-03-01", "2024-03-01"),
             ("2024-03-01 10:00", "2024-03-01T10:00.0"),
             ("2024-03-01T10:00:00.5Z", "2024-03-01T10:00:00.5Z"),
@@ -144,7 +144,7 @@ mod tests {
             ("2024-03-01 10:00:00.123456000 UTC", "2024-03-01T10:00:00.123456UTC"),
             ("31/12/2024 10:00:00-02", "2024-12-31T10:00:00.0-02"),
         ] {
-            assert_eq!(timestamp(text, None, false), Ok(wanted.into()), "{text}");
+            assert_eq!(timestamp(text, None, false), Ok(expected.into()), "{text}");
         }
         let exact = "2024-03-01 10:00:00.123456789+00:00";
         assert!(timestamp(exact, None, false).expect_err(exact).contains("--truncate"));

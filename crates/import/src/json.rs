@@ -98,7 +98,7 @@ mod tests {
         let members = members(line).expect("it is an object");
         let found: Vec<_> =
             members.iter().map(|member| (&member.name[..], member.cell())).collect();
-        let wanted = [
+        let expected = [
             ("a", Cell::Word("1.50")),
             ("b", Cell::Null),
             ("c", Cell::Quoted("x\"}\n")),
@@ -106,14 +106,14 @@ mod tests {
             ("e", Cell::Word("12345678901234567890")),
             ("f", Cell::Nested(r#"{"g": [1]}"#)),
         ];
-        assert_eq!(found, wanted);
+        assert_eq!(found, expected);
         assert_eq!(super::members("{ }"), Ok(vec![]));
     }
 
     #[test]
     fn an_invalid_value_is_shown() {
-        let wanted = "invalid JSON in `NaN}`: expected value";
-        assert_eq!(members(r#"{"a":1,"b":NaN}"#), Err(wanted.to_owned()));
+        let expected = "invalid JSON in `NaN}`: expected value";
+        assert_eq!(members(r#"{"a":1,"b":NaN}"#), Err(expected.to_owned()));
     }
 
     #[test]

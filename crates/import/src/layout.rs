@@ -57,8 +57,8 @@ pub fn recognise(lines: &mut Lines, format: &Format, columns: &Columns) -> Resul
     let found =
         if format.no_header { None } else { find_header(&head, &dialects, format, columns) };
     let layout = match found {
-        Some((place, dialect)) => {
-            let header = head.drain(..=place).next_back();
+        Some((index, dialect)) => {
+            let header = head.drain(..=index).next_back();
             let cells = header.as_ref().map_or(Vec::new(), |line| cells(line, dialect));
             let names = if format.columns.is_empty() { cells } else { format.columns.clone() };
             Layout { dialect, header, names }
@@ -98,7 +98,7 @@ fn find_header(
     let head = if format.header { &head[..1] } else { head };
     let mut best = None;
     let mut most = 0;
-    for (place, line) in head.iter().enumerate() {
+    for (index, line) in head.iter().enumerate() {
         for dialect in dialects {
             let dialect = Dialect { skips_blanks: has_blanks(line, *dialect), ..*dialect };
             let names = cells(line, dialect);
@@ -106,11 +106,11 @@ fn find_header(
             // Every name on this line matches a column, so the line is the header. Do not examine
             // later lines.
             if columns.match_names(names.clone()).is_ok_and(|matched| matched.unknown.is_empty()) {
-                return Some((place, dialect));
+                return Some((index, dialect));
             }
             let known = columns.count_known(names);
             if known > most {
-                (best, most) = (Some((place, dialect)), known);
+                (best, most) = (Some((index, dialect)), known);
             }
         }
     }

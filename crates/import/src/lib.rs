@@ -101,7 +101,7 @@ const REPORT_EVERY: Duration = Duration::from_secs(5);
 pub async fn import(database: &Arc<Database>, arguments: &Options) -> Result<(), Exit> {
     let Options { file, format, .. } = arguments;
     let shown = file.display();
-    let unreadable = |why: String| Exit::failed(format!("{shown}: {why}"));
+    let unreadable = |reason: String| Exit::failed(format!("{shown}: {reason}"));
     let catalog = database.catalog().await;
     let table =
         catalog.table(&arguments.table).map_err(|error| Exit::failed(full_message(&error)))?;
@@ -155,7 +155,7 @@ enum Ended {
 impl Ended {
     /// Returns an error, unless the import has reached the end of the file.
     fn check(self, shown: &str, committed: u64) -> Result<(), Exit> {
-        let so_far = format!("{committed} rows were committed");
+        let committed_note = format!("{committed} rows were committed");
         Err(match self {
             Ended::AtEnd => return Ok(()),
             Ended::Stopped => Exit::Interrupted(format!(
@@ -163,15 +163,17 @@ impl Ended {
                  to continue"
             )),
             Ended::Unreadable(ReadError::File(error)) => {
-                Exit::failed(format!("{shown}: {error}\n{so_far}"))
+                Exit::failed(format!("{shown}: {error}\n{committed_note}"))
             }
             Ended::Unreadable(ReadError::Row(rejected)) => Exit::failed(format!(
-                "{}\n{so_far}\nHint: --rejects FILE collects rejected rows and continues",
+                "{}\n{committed_note}\nHint: --rejects FILE collects rejected rows and continues",
                 rejected.describe(shown)
             )),
-            Ended::NoRejects(error) => Exit::failed(format!("--rejects: {error}\n{so_far}")),
+            Ended::NoRejects(error) => {
+                Exit::failed(format!("--rejects: {error}\n{committed_note}"))
+            }
             Ended::Refused { rows, lines, error } => Exit::failed(format!(
-                "{shown}, rows {} to {} (lines {} to {}): {}\n{so_far}, and possibly up to {} \
+                "{shown}, rows {} to {} (lines {} to {}): {}\n{committed_note}, and possibly up to {} \
                  later batches\nHint: --rejects FILE collects rejected rows and continues",
                 rows.0,
                 rows.1,
@@ -184,8 +186,8 @@ impl Ended {
     }
 }
 
-/// A finished batch, either written or rejected, from the `under_way` queue in `Import::run`.
-struct UnderWay {
+/// A finished batch, either written or rejected, from the `running` queue in `Import::run`.
+struct FinishedBatch {
     rows: u64,
     lines: (u64, u64),
     result: Result<Written, SqlError>,
@@ -200,7 +202,7 @@ struct Import<'i> {
 impl Import<'_> {
     /// Writes several batches concurrently, and reports them in file order.
     async fn run(mut self, mut batches: mpsc::Receiver<Result<Batch, ReadError>>) -> Ended {
-        let mut under_way = FuturesOrdered::new();
+        let mut running = FuturesOrdered::new();
         // `busy` holds the key hashes of each running batch. `next` is the batch waiting to start,
         // with its key hashes.
         let mut busy: VecDeque<HashSet<u64>> = VecDeque::new();
@@ -210,7 +212,7 @@ impl Import<'_> {
         let ctrl_c = interrupt::ctrl_c();
         tokio::pin!(ctrl_c);
         loop {
-            if ended.is_some() && under_way.is_empty() {
+            if ended.is_some() && running.is_empty() {
                 break;
             }
             let is_free = |(_, keys): &mut (_, HashSet<u64>)| {
@@ -220,13 +222,13 @@ impl Import<'_> {
                 && let Some((batch, keys)) = next.take_if(is_free)
             {
                 busy.push_back(keys);
-                under_way.push_back(self.start(batch));
+                running.push_back(self.start(batch));
             }
-            let may_read = ended.is_none() && next.is_none() && under_way.len() < BATCHES_AT_ONCE;
+            let may_read = ended.is_none() && next.is_none() && running.len() < BATCHES_AT_ONCE;
             tokio::select! {
                 () = &mut ctrl_c, if ended.is_none() => ended = Some(Ended::Stopped),
-                _ = tick.tick() => self.report.tell(),
-                Some(written) = under_way.next(), if !under_way.is_empty() => {
+                _ = tick.tick() => self.report.print_progress(),
+                Some(written) = running.next(), if !running.is_empty() => {
                     busy.pop_front();
                     // After a rejected batch, do not count rows from later batches, because the
                     // reported rows must be a prefix of the file.
@@ -239,7 +241,7 @@ impl Import<'_> {
                         Ok(batch) => next = Some(batch).filter(|(batch, _)| !batch.rows.is_empty()),
                         Err(error) => ended = Some(Ended::NoRejects(error)),
                     },
-                    Some(Err(trouble)) => ended = Some(Ended::Unreadable(trouble)),
+                    Some(Err(error)) => ended = Some(Ended::Unreadable(error)),
                     None => ended = Some(Ended::AtEnd),
                 },
             }
@@ -256,22 +258,22 @@ impl Import<'_> {
         let mut keys = HashSet::with_capacity(batch.rows.len());
         for row in &batch.rows {
             keys.insert(row.key_hash);
-            self.report.repeats.note(row.key_hash, || self.writer.place(row));
+            self.report.repeats.note(row.key_hash, || self.writer.describe_row(row));
         }
         Ok((batch, keys))
     }
 
-    fn start(&self, batch: Batch) -> impl Future<Output = UnderWay> + use<> {
+    fn start(&self, batch: Batch) -> impl Future<Output = FinishedBatch> + use<> {
         let rows = batch.rows.len() as u64;
         let line = |row: Option<&batches::FileRow>| row.map_or(0, |row| row.origin.line);
         let lines = (line(batch.rows.first()), line(batch.rows.last()));
         let commit = tokio::spawn(self.writer.clone().write(batch.rows, self.rejects.is_some()));
-        async move { UnderWay { rows, lines, result: joined(commit.await) } }
+        async move { FinishedBatch { rows, lines, result: joined(commit.await) } }
     }
 
     /// Counts the rows in a finished batch. If the batch forces the import to stop, returns the
     /// reason.
-    fn finish(&mut self, batch: UnderWay) -> Option<Ended> {
+    fn finish(&mut self, batch: FinishedBatch) -> Option<Ended> {
         match batch.result {
             Ok(written) => {
                 self.report.add(written.counts);

@@ -109,8 +109,8 @@ fn is_grouped(text: &str, separator: char) -> bool {
     {
         return false;
     }
-    let groups = digits.split(separator).enumerate().try_fold((), |(), (place, group)| {
-        let is_long = if place == 0 { (1..=3).contains(&group.len()) } else { group.len() == 3 };
+    let groups = digits.split(separator).enumerate().try_fold((), |(), (index, group)| {
+        let is_long = if index == 0 { (1..=3).contains(&group.len()) } else { group.len() == 3 };
         if is_long && group.bytes().all(|byte| byte.is_ascii_digit()) {
             ControlFlow::Continue(())
         } else {
@@ -143,8 +143,8 @@ mod tests {
             ("1.234,0", Some(','), "1234"),
             ("1\u{a0}234", None, "1234"),
         ];
-        for (text, decimal, wanted) in table {
-            assert_eq!(integer(text, decimal), Ok(wanted.into()), "{text}");
+        for (text, decimal, expected) in table {
+            assert_eq!(integer(text, decimal), Ok(expected.into()), "{text}");
         }
         for text in
             ["", "-", "x", "3.5", "1.000", "1.23457E+15", "1e99999999999999999999", "0x10", "12,34"]
@@ -165,8 +165,8 @@ mod tests {
             ("1.234", Some(','), "1234"),
             ("1 234,5", Some(','), "1234.5"),
         ];
-        for (text, decimal, wanted) in table {
-            assert_eq!(plain(text, decimal), Ok(wanted.into()), "{text}");
+        for (text, decimal, expected) in table {
+            assert_eq!(plain(text, decimal), Ok(expected.into()), "{text}");
         }
         for (text, decimal) in
             [("12,5", None), ("1,234", None), ("12.5", Some(',')), ("1,2345.6", None)]

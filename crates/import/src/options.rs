@@ -96,7 +96,7 @@ fn character(text: &str) -> Result<u8, String> {
 fn separator(text: &str) -> Result<u8, String> {
     match text {
         "tab" | "\\t" => Ok(b'\t'),
-        other => character(other).map_err(|wanted| format!("{wanted}, or `tab`")),
+        other => character(other).map_err(|expected| format!("{expected}, or `tab`")),
     }
 }
 
@@ -105,7 +105,7 @@ fn quote(text: &str) -> Result<Quote, String> {
         "none" | "" => Ok(Quote(None)),
         other => match character(other) {
             Ok(byte) => Ok(Quote(Some(byte))),
-            Err(wanted) => Err(format!("{wanted}, or `none`")),
+            Err(expected) => Err(format!("{expected}, or `none`")),
         },
     }
 }

@@ -40,7 +40,7 @@ pub struct Record {
 impl Record {
     /// The cells, and whether each was quoted.
     pub fn cells(&self) -> impl ExactSizeIterator<Item = (&str, bool)> {
-        self.cells.iter().map(|(place, is_quoted)| (&self.text[place.clone()], *is_quoted))
+        self.cells.iter().map(|(range, is_quoted)| (&self.text[range.clone()], *is_quoted))
     }
 }
 
@@ -61,7 +61,7 @@ pub struct BadLine {
     /// The index of the invalid cell, starting at 0.
     pub cell: Option<usize>,
     /// The reason, with a hint.
-    pub why: String,
+    pub reason: String,
 }
 
 /// Splits lines into records.
@@ -125,9 +125,9 @@ impl Records {
                 self.cut(line, &mut record, &mut cutting)
             };
             let open = cutting.opened_on.unwrap_or(record.line);
-            let why = match cut {
+            let reason = match cut {
                 Cut::Whole => break,
-                Cut::Wrong(why) => why,
+                Cut::Wrong(reason) => reason,
                 Cut::Open if record.raw.len() > RECORD_BYTES_MAX => never_closed(open),
                 Cut::Open => match self.lines.next().map_err(NoRecord::File)? {
                     Some(line) => {
@@ -137,19 +137,19 @@ impl Records {
                     None => never_closed(open),
                 },
             };
-            return Err(NoRecord::Line(self.refuse(lines, record.cells.len(), why)));
+            return Err(NoRecord::Line(self.refuse(lines, record.cells.len(), reason)));
         }
         record.text = String::from_utf8_lossy(&self.output[..cutting.written]).into_owned();
         Ok(Some(record))
     }
 
     /// Rejects the first line of a record, and puts the remaining lines back.
-    fn refuse(&mut self, lines: Vec<Line>, cell: usize, why: String) -> BadLine {
+    fn refuse(&mut self, lines: Vec<Line>, cell: usize, reason: String) -> BadLine {
         let mut lines = lines.into_iter();
         let line = lines.next().expect("a record has a line");
         self.lines.put_back(lines);
         self.restart();
-        BadLine { cell: (!line.is_damaged).then_some(cell), line, why }
+        BadLine { cell: (!line.is_damaged).then_some(cell), line, reason }
     }
 
     fn cut(&mut self, line: &Line, record: &mut Record, cutting: &mut CellState) -> Cut {
@@ -179,12 +179,12 @@ impl Records {
                 ReadFieldResult::Field { record_end } => {
                     let raw = &record.raw[cutting.start..at];
                     if cutting.opened_on.is_some()
-                        && let Err(why) = self.check_end(raw, cutting)
+                        && let Err(reason) = self.check_end(raw, cutting)
                     {
-                        return Cut::Wrong(why);
+                        return Cut::Wrong(reason);
                     }
-                    let place = cutting.cell_start..cutting.written;
-                    record.cells.push((place, cutting.opened_on.is_some()));
+                    let range = cutting.cell_start..cutting.written;
+                    record.cells.push((range, cutting.opened_on.is_some()));
                     cutting.in_cell = false;
                     if record_end {
                         return match &record.raw[at..] {
@@ -276,9 +276,9 @@ mod tests {
                     found.push(format!("{} {}", record.line, cells.collect::<Vec<_>>().join("|")));
                 }
                 Ok(None) => return found,
-                Err(NoRecord::Line(BadLine { line, cell, why })) => {
-                    let why = why.lines().next().unwrap_or_default();
-                    found.push(format!("{} cell {cell:?}: {why}", line.number));
+                Err(NoRecord::Line(BadLine { line, cell, reason })) => {
+                    let reason = reason.lines().next().unwrap_or_default();
+                    found.push(format!("{} cell {cell:?}: {reason}", line.number));
                 }
                 Err(NoRecord::File(error)) => panic!("memory can be read: {error}"),
             }
@@ -305,8 +305,8 @@ mod tests {
             ("1,\"a\n", Dialect { quote: None, ..COMMAS }, &["1 1|\"a"]),
             ("\u{feff}1,a\n", COMMAS, &["1 \u{feff}1|a"]),
         ];
-        for (text, dialect, wanted) in table {
-            assert_eq!(read(text, *dialect), *wanted, "{text:?}");
+        for (text, dialect, expected) in table {
+            assert_eq!(read(text, *dialect), *expected, "{text:?}");
         }
     }
 
@@ -327,8 +327,8 @@ mod tests {
             ),
             ("1,a\rb\n2,b\n", &["1 cell Some(2): a carriage return outside of quotes", "2 2|b"]),
         ];
-        for (text, wanted) in table {
-            assert_eq!(read(text, COMMAS), *wanted, "{text:?}");
+        for (text, expected) in table {
+            assert_eq!(read(text, COMMAS), *expected, "{text:?}");
         }
     }
 

@@ -23,7 +23,7 @@ pub struct Report {
     /// printed every few seconds instead.
     bar: Option<ProgressBar>,
     each_batch: bool,
-    told: u64,
+    printed_rows: u64,
 }
 
 /// Detects lines that repeat a key from an earlier line.
@@ -73,7 +73,7 @@ impl Report {
             ProgressBar::new(progress.total).with_style(style)
         });
         let (counts, repeats) = (Counts::default(), Repeats::default());
-        Report { committed: 0, counts, repeats, progress, bar, each_batch, told: 0 }
+        Report { committed: 0, counts, repeats, progress, bar, each_batch, printed_rows: 0 }
     }
 
     /// Counts a committed batch.
@@ -94,11 +94,11 @@ impl Report {
 
     /// Prints the progress, if standard error is not a terminal and more rows have been committed
     /// since the last message.
-    pub fn tell(&mut self) {
-        if self.bar.is_none() && self.committed > self.told {
+    pub fn print_progress(&mut self) {
+        if self.bar.is_none() && self.committed > self.printed_rows {
             let percent = self.progress.read() * 100 / self.progress.total.max(1);
             eprintln!("{percent}% of the file read, {} rows committed", self.committed);
-            self.told = self.committed;
+            self.printed_rows = self.committed;
         }
     }
 
@@ -151,8 +151,8 @@ mod tests {
         for (line, key) in [(2, 7), (3, 8), (4, 7), (5, 7)] {
             repeats.note(key, || format!("line {line}, id {key}"));
         }
-        let wanted = ", of which 2 replaced an earlier line of the file (first: line 4, id 7),";
-        assert_eq!(repeats.remark(), wanted);
+        let expected = ", of which 2 replaced an earlier line of the file (first: line 4, id 7),";
+        assert_eq!(repeats.remark(), expected);
         assert_eq!(Repeats::default().remark(), "");
     }
 }

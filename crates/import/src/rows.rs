@@ -19,7 +19,7 @@ pub struct Rows {
     /// read object.
     matched: Matched,
     /// The table column index of each cell, leaving out skipped cells.
-    places: Arc<[usize]>,
+    column_indexes: Arc<[usize]>,
     /// A description of the layout.
     pub description: String,
     /// The header line.
@@ -53,7 +53,7 @@ pub struct Origin {
     /// The row's original lines.
     pub raw: String,
     /// The table column index of each cell that was passed to the visitor.
-    pub places: Arc<[usize]>,
+    pub column_indexes: Arc<[usize]>,
     /// Whether the row has a cell that is quoted or not empty.
     pub has_content: bool,
 }
@@ -77,14 +77,14 @@ pub struct RejectedRow {
     /// The column with the error, if it is known.
     pub column: Option<String>,
     /// The reason, with a hint.
-    pub why: String,
+    pub reason: String,
 }
 
 impl RejectedRow {
     /// Describes why the row was rejected, including the file, line and column.
     pub fn describe(&self, file: &str) -> String {
         let column = self.column.as_ref().map_or(String::new(), |name| format!(", column {name}"));
-        format!("{file}, line {}{column}: {}", self.line, self.why)
+        format!("{file}, line {}{column}: {}", self.line, self.reason)
     }
 }
 
@@ -135,7 +135,7 @@ impl Rows {
         let matched = columns.match_names(layout.names.iter().map(String::as_str))?;
         Ok(Rows {
             columns: columns.clone(),
-            places: matched.places.iter().copied().flatten().collect(),
+            column_indexes: matched.column_indexes.iter().copied().flatten().collect(),
             matched,
             description: layout.describe(),
             header: layout.header.map(|line| line.text),
@@ -152,7 +152,7 @@ impl Rows {
             columns: columns.clone(),
             source: Source::Json { lines, names: None },
             matched: matched.unwrap_or_default(),
-            places: Arc::default(),
+            column_indexes: Arc::default(),
             description: "JSON lines".into(),
             header: None,
         }
@@ -178,49 +178,57 @@ impl Rows {
             Err(NoRecord::Line(bad)) => return Err(self.refuse_line(bad)),
         };
         let cells = record.cells();
-        let (found, wanted) = (cells.len(), self.matched.places.len());
+        let (found, expected) = (cells.len(), self.matched.column_indexes.len());
         let (mut is_blank, mut has_content) = (true, false);
-        let mut wrong = None;
-        for (place, (text, is_quoted)) in cells.enumerate() {
+        let mut rejection = None;
+        for (index, (text, is_quoted)) in cells.enumerate() {
             has_content |= is_quoted || !text.is_empty();
             let is_filled = is_quoted || !text.trim().is_empty();
             is_blank &= !is_filled;
-            if place >= wanted && is_filled {
-                wrong.get_or_insert((None, count(found, wanted)));
+            if index >= expected && is_filled {
+                rejection.get_or_insert((None, count(found, expected)));
             }
-            let Some(Some(column)) = self.matched.places.get(place) else { continue };
+            let Some(Some(column)) = self.matched.column_indexes.get(index) else { continue };
             let cell = if is_quoted { Cell::Quoted(text) } else { Cell::Bare(text) };
-            if wrong.is_none()
-                && let Err(why) = visit(*column, cell)
+            if rejection.is_none()
+                && let Err(reason) = visit(*column, cell)
             {
-                wrong = Some((Some(self.columns.targets[*column].name.clone()), why));
+                rejection = Some((Some(self.columns.targets[*column].name.clone()), reason));
             }
         }
-        if found < wanted {
-            wrong = Some((None, count(found, wanted)));
+        if found < expected {
+            rejection = Some((None, count(found, expected)));
         }
-        match wrong {
+        match rejection {
             // Spreadsheets often end with lines of empty cells. If such a line is not a valid row,
             // skip it instead of rejecting it.
             Some(_) if is_blank => Ok(Step::Blank),
-            Some((column, why)) => {
-                Err(ReadError::Row(RejectedRow { line: record.line, raw: record.raw, column, why }))
-            }
+            Some((column, reason)) => Err(ReadError::Row(RejectedRow {
+                line: record.line,
+                raw: record.raw,
+                column,
+                reason,
+            })),
             None => {
-                let places = self.places.clone();
-                Ok(Step::Row(Origin { line: record.line, raw: record.raw, places, has_content }))
+                let column_indexes = self.column_indexes.clone();
+                Ok(Step::Row(Origin {
+                    line: record.line,
+                    raw: record.raw,
+                    column_indexes,
+                    has_content,
+                }))
             }
         }
     }
 
     fn refuse_line(&self, bad: BadLine) -> ReadError {
-        let column = bad.cell.and_then(|cell| *self.matched.places.get(cell)?);
-        let column = column.map(|place| self.columns.targets[place].name.clone());
+        let column = bad.cell.and_then(|cell| *self.matched.column_indexes.get(cell)?);
+        let column = column.map(|index| self.columns.targets[index].name.clone());
         ReadError::Row(RejectedRow {
             line: bad.line.number,
             raw: bad.line.text,
             column,
-            why: bad.why,
+            reason: bad.reason,
         })
     }
 
@@ -238,31 +246,40 @@ impl Rows {
             if line.is_damaged {
                 return Err((None, NOT_UTF8.into()));
             }
-            let members = json::members(line.content()).map_err(|why| (None, why))?;
+            let members = json::members(line.content()).map_err(|reason| (None, reason))?;
             let here = members.iter().map(|member| &member.name[..]);
             let is_known = |names: &Vec<String>| here.clone().eq(names.iter().map(String::as_str));
             if !names.as_ref().is_some_and(is_known) {
                 let matched = self.columns.match_names(here.clone());
-                self.matched = matched.map_err(|why| (None, why))?;
-                self.places = self.matched.places.iter().copied().flatten().collect();
+                self.matched = matched.map_err(|reason| (None, reason))?;
+                self.column_indexes =
+                    self.matched.column_indexes.iter().copied().flatten().collect();
                 *names = Some(here.map(str::to_owned).collect());
             }
-            for (member, place) in members.iter().zip(&self.matched.places) {
-                let Some(place) = place else { continue };
-                let name = &self.columns.targets[*place].name;
-                visit(*place, member.cell()).map_err(|why| (Some(name.clone()), why))?;
+            for (member, index) in members.iter().zip(&self.matched.column_indexes) {
+                let Some(index) = index else { continue };
+                let name = &self.columns.targets[*index].name;
+                visit(*index, member.cell()).map_err(|reason| (Some(name.clone()), reason))?;
             }
             Ok(())
         };
         match read() {
             Ok(()) => {
-                let places = self.places.clone();
+                let column_indexes = self.column_indexes.clone();
                 let has_content = true;
-                Ok(Step::Row(Origin { line: line.number, raw: line.text, places, has_content }))
+                Ok(Step::Row(Origin {
+                    line: line.number,
+                    raw: line.text,
+                    column_indexes,
+                    has_content,
+                }))
             }
-            Err((column, why)) => {
-                Err(ReadError::Row(RejectedRow { line: line.number, raw: line.text, column, why }))
-            }
+            Err((column, reason)) => Err(ReadError::Row(RejectedRow {
+                line: line.number,
+                raw: line.text,
+                column,
+                reason,
+            })),
         }
     }
 }
@@ -275,10 +292,10 @@ fn is_named_json(path: &Path) -> bool {
     ["json", "jsonl", "ndjson"].iter().any(|known| extension.eq_ignore_ascii_case(known))
 }
 
-fn count(found: usize, wanted: usize) -> String {
+fn count(found: usize, expected: usize) -> String {
     let cells = if found == 1 { "cell" } else { "cells" };
     format!(
-        "{found} {cells} where {wanted} are expected\nHint: a text with a separator needs quotes"
+        "{found} {cells} where {expected} are expected\nHint: a text with a separator needs quotes"
     )
 }
 

@@ -38,17 +38,17 @@ impl Separators {
         Separators { path, format: format.clone(), columns: columns.clone(), counts: None }
     }
 
-    /// Checks a cell for the column at position `place`.
+    /// Checks a cell for the column at position `column`.
     ///
     /// # Errors
     /// The cell is a different number with a decimal comma, and the file appears to use one.
-    pub fn check(&mut self, place: usize, cell: Cell<'_>) -> Result<(), String> {
+    pub fn check(&mut self, column: usize, cell: Cell<'_>) -> Result<(), String> {
         let Some(path) = &self.path else { return Ok(()) };
-        let Some((text, Notation::Either)) = self.number(place, cell) else { return Ok(()) };
+        let Some((text, Notation::Either)) = self.number(column, cell) else { return Ok(()) };
         if self.counts.is_none() {
             self.counts = Some(self.count(path)?);
         }
-        if self.counts.as_ref().is_some_and(|all| uses_comma(all, place)) {
+        if self.counts.as_ref().is_some_and(|all| uses_comma(all, column)) {
             return Err(format!(
                 "'{text}' is ambiguous, because other numbers in the file have a decimal comma\n\
                  {DECIMAL}"
@@ -58,9 +58,9 @@ impl Separators {
     }
 
     /// Returns the text and the notation of a cell in a column of numbers.
-    fn number<'c>(&self, place: usize, cell: Cell<'c>) -> Option<(&'c str, Notation)> {
+    fn number<'c>(&self, column: usize, cell: Cell<'c>) -> Option<(&'c str, Notation)> {
         let (Cell::Bare(text) | Cell::Quoted(text)) = cell else { return None };
-        match self.columns.targets[place].data_type {
+        match self.columns.targets[column].data_type {
             Type::Int64 | Type::Float64 | Type::Float32 | Type::Numeric => {
                 Some((text.trim(), notation(text.trim())?))
             }
@@ -71,10 +71,10 @@ impl Separators {
     fn count(&self, path: &Path) -> Result<Vec<Counts>, String> {
         let (mut rows, _) = Rows::open(path, &self.format, &self.columns)?;
         let mut all = vec![Counts::default(); self.columns.targets.len()];
-        let mut visit = |place: usize, cell: Cell<'_>| {
-            match self.number(place, cell) {
-                Some((_, Notation::Point)) => all[place].points += 1,
-                Some((_, Notation::Comma)) => all[place].commas += 1,
+        let mut visit = |column: usize, cell: Cell<'_>| {
+            match self.number(column, cell) {
+                Some((_, Notation::Point)) => all[column].points += 1,
+                Some((_, Notation::Comma)) => all[column].commas += 1,
                 Some((_, Notation::Either)) | None => {}
             }
             Ok(())
@@ -87,8 +87,8 @@ impl Separators {
 
 /// Whether decimal commas are not outnumbered in a column. If no cell of the column shows a
 /// separator, the other columns decide.
-fn uses_comma(all: &[Counts], place: usize) -> bool {
-    let Counts { mut points, mut commas } = all[place];
+fn uses_comma(all: &[Counts], column: usize) -> bool {
+    let Counts { mut points, mut commas } = all[column];
     if points + commas == 0 {
         points = all.iter().map(|counts| counts.points).sum();
         commas = all.iter().map(|counts| counts.commas).sum();

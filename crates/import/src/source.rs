@@ -68,8 +68,8 @@ pub fn open(path: &Path) -> Result<(Box<dyn BufRead + Send>, Progress), String> 
     }
     let head = source.fill_buf().map_err(unreadable)?;
     match BINARY.iter().find(|(magic, ..)| head.starts_with(magic)) {
-        Some((_, what, instead)) => {
-            Err(format!("is {what}, not CSV or JSON lines\nHint: {instead}"))
+        Some((_, description, instead)) => {
+            Err(format!("is {description}, not CSV or JSON lines\nHint: {instead}"))
         }
         None => Ok((source, progress)),
     }

@@ -33,8 +33,8 @@ fn read(file: &[u8], columns: &Columns, format: &Format) -> Vec<Result<Row, Stri
         found.push(match reader.next() {
             Ok(Some(row)) => {
                 let mut values = vec![Value::Null; columns.targets.len()];
-                for (place, value) in row.origin.places.iter().zip(row.values) {
-                    values[*place] = value;
+                for (column, value) in row.origin.column_indexes.iter().zip(row.values) {
+                    values[*column] = value;
                 }
                 Ok(values)
             }
@@ -85,9 +85,9 @@ fn files_of_other_tools_give_the_clean_table() {
             &["1|Ada", "2|NULL", "3|NULL"],
         ),
     ];
-    for (file, declared, wanted) in table {
+    for (file, declared, expected) in table {
         let text = String::from_utf8_lossy(file);
-        assert_eq!(texts(file, declared, &Format::default()), *wanted, "{text}");
+        assert_eq!(texts(file, declared, &Format::default()), *expected, "{text}");
     }
 }
 
@@ -197,12 +197,12 @@ fn booleans_and_timestamps_of_other_tools_are_read() {
     let paid = "id INT64 KEY, paid BOOL";
     assert_eq!(with_flags("", "id,paid\n1,f\n2,t\n", paid), "1|false\n2|true");
     assert_eq!(with_flags("", "id,paid\n1,0\n2,1\n", paid), "1|false\n2|true");
-    let (seen, wanted) = ("id INT64 KEY, seen TIMESTAMP", "1|2025-06-30T08:15:00.000000Z");
-    assert_eq!(with_flags("", "id,seen\n1,2025-06-30T08:15:00+0000\n", seen), wanted);
+    let (seen, expected) = ("id INT64 KEY, seen TIMESTAMP", "1|2025-06-30T08:15:00.000000Z");
+    assert_eq!(with_flags("", "id,seen\n1,2025-06-30T08:15:00+0000\n", seen), expected);
     let nanos = "id,seen\n1,2025-06-30 08:15:00.000000007+00:00\n";
     let refused = with_flags("", nanos, seen);
     assert!(refused.contains("line 2, column seen") && refused.contains("--truncate"), "{refused}");
-    assert_eq!(with_flags("--truncate", nanos, seen), wanted);
+    assert_eq!(with_flags("--truncate", nanos, seen), expected);
 }
 
 /// Imports cells into a column `n`. Returns their values, with `?` for each one that is refused
@@ -232,7 +232,7 @@ fn zero_is_not_a_group_of_thousands() {
 #[test]
 fn a_decimal_comma_makes_other_numbers_ambiguous() {
     for data_type in ["FLOAT32", "FLOAT64", "NUMERIC"] {
-        for (line, cells, wanted) in [
+        for (line, cells, expected) in [
             ("", "1.250;7;980,50;-12.500", "?;7;?;?"),
             ("", "1.250;1.000.000,5", "?;?"),
             ("--decimal ,", "1.250;980,50", "1250;980.5"),
@@ -241,7 +241,7 @@ fn a_decimal_comma_makes_other_numbers_ambiguous() {
             // One stray comma does not outweigh the points.
             ("", "1.250;0.5;2.75;3,5", "1.25;0.5;2.75;?"),
         ] {
-            assert_eq!(numbers(line, data_type, cells), wanted, "{line} {cells} as {data_type}");
+            assert_eq!(numbers(line, data_type, cells), expected, "{line} {cells} as {data_type}");
         }
     }
     assert_eq!(numbers("", "INT64", "1,250;4;2,5"), "?;4;?");
@@ -339,21 +339,21 @@ proptest! {
     fn export_then_import_gives_the_same_table(
         rows in proptest::collection::vec(row(), 0..8),
         format in prop_oneof![Just(output::Format::Csv), Just(output::Format::Json)],
-        places in proptest::sample::subsequence((0..TYPES.len()).collect::<Vec<_>>(), 1..=TYPES.len()),
+        column_indexes in proptest::sample::subsequence((0..TYPES.len()).collect::<Vec<_>>(), 1..=TYPES.len()),
     ) {
-        let pick = |row: &Row| places.iter().map(|place| row[*place].clone()).collect::<Row>();
+        let pick = |row: &Row| column_indexes.iter().map(|column| row[*column].clone()).collect::<Row>();
         let rows: Vec<Row> = rows.iter().map(pick).collect();
-        let declared: Vec<&str> = places.iter().map(|place| TYPES[*place].0).collect();
-        let heading = |place: &usize| Heading::new(&TYPES[*place].0[..1], TYPES[*place].1);
+        let declared: Vec<&str> = column_indexes.iter().map(|column| TYPES[*column].0).collect();
+        let heading = |column: &usize| Heading::new(&TYPES[*column].0[..1], TYPES[*column].1);
         let mut file = Vec::new();
-        let mut printer = Printer::new(&mut file, format, places.iter().map(heading).collect())?;
+        let mut printer = Printer::new(&mut file, format, column_indexes.iter().map(heading).collect())?;
         rows.iter().try_for_each(|row| printer.row(row.clone()))?;
         printer.end()?;
         let columns = columns(&declared.join(","));
-        let wanted: Vec<_> = rows.into_iter().map(Ok).collect();
+        let expected: Vec<_> = rows.into_iter().map(Ok).collect();
         let shown = String::from_utf8_lossy(&file).into_owned();
-        if !(wanted.is_empty() && format == output::Format::Json) {
-            prop_assert_eq!(read(&file, &columns, &Format::default()), wanted, "{}", shown);
+        if !(expected.is_empty() && format == output::Format::Json) {
+            prop_assert_eq!(read(&file, &columns, &Format::default()), expected, "{}", shown);
         }
     }
 }

@@ -67,10 +67,10 @@ impl Writer {
     }
 
     /// Describes a row by its line and key: `line 4, id 1`.
-    pub fn place(&self, row: &FileRow) -> String {
+    pub fn describe_row(&self, row: &FileRow) -> String {
         let parts = self.columns.key.iter().zip(&row.key);
         let parts =
-            parts.map(|(place, value)| format!("{} {value}", self.columns.targets[*place].name));
+            parts.map(|(column, value)| format!("{} {value}", self.columns.targets[*column].name));
         format!("line {}, {}", row.origin.line, parts.collect::<Vec<_>>().join(", "))
     }
 
@@ -96,7 +96,7 @@ impl Writer {
                         line,
                         raw,
                         column: None,
-                        why: error.message,
+                        reason: error.message,
                     });
                 }
                 Err(_) => {
@@ -144,7 +144,8 @@ impl Writer {
     }
 
     fn mutation(&self, kind: MutationKind, row: &FileRow) -> Mutation {
-        let names = row.origin.places.iter().map(|place| &self.columns.targets[*place].name[..]);
+        let names =
+            row.origin.column_indexes.iter().map(|column| &self.columns.targets[*column].name[..]);
         let names: Vec<&str> = names.collect();
         Mutation::new(kind, &self.columns.table, &names, row.values.clone())
     }
@@ -157,20 +158,23 @@ impl Writer {
         rows: &[FileRow],
     ) -> Result<Counts, SqlError> {
         let table = &self.columns.table;
-        let there = txn.read_to_change(table, keys).await?;
+        let stored = txn.read_to_change(table, keys).await?;
         let mut counts = Counts::default();
         let mut changes = Vec::with_capacity(rows.len());
         // If two rows in the batch have the same key, the later row is compared with the earlier
         // one, not with the stored row.
         let mut earlier: BTreeMap<u64, &FileRow> = BTreeMap::new();
-        for (row, there) in rows.iter().zip(there) {
-            let places = &row.origin.places;
+        for (row, stored) in rows.iter().zip(stored) {
+            let column_indexes = &row.origin.column_indexes;
             let is_same = match earlier.insert(row.key_hash, row) {
-                Some(before) => {
-                    Some(before.origin.places == *places && before.values == row.values)
-                }
-                None => there.map(|there| {
-                    places.iter().zip(&row.values).all(|(place, value)| there[*place] == *value)
+                Some(before) => Some(
+                    before.origin.column_indexes == *column_indexes && before.values == row.values,
+                ),
+                None => stored.map(|stored| {
+                    column_indexes
+                        .iter()
+                        .zip(&row.values)
+                        .all(|(column, value)| stored[*column] == *value)
                 }),
             };
             match is_same {

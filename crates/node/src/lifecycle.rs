@@ -152,10 +152,10 @@ fn databases(server: &Server) -> Arc<Databases> {
 
 /// Waits for a condition, and meanwhile logs why the server is not ready.
 async fn wait_until(server: &Server, condition: impl Fn(&Server) -> bool) {
-    let mut told = Instant::now();
+    let mut logged_at = Instant::now();
     while !condition(server) {
-        if told.elapsed() >= LOG_EVERY {
-            told = Instant::now();
+        if logged_at.elapsed() >= LOG_EVERY {
+            logged_at = Instant::now();
             info!(target: LOG, "not ready yet: {}", server.ready().reasons.join("; "));
         }
         sleep(POLL_EVERY).await;

@@ -8,8 +8,8 @@ use truetime::Interval;
 pub fn lines(receipt: &CommitReceipt) -> Vec<String> {
     let s = timestamp_text(receipt.timestamp);
     let Some(certificate) = &receipt.certificate else {
-        let why = "it wrote nothing, or its first answer was lost";
-        return vec![format!("committed at {s}, without a certificate: {why}")];
+        let reason = "it wrote nothing, or its first answer was lost";
+        return vec![format!("committed at {s}, without a certificate: {reason}")];
     };
     let interval = |now: Interval| {
         format!("{} .. {}", timestamp_text(now.earliest()), timestamp_text(now.latest()))

@@ -74,8 +74,8 @@ async fn remote(
     change: Option<&str>,
 ) -> Result<Vec<String>, String> {
     match (whose, change) {
-        (Some(Whose::Node(node)), Some(said)) => {
-            let words = said.split_once(char::is_whitespace).map_or("", |(_, words)| words);
+        (Some(Whose::Node(node)), Some(argument)) => {
+            let words = argument.split_once(char::is_whitespace).map_or("", |(_, words)| words);
             let order = ControlRequest::Clock(words.trim().to_owned());
             match cluster.control(node, order).await {
                 Ok(ControlReply::Done) => {}
@@ -94,12 +94,12 @@ async fn remote(
         _ => {}
     }
     let mut servers = reports(cluster).await;
-    if let Some(Whose::Node(wanted)) = whose {
-        servers.retain(|(node, _)| *node == wanted);
+    if let Some(Whose::Node(requested)) = whose {
+        servers.retain(|(node, _)| *node == requested);
         if servers.is_empty() {
             let known: Vec<_> = cluster.nodes().iter().map(ToString::to_string).collect();
             let known = known.join(", ");
-            return Err(format!("unknown node {wanted}\nHint: this cluster has {known}"));
+            return Err(format!("unknown node {requested}\nHint: this cluster has {known}"));
         }
     }
     let lines = show::remote_lines(&servers, &cluster.clock(), &cluster.clock_sources());

@@ -8,7 +8,7 @@ use futures::future::BoxFuture;
 use meridian_command::exit::Exit;
 use meridian_command::interrupt::ctrl_c;
 use meridian_command::output::{Heading, Printer, RowFormat, Style, escape};
-use meridian_command::private;
+use meridian_command::private_files;
 use meridian_command::temporary::TemporaryFolder;
 use sql::{Row, Type};
 use std::fs::{self, File};
@@ -169,8 +169,8 @@ impl Shell {
             }
             return Ok(());
         }
-        let wanted = "\\set needs a result with at least one row before it";
-        let value = self.first_cell.clone().ok_or_else(|| ShellError::command(wanted))?;
+        let message = "\\set needs a result with at least one row before it";
+        let value = self.first_cell.clone().ok_or_else(|| ShellError::command(message))?;
         self.variables.set(name, value).map_err(ShellError::command)
     }
 
@@ -184,7 +184,7 @@ impl Shell {
                     return self.set_option(&format!("\\{option}"), unquoted(value));
                 }
                 ("\\format", _) => settings.set_format(argument),
-                ("\\x", _) => settings.set_turned(argument).map(|state| println!("{state}")),
+                ("\\x", _) => settings.set_vertical(argument).map(|state| println!("{state}")),
                 ("\\null", _) => {
                     settings.set_null(unquoted(argument));
                     Ok(())
@@ -219,7 +219,7 @@ impl Shell {
             return self.watch(&statement, pause, settings).await;
         }
         if command == "\\gx" {
-            settings.set_turned("on").map_err(ShellError::command)?;
+            settings.set_vertical("on").map_err(ShellError::command)?;
         }
         if !argument.is_empty() {
             settings.output = Some(create(argument).map_err(ShellError::command)?);
@@ -284,7 +284,7 @@ impl Shell {
         let editor = editors.find(|name| !name.is_empty()).unwrap_or_else(|| "vi".into());
         let folder = TemporaryFolder::inside(&std::env::temp_dir(), "edit")?;
         let file = folder.path().join("statement.sql");
-        private::create_file(&file)?
+        private_files::create_file(&file)?
             .write_all(self.last.as_deref().unwrap_or_default().as_bytes())?;
         // Start the editor through `sh`, because its command may have arguments, for example
         // `code --wait`.
@@ -336,7 +336,9 @@ fn print_texts(out: &mut Screen, style: Style, names: &[&str], rows: Vec<Row>) -
 
 fn create(path: &str) -> Result<Arc<File>, String> {
     let path = unquoted(path);
-    private::create_file(Path::new(path)).map(Arc::new).map_err(|error| format!("{path}: {error}"))
+    private_files::create_file(Path::new(path))
+        .map(Arc::new)
+        .map_err(|error| format!("{path}: {error}"))
 }
 
 /// Removes the quotes around an argument.

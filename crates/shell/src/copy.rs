@@ -25,28 +25,28 @@ struct Copy {
 /// # Errors
 /// The argument is incomplete, or the import or the query fails.
 pub async fn run(shell: &mut Shell, argument: &str) -> Result<(), ShellError> {
-    let wrong = || ShellError::command(USAGE);
-    let (what, rest) = subject(argument).ok_or_else(wrong)?;
-    let (direction, rest) = rest.split_once(char::is_whitespace).ok_or_else(wrong)?;
+    let usage_error = || ShellError::command(USAGE);
+    let (target, rest) = subject(argument).ok_or_else(usage_error)?;
+    let (direction, rest) = rest.split_once(char::is_whitespace).ok_or_else(usage_error)?;
     if direction.eq_ignore_ascii_case("to") {
         let path = unquoted(rest);
-        return match what.strip_prefix('(').and_then(|what| what.strip_suffix(')')) {
+        return match target.strip_prefix('(').and_then(|target| target.strip_suffix(')')) {
             Some(query) => shell.export(query, "result", path).await,
             None => {
-                let columns = columns(shell, what).await;
-                shell.export(&format!("SELECT {columns} FROM {what}"), what, path).await
+                let columns = columns(shell, target).await;
+                shell.export(&format!("SELECT {columns} FROM {target}"), target, path).await
             }
         };
     }
     if !direction.eq_ignore_ascii_case("from") {
-        return Err(wrong());
+        return Err(usage_error());
     }
     if shell.is_open() {
         let message = "\\copy FROM commits its own transactions; end the open one first";
         return Err(ShellError::command(message));
     }
-    let words = words(rest).ok_or_else(wrong)?;
-    let table = ["--table".to_owned(), what.replace('`', "")];
+    let words = words(rest).ok_or_else(usage_error)?;
+    let table = ["--table".to_owned(), target.replace('`', "")];
     let Copy { options } =
         Copy::try_parse_from(table.into_iter().chain(words)).map_err(|error| {
             let text = error.to_string();
@@ -92,8 +92,8 @@ fn subject(argument: &str) -> Option<(&str, &str)> {
         }
         end = part.range.end;
     }
-    let (what, rest) = argument.split_at(end);
-    (depth == 0 && !what.is_empty()).then_some((what, rest.trim_start()))
+    let (target, rest) = argument.split_at(end);
+    (depth == 0 && !target.is_empty()).then_some((target, rest.trim_start()))
 }
 
 /// Splits the options into words on unquoted whitespace. Returns `None` if a quote is left open.

@@ -1,7 +1,7 @@
 //! `\d`, `\df` and similar commands: describe schema objects.
 
 use client::{Database, SqlError, TimestampBound};
-use meridian_command::output::short;
+use meridian_command::output::units;
 use sql::Row;
 use sql::functions::Function;
 use std::sync::Arc;
@@ -65,7 +65,7 @@ pub async fn table(database: &Arc<Database>, name: &str) -> Result<Vec<String>, 
         .extend(statements.deletion(table).map(|policy| format!("ROW DELETION POLICY ({policy})")));
     let (rows, bytes) = reads.rows(table)?.measure().await?;
     let noun = if rows == 1 { "row" } else { "rows" };
-    lines.push(format!("{} {noun}, {}", short::count(rows), short::bytes(bytes)));
+    lines.push(format!("{} {noun}, {}", units::count(rows), units::bytes(bytes)));
     lines.push(String::new());
     Ok(lines)
 }

@@ -69,7 +69,7 @@ impl JobView {
     /// Returns the callback that receives job progress.
     pub fn watcher(self: &Arc<Self>) -> JobWatcher {
         let view = self.clone();
-        Arc::new(move |progress| view.tell(progress))
+        Arc::new(move |progress| view.on_progress(progress))
     }
 
     /// Removes the progress bar.
@@ -109,7 +109,7 @@ impl JobView {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn tell(&self, progress: &JobProgress) -> ControlFlow<()> {
+    fn on_progress(&self, progress: &JobProgress) -> ControlFlow<()> {
         let mut state = self.state();
         state.job = Some(progress.clone());
         if state.leaves {
@@ -150,10 +150,10 @@ fn rate(rows: u64, took: Duration) -> u64 {
 /// Describes the progress of a job: `filling ByCity: 12,000 rows, 3,400 per second`.
 fn text(progress: &JobProgress, rate: u64) -> String {
     let (rows, rate) = (HumanCount(progress.rows), HumanCount(rate));
-    format!("{} {}: {rows} rows, {rate} per second", doing(progress.kind), progress.element)
+    format!("{} {}: {rows} rows, {rate} per second", activity(progress.kind), progress.element)
 }
 
-fn doing(kind: JobKind) -> &'static str {
+fn activity(kind: JobKind) -> &'static str {
     match kind {
         JobKind::Fill => "filling",
         JobKind::Check => "checking",
@@ -214,7 +214,7 @@ mod tests {
         {
             let began = Instant::now() - Duration::from_secs(seconds);
             let view = JobView { began, is_terminal, state: Mutex::default() };
-            assert_eq!(view.tell(&progress(JobKind::Check)), ControlFlow::Continue(()));
+            assert_eq!(view.on_progress(&progress(JobKind::Check)), ControlFlow::Continue(()));
             assert_eq!(view.state().bar.is_some(), is_shown, "{is_terminal} {seconds}");
         }
     }
@@ -223,11 +223,11 @@ mod tests {
     fn a_script_leaves_its_work_to_the_background() {
         let view = JobView::new();
         assert_eq!(view.interrupt(false), Decision::Stop, "nothing is to be left");
-        assert_eq!(view.tell(&progress(JobKind::Fill)), ControlFlow::Continue(()));
+        assert_eq!(view.on_progress(&progress(JobKind::Fill)), ControlFlow::Continue(()));
         assert_eq!(view.interrupt(false), Decision::Leave);
         assert_eq!(view.left("later"), None, "the statement has not ended");
         assert_eq!(view.interrupt(false), Decision::Stop, "the next Ctrl-C stops it");
-        assert_eq!(view.tell(&progress(JobKind::Fill)), ControlFlow::Break(()));
+        assert_eq!(view.on_progress(&progress(JobKind::Fill)), ControlFlow::Break(()));
         let left = view.left("later").expect("it has left");
         assert_eq!(
             left,

@@ -404,10 +404,10 @@ fn remark(
     let is_timed = settings.timing && settings.output.is_none();
     let time = if is_timed { format!(", {}", milliseconds(took)) } else { String::new() };
     if settings.is_watched() {
-        let what = affected.or(returned).unwrap_or_else(|| result.tag.to_string());
+        let summary = affected.or(returned).unwrap_or_else(|| result.tag.to_string());
         let at = result.receipt.as_ref().map(|receipt| timestamp_text(receipt.timestamp));
         let at = at.map_or(String::new(), |at| format!(", committed at {at}"));
-        writeln!(out, "({what}{time}{at})\n")?;
+        writeln!(out, "({summary}{time}{at})\n")?;
     } else if settings.format() == RowFormat::Table {
         if rows.is_some() {
             writeln!(out)?;

@@ -5,7 +5,7 @@ use super::script::Splitter;
 use super::{Next, Shell, ShellError, commands};
 use meridian_command::exit::Exit;
 use meridian_command::interrupt;
-use meridian_command::private;
+use meridian_command::private_files;
 use rustyline::Editor;
 use rustyline::error::ReadlineError;
 use rustyline::history::FileHistory;
@@ -36,14 +36,14 @@ pub async fn run(shell: &mut Shell) -> Result<(), Exit> {
         let _ = editor.load_history(path);
     }
     println!("{WELCOME}");
-    let ended = converse(shell, &mut editor).await;
+    let ended = read_and_run(shell, &mut editor).await;
     if let Some(path) = &history {
         let _ = editor.save_history(path);
     }
     ended
 }
 
-async fn converse(
+async fn read_and_run(
     shell: &mut Shell,
     editor: &mut Editor<EditorHelper, FileHistory>,
 ) -> Result<(), Exit> {
@@ -140,6 +140,6 @@ fn history_file() -> Option<PathBuf> {
         None => PathBuf::from(env::var_os("HOME")?).join(".local/state"),
     };
     let folder = folder.join("meridian");
-    private::create_folder(&folder).ok()?;
+    private_files::create_folder(&folder).ok()?;
     Some(folder.join("history"))
 }

@@ -175,9 +175,10 @@ mod tests {
         found.into_iter().map(|piece| (piece.line, piece.text)).collect()
     }
 
-    fn expect(script: &str, wanted: &[(u64, &str)]) {
-        let wanted: Vec<(u64, String)> = wanted.iter().map(|(n, s)| (*n, (*s).into())).collect();
-        assert_eq!(pieces(script), wanted, "{script}");
+    fn expect(script: &str, expected: &[(u64, &str)]) {
+        let expected: Vec<(u64, String)> =
+            expected.iter().map(|(n, s)| (*n, (*s).into())).collect();
+        assert_eq!(pieces(script), expected, "{script}");
     }
 
     #[test]
@@ -198,8 +199,8 @@ mod tests {
         let mut splitter = Splitter::default();
         assert_eq!(splitter.line("SELECT '\\g'"), []);
         let found = splitter.line("  AS x \\g out.csv");
-        let wanted = command("\\g out.csv", 2, Some("SELECT '\\g'\n  AS x".into()));
-        assert_eq!(found, [wanted]);
+        let expected = command("\\g out.csv", 2, Some("SELECT '\\g'\n  AS x".into()));
+        assert_eq!(found, [expected]);
         splitter.line("SELECT 2");
         assert_eq!(splitter.line("\\gx"), [command("\\gx", 4, Some("SELECT 2".into()))]);
         let found = splitter.line("SELECT 1; \\watch 2;");

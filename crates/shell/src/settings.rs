@@ -2,7 +2,7 @@
 
 use clap::ValueEnum;
 use console::Term;
-use meridian_command::output::{RowFormat, Style, Turned};
+use meridian_command::output::{RowFormat, Style, Vertical};
 use std::fs::File;
 use std::io::{self, IsTerminal};
 use std::sync::Arc;
@@ -29,7 +29,7 @@ impl Settings {
 
     /// Switches to the defaults for an interactive prompt.
     pub fn at_prompt(&mut self) {
-        self.style.turned = Turned::Auto;
+        self.style.vertical = Vertical::Auto;
         self.pager = true;
     }
 
@@ -80,16 +80,16 @@ impl Settings {
     ///
     /// # Errors
     /// The argument is unknown.
-    pub fn set_turned(&mut self, text: &str) -> Result<&'static str, String> {
-        self.style.turned = match (text, self.style.turned) {
-            ("", Turned::On) => Turned::Off,
-            ("", _) => Turned::On,
+    pub fn set_vertical(&mut self, text: &str) -> Result<&'static str, String> {
+        self.style.vertical = match (text, self.style.vertical) {
+            ("", Vertical::On) => Vertical::Off,
+            ("", _) => Vertical::On,
             (text, _) => choice(text)?,
         };
-        Ok(match self.style.turned {
-            Turned::On => "each value has its own line",
-            Turned::Off => "each row has one line",
-            Turned::Auto => "rows that are wider than the terminal have a line for each value",
+        Ok(match self.style.vertical {
+            Vertical::On => "each value has its own line",
+            Vertical::Off => "each row has one line",
+            Vertical::Auto => "rows that are wider than the terminal have a line for each value",
         })
     }
 

@@ -96,15 +96,15 @@ pub async fn move_leader(
     to: NodeId,
     wait: &Wait,
 ) -> Result<(), Exit> {
-    let seen = collect_state(control).await?;
-    known_node(&seen, to)?;
-    let now = known_group(&seen, group)?;
+    let cluster = collect_state(control).await?;
+    known_node(&cluster, to)?;
+    let now = known_group(&cluster, group)?;
     let members = &now.members;
     if !members.voters.contains(&to) || members.witnesses.contains(&to) {
-        let may: Vec<_> = members.voters.difference(&members.witnesses).collect();
+        let candidates: Vec<_> = members.voters.difference(&members.witnesses).collect();
         return Err(Exit::failed(format!(
             "{to} cannot lead {group}: it is not a full voter of that group\nHint: {} can",
-            names(may)
+            names(candidates)
         )));
     }
     let from = now.leader;
@@ -119,8 +119,8 @@ pub async fn move_leader(
     }
     let request = ControlRequest::MoveLeader { group, to };
     let began = order(control, &request, false).await?;
-    let moved = |seen: &ClusterState| {
-        let leader = seen.group(group).and_then(|group| group.leader);
+    let moved = |cluster: &ClusterState| {
+        let leader = cluster.group(group).and_then(|group| group.leader);
         let text = leader.map_or("no leader".to_owned(), |leader| format!("led by {leader}"));
         Progress { left: u64::from(leader != Some(to)), text }
     };
@@ -154,19 +154,19 @@ pub async fn drain(
     on: bool,
     wait: &Wait,
 ) -> Result<(), Exit> {
-    let seen = collect_state(control).await?;
-    let info = known_node(&seen, node)?;
+    let cluster = collect_state(control).await?;
+    let info = known_node(&cluster, node)?;
     if info.state == NodeState::Removed {
         return Err(Exit::failed(format!("{node} has been removed from the cluster")));
     }
-    let could_go =
-        |seen: &ClusterState| led_by(seen, node) - groups_only_on(seen, node).len() as u64;
-    let led = could_go(&seen);
-    let kept = if on { groups_only_on(&seen, node) } else { Vec::new() };
+    let movable_leaders =
+        |cluster: &ClusterState| led_by(cluster, node) - groups_only_on(cluster, node).len() as u64;
+    let led = movable_leaders(&cluster);
+    let kept = if on { groups_only_on(&cluster, node) } else { Vec::new() };
     let began = order(control, &ControlRequest::Drain { node, on }, false).await?;
-    let drained = |seen: &ClusterState| {
-        let led = if on { could_go(seen) } else { 0 };
-        let drains = seen.map.nodes.get(&node).map(|info| info.state == NodeState::Draining);
+    let drained = |cluster: &ClusterState| {
+        let led = if on { movable_leaders(cluster) } else { 0 };
+        let drains = cluster.map.nodes.get(&node).map(|info| info.state == NodeState::Draining);
         let is_noted = drains == Some(on);
         let text = if on { format!("{led} left") } else { String::new() };
         Progress { left: led.max(u64::from(!is_noted)), text }
@@ -208,26 +208,26 @@ pub async fn decommission(
     on: bool,
     wait: &Wait,
 ) -> Result<(), Exit> {
-    let seen = collect_state(control).await?;
-    if known_node(&seen, node)?.state == NodeState::Removed {
+    let cluster = collect_state(control).await?;
+    if known_node(&cluster, node)?.state == NodeState::Removed {
         return Err(Exit::failed(format!("{node} has already been removed")));
     }
-    let before = replicas_at(&seen, node);
-    if let Some(note) = paused(&seen).filter(|_| on) {
+    let before = replicas_at(&cluster, node);
+    if let Some(note) = paused(&cluster).filter(|_| on) {
         eprintln!("note: {note}");
     }
     let began = order(control, &ControlRequest::Decommission { node, on }, false).await?;
-    let emptied = |seen: &ClusterState| {
-        let state = seen.map.nodes.get(&node).map(|info| info.state);
-        let left = replicas_at(seen, node);
+    let emptied = |cluster: &ClusterState| {
+        let state = cluster.map.nodes.get(&node).map(|info| info.state);
+        let left = replicas_at(cluster, node);
         if on {
             Progress {
                 left: left.max(u64::from(state != Some(NodeState::Removed))),
                 text: format!("{left} replicas left"),
             }
         } else {
-            let goes = state.is_none_or(|state| state == NodeState::Decommissioning);
-            Progress { left: u64::from(goes), text: String::new() }
+            let is_leaving = state.is_none_or(|state| state == NodeState::Decommissioning);
+            Progress { left: u64::from(is_leaving), text: String::new() }
         }
     };
     let label = if on { format!("decommissioning {node}") } else { format!("{node} stays") };
@@ -264,8 +264,8 @@ pub async fn replace(
     force: bool,
     wait: &Wait,
 ) -> Result<(), Exit> {
-    let seen = collect_state(control).await?;
-    if known_node(&seen, lost)?.state == NodeState::Removed && replicas_at(&seen, lost) == 0 {
+    let cluster = collect_state(control).await?;
+    if known_node(&cluster, lost)?.state == NodeState::Removed && replicas_at(&cluster, lost) == 0 {
         return print_result(
             wait,
             &format!("{lost} has already been removed"),
@@ -274,21 +274,21 @@ pub async fn replace(
             }),
         );
     }
-    check_replacement(&seen, lost, by, force)?;
-    let before = replicas_at(&seen, lost);
-    if let Some(note) = paused(&seen) {
+    check_replacement(&cluster, lost, by, force)?;
+    let before = replicas_at(&cluster, lost);
+    if let Some(note) = paused(&cluster) {
         eprintln!("note: {note}");
     }
     // The cluster refuses to replace a node that it considers alive, and a node counts as alive for
     // a few seconds after its last message. So retry the command if the node does not answer this
     // client.
-    let is_silent = seen.answer(lost).is_none();
+    let is_silent = cluster.answer(lost).is_none();
     let began = order(control, &ControlRequest::Replace { lost, by }, is_silent).await?;
-    let replaced = |seen: &ClusterState| {
-        let left = replicas_at(seen, lost) - groups_lost_with(seen, lost).len() as u64;
-        let state = seen.map.nodes.get(&lost).map(|info| info.state);
+    let replaced = |cluster: &ClusterState| {
+        let left = replicas_at(cluster, lost) - groups_lost_with(cluster, lost).len() as u64;
+        let state = cluster.map.nodes.get(&lost).map(|info| info.state);
         let is_gone = state == Some(NodeState::Removed);
-        let new = by.map_or(0, |by| replicas_at(seen, by));
+        let new = by.map_or(0, |by| replicas_at(cluster, by));
         let text = match by {
             Some(by) => format!("{left} groups left, {new} at {by}"),
             None => format!("{left} groups left"),
@@ -301,9 +301,9 @@ pub async fn replace(
     // member.
     let dead =
         if done { groups_lost_with(&collect_state(control).await?, lost) } else { Vec::new() };
-    let mended = before.saturating_sub(dead.len() as u64);
+    let repaired = before.saturating_sub(dead.len() as u64);
     let mut text = if done {
-        format!("{lost} is removed; {mended} groups no longer use it")
+        format!("{lost} is removed; {repaired} groups no longer use it")
     } else {
         format!("{lost} is being replaced in {before} groups")
     };
@@ -330,30 +330,30 @@ pub async fn replace(
 
 /// Returns the groups that have a voter on node `lost` and have permanently lost at least half of
 /// their voters.
-fn groups_lost_with(seen: &ClusterState, lost: NodeId) -> Vec<GroupId> {
+fn groups_lost_with(cluster: &ClusterState, lost: NodeId) -> Vec<GroupId> {
     let is_gone = |node: &&NodeId| {
-        seen.map.nodes.get(node).is_none_or(|info| info.state == NodeState::Removed)
+        cluster.map.nodes.get(node).is_none_or(|info| info.state == NodeState::Removed)
     };
     let is_dead = |group: &super::cluster_state::Group<'_>| {
         let voters = &group.members.voters;
         let gone = voters.iter().filter(is_gone).count();
         // A replica may report a newer membership generation than the map has. In that case the
         // group carries on with the newer membership and is not lost.
-        let goes_on =
-            seen.map.groups.get(&group.id).is_none_or(|d| group.generation > d.generation);
-        let is_led = group.leader.is_some() || goes_on;
+        let continues =
+            cluster.map.groups.get(&group.id).is_none_or(|d| group.generation > d.generation);
+        let is_led = group.leader.is_some() || continues;
         !is_led && voters.contains(&lost) && 2 * gone >= voters.len()
     };
-    seen.groups().iter().filter(|group| is_dead(group)).map(|group| group.id).collect()
+    cluster.groups().iter().filter(|group| is_dead(group)).map(|group| group.id).collect()
 }
 
 fn check_replacement(
-    seen: &ClusterState,
+    cluster: &ClusterState,
     lost: NodeId,
     by: Option<NodeId>,
     force: bool,
 ) -> Result<(), Exit> {
-    if seen.answer(lost).is_some() && !force {
+    if cluster.answer(lost).is_some() && !force {
         return Err(Exit::failed(format!(
             "{lost} answers, so it is not lost\nHint: stop it first, or replace it anyway with \
              --force"
@@ -365,46 +365,46 @@ fn check_replacement(
             "{lost} cannot take its own place: start an empty disk under a new node number"
         )));
     }
-    let info = known_node(seen, by)?;
-    if info.state != NodeState::Active || seen.answer(by).is_none() {
+    let info = known_node(cluster, by)?;
+    if info.state != NodeState::Active || cluster.answer(by).is_none() {
         return Err(Exit::failed(format!(
             "{by} cannot take the place of {lost}: it is {}",
-            super::nodes::state(seen, by, info.state)
+            super::nodes::state(cluster, by, info.state)
         )));
     }
     Ok(())
 }
 
 /// Returns a note if the operation is delayed because placement is paused.
-fn paused(seen: &ClusterState) -> Option<&'static str> {
+fn paused(cluster: &ClusterState) -> Option<&'static str> {
     let note = "placement is paused: nothing moves before `meridian admin placement --resume`";
-    seen.map.paused.then_some(note)
+    cluster.map.paused.then_some(note)
 }
 
 /// Returns the groups that only this node can lead: it leads them now, and all their other voters
 /// are witnesses.
-fn groups_only_on(seen: &ClusterState, node: NodeId) -> Vec<GroupId> {
+fn groups_only_on(cluster: &ClusterState, node: NodeId) -> Vec<GroupId> {
     let alone = |group: &super::cluster_state::Group<'_>| {
         let Members { voters, witnesses, .. } = &group.members;
         group.leader == Some(node) && voters.difference(witnesses).eq([&node])
     };
-    seen.groups().iter().filter(|group| alone(group)).map(|group| group.id).collect()
+    cluster.groups().iter().filter(|group| alone(group)).map(|group| group.id).collect()
 }
 
 /// Returns the number of groups that `node` leads, based on the responses from all nodes.
-fn led_by(seen: &ClusterState, node: NodeId) -> u64 {
-    seen.groups().iter().filter(|group| group.leader == Some(node)).count() as u64
+fn led_by(cluster: &ClusterState, node: NodeId) -> u64 {
+    cluster.groups().iter().filter(|group| group.leader == Some(node)).count() as u64
 }
 
 /// Returns the number of groups that `node` is a member of, according to either the map or the
 /// group's leader.
-fn replicas_at(seen: &ClusterState, node: NodeId) -> u64 {
-    let groups = seen.groups();
+fn replicas_at(cluster: &ClusterState, node: NodeId) -> u64 {
+    let groups = cluster.groups();
     let counts = |group: &&super::cluster_state::Group<'_>| {
         let named =
             |members: &Members| members.voters.contains(&node) || members.learners.contains(&node);
         named(&group.members)
-            || seen.map.groups.get(&group.id).is_some_and(|one| named(&one.members))
+            || cluster.map.groups.get(&group.id).is_some_and(|one| named(&one.members))
     };
     groups.iter().filter(counts).count() as u64
 }
@@ -419,10 +419,10 @@ async fn collect_state(control: &impl Control) -> Result<ClusterState, Exit> {
 ///
 /// # Errors
 /// The node does not exist. The message lists the known nodes.
-pub fn known_node(seen: &ClusterState, node: NodeId) -> Result<&NodeInfo, Exit> {
-    seen.map.nodes.get(&node).ok_or_else(|| {
+pub fn known_node(cluster: &ClusterState, node: NodeId) -> Result<&NodeInfo, Exit> {
+    cluster.map.nodes.get(&node).ok_or_else(|| {
         let known =
-            seen.map.nodes.values().map(|info| format!("{} (zone {})", info.node, info.zone));
+            cluster.map.nodes.values().map(|info| format!("{} (zone {})", info.node, info.zone));
         Exit::failed(format!("unknown node {node}\nHint: this cluster has {}", names(known)))
     })
 }
@@ -432,15 +432,15 @@ pub fn known_node(seen: &ClusterState, node: NodeId) -> Result<&NodeInfo, Exit> 
 /// # Errors
 /// The group does not exist. The message lists the groups with the nearest numbers.
 pub fn known_group(
-    seen: &ClusterState,
+    cluster: &ClusterState,
     id: GroupId,
 ) -> Result<super::cluster_state::Group<'_>, Exit> {
-    seen.group(id).ok_or_else(|| {
-        let mut near: Vec<GroupId> = seen.map.groups.keys().copied().collect();
+    cluster.group(id).ok_or_else(|| {
+        let mut near: Vec<GroupId> = cluster.map.groups.keys().copied().collect();
         near.sort_by_key(|known| known.0.abs_diff(id.0));
         near.truncate(5);
         let near: BTreeSet<GroupId> = near.into_iter().collect();
-        let total = seen.map.groups.len();
+        let total = cluster.map.groups.len();
         Exit::failed(format!(
             "unknown group {id}\nHint: of {total} groups, {} are nearest",
             names(near)
@@ -450,11 +450,11 @@ pub fn known_group(
 
 /// Sends a command to the cluster, and returns when it was first sent. Retries while there is no
 /// leader. This is safe because a command specifies the desired state rather than a change. If
-/// `patient` is set, also retries while the cluster's current state makes it reject the command.
+/// `may_wait` is set, also retries while the cluster's current state makes it reject the command.
 async fn order(
     control: &impl Control,
     request: &ControlRequest,
-    patient: bool,
+    may_wait: bool,
 ) -> Result<Instant, Exit> {
     let began = Instant::now();
     loop {
@@ -470,7 +470,7 @@ async fn order(
         };
         let is_state = matches!(error, CallError::Refused(Error::FailedPrecondition(_)));
         let is_late = began.elapsed() > ORDER_TIMEOUT;
-        let is_waited_for = is_state && patient && !is_late;
+        let is_waited_for = is_state && may_wait && !is_late;
         if !is_temporary(&error) && !is_waited_for {
             return Err(Exit::failed(error));
         }
@@ -506,12 +506,12 @@ async fn blocking_group(control: &impl Control, node: NodeId) -> Option<(GroupId
     let map = control.map().await.ok()?;
     let group = map.groups.values().find(|group| group.members.voters.contains(&node))?.group;
     let reply = control.order(ControlRequest::Why(group)).await.ok()?;
-    let ControlReply::Why(told) = reply else { return None };
+    let ControlReply::Why(lines) = reply else { return None };
     // Keep only the lines that give reasons. The first two lines and the line "it holds …" describe
     // the group. Lines with "s ago" describe earlier decisions.
     let is_reason = |line: &String| !line.starts_with("it holds ") && !line.contains(" s ago: ");
-    let why = told.into_iter().skip(2).filter(is_reason);
-    Some((group, why.collect())).filter(|(_, why): &(_, Vec<String>)| !why.is_empty())
+    let reasons = lines.into_iter().skip(2).filter(is_reason);
+    Some((group, reasons.collect())).filter(|(_, reasons): &(_, Vec<String>)| !reasons.is_empty())
 }
 
 /// A request that is sent repeatedly while an operation is watched.
@@ -535,16 +535,16 @@ async fn watch(
         return Ok(false);
     }
     let bar = bar(label);
-    let (mut called, mut said) = (Instant::now(), Vec::new());
+    let (mut called, mut printed_reasons) = (Instant::now(), Vec::new());
     loop {
         // Collecting the state may fail during an election. Ignore the error, and try again in the
         // next round.
-        let seen = tokio::select! {
-            seen = collect(control) => seen,
+        let cluster = tokio::select! {
+            cluster = collect(control) => cluster,
             () = ctrl_c() => return Err(interrupted(&bar, label)),
         };
-        if let Ok(seen) = &seen {
-            let now = progress(seen);
+        if let Ok(cluster) = &cluster {
+            let now = progress(cluster);
             let total = bar.length().unwrap_or(0).max(now.left);
             bar.set_length(total);
             bar.set_position(total - now.left);
@@ -564,12 +564,14 @@ async fn watch(
                     found = blocking_group(control, *node) => found,
                     () = ctrl_c() => return Err(interrupted(&bar, label)),
                 };
-                if let Some((group, why)) = found.filter(|(_, why)| *why != said) {
-                    let why_now = why.join("; ");
+                if let Some((group, reasons)) =
+                    found.filter(|(_, reasons)| *reasons != printed_reasons)
+                {
+                    let joined_reasons = reasons.join("; ");
                     bar.suspend(|| {
-                        eprintln!("note: {group} still has a replica at {node}: {why_now}")
+                        eprintln!("note: {group} still has a replica at {node}: {joined_reasons}")
                     });
-                    said = why;
+                    printed_reasons = reasons;
                 }
                 called = Instant::now();
             }

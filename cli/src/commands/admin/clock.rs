@@ -114,19 +114,19 @@ fn without_bound(clock: &NodeClock) -> bool {
 async fn print_server_clocks(arguments: &Arguments, connection: &Connection) -> Result<(), Exit> {
     let mut out = io::stdout();
     let began = Instant::now();
-    let mut looks = 0;
+    let mut readings = 0;
     loop {
-        let seen = super::collect(connection).await.map_err(Exit::failed)?;
+        let cluster = super::collect(connection).await.map_err(Exit::failed)?;
         match arguments.format {
-            Format::Table if looks > 0 => writeln!(out)?,
-            Format::Csv if looks == 0 => writeln!(out, "{}", servers::CSV_HEADER)?,
+            Format::Table if readings > 0 => writeln!(out)?,
+            Format::Csv if readings == 0 => writeln!(out, "{}", servers::CSV_HEADER)?,
             _ => {}
         }
-        servers::print(&mut out, arguments.format, began.elapsed(), &seen)?;
-        looks += 1;
-        let next = arguments.every * looks;
+        servers::print(&mut out, arguments.format, began.elapsed(), &cluster)?;
+        readings += 1;
+        let next = arguments.every * readings;
         if arguments.for_long.is_none_or(|for_long| next > for_long) {
-            return servers::all_bounded(&seen).map_err(Exit::Failed);
+            return servers::all_bounded(&cluster).map_err(Exit::Failed);
         }
         tokio::select! {
             () = tokio::time::sleep(next.saturating_sub(began.elapsed())) => {}
@@ -137,12 +137,12 @@ async fn print_server_clocks(arguments: &Arguments, connection: &Connection) -> 
 
 async fn print_clocks(
     arguments: &Arguments,
-    seen: impl Fn() -> Vec<NodeClock>,
+    cluster: impl Fn() -> Vec<NodeClock>,
 ) -> Result<(), Exit> {
     let began = Instant::now();
     // A clock has no bound until its masters first respond, so wait for them.
     while arguments.for_long.is_none()
-        && seen().iter().any(without_bound)
+        && cluster().iter().any(without_bound)
         && began.elapsed() < FIRST_BOUND
     {
         tokio::select! {
@@ -155,15 +155,15 @@ async fn print_clocks(
         writeln!(out, "{}", show::CSV_HEADER)?;
     }
     let began = Instant::now();
-    let mut looks = 0;
+    let mut readings = 0;
     loop {
-        let clocks = seen();
-        if looks > 0 && arguments.format == Format::Table {
+        let clocks = cluster();
+        if readings > 0 && arguments.format == Format::Table {
             writeln!(out)?;
         }
         show::print(&mut out, arguments.format, began.elapsed(), &clocks)?;
-        looks += 1;
-        let next = arguments.every * looks;
+        readings += 1;
+        let next = arguments.every * readings;
         if arguments.for_long.is_none_or(|for_long| next > for_long) {
             return match clocks.iter().find(|clock| without_bound(clock)) {
                 Some(clock) => {

@@ -62,15 +62,15 @@ impl ClusterState {
         self.groups_where(|group| group == id).pop()
     }
 
-    fn groups_where(&self, wanted: impl Fn(GroupId) -> bool) -> Vec<Group<'_>> {
+    fn groups_where(&self, is_selected: impl Fn(GroupId) -> bool) -> Vec<Group<'_>> {
         let mut statuses: BTreeMap<GroupId, Vec<(&GroupStatus, Option<Interval>)>> =
             BTreeMap::new();
         for answer in self.answers.values().flatten() {
-            for status in answer.groups.iter().filter(|status| wanted(status.group)) {
+            for status in answer.groups.iter().filter(|status| is_selected(status.group)) {
                 statuses.entry(status.group).or_default().push((status, answer.now));
             }
         }
-        let descriptors = self.map.groups.values().filter(|one| wanted(one.group));
+        let descriptors = self.map.groups.values().filter(|one| is_selected(one.group));
         descriptors
             .map(|descriptor| {
                 let at = statuses.remove(&descriptor.group).unwrap_or_default();
@@ -81,7 +81,7 @@ impl ClusterState {
 
     /// The number of voters that a group should have, according to its placement options or the
     /// universe's default.
-    pub fn wanted(&self, group: GroupId) -> usize {
+    pub fn replica_target(&self, group: GroupId) -> usize {
         let options = self.map.following.get(&group).and_then(|name| self.map.placements.get(name));
         options.map_or(self.map.founding.replicas, PlacementOptions::voters) as usize
     }
@@ -89,15 +89,15 @@ impl ClusterState {
     /// Counts a group's voters, excluding those on removed nodes. A removed node stays in the voter
     /// list until another node replaces it.
     pub fn voters(&self, group: &Group<'_>) -> usize {
-        let is_there = |node: &&NodeId| {
+        let is_present = |node: &&NodeId| {
             self.map.nodes.get(node).is_some_and(|info| info.state != NodeState::Removed)
         };
-        group.members.voters.iter().filter(is_there).count()
+        group.members.voters.iter().filter(is_present).count()
     }
 
     /// Whether a group has fewer voters than it should have.
     pub fn lacks_voters(&self, group: &Group<'_>) -> bool {
-        self.voters(group) < self.wanted(group.id)
+        self.voters(group) < self.replica_target(group.id)
     }
 
     /// Whether every node responds, every group has a leader, and no group is changing its
@@ -211,12 +211,12 @@ impl<'s> Group<'s> {
             members.voters.union(&members.learners).copied().collect();
         nodes.extend(statuses.iter().map(|(status, _)| status.node));
         let replicas = nodes.into_iter().filter_map(|node| {
-            let said = statuses.iter().find(|(status, _)| status.node == node);
+            let reported = statuses.iter().find(|(status, _)| status.node == node);
             let replica = Replica {
                 node,
                 role: role(&members, node),
-                status: said.map(|(status, _)| *status),
-                now: said.and_then(|(_, now)| *now),
+                status: reported.map(|(status, _)| *status),
+                now: reported.and_then(|(_, now)| *now),
             };
             // A removed replica is not part of the group, even if its data is still on a disk.
             let is_left = replica.role == Role::Outside;

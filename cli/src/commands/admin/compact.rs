@@ -8,7 +8,7 @@ use client::GroupStatus;
 use futures::future::join_all;
 use meridian_command::exit::Exit;
 use meridian_command::interrupt;
-use meridian_command::output::short;
+use meridian_command::output::units;
 use meridian_command::target::{Opened, Target};
 use proto::{GroupId, NodeId, Slot};
 use serde_json::json;
@@ -71,13 +71,13 @@ async fn compact(opened: &Opened, arguments: &Arguments) -> Result<(), Exit> {
                 );
             }
             Ok((before, after)) => {
-                let (before, after) = (short::bytes(before), short::bytes(after));
-                println!("{node}: from {before} to {after} in {}", short::time(began.elapsed()));
+                let (before, after) = (units::bytes(before), units::bytes(after));
+                println!("{node}: from {before} to {after} in {}", units::time(began.elapsed()));
             }
             Err(reason) => failures.push(format!("{node} was not compacted: {reason}")),
         }
     }
-    let period = short::time(Duration::from_millis(retention.period_ms));
+    let period = units::time(Duration::from_millis(retention.period_ms));
     eprintln!(
         "rows that were deleted or replaced in the last {period} are kept (version_retention_period)"
     );

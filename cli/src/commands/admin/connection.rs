@@ -104,12 +104,12 @@ impl Connection {
         // This deadline is late enough for all requests, because each of them has a shorter
         // timeout.
         let mut until = Instant::now() + 2 * REPLY_TIMEOUT;
-        let (mut newest, mut homeless) = (None::<(String, Box<UniverseMap>)>, None);
+        let (mut newest, mut no_universe) = (None::<(String, Box<UniverseMap>)>, None);
         let mut tried = Vec::new();
         while let Ok(Some((to, answer))) = timeout_at(until, asked.next()).await {
             let reason = match answer {
                 Ok(ControlReply::Map(map)) if map.founding.cluster.is_empty() => {
-                    homeless =
+                    no_universe =
                         Some(ConnectError::NoUniverse { address: to.address.clone(), said: None });
                     continue;
                 }
@@ -126,12 +126,12 @@ impl Connection {
             };
             tried.push((to.address.clone(), reason));
         }
-        match (newest, homeless) {
+        match (newest, no_universe) {
             (Some((_, map)), _) => {
                 self.connections.belong_to(&map.founding.cluster);
                 Ok(self.update(*map))
             }
-            (None, Some(homeless)) => Err(homeless),
+            (None, Some(no_universe)) => Err(no_universe),
             (None, None) => Err(ConnectError::Unreachable { tried }),
         }
     }

@@ -57,8 +57,8 @@ pub async fn placement(target: &Target, paused: Option<bool>) -> Result<(), Exit
     let opened = target.open_existing().await?;
     if let Some(paused) = paused {
         let Opened::Servers(cluster) = &opened else {
-            let what = "--pause and --resume need a cluster: replace --data by --connect";
-            return Err(Exit::Usage(what.into()));
+            let message = "--pause and --resume need a cluster: replace --data by --connect";
+            return Err(Exit::Usage(message.into()));
         };
         cluster.control(None, ControlRequest::Pause(paused)).await.map_err(Exit::failed)?;
     }
@@ -92,20 +92,22 @@ fn compare(map: &UniverseMap, options: &BTreeMap<String, PlacementOptions>) -> V
         *nodes.entry(info.zone.clone()).or_default() += 1;
     }
     let mut lines = Vec::new();
-    for (name, wanted) in options {
-        match wanted.check(&nodes) {
+    for (name, placement) in options {
+        match placement.check(&nodes) {
             Ok(warnings) => {
-                lines.extend(warnings.into_iter().map(|what| format!("warning: {name}: {what}")));
+                lines.extend(
+                    warnings.into_iter().map(|message| format!("warning: {name}: {message}")),
+                );
             }
-            Err(what) => lines.push(format!("warning: {name}: {what}")),
+            Err(message) => lines.push(format!("warning: {name}: {message}")),
         }
         let following = map.following.iter().filter(|(_, followed)| *followed == name);
         for descriptor in following.filter_map(|(group, _)| map.groups.get(group)) {
-            let there = placed(map, &descriptor.members);
-            if there != wanted.zones {
-                let there = PlacementOptions { zones: there, leader_zone: None };
+            let actual = placed(map, &descriptor.members);
+            if actual != placement.zones {
+                let actual = PlacementOptions { zones: actual, leader_zone: None };
                 lines.push(format!(
-                    "warning: {0} follows {name} and has {there}; see `meridian admin why {0}`",
+                    "warning: {0} follows {name} and has {actual}; see `meridian admin why {0}`",
                     descriptor.group
                 ));
             }
@@ -119,13 +121,13 @@ fn placed(map: &UniverseMap, members: &Members) -> BTreeMap<String, Replicas> {
     let mut zones: BTreeMap<String, Replicas> = BTreeMap::new();
     for node in members.voters.union(&members.learners) {
         let zone = map.nodes.get(node).map_or("?", |info| &info.zone);
-        let there = zones.entry(zone.to_owned()).or_default();
+        let actual = zones.entry(zone.to_owned()).or_default();
         if !members.voters.contains(node) {
-            there.read_only += 1;
+            actual.read_only += 1;
         } else if members.witnesses.contains(node) {
-            there.witnesses += 1;
+            actual.witnesses += 1;
         } else {
-            there.read_write += 1;
+            actual.read_write += 1;
         }
     }
     zones
@@ -137,8 +139,8 @@ fn placed(map: &UniverseMap, members: &Members) -> BTreeMap<String, Replicas> {
 /// No leader answers, or the group does not exist.
 pub async fn why(connection: &Connection, group: GroupId) -> Result<(), Exit> {
     let reply = connection.order(ControlRequest::Why(group)).await.map_err(Exit::failed)?;
-    let ControlReply::Why(told) = reply else { return Err(unexpected()) };
-    for line in told {
+    let ControlReply::Why(lines) = reply else { return Err(unexpected()) };
+    for line in lines {
         println!("{line}");
     }
     Ok(())
@@ -224,19 +226,21 @@ mod tests {
     fn deviations_from_placement_options_are_reported() {
         let mut map = samples::healthy().map;
         let one = |read_write| Replicas { read_write, ..Replicas::default() };
-        let wanted = |zones: &[(&str, u32)]| PlacementOptions {
+        let placement = |zones: &[(&str, u32)]| PlacementOptions {
             zones: zones.iter().map(|(zone, count)| ((*zone).to_owned(), one(*count))).collect(),
             leader_zone: None,
         };
         map.following.insert(GroupId(1), "wide".into());
-        let wide = wanted(&[("a", 1), ("b", 1), ("c", 1)]);
+        let wide = placement(&[("a", 1), ("b", 1), ("c", 1)]);
         assert!(compare(&map, &[("wide".into(), wide)].into()).is_empty());
-        let narrow = wanted(&[("a", 1)]);
-        let said = compare(&map, &[("wide".into(), narrow)].into());
-        assert!(said[0].contains("g1 follows wide and has 1 read-write in a, 1 read-write in b"));
-        assert_eq!(said.len(), 1, "{said:?}");
-        let gone = wanted(&[("x", 1)]);
-        let said = compare(&map, &[("lost".into(), gone)].into());
-        assert!(said[0].contains("unknown zone \"x\""), "{said:?}");
+        let narrow = placement(&[("a", 1)]);
+        let messages = compare(&map, &[("wide".into(), narrow)].into());
+        assert!(
+            messages[0].contains("g1 follows wide and has 1 read-write in a, 1 read-write in b")
+        );
+        assert_eq!(messages.len(), 1, "{messages:?}");
+        let gone = placement(&[("x", 1)]);
+        let messages = compare(&map, &[("lost".into(), gone)].into());
+        assert!(messages[0].contains("unknown zone \"x\""), "{messages:?}");
     }
 }

@@ -93,8 +93,8 @@ async fn answers_of(control: &impl Control, node: NodeId) -> Result<Answer, Call
         // The status does not say whether a replica has stopped. However, a stopped replica rejects
         // a request for its locks, and the error gives the reason.
         let asked = control.node(node, ControlRequest::Locks(group.group)).await;
-        if let Err(CallError::Refused(Error::FailedPrecondition(why))) = asked {
-            group.stopped = Some(why);
+        if let Err(CallError::Refused(Error::FailedPrecondition(reason))) = asked {
+            group.stopped = Some(reason);
         }
     }
     let unready = match locks(control, node, cluster::READINESS).await {
@@ -131,17 +131,17 @@ pub async fn locks(
 /// Replicas that do not respond are omitted.
 pub async fn safe_times(
     control: &impl Control,
-    seen: &ClusterState,
+    cluster: &ClusterState,
     group: &Group<'_>,
 ) -> BTreeMap<NodeId, Timestamp> {
     let asked = group.replicas.iter().map(async |replica| {
-        let now = seen.answer(replica.node)?.now?;
+        let now = cluster.answer(replica.node)?.now?;
         let request = Request {
             group: group.id,
             generation: replica.status?.generation,
             ballot: None,
             deadline: now.latest().plus_micros(NODE_TIMEOUT.as_micros() as u64),
-            body: Body::SafeTime { what: ReadSet::Keys(Vec::new()) },
+            body: Body::SafeTime { message: ReadSet::Keys(Vec::new()) },
         };
         let answer = tokio::time::timeout(NODE_TIMEOUT, control.ask(replica.node, request)).await;
         match answer.ok()?.ok()?.body {

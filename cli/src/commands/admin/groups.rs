@@ -3,7 +3,7 @@
 use super::cluster_state::{ClusterState, Group, Replica, Role};
 use super::replicas::{self, int};
 use super::warnings::names;
-use meridian_command::output::{Format, Heading, Printer, short};
+use meridian_command::output::{Format, Heading, Printer, units};
 use proto::NodeId;
 use serde_json::json;
 use sql::{Row, Type, timestamp_text};
@@ -63,7 +63,7 @@ pub type SafeTimes = BTreeMap<NodeId, Timestamp>;
 ///
 /// # Errors
 /// The output cannot be written.
-pub fn print(out: &mut (dyn Write + Send), seen: &ClusterState) -> io::Result<()> {
+pub fn print(out: &mut (dyn Write + Send), cluster: &ClusterState) -> io::Result<()> {
     let (text, number) = (Type::String(None), Type::Int64);
     let columns = [
         ("group", text),
@@ -77,13 +77,13 @@ pub fn print(out: &mut (dyn Write + Send), seen: &ClusterState) -> io::Result<()
     ];
     let headings = columns.into_iter().map(|(name, kind)| Heading::new(name, kind)).collect();
     let mut printer = Printer::new(out, Format::Table, headings)?;
-    for group in seen.groups() {
-        printer.row(row(seen, &group))?;
+    for group in cluster.groups() {
+        printer.row(row(cluster, &group))?;
     }
     printer.end().map(|_| ())
 }
 
-fn row(seen: &ClusterState, group: &Group<'_>) -> Row {
+fn row(cluster: &ClusterState, group: &Group<'_>) -> Row {
     let leading = group.leading();
     let status = leading.and_then(|leader| leader.status);
     let known = |slot: Option<u64>| slot.map_or_else(|| "-".into(), int);
@@ -94,8 +94,8 @@ fn row(seen: &ClusterState, group: &Group<'_>) -> Row {
         status.map_or_else(|| "-".to_owned(), |status| status.ballot.to_string()).into(),
         known(status.map(|status| status.last.0)),
         known(applied_everywhere(group)),
-        replicas_of(seen, group).into(),
-        remarks(seen, group).join(", ").into(),
+        replicas_of(cluster, group).into(),
+        remarks(cluster, group).join(", ").into(),
     ]
 }
 
@@ -108,12 +108,12 @@ fn lease(replica: &Replica<'_>) -> String {
     match (replica.status, replica.lease_left()) {
         (Some(status), _) if status.asleep => "asleep".to_owned(),
         (_, Some(Duration::ZERO)) => "ended".to_owned(),
-        (_, Some(left)) => short::time(left),
+        (_, Some(left)) => units::time(left),
         (_, None) => "-".to_owned(),
     }
 }
 
-fn replicas_of(seen: &ClusterState, group: &Group<'_>) -> String {
+fn replicas_of(cluster: &ClusterState, group: &Group<'_>) -> String {
     let words = group.replicas.iter().map(|replica| {
         let mark = match replica.role {
             Role::Voter => "",
@@ -121,21 +121,21 @@ fn replicas_of(seen: &ClusterState, group: &Group<'_>) -> String {
             Role::Learner | Role::Outside => "+",
         };
         let silent = if replica.status.is_none() { "?" } else { "" };
-        format!("{}({}){mark}{silent}", replica.node, seen.zone(replica.node))
+        format!("{}({}){mark}{silent}", replica.node, cluster.zone(replica.node))
     });
     words.collect::<Vec<_>>().join(" ")
 }
 
 /// Returns short descriptions of anything unusual about the group.
-fn remarks(seen: &ClusterState, group: &Group<'_>) -> Vec<String> {
-    let wanted = seen.wanted(group.id);
-    let voters = seen.voters(group);
+fn remarks(cluster: &ClusterState, group: &Group<'_>) -> Vec<String> {
+    let replica_target = cluster.replica_target(group.id);
+    let voters = cluster.voters(group);
     let mut words = Vec::new();
     if !group.has_majority() {
         words.push("no majority".to_owned());
     }
-    if voters < wanted {
-        words.push(format!("{voters} of {wanted} replicas"));
+    if voters < replica_target {
+        words.push(format!("{voters} of {replica_target} replicas"));
     }
     if group.is_joint() {
         words.push("between two sets of voters".to_owned());
@@ -151,7 +151,7 @@ fn remarks(seen: &ClusterState, group: &Group<'_>) -> Vec<String> {
 
 /// Returns a group as a JSON object. A replica's `safe_time_us` is the timestamp of the newest
 /// write it has applied.
-pub fn object(seen: &ClusterState, group: &Group<'_>) -> serde_json::Value {
+pub fn object(cluster: &ClusterState, group: &Group<'_>) -> serde_json::Value {
     let numbers =
         |nodes: &mut dyn Iterator<Item = &NodeId>| nodes.map(|node| node.0).collect::<Vec<_>>();
     let members = &group.members;
@@ -170,22 +170,22 @@ pub fn object(seen: &ClusterState, group: &Group<'_>) -> serde_json::Value {
         "voters": numbers(&mut members.voters.iter()),
         "witnesses": numbers(&mut members.witnesses.iter()),
         "learners": numbers(&mut members.learners.iter()),
-        "replicas_wanted": seen.wanted(group.id),
+        "replicas_wanted": cluster.replica_target(group.id),
         "has_majority": group.has_majority(),
         "joint": group.is_joint(),
         "changing": group.is_changing(),
         "asleep": group.is_asleep(),
-        "replicas": group.replicas.iter().map(|one| replica(seen, group, one)).collect::<Vec<_>>(),
+        "replicas": group.replicas.iter().map(|one| replica(cluster, group, one)).collect::<Vec<_>>(),
     })
 }
 
-fn replica(seen: &ClusterState, group: &Group<'_>, replica: &Replica<'_>) -> serde_json::Value {
+fn replica(cluster: &ClusterState, group: &Group<'_>, replica: &Replica<'_>) -> serde_json::Value {
     let mut object = match replica.status {
         Some(status) => replicas::object(status),
         None => json!({ "group": group.id.0, "replica": replica.node.0 }),
     };
     object["answers"] = json!(replica.status.is_some());
-    object["zone"] = json!(seen.zone(replica.node));
+    object["zone"] = json!(cluster.zone(replica.node));
     object["role"] = json!(replica.role.name());
     object["lag"] = json!(group.lag(replica));
     object["newest_write_age_ms"] = json!(replica.age().map(|age| age.as_secs_f64() * 1e3));
@@ -194,11 +194,15 @@ fn replica(seen: &ClusterState, group: &Group<'_>, replica: &Replica<'_>) -> ser
 
 /// Like [`object`], but also reports how stale a read must be for each replica to serve it without
 /// waiting.
-pub fn object_one(seen: &ClusterState, group: &Group<'_>, safe: &SafeTimes) -> serde_json::Value {
-    let mut object = object(seen, group);
-    for (replica, place) in group.replicas.iter().zip(0..) {
+pub fn object_one(
+    cluster: &ClusterState,
+    group: &Group<'_>,
+    safe: &SafeTimes,
+) -> serde_json::Value {
+    let mut object = object(cluster, group);
+    for (replica, index) in group.replicas.iter().zip(0..) {
         let age = safe_age(replica, safe).map(|age| age.as_secs_f64() * 1e3);
-        object["replicas"][place]["safe_time_age_ms"] = json!(age);
+        object["replicas"][index]["safe_time_age_ms"] = json!(age);
     }
     object
 }
@@ -209,7 +213,7 @@ pub fn object_one(seen: &ClusterState, group: &Group<'_>, safe: &SafeTimes) -> s
 /// The output cannot be written.
 pub fn print_one(
     out: &mut (dyn Write + Send),
-    seen: &ClusterState,
+    cluster: &ClusterState,
     group: &Group<'_>,
     safe: &SafeTimes,
 ) -> io::Result<()> {
@@ -218,9 +222,9 @@ pub fn print_one(
     writeln!(out, "group    {}, {leader}", group.id)?;
     let members = &group.members;
     write!(out, "members  voters {}", names(&members.voters))?;
-    for (what, nodes) in [("witnesses", &members.witnesses), ("learners", &members.learners)] {
+    for (label, nodes) in [("witnesses", &members.witnesses), ("learners", &members.learners)] {
         if !nodes.is_empty() {
-            write!(out, "; {what} {}", names(nodes))?;
+            write!(out, "; {label} {}", names(nodes))?;
         }
     }
     writeln!(out, "; generation {}", group.generation)?;
@@ -229,20 +233,20 @@ pub fn print_one(
     {
         writeln!(out, "lease    until {}", timestamp_text(end))?;
     }
-    let remarks = remarks(seen, group);
+    let remarks = remarks(cluster, group);
     if !remarks.is_empty() {
         writeln!(out, "remarks  {}", remarks.join(", "))?;
     }
     writeln!(out)?;
     let mut printer = Printer::new(out, Format::Table, replica_headings())?;
     for replica in &group.replicas {
-        printer.row(replica_row(seen, group, replica, safe))?;
+        printer.row(replica_row(cluster, group, replica, safe))?;
     }
     printer.end().map(|_| ())
 }
 
 fn ago(age: Duration) -> String {
-    format!("{} ago", short::time(age))
+    format!("{} ago", units::time(age))
 }
 
 /// Returns how stale a read must be for the replica to serve it without waiting.
@@ -273,28 +277,29 @@ fn replica_headings() -> Vec<Heading> {
 }
 
 fn replica_row(
-    seen: &ClusterState,
+    cluster: &ClusterState,
     group: &Group<'_>,
     replica: &Replica<'_>,
     safe: &SafeTimes,
 ) -> Row {
     let mut row: Row = vec![
         replica.node.to_string().into(),
-        seen.zone(replica.node).into(),
+        cluster.zone(replica.node).into(),
         replica.role.name().into(),
     ];
     let Some(status) = replica.status else {
         row.extend((0..11).map(|_| "-".into()));
-        row.push(if seen.answer(replica.node).is_some() { "missing" } else { "silent" }.into());
+        row.push(if cluster.answer(replica.node).is_some() { "missing" } else { "silent" }.into());
         return row;
     };
-    let said = [
+    let conditions = [
         (status.asleep, "asleep"),
         (status.repairing, "repairing"),
         (status.stopped.is_some(), "stopped"),
         (status.changing.is_some(), "changing"),
     ];
-    let remarks: Vec<&str> = said.iter().filter(|(is, _)| *is).map(|(_, word)| *word).collect();
+    let remarks: Vec<&str> =
+        conditions.iter().filter(|(is, _)| *is).map(|(_, word)| *word).collect();
     let age = replica.age().map_or_else(|| "-".to_owned(), ago);
     let leads = group.leader == Some(replica.node);
     row.extend([

@@ -1,7 +1,7 @@
 //! `meridian admin nodes`: lists all nodes, including removed ones.
 
 use super::cluster_state::ClusterState;
-use meridian_command::output::{Format, Heading, Printer, short};
+use meridian_command::output::{Format, Heading, Printer, units};
 use proto::NodeId;
 use proto::universe::{NodeInfo, NodeState};
 use serde_json::json;
@@ -28,7 +28,7 @@ Examples:
 ///
 /// # Errors
 /// The output cannot be written.
-pub fn print(out: &mut (dyn Write + Send), seen: &ClusterState) -> io::Result<()> {
+pub fn print(out: &mut (dyn Write + Send), cluster: &ClusterState) -> io::Result<()> {
     let (text, int) = (Type::String(None), Type::Int64);
     let columns = [
         ("node", text),
@@ -46,32 +46,32 @@ pub fn print(out: &mut (dyn Write + Send), seen: &ClusterState) -> io::Result<()
     ];
     let headings = columns.into_iter().map(|(name, kind)| Heading::new(name, kind)).collect();
     let mut printer = Printer::new(out, Format::Table, headings)?;
-    for info in seen.map.nodes.values() {
-        printer.row(row(seen, info))?;
+    for info in cluster.map.nodes.values() {
+        printer.row(row(cluster, info))?;
     }
     printer.end().map(|_| ())
 }
 
-fn row(seen: &ClusterState, info: &NodeInfo) -> Row {
+fn row(cluster: &ClusterState, info: &NodeInfo) -> Row {
     let dash = || Value::from("-");
     let mut row: Row = vec![
         info.node.to_string().into(),
         info.zone.clone().into(),
         info.address.clone().into(),
-        state(seen, info.node, info.state).into(),
+        state(cluster, info.node, info.state).into(),
     ];
-    let Some(answer) = seen.answer(info.node) else {
+    let Some(answer) = cluster.answer(info.node) else {
         row.extend(std::iter::repeat_with(dash).take(8));
         return row;
     };
     let report = &answer.report;
-    let known = |bytes: u64| if bytes == 0 { dash() } else { short::bytes(bytes).into() };
-    let micros = |us| short::time(Duration::from_micros(us));
+    let known = |bytes: u64| if bytes == 0 { dash() } else { units::bytes(bytes).into() };
+    let micros = |us| units::time(Duration::from_micros(us));
     // Do not count links to removed nodes, because they are no longer needed.
-    let there = |node: &NodeId| {
-        seen.map.nodes.get(node).is_none_or(|info| info.state != NodeState::Removed)
+    let is_present = |node: &NodeId| {
+        cluster.map.nodes.get(node).is_none_or(|info| info.state != NodeState::Removed)
     };
-    let peers: Vec<_> = report.peers.iter().filter(|(node, _)| there(node)).collect();
+    let peers: Vec<_> = report.peers.iter().filter(|(node, _)| is_present(node)).collect();
     let links = peers.iter().filter(|(_, peer)| peer.connected).count();
     row.extend([
         report.clock.clone().into(),
@@ -81,16 +81,16 @@ fn row(seen: &ClusterState, info: &NodeInfo) -> Row {
         known(report.disk_bytes),
         known(report.disk_free_bytes),
         format!("{links}/{}", peers.len()).into(),
-        short::time(Duration::from_millis(report.up_ms)).into(),
+        units::time(Duration::from_millis(report.up_ms)).into(),
     ]);
     row
 }
 
 /// Describes a node's state in one word.
-pub fn state(seen: &ClusterState, node: NodeId, state: NodeState) -> &'static str {
+pub fn state(cluster: &ClusterState, node: NodeId, state: NodeState) -> &'static str {
     match state {
         NodeState::Removed => "removed",
-        _ if seen.answer(node).is_none() => "silent",
+        _ if cluster.answer(node).is_none() => "silent",
         NodeState::Active => "active",
         NodeState::Draining => "draining",
         NodeState::Decommissioning => "decommissioning",
@@ -98,14 +98,14 @@ pub fn state(seen: &ClusterState, node: NodeId, state: NodeState) -> &'static st
 }
 
 /// Every node as a JSON object. Values that a node has not reported are `null`.
-pub fn objects(seen: &ClusterState) -> Vec<serde_json::Value> {
-    seen.map.nodes.values().map(|info| object(seen, info)).collect()
+pub fn objects(cluster: &ClusterState) -> Vec<serde_json::Value> {
+    cluster.map.nodes.values().map(|info| object(cluster, info)).collect()
 }
 
-fn object(seen: &ClusterState, info: &NodeInfo) -> serde_json::Value {
-    let answer = seen.answers.get(&info.node);
+fn object(cluster: &ClusterState, info: &NodeInfo) -> serde_json::Value {
+    let answer = cluster.answers.get(&info.node);
     let error = answer.and_then(|answer| answer.as_ref().err());
-    let report = seen.answer(info.node).map(|answer| &answer.report);
+    let report = cluster.answer(info.node).map(|answer| &answer.report);
     let known = |bytes: u64| (bytes > 0).then_some(bytes);
     let peers = report.map(|report| {
         let peers = report.peers.iter().map(|(node, peer)| {
@@ -125,7 +125,7 @@ fn object(seen: &ClusterState, info: &NodeInfo) -> serde_json::Value {
         "node": info.node.0,
         "zone": info.zone,
         "address": info.address,
-        "state": state(seen, info.node, info.state),
+        "state": state(cluster, info.node, info.state),
         "answers": report.is_some(),
         "error": error,
         "program": report.map(|report| &report.program),

@@ -112,16 +112,16 @@ fn status(group: u32, node: u32) -> GroupStatus {
 }
 
 /// Makes a node stop answering.
-pub fn silence(seen: &mut ClusterState, node: u32, why: &str) {
-    seen.answers.insert(NodeId(node), Err(why.to_owned()));
-    for answer in seen.answers.values_mut().flatten() {
+pub fn silence(cluster: &mut ClusterState, node: u32, reason: &str) {
+    cluster.answers.insert(NodeId(node), Err(reason.to_owned()));
+    for answer in cluster.answers.values_mut().flatten() {
         answer.report.peers.remove(&NodeId(node));
     }
 }
 
 /// Removes the error bound from a node's clock.
-pub fn without_bound(seen: &mut ClusterState, node: u32) {
-    let answer = seen.answers.get_mut(&NodeId(node));
+pub fn without_bound(cluster: &mut ClusterState, node: u32) {
+    let answer = cluster.answers.get_mut(&NodeId(node));
     let answer = answer.and_then(|answer| answer.as_mut().ok()).expect("the node answers");
     answer.now = None;
     answer.report.epsilon_us = None;

@@ -3,7 +3,7 @@
 use super::cluster_state::{ClusterState, Group};
 use super::nodes;
 use super::warnings::{self, Severity, Warning};
-use meridian_command::output::short;
+use meridian_command::output::units;
 use proto::{GroupId, NodeId};
 use serde_json::json;
 use std::io::{self, Write};
@@ -40,14 +40,14 @@ struct Counts {
 }
 
 impl Counts {
-    fn of(seen: &ClusterState, groups: &[Group<'_>]) -> Counts {
+    fn of(cluster: &ClusterState, groups: &[Group<'_>]) -> Counts {
         let count =
             |is: &dyn Fn(&Group<'_>) -> bool| groups.iter().filter(|group| is(group)).count();
         Counts {
             total: groups.len(),
             with_leader: count(&|group| group.leader.is_some()),
-            under_replicated: count(&|group| seen.lacks_voters(group)),
-            following: count(&|group| seen.map.following.contains_key(&group.id)),
+            under_replicated: count(&|group| cluster.lacks_voters(group)),
+            following: count(&|group| cluster.map.following.contains_key(&group.id)),
             changing: count(&|group| group.is_changing()),
             asleep: count(&|group| group.is_asleep()),
             repairing: count(&|group| group.repairing().next().is_some()),
@@ -78,32 +78,32 @@ fn worst_lag(groups: &[Group<'_>]) -> Option<Lag> {
 ///
 /// # Errors
 /// The output cannot be written.
-pub fn print(out: &mut (dyn Write + Send), seen: &ClusterState) -> io::Result<()> {
-    let warnings = warnings::of(seen);
+pub fn print(out: &mut (dyn Write + Send), cluster: &ClusterState) -> io::Result<()> {
+    let warnings = warnings::of(cluster);
     for warning in &warnings {
         write_warning(out, warning)?;
     }
     if !warnings.is_empty() {
         writeln!(out)?;
     }
-    let groups = seen.groups();
-    let wanted = seen.map.founding.replicas;
-    let counts = Counts::of(seen, &groups);
-    let answering = seen.answers.values().flatten().count();
+    let groups = cluster.groups();
+    let replica_target = cluster.map.founding.replicas;
+    let counts = Counts::of(cluster, &groups);
+    let answering = cluster.answers.values().flatten().count();
     let state = if warnings::is_healthy(&warnings) { "healthy" } else { "see above" };
-    writeln!(out, "cluster  {}, {state}", seen.map.founding.cluster)?;
-    writeln!(out, "nodes    {}", all_or(answering, seen.answers.len(), "answer", "answers"))?;
-    writeln!(out, "groups   {}", words_of(&counts, wanted))?;
+    writeln!(out, "cluster  {}, {state}", cluster.map.founding.cluster)?;
+    writeln!(out, "nodes    {}", all_or(answering, cluster.answers.len(), "answer", "answers"))?;
+    writeln!(out, "groups   {}", words_of(&counts, replica_target))?;
     let root = groups.first().and_then(|group| group.leader);
     writeln!(out, "root     {}", root.map_or("no leader".into(), |node| format!("led by {node}")))?;
     writeln!(out, "lag      {}", lag_text(worst_lag(&groups)))?;
     writeln!(out)?;
-    nodes::print(out, seen)
+    nodes::print(out, cluster)
 }
 
 /// Prints a warning, and its hint on the next line.
 fn write_warning(out: &mut dyn Write, warning: &Warning) -> io::Result<()> {
-    writeln!(out, "{}: {}", warning.severity.name(), warning.what)?;
+    writeln!(out, "{}: {}", warning.severity.name(), warning.message)?;
     if !warning.hint.is_empty() {
         writeln!(out, "  Hint: {}", warning.hint)?;
     }
@@ -119,14 +119,14 @@ fn all_or(part: usize, whole: usize, plural: &str, singular: &str) -> String {
     }
 }
 
-fn words_of(counts: &Counts, wanted: u32) -> String {
+fn words_of(counts: &Counts, replica_target: u32) -> String {
     let mut words = vec![match counts.total - counts.with_leader {
         0 => format!("{}, all led", counts.total),
         without => format!("{}, {without} without a leader", counts.total),
     }];
     words.push(match counts.under_replicated {
-        0 if wanted == 1 => "one replica each".to_owned(),
-        0 => format!("{wanted} replicas each"),
+        0 if replica_target == 1 => "one replica each".to_owned(),
+        0 => format!("{replica_target} replicas each"),
         few => format!("{few} with too few replicas"),
     });
     let rest = [
@@ -136,22 +136,22 @@ fn words_of(counts: &Counts, wanted: u32) -> String {
         (counts.asleep, "asleep"),
     ];
     let rest = rest.into_iter().filter(|(number, _)| *number > 0);
-    words.extend(rest.map(|(number, what)| format!("{number} {what}")));
+    words.extend(rest.map(|(number, label)| format!("{number} {label}")));
     words.join(", ")
 }
 
 fn lag_text(lag: Option<Lag>) -> String {
     let Some(Lag { entries, group, node, age }) = lag else { return "none".to_owned() };
-    let age = age.map_or(String::new(), |age| format!(", newest write {} old", short::time(age)));
-    format!("{} entries: {group} at {node}{age}", short::count(entries))
+    let age = age.map_or(String::new(), |age| format!(", newest write {} old", units::time(age)));
+    format!("{} entries: {group} at {node}{age}", units::count(entries))
 }
 
 /// Returns the status as a JSON object. Fields for times and sizes have a unit suffix. Unknown
 /// values are `null`.
-pub fn object(seen: &ClusterState) -> serde_json::Value {
-    let warnings = warnings::of(seen);
-    let groups = seen.groups();
-    let counts = Counts::of(seen, &groups);
+pub fn object(cluster: &ClusterState) -> serde_json::Value {
+    let warnings = warnings::of(cluster);
+    let groups = cluster.groups();
+    let counts = Counts::of(cluster, &groups);
     let lag = worst_lag(&groups).map(|lag| {
         json!({
             "entries": lag.entries,
@@ -161,15 +161,15 @@ pub fn object(seen: &ClusterState) -> serde_json::Value {
         })
     });
     let objects = warnings.iter().map(
-        |Warning { severity, what, hint }| json!({ "severity": severity.name(), "what": what, "hint": hint }),
+        |Warning { severity, message, hint }| json!({ "severity": severity.name(), "what": message, "hint": hint }),
     );
     let has = |severity| warnings.iter().any(|warning| warning.severity == severity);
     json!({
-        "cluster": seen.map.founding.cluster,
+        "cluster": cluster.map.founding.cluster,
         "healthy": warnings::is_healthy(&warnings),
         "serving": !has(Severity::Critical),
-        "map_version_us": seen.map.version.micros(),
-        "replicas_wanted": seen.map.founding.replicas,
+        "map_version_us": cluster.map.version.micros(),
+        "replicas_wanted": cluster.map.founding.replicas,
         "warnings": objects.collect::<Vec<_>>(),
         "root_leader": groups.first().and_then(|group| group.leader).map(|node| node.0),
         "groups": {
@@ -182,7 +182,7 @@ pub fn object(seen: &ClusterState) -> serde_json::Value {
             "asleep": counts.asleep,
         },
         "lag": lag,
-        "nodes": nodes::objects(seen),
+        "nodes": nodes::objects(cluster),
     })
 }
 

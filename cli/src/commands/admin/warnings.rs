@@ -1,7 +1,7 @@
 //! Warnings about a cluster, with hints.
 
 use super::cluster_state::{ClusterState, Group};
-use meridian_command::output::short;
+use meridian_command::output::units;
 use proto::universe::NodeState;
 use proto::{GroupId, NodeId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -34,7 +34,7 @@ pub struct Warning {
     /// The severity of the warning.
     pub severity: Severity,
     /// A description of the problem.
-    pub what: String,
+    pub message: String,
     /// What to do about the problem; may be empty.
     pub hint: String,
 }
@@ -47,21 +47,21 @@ pub const LAG_MAX: u64 = 10_000;
 const NAMES_MAX: usize = 8;
 
 /// All warnings, worst first.
-pub fn of(seen: &ClusterState) -> Vec<Warning> {
-    let groups = seen.groups();
+pub fn of(cluster: &ClusterState) -> Vec<Warning> {
+    let groups = cluster.groups();
     let mut all = Vec::new();
-    leaderless(seen, &groups, &mut all);
-    silent(seen, &mut all);
-    clocks(seen, &mut all);
-    missing_replicas(seen, &groups, &mut all);
-    fragile(seen, &groups, &mut all);
-    one_zone(seen, &groups, &mut all);
-    links(seen, &mut all);
+    leaderless(cluster, &groups, &mut all);
+    silent(cluster, &mut all);
+    clocks(cluster, &mut all);
+    missing_replicas(cluster, &groups, &mut all);
+    fragile(cluster, &groups, &mut all);
+    one_zone(cluster, &groups, &mut all);
+    links(cluster, &mut all);
     stopped(&groups, &mut all);
-    unready(seen, &mut all);
+    unready(cluster, &mut all);
     behind(&groups, &mut all);
-    disks(seen, &mut all);
-    notes(seen, &groups, &mut all);
+    disks(cluster, &mut all);
+    notes(cluster, &groups, &mut all);
     all.sort_by_key(|warning| warning.severity);
     all
 }
@@ -71,11 +71,11 @@ pub fn is_healthy(warnings: &[Warning]) -> bool {
     warnings.iter().all(|warning| warning.severity == Severity::Note)
 }
 
-fn push(all: &mut Vec<Warning>, severity: Severity, what: String, hint: impl Into<String>) {
-    all.push(Warning { severity, what, hint: hint.into() });
+fn push(all: &mut Vec<Warning>, severity: Severity, message: String, hint: impl Into<String>) {
+    all.push(Warning { severity, message, hint: hint.into() });
 }
 
-fn leaderless(seen: &ClusterState, groups: &[Group<'_>], all: &mut Vec<Warning>) {
+fn leaderless(cluster: &ClusterState, groups: &[Group<'_>], all: &mut Vec<Warning>) {
     // If a group has no majority, its leader keeps the lease for some seconds, but cannot commit.
     let stuck: Vec<_> = groups.iter().filter(|group| !group.has_majority()).collect();
     let may_elect = |group: &&Group<'_>| group.leader.is_none() && group.has_majority();
@@ -83,14 +83,14 @@ fn leaderless(seen: &ClusterState, groups: &[Group<'_>], all: &mut Vec<Warning>)
     if !stuck.is_empty() {
         let nodes: BTreeSet<NodeId> =
             stuck.iter().flat_map(|group| group.silent_voters()).collect();
-        let what = format!(
+        let message = format!(
             "{} cannot be served: more than half of the voters do not answer",
             name_groups(&stuck),
         );
-        push(all, Severity::Critical, what, format!("start {} again", names(nodes)));
+        push(all, Severity::Critical, message, format!("start {} again", names(nodes)));
     }
     if !electing.is_empty() {
-        let no_clock = seen.answers.values().flatten().all(|answer| answer.now.is_none());
+        let no_clock = cluster.answers.values().flatten().all(|answer| answer.now.is_none());
         let hint = if no_clock {
             "no clock has an error bound, so no node can lead; see `meridian admin clock`"
         } else {
@@ -100,102 +100,104 @@ fn leaderless(seen: &ClusterState, groups: &[Group<'_>], all: &mut Vec<Warning>)
     }
 }
 
-fn silent(seen: &ClusterState, all: &mut Vec<Warning>) {
-    for (node, answer) in &seen.answers {
-        let Err(why) = answer else { continue };
-        let address = seen.map.nodes.get(node).map_or("?", |info| info.address.as_str());
-        let what = format!("{node} (zone {}, {address}) does not answer: {why}", seen.zone(*node));
+fn silent(cluster: &ClusterState, all: &mut Vec<Warning>) {
+    for (node, answer) in &cluster.answers {
+        let Err(reason) = answer else { continue };
+        let address = cluster.map.nodes.get(node).map_or("?", |info| info.address.as_str());
+        let message =
+            format!("{node} (zone {}, {address}) does not answer: {reason}", cluster.zone(*node));
         let hint = format!(
             "start it again with its data folder; if the folder is lost, start a new node and run \
              `meridian admin replace-node {node}`"
         );
-        push(all, Severity::Warning, what, hint);
+        push(all, Severity::Warning, message, hint);
     }
 }
 
-fn clocks(seen: &ClusterState, all: &mut Vec<Warning>) {
-    for (node, answer) in &seen.answers {
+fn clocks(cluster: &ClusterState, all: &mut Vec<Warning>) {
+    for (node, answer) in &cluster.answers {
         let Ok(answer) = answer else { continue };
         if answer.report.epsilon_us.is_none() {
-            let what = format!("{node} has no clock bound: {}", answer.report.clock);
+            let message = format!("{node} has no clock bound: {}", answer.report.clock);
             let hint = "it assigns no timestamps without a bound; see `meridian admin clock`";
-            push(all, Severity::Warning, what, hint);
+            push(all, Severity::Warning, message, hint);
         }
     }
 }
 
-fn missing_replicas(seen: &ClusterState, groups: &[Group<'_>], all: &mut Vec<Warning>) {
+fn missing_replicas(cluster: &ClusterState, groups: &[Group<'_>], all: &mut Vec<Warning>) {
     let (placed, usual): (Vec<_>, Vec<_>) = groups
         .iter()
-        .filter(|group| seen.lacks_voters(group))
-        .partition(|group| seen.map.following.contains_key(&group.id));
-    let paused = seen.map.paused.then_some("no replicas are added while placement is paused");
+        .filter(|group| cluster.lacks_voters(group))
+        .partition(|group| cluster.map.following.contains_key(&group.id));
+    let paused = cluster.map.paused.then_some("no replicas are added while placement is paused");
     if !usual.is_empty() {
-        let wanted = seen.map.founding.replicas as usize;
-        let present = seen.present().filter(|info| info.state == NodeState::Active).count();
-        let what = format!("{} has fewer replicas than {wanted}", name_groups(&usual));
-        let hint = match (wanted.saturating_sub(present), paused) {
+        let replica_target = cluster.map.founding.replicas as usize;
+        let present = cluster.present().filter(|info| info.state == NodeState::Active).count();
+        let message = format!("{} has fewer replicas than {replica_target}", name_groups(&usual));
+        let hint = match (replica_target.saturating_sub(present), paused) {
             (0, Some(paused)) => paused.to_owned(),
             (0, None) => "wait: replicas are being added".to_owned(),
             (1, _) => "one more node is needed: start it with --join".to_owned(),
             (more, _) => format!("{more} more nodes are needed: start them with --join"),
         };
-        push(all, Severity::Warning, what, hint);
+        push(all, Severity::Warning, message, hint);
     }
     if !placed.is_empty() {
-        let what = format!("{} has fewer replicas than its placement says", name_groups(&placed));
+        let message =
+            format!("{} has fewer replicas than its placement says", name_groups(&placed));
         let hint = paused.unwrap_or("`meridian admin placement` shows the reason");
-        push(all, Severity::Warning, what, hint);
+        push(all, Severity::Warning, message, hint);
     }
 }
 
 /// Warns about groups that would stop if one voter failed, because their placement options ask for
 /// fewer than three voters. Groups without placement options never trigger this warning.
-fn fragile(seen: &ClusterState, groups: &[Group<'_>], all: &mut Vec<Warning>) {
+fn fragile(cluster: &ClusterState, groups: &[Group<'_>], all: &mut Vec<Warning>) {
     let is_fragile = |group: &&Group<'_>| {
-        let placed = seen.map.following.contains_key(&group.id);
-        placed && !seen.lacks_voters(group) && group.members.voters.len() < 3
+        let placed = cluster.map.following.contains_key(&group.id);
+        placed && !cluster.lacks_voters(group) && group.members.voters.len() < 3
     };
     let fragile: Vec<_> = groups.iter().filter(is_fragile).collect();
-    if !fragile.is_empty() && seen.map.founding.replicas >= 3 {
-        let what = format!("{} cannot be served when one node fails", name_groups(&fragile));
+    if !fragile.is_empty() && cluster.map.founding.replicas >= 3 {
+        let message = format!("{} cannot be served when one node fails", name_groups(&fragile));
         let hint =
             "their placement options have fewer than three voters; see `meridian admin placement`";
-        push(all, Severity::Warning, what, hint);
+        push(all, Severity::Warning, message, hint);
     }
 }
 
 /// Warns about replicas that share a zone even though other zones have nodes.
-fn one_zone(seen: &ClusterState, groups: &[Group<'_>], all: &mut Vec<Warning>) {
-    let active = seen.present().filter(|info| info.state == NodeState::Active);
+fn one_zone(cluster: &ClusterState, groups: &[Group<'_>], all: &mut Vec<Warning>) {
+    let active = cluster.present().filter(|info| info.state == NodeState::Active);
     let zones: BTreeSet<&str> = active.map(|info| info.zone.as_str()).collect();
     let shares = |group: &&Group<'_>| {
         let voters = &group.members.voters;
-        let of_voters: BTreeSet<&str> = voters.iter().map(|node| seen.zone(*node)).collect();
-        let is_meant = seen.map.following.contains_key(&group.id);
-        !is_meant && !group.is_changing() && of_voters.len() < voters.len().min(zones.len())
+        let of_voters: BTreeSet<&str> = voters.iter().map(|node| cluster.zone(*node)).collect();
+        let has_placement = cluster.map.following.contains_key(&group.id);
+        !has_placement && !group.is_changing() && of_voters.len() < voters.len().min(zones.len())
     };
     let sharing: Vec<_> = groups.iter().filter(shares).collect();
     if !sharing.is_empty() {
-        let what = format!("{} has several replicas in one zone", name_groups(&sharing));
-        push(all, Severity::Warning, what, "wait: replicas may be moving");
+        let message = format!("{} has several replicas in one zone", name_groups(&sharing));
+        push(all, Severity::Warning, message, "wait: replicas may be moving");
     }
 }
 
 /// Warns about nodes that respond to this client but cannot reach each other.
-fn links(seen: &ClusterState, all: &mut Vec<Warning>) {
-    for (node, answer) in &seen.answers {
+fn links(cluster: &ClusterState, all: &mut Vec<Warning>) {
+    for (node, answer) in &cluster.answers {
         let Ok(answer) = answer else { continue };
         for (peer, link) in &answer.report.peers {
-            if link.connected || seen.answer(*peer).is_none() {
+            if link.connected || cluster.answer(*peer).is_none() {
                 continue;
             }
-            let why = if link.error.is_empty() { "no link yet" } else { link.error.as_str() };
-            let what = format!("{node} cannot reach {peer}: {why}");
+            let reason = if link.error.is_empty() { "no link yet" } else { link.error.as_str() };
+            let message = format!("{node} cannot reach {peer}: {reason}");
             push(
                 all,
                 Severity::Warning,
-                what,
+                message,
                 "both nodes answer this client: check the network between them",
             );
         }
@@ -206,18 +208,18 @@ fn links(seen: &ClusterState, all: &mut Vec<Warning>) {
 /// already says what to do, so the warning has no hint.
 fn stopped(groups: &[Group<'_>], all: &mut Vec<Warning>) {
     let replicas = groups.iter().flat_map(|group| &group.replicas);
-    for why in replicas.filter_map(|replica| replica.status?.stopped.as_ref()).take(NAMES_MAX) {
-        push(all, Severity::Warning, why.clone(), "");
+    for reason in replicas.filter_map(|replica| replica.status?.stopped.as_ref()).take(NAMES_MAX) {
+        push(all, Severity::Warning, reason.clone(), "");
     }
 }
 
 /// Warns about nodes that have not caught up, or whose ports are not all open.
-fn unready(seen: &ClusterState, all: &mut Vec<Warning>) {
-    for (node, answer) in &seen.answers {
+fn unready(cluster: &ClusterState, all: &mut Vec<Warning>) {
+    for (node, answer) in &cluster.answers {
         let Ok(answer) = answer else { continue };
         if !answer.unready.is_empty() {
-            let what = format!("{node} is not ready: {}", answer.unready.join("; "));
-            push(all, Severity::Warning, what, "wait before you stop another node");
+            let message = format!("{node} is not ready: {}", answer.unready.join("; "));
+            push(all, Severity::Warning, message, "wait before you stop another node");
         }
     }
 }
@@ -235,56 +237,56 @@ fn behind(groups: &[Group<'_>], all: &mut Vec<Warning>) {
         }
     }
     for (node, (entries, groups)) in by_node {
-        let what = format!(
+        let message = format!(
             "{node} is up to {} entries behind in {}",
-            short::count(entries),
+            units::count(entries),
             names(groups)
         );
         push(
             all,
             Severity::Warning,
-            what,
+            message,
             "wait until it catches up; if the number grows, check its disk",
         );
     }
 }
 
-fn disks(seen: &ClusterState, all: &mut Vec<Warning>) {
-    for (node, answer) in &seen.answers {
+fn disks(cluster: &ClusterState, all: &mut Vec<Warning>) {
+    for (node, answer) in &cluster.answers {
         let Ok(answer) = answer else { continue };
         let free = answer.report.disk_free_bytes;
         if free > 0 && free < DISK_FREE_BYTES_MIN {
-            let what = format!("{node} has {} left on its disk", short::bytes(free));
+            let message = format!("{node} has {} left on its disk", units::bytes(free));
             push(
                 all,
                 Severity::Warning,
-                what,
+                message,
                 "free some space: a server ends when its disk is full",
             );
         }
     }
 }
 
-fn notes(seen: &ClusterState, groups: &[Group<'_>], all: &mut Vec<Warning>) {
-    if seen.map.paused {
-        let what = "placement is paused: no data moves, and lost replicas are not replaced";
+fn notes(cluster: &ClusterState, groups: &[Group<'_>], all: &mut Vec<Warning>) {
+    if cluster.map.paused {
+        let message = "placement is paused: no data moves, and lost replicas are not replaced";
         push(
             all,
             Severity::Note,
-            what.into(),
+            message.into(),
             "resume it with `meridian admin placement --resume`",
         );
     }
-    for info in seen.present().filter(|info| info.state == NodeState::Draining) {
+    for info in cluster.present().filter(|info| info.state == NodeState::Draining) {
         let node = info.node;
         let hint = format!("let it lead groups again with `meridian admin drain {node} --off`");
-        let what = match seen.answer(node).map_or(0, |answer| answer.report.leads) {
+        let message = match cluster.answer(node).map_or(0, |answer| answer.report.leads) {
             0 => format!("{node} is draining: it leads no groups"),
             leads => format!("{node} is draining: it still leads {leads} groups"),
         };
-        push(all, Severity::Note, what, hint);
+        push(all, Severity::Note, message, hint);
     }
-    for info in seen.present().filter(|info| info.state == NodeState::Decommissioning) {
+    for info in cluster.present().filter(|info| info.state == NodeState::Decommissioning) {
         let left = groups.iter().find(|group| group.members.voters.contains(&info.node));
         let hint = left.map_or(String::new(), |group| {
             format!("`meridian admin why {}` shows the reason for a delay", group.id)
@@ -303,14 +305,14 @@ fn notes(seen: &ClusterState, groups: &[Group<'_>], all: &mut Vec<Warning>) {
     let repairing: Vec<_> =
         groups.iter().filter(|group| group.repairing().next().is_some()).collect();
     if !repairing.is_empty() {
-        let what = format!(
+        let message = format!(
             "{} is being repaired: a replica receives data that its disk has lost",
             name_groups(&repairing)
         );
-        push(all, Severity::Note, what, "");
+        push(all, Severity::Note, message, "");
     }
     let programs: BTreeSet<&str> =
-        seen.answers.values().flatten().map(|answer| answer.report.program.as_str()).collect();
+        cluster.answers.values().flatten().map(|answer| answer.report.program.as_str()).collect();
     if programs.len() > 1 {
         let versions: Vec<&str> = programs.into_iter().collect();
         push(

@@ -58,12 +58,12 @@ impl Server {
 
     /// Describes how the process exited, followed by the tail of its log.
     fn describe_end(&self, status: ExitStatus) -> String {
-        let how = match (status.code(), status.signal()) {
+        let ending = match (status.code(), status.signal()) {
             (Some(code), _) => format!("exit code {code}"),
             (None, Some(signal)) => format!("signal {signal}"),
             (None, None) => "unknown reason".to_owned(),
         };
-        format!("n{} has ended ({how}){}", self.number, self.tail())
+        format!("n{} has ended ({ending}){}", self.number, self.tail())
     }
 
     /// Returns the tail of the log, indented.
@@ -123,7 +123,7 @@ impl Children {
     pub fn newly_ended(&mut self) -> Vec<String> {
         let alive = self.0.iter_mut().filter(|server| server.ended.is_none());
         alive
-            .filter_map(|server| server.exit_status().map(|how| server.describe_end(how)))
+            .filter_map(|server| server.exit_status().map(|ending| server.describe_end(ending)))
             .collect()
     }
 
@@ -177,7 +177,7 @@ impl Drop for Children {
 /// could change its settings.
 fn start(binary: &Path, plan: &Plan, node: &Node, folder: &Folder) -> io::Result<Server> {
     let log = folder.log(node.number);
-    let out = meridian_command::private::append_to(&log)?;
+    let out = meridian_command::private_files::append_to(&log)?;
     let log_begin = out.metadata()?.len();
     let mut command = Command::new(binary);
     for (name, _) in std::env::vars_os() {
@@ -262,10 +262,13 @@ mod tests {
         while children.0[0].child.try_wait().unwrap().is_none() {
             tokio::time::sleep(POLL_EVERY).await;
         }
-        let told = children.newly_ended();
-        assert_eq!(told.len(), 1);
-        assert!(told[0].starts_with("n2 has ended (exit code 74); the end of "), "{told:?}");
-        assert!(told[0].ends_with(":\n  ready: n2\n  it fell"), "{told:?}");
+        let messages = children.newly_ended();
+        assert_eq!(messages.len(), 1);
+        assert!(
+            messages[0].starts_with("n2 has ended (exit code 74); the end of "),
+            "{messages:?}"
+        );
+        assert!(messages[0].ends_with(":\n  ready: n2\n  it fell"), "{messages:?}");
         assert!(children.newly_ended().is_empty());
     }
 }

@@ -84,9 +84,9 @@ impl Plan {
 
     /// Returns the plan stored in an existing folder, unless the arguments contradict it.
     fn reuse(known: Plan, arguments: &Arguments) -> Result<Plan, Exit> {
-        let refuse = |flag: &str, there: String| {
+        let refuse = |flag: &str, existing: String| {
             Err(Exit::Usage(format!(
-                "{flag}: the folder has a cluster of {there}\nHint: leave out {flag}, or choose \
+                "{flag}: the folder has a cluster of {existing}\nHint: leave out {flag}, or choose \
                  another folder"
             )))
         };
@@ -109,10 +109,10 @@ impl Plan {
 
 /// Returns a node's zone. If there are fewer zones than nodes, zones are assigned round-robin.
 fn zone(zones: &[String], number: u32) -> String {
-    let place = number as usize - 1;
+    let index = number as usize - 1;
     match zones.len() {
-        0 => char::from(b'a' + (place % 26) as u8).to_string(),
-        count => zones[place % count].clone(),
+        0 => char::from(b'a' + (index % 26) as u8).to_string(),
+        count => zones[index % count].clone(),
     }
 }
 

@@ -24,10 +24,10 @@ impl Bars {
     /// second terminates the process.
     pub fn new() -> Bars {
         let stopped = Arc::new(AtomicBool::new(false));
-        let (first, wish) = (interrupt::ctrl_c(), Arc::clone(&stopped));
+        let (first, stop_flag) = (interrupt::ctrl_c(), Arc::clone(&stopped));
         std::thread::spawn(move || {
             futures::executor::block_on(first);
-            wish.store(true, Ordering::Relaxed);
+            stop_flag.store(true, Ordering::Relaxed);
             futures::executor::block_on(interrupt::ctrl_c());
             std::process::exit(130);
         });

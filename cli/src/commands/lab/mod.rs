@@ -132,9 +132,9 @@ fn one(arguments: &RunArguments) -> Result<(), Exit> {
         Err(LabError::Stopped) => {
             return Err(Exit::Interrupted("stopped; no report was written".into()));
         }
-        Err(LabError::Failed(why)) => {
+        Err(LabError::Failed(reason)) => {
             return Err(Exit::failed(format!(
-                "{name} failed: {why}\nRepeat it with: {}",
+                "{name} failed: {reason}\nRepeat it with: {}",
                 Report::new(experiment, "", &setup).command
             )));
         }
@@ -175,13 +175,13 @@ fn all(arguments: &RunAllArguments) -> Result<(), Exit> {
     let began = Instant::now();
     let worker = || {
         while !bars.stopped() {
-            let place = next.fetch_add(1, Ordering::Relaxed);
-            let Some(experiment) = experiments.get(place) else { return };
+            let position = next.fetch_add(1, Ordering::Relaxed);
+            let Some(experiment) = experiments.get(position) else { return };
             let bar = bars.bar(experiment.name());
             let end = run_one_of_all(*experiment, arguments.seed, &folder, &bar);
             bar.end();
             if let Some(end) = end {
-                ended.lock().unwrap_or_else(|poisoned| poisoned.into_inner()).push((place, end));
+                ended.lock().unwrap_or_else(|poisoned| poisoned.into_inner()).push((position, end));
             }
         }
     };
@@ -199,7 +199,7 @@ fn all(arguments: &RunAllArguments) -> Result<(), Exit> {
             folder.display()
         )));
     }
-    ended.sort_by_key(|(place, _)| *place);
+    ended.sort_by_key(|(position, _)| *position);
     let ended: Vec<Ended> = ended.into_iter().map(|(_, ended)| ended).collect();
     let reports: Vec<&Report> =
         ended.iter().filter_map(|ended| Some(&ended.result.as_ref().ok()?.0)).collect();
@@ -213,8 +213,12 @@ fn all(arguments: &RunAllArguments) -> Result<(), Exit> {
         for Ended { name, result, .. } in &ended {
             match result {
                 Ok((report, written)) => print_json(&mut out, report, written)?,
-                Err(why) => {
-                    writeln!(out, "{}", serde_json::json!({ "experiment": name, "failed": why }))?;
+                Err(reason) => {
+                    writeln!(
+                        out,
+                        "{}",
+                        serde_json::json!({ "experiment": name, "failed": reason })
+                    )?;
                 }
             }
         }
@@ -251,7 +255,7 @@ fn run_one_of_all(
             Err(error) => Err(error.to_string()),
         },
         Err(LabError::Stopped) => return None,
-        Err(LabError::Failed(why)) => Err(why),
+        Err(LabError::Failed(reason)) => Err(reason),
     };
     Some(Ended { name, result, took: began.elapsed() })
 }
@@ -311,17 +315,17 @@ mod tests {
         let mut report = Report::new(experiment, "title", &setup);
         report.summarize("All is well.");
         report.find("violations", "0", "none", true);
-        let told = |report: &Report| {
+        let printed = |report: &Report| {
             let mut out = Vec::new();
             print::report(&mut out, report, &[], Duration::ZERO).unwrap();
             String::from_utf8(out).unwrap()
         };
         assert!(conclude(&report).is_ok());
-        assert!(told(&report).contains("✓ yes") && !told(&report).contains('✗'));
+        assert!(printed(&report).contains("✓ yes") && !printed(&report).contains('✗'));
         report.find("leaders", "2", "1", false);
         let Err(Exit::Failed(message)) = conclude(&report) else { panic!("the report holds") };
         assert_eq!(message, "one result differs from the expected one");
-        assert!(told(&report).contains("✗ NO") && told(&report).contains("Otherwise"));
+        assert!(printed(&report).contains("✗ NO") && printed(&report).contains("Otherwise"));
         report.findings.clear();
         assert!(conclude(&report).is_err(), "a report without results fails");
     }

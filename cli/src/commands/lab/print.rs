@@ -24,8 +24,8 @@ type Out<'o> = &'o mut (dyn Write + Send);
 /// Prints all experiments, with their parameters if `verbose`.
 pub fn list(out: Out<'_>, verbose: bool) -> Result<(), Exit> {
     if verbose {
-        for (place, known) in lab::experiments().iter().enumerate() {
-            if place > 0 {
+        for (index, known) in lab::experiments().iter().enumerate() {
+            if index > 0 {
                 writeln!(out)?;
             }
             experiment(out, *known)?;
@@ -97,8 +97,8 @@ pub fn report(
         }
     }
     writeln!(out)?;
-    for (place, path) in written.iter().enumerate() {
-        writeln!(out, "{:9} {}", if place == 0 { "written" } else { "" }, path.display())?;
+    for (index, path) in written.iter().enumerate() {
+        writeln!(out, "{:9} {}", if index == 0 { "written" } else { "" }, path.display())?;
     }
     writeln!(out, "{:9} {:.1} s", "took", took.as_secs_f64())?;
     writeln!(out, "{:9} {}", "again", report.command)?;
@@ -114,7 +114,7 @@ pub fn summary(out: Out<'_>, ended: &[Ended], index: &Path, took: Duration) -> R
                 let findings = format!("{holding} of {}", report.findings.len());
                 (verdict(report.holds()), findings, report.title.clone())
             }
-            Err(why) => ("✗ failed", "–".into(), why.clone()),
+            Err(reason) => ("✗ failed", "–".into(), reason.clone()),
         };
         let seconds = format!("{:.1}", ended.took.as_secs_f64());
         vec![ended.name.to_string(), verdict.to_string(), findings, seconds, answer]
@@ -145,8 +145,8 @@ pub fn failure(report: &Report) -> String {
 
 fn findings(out: Out<'_>, report: &Report) -> io::Result<()> {
     let row = |finding: &lab::report::Finding| {
-        let (what, measured) = (finding.what.clone(), finding.measured.clone());
-        vec![what, measured, finding.expected.clone(), verdict(finding.holds).to_string()]
+        let (label, measured) = (finding.what.clone(), finding.measured.clone());
+        vec![label, measured, finding.expected.clone(), verdict(finding.holds).to_string()]
     };
     table(out, &["result", "measured", "expected", "holds?"], report.findings.iter().map(row))
 }
@@ -161,12 +161,12 @@ fn table(
     rows: impl Iterator<Item = Vec<String>>,
 ) -> io::Result<()> {
     let rows: Vec<Vec<String>> = rows.collect();
-    let is_number = |place: usize| {
-        let digits = |row: &Vec<String>| row[place].replace(',', "").parse::<f64>().is_ok();
+    let is_number = |index: usize| {
+        let digits = |row: &Vec<String>| row[index].replace(',', "").parse::<f64>().is_ok();
         !rows.is_empty() && rows.iter().all(digits)
     };
-    let heading = |(place, name): (usize, &&str)| {
-        Heading::new(*name, if is_number(place) { Type::Float64 } else { Type::String(None) })
+    let heading = |(index, name): (usize, &&str)| {
+        Heading::new(*name, if is_number(index) { Type::Float64 } else { Type::String(None) })
     };
     let headings = columns.iter().enumerate().map(heading).collect();
     let mut printer = Printer::new(out, Format::Table, headings)?;
@@ -179,12 +179,12 @@ fn table(
 
 fn wrapped(out: Out<'_>, text: &str) -> io::Result<()> {
     let mut width = 0;
-    for (place, word) in text.split_whitespace().enumerate() {
+    for (index, word) in text.split_whitespace().enumerate() {
         let letters = word.chars().count();
-        if place > 0 && width + 1 + letters > WIDTH {
+        if index > 0 && width + 1 + letters > WIDTH {
             writeln!(out)?;
             width = 0;
-        } else if place > 0 {
+        } else if index > 0 {
             write!(out, " ")?;
             width += 1;
         }

@@ -30,7 +30,7 @@ impl<'a> Chosen<'a> {
     ///
     /// # Errors
     /// The backup has no such database, or a file is missing or damaged.
-    pub fn find(backup: &'a Chain, wanted: &str) -> Result<Chosen<'a>, Exit> {
+    pub fn find(backup: &'a Chain, requested: &str) -> Result<Chosen<'a>, Exit> {
         let (at, mut others) = (backup.about().timestamp, Vec::new());
         let (catalogs, damage) = backup.catalogs(&catalog());
         // Report an unreadable catalog only if the wanted database is not found in the readable
@@ -43,7 +43,7 @@ impl<'a> Chosen<'a> {
                 None
             });
             let Some(name) = name else { continue };
-            if name.to_lowercase() == wanted.to_lowercase() {
+            if name.to_lowercase() == requested.to_lowercase() {
                 let rows = count_rows(backup, &saved)?;
                 return Ok(Chosen { backup, saved, name, rows });
             }
@@ -58,7 +58,7 @@ impl<'a> Chosen<'a> {
             others.push("…".into());
         }
         let others = others.join(", ");
-        Err(Exit::failed(format!("the backup has no database `{wanted}`; it has: {others}")))
+        Err(Exit::failed(format!("the backup has no database `{requested}`; it has: {others}")))
     }
 
     /// Creates the database in a universe under the new name `name`. If `name` is `None`, the

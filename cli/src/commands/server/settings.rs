@@ -165,7 +165,7 @@ impl Parser<'_> {
         parse: impl FnOnce(&str) -> Result<T, String>,
     ) -> Result<Option<T>, Exit> {
         let Some((field, sourced)) = find(name).zip(self.0.get(name)) else { return Ok(None) };
-        parse(&sourced.text).map(Some).map_err(|wrong| invalid(field, sourced, &wrong))
+        parse(&sourced.text).map(Some).map_err(|message| invalid(field, sourced, &message))
     }
 
     fn required<T>(
@@ -186,7 +186,7 @@ impl Parser<'_> {
         let is_founder = self.required("init", switch)?;
         let chosen = ["groups", "replicas", "retention"].into_iter().find_map(|name| {
             let sourced = self.0.get(name).filter(|sourced| sourced.by == Source::Flag)?;
-            find(name).map(|field| sourced.place(field))
+            find(name).map(|field| sourced.origin(field))
         });
         match chosen {
             // Without --init, a flag that only applies to a new universe is an error. The same
@@ -203,14 +203,14 @@ impl Parser<'_> {
     fn http(&self, listen: &str) -> Result<Option<String>, Exit> {
         let address = self.optional("http", |text| match text {
             "off" => Ok(None),
-            text => address(text).map(Some).map_err(|wrong| format!("{wrong}, or off")),
+            text => address(text).map(Some).map_err(|message| format!("{message}, or off")),
         })?;
         Ok(address.unwrap_or_else(|| Some(http_default(listen))))
     }
 }
 
-fn invalid(field: &Field, sourced: &SourcedValue, wrong: &str) -> Exit {
-    Exit::Usage(format!("{}: {wrong}", sourced.place(field)))
+fn invalid(field: &Field, sourced: &SourcedValue, message: &str) -> Exit {
+    Exit::Usage(format!("{}: {message}", sourced.origin(field)))
 }
 
 fn missing(name: &str) -> Exit {

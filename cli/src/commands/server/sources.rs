@@ -38,7 +38,7 @@ pub struct SourcedValue {
 impl SourcedValue {
     /// The source of the value as error messages show it: a flag, a variable, or a line of the
     /// file.
-    pub fn place(&self, field: &Field) -> String {
+    pub fn origin(&self, field: &Field) -> String {
         match &self.by {
             Source::Flag | Source::Default => format!("--{}", field.name),
             Source::Variable => field.variable(),
@@ -71,10 +71,10 @@ pub type Environment = BTreeMap<String, String>;
 /// # Errors
 /// A value is not valid Unicode.
 pub fn environment() -> Result<Environment, Exit> {
-    let ours =
+    let has_prefix =
         |name: &std::ffi::OsString| name.to_str().is_some_and(|name| name.starts_with(PREFIX));
     let mut environment = Environment::new();
-    for (name, value) in std::env::vars_os().filter(|(name, _)| ours(name)) {
+    for (name, value) in std::env::vars_os().filter(|(name, _)| has_prefix(name)) {
         let name = name.to_string_lossy().into_owned();
         let value = value
             .into_string()
@@ -140,13 +140,13 @@ pub fn unknown_variables(environment: &Environment) -> Vec<String> {
 
 fn read(path: &Path, text: &str) -> Result<Effective, Exit> {
     let line_of = |at: usize| 1 + text[..at.min(text.len())].matches('\n').count();
-    let wrong = |at: usize, what: String| {
-        Err(Exit::Usage(format!("{}:{}: {what}", path.display(), line_of(at))))
+    let fail = |at: usize, message: String| {
+        Err(Exit::Usage(format!("{}:{}: {message}", path.display(), line_of(at))))
     };
     let table = match DeTable::parse(text) {
         Ok(table) => table,
         Err(error) => {
-            return wrong(error.span().map_or(0, |span| span.start), error.message().into());
+            return fail(error.span().map_or(0, |span| span.start), error.message().into());
         }
     };
     let names: Vec<&str> = FIELDS.iter().map(|field| field.name).collect();
@@ -156,7 +156,7 @@ fn read(path: &Path, text: &str) -> Result<Effective, Exit> {
         let Some(field) = find(key.get_ref()) else {
             let hint = suggestion(key.get_ref(), &names)
                 .unwrap_or_else(|| format!("the keys are {}", names.join(", ")));
-            return wrong(at, format!("unknown key {}\nHint: {hint}", key.get_ref()));
+            return fail(at, format!("unknown key {}\nHint: {hint}", key.get_ref()));
         };
         match written(field, value) {
             Ok(text) => {
@@ -164,7 +164,7 @@ fn read(path: &Path, text: &str) -> Result<Effective, Exit> {
                 sourced.insert(field.name, SourcedValue { text, by });
             }
             Err(hint) => {
-                return wrong(at, format!("{} has the wrong type\nHint: write {hint}", field.name));
+                return fail(at, format!("{} has the wrong type\nHint: write {hint}", field.name));
             }
         }
     }

@@ -318,13 +318,14 @@ drain-seconds = 15                       # default
 fn the_printed_configuration_has_sources_and_can_be_read() {
     let file = "advertise = \"db2.example.com:7100\"\njoin = [\"db1:7100\", \"db3:7100\"]\n";
     let variables = [("MERIDIAN_LISTEN", "0.0.0.0:7100")];
-    let told = effective(&["--node", "02", "--zone=b"], &variables, file).unwrap();
-    let printed = print::render(&told);
+    let original = effective(&["--node", "02", "--zone=b"], &variables, file).unwrap();
+    let printed = print::render(&original);
     assert_eq!(printed, PRINTED);
     let again = effective(&["--data=d"], &[], &printed).unwrap();
-    let told = effective(&["--node", "02", "--zone=b", "--data=d"], &variables, file).unwrap();
-    let [again, told] = [again, told].map(|told| format!("{:?}", Settings::new(&told).unwrap()));
-    assert_eq!(again, told);
+    let original = effective(&["--node", "02", "--zone=b", "--data=d"], &variables, file).unwrap();
+    let [again, original] =
+        [again, original].map(|original| format!("{:?}", Settings::new(&original).unwrap()));
+    assert_eq!(again, original);
 }
 
 /// A buffer that collects the log.

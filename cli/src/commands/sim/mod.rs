@@ -5,7 +5,7 @@ mod print;
 use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
 use meridian_command::exit::Exit;
-use print::Done;
+use print::ScenarioResult;
 use proto::plant::{self, Plant};
 use sim::history::Violation;
 use sim::plants::{CONTROLS, SEEDS};
@@ -220,8 +220,11 @@ fn one(scenario: Scenario, seed: u64, arguments: &Arguments) -> Result<(), Exit>
         println!("seed {seed}: {}", scenario::options(scenario, seed));
     }
     let began = Instant::now();
-    let mut done =
-        Done { scenario, summary: Summary { seeds: 1, ..Summary::default() }, seconds: 0.0 };
+    let mut done = ScenarioResult {
+        scenario,
+        summary: Summary { seeds: 1, ..Summary::default() },
+        seconds: 0.0,
+    };
     let result = run::one(scenario, seed, arguments.trace);
     done.seconds = began.elapsed().as_secs_f64();
     match result {
@@ -256,19 +259,20 @@ fn many(scenarios: &[Scenario], arguments: &Arguments) -> Result<(), Exit> {
     let count = seeds.end - seeds.start;
     let bar = bar(count * scenarios.len() as u64);
     let mut all = Vec::new();
-    for (place, scenario) in (0..).zip(scenarios) {
+    for (index, scenario) in (0..).zip(scenarios) {
         let began = Instant::now();
         bar.set_message(scenario.name());
-        let tell = |done: u64, _: Option<&Violation>| {
-            bar.set_position(place * count + done);
+        let on_progress = |done: u64, _: Option<&Violation>| {
+            bar.set_position(index * count + done);
             true
         };
-        let summary = run::many(*scenario, seeds.clone(), threads, VIOLATIONS_MAX, &tell);
-        let done = Done { scenario: *scenario, summary, seconds: began.elapsed().as_secs_f64() };
+        let summary = run::many(*scenario, seeds.clone(), threads, VIOLATIONS_MAX, &on_progress);
+        let done =
+            ScenarioResult { scenario: *scenario, summary, seconds: began.elapsed().as_secs_f64() };
         match (arguments.json, scenarios.len()) {
             (true, _) => println!("{}", print::json(&done)),
             (false, 1) => bar.suspend(|| print::summary(&done)),
-            (false, _) => bar.suspend(|| print::row(&done, place == 0)),
+            (false, _) => bar.suspend(|| print::row(&done, index == 0)),
         }
         if !arguments.json {
             for (seed, violation) in &done.summary.violations {
@@ -313,11 +317,11 @@ fn parse_plant(text: &str) -> Result<Plant, String> {
 
 /// Parses a range of seeds, for example `0..1000`.
 pub fn parse_seeds(text: &str) -> Result<Range<u64>, String> {
-    let wanted = "expected two numbers, the first below the second, for example 0..1000";
-    let (from, to) = text.split_once("..").ok_or(wanted)?;
-    let number = |text: &str| text.trim().replace('_', "").parse::<u64>().map_err(|_| wanted);
+    let expected = "expected two numbers, the first below the second, for example 0..1000";
+    let (from, to) = text.split_once("..").ok_or(expected)?;
+    let number = |text: &str| text.trim().replace('_', "").parse::<u64>().map_err(|_| expected);
     let range = number(from)?..number(to)?;
-    if range.is_empty() { Err(wanted.into()) } else { Ok(range) }
+    if range.is_empty() { Err(expected.into()) } else { Ok(range) }
 }
 
 #[cfg(test)]

@@ -9,14 +9,14 @@ use sim::scenario::{self, Scenario};
 use sim::tally::{Fault, FaultCount};
 
 /// The results of one scenario.
-pub struct Done {
+pub struct ScenarioResult {
     pub scenario: Scenario,
     pub summary: Summary,
     pub seconds: f64,
 }
 
 /// Prints the details of one scenario.
-pub fn summary(Done { summary, seconds, .. }: &Done) {
+pub fn summary(ScenarioResult { summary, seconds, .. }: &ScenarioResult) {
     let seconds = seconds.max(1e-6);
     let per_minute = summary.seeds as f64 / seconds * 60.0;
     let (tally, operator) = (&summary.tally, &summary.operator);
@@ -46,8 +46,8 @@ pub fn summary(Done { summary, seconds, .. }: &Done) {
 }
 
 fn faults(faults: &FaultCount) {
-    for (place, line) in Fault::ALL.chunks(5).enumerate() {
-        let title = if place == 0 { "faults" } else { "" };
+    for (index, line) in Fault::ALL.chunks(5).enumerate() {
+        let title = if index == 0 { "faults" } else { "" };
         let counts = line.iter().map(|(f, name)| format!("{} {name}", faults.of(*f)));
         println!("{title:15} {}", counts.collect::<Vec<_>>().join(", "));
     }
@@ -59,14 +59,14 @@ fn points(summaries: &[&Summary]) {
     let all = Point::COORDINATOR.into_iter().chain(Point::PARTICIPANT);
     let count = |point| summaries.iter().map(|summary| summary.tally.points.of(point)).sum::<u64>();
     let struck = all.map(|point| (point, count(point))).filter(|(_, count)| *count > 0);
-    for (place, (point, count)) in struck.enumerate() {
-        let title = if place == 0 { "struck" } else { "" };
+    for (index, (point, count)) in struck.enumerate() {
+        let title = if index == 0 { "struck" } else { "" };
         println!("{title:15} {count:>5} {point}");
     }
 }
 
 /// Prints one scenario as a table row. If `first` is set, prints the heading first.
-pub fn row(done: &Done, first: bool) {
+pub fn row(done: &ScenarioResult, first: bool) {
     if first {
         println!(
             "{:18} {:>6} {:>8} {:>10} {:>10} {:>8} {:>9} {:>7} {:>9} {:>7}",
@@ -110,7 +110,7 @@ fn sums(faults: &FaultCount) -> (u64, u64) {
 }
 
 /// Prints the totals for all scenarios.
-pub fn totals(all: &[Done]) {
+pub fn totals(all: &[ScenarioResult]) {
     let sum = |of: fn(&Summary) -> u64| all.iter().map(|done| of(&done.summary)).sum::<u64>();
     let seconds: f64 = all.iter().map(|done| done.seconds).sum();
     let mut injected = FaultCount::default();
@@ -144,7 +144,7 @@ pub fn violation(scenario: Scenario, seed: u64, violation: &Violation, plant: Op
 }
 
 /// One scenario as a JSON object.
-pub fn json(Done { scenario, summary, seconds }: &Done) -> Value {
+pub fn json(ScenarioResult { scenario, summary, seconds }: &ScenarioResult) -> Value {
     let (tally, operator) = (&summary.tally, &summary.operator);
     let faults = Fault::ALL
         .iter()

@@ -3,7 +3,7 @@
 use super::super::Random;
 use super::super::load::{during, each};
 use super::super::results::{Files, Results};
-use super::{HEADER, channel, print, refused, some_seconds, wrong};
+use super::{HEADER, channel, internal_error, print, refused, some_seconds};
 use bytes::Bytes;
 use clap::{Args, value_parser};
 use client::SqlError;
@@ -98,12 +98,12 @@ impl Keys {
 
     /// Reads one of the keys that were written before the measurement, and checks its value.
     async fn read(self, number: u64, rows: u64, serializable: bool) -> Result<(), SqlError> {
-        let wanted = Random(number).next() % rows;
-        let request = RangeRequest { key: key("read", wanted), serializable };
+        let row = Random(number).next() % rows;
+        let request = RangeRequest { key: key("read", row), serializable };
         let answer: RangeResponse = self.call(number, "/etcdserverpb.KV/Range", request).await?;
         match &answer.kvs[..] {
-            [found] if found.value == Random(wanted).bytes(self.value_bytes) => Ok(()),
-            _ => Err(wrong(format!("key {wanted} is missing or has a wrong value"))),
+            [found] if found.value == Random(row).bytes(self.value_bytes) => Ok(()),
+            _ => Err(internal_error(format!("key {row} is missing or has a wrong value"))),
         }
     }
 

@@ -39,8 +39,8 @@ fn refused(status: Status) -> SqlError {
     SqlError::new(ErrorKind::Unavailable, format!("{:?}: {}", status.code(), status.message()))
 }
 
-fn wrong(what: String) -> SqlError {
-    SqlError::new(ErrorKind::Internal, what)
+fn internal_error(message: String) -> SqlError {
+    SqlError::new(ErrorKind::Internal, message)
 }
 
 /// Sleeps for `seconds` seconds. A measurement runs until this future completes.

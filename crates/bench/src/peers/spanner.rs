@@ -3,7 +3,7 @@
 use super::super::load::{during, each};
 use super::super::results::{Files, Results};
 use super::super::{Random, failed};
-use super::{HEADER, channel, print, refused, some_seconds, wrong};
+use super::{HEADER, channel, internal_error, print, refused, some_seconds};
 use clap::{Args, value_parser};
 use client::SqlError;
 use googleapis_tonic_google_longrunning::google::longrunning::operations_client::OperationsClient;
@@ -158,7 +158,7 @@ impl Admin {
             operation = client.get_operation(request).await.map_err(refused)?.into_inner();
         }
         match operation.result {
-            Some(operation::Result::Error(error)) => Err(wrong(error.message)),
+            Some(operation::Result::Error(error)) => Err(internal_error(error.message)),
             _ => Ok(()),
         }
     }
@@ -184,10 +184,10 @@ impl Sessions {
 
     fn take(&self) -> Result<Session, SqlError> {
         let free = self.0.lock().unwrap_or_else(PoisonError::into_inner).pop();
-        free.ok_or_else(|| wrong("there are more clients than sessions".into()))
+        free.ok_or_else(|| internal_error("there are more clients than sessions".into()))
     }
 
-    fn give_back(&self, session: Session) {
+    fn release(&self, session: Session) {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).push(session);
     }
 
@@ -197,17 +197,17 @@ impl Sessions {
         let once = commit_request::Transaction::SingleUseTransaction(read_write());
         let rows = batch * BATCH_ROWS..(batch + 1) * BATCH_ROWS;
         session.write(once, rows).await.map_err(refused)?;
-        self.give_back(session);
+        self.release(session);
         Ok(())
     }
 
     async fn read(self, id: u64) -> Result<(), SqlError> {
         let mut session = self.take()?;
         let found = session.read(id, None).await.map_err(refused)?;
-        self.give_back(session);
+        self.release(session);
         match &found.rows[..] {
             [row] if row.values.first() == Some(&text(id.to_string())) => Ok(()),
-            _ => Err(wrong(format!("row {id} is missing or has wrong values"))),
+            _ => Err(internal_error(format!("row {id} is missing or has wrong values"))),
         }
     }
 
@@ -221,7 +221,7 @@ impl Sessions {
             let pause_ms = session.random.below(PAUSE_MS_MAX + 1) as u64;
             tokio::time::sleep(Duration::from_millis(pause_ms)).await;
         }
-        self.give_back(session);
+        self.release(session);
         Ok(())
     }
 }

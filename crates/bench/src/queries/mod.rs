@@ -252,8 +252,8 @@ mod tests {
         assert_eq!(flights.len(), 10);
         assert_eq!((flights[0].0, flights[9].0), ("carriers", "far-and-late"));
         let numbers: Vec<&str> = queries(tpch::QUERIES).iter().map(|(name, _)| *name).collect();
-        let wanted: Vec<String> = (1..=22).map(|number| number.to_string()).collect();
-        assert_eq!(numbers, wanted);
+        let expected: Vec<String> = (1..=22).map(|number| number.to_string()).collect();
+        assert_eq!(numbers, expected);
         assert_eq!(line("tpch 1", 4, 812.0).len(), HEADER.len());
     }
 

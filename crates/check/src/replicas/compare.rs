@@ -144,15 +144,15 @@ impl Group<'_> {
     fn compare_records(&mut self) {
         for (i, other, with) in self.pairs() {
             let (replica, reference) = (&self.replicas[i], &self.replicas[other]);
-            let what = if let Some(slot) = first_other_entry(replica, reference) {
+            let description = if let Some(slot) = first_other_entry(replica, reference) {
                 Some(format!("the log entry of slot {slot}"))
             } else if matches!(with, Partner::Equal(_)) {
                 other_record(replica, reference)
             } else {
                 None
             };
-            if let Some(what) = what {
-                self.differ(i, other, &what);
+            if let Some(description) = description {
+                self.differ(i, other, &description);
             }
         }
     }
@@ -181,12 +181,12 @@ impl Group<'_> {
                 let (a, b) = (&a[..visible(a)], &b[..visible(b)]);
                 if a != b {
                     let key = key.escape_ascii();
-                    let what = format!(
+                    let description = format!(
                         "key '{key}': {} against {}",
                         describe_difference(a, b),
                         describe_difference(b, a)
                     );
-                    self.differ(*i, *other, &what);
+                    self.differ(*i, *other, &description);
                 }
             }
             read += 1;
@@ -197,11 +197,11 @@ impl Group<'_> {
         Ok(())
     }
 
-    fn differ(&mut self, i: usize, other: usize, what: &str) {
+    fn differ(&mut self, i: usize, other: usize, description: &str) {
         let (a, b) = (&self.replicas[i], &self.replicas[other]);
         let (group, slots) = (self.group, [a, b].map(|replica| replica.applied.position.slot));
         let words = format!(
-            "group {group}: {} at slot {} and {} at slot {} differ in {what}",
+            "group {group}: {} at slot {} and {} at slot {} differ in {description}",
             a.node, slots[0], b.node, slots[1]
         );
         self.difference.get_or_insert(words);
@@ -267,8 +267,8 @@ fn other_record(a: &Replica<'_>, b: &Replica<'_>) -> Option<String> {
         return Some("the ballot or timestamp of the last slot".into());
     }
     let prepared = of_a.prepared.keys().chain(of_b.prepared.keys());
-    let alike = of_a.prepared == of_b.prepared && of_a.stamps == of_b.stamps;
-    if let Some(txn) = prepared.min().filter(|_| !alike) {
+    let is_equal = of_a.prepared == of_b.prepared && of_a.stamps == of_b.stamps;
+    if let Some(txn) = prepared.min().filter(|_| !is_equal) {
         return Some(format!("prepared transactions from {txn} on"));
     }
     let mut outcomes = of_a.outcomes.keys().chain(of_b.outcomes.keys());

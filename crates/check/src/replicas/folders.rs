@@ -97,7 +97,7 @@ fn level(folder: &Path) -> Option<u32> {
 /// Returns the node and universe that a server's folder belongs to.
 fn owner(folder: &Path) -> Result<(NodeId, String), Exit> {
     let file = folder.join(SERVER);
-    let failed = |what: String| Exit::failed(format!("{}: {what}", file.display()));
+    let failed = |message: String| Exit::failed(format!("{}: {message}", file.display()));
     let text = fs::read_to_string(&file).map_err(|error| failed(error.to_string()))?;
     let table: toml::Table = text.parse().map_err(|error| failed(format!("{error}")))?;
     let node = table.get("node").and_then(toml::Value::as_integer);

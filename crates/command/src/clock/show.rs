@@ -233,12 +233,12 @@ pub fn lines(clocks: &[NodeClock]) -> Vec<String> {
         let head = format!("{whose:<7} {width:<10} {status:<14} {provider:<10} ");
         lines.push(format!("{head}{}", remark(clock)).trim_end().to_owned());
         for master in &clock.sources.masters {
-            let what =
+            let message =
                 master.offset_ns.zip(master.delay_ns).map_or(String::new(), |(off, delay)| {
                     format!(", offset {}, delay {}", signed(off), unsigned(delay))
                 });
             let kind = master.kind.as_deref().unwrap_or("?");
-            lines.push(format!("        {} ({kind}): {}{what}", master.name, master.verdict));
+            lines.push(format!("        {} ({kind}): {}{message}", master.name, master.verdict));
         }
     }
     lines

@@ -8,19 +8,19 @@ const TEXT_BYTES: usize = 1 << 16;
 
 /// Converts text to UTF-8, removes its byte-order mark, and returns the detected encoding.
 ///
-/// A byte-order mark takes priority over `wanted`. If there is neither, the first few characters
+/// A byte-order mark takes priority over `requested`. If there is neither, the first few characters
 /// are used to detect UTF-16. Anything else is assumed to be UTF-8 and is not validated here.
 ///
 /// # Errors
 /// The reader fails.
 pub fn decode(
     mut source: Box<dyn BufRead + Send>,
-    wanted: Option<&'static Encoding>,
+    requested: Option<&'static Encoding>,
 ) -> io::Result<(Box<dyn BufRead + Send>, &'static Encoding)> {
     let head = source.fill_buf()?;
     let (encoding, mark_bytes) = match Encoding::for_bom(head) {
         Some(marked) => marked,
-        None => (wanted.unwrap_or_else(|| guess(head)), 0),
+        None => (requested.unwrap_or_else(|| guess(head)), 0),
     };
     source.consume(mark_bytes);
     if encoding == UTF_8 {
@@ -94,9 +94,9 @@ mod tests {
     use encoding_rs::WINDOWS_1252;
     use std::io::Cursor;
 
-    fn text(bytes: &[u8], wanted: Option<&'static Encoding>) -> (String, &'static str) {
+    fn text(bytes: &[u8], requested: Option<&'static Encoding>) -> (String, &'static str) {
         let source = Box::new(Cursor::new(bytes.to_vec()));
-        let (mut decoded, encoding) = decode(source, wanted).expect("memory can be read");
+        let (mut decoded, encoding) = decode(source, requested).expect("memory can be read");
         let mut text = String::new();
         decoded.read_to_string(&mut text).expect("it is UTF-8");
         (text, encoding.name())
@@ -118,8 +118,8 @@ mod tests {
             (little, None, "UTF-16LE"),
             (b"id,Zo\xeb".into(), Some(WINDOWS_1252), "windows-1252"),
         ];
-        for (bytes, wanted, encoding) in table {
-            assert_eq!(text(&bytes, wanted), ("id,Zoë".into(), encoding), "{bytes:?}");
+        for (bytes, requested, encoding) in table {
+            assert_eq!(text(&bytes, requested), ("id,Zoë".into(), encoding), "{bytes:?}");
         }
     }
 

@@ -85,9 +85,9 @@ mod tests {
 
     #[test]
     fn every_line_end_is_one() {
-        let wanted = [(1, "a".to_owned()), (2, String::new()), (3, "b".to_owned())];
+        let expected = [(1, "a".to_owned()), (2, String::new()), (3, "b".to_owned())];
         for text in ["a\n\nb", "a\r\n\r\nb\r\n", "a\r\rb\r", "a\n\r\nb\n"] {
-            assert_eq!(all(text.as_bytes()), wanted, "{text:?}");
+            assert_eq!(all(text.as_bytes()), expected, "{text:?}");
         }
         assert_eq!(all(b""), []);
         // In text that uses LF, a CR inside a line is an ordinary character.

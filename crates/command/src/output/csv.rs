@@ -59,8 +59,8 @@ fn write_line(
     cells: impl Iterator<Item = Option<String>>,
     reader: Reader,
 ) -> io::Result<()> {
-    for (place, cell) in cells.enumerate() {
-        if place > 0 {
+    for (column, cell) in cells.enumerate() {
+        if column > 0 {
             out.write_all(b",")?;
         }
         let Some(cell) = cell else { continue };

@@ -8,9 +8,9 @@ use std::io::{self, Write};
 /// If several columns have the same name, renames them to `name`, `name_2` and so on. If a JSON
 /// object has duplicate keys, most programs keep only the last one.
 pub fn distinct(mut headings: Vec<Heading>) -> Vec<Heading> {
-    for place in 1..headings.len() {
-        let name = headings[place].name.clone();
-        let (before, rest) = headings.split_at_mut(place);
+    for column in 1..headings.len() {
+        let name = headings[column].name.clone();
+        let (before, rest) = headings.split_at_mut(column);
         let is_taken = |name: &str| before.iter().any(|other| other.name == name);
         let mut number = 2;
         while is_taken(&rest[0].name) {
@@ -24,8 +24,8 @@ pub fn distinct(mut headings: Vec<Heading>) -> Vec<Heading> {
 /// Prints a row as an object, with the columns in result order.
 pub fn write_row(out: &mut dyn Write, headings: &[Heading], row: &[Value]) -> io::Result<()> {
     out.write_all(b"{")?;
-    for (place, (heading, value)) in headings.iter().zip(row).enumerate() {
-        if place > 0 {
+    for (column, (heading, value)) in headings.iter().zip(row).enumerate() {
+        if column > 0 {
             out.write_all(b",")?;
         }
         write!(out, "{}:", Json::from(heading.name.as_str()))?;

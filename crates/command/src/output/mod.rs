@@ -12,7 +12,7 @@
 //! CSV, JSON and Markdown rows are printed as they arrive. An INSERT statement is printed once it
 //! is complete. A table is printed in pages of [`PAGE_ROWS`] rows, because the column widths depend
 //! on the values in the page. A column never gets narrower from one page to the next. In the
-//! [vertical layout](Turned), each value has its own line.
+//! [vertical layout](Vertical), each value has its own line.
 //!
 //! Messages can quote stored text, so [`print_line`] and [`print_message`] escape all that they print.
 
@@ -22,10 +22,10 @@ mod inserts;
 mod json;
 mod markdown;
 pub mod progress;
-pub mod short;
 mod style;
 mod table;
-mod turned;
+pub mod units;
+mod vertical;
 
 use crate::exit::Exit;
 use csv::Reader;
@@ -34,7 +34,7 @@ use inserts::Inserts;
 use sql::{Row, Type};
 use std::fmt;
 use std::io::{self, Write};
-pub use style::{Format, RowFormat, Style, Turned};
+pub use style::{Format, RowFormat, Style, Vertical};
 
 /// A result column.
 #[derive(Clone, Debug)]
@@ -76,7 +76,7 @@ pub struct Printer<'w> {
     headings: Vec<Heading>,
     /// Whether the table uses the vertical layout, with a line for each value. `None` until the
     /// width of the first page is known.
-    is_turned: Option<bool>,
+    is_vertical: Option<bool>,
     /// Table rows that have not been printed yet.
     page: Vec<Row>,
     /// The table's column widths so far.
@@ -104,14 +104,14 @@ impl<'w> Printer<'w> {
             RowFormat::Markdown => markdown::write_header(out, &headings)?,
             RowFormat::Table | RowFormat::Json | RowFormat::Insert => {}
         }
-        let is_turned = match style.turned {
-            Turned::Off => Some(false),
-            Turned::On => Some(true),
-            Turned::Auto => None,
+        let is_vertical = match style.vertical {
+            Vertical::Off => Some(false),
+            Vertical::On => Some(true),
+            Vertical::Auto => None,
         };
         let inserts = Inserts::new(&style.table, &headings);
         let (page, widths) = (Vec::new(), Vec::new());
-        Ok(Printer { out, style, headings, is_turned, page, widths, inserts, rows: 0 })
+        Ok(Printer { out, style, headings, is_vertical, page, widths, inserts, rows: 0 })
     }
 
     /// Prints a row or, for a table, adds it to the current page.
@@ -149,16 +149,16 @@ impl<'w> Printer<'w> {
 
     fn write_page(&mut self) -> io::Result<()> {
         let null = &self.style.null;
-        let is_turned = *self.is_turned.get_or_insert_with(|| {
+        let is_vertical = *self.is_vertical.get_or_insert_with(|| {
             let width = table::width(&self.headings, &self.page, null);
             self.style.width.is_some_and(|available| width > available)
         });
         // Use the vertical layout only if there are rows. An empty result is printed as a table
         // with only its header.
-        if is_turned && self.rows > 0 {
+        if is_vertical && self.rows > 0 {
             let first = self.rows - self.page.len() as u64 + 1;
             for (row, number) in self.page.iter().zip(first..) {
-                turned::write_row(self.out, &self.headings, row, number, null)?;
+                vertical::write_row(self.out, &self.headings, row, number, null)?;
             }
         } else {
             table::write_page(self.out, &self.headings, &self.page, &mut self.widths, null)?;
@@ -195,7 +195,7 @@ mod tests {
 
     #[test]
     fn tables_are_aligned() {
-        let wanted = [
+        let expected = [
             " name     |    n",
             "----------+------",
             " a, \"b\"\\n |    7",
@@ -203,7 +203,7 @@ mod tests {
             " NULL     | 1000",
             "",
         ];
-        assert_eq!(print(Format::Table, rows()), wanted.join("\n"));
+        assert_eq!(print(Format::Table, rows()), expected.join("\n"));
         assert_eq!(print(Format::Table, vec![]), " name | n\n------+---\n");
     }
 
@@ -224,7 +224,7 @@ mod tests {
     fn markdown_escapes_what_would_end_a_cell() {
         let mut all = rows();
         all.push(vec!["a|b<i>\\".into(), Value::Null]);
-        let wanted = [
+        let expected = [
             "| name | n |",
             "| --- | --: |",
             "| a, \"b\" | 7 |",
@@ -233,7 +233,7 @@ mod tests {
             "| a\\|b&lt;i>\\\\ | NULL |",
             "",
         ];
-        assert_eq!(print(RowFormat::Markdown, all), wanted.join("\n"));
+        assert_eq!(print(RowFormat::Markdown, all), expected.join("\n"));
     }
 
     /// The line that a format prints for a row with this value and the number -1.
@@ -281,16 +281,16 @@ mod tests {
     #[test]
     fn rows_become_one_insert_statement() {
         let style = Style { table: "my table".into(), ..RowFormat::Insert.into() };
-        let wanted = "INSERT INTO `my table` (name, n) VALUES\n  ('a, \"b\"\\n', 7),\n  ('', NULL),\n  \
+        let expected = "INSERT INTO `my table` (name, n) VALUES\n  ('a, \"b\"\\n', 7),\n  ('', NULL),\n  \
                       (NULL, 1000);\n";
-        assert_eq!(print(style.clone(), rows()), wanted);
+        assert_eq!(print(style.clone(), rows()), expected);
         assert_eq!(print(style, vec![]), "");
     }
 
     #[test]
     fn a_table_that_is_too_wide_is_turned() {
         let style = Style {
-            turned: Turned::Auto,
+            vertical: Vertical::Auto,
             width: Some(20),
             null: "-".into(),
             ..Format::Table.into()
@@ -299,7 +299,7 @@ mod tests {
         assert_eq!(print(style.clone(), short), " name | n\n------+---\n ab   | -\n");
         let long =
             vec![vec!["two lines,\nwith a \t tab".into(), Value::Null], vec!["b".into(), 2.into()]];
-        let wanted = [
+        let expected = [
             "-[ 1 ]--------------",
             "name | two lines,",
             "     | with a \\t tab",
@@ -309,16 +309,19 @@ mod tests {
             "n    | 2",
             "",
         ];
-        assert_eq!(print(style.clone(), long), wanted.join("\n"));
-        assert_eq!(print(Style { turned: Turned::On, ..style }, vec![]), " name | n\n------+---\n");
+        assert_eq!(print(style.clone(), long), expected.join("\n"));
+        assert_eq!(
+            print(Style { vertical: Vertical::On, ..style }, vec![]),
+            " name | n\n------+---\n"
+        );
     }
 
     #[test]
     fn json_is_one_object_a_line() {
-        let wanted = "{\"name\":\"a, \\\"b\\\"\\n\",\"n\":7}\n\
+        let expected = "{\"name\":\"a, \\\"b\\\"\\n\",\"n\":7}\n\
                       {\"name\":\"\",\"n\":null}\n\
                       {\"name\":null,\"n\":1000}\n";
-        assert_eq!(print(Format::Json, rows()), wanted);
+        assert_eq!(print(Format::Json, rows()), expected);
     }
 
     #[test]

@@ -63,10 +63,10 @@ impl Drop for ProgressDisplay {
 
 /// Describes the progress of a key range move.
 pub fn of_move(done: &MovedRange) -> String {
-    let doing = match done.step {
+    let activity = match done.step {
         MoveStep::Copying => "copying",
         MoveStep::Locked => "locked",
         MoveStep::Moved => "moved",
     };
-    format!("{doing}: {} versions, {}", HumanCount(done.versions), HumanBytes(done.bytes))
+    format!("{activity}: {} versions, {}", HumanCount(done.versions), HumanBytes(done.bytes))
 }

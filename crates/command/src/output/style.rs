@@ -45,7 +45,7 @@ impl From<Format> for RowFormat {
 /// When to use the vertical ("turned") layout, which prints one line per value instead of one per
 /// row.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
-pub enum Turned {
+pub enum Vertical {
     /// Never.
     #[default]
     Off,
@@ -63,7 +63,7 @@ pub struct Style {
     /// The string shown for NULL in tables.
     pub null: String,
     /// When to use the vertical layout, which prints one line per value.
-    pub turned: Turned,
+    pub vertical: Vertical,
     /// The terminal width in columns, or `None` if the output is not a terminal.
     pub width: Option<usize>,
     /// The table name to use in INSERT statements.
@@ -75,7 +75,7 @@ impl<F: Into<RowFormat>> From<F> for Style {
         Style {
             format: format.into(),
             null: "NULL".into(),
-            turned: Turned::Off,
+            vertical: Vertical::Off,
             width: None,
             table: "result".into(),
         }

@@ -39,14 +39,14 @@ pub fn write_page(
         table.add_row(row.iter().map(|value| text(value, null)));
     }
     let contents = table.column_max_content_widths();
-    for (place, heading) in headings.iter().enumerate() {
-        widths[place] = widths[place].max(contents.get(place).copied().unwrap_or(0));
-        let Some(column) = table.column_mut(place) else { continue };
+    for (index, heading) in headings.iter().enumerate() {
+        widths[index] = widths[index].max(contents.get(index).copied().unwrap_or(0));
+        let Some(column) = table.column_mut(index) else { continue };
         if heading.is_number {
             column.set_cell_alignment(CellAlignment::Right);
         }
         // In comfy-table, a cell's width includes the space on either side.
-        let width = Width::Fixed(widths[place].saturating_add(2));
+        let width = Width::Fixed(widths[index].saturating_add(2));
         column.set_constraint(ColumnConstraint::LowerBoundary(width));
     }
     for line in table.lines() {
@@ -58,8 +58,8 @@ pub fn write_page(
 /// Returns the width of a table with these rows, in characters. The result is the length of the
 /// longest line plus one.
 pub fn width(headings: &[Heading], rows: &[Vec<Value>], null: &str) -> usize {
-    let widths = headings.iter().enumerate().map(|(place, heading)| {
-        let cells = rows.iter().filter_map(|row| Some(text(row.get(place)?, null).width()));
+    let widths = headings.iter().enumerate().map(|(column, heading)| {
+        let cells = rows.iter().filter_map(|row| Some(text(row.get(column)?, null).width()));
         cells.max().unwrap_or(0).max(escape(&heading.name).width())
     });
     widths.map(|width| width + 3).sum()

@@ -1,6 +1,6 @@
 //! Syntax highlighting for statements on the terminal.
 
-use super::words::is_keyword;
+use super::keywords::is_keyword;
 use sql::{Part, PartKind, parts};
 
 const KEYWORD: &str = "\x1b[1;34m";
@@ -17,7 +17,7 @@ pub fn paint(text: &str, cursor: usize) -> String {
     let marked = pair_at(text, &parts, cursor);
     let mut painted = String::with_capacity(text.len() * 2);
     let mut end = 0;
-    for (place, part) in parts.iter().enumerate() {
+    for (index, part) in parts.iter().enumerate() {
         painted.push_str(&text[end..part.range.start]);
         end = part.range.end;
         let word = &text[part.range.clone()];
@@ -26,7 +26,7 @@ pub fn paint(text: &str, cursor: usize) -> String {
             PartKind::String => STRING,
             PartKind::Number => NUMBER,
             PartKind::Comment => COMMENT,
-            PartKind::Sign if marked.is_some_and(|(a, b)| place == a || place == b) => BRACKET,
+            PartKind::Sign if marked.is_some_and(|(a, b)| index == a || index == b) => BRACKET,
             PartKind::Word | PartKind::QuotedName | PartKind::Sign => {
                 painted.push_str(word);
                 continue;
@@ -60,8 +60,8 @@ fn pair_at(text: &str, parts: &[Part], cursor: usize) -> Option<(usize, usize)> 
         _ => (b'{', false),
     };
     let mut depth = 0_u32;
-    let mut is_partner = |place: &usize| {
-        match sign(&parts[*place]) {
+    let mut is_partner = |index: &usize| {
+        match sign(&parts[*index]) {
             Some(sign) if sign == own => depth += 1,
             Some(sign) if sign == partner => depth -= 1,
             _ => return false,
@@ -69,9 +69,9 @@ fn pair_at(text: &str, parts: &[Part], cursor: usize) -> Option<(usize, usize)> 
         depth == 0
     };
     let found = if is_open {
-        (at..parts.len()).find(|place| is_partner(place))
+        (at..parts.len()).find(|index| is_partner(index))
     } else {
-        (0..=at).rev().find(|place| is_partner(place))
+        (0..=at).rev().find(|index| is_partner(index))
     };
     Some((at, found?))
 }

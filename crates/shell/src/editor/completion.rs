@@ -4,7 +4,7 @@
 //! `orders.`, or an alias of `orders` followed by a dot, that table's columns are suggested.
 //! Elsewhere, columns from the statement's tables come first, then functions and keywords.
 
-use super::words::KEYWORDS;
+use super::keywords::KEYWORDS;
 use crate::commands;
 use rustyline::completion::{Completer, FilenameCompleter, Pair, unescape};
 use rustyline::{Context, Result};
@@ -112,9 +112,9 @@ fn words(names: &Names, before: &str, word: &str, line: &str) -> Vec<Pair> {
             .iter()
             .any(|part| line[part.range.clone()].trim_matches('`').eq_ignore_ascii_case(name))
     };
-    let of = |is_wanted: &dyn Fn(&str) -> bool| -> Vec<&str> {
-        let wanted = names.tables.iter().filter(|(name, _)| is_wanted(name));
-        wanted.flat_map(|(_, all)| all).map(String::as_str).collect()
+    let of = |is_selected: &dyn Fn(&str) -> bool| -> Vec<&str> {
+        let selected = names.tables.iter().filter(|(name, _)| is_selected(name));
+        selected.flat_map(|(_, all)| all).map(String::as_str).collect()
     };
     let mut columns = of(&is_named);
     if columns.is_empty() {
@@ -149,11 +149,11 @@ fn columns_of<'n>(names: &'n Names, line: &str, owner: &str) -> Option<&'n [Stri
     direct(owner).or_else(|| {
         let found = parts(line);
         let words: Vec<&str> = found.iter().map(|part| &line[part.range.clone()]).collect();
-        words.iter().enumerate().find_map(|(place, word)| {
+        words.iter().enumerate().find_map(|(index, word)| {
             let is_alias = word.trim_matches('`').eq_ignore_ascii_case(owner);
-            let before = place.checked_sub(1).map(|at| words[at])?;
+            let before = index.checked_sub(1).map(|at| words[at])?;
             let table = if before.eq_ignore_ascii_case("AS") {
-                words[place.checked_sub(2)?]
+                words[index.checked_sub(2)?]
             } else {
                 before
             };

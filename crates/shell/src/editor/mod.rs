@@ -3,7 +3,7 @@
 
 mod colours;
 mod completion;
-mod words;
+mod keywords;
 
 use super::script::Splitter;
 pub use completion::Names;

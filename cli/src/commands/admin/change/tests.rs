@@ -11,7 +11,7 @@ use std::sync::Mutex;
 struct FakeCluster(Mutex<Inner>);
 
 struct Inner {
-    seen: ClusterState,
+    cluster: ClusterState,
     orders: Vec<ControlRequest>,
     /// Errors to return for the next commands. The last element is used first.
     refusals: Vec<Error>,
@@ -20,8 +20,8 @@ struct Inner {
 }
 
 impl FakeCluster {
-    fn new(seen: ClusterState, step: fn(&mut ClusterState, &ControlRequest)) -> FakeCluster {
-        FakeCluster(Mutex::new(Inner { seen, orders: Vec::new(), refusals: Vec::new(), step }))
+    fn new(cluster: ClusterState, step: fn(&mut ClusterState, &ControlRequest)) -> FakeCluster {
+        FakeCluster(Mutex::new(Inner { cluster, orders: Vec::new(), refusals: Vec::new(), step }))
     }
 
     fn refusing(self, refusals: &[Error]) -> FakeCluster {
@@ -38,14 +38,14 @@ impl Control for FakeCluster {
     async fn map(&self) -> Result<UniverseMap, String> {
         let mut inner = self.0.lock().expect("no test panics with it");
         if let Some(order) = inner.orders.last().cloned() {
-            (inner.step)(&mut inner.seen, &order);
+            (inner.step)(&mut inner.cluster, &order);
         }
-        Ok(inner.seen.map.clone())
+        Ok(inner.cluster.map.clone())
     }
 
     async fn node(&self, node: NodeId, request: ControlRequest) -> Result<ControlReply, CallError> {
         let inner = self.0.lock().expect("no test panics with it");
-        let Some(Ok(answer)) = inner.seen.answers.get(&node) else {
+        let Some(Ok(answer)) = inner.cluster.answers.get(&node) else {
             let to = rpc::Target::node(node, "nowhere");
             return Err(CallError::Unreachable { to, reason: "gone".into() });
         };
@@ -60,7 +60,7 @@ impl Control for FakeCluster {
             ControlRequest::Locks(group) => {
                 let status = answer.groups.iter().find(|status| status.group == group);
                 match status.and_then(|status| status.stopped.clone()) {
-                    Some(why) => return Err(Error::FailedPrecondition(why).into()),
+                    Some(refusal) => return Err(Error::FailedPrecondition(refusal).into()),
                     None => ControlReply::Locks(String::new()),
                 }
             }
@@ -91,8 +91,8 @@ impl Control for FakeCluster {
 fn nothing(_: &mut ClusterState, _: &ControlRequest) {}
 
 /// Makes node `to` the leader of `group`.
-fn lead(seen: &mut ClusterState, group: GroupId, to: NodeId) {
-    for answer in seen.answers.values_mut().flatten() {
+fn lead(cluster: &mut ClusterState, group: GroupId, to: NodeId) {
+    for answer in cluster.answers.values_mut().flatten() {
         for status in answer.groups.iter_mut().filter(|status| status.group == group) {
             status.leader = Some(to);
             status.ballot.round += 1;
@@ -102,41 +102,42 @@ fn lead(seen: &mut ClusterState, group: GroupId, to: NodeId) {
     }
 }
 
-fn drained(seen: &mut ClusterState, order: &ControlRequest) {
+fn drained(cluster: &mut ClusterState, order: &ControlRequest) {
     let ControlRequest::Drain { node, on } = *order else { panic!("not {order:?}") };
     if on {
         // First the node is marked as draining. Then it hands over one leadership per step.
-        let info = seen.map.nodes.get_mut(&node).expect("it is known");
+        let info = cluster.map.nodes.get_mut(&node).expect("it is known");
         if info.state != NodeState::Draining {
             info.state = NodeState::Draining;
-        } else if let Some(group) = seen.groups().iter().find(|group| group.leader == Some(node)) {
+        } else if let Some(group) = cluster.groups().iter().find(|group| group.leader == Some(node))
+        {
             let group = group.id;
-            lead(seen, group, NodeId(1));
+            lead(cluster, group, NodeId(1));
         }
     } else {
-        seen.map.nodes.get_mut(&node).expect("it is known").state = NodeState::Active;
+        cluster.map.nodes.get_mut(&node).expect("it is known").state = NodeState::Active;
     }
 }
 
 /// Replaces the lost node in one group per step, then removes it from the cluster.
-fn replaced(seen: &mut ClusterState, order: &ControlRequest) {
+fn replaced(cluster: &mut ClusterState, order: &ControlRequest) {
     let ControlRequest::Replace { lost, by } = *order else { panic!("not {order:?}") };
-    let of_lost = seen
+    let of_lost = cluster
         .groups()
         .iter()
         .find(|group| group.members.voters.contains(&lost) && group.members.voters.len() > 1)
         .map(|group| group.id);
     let Some(id) = of_lost else {
-        seen.map.nodes.get_mut(&lost).expect("it is known").state = NodeState::Removed;
-        seen.answers.remove(&lost);
+        cluster.map.nodes.get_mut(&lost).expect("it is known").state = NodeState::Removed;
+        cluster.answers.remove(&lost);
         return;
     };
     let change = |members: &mut proto::request::Members| {
         members.voters.remove(&lost);
         members.voters.extend(by);
     };
-    change(&mut seen.map.groups.get_mut(&id).expect("it is known").members);
-    for answer in seen.answers.values_mut().flatten() {
+    change(&mut cluster.map.groups.get_mut(&id).expect("it is known").members);
+    for answer in cluster.answers.values_mut().flatten() {
         answer
             .groups
             .iter_mut()
@@ -157,9 +158,9 @@ fn fails_with(result: Result<(), Exit>, words: &[&str]) {
 
 #[tokio::test]
 async fn moving_a_leader_waits_for_the_result() {
-    let moved = |seen: &mut ClusterState, order: &ControlRequest| {
+    let moved = |state: &mut ClusterState, order: &ControlRequest| {
         let ControlRequest::MoveLeader { group, to } = *order else { panic!("not {order:?}") };
-        lead(seen, group, to);
+        lead(state, group, to);
     };
     let cluster = FakeCluster::new(samples::healthy(), moved);
     move_leader(&cluster, GroupId(1), NodeId(3), &Wait::default()).await.expect("it moves");
@@ -173,17 +174,17 @@ async fn moving_a_leader_waits_for_the_result() {
 /// separately.
 #[tokio::test]
 async fn a_replica_that_has_stopped_is_a_warning() {
-    let mut seen = samples::healthy();
-    let warnings = |seen: &ClusterState| crate::commands::admin::warnings::of(seen);
-    assert!(warnings(&seen).is_empty());
-    let answer = seen.answers.get_mut(&NodeId(3)).and_then(|answer| answer.as_mut().ok());
+    let mut cluster = samples::healthy();
+    let warnings = |cluster: &ClusterState| crate::commands::admin::warnings::of(cluster);
+    assert!(warnings(&cluster).is_empty());
+    let answer = cluster.answers.get_mut(&NodeId(3)).and_then(|answer| answer.as_mut().ok());
     let status = &mut answer.expect("it answers").groups[1];
     assert!(status.applied < status.chosen);
     status.stopped = Some("the replica of g1 on n3 has stopped".into());
-    let looked = collect(&FakeCluster::new(seen, nothing)).await.expect("there is a map");
-    let said = warnings(&looked);
-    assert_eq!(said[0].what, "the replica of g1 on n3 has stopped");
-    assert_eq!(said.len(), 1);
+    let collected = collect(&FakeCluster::new(cluster, nothing)).await.expect("there is a map");
+    let messages = warnings(&collected);
+    assert_eq!(messages[0].message, "the replica of g1 on n3 has stopped");
+    assert_eq!(messages.len(), 1);
 }
 
 #[tokio::test]
@@ -193,9 +194,9 @@ async fn unknown_names_are_refused_with_the_known_ones() {
     let to = |group, node| move_leader(&cluster, GroupId(group), NodeId(node), &wait);
     fails_with(to(1, 9).await, &["unknown node n9", "n1 (zone a), n2 (zone b), n3 (zone c)"]);
     fails_with(to(7, 1).await, &["unknown group g7", "of 3 groups, g0, g1, g2"]);
-    let mut seen = samples::healthy();
-    seen.map.nodes.insert(NodeId(4), info(4));
-    let cluster = FakeCluster::new(seen, nothing);
+    let mut state = samples::healthy();
+    state.map.nodes.insert(NodeId(4), info(4));
+    let cluster = FakeCluster::new(state, nothing);
     let refused = move_leader(&cluster, GroupId(1), NodeId(4), &wait).await;
     fails_with(refused, &["n4 cannot lead g1", "n1, n2, n3 can"]);
     assert!(cluster.orders().is_empty());
@@ -205,8 +206,8 @@ async fn unknown_names_are_refused_with_the_known_ones() {
 async fn a_drained_node_leads_nothing_in_the_end() {
     let cluster = FakeCluster::new(samples::healthy(), drained);
     drain(&cluster, NodeId(2), true, &Wait::default()).await.expect("it drains");
-    let seen = collect(&cluster).await.expect("it is made up");
-    assert_eq!(led_by(&seen, NodeId(2)), 0);
+    let state = collect(&cluster).await.expect("it is made up");
+    assert_eq!(led_by(&state, NodeId(2)), 0);
     drain(&cluster, NodeId(2), false, &Wait::default()).await.expect("it may lead again");
     assert_eq!(cluster.orders().len(), 2);
 }
@@ -217,8 +218,8 @@ async fn an_order_is_repeated_until_a_leader_accepts_it() {
     let cluster = FakeCluster::new(samples::healthy(), drained).refusing(&busy);
     let wait = Wait { no_wait: true, json: true };
     drain(&cluster, NodeId(2), true, &wait).await.expect("a leader accepts it");
-    let seen = collect(&cluster).await.expect("it is made up");
-    assert_eq!(led_by(&seen, NodeId(2)), 1, "--no-wait returns at once");
+    let state = collect(&cluster).await.expect("it is made up");
+    assert_eq!(led_by(&state, NodeId(2)), 1, "--no-wait returns at once");
     let never = Error::FailedPrecondition("not while it rains".into());
     let cluster = FakeCluster::new(samples::healthy(), nothing).refusing(&[never]);
     fails_with(drain(&cluster, NodeId(2), true, &wait).await, &["not while it rains"]);
@@ -226,44 +227,44 @@ async fn an_order_is_repeated_until_a_leader_accepts_it() {
 
 #[tokio::test]
 async fn a_lost_node_is_replaced_in_each_group() {
-    let mut seen = samples::healthy();
-    seen.map.nodes.insert(NodeId(4), info(4));
+    let mut state = samples::healthy();
+    state.map.nodes.insert(NodeId(4), info(4));
     let mut fourth = samples::answer(3);
     fourth.groups.clear();
-    seen.answers.insert(NodeId(4), Ok(fourth));
+    state.answers.insert(NodeId(4), Ok(fourth));
     let wait = Wait::default();
-    let alive = FakeCluster::new(seen.clone(), nothing);
+    let alive = FakeCluster::new(state.clone(), nothing);
     let refused = replace(&alive, NodeId(3), Some(NodeId(4)), false, &wait).await;
     fails_with(refused, &["n3 answers, so it is not lost", "--force"]);
-    silence(&mut seen, 3, "gone");
-    let cluster = FakeCluster::new(seen, replaced);
+    silence(&mut state, 3, "gone");
+    let cluster = FakeCluster::new(state, replaced);
     fails_with(
         replace(&cluster, NodeId(3), Some(NodeId(3)), false, &wait).await,
         &["its own place"],
     );
     replace(&cluster, NodeId(3), Some(NodeId(4)), false, &wait).await.expect("it is replaced");
-    let seen = collect(&cluster).await.expect("it is made up");
-    assert_eq!((replicas_at(&seen, NodeId(3)), replicas_at(&seen, NodeId(4))), (0, 3));
+    let state = collect(&cluster).await.expect("it is made up");
+    assert_eq!((replicas_at(&state, NodeId(3)), replicas_at(&state, NodeId(4))), (0, 3));
     replace(&cluster, NodeId(3), Some(NodeId(4)), false, &wait).await.expect("it has been");
     assert_eq!(cluster.orders().len(), 1);
 }
 
 #[tokio::test]
 async fn groups_lost_with_a_node_are_reported_and_not_waited_for() {
-    let mut seen = samples::healthy();
-    let alone = &mut seen.map.groups.get_mut(&GroupId(2)).expect("it is there").members;
+    let mut state = samples::healthy();
+    let alone = &mut state.map.groups.get_mut(&GroupId(2)).expect("it is there").members;
     alone.voters = [NodeId(3)].into();
-    for answer in seen.answers.values_mut().flatten() {
+    for answer in state.answers.values_mut().flatten() {
         answer.groups.retain(|status| status.group != GroupId(2) || status.node == NodeId(3));
     }
-    silence(&mut seen, 3, "gone");
-    assert_eq!(groups_lost_with(&seen, NodeId(3)), [], "it may come back");
-    let cluster = FakeCluster::new(seen, replaced);
+    silence(&mut state, 3, "gone");
+    assert_eq!(groups_lost_with(&state, NodeId(3)), [], "it may come back");
+    let cluster = FakeCluster::new(state, replaced);
     let wait = Wait::default();
     replace(&cluster, NodeId(3), None, false, &wait).await.expect("the others do without it");
-    let seen = collect(&cluster).await.expect("it is made up");
+    let state = collect(&cluster).await.expect("it is made up");
     assert_eq!(
-        (replicas_at(&seen, NodeId(3)), groups_lost_with(&seen, NodeId(3))),
+        (replicas_at(&state, NodeId(3)), groups_lost_with(&state, NodeId(3))),
         (1, vec![GroupId(2)])
     );
 }

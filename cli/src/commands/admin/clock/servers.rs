@@ -2,7 +2,7 @@
 //! less than an in-process clock does: only the provider, status and interval.
 
 use crate::commands::admin::ClusterState;
-use meridian_command::output::{Format, Heading, Printer, short};
+use meridian_command::output::{Format, Heading, Printer, units};
 use proto::universe::NodeState;
 use serde_json::json;
 use sql::{Type, timestamp_text};
@@ -24,16 +24,16 @@ struct Clock<'s> {
     remark: &'s str,
 }
 
-fn clocks(seen: &ClusterState) -> Vec<Clock<'_>> {
-    let clocks = seen.answers.iter().map(|(node, answer)| {
+fn clocks(cluster: &ClusterState) -> Vec<Clock<'_>> {
+    let clocks = cluster.answers.iter().map(|(node, answer)| {
         let (clock, interval, remark) = match answer {
             Ok(answer) => {
                 let remark = if answer.now.is_none() { "no bound" } else { "" };
                 (answer.report.clock.as_str(), answer.now, remark)
             }
-            Err(why) => ("", None, why.as_str()),
+            Err(reason) => ("", None, reason.as_str()),
         };
-        Clock { node: node.to_string(), zone: seen.zone(*node), clock, interval, remark }
+        Clock { node: node.to_string(), zone: cluster.zone(*node), clock, interval, remark }
     });
     clocks.collect()
 }
@@ -46,27 +46,27 @@ pub fn print(
     out: &mut (dyn Write + Send),
     format: Format,
     at: Duration,
-    seen: &ClusterState,
+    cluster: &ClusterState,
 ) -> io::Result<()> {
     match format {
-        Format::Table => table(out, seen),
+        Format::Table => table(out, cluster),
         Format::Json => {
-            clocks(seen).iter().try_for_each(|clock| writeln!(out, "{}", object(at, clock)))
+            clocks(cluster).iter().try_for_each(|clock| writeln!(out, "{}", object(at, clock)))
         }
         Format::Csv => {
-            clocks(seen).iter().try_for_each(|clock| writeln!(out, "{}", line(at, clock)))
+            clocks(cluster).iter().try_for_each(|clock| writeln!(out, "{}", line(at, clock)))
         }
     }
 }
 
-fn table(out: &mut (dyn Write + Send), seen: &ClusterState) -> io::Result<()> {
+fn table(out: &mut (dyn Write + Send), cluster: &ClusterState) -> io::Result<()> {
     let names = ["node", "zone", "clock", "ε", "earliest", "latest", "remark"];
     let headings = names.into_iter().map(|name| Heading::new(name, Type::String(None))).collect();
     let mut printer = Printer::new(out, Format::Table, headings)?;
     let or_dash = |text: Option<String>| text.unwrap_or_else(|| "-".to_owned());
-    for clock in clocks(seen) {
+    for clock in clocks(cluster) {
         let interval = clock.interval;
-        let width = interval.map(|now| short::time(Duration::from_micros(now.epsilon_us())));
+        let width = interval.map(|now| units::time(Duration::from_micros(now.epsilon_us())));
         printer.row(vec![
             clock.node.into(),
             clock.zone.into(),
@@ -115,10 +115,10 @@ fn line(at: Duration, clock: &Clock<'_>) -> String {
 ///
 /// # Errors
 /// A server has no bound, or does not answer.
-pub fn all_bounded(seen: &ClusterState) -> Result<(), String> {
+pub fn all_bounded(cluster: &ClusterState) -> Result<(), String> {
     let draining =
-        |node| seen.map.nodes.get(node).is_some_and(|info| info.state == NodeState::Draining);
-    for (node, answer) in &seen.answers {
+        |node| cluster.map.nodes.get(node).is_some_and(|info| info.state == NodeState::Draining);
+    for (node, answer) in &cluster.answers {
         match answer {
             Ok(answer) if answer.now.is_none() => {
                 return Err(format!("the clock of {node} has no bound"));

@@ -10,18 +10,18 @@ fn text(print: impl FnOnce(&mut (dyn Write + Send)) -> io::Result<()>) -> String
     String::from_utf8(out).expect("tables are text")
 }
 
-/// Checks that `text` consists of exactly the lines in `wanted`.
+/// Checks that `text` consists of exactly the lines in `expected`.
 #[track_caller]
-fn assert_lines(text: &str, wanted: &[&str]) {
+fn assert_lines(text: &str, expected: &[&str]) {
     let lines: Vec<&str> = text.lines().collect();
-    assert_eq!(lines, wanted, "\n{text}");
+    assert_eq!(lines, expected, "\n{text}");
 }
 
 #[test]
 fn a_healthy_cluster_has_no_warnings() {
-    let seen = samples::healthy();
+    let cluster = samples::healthy();
     assert_lines(
-        &text(|out| print(out, &seen)),
+        &text(|out| print(out, &cluster)),
         &[
             "cluster  00c0ffee00c0ffee, healthy",
             "nodes    3, all answer",
@@ -36,7 +36,7 @@ fn a_healthy_cluster_has_no_warnings() {
             " n3   | c    | db3:7101 | active | local synchronized | 50 µs |     1 |        3 | 12 MiB | 100 GiB | 2/2   | 5 min",
         ],
     );
-    let object = object(&seen);
+    let object = object(&cluster);
     assert_eq!(object["healthy"], true);
     assert_eq!(object["warnings"].as_array().map(Vec::len), Some(0));
     assert_eq!(object["root_leader"], 1);
@@ -47,9 +47,9 @@ fn a_healthy_cluster_has_no_warnings() {
 
 #[test]
 fn losses_come_first_with_a_hint() {
-    let mut seen = samples::healthy();
-    silence(&mut seen, 3, "connection refused");
-    let first = text(|out| print(out, &seen));
+    let mut cluster = samples::healthy();
+    silence(&mut cluster, 3, "connection refused");
+    let first = text(|out| print(out, &cluster));
     assert_lines(
         &first.lines().take(6).collect::<Vec<_>>().join("\n"),
         &[
@@ -63,8 +63,8 @@ fn losses_come_first_with_a_hint() {
         ],
     );
     assert!(first.contains("n3   | c    | db3:7101 | silent | -  "), "{first}");
-    silence(&mut seen, 2, "connection refused");
-    let object = object(&seen);
+    silence(&mut cluster, 2, "connection refused");
+    let object = object(&cluster);
     assert_eq!((&object["healthy"], &object["serving"]), (&false.into(), &false.into()));
     let worst = object["warnings"][0]["what"].as_str().unwrap_or_default();
     assert!(worst.starts_with("each of g0, g1, g2 cannot be served"), "{worst}");
@@ -75,22 +75,22 @@ fn losses_come_first_with_a_hint() {
 
 #[test]
 fn a_node_that_is_not_ready_fails_the_check() {
-    let mut seen = samples::healthy();
-    let answer = seen.answers.values_mut().flatten().last().expect("there are three");
+    let mut cluster = samples::healthy();
+    let answer = cluster.answers.values_mut().flatten().last().expect("there are three");
     answer.unready.push("the node has not caught up in g1".into());
-    let text = text(|out| print(out, &seen));
+    let text = text(|out| print(out, &cluster));
     assert!(
         text.starts_with("warning: n3 is not ready: the node has not caught up in g1\n"),
         "{text}"
     );
-    assert_eq!(object(&seen)["healthy"], false);
+    assert_eq!(object(&cluster)["healthy"], false);
 }
 
 #[test]
 fn a_clock_without_bound_leads_nothing() {
-    let mut seen = samples::healthy();
-    without_bound(&mut seen, 1);
-    let text = text(|out| print(out, &seen));
+    let mut cluster = samples::healthy();
+    without_bound(&mut cluster, 1);
+    let text = text(|out| print(out, &cluster));
     for words in [
         "critical: g0 has no leader",
         "warning: n1 has no clock bound: the clock of local is broken",
@@ -102,19 +102,19 @@ fn a_clock_without_bound_leads_nothing() {
 
 #[test]
 fn missing_replicas_are_reported() {
-    let mut seen = samples::healthy();
-    for descriptor in seen.map.groups.values_mut() {
+    let mut cluster = samples::healthy();
+    for descriptor in cluster.map.groups.values_mut() {
         descriptor.members.voters.remove(&proto::NodeId(3));
     }
-    for answer in seen.answers.values_mut().flatten() {
+    for answer in cluster.answers.values_mut().flatten() {
         answer.groups.iter_mut().for_each(|group| {
             group.members.voters.remove(&proto::NodeId(3));
         });
     }
-    seen.map.nodes.remove(&proto::NodeId(3));
-    seen.answers.remove(&proto::NodeId(3));
-    let warnings = crate::commands::admin::warnings::of(&seen);
-    let few = warnings.iter().find(|warning| warning.what.contains("fewer replicas than 3"));
+    cluster.map.nodes.remove(&proto::NodeId(3));
+    cluster.answers.remove(&proto::NodeId(3));
+    let warnings = crate::commands::admin::warnings::of(&cluster);
+    let few = warnings.iter().find(|warning| warning.message.contains("fewer replicas than 3"));
     assert_eq!(
         few.map(|few| few.hint.as_str()),
         Some("one more node is needed: start it with --join")
@@ -123,51 +123,52 @@ fn missing_replicas_are_reported() {
 
 #[test]
 fn removed_nodes_are_not_counted_as_voters() {
-    let mut seen = samples::healthy();
-    seen.answers.remove(&proto::NodeId(3));
-    let lost = seen.map.nodes.get_mut(&proto::NodeId(3)).expect("there are three");
+    let mut cluster = samples::healthy();
+    cluster.answers.remove(&proto::NodeId(3));
+    let lost = cluster.map.nodes.get_mut(&proto::NodeId(3)).expect("there are three");
     lost.state = proto::universe::NodeState::Removed;
-    let text = text(|out| print(out, &seen));
+    let text = text(|out| print(out, &cluster));
     assert!(text.contains("warning: each of g0, g1, g2 has fewer replicas than 3"), "{text}");
     assert!(text.contains("Hint: one more node is needed"), "{text}");
     assert!(text.contains("3 with too few replicas"), "{text}");
-    assert_eq!(object(&seen)["healthy"], false);
+    assert_eq!(object(&cluster)["healthy"], false);
 }
 
 #[test]
 fn groups_are_compared_with_their_placement() {
-    let mut seen = samples::healthy();
-    let wants = |voters| {
+    let mut cluster = samples::healthy();
+    let placement_with = |voters| {
         let zone = proto::universe::Replicas { read_write: voters, ..Default::default() };
         let zones = [("a".to_owned(), zone)].into();
         proto::universe::PlacementOptions { zones, leader_zone: None }
     };
-    seen.map.following.insert(GroupId(1), "p".into());
-    seen.map.placements.insert("p".into(), wants(3));
-    assert_eq!(object(&seen)["healthy"], true);
-    assert!(seen.is_settled(3));
-    seen.map.placements.insert("p".into(), wants(5));
-    let text = text(|out| print(out, &seen));
+    cluster.map.following.insert(GroupId(1), "p".into());
+    cluster.map.placements.insert("p".into(), placement_with(3));
+    assert_eq!(object(&cluster)["healthy"], true);
+    assert!(cluster.is_settled(3));
+    cluster.map.placements.insert("p".into(), placement_with(5));
+    let text = text(|out| print(out, &cluster));
     assert!(text.contains("warning: g1 has fewer replicas than its placement says"), "{text}");
-    assert_eq!(groups::object(&seen, &seen.groups()[1])["replicas_wanted"], 5);
+    assert_eq!(groups::object(&cluster, &cluster.groups()[1])["replicas_wanted"], 5);
 
-    seen.map.placements.insert("p".into(), wants(1));
-    assert_eq!(object(&seen)["healthy"], true, "more than enough");
-    seen.map.groups.get_mut(&GroupId(1)).expect("it is there").members.voters = [NodeId(1)].into();
-    for answer in seen.answers.values_mut().flatten() {
-        let of_it = answer.groups.iter_mut().filter(|status| status.group == GroupId(1));
-        of_it.for_each(|status| status.members.voters = [NodeId(1)].into());
+    cluster.map.placements.insert("p".into(), placement_with(1));
+    assert_eq!(object(&cluster)["healthy"], true, "more than enough");
+    cluster.map.groups.get_mut(&GroupId(1)).expect("it is there").members.voters =
+        [NodeId(1)].into();
+    for answer in cluster.answers.values_mut().flatten() {
+        let statuses = answer.groups.iter_mut().filter(|status| status.group == GroupId(1));
+        statuses.for_each(|status| status.members.voters = [NodeId(1)].into());
     }
-    let text = self::text(|out| print(out, &seen));
+    let text = self::text(|out| print(out, &cluster));
     assert!(text.contains("warning: g1 cannot be served when one node fails"), "{text}");
-    assert_eq!(object(&seen)["healthy"], false);
+    assert_eq!(object(&cluster)["healthy"], false);
 }
 
 #[test]
 fn groups_have_a_line_each() {
-    let mut seen = samples::healthy();
+    let mut cluster = samples::healthy();
     assert_lines(
-        &text(|out| groups::print(out, &seen)),
+        &text(|out| groups::print(out, &cluster)),
         &[
             " group | leader | lease  | ballot | last | applied | replicas          | remarks",
             "-------+--------+--------+--------+------+---------+-------------------+---------",
@@ -176,11 +177,11 @@ fn groups_have_a_line_each() {
             " g2    | n3     | asleep | b2.n3  |    7 |       7 | n1(a) n2(b) n3(c) |",
         ],
     );
-    silence(&mut seen, 3, "gone");
-    let text = text(|out| groups::print(out, &seen));
+    silence(&mut cluster, 3, "gone");
+    let text = text(|out| groups::print(out, &cluster));
     assert!(text.contains("n1(a) n2(b) n3(c)?"), "{text}");
-    let two = seen.groups()[1].clone();
-    let object = groups::object(&seen, &two);
+    let two = cluster.groups()[1].clone();
+    let object = groups::object(&cluster, &two);
     assert_eq!((&object["leader"], &object["applied_everywhere"]), (&2.into(), &42.into()));
     assert_eq!(object["voters"].to_string(), "[1,2,3]");
     assert_eq!(object["replicas"][2]["answers"], false);
@@ -188,10 +189,10 @@ fn groups_have_a_line_each() {
 
 #[test]
 fn one_group_has_a_line_for_each_replica() {
-    let seen = samples::healthy();
-    let group = &seen.groups()[1];
+    let cluster = samples::healthy();
+    let group = &cluster.groups()[1];
     let safe = [(proto::NodeId(2), samples::now().earliest())].into();
-    let lines = text(|out| groups::print_one(out, &seen, group, &safe));
+    let lines = text(|out| groups::print_one(out, &cluster, group, &safe));
     assert_lines(
         &lines,
         &[
@@ -206,23 +207,23 @@ fn one_group_has_a_line_for_each_replica() {
             " n3      | c    | voter | b2.n2  |     1 |   42 |     41 |      40 |   2 | -     | 250 ms ago   | -          |        0 |     0 |",
         ],
     );
-    let object = groups::object_one(&seen, group, &safe);
+    let object = groups::object_one(&cluster, group, &safe);
     assert_eq!(object["replicas"][1]["safe_time_age_ms"], 0.1);
     assert_eq!(object["replicas"][0]["safe_time_age_ms"], serde_json::Value::Null);
 }
 
 #[test]
 fn drained_and_removed_nodes_are_named_so() {
-    let mut seen = samples::healthy();
-    let state = |seen: &mut ClusterState, node, state| {
-        seen.map.nodes.get_mut(&proto::NodeId(node)).expect("it is there").state = state;
+    let mut cluster = samples::healthy();
+    let state = |cluster: &mut ClusterState, node, state| {
+        cluster.map.nodes.get_mut(&proto::NodeId(node)).expect("it is there").state = state;
     };
-    state(&mut seen, 2, proto::universe::NodeState::Draining);
-    state(&mut seen, 3, proto::universe::NodeState::Removed);
-    seen.answers.remove(&proto::NodeId(3));
+    state(&mut cluster, 2, proto::universe::NodeState::Draining);
+    state(&mut cluster, 3, proto::universe::NodeState::Removed);
+    cluster.answers.remove(&proto::NodeId(3));
     let states: Vec<String> =
-        nodes::objects(&seen).iter().map(|node| node["state"].to_string()).collect();
+        nodes::objects(&cluster).iter().map(|node| node["state"].to_string()).collect();
     assert_eq!(states, ["\"active\"", "\"draining\"", "\"removed\""]);
-    let text = text(|out| print(out, &seen));
+    let text = text(|out| print(out, &cluster));
     assert!(text.contains("note: n2 is draining"), "{text}");
 }
