@@ -60,7 +60,8 @@ struct Arguments {
 fn version() -> &'static str {
     static TEXT: OnceLock<String> = OnceLock::new();
     TEXT.get_or_init(|| {
-        let (version, commit) = (env!("CARGO_PKG_VERSION"), env!("MERIDIAN_COMMIT"));
+        let version = env!("CARGO_PKG_VERSION");
+        let commit = env!("MERIDIAN_COMMIT");
         let reads = format!("reads universes, backups and messages up to level {NEWEST}");
         format!("{version} (commit {commit})\n{reads}")
     })

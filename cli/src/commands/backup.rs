@@ -83,11 +83,13 @@ async fn write(opened: &Opened, arguments: &Arguments) -> Result<(), Exit> {
     let Arguments { to, database, at, since, restart, .. } = arguments;
     let request =
         Wanted { universe: opened.id(), at: *at, since: since.clone(), restart: *restart };
-    let (client, catalog) = (opened.database().client().clone(), catalog());
+    let client = opened.database().client().clone();
+    let catalog = catalog();
     let progress = ProgressDisplay::new(None);
     let report = |Progress { rows, bytes }| {
         let rate = HumanCount(per_second(rows, began.elapsed()));
-        let (rows, bytes) = (HumanCount(rows), HumanBytes(bytes));
+        let rows = HumanCount(rows);
+        let bytes = HumanBytes(bytes);
         progress.update(0, || format!("{rows} rows read, {rate} rows/s, {bytes} written"));
     };
     let writing = async {
@@ -115,7 +117,8 @@ pub fn per_second(count: u64, time: Duration) -> u64 {
 
 /// Describes a backup in one line.
 pub fn line(manifest: &Manifest) -> String {
-    let (rows, bytes) = (HumanCount(manifest.table_rows()), HumanBytes(manifest.bytes()));
+    let rows = HumanCount(manifest.table_rows());
+    let bytes = HumanBytes(manifest.bytes());
     let at = text(manifest.about.timestamp);
     let of = manifest.about.database().map_or(String::new(), |name| format!("database {name}, "));
     match &manifest.about.base {

@@ -138,7 +138,8 @@ async fn wait_until_serving(plan: &Plan, children: &mut Children) -> Result<Clus
                 return Ok(seen);
             }
             let led = seen.groups().iter().filter(|group| group.leader.is_some()).count();
-            let (nodes, groups) = (seen.map.nodes.len(), seen.map.groups.len());
+            let nodes = seen.map.nodes.len();
+            let groups = seen.map.groups.len();
             bar.set_message(format!(
                 "{nodes} nodes joined, {led} of {groups} groups have a leader"
             ));
@@ -169,7 +170,9 @@ fn show(
 ) -> Result<(), Exit> {
     let mut out = io::stdout();
     for (node, child) in plan.nodes.iter().zip(children.all()) {
-        let (number, address, zone) = (node.number, node.address(), &node.zone);
+        let number = node.number;
+        let address = node.address();
+        let zone = &node.zone;
         writeln!(out, "n{number}  {address}  zone {zone}  pid {}", child.id())?;
     }
     let groups = seen.map.groups.len();
@@ -223,8 +226,8 @@ impl StopSignals {
         let listen = |kind| {
             signal(kind).map_err(|error| Exit::failed(format!("cannot handle signals: {error}")))
         };
-        let (terminations, hang_ups) =
-            (listen(SignalKind::terminate())?, listen(SignalKind::hangup())?);
+        let terminations = listen(SignalKind::terminate())?;
+        let hang_ups = listen(SignalKind::hangup())?;
         Ok(StopSignals { terminations, hang_ups })
     }
 

@@ -88,7 +88,8 @@ async fn write(snapshot: &mut KeptSnapshot, arguments: &Arguments) -> Result<(),
     let catalog = snapshot.reads.current_catalog().await.map_err(failed)?;
     let tables = chosen(&catalog, &arguments.table)?;
     let statements = snapshot.reads.statements(&catalog).await.map_err(failed)?;
-    let (has_schema, is_whole) = (!arguments.data_only, arguments.table.is_empty());
+    let has_schema = !arguments.data_only;
+    let is_whole = arguments.table.is_empty();
     let mut out: BufWriter<Box<dyn Write + Send>> = BufWriter::new(match &arguments.csv {
         None => Box::new(io::stdout()),
         Some(folder) => {
@@ -116,7 +117,8 @@ async fn write(snapshot: &mut KeptSnapshot, arguments: &Arguments) -> Result<(),
     }
     if !arguments.schema_only {
         let rows = write_rows(snapshot, &tables, &mut out, arguments.csv.as_deref()).await?;
-        let (rows, at) = (HumanCount(rows), timestamp_text(snapshot.reads.timestamp()));
+        let rows = HumanCount(rows);
+        let at = timestamp_text(snapshot.reads.timestamp());
         eprintln!("{rows} rows of {} tables, as of {at}", tables.len());
     }
     if has_schema {

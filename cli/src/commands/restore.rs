@@ -91,7 +91,9 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
 /// # Errors
 /// A file is missing or damaged.
 pub fn check(backup: &Chain) -> Result<(), Exit> {
-    let (total, mut checked, began) = (backup.bytes(), 0, Instant::now());
+    let total = backup.bytes();
+    let mut checked = 0;
+    let began = Instant::now();
     let progress = ProgressDisplay::new(Some(total));
     let result = backup.check(|bytes| {
         checked += bytes;
@@ -111,15 +113,18 @@ fn reporter(progress: &ProgressDisplay, total: u64) -> impl Fn(u64) + Sync + '_ 
     move |rows: u64| {
         let (skipped, began) = *first.get_or_init(|| (rows, Instant::now()));
         let rate = HumanCount(per_second(rows.saturating_sub(skipped), began.elapsed()));
-        let (done, total) = (HumanCount(rows), HumanCount(total));
+        let done = HumanCount(rows);
+        let total = HumanCount(total);
         progress.update(rows, || format!("{done} of {total} rows restored, {rate} rows/s"));
     }
 }
 
 async fn write(opened: &Opened, backup: &Chain) -> Result<(), Exit> {
     let began = Instant::now();
-    let (client, catalog) = (opened.database().client().clone(), catalog());
-    let (databases, about) = (opened.database().databases().clone(), backup.about());
+    let client = opened.database().client().clone();
+    let catalog = catalog();
+    let databases = opened.database().databases().clone();
+    let about = backup.about();
     databases.raise(about.level).await.map_err(Exit::failed)?;
     let total = backup.rows();
     let progress = ProgressDisplay::new(Some(total));
@@ -132,13 +137,15 @@ async fn write(opened: &Opened, backup: &Chain) -> Result<(), Exit> {
         }
     };
     progress.end();
-    let (restored, at) = (restored?, text(about.timestamp));
+    let restored = restored?;
+    let at = text(about.timestamp);
     databases.adopt(about.timestamp).await.map_err(Exit::failed)?;
     if restored.already {
         println!("this backup, as of {at}, has already been restored: nothing to do");
         return Ok(());
     }
-    let (rows, seconds) = (HumanCount(restored.rows), began.elapsed().as_secs_f64());
+    let rows = HumanCount(restored.rows);
+    let seconds = began.elapsed().as_secs_f64();
     println!("restored {rows} rows and index entries, as of {at}, in {seconds:.1} s");
     Ok(())
 }

@@ -199,7 +199,8 @@ impl Lists {
     /// Replaces a list if it has become too long.
     fn seen(&self, id: i64, length: usize) {
         let number = (id as u64).wrapping_sub(self.first);
-        let (slots, slot) = (self.generations.len() as u64, number % self.generations.len() as u64);
+        let slots = self.generations.len() as u64;
+        let slot = number % self.generations.len() as u64;
         if length >= LENGTH_MAX {
             let generation = number / slots;
             self.generations[slot as usize].fetch_max(generation + 1, Ordering::Relaxed);
@@ -293,7 +294,8 @@ impl Client {
 
     /// Runs a locking transaction that reads lists and appends to some of them.
     async fn append(&self, plan: Plan) -> Result<(), SqlError> {
-        let (plan, tally) = (&plan, &self.lists.tally);
+        let plan = &plan;
+        let tally = &self.lists.tally;
         let began = Instant::now();
         let work = |txn: Transaction, draft: Draft| async move {
             tally.attempts().fetch_add(1, Ordering::Relaxed);
@@ -331,7 +333,8 @@ impl Client {
     /// time if `ago` is `None`.
     async fn read_snapshot(&self, ids: &[i64], ago: Option<Duration>) -> Result<(), SqlError> {
         let recording = &self.lists.recording;
-        let (began, began_ns) = (Instant::now(), recording.now_ns());
+        let began = Instant::now();
+        let began_ns = recording.now_ns();
         let (kind, bound) = match ago {
             None => (Kind::Strong, TimestampBound::Strong),
             Some(ago) => (Kind::Stale, TimestampBound::ExactStaleness(ago)),

@@ -49,7 +49,8 @@ async fn measure(opened: &Opened, arguments: &Arguments) -> Result<(), Exit> {
     println!("databases       {} tables each, {} clients", arguments.tables, arguments.clients);
     println!();
     println!("{HEADER}");
-    let (clients, count) = (arguments.clients, arguments.databases);
+    let clients = arguments.clients;
+    let count = arguments.databases;
     // The names contain the start time, so runs that start in different seconds use different
     // databases.
     let run = real_ns() / 1_000_000_000;
@@ -61,18 +62,23 @@ async fn measure(opened: &Opened, arguments: &Arguments) -> Result<(), Exit> {
     create(&databases, &name(0), &schema).await.map_err(failed)?;
     let with = databases.clone();
     let created = each(clients, count, move |number| {
-        let (databases, schema, name) = (with.clone(), schema.clone(), name(number + 1));
+        let databases = with.clone();
+        let schema = schema.clone();
+        let name = name(number + 1);
         async move { create(&databases, &name, &schema).await }
     });
     println!("{}", line("create", &created.await?));
     let with = databases.clone();
     let copied = each(clients, count, move |number| {
-        let (databases, model, name) = (with.clone(), name(0), name(count + number + 1));
+        let databases = with.clone();
+        let model = name(0);
+        let name = name(count + number + 1);
         async move { databases.create_like(&name, &model).await.map(drop) }
     });
     println!("{}", line("create like", &copied.await?));
     let dropped = each(clients, 2 * count + 1, move |number| {
-        let (databases, name) = (databases.clone(), name(number));
+        let databases = databases.clone();
+        let name = name(number);
         async move { databases.drop_database(&name).await }
     });
     println!("{}", line("drop", &dropped.await?));

@@ -240,7 +240,8 @@ impl Clients {
         loop {
             let from = random.below(ACCOUNTS);
             let to = (from + 1 + random.below(ACCOUNTS - 1)) % ACCOUNTS;
-            let (from, to) = (from as i64 + 1, to as i64 + 1);
+            let from = from as i64 + 1;
+            let to = to as i64 + 1;
             let moved = self.run(client, |txn, draft| async move {
                 let table = txn.catalog().table(TABLE)?;
                 let keys =
@@ -296,7 +297,9 @@ impl Clients {
         F: FnMut(Transaction, Draft) -> Fut,
         Fut: Future<Output = Result<(), SqlError>>,
     {
-        let (journal, began_ns, draft) = (&self.journal, self.journal.now_ns(), Draft::default());
+        let journal = &self.journal;
+        let began_ns = self.journal.now_ns();
+        let draft = Draft::default();
         let end = |ending| match lock(&draft).take() {
             Some(op) => journal.write(&Operation { ending, ended_ns: journal.now_ns(), ..op }),
             None => Ok(()),
@@ -314,7 +317,8 @@ impl Clients {
                 writes: BTreeMap::new(),
                 reads: BTreeMap::new(),
             });
-            let (own_draft, working) = (draft.clone(), work(txn, draft.clone()));
+            let own_draft = draft.clone();
+            let working = work(txn, draft.clone());
             async move {
                 before?;
                 working.await?;
@@ -381,7 +385,8 @@ mod tests {
     #[test]
     fn a_journal_continues_after_an_incomplete_line() {
         let folder = tempfile::tempdir().unwrap();
-        let (path, out) = (folder.path().join("journal"), folder.path().join("history"));
+        let path = folder.path().join("journal");
+        let out = folder.path().join("history");
         let at = Ending::At(Timestamp::from_micros(9));
         let first = Journal::open(&path, "u").unwrap();
         first.write(&op(1, Ending::Unknown)).unwrap();

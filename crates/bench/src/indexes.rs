@@ -254,7 +254,9 @@ fn mutation(table: &str, id: u64) -> Mutation {
 fn row(id: u64) -> Row {
     let mut random = Random(id);
     let mut column = || Value::Int64(random.next() as i64);
-    let (a, b, c) = (column(), column(), column());
+    let a = column();
+    let b = column();
+    let c = column();
     vec![Value::Int64(id as i64), a, b, c, random.bytes(VALUE_BYTES).into()]
 }
 

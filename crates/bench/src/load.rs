@@ -69,7 +69,8 @@ where
     F: Fn(u64) -> Fut + Clone + Send + 'static,
     Fut: Future<Output = Result<(), SqlError>> + Send,
 {
-    let (began, count) = (Instant::now(), Arc::new(AtomicU64::new(u64::MAX)));
+    let began = Instant::now();
+    let count = Arc::new(AtomicU64::new(u64::MAX));
     let tasks = start(clients, count.clone(), operation);
     let value = end.await.map_err(failed)?;
     count.store(0, Ordering::Relaxed);
@@ -89,7 +90,9 @@ where
     let next = Arc::new(AtomicU64::new(0));
     let mut tasks = JoinSet::new();
     for _ in 0..clients {
-        let (next, count, operation) = (next.clone(), count.clone(), operation.clone());
+        let next = next.clone();
+        let count = count.clone();
+        let operation = operation.clone();
         tasks.spawn(async move {
             let mut latencies = Vec::new();
             loop {

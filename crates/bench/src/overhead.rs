@@ -97,7 +97,8 @@ impl Bench {
 
     /// Returns the median latencies of the layer and of the API.
     async fn medians(&self, operation: Operation, rounds: u32) -> Result<[Duration; 2], SqlError> {
-        let (mut random, mut latencies) = (Random(1), [Vec::new(), Vec::new()]);
+        let mut random = Random(1);
+        let mut latencies = [Vec::new(), Vec::new()];
         let mut sides = [Side::Layer, Side::Api];
         for _ in 0..rounds {
             let indexes: Vec<usize> = (0..ROUND_CALLS).map(|_| random.below(ROWS)).collect();
@@ -123,7 +124,8 @@ impl Bench {
 
     /// Reads a row in its own read-only transaction, checks it, and returns the latency.
     async fn read(&self, side: Side, row: &Row) -> Result<Duration, SqlError> {
-        let (bound, key) = (TimestampBound::Strong, self.table.encode_key(row)?);
+        let bound = TimestampBound::Strong;
+        let key = self.table.encode_key(row)?;
         let began = Instant::now();
         let (took, found) = match side {
             Side::Layer => {
@@ -145,7 +147,8 @@ impl Bench {
 
     /// Writes a row in its own transaction, without reading it, and returns the latency.
     async fn commit(&self, side: Side, row: &Row) -> Result<Duration, SqlError> {
-        let (key, value) = (self.table.encode_key(row)?, self.table.encode_row(row)?);
+        let key = self.table.encode_key(row)?;
+        let value = self.table.encode_row(row)?;
         let mutations = vec![mutation(row.clone())];
         let began = Instant::now();
         match side {
@@ -173,7 +176,8 @@ fn mutation(row: Row) -> Mutation {
 }
 
 fn line(operation: &str, layer: Duration, api: Duration) -> String {
-    let (layer_us, api_us) = (layer.as_secs_f64() * 1e6, api.as_secs_f64() * 1e6);
+    let layer_us = layer.as_secs_f64() * 1e6;
+    let api_us = api.as_secs_f64() * 1e6;
     let overhead = (api_us / layer_us - 1.0) * 100.0;
     format!("{operation:<15} {layer_us:>10.1} {api_us:>10.1} {overhead:>8.1} %")
 }

@@ -158,9 +158,11 @@ async fn read_for(
     // If this future is dropped, the tasks are aborted.
     let mut tasks = JoinSet::new();
     for number in 0..readers {
-        let (database, rows) = (database.clone(), arguments.rows as usize);
+        let database = database.clone();
+        let rows = arguments.rows as usize;
         tasks.spawn(async move {
-            let (mut random, mut latencies) = (Random(u64::from(number) + 1), Vec::new());
+            let mut random = Random(u64::from(number) + 1);
+            let mut latencies = Vec::new();
             while Instant::now() < until {
                 let id = random.below(rows) as i64;
                 let began = Instant::now();

@@ -85,7 +85,8 @@ impl Recording {
     pub fn begin(database: Arc<Database>, file: &Path, header: Header) -> Result<Recording, Exit> {
         let recorder = Recorder::create(file, header)
             .map_err(|error| Exit::failed(format!("{}: {error}", file.display())))?;
-        let (unknown, next_reader) = (Arc::default(), Arc::default());
+        let unknown = Arc::default();
+        let next_reader = Arc::default();
         Ok(Recording { database, recorder: Arc::new(recorder), unknown, next_reader })
     }
 

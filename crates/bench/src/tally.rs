@@ -74,10 +74,8 @@ impl Tally {
     fn note(&self, now: Duration, latency: Option<Duration>) {
         let now_ns = u64::try_from(now.as_nanos()).unwrap_or(u64::MAX);
         let before_ns = self.last_ns.fetch_max(now_ns, Ordering::Relaxed);
-        let (at, length) = (
-            Duration::from_nanos(before_ns),
-            Duration::from_nanos(now_ns.saturating_sub(before_ns)),
-        );
+        let at = Duration::from_nanos(before_ns);
+        let length = Duration::from_nanos(now_ns.saturating_sub(before_ns));
         let mut seen = self.counters();
         seen.latencies.extend(latency);
         if length > seen.stall.length {

@@ -271,7 +271,8 @@ impl Report {
 /// Creates the certificate file, if one was requested.
 fn certificates(opened: &Opened, arguments: &Arguments) -> Result<Option<Arc<Recorder>>, Exit> {
     let Some(file) = &arguments.certificates else { return Ok(None) };
-    let (universe, key) = (opened.id(), opened.key_fingerprint());
+    let universe = opened.id();
+    let key = opened.key_fingerprint();
     let header = Header { universe, key, ..Header::default() };
     let recorder = Recorder::create(file, header)
         .map_err(|error| Exit::failed(format!("{}: {error}", file.display())))?;
@@ -371,7 +372,8 @@ impl Client {
         while Instant::now() < until {
             let from = self.random.below(CARRIERS.len());
             let to = (from + 1 + self.random.below(CARRIERS.len() - 1)) % CARRIERS.len();
-            let (from, to) = (CARRIERS[from], CARRIERS[to]);
+            let from = CARRIERS[from];
+            let to = CARRIERS[to];
             let began = Instant::now();
             let began_ns = self.certificates.as_ref().map_or(0, |recorder| recorder.now_ns());
             let attempts = self.tally.attempts();
@@ -395,7 +397,8 @@ impl Client {
     /// Moves one unit from one account to another. Returns the id of the committed attempt and its
     /// receipt.
     async fn transfer(&self, from: &str, to: &str) -> Result<(TxnId, CommitReceipt), SqlError> {
-        let (attempts, with_sql) = (self.tally.attempts(), self.with_sql);
+        let attempts = self.tally.attempts();
+        let with_sql = self.with_sql;
         let moved = self.accounts.database.run(|txn| async move {
             attempts.fetch_add(1, Ordering::Relaxed);
             let id = txn.inner().id();

@@ -144,7 +144,8 @@ async fn measure(opened: &Opened, arguments: &Arguments, bar: &ProgressBar) -> R
     println!("rows            {row_bytes} bytes: a key of 8, a value of {}", arguments.value_bytes);
     println!();
     println!("{HEADER}");
-    let (mut acknowledged, mut unknown) = (WARMING_UP, 0);
+    let mut acknowledged = WARMING_UP;
+    let mut unknown = 0;
     for writers in &arguments.writers {
         bar.set_message(format!("{writers} writers"));
         let before = opened.counts().await;

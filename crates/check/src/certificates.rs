@@ -110,7 +110,8 @@ impl Verdict {
 
     /// Prints the result as text.
     fn print(&self, stories: usize, out: &mut dyn Write) -> io::Result<()> {
-        let (counts, flaws) = (self.judgement.counts(), self.judgement.flaws());
+        let counts = self.judgement.counts();
+        let flaws = self.judgement.flaws();
         if !self.header.universe.is_empty() {
             writeln!(out, "universe        {}", self.header.universe)?;
         }

@@ -127,7 +127,8 @@ impl Verdict {
         let Some(first) = self.judgement.first_out_of_order() else {
             return writeln!(out, "external_consistency: no violation");
         };
-        let (few, counts) = (self.judgement.out_of_order(), self.judgement.counts());
+        let few = self.judgement.out_of_order();
+        let counts = self.judgement.counts();
         let share = few as f64 * 1e3 / (counts.committed + counts.reads).max(1) as f64;
         writeln!(out, "VIOLATION of external_consistency (X7/X8): {}", first.headline)?;
         writeln!(out, "  {few} transactions are out of order, {share:.1} of 1,000; the first:")?;

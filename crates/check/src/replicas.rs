@@ -78,7 +78,8 @@ fn bar(groups: usize) -> ProgressBar {
 }
 
 fn headings() -> Vec<Heading> {
-    let (text, int) = (Type::String(None), Type::Int64);
+    let text = Type::String(None);
+    let int = Type::Int64;
     let columns = [
         ("group", text),
         ("replica", text),

@@ -52,7 +52,8 @@ pub async fn run<F: Display>(
 ) -> Result<(), Exit> {
     let out = &mut io::stdout();
     let bar = bar(seeds.end - seeds.start);
-    let (mut summary, mut failures) = (Summary::default(), 0);
+    let mut summary = Summary::default();
+    let mut failures = 0;
     let mut stopped = pin!(ctrl_c());
     for seed in seeds {
         let checked = tokio::select! {

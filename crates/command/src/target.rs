@@ -245,7 +245,8 @@ impl Opened {
         match self {
             Opened::Folder(universe) => {
                 let stats = universe.stats();
-                let (replicas, groups) = (stats.replicas, stats.groups);
+                let replicas = stats.replicas;
+                let groups = stats.groups;
                 let bytes_written = Some(stats.bytes_written);
                 Counts { replicas, groups, syncs: Some(stats.syncs), bytes_written }
             }
@@ -253,7 +254,8 @@ impl Opened {
                 let reports = reports(cluster).await;
                 let syncs = reports.iter().map(|(_, report)| report.as_ref().ok().map(|r| r.syncs));
                 let map = cluster.map();
-                let (replicas, groups) = (map.founding.replicas, map.groups.len() as u32);
+                let replicas = map.founding.replicas;
+                let groups = map.groups.len() as u32;
                 Counts { replicas, groups, syncs: syncs.sum(), bytes_written: None }
             }
         }
@@ -266,7 +268,8 @@ impl Opened {
             Opened::Folder(universe) => show::lines(&universe.clocks()),
             Opened::Servers(cluster) => {
                 let reports = reports(cluster).await;
-                let (reading, sources) = (cluster.clock(), cluster.clock_sources());
+                let reading = cluster.clock();
+                let sources = cluster.clock_sources();
                 show::remote_lines(&reports, &reading, &sources)
             }
         }

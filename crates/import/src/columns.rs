@@ -101,7 +101,8 @@ impl Columns {
             targets.iter().map(|target| &target.name[..]).collect::<Vec<_>>().join(", ")
         };
         let columns = |count| if count == 1 { "a column" } else { "columns" };
-        let (table, all) = (&self.table, list(&self.targets.iter().collect::<Vec<_>>()));
+        let table = &self.table;
+        let all = list(&self.targets.iter().collect::<Vec<_>>());
         let Some(first) = unknown.first() else {
             let lacks = columns(needed.len());
             return format!("the file lacks {lacks} that every row needs: {}", list(needed));

@@ -287,7 +287,8 @@ mod tests {
 
     #[test]
     fn records_are_cut() {
-        let (slash, blanks) = (Some(b'\\'), true);
+        let slash = Some(b'\\');
+        let blanks = true;
         let table: &[(&str, Dialect, &[&str])] = &[
             ("a,b\n1,\n", COMMAS, &["1 a|b", "2 1|"]),
             ("1,\"\"\r\n2,\"a \"\"b\"\"\"", COMMAS, &["1 1|«»", "2 2|«a \"b\"»"]),

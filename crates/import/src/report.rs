@@ -53,7 +53,8 @@ impl Repeats {
 
     /// Describes the repeated keys. Returns an empty string if there are none.
     pub fn remark(&self) -> String {
-        let (first, count) = (&self.first, self.count);
+        let first = &self.first;
+        let count = self.count;
         match count {
             0 => String::new(),
             _ => {
@@ -72,7 +73,8 @@ impl Report {
             let style = style.unwrap_or_else(|_| ProgressStyle::default_bar());
             ProgressBar::new(progress.total).with_style(style)
         });
-        let (counts, repeats) = (Counts::default(), Repeats::default());
+        let counts = Counts::default();
+        let repeats = Repeats::default();
         Report { committed: 0, counts, repeats, progress, bar, each_batch, printed_rows: 0 }
     }
 
@@ -111,7 +113,8 @@ impl Report {
 
     /// Returns the import summary.
     pub fn summary(&self, table: &str, took: Duration, refused: u64) -> String {
-        let (committed, seconds) = (self.committed, took.as_secs_f64());
+        let committed = self.committed;
+        let seconds = took.as_secs_f64();
         let rate = rate(committed, took);
         let Counts { inserted, replaced, unchanged } = self.counts;
         let unchanged =

@@ -178,8 +178,10 @@ impl Rows {
             Err(NoRecord::Line(bad)) => return Err(self.refuse_line(bad)),
         };
         let cells = record.cells();
-        let (found, expected) = (cells.len(), self.matched.column_indexes.len());
-        let (mut is_blank, mut has_content) = (true, false);
+        let found = cells.len();
+        let expected = self.matched.column_indexes.len();
+        let mut is_blank = true;
+        let mut has_content = false;
         let mut rejection = None;
         for (index, (text, is_quoted)) in cells.enumerate() {
             has_content |= is_quoted || !text.is_empty();

@@ -186,7 +186,8 @@ fn the_first_line_can_be_declared_a_header() {
 #[test]
 fn the_first_line_can_be_declared_a_row() {
     assert_eq!(with_flags("--no-header", "1;Ada\n2;Sam\n", PERSON), "1|Ada\n2|Sam");
-    let (file, words) = ("word,kind\ntea,noun\n", "word STRING KEY, kind STRING");
+    let file = "word,kind\ntea,noun\n";
+    let words = "word STRING KEY, kind STRING";
     assert_eq!(with_flags("", file, words), "tea|noun");
     assert_eq!(with_flags("--no-header", file, words), "word|kind\ntea|noun");
     assert!(flags("--header --no-header").expect_err("a conflict").contains("cannot be used with"));
@@ -197,7 +198,8 @@ fn booleans_and_timestamps_of_other_tools_are_read() {
     let paid = "id INT64 KEY, paid BOOL";
     assert_eq!(with_flags("", "id,paid\n1,f\n2,t\n", paid), "1|false\n2|true");
     assert_eq!(with_flags("", "id,paid\n1,0\n2,1\n", paid), "1|false\n2|true");
-    let (seen, expected) = ("id INT64 KEY, seen TIMESTAMP", "1|2025-06-30T08:15:00.000000Z");
+    let seen = "id INT64 KEY, seen TIMESTAMP";
+    let expected = "1|2025-06-30T08:15:00.000000Z";
     assert_eq!(with_flags("", "id,seen\n1,2025-06-30T08:15:00+0000\n", seen), expected);
     let nanos = "id,seen\n1,2025-06-30 08:15:00.000000007+00:00\n";
     let refused = with_flags("", nanos, seen);

@@ -133,7 +133,8 @@ fn report_ready(node: u32, server: &Server) -> String {
 /// because a group's locks are lost with its leader. Returns the part of `limit` that is left.
 async fn stop_api(server: &Server, api: Option<Api>, limit: Duration) -> Duration {
     let Some(api) = api else { return limit };
-    let (begun, share) = (Instant::now(), limit / 3);
+    let begun = Instant::now();
+    let share = limit / 3;
     server.set_unready(Some("the node is closing its ports"));
     api.stop(share.min(GRACE_MAX)).await;
     limit.saturating_sub(begun.elapsed()).max(share)

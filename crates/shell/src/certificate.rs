@@ -15,7 +15,8 @@ pub fn lines(receipt: &CommitReceipt) -> Vec<String> {
         format!("{} .. {}", timestamp_text(now.earliest()), timestamp_text(now.latest()))
     };
     let certificate = certificate.as_ref();
-    let (timing, clock) = (certificate.timing, &certificate.provenance);
+    let timing = certificate.timing;
+    let clock = &certificate.provenance;
     let mut lines = vec![
         format!(
             "transaction   {}, decided by {} under {}",

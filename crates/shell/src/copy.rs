@@ -98,7 +98,9 @@ fn subject(argument: &str) -> Option<(&str, &str)> {
 
 /// Splits the options into words on unquoted whitespace. Returns `None` if a quote is left open.
 fn words(text: &str) -> Option<Vec<String>> {
-    let (mut words, mut word, mut quote) = (Vec::new(), None::<String>, None);
+    let mut words = Vec::new();
+    let mut word = None::<String>;
+    let mut quote = None;
     for c in text.chars() {
         match (quote, c) {
             (Some(open), c) if c == open => quote = None,

@@ -62,7 +62,8 @@ struct Bar {
 impl JobView {
     /// Creates a view for a statement that begins now.
     pub fn new() -> Arc<JobView> {
-        let (began, is_terminal) = (Instant::now(), io::stderr().is_terminal());
+        let began = Instant::now();
+        let is_terminal = io::stderr().is_terminal();
         Arc::new(JobView { began, is_terminal, state: Mutex::default() })
     }
 
@@ -149,7 +150,8 @@ fn rate(rows: u64, took: Duration) -> u64 {
 
 /// Describes the progress of a job: `filling ByCity: 12,000 rows, 3,400 per second`.
 fn text(progress: &JobProgress, rate: u64) -> String {
-    let (rows, rate) = (HumanCount(progress.rows), HumanCount(rate));
+    let rows = HumanCount(progress.rows);
+    let rate = HumanCount(rate);
     format!("{} {}: {rows} rows, {rate} per second", activity(progress.kind), progress.element)
 }
 
@@ -172,7 +174,8 @@ fn wants_to_cancel(job: &JobProgress) -> bool {
 }
 
 fn unfinished(job: &JobProgress) -> String {
-    let (name, rows) = (&job.element, HumanCount(job.rows));
+    let name = &job.element;
+    let rows = HumanCount(job.rows);
     match job.kind {
         JobKind::Fill => format!("index `{name}` is still being filled ({rows} rows so far)"),
         JobKind::Check => format!("column `{name}` is still being checked ({rows} rows so far)"),

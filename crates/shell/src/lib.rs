@@ -343,7 +343,8 @@ async fn print_result(
     view.jobs.end();
     let mut result = executed.map_err(|error| ShellError::statement(&error, sql))?;
     let mut screen = Screen::new(settings, progress, view.is_paging.clone());
-    let (mut rows, mut first_cell) = (None, None);
+    let mut rows = None;
+    let mut first_cell = None;
     if !result.columns.is_empty() {
         let style = settings.style();
         match print_rows(&mut result, sql, &mut screen, style, &mut first_cell).await {

@@ -40,7 +40,8 @@ impl Drop for QueryProgress {
 }
 
 async fn update(database: Arc<Database>, shown: Arc<Mutex<Shown>>) {
-    let (began, before) = (Instant::now(), database.rows_read());
+    let began = Instant::now();
+    let before = database.rows_read();
     tokio::time::sleep(SHOWN_AFTER).await;
     loop {
         let rows = database.rows_read() - before;

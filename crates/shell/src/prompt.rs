@@ -53,7 +53,8 @@ async fn read_and_run(
         if let Some(assistant) = editor.helper_mut() {
             learn_names(shell, assistant).await;
         }
-        let (prompt, text) = (prompt_of(shell), std::mem::take(&mut initial));
+        let prompt = prompt_of(shell);
+        let text = std::mem::take(&mut initial);
         let read = || editor.readline_with_initial(&prompt, (&text, ""));
         let entry = match tokio::task::block_in_place(read) {
             Ok(entry) => entry,

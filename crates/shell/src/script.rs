@@ -89,7 +89,8 @@ impl Splitter {
         if parts(line).iter().any(is_comment) {
             return None;
         }
-        let (mut scanner, mut from) = (self.scanner.clone(), 0);
+        let mut scanner = self.scanner.clone();
+        let mut from = 0;
         while let Some(semicolon) = scanner.semicolon(&line[..at], from) {
             from = semicolon.at + 1;
         }
@@ -118,7 +119,8 @@ impl Splitter {
     /// have already been scanned, and no statement ends in them.
     fn cut(&mut self, scanned: usize) -> Vec<Piece> {
         let mut pieces = Vec::new();
-        let (mut start, mut from) = (0, scanned);
+        let mut start = 0;
+        let mut from = scanned;
         while let Some(semicolon) = self.scanner.semicolon(&self.pending, from) {
             let text = &self.pending[start..semicolon.at];
             if semicolon.ends_statement {

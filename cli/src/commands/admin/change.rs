@@ -535,7 +535,8 @@ async fn watch(
         return Ok(false);
     }
     let bar = bar(label);
-    let (mut called, mut printed_reasons) = (Instant::now(), Vec::new());
+    let mut called = Instant::now();
+    let mut printed_reasons = Vec::new();
     loop {
         // Collecting the state may fail during an election. Ignore the error, and try again in the
         // next round.

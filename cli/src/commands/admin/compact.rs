@@ -71,7 +71,8 @@ async fn compact(opened: &Opened, arguments: &Arguments) -> Result<(), Exit> {
                 );
             }
             Ok((before, after)) => {
-                let (before, after) = (units::bytes(before), units::bytes(after));
+                let before = units::bytes(before);
+                let after = units::bytes(after);
                 println!("{node}: from {before} to {after} in {}", units::time(began.elapsed()));
             }
             Err(reason) => failures.push(format!("{node} was not compacted: {reason}")),

@@ -104,7 +104,8 @@ impl Connection {
         // This deadline is late enough for all requests, because each of them has a shorter
         // timeout.
         let mut until = Instant::now() + 2 * REPLY_TIMEOUT;
-        let (mut newest, mut no_universe) = (None::<(String, Box<UniverseMap>)>, None);
+        let mut newest = None::<(String, Box<UniverseMap>)>;
+        let mut no_universe = None;
         let mut tried = Vec::new();
         while let Ok(Some((to, answer))) = timeout_at(until, asked.next()).await {
             let reason = match answer {
@@ -170,7 +171,8 @@ fn newer(
 ) -> Result<(String, Box<UniverseMap>), ConnectError> {
     let Some((first, known)) = known else { return Ok((address, received)) };
     if known.founding.cluster != received.founding.cluster {
-        let (one, other) = (known.founding.cluster, received.founding.cluster);
+        let one = known.founding.cluster;
+        let other = received.founding.cluster;
         return Err(ConnectError::Mixed { one: (first, one), other: (address, other) });
     }
     Ok(if received.version > known.version { (address, received) } else { (first, known) })

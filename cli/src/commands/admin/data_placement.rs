@@ -159,7 +159,8 @@ pub async fn hot(target: &Target, json: bool) -> Result<(), Exit> {
     let ControlReply::Hot(ranges) = reply else { return Err(unexpected()) };
     let database = opened.database();
     let format = if json { Format::Json } else { Format::Table };
-    let (text, int) = (Type::String(None), Type::Int64);
+    let text = Type::String(None);
+    let int = Type::Int64;
     let columns = [("group", text), ("rate", int), ("bytes", int), ("keys", text)];
     let headings = columns.map(|(name, kind)| Heading::new(name, kind)).into();
     let mut out = io::stdout();

@@ -64,7 +64,8 @@ pub type SafeTimes = BTreeMap<NodeId, Timestamp>;
 /// # Errors
 /// The output cannot be written.
 pub fn print(out: &mut (dyn Write + Send), cluster: &ClusterState) -> io::Result<()> {
-    let (text, number) = (Type::String(None), Type::Int64);
+    let text = Type::String(None);
+    let number = Type::Int64;
     let columns = [
         ("group", text),
         ("leader", text),
@@ -255,7 +256,8 @@ fn safe_age(replica: &Replica<'_>, safe: &SafeTimes) -> Option<Duration> {
 }
 
 fn replica_headings() -> Vec<Heading> {
-    let (text, number) = (Type::String(None), Type::Int64);
+    let text = Type::String(None);
+    let number = Type::Int64;
     let columns = [
         ("replica", text),
         ("zone", text),

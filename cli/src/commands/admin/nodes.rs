@@ -29,7 +29,8 @@ Examples:
 /// # Errors
 /// The output cannot be written.
 pub fn print(out: &mut (dyn Write + Send), cluster: &ClusterState) -> io::Result<()> {
-    let (text, int) = (Type::String(None), Type::Int64);
+    let text = Type::String(None);
+    let int = Type::Int64;
     let columns = [
         ("node", text),
         ("zone", text),

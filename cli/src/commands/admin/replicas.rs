@@ -19,7 +19,8 @@ pub fn print(out: &mut (dyn Write + Send), all: &[GroupStatus]) -> io::Result<()
 }
 
 fn headings() -> Vec<Heading> {
-    let (text, int) = (Type::String(None), Type::Int64);
+    let text = Type::String(None);
+    let int = Type::Int64;
     let columns = [
         ("group", text),
         ("replica", text),

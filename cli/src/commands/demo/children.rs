@@ -194,8 +194,10 @@ fn start(binary: &Path, plan: &Plan, node: &Node, folder: &Folder) -> io::Result
 /// Returns a node's flags. The node does not drain before it stops, because all nodes stop at the
 /// same time.
 fn flags(plan: &Plan, node: &Node, folder: &Folder) -> Vec<String> {
-    let (number, data) = (node.number.to_string(), folder.data(node.number));
-    let (address, data) = (node.address(), data.display().to_string());
+    let number = node.number.to_string();
+    let data = folder.data(node.number);
+    let address = node.address();
+    let data = data.display().to_string();
     let mut all = vec!["server", "--until-stdin-closes"];
     all.extend(["--node", &number, "--listen", &address, "--data", &data, "--zone", &node.zone]);
     all.extend(["--clock", "local", "--http", "127.0.0.1:0", "--drain-seconds", "0"]);
@@ -204,7 +206,8 @@ fn flags(plan: &Plan, node: &Node, folder: &Folder) -> Vec<String> {
     if !others.is_empty() {
         all.extend(["--join", &others]);
     }
-    let (groups, replicas) = (plan.groups.to_string(), plan.replicas.to_string());
+    let groups = plan.groups.to_string();
+    let replicas = plan.replicas.to_string();
     if node.number == 1 {
         all.extend(["--init", "--groups", &groups, "--replicas", &replicas]);
     }

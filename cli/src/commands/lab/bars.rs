@@ -24,7 +24,8 @@ impl Bars {
     /// second terminates the process.
     pub fn new() -> Bars {
         let stopped = Arc::new(AtomicBool::new(false));
-        let (first, stop_flag) = (interrupt::ctrl_c(), Arc::clone(&stopped));
+        let first = interrupt::ctrl_c();
+        let stop_flag = Arc::clone(&stopped);
         std::thread::spawn(move || {
             futures::executor::block_on(first);
             stop_flag.store(true, Ordering::Relaxed);

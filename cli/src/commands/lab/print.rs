@@ -124,7 +124,8 @@ pub fn summary(out: Out<'_>, ended: &[Ended], index: &Path, took: Duration) -> R
     for Ended { name, result, .. } in ended {
         let Ok((report, _)) = result else { continue };
         for finding in report.findings.iter().filter(|finding| !finding.holds) {
-            let (measured, expected) = (&finding.measured, &finding.expected);
+            let measured = &finding.measured;
+            let expected = &finding.expected;
             writeln!(out, "✗ {name}: {}: {measured}; expected {expected}", finding.what)?;
         }
     }
@@ -145,7 +146,8 @@ pub fn failure(report: &Report) -> String {
 
 fn findings(out: Out<'_>, report: &Report) -> io::Result<()> {
     let row = |finding: &lab::report::Finding| {
-        let (label, measured) = (finding.what.clone(), finding.measured.clone());
+        let label = finding.what.clone();
+        let measured = finding.measured.clone();
         vec![label, measured, finding.expected.clone(), verdict(finding.holds).to_string()]
     };
     table(out, &["result", "measured", "expected", "holds?"], report.findings.iter().map(row))

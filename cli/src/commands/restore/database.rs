@@ -31,7 +31,8 @@ impl<'a> Chosen<'a> {
     /// # Errors
     /// The backup has no such database, or a file is missing or damaged.
     pub fn find(backup: &'a Chain, requested: &str) -> Result<Chosen<'a>, Exit> {
-        let (at, mut others) = (backup.about().timestamp, Vec::new());
+        let at = backup.about().timestamp;
+        let mut others = Vec::new();
         let (catalogs, damage) = backup.catalogs(&catalog());
         // Report an unreadable catalog only if the wanted database is not found in the readable
         // catalogs.
@@ -67,8 +68,10 @@ impl<'a> Chosen<'a> {
     /// # Errors
     /// The name is invalid or taken, a file cannot be read, or a write fails.
     pub async fn write(&self, opened: &Opened, name: Option<&str>) -> Result<(), Exit> {
-        let (began, name) = (Instant::now(), name.unwrap_or(&self.name));
-        let (databases, range) = (opened.database().databases().clone(), self.saved.range());
+        let began = Instant::now();
+        let name = name.unwrap_or(&self.name);
+        let databases = opened.database().databases().clone();
+        let range = self.saved.range();
         let rows = self.backup.rows_in(&range);
         let rows = rows.map(|row| row.map_err(|error| SqlError::internal(error.to_string())));
         let progress = ProgressDisplay::new(Some(self.rows));
@@ -83,7 +86,8 @@ impl<'a> Chosen<'a> {
         };
         progress.end();
         restored?;
-        let (rows, seconds) = (HumanCount(self.rows), began.elapsed().as_secs_f64());
+        let rows = HumanCount(self.rows);
+        let seconds = began.elapsed().as_secs_f64();
         let at = text(self.saved.at);
         println!(
             "restored database {name} with {rows} rows and index entries, as of {at}, in {seconds:.1} s"
@@ -94,7 +98,9 @@ impl<'a> Chosen<'a> {
 
 /// Counts a database's rows. This also verifies the checksums of the files that contain them.
 fn count_rows(backup: &Chain, saved: &SavedDatabase) -> Result<u64, Exit> {
-    let (progress, began, range) = (ProgressDisplay::new(None), Instant::now(), saved.range());
+    let progress = ProgressDisplay::new(None);
+    let began = Instant::now();
+    let range = saved.range();
     let mut rows = 0_u64;
     for row in backup.rows_in(&range) {
         row.map_err(refused)?;

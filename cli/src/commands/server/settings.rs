@@ -235,7 +235,8 @@ fn node(text: &str) -> Result<u32, String> {
 fn number(text: &str, range: std::ops::RangeInclusive<u64>) -> Result<u64, String> {
     let parsed = text.parse().ok().filter(|number| range.contains(number));
     parsed.ok_or_else(|| {
-        let (first, last) = (range.start(), range.end());
+        let first = range.start();
+        let last = range.end();
         format!("invalid value {text}; write a number from {first} to {last}")
     })
 }

@@ -19,7 +19,8 @@ pub struct ScenarioResult {
 pub fn summary(ScenarioResult { summary, seconds, .. }: &ScenarioResult) {
     let seconds = seconds.max(1e-6);
     let per_minute = summary.seeds as f64 / seconds * 60.0;
-    let (tally, operator) = (&summary.tally, &summary.operator);
+    let tally = &summary.tally;
+    let operator = &summary.operator;
     println!("seeds           {} in {seconds:.1} s ({per_minute:.0} per minute)", summary.seeds);
     println!("simulated       {:.1} s", tally.simulated_us as f64 / 1e6);
     println!("events          {}", tally.events);
@@ -145,7 +146,8 @@ pub fn violation(scenario: Scenario, seed: u64, violation: &Violation, plant: Op
 
 /// One scenario as a JSON object.
 pub fn json(ScenarioResult { scenario, summary, seconds }: &ScenarioResult) -> Value {
-    let (tally, operator) = (&summary.tally, &summary.operator);
+    let tally = &summary.tally;
+    let operator = &summary.operator;
     let faults = Fault::ALL
         .iter()
         .map(|(fault, name)| (name.to_string(), Value::from(summary.faults().of(*fault))));

@@ -67,12 +67,14 @@ async fn measure(arguments: &Arguments) -> Result<(), Exit> {
     for clients in &arguments.clients {
         let end = || some_seconds(arguments.seconds);
         for (name, serializable) in [("linearizable", false), ("serializable", true)] {
-            let (keys, rows) = (keys.clone(), arguments.rows);
+            let keys = keys.clone();
+            let rows = arguments.rows;
             let read = move |number| keys.clone().read(number, rows, serializable);
             let (load, ()) = during(*clients, end(), read).await?;
             print(name, *clients, &load, &mut results);
         }
-        let (keys, first) = (keys.clone(), written);
+        let keys = keys.clone();
+        let first = written;
         let put = move |number| keys.clone().put("write", first + number);
         let (load, ()) = during(*clients, end(), put).await?;
         written += load.count() as u64;
@@ -115,7 +117,8 @@ impl Keys {
         let server = &self.servers[number as usize % self.servers.len()];
         let mut client = Grpc::new(server.clone());
         client.ready().await.map_err(|error| refused(tonic::Status::from_error(error.into())))?;
-        let (path, codec) = (PathAndQuery::from_static(method), ProstCodec::default());
+        let path = PathAndQuery::from_static(method);
+        let codec = ProstCodec::default();
         let answer = client.unary(Request::new(request), path, codec).await;
         answer.map(tonic::Response::into_inner).map_err(refused)
     }

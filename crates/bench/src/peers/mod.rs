@@ -20,7 +20,9 @@ const HEADER: &str = "operation       clients  per second   p50 ms   p99 ms";
 /// Prints a line of results aligned with [`HEADER`], and adds it to `results`.
 fn print(name: &str, clients: u16, load: &Load, results: &mut Results<'_>) {
     let measured = load.measured(name, clients);
-    let (per_second, p50_ms, p99_ms) = (measured.per_second, measured.p50_ms, measured.p99_ms);
+    let per_second = measured.per_second;
+    let p50_ms = measured.p50_ms;
+    let p99_ms = measured.p99_ms;
     println!("{name:<15} {clients:>7} {per_second:>11.0} {p50_ms:>8.2} {p99_ms:>8.2}");
     results.add(measured);
 }

@@ -87,9 +87,11 @@ async fn measure(arguments: &Arguments) -> Result<(), Exit> {
     let name = format!("rows-{run}");
     admin.clone().create(name.clone(), vec![table(TABLE)]).await.map_err(failed)?;
     let sessions = Sessions::open(&admin, &name, arguments.clients).await.map_err(failed)?;
-    let (filling, batches) = (sessions.clone(), arguments.rows.div_ceil(BATCH_ROWS));
+    let filling = sessions.clone();
+    let batches = arguments.rows.div_ceil(BATCH_ROWS);
     each(1, batches, move |batch| filling.clone().fill(batch)).await?;
-    let (reading, rows) = (sessions.clone(), batches * BATCH_ROWS);
+    let reading = sessions.clone();
+    let rows = batches * BATCH_ROWS;
     let read = move |number| reading.clone().read(Random(number).next() % rows);
     let (load, ()) = during(arguments.clients, some_seconds(arguments.seconds), read).await?;
     print("read", arguments.clients, &load, &mut results);

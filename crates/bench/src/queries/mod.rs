@@ -271,7 +271,8 @@ mod tests {
     #[tokio::test(flavor = "multi_thread")]
     async fn all_queries_run_and_the_tables_stay() {
         let folder = tempfile::tempdir().expect("a temporary folder");
-        let (data, file) = (folder.path().join("universe"), folder.path().join("answers"));
+        let data = folder.path().join("universe");
+        let file = folder.path().join("answers");
         let flights = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../examples/flights");
         let words = format!(
             "queries --runs 1 --scale 0.001 --data {} --answers {} {}",

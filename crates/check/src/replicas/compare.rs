@@ -77,7 +77,8 @@ pub fn compare(
     progress: impl Fn(u64),
 ) -> Result<Compared, String> {
     let horizon = disks.iter().map(|(_, _, view)| view.horizon()).max().unwrap_or_default();
-    let (mut replicas, mut lines) = (Vec::new(), Vec::new());
+    let mut replicas = Vec::new();
+    let mut lines = Vec::new();
     for (node, engine, view) in disks {
         let on = |error: StorageError| format!("{node}: {error}");
         let recovered = meta::recover(*engine, group).map_err(on)?;
@@ -143,7 +144,8 @@ impl Group<'_> {
 
     fn compare_records(&mut self) {
         for (i, other, with) in self.pairs() {
-            let (replica, reference) = (&self.replicas[i], &self.replicas[other]);
+            let replica = &self.replicas[i];
+            let reference = &self.replicas[other];
             let description = if let Some(slot) = first_other_entry(replica, reference) {
                 Some(format!("the log entry of slot {slot}"))
             } else if matches!(with, Partner::Equal(_)) {
@@ -177,8 +179,10 @@ impl Group<'_> {
                     Partner::Ahead(until) => history.partition_point(|(at, _)| at <= until),
                     _ => history.len(),
                 };
-                let (a, b) = (&histories[*i], &histories[*other]);
-                let (a, b) = (&a[..visible(a)], &b[..visible(b)]);
+                let a = &histories[*i];
+                let b = &histories[*other];
+                let a = &a[..visible(a)];
+                let b = &b[..visible(b)];
                 if a != b {
                     let key = key.escape_ascii();
                     let description = format!(
@@ -198,8 +202,10 @@ impl Group<'_> {
     }
 
     fn differ(&mut self, i: usize, other: usize, description: &str) {
-        let (a, b) = (&self.replicas[i], &self.replicas[other]);
-        let (group, slots) = (self.group, [a, b].map(|replica| replica.applied.position.slot));
+        let a = &self.replicas[i];
+        let b = &self.replicas[other];
+        let group = self.group;
+        let slots = [a, b].map(|replica| replica.applied.position.slot);
         let words = format!(
             "group {group}: {} at slot {} and {} at slot {} differ in {description}",
             a.node, slots[0], b.node, slots[1]
@@ -247,7 +253,8 @@ impl Replica<'_> {
 /// Returns the first slot at which two replicas' logs differ. Only slots that both replicas have
 /// applied and still have in their logs are compared.
 fn first_other_entry(a: &Replica<'_>, b: &Replica<'_>) -> Option<Slot> {
-    let (stored_a, stored_b) = (a.recovered.stored.as_ref()?, b.recovered.stored.as_ref()?);
+    let stored_a = a.recovered.stored.as_ref()?;
+    let stored_b = b.recovered.stored.as_ref()?;
     let first = stored_a.base.position.slot.max(stored_b.base.position.slot).next();
     let last = a.applied.position.slot.min(b.applied.position.slot);
     let entry = |stored: &'_ paxos::Stored, slot: Slot| {
@@ -255,14 +262,16 @@ fn first_other_entry(a: &Replica<'_>, b: &Replica<'_>) -> Option<Slot> {
         stored.entries.get(index).cloned()
     };
     (first.0..=last.0).map(Slot).find(|slot| {
-        let (a, b) = (entry(stored_a, *slot), entry(stored_b, *slot));
+        let a = entry(stored_a, *slot);
+        let b = entry(stored_b, *slot);
         a.is_some() && b.is_some() && a != b
     })
 }
 
 /// Returns the first difference in replicated state between two replicas that are at the same slot.
 fn other_record(a: &Replica<'_>, b: &Replica<'_>) -> Option<String> {
-    let (of_a, of_b) = (&a.recovered.replicated, &b.recovered.replicated);
+    let of_a = &a.recovered.replicated;
+    let of_b = &b.recovered.replicated;
     if a.applied != b.applied {
         return Some("the ballot or timestamp of the last slot".into());
     }

@@ -228,7 +228,8 @@ pub fn lines(clocks: &[NodeClock]) -> Vec<String> {
             Some(us) => format!("±{}", unsigned(us * 1_000)),
             None => "no bound".to_owned(),
         };
-        let (whose, status) = (clock.whose.to_string(), status(clock));
+        let whose = clock.whose.to_string();
+        let status = status(clock);
         let provider = clock.spec.provider();
         let head = format!("{whose:<7} {width:<10} {status:<14} {provider:<10} ");
         lines.push(format!("{head}{}", remark(clock)).trim_end().to_owned());

@@ -110,7 +110,8 @@ impl<'w> Printer<'w> {
             Vertical::Auto => None,
         };
         let inserts = Inserts::new(&style.table, &headings);
-        let (page, widths) = (Vec::new(), Vec::new());
+        let page = Vec::new();
+        let widths = Vec::new();
         Ok(Printer { out, style, headings, is_vertical, page, widths, inserts, rows: 0 })
     }
 

@@ -196,7 +196,8 @@ mod tests {
     /// Returns the completions for a line in which `|` marks the cursor.
     fn completed(line: &str) -> Vec<String> {
         let cursor = line.find('|').expect("a cursor");
-        let (history, line) = (DefaultHistory::new(), line.replace('|', ""));
+        let history = DefaultHistory::new();
+        let line = line.replace('|', "");
         let found = complete(&names(), &line, cursor, &Context::new(&history)).unwrap().1;
         found.into_iter().map(|pair| pair.replacement).collect()
     }
