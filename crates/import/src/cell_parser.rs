@@ -5,6 +5,7 @@
 //! names the option that resolves the ambiguity. [`Value::parse`] parses cells in SQL notation.
 //! Other notations are converted to it first, so SQL's rules apply to every value.
 
+use super::cell_error::CellError;
 use super::columns::Target;
 use super::dates;
 use super::numbers;
@@ -76,6 +77,15 @@ impl CellParser {
     /// # Errors
     /// Returns why the cell cannot be converted, and which option would help.
     pub fn read(&self, cell: Cell<'_>, column: &Target, bytes: BytesForm) -> Result<Value, String> {
+        self.convert(cell, column, bytes).map_err(|error| error.to_string())
+    }
+
+    fn convert(
+        &self,
+        cell: Cell<'_>,
+        column: &Target,
+        bytes: BytesForm,
+    ) -> Result<Value, CellError> {
         let text = match cell {
             _ if !self.is_null(cell, column.data_type) => match cell {
                 Cell::Null => "",
@@ -84,10 +94,14 @@ impl CellParser {
             },
             _ if !column.not_null => return Ok(Value::Null),
             Cell::Null | Cell::Bare("") | Cell::Quoted("") => {
-                return Err("is empty, which means NULL, but the column is NOT NULL".into());
+                return Err(CellError::new(
+                    "is empty, which means NULL, but the column is NOT NULL",
+                ));
             }
             Cell::Bare(text) | Cell::Word(text) | Cell::Quoted(text) | Cell::Nested(text) => {
-                return Err(format!("'{text}' means NULL, but the column is NOT NULL"));
+                return Err(CellError::new(format!(
+                    "'{text}' means NULL, but the column is NOT NULL"
+                )));
             }
         };
         let decimal = if matches!(cell, Cell::Word(_)) { Some('.') } else { self.decimal };
@@ -113,39 +127,41 @@ impl CellParser {
         };
         let value = match spelled {
             Ok(spelled) => parse(&spelled, text, column),
-            Err(reason) => {
-                Err(format!("cannot read '{}' as {}: {reason}", shortened(text), column.data_type))
+            Err(CellError { reason, hint }) => {
+                let reason =
+                    format!("cannot read '{}' as {}: {reason}", shortened(text), column.data_type);
+                Err(CellError { reason, hint })
             }
         };
-        value.map_err(|message| {
+        value.map_err(|error| {
             let may_be_null = !column.not_null && !text.contains(char::is_numeric);
-            if may_be_null && !message.contains("Hint: ") {
-                format!("{message}\nHint: read it as NULL with --null '{}'", text.trim())
+            if may_be_null && error.hint.is_none() {
+                error.with_hint(format!("read it as NULL with --null '{}'", text.trim()))
             } else {
-                message
+                error
             }
         })
     }
 }
 
 /// Converts an array or object from a JSON file.
-fn read_nested(text: &str, column: &Target) -> Result<Value, String> {
+fn read_nested(text: &str, column: &Target) -> Result<Value, CellError> {
     match column.data_type {
         Type::Json | Type::Array(_) => parse(text, text, column),
-        other => Err(format!(
+        other => Err(CellError::new(format!(
             "is an array or an object, which a column of type {} cannot store",
             sql::kind_name(&other)
-        )),
+        ))),
     }
 }
 
 /// Parses `spelled`, which is the cell in SQL notation. Error messages show `text`, which is the
 /// cell as it appears in the file.
-fn parse(spelled: &str, text: &str, column: &Target) -> Result<Value, String> {
+fn parse(spelled: &str, text: &str, column: &Target) -> Result<Value, CellError> {
     Value::parse(spelled, &column.data_type).map_err(|error| {
-        let message =
+        let reason =
             error.message.replace(&format!("'{spelled}'"), &format!("'{}'", shortened(text)));
-        error.hint.map_or(message.clone(), |hint| format!("{message}\nHint: {hint}"))
+        CellError { reason, hint: error.hint }
     })
 }
 
@@ -157,24 +173,25 @@ pub fn shortened(text: &str) -> String {
     }
 }
 
-fn truth(text: &str) -> Result<&str, String> {
+fn truth(text: &str) -> Result<&str, CellError> {
     match &text.to_lowercase()[..] {
         "true" | "t" | "yes" | "y" | "on" | "1" | "1.0" => Ok("true"),
         "false" | "f" | "no" | "n" | "off" | "0" | "0.0" => Ok("false"),
-        _ => Err("expected true or false, t or f, yes or no, 1 or 0".into()),
+        _ => Err(CellError::new("expected true or false, t or f, yes or no, 1 or 0")),
     }
 }
 
-fn read_bytes(text: &str, column: &Target, form: BytesForm) -> Result<Value, String> {
+fn read_bytes(text: &str, column: &Target, form: BytesForm) -> Result<Value, CellError> {
     let (bytes, name) = match form {
         BytesForm::Literal => return parse(text, text, column),
         BytesForm::Base64 => (BASE64.decode(text).ok(), "base64"),
         BytesForm::Hex => (from_hex(text), "hexadecimal"),
     };
     let bytes = bytes.ok_or_else(|| {
-        format!("'{}' is not {name}\nHint: choose another notation with --bytes", shortened(text))
+        CellError::new(format!("'{}' is not {name}", shortened(text)))
+            .with_hint("choose another notation with --bytes")
     })?;
-    Value::Bytes(bytes).coerce(&column.data_type).map_err(|error| error.message)
+    Value::Bytes(bytes).coerce(&column.data_type).map_err(|error| CellError::new(error.message))
 }
 
 /// The digits after `\x` or `0x`, if the text has such a prefix.

@@ -1,5 +1,6 @@
 //! Converts common date and time formats to SQL notation.
 
+use super::cell_error::CellError;
 use super::options::DateOrder;
 
 const MONTHS: [&str; 12] =
@@ -10,10 +11,10 @@ const MONTHS: [&str; 12] =
 ///
 /// # Errors
 /// The text is not a date, or is ambiguous.
-pub fn date(text: &str, order: Option<DateOrder>) -> Result<String, String> {
+pub fn date(text: &str, order: Option<DateOrder>) -> Result<String, CellError> {
     let (date, time) = halves(text);
     if !time.trim_end_matches(['Z', 'z']).bytes().all(|byte| matches!(byte, b'0' | b':' | b'.')) {
-        return Err("it has a time of day".into());
+        return Err(CellError::new("it has a time of day"));
     }
     day(date, order)
 }
@@ -24,7 +25,11 @@ pub fn date(text: &str, order: Option<DateOrder>) -> Result<String, String> {
 /// # Errors
 /// The date is invalid or ambiguous, or the time has sub-microsecond digits and `truncate` is not
 /// set.
-pub fn timestamp(text: &str, order: Option<DateOrder>, truncate: bool) -> Result<String, String> {
+pub fn timestamp(
+    text: &str,
+    order: Option<DateOrder>,
+    truncate: bool,
+) -> Result<String, CellError> {
     let (date, time) = halves(text);
     let date = day(date, order)?;
     if time.is_empty() {
@@ -35,7 +40,8 @@ pub fn timestamp(text: &str, order: Option<DateOrder>, truncate: bool) -> Result
     let (seconds, fraction) = clock.split_once('.').unwrap_or((clock, "0"));
     let (micros, below) = fraction.split_at_checked(6).unwrap_or((fraction, ""));
     if !truncate && below.bytes().any(|byte| byte != b'0') {
-        return Err("it has digits below a microsecond\nHint: remove them with --truncate".into());
+        let hint = "remove them with --truncate";
+        return Err(CellError::new("it has digits below a microsecond").with_hint(hint));
     }
     let zone = zone.trim();
     let has_colon = zone.len() != 5 || !zone.as_bytes()[1..].iter().all(u8::is_ascii_digit);
@@ -52,7 +58,7 @@ fn halves(text: &str) -> (&str, &str) {
     }
 }
 
-fn day(text: &str, order: Option<DateOrder>) -> Result<String, String> {
+fn day(text: &str, order: Option<DateOrder>) -> Result<String, CellError> {
     let is_number = |part: &str| part.bytes().all(|byte| byte.is_ascii_digit());
     let parts: Vec<&str> =
         text.split(['-', '/', '.', ' ', ',']).filter(|part| !part.is_empty()).collect();
@@ -63,8 +69,10 @@ fn day(text: &str, order: Option<DateOrder>) -> Result<String, String> {
             let (month, day) = month_and_day(day, month, order)?;
             (year, month, day)
         }
-        [_, _, year] if year.len() == 2 => return Err("write the year with four digits".into()),
-        _ => return Err("expected a date like 2024-01-31".into()),
+        [_, _, year] if year.len() == 2 => {
+            return Err(CellError::new("write the year with four digits"));
+        }
+        _ => return Err(CellError::new("expected a date like 2024-01-31")),
     };
     let name = month.get(..3).map(str::to_lowercase);
     let named = MONTHS.iter().position(|month| Some(*month) == name.as_deref());
@@ -77,7 +85,7 @@ fn month_and_day<'t>(
     first: &'t str,
     second: &'t str,
     order: Option<DateOrder>,
-) -> Result<(&'t str, &'t str), String> {
+) -> Result<(&'t str, &'t str), CellError> {
     let may_be_month = |part: &str| part.parse().is_ok_and(|number: u8| number <= 12);
     match order {
         _ if first.starts_with(char::is_alphabetic) => Ok((first, second)),
@@ -87,9 +95,8 @@ fn month_and_day<'t>(
         None if !may_be_month(first) || first == second => Ok((second, first)),
         None if !may_be_month(second) => Ok((first, second)),
         None => {
-            Err("day and month are ambiguous\nHint: choose their order with --date-format dmy or \
-                     --date-format mdy"
-                .into())
+            let hint = "choose their order with --date-format dmy or --date-format mdy";
+            Err(CellError::new("day and month are ambiguous").with_hint(hint))
         }
     }
 }
@@ -129,7 +136,7 @@ mod tests {
             ("2024-01-31 10:00", "time of day"),
             ("", "like 2024-01-31"),
         ] {
-            let message = date(text, None).expect_err(text);
+            let message = date(text, None).expect_err(text).to_string();
             assert!(message.contains(expected), "{text}: {message}");
         }
     }
@@ -147,7 +154,7 @@ mod tests {
             assert_eq!(timestamp(text, None, false), Ok(expected.into()), "{text}");
         }
         let exact = "2024-03-01 10:00:00.123456789+00:00";
-        assert!(timestamp(exact, None, false).expect_err(exact).contains("--truncate"));
+        assert!(timestamp(exact, None, false).expect_err(exact).to_string().contains("--truncate"));
         assert_eq!(timestamp(exact, None, true), Ok("2024-03-01T10:00:00.123456+00:00".into()));
     }
 }

@@ -24,6 +24,7 @@ extern crate meridian_command;
 
 mod batches;
 mod bytes;
+mod cell_error;
 mod cell_parser;
 mod columns;
 mod dates;

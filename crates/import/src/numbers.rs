@@ -1,12 +1,13 @@
 //! Converts common number formats to SQL notation.
 
+use super::cell_error::CellError;
 use std::ops::ControlFlow;
 
 /// Converts a whole number to decimal digits.
 ///
 /// # Errors
 /// The text is not a whole number, or is ambiguous.
-pub fn integer(text: &str, decimal: Option<char>) -> Result<String, String> {
+pub fn integer(text: &str, decimal: Option<char>) -> Result<String, CellError> {
     let plain = match plain(text, decimal) {
         // In a string such as `1,234`, the comma could be a decimal separator. Whole numbers have
         // no decimals, so treat it as a thousands separator.
@@ -24,32 +25,34 @@ pub fn integer(text: &str, decimal: Option<char>) -> Result<String, String> {
     let is_number = !whole.is_empty() && all.bytes().all(|byte| byte.is_ascii_digit());
     let Some(point) = point.and_then(|point| usize::try_from(point).ok()).filter(|_| is_number)
     else {
-        return Err("expected a whole number".into());
+        return Err(CellError::new("expected a whole number"));
     };
     if decimal.is_none() && !digits.contains(['e', 'E']) && is_ambiguous(whole, decimals) {
-        return Err(format!("the point can separate decimals or thousands\n{DECIMAL}"));
+        return Err(
+            CellError::new("the point can separate decimals or thousands").with_hint(DECIMAL)
+        );
     }
     match all.split_at_checked(point) {
         None => {
-            Err("the last digits are missing\nHint: spreadsheets shorten long numbers; format the \
-                     column as text and save it again"
-                .into())
+            let hint = "spreadsheets shorten long numbers; format the column as text and save it \
+                        again";
+            Err(CellError::new("the last digits are missing").with_hint(hint))
         }
         Some((_, rest)) if rest.bytes().any(|byte| byte != b'0') => {
-            Err("expected a whole number".into())
+            Err(CellError::new("expected a whole number"))
         }
         Some((number, _)) => Ok(format!("{sign}{number}")),
     }
 }
 
 /// The hint for a number whose separators are ambiguous.
-pub const DECIMAL: &str = "Hint: choose the decimal separator with --decimal . or --decimal ,";
+pub const DECIMAL: &str = "choose the decimal separator with --decimal . or --decimal ,";
 
 /// Removes thousands separators, and normalises the decimal separator to a point.
 ///
 /// # Errors
 /// A separator is ambiguous.
-pub fn plain(text: &str, decimal: Option<char>) -> Result<String, String> {
+pub fn plain(text: &str, decimal: Option<char>) -> Result<String, CellError> {
     let (point, group) = if decimal == Some(',') { (',', '.') } else { ('.', ',') };
     if !text.contains([',', ' ', '\u{a0}', '\u{202f}']) && decimal != Some(',') {
         return Ok(text.to_owned());
@@ -64,13 +67,17 @@ pub fn plain(text: &str, decimal: Option<char>) -> Result<String, String> {
         // `1,234` can mean 1234 or 1.234. A decimal point or a second comma resolves this.
         let is_clear = decimals.is_some() || whole.matches(',').count() > 1;
         if !is_clear || !is_grouped(whole, ',') {
-            return Err(format!("the comma can separate decimals or thousands\n{DECIMAL}"));
+            return Err(
+                CellError::new("the comma can separate decimals or thousands").with_hint(DECIMAL)
+            );
         }
     }
     if let Some(used) = used
         && !is_grouped(whole, used)
     {
-        return Err(format!("`{used}` does not separate thousands here\n{DECIMAL}"));
+        return Err(
+            CellError::new(format!("`{used}` does not separate thousands here")).with_hint(DECIMAL)
+        );
     }
     let whole = used.map_or(whole.to_owned(), |used| whole.replace(used, ""));
     Ok(decimals.map_or(whole.clone(), |decimals| format!("{whole}.{decimals}")))
@@ -171,7 +178,10 @@ mod tests {
         for (text, decimal) in
             [("12,5", None), ("1,234", None), ("12.5", Some(',')), ("1,2345.6", None)]
         {
-            assert!(plain(text, decimal).expect_err(text).contains("--decimal"), "{text}");
+            assert!(
+                plain(text, decimal).expect_err(text).to_string().contains("--decimal"),
+                "{text}"
+            );
         }
     }
 }

@@ -51,7 +51,7 @@ impl Separators {
         if self.counts.as_ref().is_some_and(|all| uses_comma(all, column)) {
             return Err(format!(
                 "'{text}' is ambiguous, because other numbers in the file have a decimal comma\n\
-                 {DECIMAL}"
+                 Hint: {DECIMAL}"
             ));
         }
         Ok(())

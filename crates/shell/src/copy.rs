@@ -3,6 +3,7 @@
 use super::commands::unquoted;
 use super::{Shell, ShellError};
 use clap::Parser;
+use clap::error::ContextKind;
 use meridian_command::exit::Exit;
 use meridian_import::{Options, import};
 use sql::catalog::{Column, quoted_name};
@@ -48,10 +49,10 @@ pub async fn run(shell: &mut Shell, argument: &str) -> Result<(), ShellError> {
     let words = words(rest).ok_or_else(usage_error)?;
     let table = ["--table".to_owned(), target.replace('`', "")];
     let Copy { options } =
-        Copy::try_parse_from(table.into_iter().chain(words)).map_err(|error| {
-            let text = error.to_string();
-            let text = text.split("\n\nUsage:").next().unwrap_or(&text);
-            ShellError::command(text.trim_start_matches("error: ").trim())
+        Copy::try_parse_from(table.into_iter().chain(words)).map_err(|mut error| {
+            // The usage would describe `meridian import`, and the shell prints its own prefix.
+            error.remove(ContextKind::Usage);
+            ShellError::command(error.to_string().trim_start_matches("error: ").trim())
         })?;
     import(&shell.database, &options).await.map_err(|exit| match exit {
         Exit::Interrupted(message) => {
