@@ -4,7 +4,7 @@
 //! Transactions are recorded in a journal, which uses the history format. Each line is written with
 //! a single `write` call, so it survives if the process is killed. Each attempt is recorded twice:
 //! with an unknown outcome before its commit is sent, and again with its actual outcome. Only the
-//! last line for each attempt counts ([`finish`]).
+//! last line for each attempt counts (`finish`).
 
 use super::{Random, failed, quarters, spread_table};
 use ::history::file::{Header, Lines, transaction, write_header, write_operation};

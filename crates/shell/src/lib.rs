@@ -151,7 +151,7 @@ impl Shell {
 
     /// Describes what happened to the open transaction after a statement failed. Returns `None` if
     /// no transaction is open.
-    pub fn transaction_note(&self) -> Option<&'static str> {
+    fn transaction_note(&self) -> Option<&'static str> {
         if self.session.is_failed() {
             Some(
                 "The transaction was aborted and has no effect. ROLLBACK ends it; then run it again.",
@@ -166,7 +166,7 @@ impl Shell {
     }
 
     /// Whether a transaction or a batch is open.
-    pub fn is_open(&self) -> bool {
+    fn is_open(&self) -> bool {
         self.session.in_transaction() || self.session.in_batch()
     }
 

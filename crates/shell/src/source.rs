@@ -115,7 +115,7 @@ pub async fn run_script(shell: &mut Shell, mut script: Script) -> Result<Next, E
 
 /// Runs the script in a file, for `\i`. The future is boxed because the script can run further
 /// files.
-pub fn run_file<'s>(shell: &'s mut Shell, path: &Path) -> BoxFuture<'s, Result<Next, Exit>> {
+pub(crate) fn run_file<'s>(shell: &'s mut Shell, path: &Path) -> BoxFuture<'s, Result<Next, Exit>> {
     let script = Script::open(Source::File(path.to_owned()));
     async move { run_script(shell, script?).await }.boxed()
 }

@@ -14,6 +14,7 @@
 //! | [`features::one_feature_set`] | otherwise DataFusion is compiled once per selection of crates |
 //! | [`features::only_embedded_universes_need_rocksdb`] | RocksDB accounts for most of the build time |
 //! | [`modes::new_files_are_private`] | other users of a machine must not read rows |
+//! | [`printing::commands_print_safely`] | stored text must not control the terminal |
 //! | [`wording::messages_are_plain`] | users read messages without seeing the source |
 //! | [`wording::commit_subjects_are_short`] | `git log --oneline` stays readable |
 //! | [`writer::rows_have_one_writer`] | a row that is written elsewhere lacks its index entries |
@@ -26,6 +27,7 @@
 mod features;
 mod layers;
 mod modes;
+mod printing;
 mod wording;
 mod writer;
 

@@ -29,7 +29,8 @@ mod vertical;
 
 use crate::exit::Exit;
 use csv::Reader;
-pub use escape::{escape, escape_json, escape_message};
+use escape::escape_message;
+pub use escape::{escape, escape_json};
 use inserts::Inserts;
 use sql::{Row, Type};
 use std::fmt;
