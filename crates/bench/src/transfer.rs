@@ -233,7 +233,7 @@ impl Report {
             println!("disk            {syncs} syncs ({each:.2} per commit, all replicas together)");
         }
         println!("audits          {} read-only transactions", self.audits);
-        if arguments.target.clocks.is_given() {
+        if arguments.target.has_clocks() {
             for (index, line) in opened.clock_lines().await.iter().enumerate() {
                 println!("{:<16}{line}", if index == 0 { "clocks" } else { "" });
             }

@@ -18,7 +18,7 @@ pub struct Data {
     #[arg(long, value_name = "N")]
     replicas: Option<u32>,
     #[command(flatten)]
-    pub clocks: Clocks,
+    clocks: Clocks,
 }
 
 impl Data {

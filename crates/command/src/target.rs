@@ -32,7 +32,7 @@ pub struct Target {
     #[arg(long, value_name = "N", conflicts_with = "connect")]
     replicas: Option<u32>,
     #[command(flatten)]
-    pub clocks: Clocks,
+    clocks: Clocks,
 }
 
 /// The `--database` flag, which selects a database other than `main`.
@@ -142,6 +142,11 @@ impl Target {
     /// A file is missing or invalid.
     pub fn security(&self) -> Result<Security, Exit> {
         self.tls.security()
+    }
+
+    /// Whether the flags set a clock.
+    pub fn has_clocks(&self) -> bool {
+        self.clocks.is_given()
     }
 
     /// Whether the flags select a universe.

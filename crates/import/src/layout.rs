@@ -81,7 +81,7 @@ pub fn recognise(lines: &mut Lines, format: &Format, columns: &Columns) -> Resul
 fn read_head(lines: &mut Lines) -> io::Result<Vec<Line>> {
     let mut head = Vec::new();
     while head.len() < HEAD_LINES
-        && let Some(line) = lines.next()?
+        && let Some(line) = lines.read_line()?
     {
         head.push(line);
     }
@@ -227,7 +227,7 @@ mod tests {
             let (layout, mut lines) = layout(text, &Format::default()).expect(text);
             assert_eq!(layout.describe(), *description, "{text}");
             assert_eq!(layout.names, *names, "{text}");
-            let first = lines.next().expect("it reads").expect("a row");
+            let first = lines.read_line().expect("it reads").expect("a row");
             assert!(first.text.starts_with('1'), "{text}: {first:?}");
         }
     }

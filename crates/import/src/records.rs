@@ -108,7 +108,7 @@ impl Records {
     /// Returns the next record, or `None` at the end of the file. An empty or blank line is a
     /// record with one unquoted cell.
     pub fn next(&mut self) -> Result<Option<Record>, NoRecord> {
-        let Some(first) = self.lines.next().map_err(NoRecord::File)? else { return Ok(None) };
+        let Some(first) = self.lines.read_line().map_err(NoRecord::File)? else { return Ok(None) };
         if first.content().trim_matches(' ').is_empty() {
             let text = first.content().to_owned();
             let cells = vec![(0..text.len(), false)];
@@ -129,7 +129,7 @@ impl Records {
                 Cut::Whole => break,
                 Cut::Wrong(reason) => reason,
                 Cut::Open if record.raw.len() > RECORD_BYTES_MAX => never_closed(open),
-                Cut::Open => match self.lines.next().map_err(NoRecord::File)? {
+                Cut::Open => match self.lines.read_line().map_err(NoRecord::File)? {
                     Some(line) => {
                         lines.push(line);
                         continue;

@@ -107,9 +107,9 @@ impl Rows {
         let (text, encoding) = decode(source, format.encoding).map_err(unreadable)?;
         let mut lines = Lines::new(text);
         for _ in 0..format.skip_lines {
-            lines.next().map_err(unreadable)?;
+            lines.read_line().map_err(unreadable)?;
         }
-        let first = lines.next().map_err(unreadable)?;
+        let first = lines.read_line().map_err(unreadable)?;
         let ends = first.as_ref().map_or("LF", line_end);
         let start = first.as_ref().map_or("", |line| line.text.trim_start()).to_owned();
         // JSON lines have no header, so the export of an empty table is an empty file.
@@ -236,7 +236,7 @@ impl Rows {
 
     fn json_step(&mut self, visit: Visit<'_>) -> Result<Step, ReadError> {
         let Source::Json { lines, names } = &mut self.source else { return Ok(Step::End) };
-        let line = match lines.next() {
+        let line = match lines.read_line() {
             Ok(Some(line)) => line,
             Ok(None) => return Ok(Step::End),
             Err(error) => return Err(ReadError::File(error.to_string())),

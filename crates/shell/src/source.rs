@@ -68,7 +68,7 @@ fn send_lines(reader: Box<dyn BufRead + Send>, sender: &mpsc::Sender<io::Result<
         Ok((text, _)) => Lines::new(text),
         Err(error) => return drop(sender.blocking_send(Err(error))),
     };
-    while let Some(line) = lines.next().transpose() {
+    while let Some(line) = lines.read_line().transpose() {
         let line = line.and_then(|line| {
             if line.is_damaged {
                 Err(io::Error::other("the text is neither UTF-8 nor UTF-16"))

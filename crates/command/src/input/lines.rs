@@ -40,7 +40,7 @@ impl Lines {
     ///
     /// # Errors
     /// The source cannot be read.
-    pub fn next(&mut self) -> io::Result<Option<Line>> {
+    pub fn read_line(&mut self) -> io::Result<Option<Line>> {
         if let Some(line) = self.again.pop() {
             return Ok(Some(line));
         }
@@ -63,7 +63,7 @@ impl Lines {
         Ok(Some(Line { text, number: self.read, is_damaged }))
     }
 
-    /// Puts lines back, so that [`next`](Self::next) returns them again in the same order.
+    /// Puts lines back, so that [`read_line`](Self::read_line) returns them again in the same order.
     pub fn put_back(&mut self, lines: impl DoubleEndedIterator<Item = Line>) {
         self.again.extend(lines.rev());
     }
@@ -79,7 +79,7 @@ mod tests {
 
     fn all(bytes: &[u8]) -> Vec<(u64, String)> {
         let mut lines = lines(bytes);
-        let next = || lines.next().expect("memory can be read");
+        let next = || lines.read_line().expect("memory can be read");
         std::iter::from_fn(next).map(|line| (line.number, line.content().to_owned())).collect()
     }
 
@@ -97,11 +97,11 @@ mod tests {
     #[test]
     fn lines_can_be_given_back() {
         let mut lines = lines(b"a\nb\n\xff\n");
-        let first = lines.next().expect("it reads").expect("a");
-        let second = lines.next().expect("it reads").expect("b");
+        let first = lines.read_line().expect("it reads").expect("a");
+        let second = lines.read_line().expect("it reads").expect("b");
         lines.put_back([first.clone(), second.clone()].into_iter());
-        assert_eq!(lines.next().expect("it reads"), Some(first));
-        assert_eq!(lines.next().expect("it reads"), Some(second));
-        assert!(lines.next().expect("it reads").expect("the last").is_damaged);
+        assert_eq!(lines.read_line().expect("it reads"), Some(first));
+        assert_eq!(lines.read_line().expect("it reads"), Some(second));
+        assert!(lines.read_line().expect("it reads").expect("the last").is_damaged);
     }
 }
