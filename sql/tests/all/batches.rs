@@ -49,33 +49,6 @@ async fn a_batch_runs_or_is_discarded_as_a_whole() {
 }
 
 #[tokio::test]
-async fn statements_are_checked_when_they_are_added() {
-    let mut s = session().await;
-    answers!(s,
-        "RUN BATCH" => "TransactionState: there is no batch to run",
-        "ABORT BATCH" => "TransactionState: there is no batch to discard",
-        "START BATCH DML" => "Unsupported: START BATCH DML is not supported",
-        "START BATCH" => "Syntax: expected DDL, found the end of the statement",
-        "START BATCH DDL" => "OK",
-        "START BATCH DDL" => "TransactionState: a batch is already open",
-        "SELECT 1" => "TransactionState: a batch consists of",
-        "INSERT INTO old VALUES (3, 7)" => "TransactionState: a batch consists of",
-        "BEGIN" => "TransactionState: a batch consists of",
-        "CREATE TABLE t (id INT64 NOT NULL) PRIMARY KEY (x)" =>
-            "UnknownColumn: column `x` of the primary key does not exist",
-        "CREATE INDEX ByV ON t (v)" => "UnknownTable: table `t` does not exist",
-        "CREATE TABLE t (id INT64 NOT NULL, v INT64) PRIMARY KEY (id)" => "OK",
-        "CREATE TABLE T (id INT64 NOT NULL) PRIMARY KEY (id)" => "Schema: table `T` already exists",
-        "CREATE INDEX ByV ON t (v)" => "OK",
-        "RUN BATCH" => "OK",
-        "SHOW INDEXES" => "ByV|t|v||NO|NO|public",
-        "BEGIN" => "OK",
-        "START BATCH DDL" => "TransactionState: a batch cannot begin inside a transaction",
-        "ABORT" => "OK",
-    );
-}
-
-#[tokio::test]
 async fn an_error_names_the_statement() {
     let mut s = session().await;
     let mut other = s.database().session();
@@ -98,31 +71,6 @@ async fn an_error_names_the_statement() {
     assert!(hint.ends_with("only the first of the 3 statements is in effect"), "{hint}");
     assert_eq!(say(&mut s, "SHOW INDEXES").await, "", "the third statement has not run");
     assert_eq!(say(&mut s, "SELECT COUNT(*) FROM u").await, "0");
-}
-
-/// Names are case-insensitive, and are displayed as they were declared.
-#[tokio::test]
-async fn names_that_differ_in_case_only_are_the_same() {
-    let mut s = session().await;
-    answers!(s,
-        "CREATE TABLE OLD (id INT64 NOT NULL) PRIMARY KEY (id)" => "Schema: table `OLD` already exists",
-        "CREATE TABLE t (id INT64 NOT NULL, ID INT64) PRIMARY KEY (id)" =>
-            "Schema: column `ID` is declared twice",
-        "ALTER TABLE old ADD COLUMN V INT64" => "Schema: table `old` already has a column `V`",
-        "CREATE INDEX ByV ON old (V)" => "OK",
-        "CREATE INDEX byv ON old (id, v)" => "Schema: index `byv` already exists",
-        "CREATE TABLE BYV (id INT64 NOT NULL) PRIMARY KEY (id)" => "Schema: index `BYV` already exists",
-        "CREATE INDEX Old ON old (id, v)" => "Schema: table `Old` already exists",
-        "ALTER TABLE OLD RENAME TO Old" => "OK",
-        "ALTER TABLE old RENAME COLUMN v TO V" => "OK",
-        "SHOW CREATE TABLE old" =>
-            "CREATE TABLE Old (\n  id INT64 NOT NULL,\n  V INT64,\n) PRIMARY KEY (id)\nCREATE INDEX ByV ON Old (V)",
-        "START BATCH DDL" => "OK",
-        "ALTER TABLE old ADD COLUMN w INT64" => "OK",
-        "ALTER TABLE old DROP COLUMN W" => "OK",
-        "CREATE INDEX ByW ON old (w)" => "UnknownColumn: column `w` of index `ByW` does not exist",
-        "ABORT BATCH" => "OK",
-    );
 }
 
 /// Returns the first batch of these seeds that differs from its statements, in a report that
@@ -189,22 +137,6 @@ async fn statements_without_jobs_share_one_change() {
     assert_eq!(commits(&groups, &mut s, &columns.map(str::to_owned)).await, 1);
     all(&mut s, "INSERT INTO t0 (id, a) VALUES (2, 2)").await;
     assert_eq!(say(&mut s, "SELECT c FROM t0 ORDER BY id").await, "1\n2");
-}
-
-#[tokio::test]
-async fn expressions_and_views_are_checked_when_they_are_added() {
-    let mut s = session().await;
-    answers!(s,
-        "START BATCH DDL" => "OK",
-        "CREATE INDEX ByV ON old (v)" => "OK",
-        "ALTER TABLE old ADD COLUMN w INT64 DEFAULT ('text')" => "Type: ",
-        "CREATE VIEW ws SQL SECURITY INVOKER AS SELECT o.w FROM old AS o" => "UnknownColumn: ",
-        "CREATE VIEW ws SQL SECURITY INVOKER AS SELECT LOWR('A') AS w" => "UnknownFunction: ",
-        "ALTER TABLE old ADD COLUMN w INT64 AS (v + 1) STORED" => "OK",
-        "CREATE VIEW ws SQL SECURITY INVOKER AS SELECT o.w FROM old AS o" => "OK",
-        "RUN BATCH" => "OK",
-        "SELECT SUM(w) FROM ws" => "16",
-    );
 }
 
 #[tokio::test]

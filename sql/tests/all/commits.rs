@@ -75,29 +75,6 @@ async fn the_statement_that_passes_the_limit_fails_and_has_no_effect() {
 }
 
 #[tokio::test]
-async fn rows_in_different_parts_of_a_statement_are_checked_together() {
-    let (_, mut s) = filled(1_500).await;
-    all(&mut s, "UPDATE t SET n = id WHERE TRUE; CREATE UNIQUE INDEX by_n ON t (n)").await;
-    answers(
-        &mut s,
-        &[
-            ("UPDATE t SET n = 1501 - n WHERE TRUE", "(1500 rows)"),
-            (
-                "INSERT INTO t (id, n) SELECT MOD(id, 1499) + 2000, -id FROM t ORDER BY t.id",
-                "AlreadyExists: row (2001)",
-            ),
-            (
-                "INSERT INTO t (id, n) SELECT -id, MOD(id, 1499) + 2000 FROM t ORDER BY t.id",
-                "AlreadyExists: ",
-            ),
-            ("DELETE FROM t WHERE id > 1", "(1499 rows)"),
-            ("SELECT id, n FROM t@{FORCE_INDEX=by_n}", "1|1500"),
-        ],
-    )
-    .await;
-}
-
-#[tokio::test]
 async fn partitioned_dml_divides_a_range_that_passes_the_limit() {
     let (database, mut s) = filled(42).await;
     let (update, none) =

@@ -26,27 +26,6 @@ async fn refusal(session: &mut Session, sql: &str) -> String {
 }
 
 #[tokio::test]
-async fn databases_do_not_see_each_other() {
-    let mut s = session().await;
-    all(&mut s, "CREATE DATABASE shop; CREATE DATABASE `test-1` LIKE main").await;
-    assert_eq!(say(&mut s, "SHOW DATABASES").await, "main|YES\nshop|NO\ntest-1|NO");
-    all(&mut s, "USE shop").await;
-    assert_eq!(say(&mut s, "SHOW TABLES").await, "");
-    // Create tables with the same names and ids as in `main`.
-    all(&mut s, SCHEMA).await;
-    all(&mut s, "UPDATE t SET v = 'shop' WHERE id = 1; INSERT INTO t VALUES (2, 'b')").await;
-    assert_eq!(say(&mut s, "SELECT * FROM t WHERE id = 1").await, "1|shop");
-    all(&mut s, "USE `TEST-1`; INSERT INTO t VALUES (1, 'test')").await;
-    let point = "SELECT id FROM t WHERE v = 'test'";
-    assert_eq!(say(&mut s, point).await, "1");
-    all(&mut s, "USE main").await;
-    assert_eq!(say(&mut s, point).await, "", "the same statement, another database");
-    assert_eq!(say(&mut s, "SELECT * FROM t").await, "1|main");
-    all(&mut s, "USE shop").await;
-    assert_eq!(say(&mut s, "SELECT * FROM t ORDER BY id").await, "1|shop\n2|b");
-}
-
-#[tokio::test]
 async fn a_dropped_database_is_gone() {
     let (groups, client) = groups();
     let database = Database::open(client).await.expect("opens");
@@ -69,36 +48,6 @@ async fn a_dropped_database_is_gone() {
     }
     all(&mut s, "CREATE DATABASE shop; USE shop").await;
     assert_eq!(say(&mut s, "SHOW TABLES").await, "");
-}
-
-#[tokio::test]
-async fn refusals_name_the_database() {
-    let mut s = session().await;
-    all(&mut s, "CREATE DATABASE shop").await;
-    for (sql, message) in [
-        ("CREATE DATABASE Shop", "Schema: database `Shop` already exists"),
-        ("CREATE DATABASE main", "Schema: database `main` already exists"),
-        ("CREATE DATABASE x LIKE y", "Schema: database `y` does not exist"),
-        ("DROP DATABASE main", "Schema: this session uses database `main`"),
-        ("DROP DATABASE shoq", "Schema: database `shoq` does not exist"),
-        ("USE shoq", "Schema: database `shoq` does not exist"),
-        ("CREATE DATABASE 'a b'", "Schema: ` ` is not allowed in the name of a database"),
-        (
-            "CREATE DATABASE",
-            "Syntax: expected the name of a database, found the end of the statement",
-        ),
-    ] {
-        assert_eq!(refusal(&mut s, sql).await, message, "{sql}");
-    }
-    all(&mut s, "BEGIN; SELECT 1").await;
-    let refused = refusal(&mut s, "USE shop").await;
-    assert!(refused.contains("cannot run inside a transaction"), "{refused}");
-    all(&mut s, "ROLLBACK; USE shop").await;
-    let refused = refusal(&mut s, "DROP DATABASE main").await;
-    assert_eq!(refused, "Schema: the database `main` cannot be dropped");
-    let Err(error) = s.execute("USE shoq").await else { panic!("there is no such database") };
-    assert_eq!(error.hint.as_deref(), Some("did you mean `shop`?"));
-    assert_eq!(error.kind, ErrorKind::Schema);
 }
 
 #[tokio::test]

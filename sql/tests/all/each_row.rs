@@ -1,8 +1,24 @@
 //! Subqueries that cannot become joins, and run once for each row of the outer query.
 
-use crate::correlated::session;
-use crate::double::{all, answers, say};
+use crate::double::{all, answers, database, say};
 use sql::Session;
+
+const SCHEMA: &str = "
+    CREATE TABLE customers (id INT64 NOT NULL, name STRING(9), since INT64, tags ARRAY<STRING(9)>) PRIMARY KEY (id);
+    CREATE TABLE orders (id INT64 NOT NULL, customer INT64, day INT64, units INT64) PRIMARY KEY (id);
+    CREATE TABLE lines (id INT64 NOT NULL, purchase INT64, sku STRING(9)) PRIMARY KEY (id);
+    INSERT INTO customers (id, name, since, tags) VALUES
+      (1, 'Ann', 3, ['red', 'new']), (2, 'Bob', 1, []), (3, 'Cyd', NULL, NULL), (4, 'Ann', 0, ['old']);
+    INSERT INTO orders (id, customer, day, units) VALUES
+      (10, 1, 5, 7), (11, 1, 2, 5), (12, 2, 4, NULL), (13, NULL, 4, 2), (14, 1, 9, 0), (15, 2, 4, 1);
+    INSERT INTO lines (id, purchase, sku) VALUES (1, 10, 'tea'), (2, 10, 'cup'), (3, 12, 'tea'), (4, 14, 'pot');";
+
+async fn session() -> Session {
+    let (_, database) = database().await;
+    let mut session = database.session();
+    all(&mut session, SCHEMA).await;
+    session
+}
 
 /// The name of the step in `EXPLAIN`.
 const STEP: &str = "SubqueryForEachRow";
@@ -125,40 +141,6 @@ async fn a_branch_that_is_not_taken_does_not_fail() {
         (&query(share, 4), "OutOfRange: division by zero"),
     ];
     answers_for_each_row(&mut session().await, &wanted).await;
-}
-
-#[tokio::test]
-async fn an_outer_column_in_a_select_list_keeps_its_name() {
-    answers(&mut session().await, &[
-        ("SELECT (SELECT SUM(id) FROM (SELECT c.id UNION ALL SELECT 100)) FROM customers c ORDER BY id", "101\n102\n103\n104"),
-        ("SELECT (SELECT SUM(since) FROM (SELECT since FROM lines UNION ALL SELECT 100)) FROM customers WHERE id = 1", "112"),
-        ("SELECT (SELECT c.id UNION ALL SELECT 3 ORDER BY id DESC LIMIT 1) FROM customers c ORDER BY id", "3\n3\n3\n4"),
-        ("SELECT (WITH w AS (SELECT c.id UNION ALL SELECT 100) SELECT SUM(id) FROM w) FROM customers c WHERE id = 2", "102"),
-        ("SELECT (SELECT COUNT(since) FROM lines l LEFT JOIN (SELECT c.since, 1 AS one) AS d ON d.one = l.id)
-            FROM customers c WHERE id = 1", "1"),
-    ]).await;
-}
-
-#[tokio::test]
-async fn a_nearer_table_does_not_take_the_place_of_an_outer_one_in_with() {
-    let query = |with: &str, near: &str| {
-        format!(
-            "SELECT (WITH w AS ({with}) SELECT MAX((SELECT n FROM w)) FROM lines AS {near}) FROM customers c WHERE id = 2"
-        )
-    };
-    let refused = "Unsupported: WITH query `w` reads an outer `c`";
-    let own = "SELECT MIN(id) AS n FROM customers c WHERE EXISTS (SELECT 1 FROM lines l WHERE l.id = c.id)";
-    answers(
-        &mut session().await,
-        &[
-            (&query("SELECT c.id AS n", "l"), "2"),
-            (&query("SELECT c.id AS n", "c"), refused),
-            (&query("SELECT id AS n", "C"), refused),
-            (&query("SELECT (SELECT c.id) AS n", "c"), refused),
-            (&query(own, "c"), "1"),
-        ],
-    )
-    .await;
 }
 
 #[tokio::test]

@@ -1,7 +1,7 @@
 //! Stored index entries and interleaved rows. Tests how schema changes affect them, how many keys a
 //! commit writes for them, and how corruption is detected.
 
-use crate::double::{GROUPS, Groups, all, answers, data_groups, database, say};
+use crate::double::{GROUPS, Groups, all, answers, data_groups, database, groups, say};
 use sql::{Database, Session, Value};
 use std::sync::Arc;
 use tables::verify::Verified;
@@ -195,4 +195,35 @@ async fn verification_reports_missing_and_surplus_entries() {
     ];
     assert_eq!(found.told, surplus);
     assert_eq!(verified(&database, "orders.ByItem").await, right(3));
+}
+
+#[tokio::test]
+async fn a_cascade_ends_in_a_cycle() {
+    let (groups, client) = groups();
+    let mut s = Database::open(client).await.expect("opens").session();
+    all(
+        &mut s,
+        "CREATE TABLE ring (id INT64 NOT NULL, after_id INT64,
+           FOREIGN KEY (after_id) REFERENCES ring (id) ON DELETE CASCADE) PRIMARY KEY (id);
+         INSERT INTO ring VALUES (1, 2), (2, 3), (3, 1), (4, 3), (5, 5), (6, 7), (7, 6);
+         CREATE TABLE a (id INT64 NOT NULL, b INT64) PRIMARY KEY (id);
+         CREATE TABLE b (id INT64 NOT NULL, a INT64,
+           FOREIGN KEY (a) REFERENCES a (id) ON DELETE CASCADE) PRIMARY KEY (id);
+         ALTER TABLE a ADD FOREIGN KEY (b) REFERENCES b (id) ON DELETE CASCADE;
+         INSERT INTO a VALUES (1, NULL), (2, NULL), (3, NULL);
+         INSERT INTO b VALUES (1, 2), (2, 1), (3, 3);
+         UPDATE a SET b = id WHERE true",
+    )
+    .await;
+    let before = groups.rows();
+    let wanted = [
+        ("DELETE FROM ring WHERE id = 1", "(1 rows)"),
+        ("DELETE FROM ring WHERE after_id = 5", "(1 rows)"),
+        ("SELECT id FROM ring ORDER BY id", "6\n7"),
+        ("DELETE FROM a WHERE id = 1", "(1 rows)"),
+        ("SELECT * FROM a", "3|3"),
+        ("SELECT * FROM b", "3|3"),
+    ];
+    answers(&mut s, &wanted).await;
+    assert_eq!(before - groups.rows(), 2 * 9, "nine rows, each with its entry");
 }

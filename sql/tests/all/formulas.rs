@@ -1,8 +1,8 @@
 //! Runs every function of the reference in the places that evaluate single rows: generated columns,
 //! `CHECK`, `DEFAULT` and `THEN RETURN`. Each result must be that of a query.
 
-use crate::double::{all, answers, database, say};
-use crate::signatures::{TYPES, calls, column, create};
+use crate::double::{all, answers, database};
+use crate::signatures::{TYPES, column, create};
 use sql::functions::{FUNCTIONS, Function};
 use sql::{ErrorKind, Row, Session};
 
@@ -159,23 +159,4 @@ async fn functions_over_several_rows_are_refused_in_all_four_places() {
         ],
     )
     .await;
-}
-
-#[tokio::test]
-async fn coalesce_evaluates_only_the_arguments_that_it_needs() {
-    let mut s = database().await.1.session();
-    all(
-        &mut s,
-        "CREATE TABLE t (id INT64, n INT64, CHECK (IFNULL(n, id) >= 0)) PRIMARY KEY (id);
-         INSERT INTO t (id, n) VALUES (0, 5), (2, NULL);
-         ALTER TABLE t ADD COLUMN v INT64 AS (COALESCE(n, NULL, DIV(8, id))) STORED",
-    )
-    .await;
-    assert_eq!(say(&mut s, "SELECT v FROM t ORDER BY id").await, "5\n4");
-    answers(&mut s, &[
-        ("INSERT INTO t (id) VALUES (-1)", "CheckFailed: row (-1)"),
-        ("UPDATE t SET n = NULL WHERE id = 0", "OutOfRange: division by zero"),
-        ("INSERT INTO t (id) VALUES (2) ON CONFLICT (id) DO UPDATE SET n = IFNULL(t.n, 6) + 1 THEN RETURN v", "7"),
-        ("DELETE FROM t WHERE id = 0 THEN RETURN NVL(n, 1), NVL2(n, 2, 3), SAFE.IFNULL(n, 4), IFNULL(IFNULL(NULL, n), 0.5)", "5|2|5|5"),
-    ]).await;
 }

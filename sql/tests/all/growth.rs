@@ -206,31 +206,6 @@ async fn huge_values_are_refused_before_they_are_built() {
     .await;
 }
 
-#[tokio::test]
-async fn a_function_cannot_enlarge_a_value_beyond_the_column_limit() {
-    let too_long = |name: &str| format!("OutOfRange: the result of {name} is longer than 10485760");
-    answers(
-        &mut session().await,
-        &[
-            ("SELECT LENGTH(TO_BASE64(REPEAT(b'x', 7864320 * id))) FROM t", "10485760"),
-            ("SELECT TO_BASE64(REPEAT(b'x', 7864321 * id)) FROM t", &too_long("TO_BASE64")),
-            (
-                "SELECT TO_CODE_POINTS(REPEAT('x', 1400000 * id)) FROM t",
-                &too_long("TO_CODE_POINTS"),
-            ),
-        ],
-    )
-    .await;
-}
-
-/// The argument of `LEFT` takes 40 MB, so it is converted to values in several steps.
-#[tokio::test]
-async fn a_large_argument_column_keeps_its_rows_in_order() {
-    let sql = "SELECT LEFT(REPEAT(CAST(n AS STRING), 8000000), n)
-               FROM UNNEST([1, 2, 3, 4, 5]) AS n ORDER BY n";
-    assert_eq!(say(&mut session().await, sql).await, "1\n22\n333\n4444\n55555");
-}
-
 /// A batch has 8,192 rows, so the copies of each constant would take just over 1 GiB.
 #[tokio::test]
 async fn a_large_constant_is_not_copied_beyond_the_batch_limit() {

@@ -3,43 +3,32 @@
 //!
 //! - [`double`] provides in-memory groups that respond immediately, and [`slow`] provides groups
 //!   with delays.
-//! - The other files contain the tests.
+//! - The other files contain the tests that need Rust. Cases that are only statements and answers
+//!   are in `tests/sql/` at the root of the repository.
 
 mod bad_input;
 mod batches;
-mod changes;
-mod coercions;
-mod columns;
+mod column_names;
 mod commits;
-mod conflicts;
-mod constraints;
-mod correlated;
 mod databases;
-mod declarations;
 mod double;
 mod each_row;
-mod emulator;
 mod entries;
-mod expressions;
-mod extremes;
+mod explain;
 mod formulas;
-mod found;
 mod functions;
 mod growth;
 mod indexes;
-mod intervals;
 mod jobs;
-mod joins;
-mod json;
 mod kills;
 mod leases;
 mod levels;
+mod long_expressions;
 mod memory;
 mod names;
-mod numbers;
 mod objects;
-mod operators;
 mod pages;
+mod parameters;
 mod partitioned;
 mod paths;
 mod placement;
@@ -53,26 +42,19 @@ mod repairs;
 mod robustness;
 mod roles;
 mod rules;
-mod scalars;
 mod scans;
-mod scopes;
-mod semantics;
 mod sequences;
 mod several;
 mod signatures;
-mod sizes;
 mod slow;
 mod spans;
-mod spellings;
 mod stale;
 mod stamps;
-mod statements;
 mod structs;
 mod system;
-mod texts;
+mod tablesample;
 mod timeouts;
 mod transactions;
 mod types;
-mod windows;
 mod zeros;
 mod zones;

@@ -1,6 +1,5 @@
-//! Names, hints, comments and times in statement text.
+//! Keywords that are not reserved, as names in statements.
 
-use crate::double::{all, answers, database};
 use sql::parse::parse;
 use sqlparser::keywords::ALL_KEYWORDS;
 use std::collections::BTreeMap;
@@ -47,97 +46,4 @@ fn words_that_are_not_reserved_parse_as_names() {
         }
     }
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
-}
-
-#[tokio::test]
-async fn words_that_are_not_reserved_name_columns_tables_and_aliases() {
-    let mut s = database().await.1.session();
-    all(
-        &mut s,
-        "CREATE TABLE sample (top INT64, trim STRING(9), unique INT64, foreign INT64, check INT64,
-           constraint INT64, current_date INT64, CHECK (top > 0)) PRIMARY KEY (top);
-         INSERT sample (top, trim, unique, foreign, check, constraint, current_date)
-           VALUES (1, ' a ', 2, 3, 4, 5, 6)",
-    )
-    .await;
-    answers(
-        &mut s,
-        &[
-            ("UPDATE sample SET trim = TRIM(trim), check = top + unique WHERE top > 0", "(1 rows)"),
-            ("SELECT top, trim, unique, foreign, check, constraint FROM sample", "1|a|2|3|3|5"),
-            ("SELECT start.current_date FROM sample start WHERE trim = 'a'", "6"),
-            ("SELECT view.top div FROM sample view JOIN sample semi ON semi.top = view.top", "1"),
-            ("SELECT top FROM sample ORDER BY top LIMIT 1 OFFSET 1", ""),
-            ("INSERT sample (top) VALUES (0)", "CheckFailed: row (0)"),
-        ],
-    )
-    .await;
-}
-
-#[tokio::test]
-async fn hints_of_statements_and_joins_change_no_result() {
-    let mut s = database().await.1.session();
-    all(
-        &mut s,
-        "CREATE TABLE t (id INT64, n INT64) PRIMARY KEY (id); INSERT t VALUES (1, 2), (2, 3)",
-    )
-    .await;
-    answers(
-        &mut s,
-        &[
-            ("@{USE_ADDITIONAL_PARALLELISM=TRUE, OPTIMIZER_VERSION=7} SELECT SUM(n) FROM t", "5"),
-            (
-                "SELECT b.n FROM t a JOIN@{JOIN_METHOD=HASH_JOIN, FORCE_JOIN_ORDER=TRUE} t b
-                 ON a.n = b.id",
-                "3",
-            ),
-            ("@{LOCK_SCANNED_RANGES=exclusive} UPDATE t SET n = 0 WHERE n = 3", "(1 rows)"),
-            ("@{FASTER=TRUE} SELECT 1", "Unsupported: unknown hint `FASTER`"),
-            ("@{JOIN_METHOD} SELECT 1", "Syntax: expected a hint"),
-        ],
-    )
-    .await;
-}
-
-/// GoogleSQL has no nested comments: the first `*/` ends a comment.
-#[tokio::test]
-async fn comments_do_not_nest() {
-    let mut s = database().await.1.session();
-    answers(
-        &mut s,
-        &[
-            ("SELECT 1 /* a /* b */ + 2", "3"),
-            ("SELECT 1 /* a -- b # c */ + 2", "3"),
-            ("SELECT 1 -- a /* b\n + 2", "3"),
-            ("SELECT 1 /* a /* b */ c */", "Syntax: unexpected `*` after the statement"),
-        ],
-    )
-    .await;
-}
-
-#[tokio::test]
-async fn parts_of_timestamps_have_one_or_two_digits() {
-    let mut s = database().await.1.session();
-    answers(
-        &mut s,
-        &[
-            ("SELECT TIMESTAMP '2024-1-5 1:2:3'", "2024-01-05T01:02:03.000000Z"),
-            ("SELECT CAST('2024-1-5 1:2:3.5+1' AS TIMESTAMP)", "2024-01-05T00:02:03.500000Z"),
-            ("SELECT SAFE_CAST('2024-1-5 1:002:3' AS TIMESTAMP)", "NULL"),
-        ],
-    )
-    .await;
-}
-
-#[tokio::test]
-async fn nanoseconds_count_from_the_start_of_the_second() {
-    let mut s = database().await.1.session();
-    answers(
-        &mut s,
-        &[
-            ("SELECT EXTRACT(NANOSECOND FROM TIMESTAMP '2024-01-05 01:02:59.123456')", "123456000"),
-            ("SELECT EXTRACT(NANOSECOND FROM TIMESTAMP '1969-12-31 23:59:59.25')", "250000000"),
-        ],
-    )
-    .await;
 }

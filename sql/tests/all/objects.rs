@@ -1,4 +1,4 @@
-//! Views, named schemas, synonyms and row deletion policies.
+//! Views, named schemas and row deletion policies in the Rust API.
 
 use crate::double::{all, groups, say};
 use sql::catalog::Statements;
@@ -12,56 +12,6 @@ async fn session() -> Session {
 const SONGS: &str = "
     CREATE TABLE songs (id INT64 NOT NULL, title STRING(99), plays INT64, singer INT64) PRIMARY KEY (id);
     INSERT INTO songs VALUES (1, 'One', 10, 1), (2, 'Two', 200, 1), (3, 'Three', 30, 2)";
-
-#[tokio::test]
-async fn a_view_is_its_query() {
-    let mut s = session().await;
-    all(&mut s, SONGS).await;
-    all(
-        &mut s,
-        "CREATE VIEW popular SQL SECURITY INVOKER AS
-           SELECT s.id, s.title AS Name FROM songs AS s WHERE s.plays > 20 AND s.title != 'a\\\\b\\'c';
-         CREATE VIEW names SQL SECURITY DEFINER AS SELECT UPPER(p.Name) AS name FROM popular AS p",
-    )
-    .await;
-    assert_eq!(say(&mut s, "SELECT * FROM popular ORDER BY id").await, "2|Two\n3|Three");
-    assert_eq!(say(&mut s, "SELECT n.name FROM names n ORDER BY 1").await, "THREE\nTWO");
-    // A WITH clause shadows the view, but not the tables that the view reads.
-    let own = "WITH popular AS (SELECT 7 AS id) SELECT id FROM popular";
-    assert_eq!(say(&mut s, own).await, "7");
-    let other = "WITH songs AS (SELECT 7 AS id) SELECT COUNT(*) FROM popular";
-    assert_eq!(say(&mut s, other).await, "2");
-    let joined = "SELECT p.Name FROM songs JOIN popular p USING (id) WHERE plays > 100";
-    assert_eq!(say(&mut s, joined).await, "Two");
-    for (sql, expected) in [
-        ("CREATE VIEW v SQL SECURITY INVOKER AS SELECT nope FROM songs", "column `nope`"),
-        ("CREATE VIEW v SQL SECURITY INVOKER AS SELECT 1 AS a FROM nothing", "table `nothing`"),
-        (
-            "CREATE VIEW popular SQL SECURITY INVOKER AS SELECT 1 AS a",
-            "view `popular` already exists",
-        ),
-        (
-            "CREATE OR REPLACE VIEW popular SQL SECURITY INVOKER AS SELECT n.name FROM names n",
-            "read itself",
-        ),
-        ("DROP TABLE songs", "view `popular` uses it"),
-        ("ALTER TABLE songs DROP COLUMN plays", "view `popular` uses it"),
-        ("DROP VIEW popular", "view `names` uses it"),
-        ("INSERT INTO popular VALUES (1, 'x')", "`popular` is a view"),
-        ("DROP VIEW nope", "view `nope` does not exist"),
-        ("CREATE SCHEMA Spanner_Sys", "the name `Spanner_Sys` is reserved"),
-    ] {
-        let refused = say(&mut s, sql).await;
-        assert!(refused.contains(expected), "{sql}: {refused}");
-    }
-    all(
-        &mut s,
-        "CREATE OR REPLACE VIEW popular SQL SECURITY INVOKER AS SELECT songs.title AS Name FROM songs;
-         DROP VIEW names; DROP VIEW IF EXISTS names",
-    )
-    .await;
-    assert_eq!(say(&mut s, "SELECT COUNT(*) FROM popular").await, "3");
-}
 
 #[tokio::test]
 async fn a_replaced_view_is_written_after_the_views_that_it_reads() {
@@ -112,36 +62,6 @@ async fn parameters_are_found_in_all_parts_of_a_statement() {
         let wanted = ["a", "b"].map(|name| (name.to_owned(), Some(Type::Int64)));
         assert_eq!(found, wanted.into(), "{sql}");
     }
-}
-
-#[tokio::test]
-async fn tables_can_be_in_schemas_and_have_synonyms() {
-    let mut s = session().await;
-    all(
-        &mut s,
-        "CREATE SCHEMA sales;
-         CREATE TABLE sales.leads (id INT64 NOT NULL, name STRING(50)) PRIMARY KEY (id);
-         INSERT INTO sales.leads (id, name) VALUES (1, 'Zed'), (2, 'Ann');
-         UPDATE sales.leads SET name = 'Zoe' WHERE id = 1; DELETE FROM sales.leads WHERE name = 'Ann'",
-    )
-    .await;
-    assert_eq!(say(&mut s, "SELECT * FROM sales.leads").await, "1|Zoe");
-    assert_eq!(say(&mut s, "SELECT leads.name FROM Sales.Leads WHERE leads.id = 1").await, "Zoe");
-    let refused = say(&mut s, "DROP SCHEMA sales").await;
-    assert!(refused.contains("it contains `sales.leads`"), "{refused}");
-    let refused = say(&mut s, "CREATE TABLE nope.t (id INT64) PRIMARY KEY (id)").await;
-    assert!(refused.contains("schema `nope` does not exist"), "{refused}");
-    all(&mut s, "DROP TABLE sales.leads; DROP SCHEMA sales").await;
-
-    all(&mut s, SONGS).await;
-    all(&mut s, "ALTER TABLE songs ADD SYNONYM tracks; INSERT INTO tracks (id) VALUES (9)").await;
-    assert_eq!(say(&mut s, "SELECT COUNT(*) FROM tracks").await, "4");
-    all(&mut s, "ALTER TABLE songs RENAME TO pieces, ADD SYNONYM songs").await;
-    assert_eq!(say(&mut s, "SELECT COUNT(*) FROM songs").await, "4");
-    let refused = say(&mut s, "CREATE TABLE tracks (id INT64) PRIMARY KEY (id)").await;
-    assert!(refused.contains("`tracks` already exists"), "{refused}");
-    all(&mut s, "ALTER TABLE pieces DROP SYNONYM tracks").await;
-    assert!(say(&mut s, "SELECT 1 FROM tracks").await.starts_with("UnknownTable"));
 }
 
 #[tokio::test]
@@ -218,41 +138,6 @@ async fn old_rows_in_use_stay() {
     assert_eq!(say(&mut s, "SELECT id FROM t ORDER BY id").await, "1\n2");
 }
 
-#[tokio::test]
-async fn if_exists_ignores_only_a_missing_element() {
-    let mut s = session().await;
-    all(
-        &mut s,
-        "CREATE TABLE t (id INT64 NOT NULL, at TIMESTAMP, n INT64, other INT64, SYNONYM (u),
-           CONSTRAINT small CHECK (n < 5), CONSTRAINT own FOREIGN KEY (id) REFERENCES t (id))
-           PRIMARY KEY (id), ROW DELETION POLICY (OLDER_THAN(at, INTERVAL 30 DAY));
-         CREATE ROLE clerk",
-    )
-    .await;
-    for (sql, expected) in [
-        ("ALTER TABLE t DROP COLUMN IF EXISTS n", "constraint `small` uses it"),
-        ("ALTER TABLE nope DROP COLUMN IF EXISTS n", "table `nope` does not exist"),
-        ("DROP ROLE IF EXISTS public", "cannot drop system role"),
-    ] {
-        let refused = say(&mut s, sql).await;
-        assert!(refused.contains(expected), "{sql}: {refused}");
-    }
-    for (sql, missing) in [
-        ("ALTER TABLE t DROP CONSTRAINT IF EXISTS Small", "has no constraint `Small`"),
-        ("ALTER TABLE t DROP CONSTRAINT IF EXISTS own", "has no constraint `own`"),
-        ("ALTER TABLE t DROP COLUMN IF EXISTS N", "has no column `N`"),
-        ("ALTER TABLE t DROP IF EXISTS other", "has no column `other`"),
-        ("ALTER TABLE t DROP SYNONYM IF EXISTS U", "has no synonym `U`"),
-        ("ALTER TABLE t DROP ROW DELETION POLICY IF EXISTS", "has no row deletion policy"),
-        ("DROP ROLE IF EXISTS clerk", "role `clerk` does not exist"),
-    ] {
-        assert_eq!(say(&mut s, sql).await, "OK", "{sql}");
-        let refused = say(&mut s, &sql.replace(" IF EXISTS", "")).await;
-        assert!(refused.contains(missing), "{sql}: {refused}");
-        assert_eq!(say(&mut s, sql).await, "OK", "{sql}");
-    }
-}
-
 /// Runs the examples from the table "Features of Cloud Spanner" in `docs/reference/limits.md`.
 #[tokio::test]
 async fn differences_from_cloud_spanner_are_refused_by_name() {
@@ -273,23 +158,4 @@ async fn differences_from_cloud_spanner_are_refused_by_name() {
             assert!(is_refused && error.message.to_lowercase().contains(&name), "{sql}: {error:?}");
         }
     }
-}
-
-#[tokio::test]
-async fn the_information_schema_has_the_columns_of_views() {
-    let mut s = session().await;
-    all(&mut s, SONGS).await;
-    all(
-        &mut s,
-        "CREATE VIEW a SQL SECURITY INVOKER AS SELECT s.id, s.plays / 2 AS Half FROM songs AS s;
-         CREATE VIEW b SQL SECURITY DEFINER AS SELECT a.Half > 9 AS loud FROM a;
-         CREATE ROLE fan; GRANT SELECT ON VIEW b TO ROLE fan",
-    )
-    .await;
-    let sql = "SELECT table_name, column_name, ordinal_position, spanner_type, is_nullable
-        FROM information_schema.columns WHERE table_name IN ('a', 'b') ORDER BY 1, 3";
-    let expected = "a|id|1|INT64|YES\na|Half|2|FLOAT64|YES\nb|loud|1|BOOL|YES";
-    assert_eq!(say(&mut s, sql).await, expected);
-    all(&mut s, "SET ROLE fan").await;
-    assert_eq!(say(&mut s, sql).await, "b|loud|1|BOOL|YES");
 }

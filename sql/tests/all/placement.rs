@@ -152,51 +152,6 @@ async fn a_second_database_has_its_own_placements() {
 }
 
 #[tokio::test]
-async fn what_makes_no_sense_is_refused_with_a_reason() {
-    let (_, mut s) = airlines().await;
-    answers!(s,
-        "CREATE PLACEMENT p OPTIONS (read_write = 'a')" =>
-            "Schema: all replicas of this universe are in one process, so there are no zones\n  CREATE PLACEMENT p OPTIONS (read_write = 'a')\n                   ^",
-        "MOVE DIRECTORY flights ('UA', 1) TO GROUP 2" =>
-            "Schema: table `Flights` is stored with its root table `Airlines`\n  MOVE DIRECTORY flights ('UA', 1) TO GROUP 2\n                 ^\nHint: name `Airlines`, which includes all tables interleaved in it",
-        "MOVE DIRECTORY airlines ('UA', 1) TO GROUP 2" =>
-            "Type: too many values for the primary key of `Airlines`\n  MOVE DIRECTORY airlines ('UA', 1) TO GROUP 2\n                                 ^",
-        "MOVE DIRECTORY days ('x') TO GROUP 2" =>
-            "Type: column `Year` of table `Days`: a value of type STRING cannot be stored as INT64\n  MOVE DIRECTORY days ('x') TO GROUP 2\n                       ^",
-        "MOVE DIRECTORY days (year) TO GROUP 2" =>
-            "Unsupported: a key must consist of constants and parameters\n  MOVE DIRECTORY days (year) TO GROUP 2\n                       ^",
-        "MOVE TABLE airline TO GROUP 2" =>
-            "UnknownTable: table `airline` does not exist\n  MOVE TABLE airline TO GROUP 2\n             ^\nHint: did you mean `Airlines`?",
-        "MOVE TABLE airlines TO GROUP 7" =>
-            "Schema: group g7 does not exist\n  MOVE TABLE airlines TO GROUP 7\n                               ^\nHint: tables can be in g1 to g4",
-        "MOVE TABLE airlines TO GROUP 0" =>
-            "Schema: tables cannot be in the root group\n  MOVE TABLE airlines TO GROUP 0\n                               ^",
-        "BEGIN" => "OK",
-        "MOVE TABLE airlines TO GROUP 2" =>
-            "TransactionState: this statement cannot run inside a transaction\nHint: run COMMIT or ROLLBACK first",
-        "SELECT * FROM airlines" => "",
-        "SHOW PLACEMENTS" => "",
-        "ROLLBACK" => "OK",
-    );
-}
-
-#[tokio::test]
-async fn the_retention_is_the_databases() {
-    let (_, mut s) = airlines().await;
-    let option = "SELECT option_value FROM information_schema.database_options
-                  WHERE option_name = 'version_retention_period'";
-    answers!(s,
-        "SHOW VARIABLE VERSION_RETENTION_PERIOD" => "1h",
-        "ALTER DATABASE SET OPTIONS (version_retention_period = '168h')" => "OK",
-        "SHOW VARIABLE VERSION_RETENTION_PERIOD" => "7d",
-        option => "7d",
-        "ALTER DATABASE SET OPTIONS (version_retention_period = NULL)" => "OK",
-        option => "",
-        "SHOW VARIABLE VERSION_RETENTION_PERIOD" => "1h",
-    );
-}
-
-#[tokio::test]
 async fn the_longest_retention_counts() {
     let (database, mut s) = airlines().await;
     let counts = async || database.client().retention().await.expect("readable").period_ms / 60_000;

@@ -1,7 +1,7 @@
 //! Property: the range fast path, cached plans, and plans with literals all give the same results
 //! (Q3).
 
-use crate::double::{all, database, say, text};
+use crate::double::{all, database, text};
 use proptest::prelude::*;
 use proptest::sample::select;
 use proptest::strategy::ValueTree;
@@ -135,21 +135,6 @@ async fn only_a_long_range_needs_a_plan() {
         let found = session.execute(&sql).await.expect("runs").collect().await.expect("reads");
         assert_eq!((found.len(), database.rows_read() - before), (rows, by_plan), "{sql}");
     }
-}
-
-#[tokio::test]
-async fn a_kept_plan_sees_new_rows_and_a_new_schema() {
-    let (_, mut session) = filled().await;
-    let view = "CREATE OR REPLACE VIEW v SQL SECURITY INVOKER AS SELECT p.b FROM p";
-    let count = "SELECT COUNT(*) FROM v WHERE b > 1";
-    all(&mut session, view).await;
-    assert_eq!(say(&mut session, count).await, "4");
-    all(&mut session, "BEGIN; INSERT INTO p (a, b) VALUES ('new', 7)").await;
-    assert_eq!(say(&mut session, count).await, "5");
-    all(&mut session, "ROLLBACK").await;
-    assert_eq!(say(&mut session, count).await, "4");
-    all(&mut session, &format!("{view} WHERE p.a = 'a'")).await;
-    assert_eq!(say(&mut session, count).await, "1");
 }
 
 /// A cached plan must use the parameter's current value, because that value determines how a float

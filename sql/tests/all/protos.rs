@@ -1,14 +1,12 @@
 //! The proto bundle, and columns of protocol buffer types.
 
-use crate::double::{all, answers, groups, say};
+use crate::double::{all, groups, say};
 use sql::catalog::Statements;
 use sql::{Database, Session};
 use txn::client::TimestampBound;
 
 /// Describes `shop.proto`: the message `shop.Item` and its nested enum `Size`.
 const SHOP: &str = "CikKCnNob3AucHJvdG8SBHNob3AiFQoESXRlbSINCgRTaXplEgUKAVMQAA==";
-/// A descriptor for `shop.proto` in which the only type, `shop.Item`, is an enum.
-const SWAPPED: &str = "CiEKCnNob3AucHJvdG8SBHNob3AqDQoESXRlbRIFCgFBEAA=";
 /// Describes `tag.proto`: the message `Tag`, without a package.
 const TAG: &str = "ChIKCXRhZy5wcm90byIFCgNUYWc=";
 
@@ -64,35 +62,6 @@ async fn results_name_the_types_of_unchanged_columns() {
 }
 
 #[tokio::test]
-#[rustfmt::skip]
-async fn the_bundle_has_all_types_of_columns() {
-    let with = |statement: &str, set: &str| format!("{statement} WITH DESCRIPTORS '{set}'");
-    answers(&mut session().await, &[
-        (&with("CREATE PROTO BUNDLE (Tag)", TAG)[..], "Schema: the database already has a proto bundle"),
-        ("ALTER PROTO BUNDLE INSERT (shop.Item)", "Schema: type `shop.Item` is already in the proto bundle"),
-        ("ALTER PROTO BUNDLE INSERT (shop.item)", "Schema: the proto descriptors have no message or enum `shop.item`"),
-        ("ALTER PROTO BUNDLE UPDATE (shop.Item)", "Schema: the statement needs proto descriptors"),
-        ("ALTER PROTO BUNDLE DELETE (Tag)", "Schema: type `Tag` is not in the proto bundle"),
-        ("ALTER PROTO BUNDLE DELETE (shop.Item)", "Schema: cannot delete type `shop.Item`: column `item` of table `stock` uses it"),
-        ("DROP PROTO BUNDLE", "Schema: cannot delete type `shop.Item`"),
-        (&with("ALTER PROTO BUNDLE UPDATE (shop.Item)", SWAPPED)[..], "Schema: cannot change the kind of type `shop.Item`"),
-        (&with("ALTER PROTO BUNDLE INSERT (Tag)", "CgU=")[..], "Schema: the proto descriptors are not a serialised FileDescriptorSet"),
-        ("ALTER TABLE plain ADD COLUMN tag `Tag`", "Schema: type `Tag` is not in the proto bundle"),
-        ("CREATE TABLE k (item shop.Item) PRIMARY KEY (item)", "Schema: column `item` cannot be part of the primary key: its type is PROTO<shop.Item>"),
-        ("ALTER TABLE stock ALTER COLUMN size INT64", "Schema: cannot change the type of column `size`: it is part of the primary key"),
-        ("ALTER TABLE stock ALTER COLUMN item STRING(MAX)", "Schema: cannot change the type of column `item`: its rows need a check"),
-        ("SELECT item.name FROM stock", "Unsupported: fields of protocol buffer messages and of BYTES cannot be read in SQL"),
-        ("ALTER TABLE stock ALTER COLUMN item BYTES(MAX)", "OK"),
-        ("ALTER TABLE stock DROP COLUMN items", "OK"),
-        ("ALTER PROTO BUNDLE DELETE (shop.Item)", "OK"),
-        ("ALTER TABLE stock ALTER COLUMN item shop.Item", "Schema: type `shop.Item` is not in the proto bundle"),
-        ("DROP TABLE stock", "OK"),
-        ("DROP PROTO BUNDLE", "OK"),
-        ("DROP PROTO BUNDLE", "Schema: the database has no proto bundle"),
-    ]).await;
-}
-
-#[tokio::test]
 async fn statements_create_the_schema_again_with_all_descriptors() {
     let mut s = session().await;
     all(&mut s, &format!("ALTER PROTO BUNDLE INSERT (Tag) WITH DESCRIPTORS '{TAG}'")).await;
@@ -114,10 +83,4 @@ async fn only_the_bundle_and_its_tables_need_level_4() {
     let tables: Vec<u32> = catalog.tables().map(|table| table.definition().level()).collect();
     let objects: Vec<u32> = catalog.objects.iter().map(|object| object.needs.read).collect();
     assert_eq!((tables, objects), (vec![1, 4], vec![4]));
-}
-
-#[tokio::test]
-async fn descriptors_without_a_file_are_refused() {
-    let said = say(&mut empty().await, "CREATE PROTO BUNDLE () WITH DESCRIPTORS 'EAE='").await;
-    assert!(said.starts_with("Schema: the proto descriptors are not a serialised"), "{said}");
 }

@@ -37,27 +37,3 @@ async fn each_row_and_each_run_gets_another_number() {
     }
     assert_eq!(seen.len(), 2 * 2 + 2 * 3 + 8 * 2);
 }
-
-#[tokio::test]
-async fn calls_that_cannot_get_numbers_are_refused() {
-    let mut s = session().await;
-    let refused = say(&mut s, &format!("SELECT {NEXT}")).await;
-    assert!(refused.contains("VALUE needs a read-write transaction"), "{refused}");
-    let misplaced = "GET_NEXT_SEQUENCE_VALUE is not supported here";
-    for (sql, expected) in [
-        (format!("SELECT {NEXT} + 1 FROM t"), misplaced),
-        (format!("SELECT DISTINCT {NEXT} FROM t"), misplaced),
-        (format!("SELECT {NEXT} AS x FROM t ORDER BY x"), misplaced),
-        (format!("SELECT ARRAY(SELECT {NEXT} FROM t)"), misplaced),
-        (format!("DELETE FROM t WHERE n < {NEXT}"), misplaced),
-        ("SELECT GET_NEXT_SEQUENCE_VALUE(SEQUENCE nope)".into(), "`nope` does not exist"),
-    ] {
-        all(&mut s, "BEGIN").await;
-        let refused = say(&mut s, &sql).await;
-        assert!(refused.contains(expected), "{sql}: {refused}");
-        all(&mut s, "ROLLBACK").await;
-    }
-    all(&mut s, "SET ROLE clerk; BEGIN").await;
-    let refused = say(&mut s, &format!("SELECT {NEXT}")).await;
-    assert!(refused.contains("in a session with a role"), "{refused}");
-}

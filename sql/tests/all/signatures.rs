@@ -1,7 +1,7 @@
 //! Checks the signatures in the function reference: the engine must accept each argument list, and
 //! the result must have the documented type.
 
-use crate::double::{all, database, say};
+use crate::double::{all, database};
 use sql::functions::{FUNCTIONS, Function};
 use sql::kind_name;
 
@@ -137,11 +137,4 @@ async fn every_signature_of_the_reference_is_right() {
             }
         }
     }
-}
-
-#[tokio::test]
-async fn arguments_of_wrong_types_get_the_signatures_as_a_hint() {
-    let said = say(&mut database().await.1.session(), "SELECT MD5(5)").await;
-    let hint = "the types of MD5 are (STRING) -> BYTES or (BYTES) -> BYTES";
-    assert!(said.contains(hint), "{said}");
 }

@@ -67,26 +67,6 @@ async fn a_transaction_cannot_read_its_own_timestamp() {
     assert_eq!(say(&mut s, "SELECT text, changed FROM posts").await, format!("b|{at}"));
 }
 
-#[tokio::test]
-async fn the_function_is_only_a_new_value() {
-    let mut s = posts().await;
-    for (statement, wanted) in [
-        ("SELECT PENDING_COMMIT_TIMESTAMP()", "can only be the new value of a column"),
-        ("DELETE FROM posts WHERE at < PENDING_COMMIT_TIMESTAMP()", "can only be the new value"),
-        (
-            "CREATE VIEW v SQL SECURITY INVOKER AS SELECT PENDING_COMMIT_TIMESTAMP() AS at",
-            "can only be",
-        ),
-        (
-            "INSERT INTO posts (id, plain) VALUES (1, PENDING_COMMIT_TIMESTAMP())",
-            "allow_commit_timestamp = true",
-        ),
-    ] {
-        let answer = say(&mut s, statement).await;
-        assert!(answer.contains(wanted), "{statement}: {answer}");
-    }
-}
-
 const EVENTS: &str = "CREATE TABLE users (id INT64 NOT NULL) PRIMARY KEY (id);
     CREATE TABLE events (
       id INT64 NOT NULL,
@@ -119,82 +99,4 @@ async fn keys_get_the_commit_timestamp() {
     assert_eq!(say(&mut s, &of).await, "(2 rows)");
     let left = "SELECT text FROM events@{FORCE_INDEX=by_time}";
     assert_eq!(say(&mut s, left).await, "c");
-}
-
-#[tokio::test]
-async fn an_index_of_changes_has_one_entry_for_each_row() {
-    let mut s = posts().await;
-    all(
-        &mut s,
-        "CREATE INDEX by_change ON posts (changed DESC); CREATE UNIQUE INDEX once ON posts (at)",
-    )
-    .await;
-    all(&mut s, "INSERT INTO posts (id, at) VALUES (1, PENDING_COMMIT_TIMESTAMP())").await;
-    all(&mut s, "INSERT INTO posts (id, at) VALUES (2, PENDING_COMMIT_TIMESTAMP())").await;
-    let last = "SELECT id FROM posts@{FORCE_INDEX=by_change} ORDER BY changed DESC";
-    assert_eq!(say(&mut s, last).await, "2\n1");
-    all(&mut s, "BEGIN; UPDATE posts SET text = 'a' WHERE id = 1; UPDATE posts SET text = 'b' WHERE id = 1; COMMIT")
-        .await;
-    assert_eq!(say(&mut s, last).await, "1\n2");
-    let twice = say(&mut s, "UPDATE posts SET at = PENDING_COMMIT_TIMESTAMP() WHERE true").await;
-    assert!(twice.contains("but index `once` is UNIQUE"), "{twice}");
-    all(&mut s, "BEGIN; UPDATE posts SET at = PENDING_COMMIT_TIMESTAMP() WHERE id = 1").await;
-    let later = "UPDATE posts SET at = PENDING_COMMIT_TIMESTAMP() WHERE id = 2";
-    let twice = say(&mut s, later).await;
-    assert!(twice.contains("but index `once` is UNIQUE"), "{twice}");
-    all(&mut s, "ROLLBACK").await;
-}
-
-#[tokio::test]
-async fn rows_with_an_unknown_key_cannot_be_found() {
-    let (_, database) = database().await;
-    let mut s = database.session();
-    all(&mut s, EVENTS).await;
-    let insert = "INSERT INTO events (id, at, n) VALUES (1, PENDING_COMMIT_TIMESTAMP(), 1)";
-    all(&mut s, &format!("BEGIN; {insert}")).await;
-    let refused = "TransactionState: the transaction has written rows whose keys get its commit \
-                   timestamp; such rows cannot be read before the commit";
-    for statement in [
-        "SELECT COUNT(*) FROM events",
-        "SELECT n FROM events WHERE id = 1",
-        "SELECT text FROM events@{FORCE_INDEX=by_time} WHERE at > '2020-01-01'",
-        "DELETE FROM users WHERE id = 1",
-    ] {
-        assert_eq!(say(&mut s, statement).await, refused, "{statement}");
-    }
-    assert_eq!(say(&mut s, "SELECT n FROM events WHERE id = 2").await, "");
-    let again = say(&mut s, insert).await;
-    assert!(again.contains("row (1, PENDING_COMMIT_TIMESTAMP(), 1) already exists"), "{again}");
-    all(&mut s, "COMMIT").await;
-    assert_eq!(say(&mut s, "SELECT COUNT(*) FROM events").await, "1");
-}
-
-/// A commit timestamp column rejects values in the future. Otherwise, a later commit could give a
-/// new row a key that is already in use.
-#[tokio::test]
-async fn columns_for_stamps_have_no_future() {
-    let mut s = posts().await;
-    let future = "cannot have the future value 2999-01-01T00:00:00.000000Z";
-    let refused =
-        say(&mut s, "INSERT INTO posts (id, at) VALUES (1, '2999-01-01T00:00:00Z')").await;
-    assert!(refused.contains(future), "{refused}");
-    all(&mut s, "INSERT INTO posts (id, at) VALUES (1, TIMESTAMP_MICROS(1))").await;
-    all(&mut s, "INSERT INTO posts (id, plain) VALUES (2, '2999-01-01T00:00:00Z')").await;
-    let allow = "ALTER TABLE posts ALTER COLUMN plain SET OPTIONS (allow_commit_timestamp = true)";
-    let refused = say(&mut s, allow).await;
-    assert!(refused.contains("row (2)") && refused.contains(future), "{refused}");
-    let stamp = "UPDATE posts SET plain = PENDING_COMMIT_TIMESTAMP() WHERE id = 1";
-    let refused = say(&mut s, stamp).await;
-    assert!(refused.contains("allow_commit_timestamp"), "{refused}");
-    all(&mut s, "DELETE FROM posts WHERE id = 2").await;
-    all(&mut s, &format!("{allow}; {stamp}")).await;
-}
-
-#[tokio::test]
-async fn a_new_column_gets_the_timestamp_at_which_it_is_filled() {
-    let mut s = posts().await;
-    all(&mut s, "INSERT INTO posts (id) VALUES (1)").await;
-    all(&mut s, "ALTER TABLE posts ADD COLUMN seen TIMESTAMP DEFAULT (PENDING_COMMIT_TIMESTAMP()) OPTIONS (allow_commit_timestamp = true)")
-        .await;
-    assert_eq!(say(&mut s, "SELECT seen > changed FROM posts").await, "true");
 }

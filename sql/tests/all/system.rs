@@ -1,4 +1,4 @@
-//! System tables, including the queries that drivers and ORMs use to introspect a schema.
+//! System tables that show the state of sessions, locks and statistics.
 
 use crate::double::{all, database, say, sorted, text};
 use proto::keys::Span;
@@ -31,145 +31,6 @@ macro_rules! answers {
 }
 
 #[tokio::test]
-async fn sqlalchemy_reflects_tables() {
-    let mut s = records().await;
-    answers!(s,
-        "SELECT schema_name FROM information_schema.schemata" => "\nINFORMATION_SCHEMA\nSPANNER_SYS",
-        "SELECT table_name FROM information_schema.tables
-           WHERE table_type = 'BASE TABLE' AND table_schema = ''" => "Labels\nRecords",
-        "SELECT col.table_schema, col.table_name, col.column_name, col.spanner_type, col.is_nullable,
-             col.generation_expression, col.column_default
-           FROM information_schema.columns AS col
-           JOIN information_schema.tables AS t USING (table_catalog, table_schema, table_name)
-           WHERE t.table_type = 'BASE TABLE' AND col.table_schema = '' AND col.table_name IN ('Records')
-           ORDER BY col.table_catalog, col.table_schema, col.table_name, col.ordinal_position" =>
-            "|Records|Id|INT64|NO|NULL|NULL\n|Records|Nr|INT64|NO|NULL|NULL\n\
-             |Records|Released|TIMESTAMP|YES|NULL|NULL\n|Records|Price|FLOAT64|YES|NULL|NULL",
-        "SELECT tc.table_name, ccu.COLUMN_NAME FROM INFORMATION_SCHEMA.TABLE_CONSTRAINTS AS tc
-           JOIN INFORMATION_SCHEMA.CONSTRAINT_COLUMN_USAGE AS ccu ON ccu.CONSTRAINT_NAME = tc.CONSTRAINT_NAME
-           WHERE tc.table_name = \"Labels\" AND tc.CONSTRAINT_TYPE = \"PRIMARY KEY\"" => "Labels|Id",
-        "SELECT i.table_schema, i.table_name, i.index_name, ARRAY_AGG(ic.column_name), i.is_unique,
-             ARRAY_AGG(ic.column_ordering)
-           FROM information_schema.indexes AS i
-           JOIN information_schema.index_columns AS ic
-             ON ic.index_name = i.index_name AND ic.table_name = i.table_name
-           JOIN information_schema.tables AS t ON i.table_name = t.table_name
-           WHERE i.table_name = 'Labels' AND i.table_schema = '' AND i.index_type != 'PRIMARY_KEY'
-             AND i.spanner_is_managed = FALSE
-           GROUP BY i.table_schema, i.table_name, i.index_name, i.is_unique
-           ORDER BY i.index_name" => "|Labels|LabelsByTitle|[\"Title\"]|true|[\"ASC\"]",
-        "SELECT tc.constraint_name, ctu.table_name, ARRAY_AGG(DISTINCT ccu.column_name)
-           FROM information_schema.table_constraints AS tc
-           JOIN information_schema.constraint_column_usage AS ccu ON ccu.constraint_name = tc.constraint_name
-           JOIN information_schema.constraint_table_usage AS ctu ON ctu.constraint_name = tc.constraint_name
-           JOIN information_schema.key_column_usage AS kcu ON kcu.constraint_name = tc.constraint_name
-           WHERE tc.constraint_type = 'FOREIGN KEY' GROUP BY tc.constraint_name, ctu.table_name" => "",
-    );
-}
-
-#[tokio::test]
-async fn hibernate_reads_the_metadata_of_jdbc() {
-    let mut s = records().await;
-    answers!(s,
-        "SELECT TABLE_CATALOG AS TABLE_CAT, TABLE_SCHEMA AS TABLE_SCHEM, TABLE_NAME,
-             CASE WHEN TABLE_TYPE = 'BASE TABLE' THEN 'TABLE' ELSE TABLE_TYPE END AS TABLE_TYPE, NULL AS REMARKS
-           FROM INFORMATION_SCHEMA.TABLES AS T
-           WHERE UPPER(TABLE_CATALOG) LIKE '%' AND UPPER(TABLE_SCHEMA) LIKE '' AND UPPER(TABLE_NAME) LIKE 'L%'
-           ORDER BY TABLE_CATALOG, TABLE_SCHEMA, TABLE_NAME" => "||Labels|TABLE|NULL",
-        "SELECT COLUMN_NAME, SPANNER_TYPE AS TYPE_NAME,
-             CASE WHEN SPANNER_TYPE LIKE 'BYTES%' THEN -2 WHEN SPANNER_TYPE = 'INT64' THEN -5
-                  WHEN SPANNER_TYPE LIKE 'STRING%' THEN -9 END AS DATA_TYPE,
-             CASE WHEN STRPOS(SPANNER_TYPE, '(') = 0 THEN 19 ELSE CAST(REPLACE(SUBSTR(SPANNER_TYPE,
-                  STRPOS(SPANNER_TYPE, '(') + 1, STRPOS(SPANNER_TYPE, ')') - STRPOS(SPANNER_TYPE, '(') - 1),
-                  'MAX', '10485760') AS INT64) END AS COLUMN_SIZE,
-             CASE WHEN IS_NULLABLE = 'YES' THEN 1 WHEN IS_NULLABLE = 'NO' THEN 0 ELSE 2 END AS NULLABLE
-           FROM INFORMATION_SCHEMA.COLUMNS C WHERE UPPER(C.TABLE_SCHEMA) LIKE '' AND UPPER(C.TABLE_NAME) LIKE 'LABELS'
-           ORDER BY TABLE_CATALOG, TABLE_SCHEMA, TABLE_NAME, ORDINAL_POSITION" =>
-            "Id|INT64|-5|19|0\nTitle|STRING(60)|-9|60|0\nLogo|BYTES(MAX)|-2|10485760|1",
-        "SELECT COLS.COLUMN_NAME, ORDINAL_POSITION AS KEY_SEQ, IDX.INDEX_NAME AS PK_NAME
-           FROM INFORMATION_SCHEMA.INDEXES IDX
-           INNER JOIN INFORMATION_SCHEMA.INDEX_COLUMNS COLS ON IDX.TABLE_SCHEMA = COLS.TABLE_SCHEMA
-             AND IDX.TABLE_NAME = COLS.TABLE_NAME AND IDX.INDEX_NAME = COLS.INDEX_NAME
-           WHERE IDX.INDEX_TYPE = 'PRIMARY_KEY' AND UPPER(IDX.TABLE_NAME) LIKE 'RECORDS'
-           ORDER BY COLS.ORDINAL_POSITION" => "Id|1|PRIMARY_KEY\nNr|2|PRIMARY_KEY",
-        "SELECT IDX.TABLE_NAME, CASE WHEN IS_UNIQUE THEN FALSE ELSE TRUE END AS NON_UNIQUE, IDX.INDEX_NAME,
-             ORDINAL_POSITION, COLUMN_NAME, SUBSTR(COLUMN_ORDERING, 1, 1) AS ASC_OR_DESC
-           FROM INFORMATION_SCHEMA.INDEXES IDX
-           INNER JOIN INFORMATION_SCHEMA.INDEX_COLUMNS COL ON IDX.TABLE_CATALOG = COL.TABLE_CATALOG
-             AND IDX.TABLE_SCHEMA = COL.TABLE_SCHEMA AND IDX.TABLE_NAME = COL.TABLE_NAME
-             AND IDX.INDEX_NAME = COL.INDEX_NAME
-           WHERE UPPER(IDX.TABLE_NAME) LIKE 'RECORDS'
-           ORDER BY IDX.TABLE_NAME, IS_UNIQUE DESC, IDX.INDEX_NAME,
-             CASE WHEN ORDINAL_POSITION IS NULL THEN 0 ELSE ORDINAL_POSITION END" =>
-            "Records|false|PRIMARY_KEY|1|Id|A\nRecords|false|PRIMARY_KEY|2|Nr|D\n\
-             Records|true|RecordsByDate|NULL|Price|NULL\nRecords|true|RecordsByDate|1|Id|A\n\
-             Records|true|RecordsByDate|2|Released|D",
-        // JDBC reports interleaved tables as foreign keys.
-        "SELECT PARENT.TABLE_NAME, CHILD.TABLE_NAME, KEYS.COLUMN_NAME, CHILD.ON_DELETE_ACTION
-           FROM INFORMATION_SCHEMA.TABLES PARENT
-           INNER JOIN INFORMATION_SCHEMA.TABLES CHILD ON CHILD.PARENT_TABLE_NAME = PARENT.TABLE_NAME
-           INNER JOIN INFORMATION_SCHEMA.INDEX_COLUMNS KEYS
-             ON KEYS.TABLE_NAME = PARENT.TABLE_NAME AND KEYS.INDEX_NAME = 'PRIMARY_KEY'" =>
-            "Labels|Records|Id|CASCADE",
-    );
-}
-
-#[tokio::test]
-async fn django_and_active_record_find_keys_and_constraints() {
-    let mut s = records().await;
-    answers!(s,
-        "SELECT t.table_name, t.table_type FROM information_schema.tables AS t
-           WHERE t.table_catalog = '' AND t.table_schema = ''" => "Labels|BASE TABLE\nRecords|BASE TABLE",
-        "SELECT ccu.COLUMN_NAME FROM INFORMATION_SCHEMA.TABLE_CONSTRAINTS AS tc
-           RIGHT JOIN INFORMATION_SCHEMA.KEY_COLUMN_USAGE AS ccu ON tc.CONSTRAINT_NAME = ccu.CONSTRAINT_NAME
-           WHERE tc.TABLE_NAME = 'Labels' AND tc.CONSTRAINT_TYPE = 'PRIMARY KEY' AND tc.TABLE_SCHEMA = ''" => "Id",
-        "SELECT CONSTRAINT_NAME, COLUMN_NAME FROM INFORMATION_SCHEMA.CONSTRAINT_COLUMN_USAGE
-           WHERE TABLE_NAME = \"Labels\" ORDER BY 1" =>
-            "CK_IS_NOT_NULL_Labels_Id|Id\nCK_IS_NOT_NULL_Labels_Title|Title\nPK_Labels|Id",
-        "SELECT tc.CONSTRAINT_NAME, cc.CHECK_CLAUSE FROM INFORMATION_SCHEMA.TABLE_CONSTRAINTS tc
-           INNER JOIN INFORMATION_SCHEMA.CHECK_CONSTRAINTS cc ON tc.CONSTRAINT_CATALOG = cc.CONSTRAINT_CATALOG
-             AND tc.CONSTRAINT_SCHEMA = cc.CONSTRAINT_SCHEMA AND tc.CONSTRAINT_NAME = cc.CONSTRAINT_NAME
-           WHERE tc.TABLE_NAME = 'Labels' AND tc.CONSTRAINT_TYPE = 'CHECK'
-             AND NOT (tc.CONSTRAINT_NAME LIKE 'CK_IS_NOT_NULL_%' AND cc.CHECK_CLAUSE LIKE '%IS NOT NULL')" => "",
-        // This query finds the child table's key columns that its parent table does not have.
-        "WITH keys AS (SELECT table_catalog, table_schema, table_name, column_name, ordinal_position
-             FROM information_schema.index_columns WHERE index_type = 'PRIMARY_KEY' AND table_schema = '')
-         SELECT column_name FROM keys INNER JOIN information_schema.tables t
-             USING (table_catalog, table_schema, table_name)
-           WHERE table_name = 'Records' AND column_name NOT IN (SELECT column_name FROM keys WHERE table_name = 'Labels')
-           ORDER BY ordinal_position" => "Nr",
-        "SELECT COLUMN_NAME, OPTION_NAME FROM INFORMATION_SCHEMA.COLUMN_OPTIONS WHERE TABLE_NAME = 'Labels'" => "",
-    );
-}
-
-#[tokio::test]
-async fn gorm_and_typeorm_look_for_elements() {
-    let mut s = records().await;
-    answers!(s,
-        "SELECT count(*) FROM information_schema.tables WHERE table_schema = '' AND table_name = 'Labels'
-           AND table_type = 'BASE TABLE'" => "1",
-        "SELECT count(*) FROM information_schema.indexes
-           WHERE table_schema = '' AND table_name = 'Labels' AND index_name = 'LabelsByTitle'" => "1",
-        "SELECT count(*) FROM INFORMATION_SCHEMA.columns WHERE table_schema = '' AND table_name = 'Labels'
-           AND column_name = 'Title' AND generation_expression IS NOT NULL" => "0",
-        "SELECT COLUMN_NAME, COLUMN_DEFAULT, IS_NULLABLE = 'YES', REGEXP_REPLACE(SPANNER_TYPE, '\\\\(.*\\\\)', '')
-           FROM INFORMATION_SCHEMA.COLUMNS C WHERE TABLE_NAME = 'Labels' ORDER BY ORDINAL_POSITION" =>
-            "Id|NULL|false|INT64\nTitle|NULL|false|STRING\nLogo|NULL|true|BYTES",
-        "SELECT concat('DROP TABLE `', TABLE_NAME, '`') AS `query` FROM `INFORMATION_SCHEMA`.`TABLES`
-           WHERE `TABLE_CATALOG` = '' AND `TABLE_SCHEMA` = '' AND `TABLE_TYPE` = 'BASE TABLE'" =>
-            "DROP TABLE `Labels`\nDROP TABLE `Records`",
-    );
-    let all = "SELECT * FROM `INFORMATION_SCHEMA`.`INDEXES` WHERE `INDEX_TYPE` = 'INDEX' ORDER BY index_name";
-    let found = s.execute(all).await.expect("reads");
-    let names: Vec<&str> = found.columns.iter().map(|column| &column.name[..]).collect();
-    let wanted = "TABLE_CATALOG TABLE_SCHEMA TABLE_NAME INDEX_NAME INDEX_TYPE PARENT_TABLE_NAME IS_UNIQUE \
-                  IS_NULL_FILTERED INDEX_STATE SPANNER_IS_MANAGED";
-    assert_eq!(names.join(" "), wanted);
-    answers!(s, all => "||Labels|LabelsByTitle|INDEX||true|true|READ_WRITE|false\n\
-                        ||Records|RecordsByDate|INDEX|Labels|false|false|READ_WRITE|false");
-}
-
-#[tokio::test]
 async fn every_system_table_has_its_declared_columns() {
     let mut s = records().await;
     let tables = say(
@@ -191,51 +52,6 @@ async fn every_system_table_has_its_declared_columns() {
         assert_eq!(names.join("\n"), say(&mut s, &declared).await, "{schema}.{table}");
         found.collect().await.expect("its rows match its columns");
     }
-}
-
-#[tokio::test]
-async fn only_queries_use_system_tables() {
-    let mut s = records().await;
-    let refused = "Unsupported: only queries can use the system tables of INFORMATION_SCHEMA";
-    for statement in [
-        "INSERT INTO information_schema.tables (table_name) VALUES ('x')",
-        "UPDATE information_schema.tables SET table_name = 'x' WHERE true",
-        "DELETE FROM information_schema.tables WHERE true",
-        "DROP TABLE INFORMATION_SCHEMA.TABLES",
-        "CREATE TABLE information_schema.mine (id INT64) PRIMARY KEY (id)",
-    ] {
-        let answer = say(&mut s, statement).await;
-        assert!(answer.starts_with(refused), "{statement}: {answer}");
-    }
-    answers!(s,
-        "SELECT 1 FROM information_schema.table" =>
-            "UnknownTable: table `information_schema.table` does not exist\n  SELECT 1 FROM information_schema.table\n\
-             \x20               ^\nHint: did you mean `information_schema.TABLES`?",
-        "SELECT tabel_name FROM information_schema.tables" =>
-            "UnknownColumn: column `tabel_name` does not exist\n  SELECT tabel_name FROM information_schema.tables\n\
-             \x20        ^\nHint: did you mean `table_name`?",
-    );
-}
-
-#[tokio::test]
-async fn a_table_may_have_the_name_of_a_system_table() {
-    let mut s = records().await;
-    all(
-        &mut s,
-        "CREATE TABLE Tables (Table_Name STRING(9)) PRIMARY KEY (Table_Name);
-                 INSERT INTO Tables VALUES ('mine');",
-    )
-    .await;
-    answers!(s,
-        "SELECT * FROM tables" => "mine",
-        "SELECT COUNT(*) FROM information_schema.tables JOIN tables AS own ON true
-           WHERE tables.table_schema = ''" => "3",
-    );
-    let joined = "SELECT own.*, t.* FROM tables AS own JOIN information_schema.tables AS t
-                  ON t.table_name = 'Tables'";
-    let found = s.execute(joined).await.expect("reads");
-    let names: Vec<&str> = found.columns.iter().take(3).map(|column| &column.name[..]).collect();
-    assert_eq!(names, ["Table_Name", "TABLE_CATALOG", "TABLE_SCHEMA"]);
 }
 
 #[tokio::test]
@@ -309,21 +125,6 @@ async fn spanner_sys_shows_running_queries_and_transactions() {
     let found = reads.query(sql, &Params::new()).await.expect("reads");
     assert_eq!(text(found).await, Ok("page".to_owned()));
     answers!(s, sql => "NULL");
-}
-
-#[tokio::test]
-async fn spanner_sys_shows_jobs() {
-    let (_, database) = database().await;
-    let mut s = database.session();
-    let jobs = "SELECT job_type, element_name, error_message IS NULL FROM spanner_sys.jobs";
-    answers!(s, jobs => "");
-    all(
-        &mut s,
-        "CREATE TABLE t (id INT64, n INT64) PRIMARY KEY (id); INSERT INTO t VALUES (1, 7), (2, 7)",
-    )
-    .await;
-    assert!(say(&mut s, "CREATE UNIQUE INDEX by_n ON t (n)").await.contains("7"));
-    answers!(s, jobs => "FILL|by_n|false");
 }
 
 #[tokio::test]

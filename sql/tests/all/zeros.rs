@@ -1,6 +1,6 @@
 //! `-0.0` equals `0.0` in every kind of condition, with and without an index.
 
-use crate::double::{all, answers, database, say, sorted};
+use crate::double::{all, database, say, sorted};
 use sql::Session;
 
 /// Conditions on `f` that are true for 0.0 and -0.0, and for no other number in the test table.
@@ -62,18 +62,6 @@ async fn zeros_are_equal_outside_of_plans() {
 }
 
 #[tokio::test]
-async fn a_check_finds_a_zero_in_a_list_of_another_type() {
-    let mut s = database().await.1.session();
-    let script = "
-        CREATE TABLE t (id INT64, f FLOAT64, CHECK (id IN (-0.0, 7)), CHECK (f IN (NUMERIC '0', 7)))
-          PRIMARY KEY (id);
-        INSERT INTO t (id, f) VALUES (0, -0.0)";
-    all(&mut s, script).await;
-    let refused = say(&mut s, "INSERT INTO t (id, f) VALUES (7, 1.5)").await;
-    assert!(refused.starts_with("CheckFailed"), "{refused}");
-}
-
-#[tokio::test]
 async fn zeros_of_both_signs_are_equal() {
     let (_, database) = database().await;
     let mut s = database.session();
@@ -89,20 +77,4 @@ async fn zeros_of_both_signs_are_equal() {
     check(&mut s, "2").await;
     let refused = say(&mut s, "INSERT INTO t VALUES (5, 0.0)").await;
     assert!(refused.starts_with("AlreadyExists"), "{refused}");
-}
-
-#[tokio::test]
-async fn zeros_are_equal_in_sorts_groups_and_windows() {
-    let rows = "FROM UNNEST([0.0, -0.0, 0.0]) AS f WITH OFFSET AS place";
-    answers(
-        &mut database().await.1.session(),
-        &[
-            (&format!("SELECT place {rows} ORDER BY f, place"), "0\n1\n2"),
-            (&format!("SELECT ARRAY_AGG(place ORDER BY f, place) {rows}"), "[0,1,2]"),
-            (&format!("SELECT RANK() OVER (ORDER BY f) {rows}"), "1\n1\n1"),
-            (&format!("SELECT COUNT(*) OVER (PARTITION BY f) {rows}"), "3\n3\n3"),
-            (&format!("SELECT COUNT(*), COUNT(DISTINCT f) {rows} GROUP BY f"), "3|1"),
-        ],
-    )
-    .await;
 }

@@ -1,0 +1,61 @@
+//! The plans that `EXPLAIN` shows.
+
+use crate::double::{all, database, say};
+use sql::Session;
+
+const SCHEMA: &str = "
+    CREATE TABLE Airlines (Carrier STRING(2) NOT NULL, Name STRING(MAX)) PRIMARY KEY (Carrier);
+    CREATE TABLE Flights (
+      Carrier STRING(2) NOT NULL, Flight INT64 NOT NULL, Day DATE NOT NULL, Delay INT64, Miles FLOAT64,
+    ) PRIMARY KEY (Carrier, Flight, Day DESC), INTERLEAVE IN PARENT Airlines ON DELETE CASCADE;
+    CREATE TABLE Notes (Carrier STRING(2) NOT NULL, Flight INT64 NOT NULL, Day DATE NOT NULL, N INT64, T STRING(5))
+      PRIMARY KEY (Carrier, Flight, Day DESC, N), INTERLEAVE IN PARENT Flights;
+    CREATE TABLE Types (Id INT64, B BOOL, F FLOAT64, S STRING(MAX), Y BYTES(3), D DATE, T TIMESTAMP) PRIMARY KEY (Id);
+    INSERT INTO Airlines VALUES ('AA', 'American'), ('UA', 'United'), ('WN', NULL);
+    INSERT INTO Flights (Carrier, Flight, Day, Delay, Miles) VALUES
+      ('AA', 1, '2013-01-01', 5, 100), ('AA', 1, '2013-01-02', -3, 100.5), ('AA', 2, '2013-01-01', NULL, 7),
+      ('UA', 1, '2013-01-01', 60, 2000);
+";
+
+pub async fn flights() -> Session {
+    let (_, database) = database().await;
+    let mut session = database.session();
+    all(&mut session, SCHEMA).await;
+    session
+}
+
+#[tokio::test]
+async fn plans_show_keys_and_groups() {
+    let mut s = flights().await;
+    let plan = say(&mut s, "EXPLAIN SELECT * FROM airlines WHERE carrier = 'AA'").await;
+    assert!(plan.starts_with("PointRead: table=Airlines, key=(AA), groups=[g"), "{plan}");
+    let plan =
+        say(&mut s, "EXPLAIN SELECT day FROM flights WHERE carrier = 'AA' AND flight > 1").await;
+    assert!(plan.contains("TabletScan: table=Flights, columns=["), "{plan}");
+    assert!(plan.contains("keys=[(AA") && plan.matches("groups=[g").count() == 1, "{plan}");
+    let plan = say(&mut s, "EXPLAIN SELECT * FROM flights").await;
+    assert!(plan.contains("whole table") && plan.contains("groups=[g1, g2, g3, g4]"), "{plan}");
+    let plan = say(&mut s, "EXPLAIN ANALYZE SELECT COUNT(*) FROM flights").await;
+    assert!(plan.contains("output_rows=4"), "{plan}");
+    let plan = say(&mut s, "EXPLAIN SELECT carrier FROM airlines ORDER BY carrier LIMIT 2").await;
+    assert!(plan.contains("SortPreservingMerge") && !plan.contains("SortExec"), "{plan}");
+}
+
+const PLAYERS: &str = "
+    CREATE TABLE teams (id INT64 NOT NULL) PRIMARY KEY (id);
+    CREATE TABLE players (id INT64 NOT NULL, team INT64, name STRING(9) NOT NULL, score INT64) PRIMARY KEY (id);
+    INSERT INTO teams (id) VALUES (1), (2);
+    INSERT INTO players (id, team, name, score) VALUES
+      (1, 1, 'ann', 9), (2, 2, 'bob', 5), (3, 1, 'eve', 7), (4, 1, 'joe', NULL), (5, 2, 'kim', 1);";
+
+/// Without an order, any two rows are right. The rules that protect a limit leave no step behind.
+#[tokio::test]
+async fn limits_stay_where_they_are() {
+    let mut s = database().await.1.session();
+    all(&mut s, PLAYERS).await;
+    let rows = say(&mut s, "SELECT * FROM (SELECT id FROM players LIMIT 2 OFFSET 2) ORDER BY id");
+    assert_eq!(rows.await.lines().count(), 2);
+    let plan = say(&mut s, "EXPLAIN SELECT id, COUNT(*) OVER () FROM players ORDER BY id LIMIT 2");
+    let plan = plan.await;
+    assert!(plan.contains("TabletScan") && !plan.contains("Fence"), "{plan}");
+}
