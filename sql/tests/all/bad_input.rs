@@ -1,7 +1,7 @@
 //! Invalid declarations and values: the error names the column and its position, and nothing is
 //! written.
 
-use crate::double::{Groups, all, database};
+use crate::fake_groups::{Groups, database, run_script};
 use sql::{Params, Position, Session, Value, params};
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ impl Fixture {
     async fn new() -> Fixture {
         let (groups, database) = database().await;
         let mut session = database.session();
-        all(
+        run_script(
             &mut session,
             "CREATE TABLE t (id INT64 NOT NULL, n NUMERIC, doc JSON, tags ARRAY<STRING(MAX)>)
                PRIMARY KEY (id);
@@ -29,16 +29,16 @@ impl Fixture {
     }
 
     /// Runs a one-line statement, which must fail without committing. The error message must begin
-    /// with `message`, and the error must point at the first occurrence of `place` in the
+    /// with `message`, and the error must point at the first occurrence of `token` in the
     /// statement. Returns the hint.
-    async fn refuses(&mut self, sql: &str, message: &str, place: &str) -> String {
-        self.groups.counts();
+    async fn refuses(&mut self, sql: &str, message: &str, token: &str) -> String {
+        self.groups.request_counts();
         let result = self.session.execute_with(sql, &self.params).await;
         let error = result.map(drop).expect_err(sql);
         assert!(error.message.starts_with(message), "{sql}: {error}");
-        let column = sql.find(place).expect("the statement has the place") as u32 + 1;
+        let column = sql.find(token).expect("the statement has the place") as u32 + 1;
         assert_eq!(error.position, Some(Position { line: 1, column }), "{}", error.render(sql));
-        assert_eq!(self.groups.counts().2, 0, "{sql} has committed");
+        assert_eq!(self.groups.request_counts().2, 0, "{sql} has committed");
         error.hint.unwrap_or_default()
     }
 }
@@ -118,10 +118,10 @@ async fn an_array_above_the_limit_is_shown_at_its_column() {
 async fn a_view_cannot_read_a_dropped_table_or_column() {
     let mut db = Fixture::new().await;
     let view = "CREATE VIEW v SQL SECURITY INVOKER AS SELECT x.n FROM t AS x";
-    all(&mut db.session, view).await;
+    run_script(&mut db.session, view).await;
     db.refuses("DROP TABLE t", "cannot drop table `t`: view `v` uses it", "t").await;
     let message = "cannot drop or rename column `n`: view `v` uses it";
     db.refuses("ALTER TABLE t DROP COLUMN n", message, "n").await;
-    all(&mut db.session, "DROP VIEW v; DROP TABLE t").await;
+    run_script(&mut db.session, "DROP VIEW v; DROP TABLE t").await;
     db.refuses(view, "table `t` does not exist", "t AS x").await;
 }

@@ -1,13 +1,16 @@
 //! The names that `ResultSet::columns` gives to the columns of a query.
 
-use crate::double::{all, answers, database};
 use crate::explain::flights;
+use crate::fake_groups::{assert_answers, database, run_script};
 
 #[tokio::test]
 async fn columns_are_named_as_written_or_as_declared() {
     let mut s = flights().await;
-    all(&mut s, "CREATE TABLE Spelt (CARRIER STRING(2), name STRING(9)) PRIMARY KEY (CARRIER);")
-        .await;
+    run_script(
+        &mut s,
+        "CREATE TABLE Spelt (CARRIER STRING(2), name STRING(9)) PRIMARY KEY (CARRIER);",
+    )
+    .await;
     for (sql, names) in [
         ("SELECT * FROM spelt", "CARRIER name"),
         ("SELECT * FROM spelt WHERE carrier = 'AA'", "CARRIER name"),
@@ -32,7 +35,7 @@ async fn columns_are_named_as_written_or_as_declared() {
 async fn a_counter_column_is_named_after_its_call() {
     let mut session = database().await.1.session();
     let create = "CREATE TABLE t (id INT64 AUTO_INCREMENT) PRIMARY KEY (id)";
-    answers(&mut session, &[(create, "OK")]).await;
+    assert_answers(&mut session, &[(create, "OK")]).await;
     let call = "GET_TABLE_COLUMN_IDENTITY_STATE('t.id')";
     let result = session.execute(&format!("SELECT {call}")).await.expect("the query is valid");
     assert_eq!(result.columns[0].name, call);

@@ -1,6 +1,6 @@
 //! Several databases in one universe.
 
-use crate::double::{all, groups, say};
+use crate::fake_groups::{groups, result_text, run_script};
 use proto::{KeyRange, root_rows};
 use sql::catalog::store;
 use sql::{Database, ErrorKind, Prefix, SavedDatabase, Session, SqlError};
@@ -16,7 +16,7 @@ const SCHEMA: &str = "
 async fn session() -> Session {
     let database = Database::open(groups().1).await.expect("opens");
     let mut session = database.session();
-    all(&mut session, SCHEMA).await;
+    run_script(&mut session, SCHEMA).await;
     session
 }
 
@@ -30,24 +30,24 @@ async fn a_dropped_database_is_gone() {
     let (groups, client) = groups();
     let database = Database::open(client).await.expect("opens");
     let (mut s, mut other) = (database.session(), database.session());
-    all(&mut s, SCHEMA).await;
+    run_script(&mut s, SCHEMA).await;
     let before = groups.rows();
-    all(&mut s, "CREATE DATABASE shop; CREATE DATABASE IF NOT EXISTS SHOP; USE shop").await;
-    all(&mut s, SCHEMA).await;
-    all(&mut other, "USE shop; BEGIN; INSERT INTO t VALUES (7, 'late')").await;
+    run_script(&mut s, "CREATE DATABASE shop; CREATE DATABASE IF NOT EXISTS SHOP; USE shop").await;
+    run_script(&mut s, SCHEMA).await;
+    run_script(&mut other, "USE shop; BEGIN; INSERT INTO t VALUES (7, 'late')").await;
     let refused = refusal(&mut s, "DROP DATABASE shop").await;
     assert_eq!(refused, "Schema: this session uses database `shop`");
-    all(&mut s, "USE main; DROP DATABASE shop; DROP DATABASE IF EXISTS shop").await;
+    run_script(&mut s, "USE main; DROP DATABASE shop; DROP DATABASE IF EXISTS shop").await;
     let refused = refusal(&mut other, "COMMIT").await;
     assert!(refused.starts_with("Aborted: the schema has changed"), "{refused}");
     let refused = refusal(&mut other, "SELECT * FROM t").await;
     assert_eq!(refused, "Schema: the database was dropped");
-    assert_eq!(say(&mut s, "SHOW DATABASES").await, "main|YES");
+    assert_eq!(result_text(&mut s, "SHOW DATABASES").await, "main|YES");
     while groups.rows() > before {
         tokio::task::yield_now().await; // the rows are deleted in the background
     }
-    all(&mut s, "CREATE DATABASE shop; USE shop").await;
-    assert_eq!(say(&mut s, "SHOW TABLES").await, "");
+    run_script(&mut s, "CREATE DATABASE shop; USE shop").await;
+    assert_eq!(result_text(&mut s, "SHOW TABLES").await, "");
 }
 
 #[tokio::test]
@@ -70,8 +70,8 @@ async fn a_database_is_created_with_its_tables() {
     });
     assert_eq!(definitions[0], definitions[1]);
     let mut s = shop.session();
-    all(&mut s, "INSERT INTO t VALUES (1, 2)").await;
-    assert_eq!(say(&mut s, "SELECT id FROM t@{FORCE_INDEX=ByV}").await, "1");
+    run_script(&mut s, "INSERT INTO t VALUES (1, 2)").await;
+    assert_eq!(result_text(&mut s, "SELECT id FROM t@{FORCE_INDEX=ByV}").await, "1");
     let refused = databases.create("other", &["INSERT INTO t VALUES (1)"]).await;
     assert!(refused.is_err_and(|error| error.kind == ErrorKind::Unsupported));
     assert_eq!(databases.list().await.expect("readable"), ["main", "shop"]);
@@ -82,8 +82,8 @@ async fn a_copy_is_as_the_database_was() {
     let (groups, client) = groups();
     let database = Database::open(client.clone()).await.expect("opens");
     let mut s = database.session();
-    all(&mut s, SCHEMA).await;
-    all(
+    run_script(&mut s, SCHEMA).await;
+    run_script(
         &mut s,
         "ALTER TABLE t ADD COLUMN at TIMESTAMP;
          ALTER TABLE t ADD ROW DELETION POLICY (OLDER_THAN(at, INTERVAL 1 DAY));
@@ -94,21 +94,30 @@ async fn a_copy_is_as_the_database_was() {
     .await;
     let now = || client.snapshot(TimestampBound::Strong).expect("the clock runs").timestamp();
     let at = now();
-    all(&mut s, "DROP VIEW names; DELETE FROM t WHERE id > 1; UPDATE t SET v = 'later' WHERE TRUE")
-        .await;
+    run_script(
+        &mut s,
+        "DROP VIEW names; DELETE FROM t WHERE id > 1; UPDATE t SET v = 'later' WHERE TRUE",
+    )
+    .await;
     let (databases, names) = (database.databases(), ["main", "one", "two"].map(str::to_owned));
     let copied = |source: &'static str, at| databases.copy(source, at, &names, &|_| ());
     assert_eq!(copied("main", at).await, Ok("one".to_owned()));
     // The name `one` is taken now, so a copy of the copy gets the next name.
     assert_eq!(copied("one", now()).await, Ok("two".to_owned()));
     for name in ["one", "two"] {
-        all(&mut s, &format!("USE {name}")).await;
-        assert_eq!(say(&mut s, "SELECT COUNT(*) FROM names").await, "40");
-        assert_eq!(say(&mut s, "SELECT id FROM t@{FORCE_INDEX=ByV} WHERE v = 'main'").await, "1");
+        run_script(&mut s, &format!("USE {name}")).await;
+        assert_eq!(result_text(&mut s, "SELECT COUNT(*) FROM names").await, "40");
+        assert_eq!(
+            result_text(&mut s, "SELECT id FROM t@{FORCE_INDEX=ByV} WHERE v = 'main'").await,
+            "1"
+        );
         let catalog = databases.open(name).await.expect("it exists").catalog().await;
         assert_eq!(catalog.find("t").expect("it was copied").definition().deletion, None);
-        all(&mut s, "INSERT INTO t (id) VALUES (41); CREATE TABLE u (id INT64) PRIMARY KEY (id)")
-            .await;
+        run_script(
+            &mut s,
+            "INSERT INTO t (id) VALUES (41); CREATE TABLE u (id INT64) PRIMARY KEY (id)",
+        )
+        .await;
     }
     let refused = copied("one", at).await.expect_err("there was no copy yet");
     assert!(refused.message.contains("database `one` did not exist at"), "{refused}");
@@ -126,7 +135,7 @@ async fn a_copy_is_as_the_database_was() {
         () = begun => {}
     }
     groups.hold_scans(false);
-    groups.pass(Duration::from_secs(600));
+    groups.advance_clock(Duration::from_secs(600));
     let cleared = async {
         while groups.rows() > before {
             tokio::task::yield_now().await;
@@ -144,7 +153,7 @@ async fn an_interrupted_restore_leaves_no_database() {
     let (groups, client) = groups();
     let database = Database::open(client.clone()).await.expect("opens");
     let mut s = database.session();
-    all(&mut s, SCHEMA).await;
+    run_script(&mut s, SCHEMA).await;
     let snapshot = client.snapshot(TimestampBound::Strong).expect("the clock runs");
     let catalog = snapshot.scan_all(&store::rows_range(Prefix::MAIN)).await.expect("readable");
     let saved = SavedDatabase { prefix: Prefix::MAIN, catalog, at: snapshot.timestamp() };
@@ -154,14 +163,14 @@ async fn an_interrupted_restore_leaves_no_database() {
     // The error comes after 1,001 rows, so the first transaction of 1,000 rows has already
     // committed.
     let (written, error) = (AtomicU64::new(0), SqlError::internal("a file is missing"));
-    let tell = |count: u64| written.store(count, Ordering::Relaxed);
+    let on_progress = |count: u64| written.store(count, Ordering::Relaxed);
     let broken = rows.iter().cycle().take(1_001).cloned().map(Ok).chain([Err(error.clone())]);
-    assert_eq!(databases.restore(&saved, broken, "shop", &tell).await, Err(error));
+    assert_eq!(databases.restore(&saved, broken, "shop", &on_progress).await, Err(error));
     assert_eq!(written.load(Ordering::Relaxed), 1_000);
     assert!(groups.rows() > before + rows.len());
     assert_eq!(databases.list().await.expect("readable"), ["main"]);
 
-    groups.pass(Duration::from_secs(600));
+    groups.advance_clock(Duration::from_secs(600));
     let cleared = async {
         while groups.rows() > before {
             tokio::task::yield_now().await;
@@ -171,16 +180,22 @@ async fn an_interrupted_restore_leaves_no_database() {
         () = databases.work() => {}
         () = cleared => {}
     }
-    assert_eq!(databases.restore(&saved, rows.into_iter().map(Ok), "shop", &tell).await, Ok(()));
-    all(&mut s, "USE shop").await;
-    assert_eq!(say(&mut s, "SELECT id FROM t@{FORCE_INDEX=ByV} WHERE v = 'main'").await, "1");
+    assert_eq!(
+        databases.restore(&saved, rows.into_iter().map(Ok), "shop", &on_progress).await,
+        Ok(())
+    );
+    run_script(&mut s, "USE shop").await;
+    assert_eq!(
+        result_text(&mut s, "SELECT id FROM t@{FORCE_INDEX=ByV} WHERE v = 'main'").await,
+        "1"
+    );
 }
 
 #[tokio::test]
 async fn a_copy_writes_no_rows_into_a_database_that_is_in_use() {
     let (groups, client) = groups();
     let database = Database::open(client.clone()).await.expect("opens");
-    all(&mut database.session(), SCHEMA).await;
+    run_script(&mut database.session(), SCHEMA).await;
     let now = || client.snapshot(TimestampBound::Strong).expect("the clock runs");
     let (databases, names, at) = (database.databases(), ["late".to_owned()], now().timestamp());
     groups.hold_scans(true);
@@ -203,8 +218,9 @@ async fn a_copy_writes_no_rows_into_a_database_that_is_in_use() {
         groups.hold_scans(false);
         prefix
     };
-    let tell = |_| ();
-    let (copied, prefix) = tokio::join!(databases.copy("main", at, &names, &tell), put_into_use);
+    let on_progress = |_| ();
+    let (copied, prefix) =
+        tokio::join!(databases.copy("main", at, &names, &on_progress), put_into_use);
     assert_eq!(copied.expect_err("it has lost its prefix").message, "the copy was dropped");
     let rows = now().scan_all(&prefix.range()).await.expect("readable");
     assert_eq!(rows.len(), 1, "there are other rows than the head");

@@ -1,6 +1,6 @@
 //! The plans that `EXPLAIN` shows.
 
-use crate::double::{all, database, say};
+use crate::fake_groups::{database, result_text, run_script};
 use sql::Session;
 
 const SCHEMA: &str = "
@@ -20,24 +20,26 @@ const SCHEMA: &str = "
 pub async fn flights() -> Session {
     let (_, database) = database().await;
     let mut session = database.session();
-    all(&mut session, SCHEMA).await;
+    run_script(&mut session, SCHEMA).await;
     session
 }
 
 #[tokio::test]
 async fn plans_show_keys_and_groups() {
     let mut s = flights().await;
-    let plan = say(&mut s, "EXPLAIN SELECT * FROM airlines WHERE carrier = 'AA'").await;
+    let plan = result_text(&mut s, "EXPLAIN SELECT * FROM airlines WHERE carrier = 'AA'").await;
     assert!(plan.starts_with("PointRead: table=Airlines, key=(AA), groups=[g"), "{plan}");
     let plan =
-        say(&mut s, "EXPLAIN SELECT day FROM flights WHERE carrier = 'AA' AND flight > 1").await;
+        result_text(&mut s, "EXPLAIN SELECT day FROM flights WHERE carrier = 'AA' AND flight > 1")
+            .await;
     assert!(plan.contains("TabletScan: table=Flights, columns=["), "{plan}");
     assert!(plan.contains("keys=[(AA") && plan.matches("groups=[g").count() == 1, "{plan}");
-    let plan = say(&mut s, "EXPLAIN SELECT * FROM flights").await;
+    let plan = result_text(&mut s, "EXPLAIN SELECT * FROM flights").await;
     assert!(plan.contains("whole table") && plan.contains("groups=[g1, g2, g3, g4]"), "{plan}");
-    let plan = say(&mut s, "EXPLAIN ANALYZE SELECT COUNT(*) FROM flights").await;
+    let plan = result_text(&mut s, "EXPLAIN ANALYZE SELECT COUNT(*) FROM flights").await;
     assert!(plan.contains("output_rows=4"), "{plan}");
-    let plan = say(&mut s, "EXPLAIN SELECT carrier FROM airlines ORDER BY carrier LIMIT 2").await;
+    let plan =
+        result_text(&mut s, "EXPLAIN SELECT carrier FROM airlines ORDER BY carrier LIMIT 2").await;
     assert!(plan.contains("SortPreservingMerge") && !plan.contains("SortExec"), "{plan}");
 }
 
@@ -52,10 +54,12 @@ const PLAYERS: &str = "
 #[tokio::test]
 async fn limits_stay_where_they_are() {
     let mut s = database().await.1.session();
-    all(&mut s, PLAYERS).await;
-    let rows = say(&mut s, "SELECT * FROM (SELECT id FROM players LIMIT 2 OFFSET 2) ORDER BY id");
+    run_script(&mut s, PLAYERS).await;
+    let rows =
+        result_text(&mut s, "SELECT * FROM (SELECT id FROM players LIMIT 2 OFFSET 2) ORDER BY id");
     assert_eq!(rows.await.lines().count(), 2);
-    let plan = say(&mut s, "EXPLAIN SELECT id, COUNT(*) OVER () FROM players ORDER BY id LIMIT 2");
+    let plan =
+        result_text(&mut s, "EXPLAIN SELECT id, COUNT(*) OVER () FROM players ORDER BY id LIMIT 2");
     let plan = plan.await;
     assert!(plan.contains("TabletScan") && !plan.contains("Fence"), "{plan}");
 }

@@ -1,6 +1,6 @@
 //! Secondary indexes: queries use them, and dropping them deletes their entries.
 
-use crate::double::{all, groups, say};
+use crate::fake_groups::{groups, result_text, run_script};
 use sql::{Database, Session};
 use std::sync::Arc;
 
@@ -18,12 +18,12 @@ const SCHEMA: &str = "
 async fn shop() -> (Arc<Database>, Session) {
     let database = Database::open(groups().1).await.expect("opens");
     let mut session = database.session();
-    all(&mut session, SCHEMA).await;
+    run_script(&mut session, SCHEMA).await;
     (database, session)
 }
 
 async fn plan(session: &mut Session, sql: &str) -> String {
-    let plan = say(session, &format!("EXPLAIN {sql}")).await;
+    let plan = result_text(session, &format!("EXPLAIN {sql}")).await;
     let scan = plan.lines().find(|line| line.contains("TabletScan") || line.contains("PointRead"));
     scan.unwrap_or(&plan).trim().to_owned()
 }
@@ -31,8 +31,8 @@ async fn plan(session: &mut Session, sql: &str) -> String {
 #[tokio::test]
 async fn queries_use_indexes() {
     let (_, mut s) = shop().await;
-    all(&mut s, "CREATE INDEX ByCity ON users (city) STORING (score)").await;
-    all(&mut s, "CREATE UNIQUE NULL_FILTERED INDEX ByEmail ON users (email)").await;
+    run_script(&mut s, "CREATE INDEX ByCity ON users (city) STORING (score)").await;
+    run_script(&mut s, "CREATE UNIQUE NULL_FILTERED INDEX ByEmail ON users (email)").await;
     for (sql, expected) in [
         ("SELECT id, score FROM users WHERE city = 'Oslo'", "index=ByCity, "),
         ("SELECT note FROM users WHERE city = 'Oslo'", "index=ByCity then rows, "),
@@ -53,16 +53,16 @@ async fn queries_use_indexes() {
         let plan = plan(&mut s, sql).await;
         assert!(plan.contains(expected), "{sql}: {plan}");
     }
-    assert_eq!(say(&mut s, "SELECT note FROM users WHERE email = 'ann@x'").await, "a");
-    assert_eq!(say(&mut s, "SELECT note FROM users WHERE email = 'no'").await, "");
-    let refused = say(&mut s, "SELECT id FROM users@{FORCE_INDEX=ByEmail}").await;
+    assert_eq!(result_text(&mut s, "SELECT note FROM users WHERE email = 'ann@x'").await, "a");
+    assert_eq!(result_text(&mut s, "SELECT note FROM users WHERE email = 'no'").await, "");
+    let refused = result_text(&mut s, "SELECT id FROM users@{FORCE_INDEX=ByEmail}").await;
     assert!(refused.contains("index `ByEmail` is NULL_FILTERED"), "{refused}");
-    let refused = say(&mut s, "SELECT id FROM users@{FORCE_INDEX=ByMail}").await;
+    let refused = result_text(&mut s, "SELECT id FROM users@{FORCE_INDEX=ByMail}").await;
     assert!(refused.contains("table `users` has no index `bymail`"), "{refused}");
     let joined =
         "SELECT users.note FROM orders JOIN users@{FORCE_INDEX=ByCity} ON users.id = orders.id
                   WHERE city = 'Rome'";
-    assert_eq!(say(&mut s, joined).await, "b");
+    assert_eq!(result_text(&mut s, joined).await, "b");
 }
 
 #[tokio::test]
@@ -70,26 +70,32 @@ async fn dropped_indexes_and_columns_leave_nothing_behind() {
     let (groups, client) = groups();
     let database = Database::open(client).await.expect("opens");
     let mut s = database.session();
-    all(&mut s, SCHEMA).await;
+    run_script(&mut s, SCHEMA).await;
     let rows = groups.rows();
-    all(&mut s, "CREATE INDEX ByCity ON users (city); CREATE UNIQUE INDEX ByNote ON users (note)")
-        .await;
+    run_script(
+        &mut s,
+        "CREATE INDEX ByCity ON users (city); CREATE UNIQUE INDEX ByNote ON users (note)",
+    )
+    .await;
     assert_eq!(groups.rows(), rows + 8);
-    let create = say(&mut s, "SHOW CREATE TABLE users").await;
+    let create = result_text(&mut s, "SHOW CREATE TABLE users").await;
     assert!(create.ends_with(
         "PRIMARY KEY (id)\nCREATE INDEX ByCity ON users (city)\nCREATE UNIQUE INDEX ByNote ON users (note)"
     ));
-    let refused = say(&mut s, "ALTER TABLE users DROP COLUMN city").await;
+    let refused = result_text(&mut s, "ALTER TABLE users DROP COLUMN city").await;
     assert!(refused.contains("index `ByCity` contains it"), "{refused}");
-    all(&mut s, "DROP INDEX ByCity; DROP INDEX IF EXISTS ByCity; DROP INDEX ByNote").await;
+    run_script(&mut s, "DROP INDEX ByCity; DROP INDEX IF EXISTS ByCity; DROP INDEX ByNote").await;
     assert_eq!(groups.rows(), rows);
-    all(&mut s, "ALTER TABLE users DROP COLUMN city; ALTER TABLE users ADD COLUMN city INT64")
-        .await;
-    assert_eq!(say(&mut s, "SELECT * FROM users WHERE id = 1").await, "1|ann@x|1.5|a|NULL");
-    all(
+    run_script(
+        &mut s,
+        "ALTER TABLE users DROP COLUMN city; ALTER TABLE users ADD COLUMN city INT64",
+    )
+    .await;
+    assert_eq!(result_text(&mut s, "SELECT * FROM users WHERE id = 1").await, "1|ann@x|1.5|a|NULL");
+    run_script(
         &mut s,
         "ALTER TABLE users RENAME COLUMN note TO remark; ALTER TABLE users RENAME TO people",
     )
     .await;
-    assert_eq!(say(&mut s, "SELECT remark FROM people WHERE id = 1").await, "a");
+    assert_eq!(result_text(&mut s, "SELECT remark FROM people WHERE id = 1").await, "a");
 }

@@ -1,6 +1,6 @@
 //! Jobs that process stored rows after a schema change: their records and their cancellation.
 
-use crate::double::{Groups, all, database, say};
+use crate::fake_groups::{Groups, database, result_text, run_script};
 use proto::root_rows;
 use sql::Session;
 use std::sync::Arc;
@@ -12,18 +12,18 @@ const ROWS: usize = 1_000;
 
 /// Creates a table with `ROWS` rows.
 async fn fill(session: &mut Session) {
-    all(session, "CREATE TABLE t (id INT64 NOT NULL, v INT64) PRIMARY KEY (id)").await;
+    run_script(session, "CREATE TABLE t (id INT64 NOT NULL, v INT64) PRIMARY KEY (id)").await;
     let rows: Vec<String> = (0..ROWS).map(|id| format!("({id}, {})", id % 50)).collect();
-    all(session, &format!("INSERT INTO t VALUES {}", rows.join(", "))).await;
+    run_script(session, &format!("INSERT INTO t VALUES {}", rows.join(", "))).await;
 }
 
 /// Advances the clock whenever the other tasks yield, so that each page of a job takes a long time
 /// on the simulated clock.
-fn hurry(groups: &Arc<Groups>) -> JoinHandle<()> {
+fn keep_clock_advancing(groups: &Arc<Groups>) -> JoinHandle<()> {
     let groups = groups.clone();
     tokio::spawn(async move {
         loop {
-            groups.pass(Duration::from_millis(300));
+            groups.advance_clock(Duration::from_millis(300));
             tokio::task::yield_now().await;
         }
     })
@@ -37,15 +37,15 @@ async fn a_universe_of_level_1_gets_no_records_of_jobs() {
     fill(&mut s).await;
     let records = root_rows::key(root_rows::JOB, b"");
     let before = groups.rows();
-    let clock = hurry(&groups);
-    all(&mut s, "DROP TABLE t").await;
+    let clock = keep_clock_advancing(&groups);
+    run_script(&mut s, "DROP TABLE t").await;
     assert!(groups.rows() < before - ROWS, "the rows and the table are deleted");
     assert!(!groups.has_written(&records), "the universe has level 1");
     // Creating an index raises the level, so its job gets a record.
     fill(&mut s).await;
-    all(&mut s, "CREATE INDEX ByV ON t (v)").await;
+    run_script(&mut s, "CREATE INDEX ByV ON t (v)").await;
     assert!(groups.has_written(&records), "the job took longer than a second");
-    assert_eq!(say(&mut s, "SHOW JOBS").await, "", "and has ended");
+    assert_eq!(result_text(&mut s, "SHOW JOBS").await, "", "and has ended");
     clock.abort();
 }
 
@@ -55,12 +55,12 @@ async fn cancel(groups: &Groups, session: &mut Session, sql: &str, job: &str) ->
     let mut other = session.database().session();
     groups.hold_scans(true);
     let cancelled = async {
-        while !say(&mut other, "SHOW JOBS").await.contains(job) {}
-        let cancelled = say(&mut other, &format!("CANCEL JOB {job}")).await;
+        while !result_text(&mut other, "SHOW JOBS").await.contains(job) {}
+        let cancelled = result_text(&mut other, &format!("CANCEL JOB {job}")).await;
         groups.hold_scans(false);
         cancelled
     };
-    tokio::join!(say(session, sql), cancelled).into()
+    tokio::join!(result_text(session, sql), cancelled).into()
 }
 
 #[tokio::test]
@@ -77,18 +77,18 @@ async fn a_cancelled_job_leaves_the_schema_as_it_was() {
         answers[0],
         "Schema: job check_1_2 was cancelled: column `t.v` has its former rule again"
     );
-    assert_eq!(say(&mut s, "DESCRIBE t").await, "id|INT64|NO|1\nv|INT64|YES|NULL");
+    assert_eq!(result_text(&mut s, "DESCRIBE t").await, "id|INT64|NO|1\nv|INT64|YES|NULL");
     // The records of both cancelled jobs are kept, and the index entries are deleted.
     while groups.rows() > rows + 2 {
         tokio::task::yield_now().await;
     }
-    let jobs = say(&mut s, "SHOW JOBS").await;
+    let jobs = result_text(&mut s, "SHOW JOBS").await;
     let ends: Vec<&str> = jobs.lines().filter_map(|job| job.rsplit('|').next()).collect();
     assert_eq!(ends, ["cancelled", "cancelled"], "{jobs}");
-    assert_eq!(say(&mut s, "SHOW INDEXES").await, "");
+    assert_eq!(result_text(&mut s, "SHOW INDEXES").await, "");
     // The same statements succeed when they are run again.
-    all(&mut s, &format!("{not_null}; CREATE INDEX ByV ON t (v)")).await;
-    assert_eq!(say(&mut s, "DESCRIBE t").await, "id|INT64|NO|1\nv|INT64|NO|NULL");
+    run_script(&mut s, &format!("{not_null}; CREATE INDEX ByV ON t (v)")).await;
+    assert_eq!(result_text(&mut s, "DESCRIBE t").await, "id|INT64|NO|1\nv|INT64|NO|NULL");
 }
 
 #[tokio::test]
@@ -102,12 +102,12 @@ async fn some_jobs_cannot_be_cancelled() {
         refused.starts_with("Schema: job clear_1 cannot be cancelled: `t` is dropped"),
         "{refused}"
     );
-    let refused = say(&mut s, "CANCEL JOB fill_9").await;
+    let refused = result_text(&mut s, "CANCEL JOB fill_9").await;
     assert_eq!(
         refused,
         "Schema: there is no job fill_9\n  CANCEL JOB fill_9\n             ^\nHint: SHOW JOBS lists the jobs"
     );
-    assert!(say(&mut s, "CANCEL fill_9").await.starts_with("Syntax: expected JOB"));
-    all(&mut s, "BEGIN").await;
-    assert!(say(&mut s, "CANCEL JOB fill_9").await.starts_with("TransactionState"));
+    assert!(result_text(&mut s, "CANCEL fill_9").await.starts_with("Syntax: expected JOB"));
+    run_script(&mut s, "BEGIN").await;
+    assert!(result_text(&mut s, "CANCEL JOB fill_9").await.starts_with("TransactionState"));
 }

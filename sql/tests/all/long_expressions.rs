@@ -1,6 +1,6 @@
 //! Expressions with thousands of operators, which must not overflow the stack.
 
-use crate::double::{database, say};
+use crate::fake_groups::{database, result_text};
 
 /// A chain of n operators parses to a tree of depth n, and deep trees need a lot of stack.
 #[tokio::test]
@@ -14,20 +14,22 @@ async fn long_conditions_are_planned_and_long_sums_are_refused() {
     let none = chain(3_000, &|n| format!("x <> {n}"), " AND ");
     for (condition, count) in [(any, "1"), (none, "0")] {
         let query = format!("SELECT COUNT(*) FROM (SELECT 2999 AS x) WHERE {condition}");
-        assert_eq!(say(&mut session, &query).await, count);
+        assert_eq!(result_text(&mut session, &query).await, count);
     }
     let sum = format!("SELECT {}", chain(5_000, &|n| n.to_string(), " + "));
-    assert!(say(&mut session, &sum).await.starts_with("Limit: an expression has more than 100"));
+    assert!(
+        result_text(&mut session, &sum).await.starts_with("Limit: an expression has more than 100")
+    );
 }
 
 /// A chain that is neither rebalanced nor rejected would overflow the stack and crash the process.
 #[tokio::test]
 async fn long_chains_of_operators_are_safe_in_every_place_of_an_expression() {
     let mut session = database().await.1.session();
-    say(&mut session, "CREATE TABLE t (id INT64) PRIMARY KEY (id)").await;
+    result_text(&mut session, "CREATE TABLE t (id INT64) PRIMARY KEY (id)").await;
     let any = format!("id = 1{}", " OR false".repeat(3_000));
     let insert = format!("INSERT INTO t (id) VALUES (1) THEN RETURN {any}");
-    assert_eq!(say(&mut session, &insert).await, "true");
+    assert_eq!(result_text(&mut session, &insert).await, "true");
     let sum = format!("1{}", " + 1".repeat(3_000));
     for sql in [
         format!("DELETE FROM t WHERE true THEN RETURN {sum}"),
@@ -35,7 +37,7 @@ async fn long_chains_of_operators_are_safe_in_every_place_of_an_expression() {
         format!("CREATE VIEW v SQL SECURITY INVOKER AS SELECT {sum} AS n"),
         format!("SELECT WITH(n AS {sum}, n)"),
     ] {
-        let said = say(&mut session, &sql).await;
-        assert!(said.contains("more than 100 operators in a row"), "{sql:.40}: {said:.200}");
+        let actual = result_text(&mut session, &sql).await;
+        assert!(actual.contains("more than 100 operators in a row"), "{sql:.40}: {actual:.200}");
     }
 }

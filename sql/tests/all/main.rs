@@ -1,60 +1,60 @@
 //! Tests the database on simulated groups. All tests are in one binary, because linking the query
 //! engine takes minutes.
 //!
-//! - [`double`] provides in-memory groups that respond immediately, and [`slow`] provides groups
+//! - [`fake_groups`] provides in-memory groups that respond immediately, and [`delayed_groups`] provides groups
 //!   with delays.
 //! - The other files contain the tests that need Rust. Cases that are only statements and answers
 //!   are in `tests/sql/` at the root of the repository.
 
+mod access_paths;
 mod bad_input;
-mod batches;
+mod cached_plans;
 mod column_names;
-mod commits;
+mod commit_size_limit;
+mod commit_timestamps;
+mod concurrent_clients;
+mod data_levels;
 mod databases;
-mod double;
-mod each_row;
-mod entries;
+mod ddl_batches;
+mod delayed_groups;
 mod explain;
-mod formulas;
-mod functions;
-mod growth;
+mod exponential_growth;
+mod fake_groups;
+mod function_reference;
+mod function_signatures;
+mod index_entries;
 mod indexes;
 mod jobs;
-mod kills;
-mod leases;
-mod levels;
+mod key_ranges;
+mod keywords;
+mod killed_schema_changes;
 mod long_expressions;
-mod memory;
-mod names;
-mod objects;
-mod pages;
+mod memory_limit;
+mod mutated_statements;
+mod negative_zero;
 mod parameters;
-mod partitioned;
-mod paths;
+mod partitioned_dml;
 mod placement;
-mod prepared;
 mod profiles;
-mod protos;
-mod queries;
-mod ranges;
+mod proto_bundles;
+mod random_queries;
 #[cfg(feature = "plants")]
 mod repairs;
-mod robustness;
 mod roles;
-mod rules;
+mod scan_pages;
 mod scans;
+mod schema_expressions;
+mod schema_leases;
+mod schema_objects;
 mod sequences;
-mod several;
-mod signatures;
-mod slow;
-mod spans;
-mod stale;
-mod stamps;
+mod stale_reads;
 mod structs;
-mod system;
+mod subquery_per_row;
+mod system_tables;
+mod table_validation;
 mod tablesample;
+mod time_zones;
 mod timeouts;
+mod tracing_spans;
 mod transactions;
-mod types;
-mod zeros;
-mod zones;
+mod typed_values;

@@ -1,6 +1,6 @@
 //! Parameters: their types, and the clauses that accept them.
 
-use crate::double::{all, database, groups, say, text};
+use crate::fake_groups::{database, groups, result_text, run_script, text};
 use sql::{
     Database, ErrorKind, Field, Session, SqlError, StatementKind, Struct, Type, Value, kind_of,
     params,
@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 async fn pets() -> Arc<Database> {
     let database = database().await.1;
-    all(
+    run_script(
         &mut database.session(),
         "CREATE TABLE owners (id INT64, name STRING(9)) PRIMARY KEY (id);
          CREATE TABLE pets (id INT64, keeper INT64) PRIMARY KEY (id);
@@ -22,7 +22,7 @@ async fn pets() -> Arc<Database> {
 
 async fn stock() -> Session {
     let mut session = database().await.1.session();
-    all(
+    run_script(
         &mut session,
         "CREATE TABLE stock (id INT64 NOT NULL, code STRING(9), units INT64 DEFAULT (7),
            changed TIMESTAMP OPTIONS (allow_commit_timestamp = true), CHECK (units >= 0)
@@ -57,7 +57,7 @@ async fn programs_learn_the_kind_and_the_parameters_of_on_conflict() {
 #[tokio::test]
 async fn a_numeric_is_stored_in_a_float64_column() {
     let mut s = Database::open(groups().1).await.expect("opens").session();
-    all(
+    run_script(
         &mut s,
         "CREATE TABLE t (id INT64 NOT NULL, x FLOAT64) PRIMARY KEY (id);
          INSERT INTO t (id, x) VALUES (1, NUMERIC '1.5'), (2, NULL);
@@ -69,15 +69,15 @@ async fn a_numeric_is_stored_in_a_float64_column() {
     for sql in ["INSERT INTO t (id, x) VALUES (4, @x)", "UPDATE t SET x = @x WHERE id = 3"] {
         assert_eq!(s.execute_with(sql, &given).await.expect(sql).affected, Some(1));
     }
-    assert_eq!(say(&mut s, "SELECT x FROM t ORDER BY id").await, "1.5\n2.5\n0.25\n0.25");
-    let refused = say(&mut s, "INSERT INTO t (id) VALUES (NUMERIC '5')").await;
+    assert_eq!(result_text(&mut s, "SELECT x FROM t ORDER BY id").await, "1.5\n2.5\n0.25\n0.25");
+    let refused = result_text(&mut s, "INSERT INTO t (id) VALUES (NUMERIC '5')").await;
     assert!(refused.contains("NUMERIC cannot be stored as INT64"), "{refused}");
 }
 
 #[tokio::test]
 async fn an_int64_parameter_is_a_literal_only_where_it_counts_rows() {
     let mut s = Database::open(groups().1).await.expect("opens").session();
-    all(
+    run_script(
         &mut s,
         "CREATE TABLE t (id INT64 NOT NULL, f FLOAT32) PRIMARY KEY (id);
          INSERT INTO t (id, f) VALUES (1, 16777216), (2, 1), (3, 2)",
@@ -91,7 +91,7 @@ async fn an_int64_parameter_is_a_literal_only_where_it_counts_rows() {
         ("one", Value::Int64(1)),
         ("float", Value::Float64(1.0)),
     ]);
-    for (sql, wanted) in [
+    for (sql, expected) in [
         ("SELECT CASE WHEN id = 1 THEN @odd ELSE f END FROM t ORDER BY id", "16777217\n1\n2"),
         ("SELECT NULLIF(@odd, f), GREATEST(@odd, f) FROM t WHERE id = 1", "16777217|16777217"),
         ("SELECT COUNT(*) FROM t WHERE f = 16777217", "1"),
@@ -110,7 +110,7 @@ async fn an_int64_parameter_is_a_literal_only_where_it_counts_rows() {
         ("SELECT DATE_ADD(DATE '2024-02-28', INTERVAL @one DAY)", "2024-02-29"),
     ] {
         let result = s.execute_with(sql, &given).await.expect(sql);
-        assert_eq!(text(result).await.expect(sql), wanted, "{sql}");
+        assert_eq!(text(result).await.expect(sql), expected, "{sql}");
     }
 }
 
@@ -120,7 +120,7 @@ async fn a_nan_parameter_equals_nothing() {
     let mut s = database().await.1.session();
     let script = "CREATE TABLE t (id INT64, long FLOAT64, short FLOAT32) PRIMARY KEY (id);
         INSERT INTO t VALUES (1, CAST('nan' AS FLOAT64), CAST('nan' AS FLOAT32)), (2, 1, 1)";
-    all(&mut s, script).await;
+    run_script(&mut s, script).await;
     let conditions = [
         "X = @nan",
         "X IN (@nan)",
@@ -136,7 +136,7 @@ async fn a_nan_parameter_equals_nothing() {
         "NULLIF(X, @nan) IS NULL",
     ];
     for schema in ["", "CREATE INDEX ByLong ON t (long); CREATE INDEX ByShort ON t (short)"] {
-        all(&mut s, schema).await;
+        run_script(&mut s, schema).await;
         for nan in [Value::Float64(f64::NAN), Value::Float32(f32::NAN)] {
             let nans = Value::Array(vec![nan.clone(); 5]);
             let params = params(&[("nan", nan), ("nans", nans)]);
@@ -167,7 +167,7 @@ async fn a_null_count_is_refused() {
     let mut s = database().await.1.session();
     let script = "CREATE TABLE t (id INT64, team INT64, n INT64) PRIMARY KEY (id);
                   INSERT INTO t VALUES (1, 1, 10), (2, 2, 20), (3, 1, 40), (4, 1, 80)";
-    all(&mut s, script).await;
+    run_script(&mut s, script).await;
     let null = params(&[("n", Value::Null)]);
     for statement in [
         "SELECT id FROM t ?",
@@ -189,5 +189,5 @@ async fn a_null_count_is_refused() {
             }
         }
     }
-    assert_eq!(say(&mut s, "SELECT COUNT(*), SUM(n) FROM t").await, "4|150");
+    assert_eq!(result_text(&mut s, "SELECT COUNT(*), SUM(n) FROM t").await, "4|150");
 }

@@ -1,7 +1,7 @@
 //! Placement statements, tested on in-memory groups that cannot move keys.
 //! `client/tests/all/moves.rs` tests moves with real groups.
 
-use crate::double::{all, database, say};
+use crate::fake_groups::{database, result_text, run_script};
 use bytes::Bytes;
 use proto::NodeId;
 use proto::universe::NodeInfo;
@@ -17,7 +17,7 @@ const SCHEMA: &str = "
 async fn airlines() -> (Arc<Database>, Session) {
     let (_, database) = database().await;
     let mut session = database.session();
-    all(&mut session, SCHEMA).await;
+    run_script(&mut session, SCHEMA).await;
     (database, session)
 }
 
@@ -43,9 +43,9 @@ async fn with_zones(database: &Database, zones: &[&str]) {
     database.client().run(write).await.expect("it commits");
 }
 
-macro_rules! answers {
+macro_rules! assert_answers {
     ($session:expr, $($sql:expr => $answer:expr),+ $(,)?) => {$(
-        assert_eq!(say(&mut $session, $sql).await, $answer, "{}", $sql);
+        assert_eq!(result_text(&mut $session, $sql).await, $answer, "{}", $sql);
     )+};
 }
 
@@ -53,7 +53,7 @@ macro_rules! answers {
 async fn placements_are_defined_assigned_and_dropped() {
     let (database, mut s) = airlines().await;
     with_zones(&database, &["a", "b", "c"]).await;
-    answers!(s,
+    assert_answers!(s,
         "CREATE PLACEMENT Wide OPTIONS (read_write = 'a, b', witness = 'c', leader_zone = 'a')" => "OK",
         "CREATE PLACEMENT far OPTIONS (read_write = 'c')" => "OK",
         "CREATE PLACEMENT IF NOT EXISTS wide OPTIONS (read_write = 'a')" => "OK",
@@ -91,7 +91,7 @@ async fn placements_are_defined_assigned_and_dropped() {
 async fn indexes_have_the_placement_of_their_table() {
     let (database, mut s) = airlines().await;
     with_zones(&database, &["a", "b"]).await;
-    answers!(s,
+    assert_answers!(s,
         "CREATE PLACEMENT far OPTIONS (read_write = 'b')" => "OK",
         "CREATE INDEX ByFlight ON flights (flight)" => "OK",
         "CREATE INDEX ByDay ON days (day)" => "OK",
@@ -122,7 +122,7 @@ async fn placement_of(main: &Database, database: &str, table: &str) -> Option<St
 async fn a_second_database_has_its_own_placements() {
     let (main, mut s) = airlines().await;
     with_zones(&main, &["a", "b"]).await;
-    answers!(s,
+    assert_answers!(s,
         "CREATE PLACEMENT far OPTIONS (read_write = 'b')" => "OK",
         "CREATE PLACEMENT near OPTIONS (read_write = 'a')" => "OK",
         "CREATE DATABASE shop LIKE main" => "OK",
@@ -138,31 +138,31 @@ async fn a_second_database_has_its_own_placements() {
     assert_eq!(placement_of(&main, "main", "days").await, None);
 
     // The other databases default to the placement of `main`.
-    all(&mut s, "USE main; ALTER DATABASE SET OPTIONS (placement = 'near')").await;
+    run_script(&mut s, "USE main; ALTER DATABASE SET OPTIONS (placement = 'near')").await;
     assert_eq!(placement_of(&main, "shop", "airlines").await.as_deref(), Some("far"));
-    all(&mut s, "ALTER DATABASE shop SET OPTIONS (placement = NULL)").await;
+    run_script(&mut s, "ALTER DATABASE shop SET OPTIONS (placement = NULL)").await;
     assert_eq!(placement_of(&main, "shop", "airlines").await.as_deref(), Some("near"));
 
     // A dropped database's assignments are removed in the background.
-    all(&mut s, "DROP DATABASE shop").await;
+    run_script(&mut s, "DROP DATABASE shop").await;
     while main.client().placements().await.expect("readable").assigned.len() > 1 {
         tokio::task::yield_now().await;
     }
-    answers!(s, "SHOW PLACEMENTS" => "far|1 read-write in b|NULL\nnear|1 read-write in a|DATABASE");
+    assert_answers!(s, "SHOW PLACEMENTS" => "far|1 read-write in b|NULL\nnear|1 read-write in a|DATABASE");
 }
 
 #[tokio::test]
-async fn the_longest_retention_counts() {
+async fn the_universe_keeps_the_longest_retention() {
     let (database, mut s) = airlines().await;
     let counts = async || database.client().retention().await.expect("readable").period_ms / 60_000;
-    answers!(s,
+    assert_answers!(s,
         "CREATE DATABASE shop" => "OK",
         "CREATE DATABASE other" => "OK",
         "ALTER DATABASE shop SET OPTIONS (version_retention_period = '3h')" => "OK",
         "SHOW VARIABLE VERSION_RETENTION_PERIOD" => "1h",
     );
     assert_eq!(counts().await, 180);
-    answers!(s,
+    assert_answers!(s,
         "ALTER DATABASE SET OPTIONS (version_retention_period = '10m')" => "OK",
         "SHOW VARIABLE VERSION_RETENTION_PERIOD" => "10m",
         "USE other" => "OK",
@@ -171,6 +171,6 @@ async fn the_longest_retention_counts() {
         "SHOW VARIABLE VERSION_RETENTION_PERIOD" => "3h",
     );
     assert_eq!(counts().await, 180);
-    answers!(s, "USE main" => "OK", "DROP DATABASE shop" => "OK");
+    assert_answers!(s, "USE main" => "OK", "DROP DATABASE shop" => "OK");
     assert_eq!(counts().await, 10);
 }

@@ -1,6 +1,6 @@
 //! Query profiles: the statistics for each step of a plan.
 
-use crate::double::{all, database, text};
+use crate::fake_groups::{database, run_script, text};
 use sql::{ErrorKind, params};
 use txn::client::TimestampBound;
 
@@ -9,7 +9,7 @@ async fn a_profile_has_the_figures_of_the_only_run() {
     let (_, database) = database().await;
     let script = "CREATE TABLE t (id INT64, n INT64) PRIMARY KEY (id);
                   INSERT INTO t (id, n) VALUES (1, 10), (2, 20), (3, 30);";
-    all(&mut database.session(), script).await;
+    run_script(&mut database.session(), script).await;
     let snapshot = database.read_only(TimestampBound::Strong).await.expect("it begins");
     let none = params(&[]);
     for (query, answer, scanned) in

@@ -1,9 +1,9 @@
 //! Shows that each repair (a DataFusion workaround) is needed: without it, random queries or fixed
 //! statements return wrong results. Also checks that the access path tests detect a planted fault.
 
-use crate::batches::first_difference;
-use crate::double::{all, database, say};
-use crate::paths;
+use crate::access_paths;
+use crate::ddl_batches::first_difference;
+use crate::fake_groups::{database, result_text, run_script};
 use sql::check::codings::CODINGS;
 use sql::check::generate::Generator;
 use sql::check::orders::Sorted;
@@ -145,11 +145,11 @@ async fn statements_need_the_other_repairs() {
         INSERT INTO t (id, x) VALUES (1, 0), (2, 5), (3, NULL);
         INSERT INTO u (id, y, x) VALUES (1, 1, 1), (2, 1, 9), (3, 3, NULL);
         INSERT INTO v (id) VALUES (3);";
-    all(&mut session, tables).await;
+    run_script(&mut session, tables).await;
     for (repair, statement, answer) in STATEMENTS {
-        assert_eq!(say(&mut session, statement).await, answer, "{statement}");
+        assert_eq!(result_text(&mut session, statement).await, answer, "{statement}");
         switch_off(Some(repair));
-        let without = say(&mut session, statement).await;
+        let without = result_text(&mut session, statement).await;
         switch_off(None);
         assert_ne!(without, answer, "{repair:?}: {statement}");
     }
@@ -189,7 +189,7 @@ async fn an_omitted_sort_is_caught() {
     check::create(&mut session).await.expect("creates");
     let rows = "INSERT INTO a (id, x, y, n, f) VALUES
         (0, NULL, 2, 1, true), (1, 3, NULL, 0, NULL), (2, 0, 1, 0, false), (3, 1, -1, 2, true)";
-    all(&mut session, rows).await;
+    run_script(&mut session, rows).await;
     for seed in 0..50_000 {
         let query = Sorted::random(&mut Random::new(seed));
         if !query.to_string().contains("WHERE DATE(") {
@@ -216,7 +216,7 @@ async fn the_faults_of_not_in_have_separate_switches() {
         CREATE TABLE u (id INT64 NOT NULL, y INT64) PRIMARY KEY (id);
         INSERT INTO t (id, x) VALUES (1, 1), (2, NULL);
         INSERT INTO u (id, y) VALUES (7, 1), (9, 5);";
-    all(&mut session, tables).await;
+    run_script(&mut session, tables).await;
     let faults = [
         (Repair::NullNotIn, "IF(id > 9, id, NULL) NOT IN (SELECT id FROM u)", ""),
         (Repair::CorrelatedNotIn, "9 NOT IN (SELECT u.id FROM u WHERE u.y = t.x)", "1\n2"),
@@ -225,9 +225,9 @@ async fn the_faults_of_not_in_have_separate_switches() {
         for (repair, condition, answer) in faults {
             switch_off(Some(off));
             let statement = format!("SELECT id FROM t WHERE {condition} ORDER BY id");
-            let said = say(&mut session, &statement).await;
+            let actual = result_text(&mut session, &statement).await;
             switch_off(None);
-            assert_eq!(said == answer, off != repair, "without {off:?}: {statement}: {said}");
+            assert_eq!(actual == answer, off != repair, "without {off:?}: {statement}: {actual}");
         }
     }
 }
@@ -235,13 +235,13 @@ async fn the_faults_of_not_in_have_separate_switches() {
 /// Comparing all access paths detects the planted fault `null-filter-ignored`.
 #[tokio::test]
 async fn an_ignored_null_filter_is_caught() {
-    let mut compared = paths::Compared::default();
-    for seed in 0..paths::SEEDS {
+    let mut compared = access_paths::Compared::default();
+    for seed in 0..access_paths::SEEDS {
         plant_null_filter_ignored(true);
-        let difference = paths::first_difference(seed, &mut compared).await;
+        let difference = access_paths::first_difference(seed, &mut compared).await;
         plant_null_filter_ignored(false);
         if difference.is_some() {
-            let without = paths::first_difference(seed, &mut compared).await;
+            let without = access_paths::first_difference(seed, &mut compared).await;
             assert_eq!(without, None, "seed {seed} without the fault");
             return;
         }

@@ -1,6 +1,6 @@
 //! Roles: what sessions with a role can read and write.
 
-use crate::double::{all, groups, say};
+use crate::fake_groups::{groups, result_text, run_script};
 use sql::{Database, ErrorKind, Mutation, MutationKind, Session, Value};
 use tables::read::Span;
 use txn::client::TimestampBound;
@@ -15,8 +15,8 @@ const STAFF: &str = "
 /// Returns a session with no role, after running `STAFF` and then `statements` in it.
 async fn session(statements: &str) -> Session {
     let mut session = Database::open(groups().1).await.expect("opens").session();
-    all(&mut session, STAFF).await;
-    all(&mut session, statements).await;
+    run_script(&mut session, STAFF).await;
+    run_script(&mut session, statements).await;
     session
 }
 
@@ -26,7 +26,7 @@ async fn clerk(session: &Session) -> Session {
 
 /// Checks that a statement fails because the role lacks a privilege.
 async fn refuses(session: &mut Session, sql: &str, needed: &str) {
-    let answer = say(session, sql).await;
+    let answer = result_text(session, sql).await;
     let is_refused = answer.starts_with("PermissionDenied: role `clerk` does not have required");
     assert!(is_refused && answer.contains(needed), "{sql}: {answer}");
 }
@@ -35,8 +35,8 @@ async fn refuses(session: &mut Session, sql: &str, needed: &str) {
 async fn queries_read_only_granted_columns() {
     let mut owner = session("").await;
     let mut s = clerk(&owner).await;
-    assert_eq!(say(&mut s, "SELECT name FROM staff WHERE id = 1").await, "Ann");
-    assert_eq!(say(&mut s, "SELECT COUNT(*) FROM staff").await, "2");
+    assert_eq!(result_text(&mut s, "SELECT name FROM staff WHERE id = 1").await, "Ann");
+    assert_eq!(result_text(&mut s, "SELECT COUNT(*) FROM staff").await, "2");
     for sql in [
         "SELECT * FROM staff",
         "SELECT salary FROM staff WHERE id = 1",
@@ -53,17 +53,17 @@ async fn queries_read_only_granted_columns() {
     // An internal marker in a table name lets a view read the table with full privileges. Users
     // must not be able to forge this marker.
     for forged in ["`staff\u{2}\u{5}`", "'staff\\x02\\x05'"] {
-        let answer = say(&mut s, &format!("SELECT salary FROM {forged} AS s")).await;
+        let answer = result_text(&mut s, &format!("SELECT salary FROM {forged} AS s")).await;
         assert!(answer.starts_with("Syntax"), "{forged}: {answer}");
     }
     for sql in ["RESET ROLE", "SET ROLE public"] {
-        let answer = say(&mut s, sql).await;
+        let answer = result_text(&mut s, sql).await;
         assert!(answer.starts_with("PermissionDenied: the session began with role"), "{answer}");
     }
-    all(&mut owner, "SET ROLE clerk").await;
+    run_script(&mut owner, "SET ROLE clerk").await;
     refuses(&mut owner, "SELECT salary FROM staff", "SELECT on column `salary`").await;
-    all(&mut owner, "RESET ROLE").await;
-    assert_eq!(say(&mut owner, "SELECT salary FROM staff WHERE id = 1").await, "100");
+    run_script(&mut owner, "RESET ROLE").await;
+    assert_eq!(result_text(&mut owner, "SELECT salary FROM staff WHERE id = 1").await, "100");
     let unknown = owner.database().as_role("nobody").await.err().expect("unknown");
     assert_eq!(
         (unknown.kind, &unknown.message[..]),
@@ -81,8 +81,8 @@ async fn views_use_the_rights_of_their_definer_or_invoker() {
     )
     .await;
     let mut s = clerk(&owner).await;
-    assert_eq!(say(&mut s, "SELECT total FROM totals").await, "300");
-    assert_eq!(say(&mut s, "SELECT id FROM pay ORDER BY id").await, "1\n2");
+    assert_eq!(result_text(&mut s, "SELECT total FROM totals").await, "300");
+    assert_eq!(result_text(&mut s, "SELECT id FROM pay ORDER BY id").await, "1\n2");
     refuses(&mut s, "SELECT * FROM pay", "SELECT on column `salary`").await;
     refuses(&mut s, "SELECT t.total, p.salary FROM totals t, pay p", "column `salary`").await;
     refuses(&mut s, "SELECT * FROM other", "on view `other`: it needs SELECT").await;
@@ -98,10 +98,10 @@ async fn changes_need_their_privileges() {
         "INSERT INTO staff (id, name) VALUES (4, 'Dan') THEN RETURN name",
         "INSERT OR UPDATE INTO staff (id, name) VALUES (4, 'Eve')",
     ] {
-        let answer = say(&mut s, sql).await;
+        let answer = result_text(&mut s, sql).await;
         assert!(["(1 rows)", "Dan"].contains(&&answer[..]), "{sql}: {answer}");
     }
-    assert_eq!(say(&mut s, "UPDATE staff SET name = 'x' WHERE TRUE").await, "(4 rows)");
+    assert_eq!(result_text(&mut s, "UPDATE staff SET name = 'x' WHERE TRUE").await, "(4 rows)");
     for (sql, needed) in [
         ("UPDATE staff SET salary = 1 WHERE id = 3", "UPDATE on column `salary`"),
         (
@@ -121,12 +121,12 @@ async fn changes_need_their_privileges() {
     let deletion = Mutation::new(MutationKind::Delete, "staff", &["id"], vec![Value::from(3_i64)]);
     let refused = limited.apply(vec![deletion.clone()]).await.expect_err("no DELETE");
     assert_eq!(refused.kind, ErrorKind::PermissionDenied);
-    let ddl = say(&mut s, "GRANT DELETE ON TABLE staff TO ROLE clerk").await;
+    let ddl = result_text(&mut s, "GRANT DELETE ON TABLE staff TO ROLE clerk").await;
     assert!(ddl.starts_with("PermissionDenied: role `clerk` can only run"), "{ddl}");
-    all(&mut owner, "GRANT DELETE ON TABLE staff TO ROLE clerk").await;
+    run_script(&mut owner, "GRANT DELETE ON TABLE staff TO ROLE clerk").await;
     limited.apply(vec![deletion]).await.expect("it is granted");
-    assert_eq!(say(&mut s, "DELETE FROM staff WHERE id > 1").await, "(2 rows)");
-    all(&mut owner, "GRANT SELECT ON TABLE staff TO ROLE clerk").await;
+    assert_eq!(result_text(&mut s, "DELETE FROM staff WHERE id > 1").await, "(2 rows)");
+    run_script(&mut owner, "GRANT SELECT ON TABLE staff TO ROLE clerk").await;
     let absent = "UPDATE staff SET salary = 1 WHERE id = 99";
     refuses(&mut s, absent, "UPDATE on column `salary`").await;
 }
@@ -142,7 +142,7 @@ async fn a_read_in_the_past_uses_current_rights() {
         then.query("SELECT name FROM staff", &sql::Params::new()).await?.collect().await
     };
     assert_eq!(read().await.expect("granted").len(), 2);
-    all(&mut owner, "REVOKE SELECT ON TABLE staff FROM ROLE clerk").await;
+    run_script(&mut owner, "REVOKE SELECT ON TABLE staff FROM ROLE clerk").await;
     assert_eq!(read().await.expect_err("revoked").kind, ErrorKind::PermissionDenied);
 }
 
@@ -173,11 +173,11 @@ async fn reads_by_keys_need_the_columns_of_the_key() {
 async fn an_open_transaction_cannot_keep_revoked_privileges() {
     let mut owner = session("GRANT INSERT ON TABLE staff TO ROLE clerk").await;
     let mut s = clerk(&owner).await;
-    all(&mut s, "BEGIN; INSERT INTO staff (id) VALUES (3)").await;
-    all(&mut owner, "REVOKE INSERT ON TABLE staff FROM ROLE clerk").await;
-    let answer = say(&mut s, "COMMIT").await;
+    run_script(&mut s, "BEGIN; INSERT INTO staff (id) VALUES (3)").await;
+    run_script(&mut owner, "REVOKE INSERT ON TABLE staff FROM ROLE clerk").await;
+    let answer = result_text(&mut s, "COMMIT").await;
     assert!(answer.starts_with("Aborted"), "{answer}");
-    assert_eq!(say(&mut owner, "SELECT COUNT(*) FROM staff").await, "2");
+    assert_eq!(result_text(&mut owner, "SELECT COUNT(*) FROM staff").await, "2");
 }
 
 #[tokio::test]
@@ -192,27 +192,28 @@ async fn a_role_sees_its_part_of_the_schema() {
     let mut s = clerk(&owner).await;
     let columns = "SELECT table_name, column_name FROM information_schema.columns
         WHERE table_schema = '' ORDER BY 1, ordinal_position";
-    assert_eq!(say(&mut s, columns).await, "secrets|id\nstaff|id\nstaff|name");
+    assert_eq!(result_text(&mut s, columns).await, "secrets|id\nstaff|id\nstaff|name");
     let checks = "SELECT COUNT(*) FROM information_schema.check_constraints";
-    assert_eq!(say(&mut s, checks).await, "2");
-    assert_eq!(say(&mut owner, checks).await, "3");
+    assert_eq!(result_text(&mut s, checks).await, "2");
+    assert_eq!(result_text(&mut owner, checks).await, "3");
     let roles = "SELECT role_name FROM information_schema.roles WHERE NOT is_system ORDER BY 1";
-    assert_eq!(say(&mut s, roles).await, "clerk\nreader");
-    assert_eq!(say(&mut owner, roles).await, "clerk\nother\nreader");
+    assert_eq!(result_text(&mut s, roles).await, "clerk\nreader");
+    assert_eq!(result_text(&mut owner, roles).await, "clerk\nother\nreader");
     let grants =
         "SELECT grantee, table_name, privilege_type FROM information_schema.role_table_grants
         ORDER BY 1";
-    assert_eq!(say(&mut s, grants).await, "reader|secrets|SELECT");
-    assert_eq!(say(&mut owner, grants).await, "other|hidden|DELETE\nreader|secrets|SELECT");
+    assert_eq!(result_text(&mut s, grants).await, "reader|secrets|SELECT");
+    assert_eq!(result_text(&mut owner, grants).await, "other|hidden|DELETE\nreader|secrets|SELECT");
     let limited =
         "SELECT column_name, grantee FROM information_schema.column_privileges ORDER BY 1";
-    assert_eq!(say(&mut owner, limited).await, "id|clerk\nname|clerk");
+    assert_eq!(result_text(&mut owner, limited).await, "id|clerk\nname|clerk");
     let members = "SELECT role_name, grantee FROM information_schema.role_grantees";
-    assert_eq!(say(&mut owner, members).await, "reader|clerk");
+    assert_eq!(result_text(&mut owner, members).await, "reader|clerk");
     let statistics = "SELECT COUNT(*) FROM spanner_sys.jobs";
     refuses(&mut s, statistics, "`SPANNER_SYS.JOBS`: it needs membership").await;
-    all(&mut owner, "GRANT ROLE spanner_sys_reader, spanner_info_reader TO ROLE clerk").await;
-    let allowed = say(&mut s, statistics).await;
+    run_script(&mut owner, "GRANT ROLE spanner_sys_reader, spanner_info_reader TO ROLE clerk")
+        .await;
+    let allowed = result_text(&mut s, statistics).await;
     assert!(allowed.parse::<u32>().is_ok(), "{allowed}");
-    assert!(say(&mut s, columns).await.contains("staff|salary"));
+    assert!(result_text(&mut s, columns).await.contains("staff|salary"));
 }

@@ -1,6 +1,6 @@
 //! The rows that a scan reads, and the planner's estimates.
 
-use crate::double::{all, database, say, text};
+use crate::fake_groups::{database, result_text, run_script, text};
 use sql::{Database, Session};
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ fn rows(ids: impl Iterator<Item = i64>) -> String {
 
 /// Returns the table on the build side of a hash join, which comes first in the plan.
 async fn hashed(session: &mut Session, join: &str) -> String {
-    let plan = say(session, &format!("EXPLAIN SELECT COUNT(*) FROM {join}")).await;
+    let plan = result_text(session, &format!("EXPLAIN SELECT COUNT(*) FROM {join}")).await;
     let (_, below) = plan.split_once("HashJoinExec").unwrap_or_else(|| panic!("{plan}"));
     let (_, table) = below.split_once("TabletScan: table=").expect("a join has two sides");
     table.split(',').next().unwrap_or_default().to_owned()
@@ -22,7 +22,7 @@ async fn a_join_hashes_the_smaller_table() {
     let (_, database) = database().await;
     let mut s = database.session();
     let (small, middle, large) = (rows(0..3), rows(0..300), rows(0..500));
-    all(
+    run_script(
         &mut s,
         &format!(
             "CREATE TABLE small (id INT64, n INT64) PRIMARY KEY (id);
@@ -40,8 +40,8 @@ async fn a_join_hashes_the_smaller_table() {
         assert_eq!(hashed(&mut s, join).await, "small", "{join}");
     }
     // Scanning the two larger tables gives the planner their row counts.
-    assert_eq!(say(&mut s, "SELECT COUNT(*) FROM middle").await, "300");
-    assert_eq!(say(&mut s, "SELECT MAX(n) FROM large").await, "2");
+    assert_eq!(result_text(&mut s, "SELECT COUNT(*) FROM middle").await, "300");
+    assert_eq!(result_text(&mut s, "SELECT MAX(n) FROM large").await, "2");
     for join in ["middle JOIN large USING (id)", "large JOIN middle USING (id)"] {
         assert_eq!(hashed(&mut s, join).await, "middle", "{join}");
     }
@@ -54,14 +54,14 @@ async fn a_join_hashes_the_smaller_table() {
 async fn a_transaction_locks_no_rows_to_plan() {
     let (groups, database) = database().await;
     let mut s = database.session();
-    all(
+    run_script(
         &mut s,
         "CREATE TABLE a (id INT64) PRIMARY KEY (id); CREATE TABLE b (id INT64) PRIMARY KEY (id); BEGIN",
     )
     .await;
-    groups.counts();
-    all(&mut s, "EXPLAIN SELECT * FROM a JOIN b USING (id)").await;
-    assert_eq!(groups.counts(), (0, 0, 0));
+    groups.request_counts();
+    run_script(&mut s, "EXPLAIN SELECT * FROM a JOIN b USING (id)").await;
+    assert_eq!(groups.request_counts(), (0, 0, 0));
 }
 
 const QUERIES: &[&str] = &[
@@ -86,7 +86,7 @@ const QUERIES: &[&str] = &[
     "SELECT id FROM grown UNION ALL SELECT id FROM shrunk UNION ALL SELECT id FROM emptied",
 ];
 
-async fn answers(database: &Arc<Database>) -> Vec<String> {
+async fn answers_of_queries(database: &Arc<Database>) -> Vec<String> {
     let mut session = database.session();
     let mut answers = Vec::new();
     for query in QUERIES {
@@ -108,7 +108,7 @@ async fn a_wrong_estimate_changes_no_answer() {
     let (_, counted) = database().await;
     let mut s = counted.session();
     let many = rows(0..300);
-    all(
+    run_script(
         &mut s,
         &format!(
             "CREATE TABLE grown (id INT64 NOT NULL, n INT64) PRIMARY KEY (id);
@@ -121,7 +121,7 @@ async fn a_wrong_estimate_changes_no_answer() {
     )
     .await;
     for (table, count) in [("grown", "1"), ("shrunk", "300"), ("emptied", "300")] {
-        assert_eq!(say(&mut s, &format!("SELECT COUNT(*) FROM {table}")).await, count);
+        assert_eq!(result_text(&mut s, &format!("SELECT COUNT(*) FROM {table}")).await, count);
     }
     // Each `Database` has its own row count estimates. Writes through another `Database` do not
     // update them.
@@ -130,15 +130,15 @@ async fn a_wrong_estimate_changes_no_answer() {
     let change = format!(
         "INSERT INTO grown VALUES {more}; DELETE FROM shrunk WHERE id > 1; DELETE FROM emptied WHERE true"
     );
-    all(&mut other.session(), &change).await;
+    run_script(&mut other.session(), &change).await;
     assert_eq!(
         hashed(&mut s, "shrunk JOIN grown USING (id)").await,
         "grown",
         "the estimates are wrong"
     );
     let fresh = Database::open(counted.client().clone()).await.expect("opens");
-    assert_eq!(answers(&counted).await, answers(&fresh).await);
-    assert_eq!(say(&mut s, "SELECT COUNT(*) FROM grown").await, "300");
+    assert_eq!(answers_of_queries(&counted).await, answers_of_queries(&fresh).await);
+    assert_eq!(result_text(&mut s, "SELECT COUNT(*) FROM grown").await, "300");
 }
 
 #[tokio::test]
@@ -146,7 +146,7 @@ async fn parts_that_are_read_side_by_side_change_no_answer() {
     let (groups, database) = database().await;
     let mut s = database.session();
     let (many, more) = (rows(0..300), rows(200..250));
-    all(
+    run_script(
         &mut s,
         &format!(
             "CREATE TABLE grown (id INT64 NOT NULL, n INT64) PRIMARY KEY (id);
@@ -159,12 +159,12 @@ async fn parts_that_are_read_side_by_side_change_no_answer() {
         ),
     )
     .await;
-    let whole = answers(&database).await;
+    let whole = answers_of_queries(&database).await;
     groups.cut_ranges();
     for (query, whole) in QUERIES.iter().zip(whole) {
         // A scan is not split if the table is known to have few rows. `ANALYZE` discards the known
         // row counts, so that the scan is split.
-        all(&mut s, "ANALYZE").await;
+        run_script(&mut s, "ANALYZE").await;
         assert_eq!(answer(&mut s, query).await, whole);
     }
 }
@@ -181,25 +181,31 @@ const FAMILY: &str = "
 async fn a_scan_skips_interleaved_rows() {
     let (groups, database) = database().await;
     let mut s = database.session();
-    all(&mut s, FAMILY).await;
+    run_script(&mut s, FAMILY).await;
     for singer in 1..=3 {
         let albums: Vec<String> = (0..100).map(|no| format!("({singer}, {no})")).collect();
-        all(&mut s, &format!("INSERT INTO albums VALUES {}", albums.join(", "))).await;
+        run_script(&mut s, &format!("INSERT INTO albums VALUES {}", albums.join(", "))).await;
     }
     for (query, answer, scans_max) in [
         ("SELECT name FROM singers ORDER BY id", "ann\nbob\neve", 10),
         ("SELECT year FROM prizes ORDER BY year", "2001\n2003\n2004", 14),
         ("SELECT COUNT(*) FROM albums", "300", 60),
     ] {
-        groups.counts();
-        assert_eq!(say(&mut s, query).await, answer);
-        let (_, scans, _) = groups.counts();
+        groups.request_counts();
+        assert_eq!(result_text(&mut s, query).await, answer);
+        let (_, scans, _) = groups.request_counts();
         assert!(scans <= scans_max, "{query}: {scans} pages");
     }
     // Repeat the scan under locks, with the transaction's uncommitted rows mixed in with the stored
     // rows.
-    all(&mut s, "BEGIN; INSERT INTO singers VALUES (4, 'joe'); DELETE FROM prizes WHERE id = 1")
-        .await;
-    assert_eq!(say(&mut s, "SELECT name FROM singers ORDER BY id").await, "ann\nbob\neve\njoe");
-    assert_eq!(say(&mut s, "SELECT year FROM prizes ORDER BY year").await, "2003\n2004");
+    run_script(
+        &mut s,
+        "BEGIN; INSERT INTO singers VALUES (4, 'joe'); DELETE FROM prizes WHERE id = 1",
+    )
+    .await;
+    assert_eq!(
+        result_text(&mut s, "SELECT name FROM singers ORDER BY id").await,
+        "ann\nbob\neve\njoe"
+    );
+    assert_eq!(result_text(&mut s, "SELECT year FROM prizes ORDER BY year").await, "2003\n2004");
 }

@@ -1,6 +1,6 @@
 //! STRUCT in the description of results, in plans and in parameters.
 
-use crate::double::{all, database};
+use crate::fake_groups::{database, run_script};
 use sql::{Element, Field, Session, Struct, Type, Value, params};
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ const SCHEMA: &str = "
 async fn session() -> Session {
     let (_, database) = database().await;
     let mut session = database.session();
-    all(&mut session, SCHEMA).await;
+    run_script(&mut session, SCHEMA).await;
     session
 }
 
@@ -65,7 +65,7 @@ async fn parameters_can_be_structs() {
         let result = s.execute_with(sql, &given).await.expect(sql);
         assert_eq!(result.collect().await.expect(sql)[0][0].to_string(), count.to_string());
     }
-    for (sql, wanted) in [
+    for (sql, expected) in [
         ("SELECT Id FROM orders WHERE (Id, state) IN UNNEST(@keys)", "10"),
         ("SELECT Id FROM orders WHERE (Id, state) = @key", "11"),
         ("SELECT Id FROM orders WHERE Id = @key.id AND state = @key.State", "11"),
@@ -75,13 +75,13 @@ async fn parameters_can_be_structs() {
         let result =
             s.execute_with(sql, &given).await.unwrap_or_else(|e| unreachable!("{sql}: {e}"));
         let rows = result.collect().await.expect(sql);
-        assert_eq!(rows[0][0].to_string(), wanted, "{sql}");
+        assert_eq!(rows[0][0].to_string(), expected, "{sql}");
     }
 }
 
 #[tokio::test]
 async fn a_parameter_can_be_a_struct_without_fields() {
-    let database = sql::Database::open(crate::double::groups().1).await.expect("opens");
+    let database = sql::Database::open(crate::fake_groups::groups().1).await.expect("opens");
     let given = params(&[("r", Value::from(Struct::unnamed(Vec::new())))]);
     let (mut s, sql) = (database.session(), "SELECT @r IS NULL, @r IS NOT NULL");
     let result = s.execute_with(sql, &given).await.expect(sql);

@@ -1,6 +1,6 @@
-//! `STATEMENT_TIMEOUT`. A statement times out when the test calls [`Groups::ring`].
+//! `STATEMENT_TIMEOUT`. A statement times out when the test calls [`Groups::fire_alarm`].
 
-use crate::double::{ALARM, Groups, all, answers, database, say};
+use crate::fake_groups::{ALARM, Groups, assert_answers, database, result_text, run_script};
 use futures::FutureExt;
 use sql::{ErrorKind, ProfileStep, Result, ResultSet, Session, params};
 use std::sync::Arc;
@@ -21,7 +21,7 @@ async fn limited() -> (Arc<Groups>, Session) {
          SET STATEMENT_TIMEOUT = '{}s'",
         ALARM.as_secs()
     );
-    all(&mut session, &script).await;
+    run_script(&mut session, &script).await;
     (groups, session)
 }
 
@@ -34,14 +34,14 @@ async fn late_insert(groups: &Groups, session: &mut Session, steps: u32) -> Resu
         }
         yield_now().await;
     }
-    groups.ring();
+    groups.fire_alarm();
     running.await
 }
 
 #[tokio::test]
 async fn the_timeout_is_a_variable_of_the_session() {
     let mut s = database().await.1.session();
-    answers(
+    assert_answers(
         &mut s,
         &[
             ("SHOW VARIABLE STATEMENT_TIMEOUT", "NULL"),
@@ -53,9 +53,9 @@ async fn the_timeout_is_a_variable_of_the_session() {
         ],
     )
     .await;
-    assert_eq!(say(&mut s.successor(), "SHOW STATEMENT_TIMEOUT").await, "1500ms");
-    all(&mut s, "SET STATEMENT_TIMEOUT = NULL").await;
-    assert_eq!(say(&mut s, "SHOW STATEMENT_TIMEOUT").await, "NULL");
+    assert_eq!(result_text(&mut s.successor(), "SHOW STATEMENT_TIMEOUT").await, "1500ms");
+    run_script(&mut s, "SET STATEMENT_TIMEOUT = NULL").await;
+    assert_eq!(result_text(&mut s, "SHOW STATEMENT_TIMEOUT").await, "NULL");
 }
 
 #[tokio::test]
@@ -63,26 +63,26 @@ async fn a_query_ends_while_its_rows_are_read() {
     let (groups, mut s) = limited().await;
     let query = "SELECT id + n FROM t ORDER BY 1";
     let result = s.execute(query).await.expect("it begins in time");
-    groups.ring();
+    groups.fire_alarm();
     yield_now().await;
     let error = result.collect().await.expect_err("it is late");
     assert_eq!(error.kind, ErrorKind::DeadlineExceeded);
     assert_eq!(error.message, "the statement took longer than 7777s");
-    assert_eq!(say(&mut s, query).await, "11\n22");
+    assert_eq!(result_text(&mut s, query).await, "11\n22");
 }
 
 #[tokio::test]
 async fn a_query_ends_while_it_waits_for_a_scan() {
     let (groups, mut s) = limited().await;
     groups.hold_scans(true);
-    let mut running = say(&mut s, "SELECT SUM(id + n) FROM t").boxed();
+    let mut running = result_text(&mut s, "SELECT SUM(id + n) FROM t").boxed();
     for _ in 0..100 {
         assert_eq!((&mut running).now_or_never(), None);
         yield_now().await;
     }
-    groups.ring();
-    let said = running.await;
-    assert!(said.starts_with("DeadlineExceeded: "), "{said}");
+    groups.fire_alarm();
+    let actual = running.await;
+    assert!(actual.starts_with("DeadlineExceeded: "), "{actual}");
 }
 
 /// These queries join 500⁵ rows without reading any table. The test is single-threaded, so it makes
@@ -91,7 +91,7 @@ async fn a_query_ends_while_it_waits_for_a_scan() {
 async fn joins_groups_and_sorts_stop_after_a_timeout_and_when_they_are_dropped() {
     let (groups, database) = database().await;
     let mut s = database.session();
-    all(&mut s, &format!("SET STATEMENT_TIMEOUT = '{}s'", ALARM.as_secs())).await;
+    run_script(&mut s, &format!("SET STATEMENT_TIMEOUT = '{}s'", ALARM.as_secs())).await;
     let [a, b, c, d, e] =
         ["a", "b", "c", "d", "e"].map(|name| format!("UNNEST(GENERATE_ARRAY(1, 500)) AS {name}"));
     let product = format!("{a}, {b}, {c}, {d}, {e}");
@@ -110,7 +110,7 @@ async fn joins_groups_and_sorts_stop_after_a_timeout_and_when_they_are_dropped()
             yield_now().await;
         }
         if is_late {
-            groups.ring();
+            groups.fire_alarm();
             let error = result.collect().await.expect_err("it is late");
             assert_eq!(error.kind, ErrorKind::DeadlineExceeded, "{sql}");
         } else {
@@ -158,12 +158,12 @@ async fn a_late_change_has_no_effect_at_any_step() {
         for steps in 1..=100 {
             if is_in_transaction {
                 let before = format!("BEGIN; UPDATE t SET n = {} WHERE id = 1", 100 + steps);
-                all(&mut s, &before).await;
+                run_script(&mut s, &before).await;
             }
             let outcome = late_insert(&groups, &mut s, steps).await;
             if is_in_transaction {
-                all(&mut s, "COMMIT").await;
-                let kept = say(&mut s, "SELECT n FROM t WHERE id = 1").await;
+                run_script(&mut s, "COMMIT").await;
+                let kept = result_text(&mut s, "SELECT n FROM t WHERE id = 1").await;
                 assert_eq!(kept, (100 + steps).to_string());
             }
             let Err(error) = outcome else {
@@ -171,25 +171,25 @@ async fn a_late_change_has_no_effect_at_any_step() {
                 break;
             };
             assert_eq!(error.kind, ErrorKind::DeadlineExceeded, "{error}");
-            assert_eq!(say(&mut s, INSERTED).await, "", "after {steps} steps");
+            assert_eq!(result_text(&mut s, INSERTED).await, "", "after {steps} steps");
         }
-        assert_eq!(say(&mut s, INSERTED).await, "30");
+        assert_eq!(result_text(&mut s, INSERTED).await, "30");
     }
 }
 
 #[tokio::test]
 async fn a_commit_under_way_reports_its_outcome() {
     let (groups, mut s) = limited().await;
-    groups.counts();
+    groups.request_counts();
     groups.hold_receipts(true);
     let mut running = s.execute(INSERT).boxed();
-    while groups.counts().2 == 0 {
+    while groups.request_counts().2 == 0 {
         assert!((&mut running).now_or_never().is_none());
         yield_now().await;
     }
-    groups.ring();
+    groups.fire_alarm();
     assert!((&mut running).now_or_never().is_none(), "the commit has taken effect");
     groups.hold_receipts(false);
     assert_eq!(running.await.expect("it commits").affected, Some(1));
-    assert_eq!(say(&mut s, INSERTED).await, "30");
+    assert_eq!(result_text(&mut s, INSERTED).await, "30");
 }

@@ -1,6 +1,6 @@
 //! Transactions, staleness, schema changes and the Rust API, tested on in-memory groups.
 
-use crate::double::{Groups, all, database, drop_table, groups, say};
+use crate::fake_groups::{Groups, database, drop_table, groups, result_text, run_script};
 use proto::request::Receipt;
 use sql::catalog::store;
 use sql::{
@@ -22,8 +22,8 @@ const SCHEMA: &str = "
 async fn bank() -> (Arc<Groups>, Arc<Database>, Session) {
     let (groups, database) = database().await;
     let mut session = database.session();
-    all(&mut session, SCHEMA).await;
-    groups.counts();
+    run_script(&mut session, SCHEMA).await;
+    groups.request_counts();
     (groups, database, session)
 }
 
@@ -31,26 +31,27 @@ async fn bank() -> (Arc<Groups>, Arc<Database>, Session) {
 async fn a_transaction_commits_all_or_nothing() {
     let (_, database, mut s) = bank().await;
     let mut other = database.session();
-    assert_eq!(say(&mut s, "BEGIN").await, "OK");
+    assert_eq!(result_text(&mut s, "BEGIN").await, "OK");
     assert_eq!(
-        say(&mut s, "UPDATE accounts SET balance = balance - 10 WHERE id = 1").await,
+        result_text(&mut s, "UPDATE accounts SET balance = balance - 10 WHERE id = 1").await,
         "(1 rows)"
     );
-    assert_eq!(say(&mut s, "SELECT balance FROM accounts WHERE id = 1").await, "90");
-    assert_eq!(say(&mut s, "SELECT SUM(balance) FROM accounts").await, "140");
-    assert_eq!(say(&mut other, "SELECT SUM(balance) FROM accounts").await, "150");
+    assert_eq!(result_text(&mut s, "SELECT balance FROM accounts WHERE id = 1").await, "90");
+    assert_eq!(result_text(&mut s, "SELECT SUM(balance) FROM accounts").await, "140");
+    assert_eq!(result_text(&mut other, "SELECT SUM(balance) FROM accounts").await, "150");
     // A failed statement is undone, and the transaction continues.
-    let failed = say(&mut s, "INSERT INTO accounts VALUES (3, 'eve', 1), (2, 'x', 1)").await;
+    let failed =
+        result_text(&mut s, "INSERT INTO accounts VALUES (3, 'eve', 1), (2, 'x', 1)").await;
     assert!(failed.starts_with("AlreadyExists: row (2)"), "{failed}");
-    assert_eq!(say(&mut s, "SELECT COUNT(*) FROM accounts").await, "2");
+    assert_eq!(result_text(&mut s, "SELECT COUNT(*) FROM accounts").await, "2");
     assert_eq!(
-        say(&mut s, "UPDATE accounts SET balance = balance + 10 WHERE id = 2").await,
+        result_text(&mut s, "UPDATE accounts SET balance = balance + 10 WHERE id = 2").await,
         "(1 rows)"
     );
-    assert_eq!(say(&mut s, "COMMIT TRANSACTION").await, "OK");
-    assert_eq!(say(&mut other, "SELECT balance FROM accounts ORDER BY id").await, "90\n60");
-    all(&mut s, "BEGIN; DELETE FROM accounts WHERE true; ROLLBACK").await;
-    assert_eq!(say(&mut s, "SELECT COUNT(*) FROM accounts").await, "2");
+    assert_eq!(result_text(&mut s, "COMMIT TRANSACTION").await, "OK");
+    assert_eq!(result_text(&mut other, "SELECT balance FROM accounts ORDER BY id").await, "90\n60");
+    run_script(&mut s, "BEGIN; DELETE FROM accounts WHERE true; ROLLBACK").await;
+    assert_eq!(result_text(&mut s, "SELECT COUNT(*) FROM accounts").await, "2");
 }
 
 #[tokio::test]
@@ -69,9 +70,9 @@ async fn the_state_of_a_transaction_is_guarded() {
             "this session has no read timestamp yet\nHint: it is set by a read-only query",
         ),
     ] {
-        assert_eq!(say(&mut s, sql).await, format!("{state}{answer}"));
+        assert_eq!(result_text(&mut s, sql).await, format!("{state}{answer}"));
     }
-    all(&mut s, "BEGIN; SET TRANSACTION READ ONLY; SELECT * FROM accounts").await;
+    run_script(&mut s, "BEGIN; SET TRANSACTION READ ONLY; SELECT * FROM accounts").await;
     for (sql, answer) in [
         ("BEGIN", "a transaction is already open\nHint: end it with COMMIT or ROLLBACK"),
         ("DELETE FROM accounts WHERE true", "cannot change data in a read-only transaction"),
@@ -88,35 +89,35 @@ async fn the_state_of_a_transaction_is_guarded() {
             "the transaction has already read or written\nHint: SET TRANSACTION must follow BEGIN directly",
         ),
     ] {
-        assert_eq!(say(&mut s, sql).await, format!("{state}{answer}"));
+        assert_eq!(result_text(&mut s, sql).await, format!("{state}{answer}"));
     }
-    all(&mut s, "COMMIT; BEGIN; UPDATE accounts SET owner = 'x' WHERE id = 1").await;
+    run_script(&mut s, "COMMIT; BEGIN; UPDATE accounts SET owner = 'x' WHERE id = 1").await;
     groups.abort_next(1);
-    let aborted = say(&mut s, "COMMIT").await;
+    let aborted = result_text(&mut s, "COMMIT").await;
     assert!(
         aborted.starts_with("Aborted: transaction aborted: the test asked for it"),
         "{aborted}"
     );
     assert!(!s.in_transaction());
-    assert_eq!(say(&mut s, "SELECT owner FROM accounts WHERE id = 1").await, "ann");
+    assert_eq!(result_text(&mut s, "SELECT owner FROM accounts WHERE id = 1").await, "ann");
 }
 
 #[tokio::test]
 async fn a_transaction_aborted_while_its_rows_are_read_is_over() {
     let (groups, _, mut s) = bank().await;
-    all(&mut s, "INSERT INTO entries (id, n) SELECT 1, id + 10 * n FROM accounts, UNNEST([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12]) AS u(n)").await;
-    all(&mut s, "BEGIN; UPDATE accounts SET owner = 'x' WHERE id = 1").await;
+    run_script(&mut s, "INSERT INTO entries (id, n) SELECT 1, id + 10 * n FROM accounts, UNNEST([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12]) AS u(n)").await;
+    run_script(&mut s, "BEGIN; UPDATE accounts SET owner = 'x' WHERE id = 1").await;
     groups.abort_scan_after(2);
     // The expression forces the query to use a plan, which reads rows lazily.
     let result = s.execute("SELECT n + 1 FROM entries WHERE id = 1").await.expect("plans");
     assert_eq!(result.collect().await.expect_err("pages end").kind, ErrorKind::Aborted);
     for sql in ["SELECT 1", "COMMIT"] {
-        let over = say(&mut s, sql).await;
+        let over = result_text(&mut s, sql).await;
         assert!(over.starts_with("TransactionState: the transaction was aborted: "), "{over}");
     }
     assert!(s.is_failed());
-    assert_eq!(say(&mut s, "ROLLBACK").await, "OK");
-    assert_eq!(say(&mut s, "SELECT owner FROM accounts WHERE id = 1").await, "ann");
+    assert_eq!(result_text(&mut s, "ROLLBACK").await, "OK");
+    assert_eq!(result_text(&mut s, "SELECT owner FROM accounts WHERE id = 1").await, "ann");
 }
 
 #[tokio::test]
@@ -124,38 +125,41 @@ async fn changes_outside_transactions_are_run_again_when_aborted() {
     let (groups, _, mut s) = bank().await;
     groups.abort_next(3);
     assert_eq!(
-        say(&mut s, "UPDATE accounts SET balance = balance + 1 WHERE id = 1").await,
+        result_text(&mut s, "UPDATE accounts SET balance = balance + 1 WHERE id = 1").await,
         "(1 rows)"
     );
-    assert_eq!(say(&mut s, "SELECT balance FROM accounts WHERE id = 1").await, "101");
+    assert_eq!(result_text(&mut s, "SELECT balance FROM accounts WHERE id = 1").await, "101");
 }
 
 #[tokio::test]
 async fn timestamps_go_out_and_come_back() {
     let (_, database, mut s) = bank().await;
-    assert_eq!(say(&mut s, "UPDATE accounts SET owner = 'new' WHERE id = 1").await, "(1 rows)");
-    let commit = say(&mut s, "SHOW VARIABLE COMMIT_TIMESTAMP").await;
-    assert_eq!(commit, timestamp_text(s.last_commit().expect("committed").timestamp));
-    all(&mut s, "UPDATE accounts SET owner = 'newer' WHERE id = 1").await;
     assert_eq!(
-        say(&mut s, &format!("SET READ_ONLY_STALENESS = 'READ_TIMESTAMP {commit}'")).await,
+        result_text(&mut s, "UPDATE accounts SET owner = 'new' WHERE id = 1").await,
+        "(1 rows)"
+    );
+    let commit = result_text(&mut s, "SHOW VARIABLE COMMIT_TIMESTAMP").await;
+    assert_eq!(commit, timestamp_text(s.last_commit().expect("committed").timestamp));
+    run_script(&mut s, "UPDATE accounts SET owner = 'newer' WHERE id = 1").await;
+    assert_eq!(
+        result_text(&mut s, &format!("SET READ_ONLY_STALENESS = 'READ_TIMESTAMP {commit}'")).await,
         "OK"
     );
-    assert_eq!(say(&mut s, "SELECT owner FROM accounts WHERE id = 1").await, "new");
-    assert_eq!(say(&mut s, "SHOW VARIABLE READ_TIMESTAMP").await, commit);
+    assert_eq!(result_text(&mut s, "SELECT owner FROM accounts WHERE id = 1").await, "new");
+    assert_eq!(result_text(&mut s, "SHOW VARIABLE READ_TIMESTAMP").await, commit);
     assert_eq!(
-        say(&mut s, "SHOW VARIABLE READ_ONLY_STALENESS").await,
+        result_text(&mut s, "SHOW VARIABLE READ_ONLY_STALENESS").await,
         format!("READ_TIMESTAMP {commit}")
     );
     // A read-only transaction uses the timestamp that was set.
-    all(&mut s, "BEGIN READ ONLY").await;
-    assert_eq!(say(&mut s, "SELECT owner FROM accounts ORDER BY id").await, "new\nbob");
-    all(&mut s, "COMMIT; SET READ_ONLY_STALENESS = 'EXACT_STALENESS 0s'").await;
-    assert_eq!(say(&mut s, "SELECT owner FROM accounts WHERE id = 1").await, "newer");
+    run_script(&mut s, "BEGIN READ ONLY").await;
+    assert_eq!(result_text(&mut s, "SELECT owner FROM accounts ORDER BY id").await, "new\nbob");
+    run_script(&mut s, "COMMIT; SET READ_ONLY_STALENESS = 'EXACT_STALENESS 0s'").await;
+    assert_eq!(result_text(&mut s, "SELECT owner FROM accounts WHERE id = 1").await, "newer");
     let created = database.catalog().await.since;
     let before = timestamp_text(Timestamp::from_micros(created.micros() - 1_000_000));
-    all(&mut s, &format!("SET READ_ONLY_STALENESS = 'READ_TIMESTAMP {before}'")).await;
-    let missing = say(&mut s, "SELECT * FROM accounts").await;
+    run_script(&mut s, &format!("SET READ_ONLY_STALENESS = 'READ_TIMESTAMP {before}'")).await;
+    let missing = result_text(&mut s, "SELECT * FROM accounts").await;
     assert!(missing.contains(&format!("as of {before}; the table was created later")), "{missing}");
     for (bound, answer) in [
         ("READ_TIMESTAMP 2099-01-01T00:00:00Z", "FutureTimestamp: "),
@@ -164,11 +168,11 @@ async fn timestamps_go_out_and_come_back() {
             "SnapshotTooOld: read timestamp 2001-01-01T00:00:00.000000Z is older",
         ),
     ] {
-        all(&mut s, &format!("SET READ_ONLY_STALENESS = '{bound}'")).await;
-        let refused = say(&mut s, "SELECT * FROM accounts").await;
+        run_script(&mut s, &format!("SET READ_ONLY_STALENESS = '{bound}'")).await;
+        let refused = result_text(&mut s, "SELECT * FROM accounts").await;
         assert!(refused.starts_with(answer), "{refused}");
     }
-    let wrong = say(&mut s, "SET READ_ONLY_STALENESS = 'MAX_STALENESS 10'").await;
+    let wrong = result_text(&mut s, "SET READ_ONLY_STALENESS = 'MAX_STALENESS 10'").await;
     assert!(wrong.starts_with("Syntax: cannot read '10' as a duration\n"), "{wrong}");
 }
 
@@ -177,32 +181,32 @@ async fn a_session_sees_what_it_has_seen() {
     let (groups, database, mut s) = bank().await;
     groups.hold_safe_time(s.last_commit().expect("committed").timestamp);
     let owner = "SELECT owner FROM accounts WHERE id = 1";
-    all(&mut s, "UPDATE accounts SET owner = 'new' WHERE id = 1").await;
-    all(&mut s, "SET READ_ONLY_STALENESS = 'MAX_STALENESS 10m'").await;
-    assert_eq!(say(&mut s, owner).await, "ann", "as old as can be had without waiting");
-    all(&mut s, "SET READ_ONLY_STALENESS = 'SESSION'").await;
-    assert_eq!(say(&mut s, owner).await, "new", "but not older than its own write");
-    assert_eq!(say(&mut s, "SHOW VARIABLE READ_ONLY_STALENESS").await, "SESSION");
+    run_script(&mut s, "UPDATE accounts SET owner = 'new' WHERE id = 1").await;
+    run_script(&mut s, "SET READ_ONLY_STALENESS = 'MAX_STALENESS 10m'").await;
+    assert_eq!(result_text(&mut s, owner).await, "ann", "as old as can be had without waiting");
+    run_script(&mut s, "SET READ_ONLY_STALENESS = 'SESSION'").await;
+    assert_eq!(result_text(&mut s, owner).await, "new", "but not older than its own write");
+    assert_eq!(result_text(&mut s, "SHOW VARIABLE READ_ONLY_STALENESS").await, "SESSION");
 
     let mut other = database.session();
-    all(&mut other, "SET READ_ONLY_STALENESS = 'SESSION'").await;
-    assert_eq!(say(&mut other, owner).await, "ann", "another session has seen nothing");
-    let token = say(&mut s, "SHOW VARIABLE SESSION_TOKEN").await;
+    run_script(&mut other, "SET READ_ONLY_STALENESS = 'SESSION'").await;
+    assert_eq!(result_text(&mut other, owner).await, "ann", "another session has seen nothing");
+    let token = result_text(&mut s, "SHOW VARIABLE SESSION_TOKEN").await;
     assert_eq!(token, s.token().to_string());
     let set = format!("SET READ_ONLY_STALENESS = 'SESSION {token}'");
-    assert_eq!(say(&mut other, &set).await, "OK");
-    assert_eq!(say(&mut other, owner).await, "new", "unless it is told");
+    assert_eq!(result_text(&mut other, &set).await, "OK");
+    assert_eq!(result_text(&mut other, owner).await, "new", "unless it is told");
     assert!(other.token() >= s.token(), "and then it has");
 
     // Locking reads advance the session token, even in a transaction that writes nothing.
     let mut third = database.session();
-    all(&mut third, "BEGIN; SELECT owner FROM accounts; ROLLBACK").await;
-    all(&mut third, "SET READ_ONLY_STALENESS = 'SESSION'").await;
-    assert_eq!(say(&mut third, owner).await, "new");
+    run_script(&mut third, "BEGIN; SELECT owner FROM accounts; ROLLBACK").await;
+    run_script(&mut third, "SET READ_ONLY_STALENESS = 'SESSION'").await;
+    assert_eq!(result_text(&mut third, owner).await, "new");
 }
 
 #[tokio::test]
-async fn time_that_is_over_is_said_to_be() {
+async fn a_transaction_fails_after_its_timeout() {
     let (groups, database, _s) = bank().await;
     groups.abort_next(u32::MAX);
     let options =
@@ -217,13 +221,16 @@ async fn time_that_is_over_is_said_to_be() {
 async fn old_reads_use_the_old_schema() {
     let (_, _, mut s) = bank().await;
     let before = timestamp_text(s.last_commit().expect("committed").timestamp);
-    all(&mut s, "DROP TABLE entries; DROP TABLE accounts; CREATE TABLE accounts (k STRING(5)) PRIMARY KEY (k)").await;
-    assert_eq!(say(&mut s, "SELECT COUNT(*) FROM accounts").await, "0");
-    all(&mut s, &format!("SET READ_ONLY_STALENESS = 'READ_TIMESTAMP {before}'")).await;
-    assert_eq!(say(&mut s, "SELECT id, balance FROM accounts ORDER BY id").await, "1|100\n2|50");
-    assert_eq!(say(&mut s, "SELECT owner FROM accounts WHERE id = 2").await, "bob");
-    all(&mut s, "SET READ_ONLY_STALENESS = 'STRONG'").await;
-    assert!(say(&mut s, "SELECT id FROM accounts").await.starts_with("UnknownColumn"));
+    run_script(&mut s, "DROP TABLE entries; DROP TABLE accounts; CREATE TABLE accounts (k STRING(5)) PRIMARY KEY (k)").await;
+    assert_eq!(result_text(&mut s, "SELECT COUNT(*) FROM accounts").await, "0");
+    run_script(&mut s, &format!("SET READ_ONLY_STALENESS = 'READ_TIMESTAMP {before}'")).await;
+    assert_eq!(
+        result_text(&mut s, "SELECT id, balance FROM accounts ORDER BY id").await,
+        "1|100\n2|50"
+    );
+    assert_eq!(result_text(&mut s, "SELECT owner FROM accounts WHERE id = 2").await, "bob");
+    run_script(&mut s, "SET READ_ONLY_STALENESS = 'STRONG'").await;
+    assert!(result_text(&mut s, "SELECT id FROM accounts").await.starts_with("UnknownColumn"));
 }
 
 #[tokio::test]
@@ -231,37 +238,37 @@ async fn the_schema_shows_and_survives() {
     let (groups, client) = groups();
     let database = Database::open(client.clone()).await.expect("opens");
     let mut s = database.session();
-    all(&mut s, SCHEMA).await;
+    run_script(&mut s, SCHEMA).await;
     let again = Database::open(client).await.expect("opens again");
     let mut s = again.session();
     assert_eq!(
-        say(&mut s, "SHOW TABLES").await,
+        result_text(&mut s, "SHOW TABLES").await,
         "accounts|id|NULL|NULL\nentries|id, n|accounts|CASCADE"
     );
     assert_eq!(
-        say(&mut s, "DESCRIBE Entries").await,
+        result_text(&mut s, "DESCRIBE Entries").await,
         "id|INT64|NO|1\nn|INT64|NO|2\namount|INT64|YES|NULL"
     );
-    let create = say(&mut s, "SHOW CREATE TABLE entries").await;
+    let create = result_text(&mut s, "SHOW CREATE TABLE entries").await;
     assert_eq!(
         create,
         "CREATE TABLE entries (\n  id INT64 NOT NULL,\n  n INT64 NOT NULL,\n  amount INT64,\n) PRIMARY KEY (id, n),\n  INTERLEAVE IN PARENT accounts ON DELETE CASCADE"
     );
-    let refused = say(&mut s, "DROP TABLE accounts").await;
+    let refused = result_text(&mut s, "DROP TABLE accounts").await;
     assert_eq!(
         refused,
         "Schema: cannot drop table `accounts` while other tables are interleaved in it: entries\n  DROP TABLE accounts\n             ^\nHint: drop those tables first"
     );
-    all(&mut s, "INSERT INTO entries VALUES (1, 1, 1), (1, 2, 2), (2, 1, 3)").await;
+    run_script(&mut s, "INSERT INTO entries VALUES (1, 1, 1), (1, 2, 2), (2, 1, 3)").await;
     let rows = groups.rows();
-    all(&mut s, "DROP TABLE entries; DROP TABLE IF EXISTS entries").await;
+    run_script(&mut s, "DROP TABLE entries; DROP TABLE IF EXISTS entries").await;
     assert_eq!(groups.rows(), rows - 3 - 1, "the rows and the descriptor are gone");
-    assert_eq!(say(&mut s, "SELECT COUNT(*) FROM accounts").await, "2");
-    all(&mut s, "CREATE TABLE IF NOT EXISTS accounts (x INT64) PRIMARY KEY (x)").await;
+    assert_eq!(result_text(&mut s, "SELECT COUNT(*) FROM accounts").await, "2");
+    run_script(&mut s, "CREATE TABLE IF NOT EXISTS accounts (x INT64) PRIMARY KEY (x)").await;
     // Table ids are not reused, so a new table with the old name is empty.
-    all(&mut s, &create).await;
-    assert_eq!(say(&mut s, "SELECT COUNT(*) FROM entries").await, "0");
-    all(&mut s, "DROP TABLE entries; DROP TABLE accounts").await;
+    run_script(&mut s, &create).await;
+    assert_eq!(result_text(&mut s, "SELECT COUNT(*) FROM entries").await, "0");
+    run_script(&mut s, "DROP TABLE entries; DROP TABLE accounts").await;
     assert_eq!(groups.rows(), 1, "only the next id is left");
 }
 
@@ -270,8 +277,8 @@ async fn a_drop_that_a_crash_cut_short_is_finished_at_the_next_opening() {
     let (groups, client) = groups();
     let database = Database::open(client.clone()).await.expect("opens");
     let mut s = database.session();
-    all(&mut s, SCHEMA).await;
-    all(&mut s, "INSERT INTO entries VALUES (1, 1, 1), (2, 2, 2)").await;
+    run_script(&mut s, SCHEMA).await;
+    run_script(&mut s, "INSERT INTO entries VALUES (1, 1, 1), (2, 2, 2)").await;
     let half = client.run(|txn| async move {
         let locked = store::lock(&txn, Prefix::MAIN).await?;
         drop_table(&txn, &locked, "entries", Timestamp::MIN)
@@ -280,7 +287,7 @@ async fn a_drop_that_a_crash_cut_short_is_finished_at_the_next_opening() {
     let rows = groups.rows();
     let database = Database::open(client).await.expect("opens again");
     let mut s = database.session();
-    assert_eq!(say(&mut s, "SHOW TABLES").await, "accounts|id|NULL|NULL");
+    assert_eq!(result_text(&mut s, "SHOW TABLES").await, "accounts|id|NULL|NULL");
     for _ in 0..1_000 {
         if groups.rows() == rows - 3 {
             break;
@@ -288,21 +295,21 @@ async fn a_drop_that_a_crash_cut_short_is_finished_at_the_next_opening() {
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
     assert_eq!(groups.rows(), rows - 3, "two rows and the descriptor");
-    assert_eq!(say(&mut s, "DELETE FROM accounts WHERE true").await, "(2 rows)");
+    assert_eq!(result_text(&mut s, "DELETE FROM accounts WHERE true").await, "(2 rows)");
 }
 
 #[tokio::test]
 async fn open_transactions_do_not_delay_a_schema_change() {
     let database = Database::open(groups().1).await.expect("opens");
     let (mut s, mut other) = (database.session(), database.session());
-    all(&mut s, SCHEMA).await;
-    all(&mut s, "BEGIN; SELECT * FROM accounts").await;
-    all(&mut other, "CREATE TABLE t (a INT64) PRIMARY KEY (a)").await;
-    all(&mut s, "INSERT INTO t VALUES (1); COMMIT; BEGIN; SELECT * FROM accounts").await;
-    all(&mut other, "ALTER TABLE accounts ADD COLUMN note STRING(MAX)").await;
-    let aborted = say(&mut s, "DELETE FROM accounts WHERE id = 1").await;
+    run_script(&mut s, SCHEMA).await;
+    run_script(&mut s, "BEGIN; SELECT * FROM accounts").await;
+    run_script(&mut other, "CREATE TABLE t (a INT64) PRIMARY KEY (a)").await;
+    run_script(&mut s, "INSERT INTO t VALUES (1); COMMIT; BEGIN; SELECT * FROM accounts").await;
+    run_script(&mut other, "ALTER TABLE accounts ADD COLUMN note STRING(MAX)").await;
+    let aborted = result_text(&mut s, "DELETE FROM accounts WHERE id = 1").await;
     assert!(aborted.starts_with("Aborted: the schema has changed since"), "{aborted}");
-    all(&mut s, "ROLLBACK; UPDATE accounts SET note = 'x' WHERE id = 1").await;
+    run_script(&mut s, "ROLLBACK; UPDATE accounts SET note = 'x' WHERE id = 1").await;
 }
 
 #[tokio::test]
@@ -333,7 +340,7 @@ async fn programs_run_closures_as_transactions() {
     let (before, receipt): (i64, Receipt) = transfer(1, 2, 30).await.expect("commits");
     assert_eq!(before, 100);
     assert_eq!(transfer(9, 2, 30).await.expect_err("no account").kind, ErrorKind::NotFound);
-    assert_eq!(say(&mut s, "SELECT balance FROM accounts ORDER BY id").await, "70\n80");
+    assert_eq!(result_text(&mut s, "SELECT balance FROM accounts ORDER BY id").await, "70\n80");
     let then =
         database.read_only(TimestampBound::ReadTimestamp(receipt.timestamp)).await.expect("reads");
     let row = then.read("entries", &[2.into(), 1.into()]).await.expect("reads");
@@ -384,12 +391,12 @@ async fn mutations_are_checked_together() {
         let values = vec![id.into(), n.into(), Value::Null];
         Mutation::new(MutationKind::Insert, "Entries", &["id", "n", "amount"], values)
     };
-    groups.counts();
+    groups.request_counts();
     let many: Vec<Mutation> = (0..1_000).map(|n| entry(1 + n % 2, n)).collect();
     database.apply(many).await.expect("applies");
-    let (reads, scans, commits) = groups.counts();
+    let (reads, scans, commits) = groups.request_counts();
     assert!(reads <= 4 && scans == 0 && commits == 1, "{reads} {scans} {commits}");
-    assert_eq!(say(&mut s, "SELECT COUNT(*) FROM entries WHERE id = 2").await, "500");
+    assert_eq!(result_text(&mut s, "SELECT COUNT(*) FROM entries WHERE id = 2").await, "500");
     let refuse =
         async |mutation: Mutation| -> Result<Receipt> { database.apply(vec![mutation]).await };
     assert_eq!(refuse(entry(1, 0)).await.expect_err("exists").kind, ErrorKind::AlreadyExists);
@@ -401,10 +408,10 @@ async fn mutations_are_checked_together() {
     assert_eq!(refuse(update(5_000, 1.into())).await.expect_err("none").kind, ErrorKind::NotFound);
     assert_eq!(refuse(update(0, "x".into())).await.expect_err("type").kind, ErrorKind::Type);
     refuse(update(0, 7.into())).await.expect("updates");
-    assert_eq!(say(&mut s, "SELECT amount FROM entries WHERE id = 1 AND n = 0").await, "7");
+    assert_eq!(result_text(&mut s, "SELECT amount FROM entries WHERE id = 1 AND n = 0").await, "7");
     let delete = Mutation::new(MutationKind::Delete, "accounts", &["id"], vec![2.into()]);
     refuse(delete).await.expect("deletes");
-    assert_eq!(say(&mut s, "SELECT COUNT(*) FROM entries").await, "500");
+    assert_eq!(result_text(&mut s, "SELECT COUNT(*) FROM entries").await, "500");
 }
 
 #[tokio::test]
@@ -422,16 +429,19 @@ async fn the_fast_path_is_one_request() {
         ("SELECT COUNT(*) FROM entries WHERE id = 1", (0, 1, 0)),
         ("SELECT COUNT(*) FROM accounts WHERE id IN (1, 2)", (2, 0, 0)),
     ] {
-        let answer = say(&mut s, sql).await;
-        assert_eq!(groups.counts(), counts, "{sql}: {answer}");
+        let answer = result_text(&mut s, sql).await;
+        assert_eq!(groups.request_counts(), counts, "{sql}: {answer}");
     }
 }
 
 #[tokio::test]
 async fn later_writes_do_not_change_the_rows_of_a_query() {
     let (_, database, mut s) = bank().await;
-    all(&mut s, "INSERT INTO entries SELECT 1, n, 1 FROM UNNEST(GENERATE_ARRAY(1, 3000)) AS n")
-        .await;
+    run_script(
+        &mut s,
+        "INSERT INTO entries SELECT 1, n, 1 FROM UNNEST(GENERATE_ARRAY(1, 3000)) AS n",
+    )
+    .await;
     let (txn, none) = (database.begin_transaction(None).await.expect("begins"), params(&[]));
     let change = async |sql: &str| txn.execute(sql, &none).await.expect(sql);
     change("UPDATE entries SET amount = 2 WHERE id = 1 AND n = 3000").await;
@@ -447,7 +457,7 @@ async fn an_unused_transaction_survives_a_schema_change() {
     let (_, database, mut s) = bank().await;
     let empty = database.begin_transaction(None).await.expect("begins");
     let writer = database.begin_transaction(None).await.expect("begins");
-    all(&mut s, "ALTER TABLE accounts ADD COLUMN note STRING(MAX)").await;
+    run_script(&mut s, "ALTER TABLE accounts ADD COLUMN note STRING(MAX)").await;
     empty.commit().await.expect("it has relied on no schema");
     let update = "UPDATE accounts SET note = 'x' WHERE id = 1";
     assert_eq!(writer.execute(update, &params(&[])).await, Ok(1));
@@ -457,7 +467,7 @@ async fn an_unused_transaction_survives_a_schema_change() {
 #[tokio::test]
 async fn a_generated_key_finds_its_row_and_never_changes() {
     let (_, database, mut s) = bank().await;
-    all(
+    run_script(
         &mut s,
         "CREATE TABLE tags (name STRING(9), id STRING(9) AS (LOWER(name)) STORED, n INT64) PRIMARY KEY (id);
          INSERT INTO tags (name, n) VALUES (NULL, 0), ('Red', 0)",
@@ -471,9 +481,9 @@ async fn a_generated_key_finds_its_row_and_never_changes() {
         "UPDATE tags SET name = 'Blue' WHERE n = 1",
         "INSERT INTO tags (name) VALUES ('red') ON CONFLICT (id) DO UPDATE SET name = 'Blue'",
     ] {
-        let refused = say(&mut s, sql).await;
+        let refused = result_text(&mut s, sql).await;
         assert!(refused.contains("would change its generated primary key"), "{sql}: {refused}");
     }
-    assert_eq!(say(&mut s, "SELECT name, id, n FROM tags WHERE n = 1").await, "RED|red|1");
-    assert_eq!(say(&mut s, "SELECT COUNT(*) FROM tags").await, "2");
+    assert_eq!(result_text(&mut s, "SELECT name, id, n FROM tags WHERE n = 1").await, "RED|red|1");
+    assert_eq!(result_text(&mut s, "SELECT COUNT(*) FROM tags").await, "2");
 }
