@@ -222,12 +222,12 @@ impl Groups {
         self.time.sleep(us).await;
     }
 
-    fn find(&self, rows: &History, group: GroupId, at: Timestamp, read_set: &ReadSet) -> Found {
+    fn find(&self, rows: &History, group: GroupId, at: Timestamp, what: &ReadSet) -> Found {
         let newest = |key: &Key| {
             let (written, value) = rows.get(key)?.range(..=at).next_back()?;
             Some((*written, value.clone()?))
         };
-        let range = match read_set {
+        let range = match what {
             ReadSet::Keys(keys) => return Found::Values(keys.iter().map(newest).collect()),
             ReadSet::Range { range, .. } => range,
             ReadSet::History { .. } | ReadSet::Size(_) => unreachable!("not read here"),
@@ -258,8 +258,8 @@ impl Groups {
         let prepared = participants.iter().filter_map(|p| state.prepared.remove(&(txn, *p)));
         let writes: Vec<Write> = prepared.flatten().chain(writes).collect();
         let read = state.read.remove(&txn).unwrap_or_default();
-        let same = read.iter().all(|(group, read_set, found)| {
-            self.find(&state.rows, *group, Timestamp::MAX, read_set) == *found
+        let same = read.iter().all(|(group, what, found)| {
+            self.find(&state.rows, *group, Timestamp::MAX, what) == *found
         });
         if !same {
             return Err(Error::aborted("a row that it read has changed"));
@@ -279,13 +279,13 @@ impl Groups {
 
     async fn answer(&self, group: GroupId, body: Body) -> Result<ReplyBody, Error> {
         Ok(match body {
-            Body::Read { txn, read_set, .. } => {
+            Body::Read { txn, what, .. } => {
                 let mut state = self.state.lock();
-                let found = self.find(&state.rows, group, Timestamp::MAX, &read_set);
-                state.read.entry(txn).or_default().push((group, read_set, found.clone()));
+                let found = self.find(&state.rows, group, Timestamp::MAX, &what);
+                state.read.entry(txn).or_default().push((group, what, found.clone()));
                 ReplyBody::Read { found, ahead: Timestamp::MIN }
             }
-            Body::Snapshot { at, read_set } => {
+            Body::Snapshot { at, what } => {
                 self.state.lock().root_reads += u64::from(group == GroupId::ROOT);
                 let at = match at {
                     ReadAt::Exactly(at) => at,
@@ -294,7 +294,7 @@ impl Groups {
                 while self.time.tick() <= at {} // later writes get later timestamps
                 ReplyBody::Snapshot {
                     at,
-                    found: self.find(&self.state.lock().rows, group, at, &read_set),
+                    found: self.find(&self.state.lock().rows, group, at, &what),
                 }
             }
             Body::SafeTime { .. } => ReplyBody::SafeTime(self.time.tick()),

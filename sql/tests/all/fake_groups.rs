@@ -189,9 +189,9 @@ impl Groups {
         held.unwrap_or_else(|| self.clock.tick())
     }
 
-    fn check_scan(&self, read_set: &ReadSet) -> Result<(), Error> {
+    fn check_scan(&self, what: &ReadSet) -> Result<(), Error> {
         let mut state = self.state.lock();
-        match (read_set, state.scans_left) {
+        match (what, state.scans_left) {
             (ReadSet::Range { .. }, Some(0)) => {
                 state.scans_left = None;
                 Err(Error::aborted("wounded, says the test"))
@@ -224,13 +224,13 @@ impl Groups {
         state.rows.range(prefix.clone()..).next().is_some_and(|(key, _)| key.starts_with(prefix))
     }
 
-    fn read(&self, group: GroupId, at: Timestamp, read_set: ReadSet) -> Found {
+    fn read(&self, group: GroupId, at: Timestamp, what: ReadSet) -> Found {
         let mut state = self.state.lock();
         let newest = |versions: &Versions| {
             let (written, value) = versions.range(..=at).next_back()?;
             Some((*written, value.clone()?))
         };
-        match read_set {
+        match what {
             ReadSet::Keys(keys) => {
                 state.reads += 1;
                 let rows = &state.rows;
@@ -334,13 +334,13 @@ impl Groups {
         let (body, absent) = body.split_absent()?;
         let (body, stamps) = body.split_stamps()?;
         let body = match body {
-            Body::Read { read_set, .. } => {
-                self.check_scan(&read_set)?;
-                let found = self.read(group, Timestamp::MAX, read_set);
+            Body::Read { what, .. } => {
+                self.check_scan(&what)?;
+                let found = self.read(group, Timestamp::MAX, what);
                 ReplyBody::Read { found, ahead: Timestamp::MIN }
             }
-            Body::Snapshot { at, read_set } => {
-                let waits = group != GroupId::ROOT && matches!(read_set, ReadSet::Range { .. });
+            Body::Snapshot { at, what } => {
+                let waits = group != GroupId::ROOT && matches!(what, ReadSet::Range { .. });
                 while waits && self.state.lock().are_scans_held {
                     tokio::task::yield_now().await;
                 }
@@ -353,7 +353,7 @@ impl Groups {
                 if at < horizon {
                     return Err(Error::SnapshotTooOld { at, horizon });
                 }
-                ReplyBody::Snapshot { at, found: self.read(group, at, read_set) }
+                ReplyBody::Snapshot { at, found: self.read(group, at, what) }
             }
             Body::SafeTime { .. } => {
                 self.state.lock().snapshot_requests.push("safe");

@@ -116,6 +116,7 @@ async fn only_the_weaker_of_two_conditions_is_dropped() {
         let narrow =
             result_text(&mut session, &format!("SELECT COUNT(*) FROM t WHERE {condition}")).await;
         let wide = result_text(&mut session, &format!("SELECT COUNTIF({condition}) FROM t")).await;
+        assert!(wide.parse::<u64>().is_ok(), "{condition}: {wide}");
         assert_eq!(narrow, wide, "{condition}");
     }
 }

@@ -1,6 +1,6 @@
 //! Expressions with thousands of operators, which must not overflow the stack.
 
-use crate::fake_groups::{database, result_text};
+use crate::fake_groups::{database, result_text, run_script};
 
 /// A chain of n operators parses to a tree of depth n, and deep trees need a lot of stack.
 #[tokio::test]
@@ -26,7 +26,7 @@ async fn long_conditions_are_planned_and_long_sums_are_refused() {
 #[tokio::test]
 async fn long_chains_of_operators_are_safe_in_every_place_of_an_expression() {
     let mut session = database().await.1.session();
-    result_text(&mut session, "CREATE TABLE t (id INT64) PRIMARY KEY (id)").await;
+    run_script(&mut session, "CREATE TABLE t (id INT64) PRIMARY KEY (id)").await;
     let any = format!("id = 1{}", " OR false".repeat(3_000));
     let insert = format!("INSERT INTO t (id) VALUES (1) THEN RETURN {any}");
     assert_eq!(result_text(&mut session, &insert).await, "true");

@@ -2,7 +2,7 @@
 //! `CHECK`, `DEFAULT` and `THEN RETURN`. Each result must be that of a query.
 
 use crate::fake_groups::{assert_answers, database, run_script};
-use crate::function_signatures::{TYPES, column, create};
+use crate::function_signatures::{TYPES, calls, column, create};
 use sql::functions::{FUNCTIONS, Function};
 use sql::{ErrorKind, Row, Session};
 

@@ -42,7 +42,7 @@ async fn tuples_find_keys() {
         s.execute("EXPLAIN SELECT state FROM orders WHERE (Id, customer) IN ((10, 1), (12, 2))");
     let plan = plan.await.expect("it is valid").collect().await.expect("lines");
     let text: String = plan.iter().flatten().map(ToString::to_string).collect();
-    assert!(!text.contains("keys=whole table"), "{text}");
+    assert!(text.contains("keys=") && !text.contains("whole table"), "{text}");
 }
 
 #[tokio::test]

@@ -64,9 +64,9 @@ async fn a_query_describes_the_schema_of_its_timestamp() {
     run_script(&mut s, "DROP TABLE old; CREATE TABLE new (id INT64) PRIMARY KEY (id)").await;
     let names = "SELECT table_name FROM information_schema.tables WHERE table_schema = ''";
     assert_eq!(result_text(&mut s, names).await, "new");
-    result_text(&mut s, &format!("SET READ_ONLY_STALENESS = 'READ_TIMESTAMP {before}'")).await;
+    run_script(&mut s, &format!("SET READ_ONLY_STALENESS = 'READ_TIMESTAMP {before}'")).await;
     assert_eq!(result_text(&mut s, names).await, "old");
-    result_text(&mut s, "SET READ_ONLY_STALENESS = 'STRONG'").await;
+    run_script(&mut s, "SET READ_ONLY_STALENESS = 'STRONG'").await;
     run_script(&mut s, "BEGIN").await;
     assert_eq!(result_text(&mut s, names).await, "new");
 }
