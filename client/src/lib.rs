@@ -45,7 +45,11 @@
 //! let now = db.read_only(TimestampBound::Strong).await?;
 //! let then = db.read_only(TimestampBound::ExactStaleness(Duration::from_secs(10))).await?;
 //! let soon = db.read_only(TimestampBound::MaxStaleness(Duration::from_secs(15))).await?;
-//! assert!(soon.timestamp() <= now.timestamp() || then.timestamp() < now.timestamp());
+//! println!("read at {}, {} and {}", now.timestamp(), then.timestamp(), soon.timestamp());
+//!
+//! // A strong read is newer than an earlier read of the past.
+//! let later = db.read_only(TimestampBound::Strong).await?;
+//! assert!(then.timestamp() < later.timestamp());
 //!
 //! // A session in another process that gets the token of a commit sees at least its writes.
 //! // The token is a short text.

@@ -2,7 +2,7 @@
 //! unchanged. If one fails, fix the API, not the example.
 //!
 //! Only folders, addresses and certificates differ from the originals. The tests also check results
-//! that the originals print or ignore.
+//! that the originals print, ignore or check too weakly.
 
 use crate::suite::servers::Servers;
 use client::{Database, Value};
@@ -66,7 +66,11 @@ async fn reads(db: Arc<Database>) -> Result<(), client::SqlError> {
     let now = db.read_only(TimestampBound::Strong).await?;
     let then = db.read_only(TimestampBound::ExactStaleness(Duration::from_secs(10))).await?;
     let soon = db.read_only(TimestampBound::MaxStaleness(Duration::from_secs(15))).await?;
-    assert!(soon.timestamp() <= now.timestamp() || then.timestamp() < now.timestamp());
+    // Neither read is staler than its bound. The extra second covers the clock's uncertainty.
+    assert!(then.timestamp() >= now.timestamp().minus(Duration::from_secs(11)));
+    assert!(soon.timestamp() >= now.timestamp().minus(Duration::from_secs(16)));
+    let later = db.read_only(TimestampBound::Strong).await?;
+    assert!(then.timestamp() < later.timestamp());
 
     let (_, receipt) = db
         .run(|txn| async move {
