@@ -13,7 +13,7 @@ export PROPTEST_RNG_SEED ?= 1
 export BOLERO_RANDOM_SEED ?= 1
 TARGET := $(or $(CARGO_TARGET_DIR),target)
 
-.PHONY: help demo lab test ci controls installs setup build release package fmt fmt-check clippy lint-scripts doc bench peers clean-demo
+.PHONY: help demo lab test sql ci controls installs setup build release package fmt fmt-check clippy lint-scripts doc bench peers clean-demo
 
 help: ## this list
 	@sed -nE 's/^([a-z-]+):[^#]*## (.*)/  make \1\t\2/p' Makefile | expand -t 20
@@ -28,6 +28,9 @@ lab: ## all experiments with clocks, and their pages opened in a browser
 
 test: ## every test of the workspace, also after one has failed
 	@$(ENV) && cargo test $(CARGO_FLAGS) --workspace --no-fail-fast
+
+sql: ## the SQL cases in tests/sql; FILES=text selects the files with this text in their path
+	@$(ENV) && SQL_FILES=$(FILES) cargo test $(CARGO_FLAGS) --workspace --test sql_cases -- --nocapture
 
 ci: setup fmt-check clippy lint-scripts doc test controls ## what a change must pass: format, lints, documentation, tests
 
