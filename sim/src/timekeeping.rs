@@ -143,6 +143,12 @@ impl World {
         self.nodes[&node].clock.read()
     }
 
+    /// Whether a node's time daemon has withdrawn the bound because the clock drifts too fast.
+    pub(crate) fn is_evicted_for_drift(&self, node: NodeId) -> bool {
+        let node_time = self.nodes[&node].node_time.as_ref();
+        node_time.is_some_and(|time| truetime::internal::is_evicted_for_drift(&time.daemon))
+    }
+
     /// The masters as a node's time daemon sees them.
     pub fn sources(&self, node: NodeId) -> Sources {
         self.nodes[&node]

@@ -79,6 +79,11 @@ pub use truetime::TrueTime;
 #[doc(hidden)]
 pub mod internal {
     pub use crate::duration::{parse_nanoseconds, unit_nanoseconds};
+
+    /// Returns whether the daemon has withdrawn the bound because the clock drifts too fast (T5).
+    pub fn is_evicted_for_drift(daemon: &crate::daemon::Daemon) -> bool {
+        daemon.is_evicted_for_drift()
+    }
 }
 
 #[cfg(doctest)]

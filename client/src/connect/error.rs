@@ -51,7 +51,12 @@ impl ConnectError {
     pub fn hint(&self) -> Option<&'static str> {
         match self {
             ConnectError::Address(_) => Some("write addresses as HOST:PORT, separated by commas"),
-            ConnectError::Unreachable { tried } => Some(unreachable_hint(tried)),
+            ConnectError::Unreachable { .. } => Some(
+                "start the servers, or use the address that they print after `listening on`; with \
+                 TLS, check --tls-cert, --tls-key and --tls-ca: servers and clients need \
+                 certificates of the same authority, and the server's certificate must name the \
+                 host given here",
+            ),
             ConnectError::NoUniverse { .. } => {
                 Some("run `meridian server --init` on one node, and with --join on the others")
             }
@@ -67,22 +72,6 @@ impl ConnectError {
             ),
         }
     }
-}
-
-/// Returns the hint for unreachable servers. TLS errors get a different hint than servers that are
-/// not running.
-fn unreachable_hint(tried: &[(String, String)]) -> &'static str {
-    let says = |words: &[&str]| {
-        tried.iter().any(|(_, reason)| {
-            let reason = reason.to_lowercase();
-            words.iter().any(|word| reason.contains(word))
-        })
-    };
-    if says(&["tls", "certificate", "handshake", "unknown ca", "authority"]) {
-        return "check --tls-cert, --tls-key and --tls-ca: servers and clients need certificates of \
-                the same authority, and the server's certificate must name the host given here";
-    }
-    "start the servers, or use the address that they print after `listening on`"
 }
 
 struct Listed<'a>(&'a [(String, String)]);

@@ -248,7 +248,7 @@ async fn an_advertised_address_that_cannot_be_reached_is_named() {
 }
 
 #[test]
-fn certificate_errors_have_their_own_hint() {
+fn the_hint_for_unreachable_servers_covers_certificates() {
     let tried = vec![("h:1".to_owned(), "its certificate has expired".to_owned())];
     assert!(ConnectError::Unreachable { tried }.hint().unwrap().contains("--tls-ca"));
 }

@@ -161,6 +161,8 @@ pub struct Daemon {
     /// time before which the clock is not used again.
     good_rounds: u32,
     good_at_ns: u64,
+    /// For a broken clock: whether its latest fault was its rate.
+    has_wrong_rate: bool,
     seen: Vec<MasterSeen>,
     /// Local time of each master's last answer.
     answered_ns: Vec<Option<u64>>,
@@ -190,6 +192,7 @@ impl Daemon {
             bound: Bound::none("no majority of the time masters has answered yet"),
             good_rounds: 0,
             good_at_ns: 0,
+            has_wrong_rate: false,
             seen: config.masters.iter().map(seen).collect(),
             answered_ns: vec![None; config.masters.len()],
             config,
@@ -250,6 +253,14 @@ impl Daemon {
         }
     }
 
+    pub(crate) fn is_evicted_for_drift(&self) -> bool {
+        self.is_broken() && self.has_wrong_rate
+    }
+
+    fn is_broken(&self) -> bool {
+        matches!(self.bound.known, Known::Nothing { status: Status::Broken, .. })
+    }
+
     fn since(&self) -> Option<&Synchronization> {
         match &self.bound.known {
             Known::Since(since) => Some(since),
@@ -289,7 +300,7 @@ impl Daemon {
             return self.schedule_next(local_ns);
         };
         self.failed = false;
-        let was_broken = matches!(self.bound.known, Known::Nothing { status: Status::Broken, .. });
+        let was_broken = self.is_broken();
         let bound = match self.find_fault(agreement.time) {
             Some((reason, proof_ns)) => {
                 self.good_rounds = 0;
@@ -333,6 +344,7 @@ impl Daemon {
                 "it runs {low_ppm:+.0} to {high_ppm:+.0} µs/s off its masters, allowed are \
                  ±{applied} µs/s"
             );
+            self.has_wrong_rate = true;
             return Some((reason, proof_ns));
         }
         let allowed = allowed?;
@@ -347,6 +359,7 @@ impl Daemon {
         };
         let (gap_us, side) = (gap_ns / 1_000, if ahead { "ahead of" } else { "behind" });
         let reason = format!("its bound lies at least {gap_us} µs {side} the majority of masters");
+        self.has_wrong_rate = false;
         Some((reason, 0))
     }
 

@@ -234,8 +234,8 @@ fn look(world: &World, lies_since_ns: Option<u64>, outcome: &mut Outcome) {
             outcome.wrong_s += if off_ms > 0.0 { LOOK_MS as f64 / 1e3 } else { 0.0 };
         }
         // Only the daemon's verdict counts as an eviction. The clock can also fail for a few
-        // milliseconds when a poll sets it back, but the error then gives a different reason.
-        Err(error) if error.reason.contains("off its masters") => {
+        // milliseconds when a poll sets it back.
+        Err(_) if world.is_evicted_for_drift(LIAR) => {
             let since_s = lies_since_ns.map(|since_ns| as_ms(now_ns - since_ns) / 1e3);
             outcome.evicted_s = outcome.evicted_s.or(since_s);
         }
