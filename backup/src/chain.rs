@@ -84,15 +84,16 @@ impl Chain {
         Ok(())
     }
 
-    /// Reads all files and verifies their checksums. Calls `tell` with the size of each file.
+    /// Reads all files and verifies their checksums. Calls `on_progress` with the size of each
+    /// file.
     ///
     /// # Errors
     /// Returns an error for the first missing or damaged file.
-    pub fn check(&self, mut tell: impl FnMut(u64)) -> Result<()> {
+    pub fn check(&self, mut on_progress: impl FnMut(u64)) -> Result<()> {
         for link in &self.links {
             for part in &link.manifest.parts {
                 read_part(&link.folder, part)?;
-                tell(part.bytes);
+                on_progress(part.bytes);
             }
         }
         Ok(())

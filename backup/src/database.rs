@@ -38,14 +38,16 @@ impl Chain {
     /// If a file is missing or damaged, any catalog that may have rows in that file is omitted, and
     /// the first such error is returned alongside the result.
     pub fn catalogs(&self, catalog: &Catalog) -> (BTreeMap<Key, Vec<Row>>, Option<BackupError>) {
-        let (mut found, mut damage) = (BTreeMap::new(), None);
+        let mut found = BTreeMap::new();
+        let mut damage = None;
         if self.about().database().is_none_or(|name| name == MAIN) {
             match self.rows_in(&catalog.range).collect::<Result<Vec<Row>>>() {
                 Ok(rows) => drop(found.insert(Key::new(), rows)),
                 Err(error) => damage = Some(error),
             }
         }
-        let (mut next, mut lost) = (Key::from_static(&[OTHER_DATABASES]), Vec::new());
+        let mut next = Key::from_static(&[OTHER_DATABASES]);
+        let mut lost = Vec::new();
         while let Err(error) = self.read_catalogs(catalog, &mut next, &mut found) {
             damage = damage.or(Some(error));
             let end = self.part_end(&next).cloned().unwrap_or_default();
@@ -57,7 +59,8 @@ impl Chain {
         }
         found.retain(|prefix, _| {
             let key = |rest: &Key| Key::from([&prefix[..], &rest[..]].concat());
-            let (start, end) = (key(&catalog.range.start), key(&catalog.range.end));
+            let start = key(&catalog.range.start);
+            let end = key(&catalog.range.end);
             !lost.iter().any(|lost| lost.start < end && (lost.end.is_empty() || start < lost.end))
         });
         (found, damage)
@@ -163,6 +166,6 @@ async fn record<T: DeserializeOwned>(
     row.map(|row| serde_json::from_slice::<T>(&row).map_err(damaged)).transpose()
 }
 
-fn damaged(what: impl std::fmt::Display) -> BackupError {
-    BackupError::Catalog(format!("the row of a database is damaged: {what}"))
+fn damaged(message: impl std::fmt::Display) -> BackupError {
+    BackupError::Catalog(format!("the row of a database is damaged: {message}"))
 }

@@ -122,9 +122,9 @@ impl<'a> BaseRows<'a> {
         Ok(changes)
     }
 
-    /// Returns the next base row if `wanted` accepts its key.
-    fn next_if(&mut self, wanted: impl Fn(&Key) -> bool) -> Result<Option<Record>> {
-        let is_wanted = |row: &Result<Record>| row.as_ref().map_or(true, |row| wanted(&row.key));
+    /// Returns the next base row if `predicate` accepts its key.
+    fn next_if(&mut self, predicate: impl Fn(&Key) -> bool) -> Result<Option<Record>> {
+        let is_wanted = |row: &Result<Record>| row.as_ref().map_or(true, |row| predicate(&row.key));
         self.0.next_if(is_wanted).transpose()
     }
 }

@@ -133,7 +133,8 @@ impl<'a> Folder<'a> {
     }
 
     fn write_whole(&self, name: &str, bytes: &[u8]) -> Result<()> {
-        let (file, new) = (self.path.join(name), self.path.join(format!("{name}{NEW}")));
+        let file = self.path.join(name);
+        let new = self.path.join(format!("{name}{NEW}"));
         on(&new, "written", self.disk.write(&new, bytes))?;
         on(&file, "written", self.disk.rename(&new, &file))
     }

@@ -89,7 +89,8 @@ pub(crate) fn decode(mut bytes: Bytes) -> Option<Vec<Record>> {
             return None;
         }
         let written = Timestamp::from_micros(bytes.get_u64());
-        let (key_length, value_length) = (bytes.get_u32(), bytes.get_u32());
+        let key_length = bytes.get_u32();
+        let value_length = bytes.get_u32();
         let key = take(&mut bytes, key_length)?;
         let value = match value_length {
             GONE => None,

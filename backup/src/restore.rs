@@ -72,7 +72,7 @@ pub struct Restored {
 }
 
 /// Restores a backup, or resumes an interrupted restore of it. Verify the files first, with
-/// [`Chain::check`]. `tell` is called with the number of rows processed so far, out of
+/// [`Chain::check`]. `on_progress` is called with the number of rows processed so far, out of
 /// [`Chain::rows`].
 ///
 /// # Errors
@@ -81,12 +81,14 @@ pub async fn restore(
     client: &Client,
     catalog: &Catalog,
     backup: &Chain,
-    tell: &(dyn Fn(u64) + Sync),
+    on_progress: &(dyn Fn(u64) + Sync),
 ) -> Result<Restored> {
     let of_catalog = backup.rows_in(&catalog.range).collect::<Result<Vec<Row>>>()?;
     let work = Work { client, catalog, backup, of_catalog };
-    let (universe, timestamp) = (backup.about().universe.clone(), backup.about().timestamp);
-    let (next, before) = (tables().start, Timestamp::MIN);
+    let universe = backup.about().universe.clone();
+    let timestamp = backup.about().timestamp;
+    let next = tables().start;
+    let before = Timestamp::MIN;
     let fresh = Restoring { universe, timestamp, next, client: 0, before, done: false };
     let begun = retry(client, || work.begin(&fresh)).await?;
     let Some((mut state, mut quiet_from)) = begun else {
@@ -94,7 +96,7 @@ pub async fn restore(
     };
     let mut rows = backup.rows_from(&state.next);
     let mut written = 0;
-    tell(rows.seen());
+    on_progress(rows.seen());
     loop {
         let chunk = next_chunk(&mut rows)?;
         let Some(last) = chunk.last() else { break };
@@ -102,7 +104,7 @@ pub async fn restore(
         written += chunk.len() as u64;
         quiet_from = quiet_from.max(work.write(&mut state, chunk).await?);
         state.next = next;
-        tell(rows.seen());
+        on_progress(rows.seen());
     }
     client.passed(quiet_from).await?;
     retry(client, || work.finish(&state)).await?;
@@ -111,7 +113,8 @@ pub async fn restore(
 
 /// Returns the next rows to write.
 fn next_chunk(rows: &mut Rows<'_>) -> Result<Vec<Write>> {
-    let (mut chunk, mut bytes) = (Vec::new(), 0);
+    let mut chunk = Vec::new();
+    let mut bytes = 0;
     while chunk.len() < CHUNK_ROWS && bytes < CHUNK_BYTES {
         let Some(record) = rows.next().transpose()? else { break };
         let write = Write { key: record.key, value: record.value };
@@ -251,8 +254,8 @@ impl Work<'_> {
             if self.client.now()?.latest() >= before {
                 // The deadline has passed, so the commit would be aborted. Fail instead of trying
                 // again.
-                let what = "rows could not be written before their deadline".into();
-                return Err(BackupError::Universe(Error::DeadlineExceeded(what)));
+                let message = "rows could not be written before their deadline".into();
+                return Err(BackupError::Universe(Error::DeadlineExceeded(message)));
             }
             put_all(&txn, batch.iter().cloned());
             txn.commit_before(before);

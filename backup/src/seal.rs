@@ -90,14 +90,14 @@ mod tests {
         let said = vec!["some".to_owned(), "words 17".to_owned()];
         for text in [line(&said), text(&said)] {
             assert_eq!(open::<Vec<String>>(text.as_bytes()), Ok(said.clone()));
-            for place in 0..text.trim_end().len() {
+            for index in 0..text.trim_end().len() {
                 for flip in [0x01, 0x20, 0xff] {
                     let mut damaged = text.clone().into_bytes();
-                    damaged[place] ^= flip;
+                    damaged[index] ^= flip;
                     // A changed byte must cause an error, unless the text still decodes to the same
                     // value.
                     let opened = open::<Vec<String>>(&damaged);
-                    assert!(opened.is_err() || opened.as_ref() == Ok(&said), "{place}: {opened:?}");
+                    assert!(opened.is_err() || opened.as_ref() == Ok(&said), "{index}: {opened:?}");
                 }
             }
         }

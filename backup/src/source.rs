@@ -41,7 +41,8 @@ impl<'a> PinnedSnapshot<'a> {
     /// # Errors
     /// If the timestamp is too old or in the future (R5).
     pub async fn pin(client: &'a Client, about: &About, begun: bool) -> Result<PinnedSnapshot<'a>> {
-        let (at, mark) = (about.timestamp, about.mark);
+        let at = about.timestamp;
+        let mark = about.mark;
         let explain = |error| explain(error, begun);
         let snapshot = client.snapshot(TimestampBound::ReadTimestamp(at)).map_err(explain)?;
         let pin = || async move { client.pin_as(mark, at, PINNED_FOR).await.map_err(explain) };
@@ -52,7 +53,9 @@ impl<'a> PinnedSnapshot<'a> {
     pub async fn renew(&mut self) -> Result<()> {
         let left = self.pinned.until.since(self.client.now()?.latest());
         if left < PINNED_FOR / 2 {
-            let (client, mark, at) = (self.client, self.mark, self.pinned.at);
+            let client = self.client;
+            let mark = self.mark;
+            let at = self.pinned.at;
             let pin = || async move {
                 client.pin_as(mark, at, PINNED_FOR).await.map_err(|error| explain(error, true))
             };
@@ -70,7 +73,8 @@ impl<'a> PinnedSnapshot<'a> {
 
 /// Removes the pin of an abandoned backup.
 pub(crate) async fn release_pin(client: &Client, about: &About) {
-    let (id, at) = (about.mark, about.timestamp);
+    let id = about.mark;
+    let at = about.timestamp;
     // If this fails, the pin expires on its own.
     let _ = client.unpin(Pinned { id, at, until: at }).await;
 }

@@ -61,10 +61,10 @@ pub async fn back_up(
     catalog: &Catalog,
     wanted: &Wanted,
     folder: &Path,
-    tell: &(dyn Fn(Progress) + Sync),
+    on_progress: &(dyn Fn(Progress) + Sync),
 ) -> Result<Manifest> {
     let output = Output { disk: &Real, part_bytes: PART_BYTES };
-    back_up_to(&output, client, catalog, wanted, None, folder, tell).await
+    back_up_to(&output, client, catalog, wanted, None, folder, on_progress).await
 }
 
 /// Like [`back_up`], but backs up only the database that has the given name at the backup's
@@ -78,11 +78,11 @@ pub async fn back_up_database(
     wanted: &Wanted,
     name: &str,
     folder: &Path,
-    tell: &(dyn Fn(Progress) + Sync),
+    on_progress: &(dyn Fn(Progress) + Sync),
 ) -> Result<Manifest> {
     let output = Output { disk: &Real, part_bytes: PART_BYTES };
     let wanted = Wanted { universe: database::identity(&wanted.universe, name), ..wanted.clone() };
-    back_up_to(&output, client, catalog, &wanted, Some(name), folder, tell).await
+    back_up_to(&output, client, catalog, &wanted, Some(name), folder, on_progress).await
 }
 
 /// Writes a backup to `output`. `name` is the database to back up; `None` means all databases.
@@ -93,7 +93,7 @@ pub(crate) async fn back_up_to(
     wanted: &Wanted,
     name: Option<&str>,
     path: &Path,
-    tell: &(dyn Fn(Progress) + Sync),
+    on_progress: &(dyn Fn(Progress) + Sync),
 ) -> Result<Manifest> {
     let base = wanted.since.as_deref().map(Chain::open).transpose()?;
     if let Some(base) = &base {
@@ -145,7 +145,7 @@ pub(crate) async fn back_up_to(
         let closes = end.is_empty() || end == catalog.range.end;
         writer.add(&found.records, end, closes)?;
         progress.bytes = writer.bytes + writer.draft.len() as u64;
-        tell(progress);
+        on_progress(progress);
         pinned.renew().await?;
     }
     source::write_mark(client, &about).await?;
@@ -167,7 +167,8 @@ async fn begin(
         Some(at) => at,
         None => source::now(client)?.timestamp(),
     };
-    let (universe, mark) = (wanted.universe.clone(), client.unique());
+    let universe = wanted.universe.clone();
+    let mark = client.unique();
     let keys = database::keys(client, name, timestamp).await?;
     let level = level::needed(client, catalog, &keys, timestamp).await?;
     let Some(base) = base else {
@@ -182,7 +183,8 @@ async fn begin(
         ));
     }
     if base.about().timestamp >= timestamp {
-        let (base, this) = (text(base.about().timestamp), text(timestamp));
+        let base = text(base.about().timestamp);
+        let this = text(timestamp);
         return wrong(format!("its timestamp {base} is not before {this}"));
     }
     if name.is_some() && has_other_keys(base, &keys)? {

@@ -112,11 +112,14 @@ impl OpenError {
 }
 
 /// Adds the failed operation as context to an operating system error.
-pub(crate) fn io<T>(what: impl FnOnce() -> String, result: io::Result<T>) -> Result<T, OpenError> {
+pub(crate) fn io<T>(
+    description: impl FnOnce() -> String,
+    result: io::Result<T>,
+) -> Result<T, OpenError> {
     result.map_err(|source| match source.kind() {
         io::ErrorKind::StorageFull => {
-            OpenError::Storage(StorageError::Full(format!("{}: {source}", what())))
+            OpenError::Storage(StorageError::Full(format!("{}: {source}", description())))
         }
-        _ => OpenError::Io { what: what(), source },
+        _ => OpenError::Io { what: description(), source },
     })
 }

@@ -116,7 +116,8 @@ impl<T: Transport> Faulty<T> {
     /// Aborts a commit instead of sending it. The coordinator logs the abort, and tells the other
     /// groups (X9).
     fn abort(&self, txn: TxnId, node: NodeId, request: Request) -> Attempt {
-        let (group, faults) = (request.group, self.faults.clone());
+        let group = request.group;
+        let faults = self.faults.clone();
         let answer = self.inner.attempt(node, Request { body: Body::Resolve { txn }, ..request });
         async move {
             match answer.await {
@@ -138,7 +139,8 @@ impl<T: Transport> Faulty<T> {
 
     /// Sends a commit, and delays or drops the response if the commit takes effect.
     fn commit(&self, txn: TxnId, fault: Fault, node: NodeId, request: Request) -> Attempt {
-        let (answer, faults) = (self.inner.attempt(node, request), self.faults.clone());
+        let answer = self.inner.attempt(node, request);
+        let faults = self.faults.clone();
         let clock = self.clock.clone();
         async move {
             let answer = answer.await;

@@ -197,11 +197,11 @@ struct Written {
 
 /// Whether a folder is empty, or holds only files left by an interrupted creation.
 fn is_blank(path: &Path) -> Result<bool, OpenError> {
-    let what = || format!("reading {}", path.display());
+    let message = || format!("reading {}", path.display());
     let mut locked = false;
     let mut others = Vec::new();
-    for entry in io(what, fs::read_dir(path))? {
-        let name = io(what, entry)?.file_name().to_string_lossy().into_owned();
+    for entry in io(message, fs::read_dir(path))? {
+        let name = io(message, entry)?.file_name().to_string_lossy().into_owned();
         match name.as_str() {
             LOCK => locked = true,
             "lost+found" => {}
@@ -270,7 +270,8 @@ mod tests {
     #[test]
     fn an_interrupted_raise_leaves_a_folder_that_opens() {
         let dir = tempfile::tempdir().unwrap();
-        let (file, draft) = (dir.path().join(DESCRIPTION), dir.path().join("universe.toml.new"));
+        let file = dir.path().join(DESCRIPTION);
+        let draft = dir.path().join("universe.toml.new");
         let folder = Folder::lock(dir.path()).unwrap();
         fs::create_dir(folder.node(1)).unwrap();
         let first = Description::new(7, 1, 4, 3_600);

@@ -303,7 +303,8 @@ impl SimulatedUniverse {
         if let Some(violation) = world.violation() {
             return Err(SimulationError::Failed(violation.to_string()));
         }
-        let (tally, trace_hash) = (world.world().tally(), world.world().trace_hash());
+        let tally = world.world().tally();
+        let trace_hash = world.world().trace_hash();
         Ok(SimulatedRun { value, anomalies: world.anomalies(&catalogs), tally, trace_hash })
     }
 }

@@ -214,7 +214,7 @@ impl Universe {
     }
 
     async fn open_with(builder: Builder, path: &Path) -> Result<Universe, OpenError> {
-        let wanted = builder.describe()?;
+        let requested = builder.describe()?;
         let folder = Folder::lock(path)?;
         let existing = folder.description(NEWEST)?;
         if let (Some(existing), Some(asked)) = (&existing, builder.replicas)
@@ -223,7 +223,7 @@ impl Universe {
             let existing = existing.replicas;
             return Err(OpenError::Replicas { folder: path.to_owned(), existing, asked });
         }
-        let description = existing.clone().unwrap_or(wanted);
+        let description = existing.clone().unwrap_or(requested);
         let clocks =
             Clocks::open(&builder.clocks, description.replicas, builder.clock_faults_allowed)?;
         let limit = builder.clock_wait.unwrap_or(CLOCK_WAIT_DEFAULT);
@@ -421,11 +421,13 @@ fn raise(folder: &Arc<Folder>, nodes: &[Arc<Node>]) -> sql::Raise {
     let folder = Arc::downgrade(folder);
     let nodes: Vec<Weak<Node>> = nodes.iter().map(Arc::downgrade).collect();
     Arc::new(move |level| {
-        let (folder, nodes) = (folder.upgrade(), nodes.clone());
+        let folder = folder.upgrade();
+        let nodes = nodes.clone();
         Box::pin(async move {
             if level > NEWEST {
-                let what = format!("this needs level {level}, this program reads up to {NEWEST}");
-                return Err(SqlError::unsupported(what).with_hint("use the newer program"));
+                let message =
+                    format!("this needs level {level}, this program reads up to {NEWEST}");
+                return Err(SqlError::unsupported(message).with_hint("use the newer program"));
             }
             let folder = folder
                 .ok_or_else(|| SqlError::new(ErrorKind::Unavailable, "the universe is closed"))?;

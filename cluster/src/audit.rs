@@ -177,7 +177,8 @@ mod tests {
     #[test]
     fn a_round_compares_every_key_once() {
         let all = [held("", "g", 1), held("g", "p", 2), held("p", "", 1)];
-        let (mut round, mut seen) = (Round::default(), Vec::new());
+        let mut round = Round::default();
+        let mut seen = Vec::new();
         loop {
             let (group, range) = round.range(&all).expect("there is more");
             seen.push((group.0, range.start.clone()));
@@ -196,7 +197,8 @@ mod tests {
             let voters = voters.map(NodeId).into_iter().collect();
             Members { voters, ..Members::default() }
         };
-        let (before, after) = (members([1, 2, 3]), members([1, 2, 4]));
+        let before = members([1, 2, 3]);
+        let after = members([1, 2, 4]);
         let mut round = Round::default();
         assert_eq!(round.confirm(&before, vec![NodeId(1)]), None);
         assert_eq!(round.confirm(&before, vec![NodeId(2)]), None);

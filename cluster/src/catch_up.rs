@@ -107,7 +107,8 @@ pub(crate) async fn follow_voters(inner: Arc<Inner>) {
 }
 
 async fn observe(inner: &Inner, voters: &mut Voters) {
-    let (me, at) = (inner.node.id(), Instant::now());
+    let me = inner.node.id();
+    let at = Instant::now();
     let seen = inner.node.inspect(move |server| voters_of(server, me)).await;
     voters.observe(&seen.concat(), at);
 }
@@ -160,7 +161,8 @@ mod tests {
 
     #[test]
     fn a_voter_is_behind_until_it_has_applied_recent_entries() {
-        let (mut voters, start) = (Voters::default(), Instant::now());
+        let mut voters = Voters::default();
+        let start = Instant::now();
         voters.observe(&follower(5), start);
         assert_eq!(voters.behind(start), [GROUP], "its leader has not answered");
         assert_eq!(voters.questions(), [(GROUP, NodeId(2))]);
@@ -179,7 +181,8 @@ mod tests {
 
     #[test]
     fn sleeping_and_former_voters_are_not_behind() {
-        let (mut voters, start) = (Voters::default(), Instant::now());
+        let mut voters = Voters::default();
+        let start = Instant::now();
         voters.observe(&follower(5).map(|voter| Voter { is_current: true, ..voter }), start);
         assert_eq!(voters.behind(start), []);
         assert_eq!(voters.questions(), []);

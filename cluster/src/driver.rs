@@ -150,12 +150,12 @@ async fn situation(root: &Root) -> Situation {
     for (at, beat) in heartbeats.values() {
         if at.elapsed() < ALIVE_FOR {
             leaders.extend(beat.leads.iter().map(|group| (*group, beat.node)));
-            changing.extend(beat.changing.iter().map(|(group, wanted)| (*group, wanted)));
+            changing.extend(beat.changing.iter().map(|(group, desired)| (*group, desired)));
         }
     }
-    pending.retain(|group, (until, wanted)| {
+    pending.retain(|group, (until, desired)| {
         let there = map.groups.get(group).map(|descriptor| &descriptor.members);
-        let done = wanted.as_ref().is_some_and(|wanted| there == Some(wanted));
+        let done = desired.as_ref().is_some_and(|desired| there == Some(desired));
         if done {
             attempts.remove(group);
         }
@@ -165,7 +165,7 @@ async fn situation(root: &Root) -> Situation {
     // request, because the requested change may have failed.
     let becomes = |descriptor: &proto::universe::Descriptor| {
         let begun = pending.get(&descriptor.group);
-        let begun = begun.map(|(_, wanted)| wanted.as_ref().unwrap_or(&descriptor.members));
+        let begun = begun.map(|(_, desired)| desired.as_ref().unwrap_or(&descriptor.members));
         changing.get(&descriptor.group).copied().or(begun).cloned()
     };
     let group = |descriptor: &proto::universe::Descriptor| Group {
@@ -221,7 +221,7 @@ pub(crate) fn start(root: &Arc<Root>, step: Step) {
         | Action::Move { from: group, .. } => Some(*group),
     };
     root.operations.lock().record(about, reason);
-    let (group, body, wanted, within): (GroupId, Body, Option<Members>, Duration) = match action {
+    let (group, body, desired, within): (GroupId, Body, Option<Members>, Duration) = match action {
         Action::Members { group, members } => {
             (group, Body::Members(members.clone()), Some(members), CHANGE_TIMEOUT)
         }
@@ -236,10 +236,10 @@ pub(crate) fn start(root: &Arc<Root>, step: Step) {
     };
     {
         let mut state = root.state.lock();
-        if wanted.is_some() {
+        if desired.is_some() {
             *state.attempts.entry(group).or_default() += 1;
         }
-        state.pending.insert(group, (Instant::now() + within, wanted));
+        state.pending.insert(group, (Instant::now() + within, desired));
     }
     let root = root.clone();
     tokio::spawn(async move {

@@ -91,7 +91,8 @@ impl Folder {
             },
         };
         if identity.node != node.0 {
-            let (folder, owner) = (path.to_owned(), NodeId(identity.node));
+            let folder = path.to_owned();
+            let owner = NodeId(identity.node);
             return Err(StartError::OtherNode { folder, owner, asked: node });
         }
         let folder = Folder { path: path.to_owned(), identity, _lock: lock };
@@ -201,8 +202,8 @@ fn write_identity(path: &Path, identity: &Identity) -> Result<(), StartError> {
     let format = if is_first_level(&identity.level) { FORMAT } else { FORMAT_LEVELS };
     let identity = Identity { format, ..identity.clone() };
     let text = toml::to_string(&identity).map_err(|e| StartError::Invalid(e.to_string()))?;
-    let what = format!("writing {}", path.join(NODE).display());
-    write_whole(path, NODE, text.as_bytes()).map_err(StartError::io(what))
+    let message = format!("writing {}", path.join(NODE).display());
+    write_whole(path, NODE, text.as_bytes()).map_err(StartError::io(message))
 }
 
 /// Saves a copy of the map in a data folder.
@@ -279,7 +280,8 @@ mod tests {
     #[test]
     fn an_interrupted_raise_leaves_a_folder_that_opens() {
         let dir = tempfile::tempdir().unwrap();
-        let (file, draft) = (dir.path().join(NODE), dir.path().join("node.toml.new"));
+        let file = dir.path().join(NODE);
+        let draft = dir.path().join("node.toml.new");
         drop(lock(dir.path(), 1).unwrap());
         let old = fs::read(&file).unwrap();
         let link = dir.path().join("link");

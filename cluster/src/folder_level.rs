@@ -22,7 +22,8 @@ impl FolderLevel {
     /// Creates the `FolderLevel` for a folder that is at level `named`. `newest` is the newest
     /// level that the program can read.
     pub fn new(folder: &Path, node: Arc<Node>, named: u32, newest: u32) -> FolderLevel {
-        let (folder, named) = (folder.to_owned(), watch::Sender::new(named));
+        let folder = folder.to_owned();
+        let named = watch::Sender::new(named);
         FolderLevel { folder, node, newest, named, raising: Mutex::default() }
     }
 
@@ -49,8 +50,8 @@ impl FolderLevel {
     /// written.
     pub fn raise(&self, level: u32) -> Result<(), Error> {
         if level > self.newest {
-            let what = format!("level {level} is unknown here, {} is the newest", self.newest);
-            return Err(Error::FailedPrecondition(what));
+            let message = format!("level {level} is unknown here, {} is the newest", self.newest);
+            return Err(Error::FailedPrecondition(message));
         }
         let _one_at_a_time = self.raising.lock();
         if level > self.get() {

@@ -39,7 +39,8 @@ impl<'a> HandOver<'a> {
     pub async fn run(&mut self, limit: Duration, mut report: impl FnMut(usize)) -> bool {
         let until = Instant::now() + limit;
         let mut reported = usize::MAX;
-        let (mut led, mut gone) = (BTreeSet::new(), BTreeSet::new());
+        let mut led = BTreeSet::new();
+        let mut gone = BTreeSet::new();
         loop {
             let still = self.start_transfers(&gone).await;
             gone.extend(led.difference(&still).copied());

@@ -103,8 +103,8 @@ impl Handler for Service {
                 let map = inner.map_cache.get();
                 let known = map.groups.get(&descriptor.group);
                 if known.is_some_and(|known| *known != descriptor) {
-                    let what = format!("{} already exists with other members", descriptor.group);
-                    return Err(Error::FailedPrecondition(what));
+                    let message = format!("{} already exists with other members", descriptor.group);
+                    return Err(Error::FailedPrecondition(message));
                 }
                 let voters = descriptor.members.voters.iter().copied().collect();
                 inner.node.found(descriptor.group, voters);

@@ -83,7 +83,8 @@ impl HealthMonitor {
 
     /// Takes a measurement now.
     pub async fn measure(&self, node: &Node) {
-        let (me, now) = (node.id(), node.clock().now().ok());
+        let me = node.id();
+        let now = node.clock().now().ok();
         let mut all = Measurement::default();
         for part in node.inspect(move |server| measure(server, me, now)).await {
             all.replicas += part.replicas;
@@ -110,7 +111,7 @@ impl HealthMonitor {
         let last = self.last.lock().clone();
         let live = last.as_ref().map_or(self.begun, |(at, _)| *at).elapsed() < STUCK_AFTER;
         let mut reasons = Vec::new();
-        let mut lacks = |what: &str| reasons.push(what.to_owned());
+        let mut lacks = |label: &str| reasons.push(label.to_owned());
         if !live {
             lacks("the threads that own groups do not answer");
         }
@@ -127,12 +128,12 @@ impl HealthMonitor {
         }
         let last = last.map(|(_, last)| last);
         if let Some(last) = &last {
-            for (what, groups) in [
+            for (label, groups) in [
                 ("no known leader for", &last.leaderless),
                 ("the lease has expired for", &last.lapsed),
             ] {
                 if !groups.is_empty() {
-                    lacks(&format!("{what} {}", named(groups)));
+                    lacks(&format!("{label} {}", named(groups)));
                 }
             }
             last.stopped.iter().take(NAMED_MAX).for_each(|reason| lacks(reason));

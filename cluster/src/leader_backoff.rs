@@ -55,7 +55,8 @@ mod tests {
 
     #[test]
     fn a_node_that_returns_leaderships_gets_none_for_a_minute() {
-        let (mut backoff, start) = (LeaderBackoff::default(), Instant::now());
+        let mut backoff = LeaderBackoff::default();
+        let start = Instant::now();
         let at = |s: u64| start + Duration::from_secs(s);
         let answers: Vec<bool> =
             (0..6).map(|n| backoff.allows(GroupId(1), N1, at(2 * n))).collect();
@@ -67,7 +68,8 @@ mod tests {
 
     #[test]
     fn a_node_may_get_many_leaderships() {
-        let (mut backoff, now) = (LeaderBackoff::default(), Instant::now());
+        let mut backoff = LeaderBackoff::default();
+        let now = Instant::now();
         assert!((1..100).all(|id| backoff.allows(GroupId(id), N1, now)));
     }
 }

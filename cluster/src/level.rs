@@ -123,8 +123,8 @@ impl RaiseSteps for Root {
                 return Ok(());
             }
             if !rows::present_nodes(&txn).await?.is_subset(nodes) {
-                let what = "a node has joined meanwhile: ask again";
-                return Err(Error::FailedPrecondition(what.into()));
+                let message = "a node has joined meanwhile: ask again";
+                return Err(Error::FailedPrecondition(message.into()));
             }
             rows::write_level(&txn, level);
             Ok(())

@@ -67,7 +67,8 @@ impl MapCache {
         let mut changes = self.subscribe();
         let mut saved = self.get().version;
         while changes.changed().await.is_ok() {
-            let (map, folder) = (self.get(), self.folder.clone());
+            let map = self.get();
+            let folder = self.folder.clone();
             if map.version <= saved {
                 continue;
             }

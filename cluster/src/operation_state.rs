@@ -32,11 +32,11 @@ pub(crate) struct Operations {
 
 impl Operations {
     /// Records a placement decision or its result.
-    pub fn record(&mut self, group: Option<GroupId>, what: String) {
+    pub fn record(&mut self, group: Option<GroupId>, message: String) {
         if self.decisions.len() == DECISIONS_MAX {
             self.decisions.pop_front();
         }
-        self.decisions.push_back((Instant::now(), group, what));
+        self.decisions.push_back((Instant::now(), group, message));
     }
 
     /// Describes the key moves into and out of a group, and the recent decisions about it.
@@ -44,7 +44,9 @@ impl Operations {
         let moves = self.moves.iter().filter(|of| of.from == group || of.to == group);
         let moves = moves.map(|of| {
             let MovedRange { step, versions, bytes, .. } = of.done;
-            let (from, to, cause) = (of.from, of.to, of.cause);
+            let from = of.from;
+            let to = of.to;
+            let cause = of.cause;
             format!(
                 "moving keys from {from} to {to} ({cause:?}): {step:?}, {versions} versions, {bytes} B"
             )

@@ -74,8 +74,8 @@ fn set_load(fragment: &mut Fragment, usage: &RangeUsage) {
         .map(|(ms, key)| Sample { age: Duration::from_millis(*ms), key: key.clone() })
         .collect();
     fragment.reads = usage.reads.iter().filter(|key| range.contains(key)).cloned().collect();
-    let (mine, all) =
-        (fragment.writes.len() + fragment.reads.len(), usage.writes.len() + usage.reads.len());
+    let mine = fragment.writes.len() + fragment.reads.len();
+    let all = usage.writes.len() + usage.reads.len();
     if usage.range == *range {
         (fragment.bytes, fragment.rate) = (usage.bytes, usage.rate);
     } else if all > 0 {
@@ -122,12 +122,12 @@ pub(crate) fn move_keys(
             Ok(done) => {
                 tracing::info!(%from, %to, ?cause, versions = done.versions, bytes = done.bytes, locked = ?done.locked, "moved keys");
                 operations.moves.retain(|of| !mine(of));
-                let what = format!(
+                let message = format!(
                     "moved {} versions from {from} to {to}; the keys were locked for {} ms",
                     done.versions,
                     done.locked.as_millis()
                 );
-                operations.record(Some(from), what);
+                operations.record(Some(from), message);
             }
             Err(error) => {
                 tracing::debug!(%from, %to, %error, "moving keys failed");

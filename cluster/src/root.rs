@@ -295,8 +295,13 @@ impl Root {
 /// # Errors
 /// The node has been removed, or the command starts or stops draining while the node is being
 /// decommissioned. Such a command must not cancel the decommissioning.
-fn next_state(node: NodeId, now: NodeState, what: NodeState, on: bool) -> Result<NodeState, Error> {
-    match (now, what) {
+fn next_state(
+    node: NodeId,
+    now: NodeState,
+    target: NodeState,
+    on: bool,
+) -> Result<NodeState, Error> {
+    match (now, target) {
         (NodeState::Removed, _) => Err(Error::FailedPrecondition(removed(node))),
         (NodeState::Decommissioning, NodeState::Draining) => {
             Err(Error::FailedPrecondition(format!(
@@ -305,8 +310,8 @@ fn next_state(node: NodeId, now: NodeState, what: NodeState, on: bool) -> Result
                 node.0
             )))
         }
-        _ if on => Ok(what),
-        (now, what) => Ok(if now == what { NodeState::Active } else { now }),
+        _ if on => Ok(target),
+        (now, target) => Ok(if now == target { NodeState::Active } else { now }),
     }
 }
 

@@ -58,7 +58,8 @@ pub(crate) async fn load(
 /// pauses placement.
 fn assemble(rows: &[Row], known: &UniverseMap) -> Result<Option<UniverseMap>, Error> {
     let mut map = UniverseMap { version: Timestamp::MIN, ..UniverseMap::default() };
-    let (mut is_written, mut unreadable) = (false, false);
+    let mut is_written = false;
+    let mut unreadable = false;
     for row in rows {
         map.version = map.version.max(row.written);
         let Some((kind, rest)) = row.key[ROOT_PREFIX.len()..].split_at_checked(2) else { continue };
@@ -141,8 +142,8 @@ pub(crate) async fn create_group(
 ) -> Result<(), Error> {
     let write = |txn: ReadWrite| async move {
         if txn.get(&group_key(new.group)).await?.is_some() {
-            let what = format!("{} already exists", new.group);
-            return Err(Error::FailedPrecondition(what));
+            let message = format!("{} already exists", new.group);
+            return Err(Error::FailedPrecondition(message));
         }
         put(&txn, group_key(new.group), new);
         if let Some(options) = options {

@@ -60,7 +60,8 @@ impl UsageMeter {
         let readings = node.inspect(move |server| read_groups(server, &before)).await;
         let readings: Vec<Reading> = readings.into_iter().flatten().collect();
         // Reading sizes from disk is a blocking operation, so do it on a blocking thread.
-        let (mut meter, node) = (std::mem::take(self), node.clone());
+        let mut meter = std::mem::take(self);
+        let node = node.clone();
         let measured = tokio::task::spawn_blocking(move || {
             meter.update(&node, now.latest(), readings);
             let report = meter.report();
@@ -97,7 +98,7 @@ impl UsageMeter {
         let mut all: Vec<&RangeUsage> = self.0.values().flat_map(|known| &known.ranges).collect();
         // Sort by the product of rate and size, so that both busy and large ranges come first.
         all.sort_by_key(|usage| std::cmp::Reverse((usage.rate + 1) * ((usage.bytes >> 20) + 1)));
-        let chosen = all.into_iter().take(RANGES_MAX).enumerate().map(|(place, usage)| {
+        let chosen = all.into_iter().take(RANGES_MAX).enumerate().map(|(index, usage)| {
             let plain = || RangeUsage {
                 group: usage.group,
                 range: usage.range.clone(),
@@ -107,7 +108,7 @@ impl UsageMeter {
                 writes: Vec::new(),
                 reads: Vec::new(),
             };
-            if place < SAMPLED_MAX { usage.clone() } else { plain() }
+            if index < SAMPLED_MAX { usage.clone() } else { plain() }
         });
         chosen.collect()
     }

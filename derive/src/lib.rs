@@ -88,7 +88,8 @@ fn field(field: &Field) -> syn::Result<(Code, bool, bool)> {
     let name = field.ident.as_ref().expect("the field has a name");
     let text = name.to_string();
     let mut column = text.strip_prefix("r#").unwrap_or(&text).to_owned();
-    let (mut has_default, mut has_rows) = (false, false);
+    let mut has_default = false;
+    let mut has_rows = false;
     for attribute in field.attrs.iter().filter(|attribute| attribute.path().is_ident("row")) {
         attribute.parse_nested_meta(|meta| {
             if meta.path.is_ident("rename") {

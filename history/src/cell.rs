@@ -76,7 +76,8 @@ mod tests {
 
     #[test]
     fn bytes_keep_everything() {
-        let (first, second) = (TxnId { client: 7, seq: 1 }, TxnId { client: 9, seq: 2 });
+        let first = TxnId { client: 7, seq: 1 };
+        let second = TxnId { client: 9, seq: 2 };
         let appended = Cell::append(second, Some(&Cell::append(first, None)));
         assert_eq!(appended.as_list(), Some(&[first, second][..]));
         for cell in [Cell::number(first, -3), appended] {

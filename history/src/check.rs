@@ -237,7 +237,8 @@ fn lists(table: &Table, versions: &Versions) -> Vec<Classified> {
         for version in versions.of(key) {
             let Some((_, write)) = table.written(version.row, key) else { continue };
             let attempt = table.rows[version.row as usize].attempt;
-            let (mut length, mut print) = (0, EMPTY);
+            let mut length = 0;
+            let mut print = EMPTY;
             if let Some(Value::List { length: l, print: p }) = before.map(|(_, value)| value) {
                 (length, print) = (l, p);
             }

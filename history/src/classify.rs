@@ -184,7 +184,8 @@ impl Classifier<'_> {
 
     /// Returns whether the timestamps say that the transaction in `row` should have seen `version`.
     fn precedes(&self, version: Version, row: u32) -> bool {
-        let (version, own) = (self.bounds(version.row).upto, self.bounds(row));
+        let version = self.bounds(version.row).upto;
+        let own = self.bounds(row);
         if self.table.read_only(row) { version <= own.above + 1 } else { version <= own.above }
     }
 
@@ -238,11 +239,13 @@ impl Classifier<'_> {
     /// Finds reads that match no single point in time, because the transaction saw one version but
     /// missed an older version of another key.
     fn fork(&self, row: u32, view: &View) -> Option<(Anomaly, Evidence)> {
-        let (newer, older) = (view.newest?, view.oldest_missed?);
+        let newer = view.newest?;
+        let older = view.oldest_missed?;
         if self.bounds(older.row).upto > self.bounds(newer.row).above + 1 {
             return None;
         }
-        let (table, reader) = (self.table, row);
+        let table = self.table;
+        let reader = row;
         // Prefer an example in which the reader saw only some of one transaction's writes.
         let half = view.follows.iter().find_map(|(key, seen, _)| {
             let missed = *seen == NONE || self.time(*seen) < newer.time;
@@ -250,7 +253,8 @@ impl Classifier<'_> {
                 .then_some(*key)
         });
         let (older_row, older_key) = half.map_or((older.row, older.key), |key| (newer.row, key));
-        let (first, second) = (&table.rows[older_row as usize], &table.rows[newer.row as usize]);
+        let first = &table.rows[older_row as usize];
+        let second = &table.rows[newer.row as usize];
         let read_from = table.reads(newer.row).iter().any(|r| table.author(r.writer) == older_row);
         let in_order = first.ended_ns < second.began_ns || read_from;
         let anomaly = match half {
@@ -278,7 +282,7 @@ impl Classifier<'_> {
 
     /// Returns `true` if no other transaction ever saw the write.
     fn lost(&self, row: u32, key: u32) -> bool {
-        self.table.written(row, key).is_some_and(|(place, _)| !self.fit.seen[place])
+        self.table.written(row, key).is_some_and(|(index, _)| !self.fit.seen[index])
     }
 
     /// Finds a version at or below the reader's timestamp that the reader did not see.
@@ -293,7 +297,8 @@ impl Classifier<'_> {
         } else {
             Anomaly::WrongOrder
         };
-        let (missed, witness) = (next.row, next.row);
+        let missed = next.row;
+        let witness = next.row;
         Some((
             anomaly,
             Evidence::Missed { reader: row, missed, key: *key, witness, why: Reason::Timestamp },

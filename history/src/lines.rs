@@ -82,8 +82,8 @@ impl<R: BufRead, F: Format> Lines<R, F> {
     }
 
     /// Creates an error for the last line read.
-    pub fn malformed(&self, what: impl ToString) -> Malformed {
-        Malformed { line: self.line(), what: what.to_string() }
+    pub fn malformed(&self, message: impl ToString) -> Malformed {
+        Malformed { line: self.line(), what: message.to_string() }
     }
 }
 
@@ -109,8 +109,8 @@ impl<R: BufRead, F: Format> Iterator for Lines<R, F> {
         let entry = match self.numbered.read() {
             Ok(true) => F::entry(&self.numbered.text),
             Ok(false) => return None,
-            Err(what) => Err(what),
+            Err(message) => Err(message),
         };
-        Some(entry.map_err(|what| self.malformed(what)))
+        Some(entry.map_err(|message| self.malformed(message)))
     }
 }

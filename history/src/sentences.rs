@@ -17,14 +17,18 @@ impl StoryWriter<'_> {
                 self.describe_dirty(reader, writer, key, name)
             }
             Evidence::ReadBeforeBegin { reader, writer, key } => {
-                let (r, w, key) = (name(reader), name(writer), self.key(key));
+                let r = name(reader);
+                let w = name(writer);
+                let key = self.key(key);
                 (
                     format!("{} read from {}, which had not begun", id(reader), id(writer)),
                     format!("{r} had ended when {w} began, but it saw the write of {w} to {key}."),
                 )
             }
             Evidence::Overwrote { first, second, from, key } => {
-                let (one, two, key) = (name(first), name(second), self.key(key));
+                let one = name(first);
+                let two = name(second);
+                let key = self.key(key);
                 let from = self.after(from, name);
                 (
                     format!(
@@ -43,7 +47,9 @@ impl StoryWriter<'_> {
             Evidence::Missed { .. } => self.describe_missed(classified, name),
             Evidence::Late { .. } => self.describe_late(classified, name),
             Evidence::Future { reader, writer, key } => {
-                let (r, w, key) = (name(reader), name(writer), self.key(key));
+                let r = name(reader);
+                let w = name(writer);
+                let key = self.key(key);
                 (
                     format!(
                         "{} read from {}, which has no lower timestamp",
@@ -81,15 +87,18 @@ impl StoryWriter<'_> {
         key: u32,
         name: Name<'_>,
     ) -> (String, String) {
-        let (writer_id, key) = (self.attempt(writer), self.key(key));
-        let headline =
-            |what: &str| format!("{} read {key} of {writer_id}, {what}", self.id(reader));
+        let writer_id = self.attempt(writer);
+        let key = self.key(key);
+        let headline = |description: &str| {
+            format!("{} read {key} of {writer_id}, {description}", self.id(reader))
+        };
         let author = self.table.author(writer);
         if author == NONE {
             let why = format!("{writer_id} wrote nothing in this history.");
             return (headline("which was never written"), why);
         }
-        let (reader, writer) = (name(reader), name(author));
+        let reader = name(reader);
+        let writer = name(author);
         match self.table.rows[author as usize].ending {
             TransactionState::Aborted => (
                 headline("which was rolled back"),
@@ -109,8 +118,11 @@ impl StoryWriter<'_> {
         let Evidence::Skew { one, two, three, key, other_key } = classified.evidence else {
             return Default::default();
         };
-        let (key, other_key) = (self.key(key), self.key(other_key));
-        let (id, a, b) = (|row| self.id(row), name(one), name(two));
+        let key = self.key(key);
+        let other_key = self.key(other_key);
+        let id = |row| self.id(row);
+        let a = name(one);
+        let b = name(two);
         match three {
             None => (
                 format!("{} and {} each read a key before the other wrote it", id(one), id(two)),
@@ -144,8 +156,11 @@ impl StoryWriter<'_> {
         else {
             return Default::default();
         };
-        let (old_key, new_key) = (self.key(older_key), self.key(newer_key));
-        let (r, o, n) = (name(reader), name(older), name(newer));
+        let old_key = self.key(older_key);
+        let new_key = self.key(newer_key);
+        let r = name(reader);
+        let o = name(older);
+        let n = name(newer);
         if older == newer {
             return (
                 format!("{} saw only a part of the writes of {}", self.id(reader), self.id(newer)),
@@ -158,7 +173,8 @@ impl StoryWriter<'_> {
             self.id(newer),
             self.id(older)
         );
-        let (first, second) = (&self.table.rows[older as usize], &self.table.rows[newer as usize]);
+        let first = &self.table.rows[older as usize];
+        let second = &self.table.rows[newer as usize];
         let saw = format!("{r} saw {new_key} of {n} but not {old_key} of {o}");
         let why = match witness {
             _ if first.ended_ns < second.began_ns => {
@@ -180,14 +196,17 @@ impl StoryWriter<'_> {
         let Evidence::Missed { reader, missed, key, witness, why } = classified.evidence else {
             return Default::default();
         };
-        let (key, r, m, w) = (self.key(key), name(reader), name(missed), name(witness));
-        let (missing, reading) =
-            (&self.table.rows[missed as usize], &self.table.rows[reader as usize]);
+        let key = self.key(key);
+        let r = name(reader);
+        let m = name(missed);
+        let w = name(witness);
+        let missing = &self.table.rows[missed as usize];
+        let reading = &self.table.rows[reader as usize];
         let ms = |from: u64, to: u64| to.saturating_sub(from) as f64 / 1e6;
         let headline =
             format!("{} did not see the write of {} to {key}", self.id(reader), self.id(missed));
         let seen = &self.table.rows[witness as usize];
-        let what = match (why, witness == missed) {
+        let message = match (why, witness == missed) {
             (Reason::RealTime, true) => format!(
                 "{m} had been acknowledged for {:.3} ms when {r} began, but {r} saw an older \
                  version of {key}",
@@ -224,15 +243,15 @@ impl StoryWriter<'_> {
             crate::Anomaly::LostWrite => " No transaction ever saw it.",
             _ => "",
         };
-        (headline, format!("{what}.{end}"))
+        (headline, format!("{message}.{end}"))
     }
 
     fn describe_late(&self, classified: &Classified, name: Name<'_>) -> (String, String) {
         let Evidence::Late { earlier, earlier_time, later, witness } = classified.evidence else {
             return Default::default();
         };
-        let (first, second) =
-            (&self.table.rows[earlier as usize], &self.table.rows[later as usize]);
+        let first = &self.table.rows[earlier as usize];
+        let second = &self.table.rows[later as usize];
         let headline = format!(
             "{} ended at {} ns with {}; {} began at {} ns and got {}",
             self.id(earlier),
@@ -242,7 +261,8 @@ impl StoryWriter<'_> {
             second.began_ns,
             timestamp(second.time)
         );
-        let (e, l) = (name(earlier), name(later));
+        let e = name(earlier);
+        let l = name(later);
         let ms = second.began_ns.saturating_sub(first.ended_ns) as f64 / 1e6;
         let below = timestamp(earlier_time).since(timestamp(second.time));
         let its = if self.table.read_only(earlier) {
@@ -269,7 +289,8 @@ impl StoryWriter<'_> {
         key: u32,
         name: Name<'_>,
     ) -> (String, String) {
-        let (key, w) = (self.key(key), name(writer));
+        let key = self.key(key);
+        let w = name(writer);
         let headline = format!(
             "the list that {} wrote to {key} is not the previous one plus itself",
             self.id(writer)

@@ -79,7 +79,7 @@ impl StoryWriter<'_> {
     pub fn write(&self, classified: &Classified) -> Story {
         let roles = self.roles(&classified.evidence);
         let name = |row: u32| match roles.rows.iter().position(|other| *other == row) {
-            Some(place) => format!("T{}", place + 1),
+            Some(index) => format!("T{}", index + 1),
             None => self.id(row),
         };
         let (headline, why) = self.sentences(classified, &name);

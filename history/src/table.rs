@@ -146,7 +146,8 @@ impl Table {
             }
         }
         for (key, cell) in &op.writes {
-            let (key, value) = (self.number_of_key(key), self.value(cell));
+            let key = self.number_of_key(key);
+            let value = self.value(cell);
             let elements = count(self.elements.len());
             for element in cell.as_list().unwrap_or_default() {
                 let element = self.number_of_attempt(*element);
@@ -214,8 +215,8 @@ impl Table {
     /// Returns the transaction's write to `key`, with its index among all writes in the table.
     pub fn written(&self, row: u32, key: u32) -> Option<(usize, &Write)> {
         let own = self.writes_of(row as usize);
-        let place = self.writes[own.clone()].binary_search_by_key(&key, |write| write.key).ok()?;
-        Some((own.start + place, &self.writes[own.start + place]))
+        let index = self.writes[own.clone()].binary_search_by_key(&key, |write| write.key).ok()?;
+        Some((own.start + index, &self.writes[own.start + index]))
     }
 
     /// Returns the total number of writes.

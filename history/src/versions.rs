@@ -25,8 +25,8 @@ impl Versions {
     pub fn new(table: &Table) -> Versions {
         let mut all = Vec::with_capacity(table.write_count());
         for row in table.all() {
-            let (time, committed) =
-                (table.rows[row as usize].time, table.rows[row as usize].committed());
+            let time = table.rows[row as usize].time;
+            let committed = table.rows[row as usize].committed();
             if committed {
                 let writes = table.writes(row).iter();
                 all.extend(writes.map(|write| Version { key: write.key, time, row }));
@@ -117,9 +117,9 @@ impl Misfits {
             fits &= !reads_before_begin(table, row, read);
             let author = table.author(read.writer);
             if author != NONE
-                && let Some((place, _)) = table.written(author, read.key)
+                && let Some((index, _)) = table.written(author, read.key)
             {
-                self.seen[place] = true;
+                self.seen[index] = true;
             }
         }
         if !fits {

@@ -15,8 +15,8 @@ pub struct Violation {
 
 impl Violation {
     /// Creates a violation.
-    pub fn new(checker: &'static str, rule: &str, what: impl Into<String>) -> Violation {
-        Violation { checker, rule: rule.into(), what: what.into() }
+    pub fn new(checker: &'static str, rule: &str, message: impl Into<String>) -> Violation {
+        Violation { checker, rule: rule.into(), what: message.into() }
     }
 }
 

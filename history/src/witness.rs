@@ -23,8 +23,8 @@ pub(crate) fn find(table: &Table, classified: &mut [Classified]) {
     // Maps each version, identified by attempt and key, to the anomalies that a reader of that
     // version may witness.
     let mut wanted_versions: BTreeMap<(u32, u32), Vec<usize>> = BTreeMap::new();
-    for (place, one) in classified.iter().enumerate().take(SEARCHED_MAX) {
-        let wanted: Vec<(u32, u32)> = match one.evidence {
+    for (index, one) in classified.iter().enumerate().take(SEARCHED_MAX) {
+        let requested: Vec<(u32, u32)> = match one.evidence {
             Evidence::Fork { older, older_key, newer, .. } if older != newer => {
                 vec![(older, older_key)]
             }
@@ -35,11 +35,11 @@ pub(crate) fn find(table: &Table, classified: &mut [Classified]) {
             Evidence::Missed { missed, key, why: Reason::Timestamp, .. } => vec![(missed, key)],
             _ => continue,
         };
-        for (row, key) in wanted {
+        for (row, key) in requested {
             let of_one =
                 wanted_versions.entry((table.rows[row as usize].attempt, key)).or_default();
             if of_one.len() < SEARCHED_OF_ONE_MAX {
-                of_one.push(place);
+                of_one.push(index);
             }
         }
     }
@@ -48,8 +48,8 @@ pub(crate) fn find(table: &Table, classified: &mut [Classified]) {
     }
     for row in table.all().filter(|row| table.rows[*row as usize].committed()) {
         for read in table.reads(row) {
-            for place in wanted_versions.get(&(read.writer, read.key)).into_iter().flatten() {
-                add_if_witness(table, &mut classified[*place], row);
+            for index in wanted_versions.get(&(read.writer, read.key)).into_iter().flatten() {
+                add_if_witness(table, &mut classified[*index], row);
             }
         }
     }

@@ -68,7 +68,7 @@ fn assert_found(ops: &[Operation], expected: &Expected, name: impl Fn(&str) -> T
     let judgement = judge(ops);
     let stories: Vec<String> = judgement.stories().map(|story| story.to_string()).collect();
     let found: Vec<(TxnId, Anomaly)> =
-        judgement.culprits().map(|(place, anomaly)| (ops[place].txn, anomaly)).collect();
+        judgement.culprits().map(|(index, anomaly)| (ops[index].txn, anomaly)).collect();
     let expected: Vec<(TxnId, Anomaly)> = culprits.iter().map(|txn| (name(txn), anomaly)).collect();
     assert_eq!(found, expected, "{file}: {stories:#?}");
     let first = judgement.stories().next().expect("no story");

@@ -17,15 +17,15 @@ struct Twin<'h> {
 
 impl Twin<'_> {
     fn culprits(&self) -> BTreeSet<usize> {
-        (0..self.ops.len()).filter(|place| self.is_at_fault(*place)).collect()
+        (0..self.ops.len()).filter(|index| self.is_at_fault(*index)).collect()
     }
 
-    fn is_at_fault(&self, place: usize) -> bool {
-        let op = &self.ops[place];
+    fn is_at_fault(&self, index: usize) -> bool {
+        let op = &self.ops[index];
         let Some(at) = op.at() else { return false };
         op.reads.keys().any(|key| !self.fits(op, at, key))
             || self.is_late(op, at)
-            || self.ties(place, at)
+            || self.ties(index, at)
             || op.writes.keys().any(|key| self.has_wrong_list(op, at, key))
     }
 
@@ -91,12 +91,12 @@ impl Twin<'_> {
             )
     }
 
-    fn ties(&self, place: usize, at: Timestamp) -> bool {
-        let op = &self.ops[place];
+    fn ties(&self, index: usize, at: Timestamp) -> bool {
+        let op = &self.ops[index];
         let same = |other: &Operation| {
             other.at() == Some(at) && op.writes.keys().any(|key| other.writes.contains_key(key))
         };
-        self.ops[..place].iter().any(same)
+        self.ops[..index].iter().any(same)
     }
 
     fn has_wrong_list(&self, op: &Operation, at: Timestamp, key: &[u8]) -> bool {
@@ -119,10 +119,10 @@ fn judged(ops: &[Operation]) -> BTreeMap<usize, history::Anomaly> {
 
 /// Injects one fault into a history, and returns a description of it.
 fn spoil(rng: &mut SmallRng, ops: &mut [Operation]) -> String {
-    let place = rng.random_range(0..ops.len());
+    let index = rng.random_range(0..ops.len());
     let micros = |rng: &mut SmallRng| rng.random_range(0..120_000_u64);
     let other = ops[rng.random_range(0..ops.len())].clone();
-    let op = &mut ops[place];
+    let op = &mut ops[index];
     let txn = op.txn;
     match rng.random_range(0..8) {
         0 => {
@@ -177,7 +177,8 @@ fn spoil(rng: &mut SmallRng, ops: &mut [Operation]) -> String {
 
 #[test]
 fn both_find_the_same_faults() {
-    let (mut faulty, mut names) = (0, BTreeMap::new());
+    let mut faulty = 0;
+    let mut names = BTreeMap::new();
     for seed in 0..6_000 {
         let mut rng = SmallRng::seed_from_u64(seed);
         let shape = Shape {
@@ -189,7 +190,8 @@ fn both_find_the_same_faults() {
         let mut ops = good(seed, shape);
         let what: Vec<String> =
             (0..rng.random_range(1..4)).map(|_| spoil(&mut rng, &mut ops)).collect();
-        let (twin, found) = (Twin { ops: &ops }.culprits(), judged(&ops));
+        let twin = Twin { ops: &ops }.culprits();
+        let found = judged(&ops);
         let blamed: BTreeSet<usize> = found.keys().copied().collect();
         assert_eq!(blamed, twin, "seed {seed}: {what:?}: {}", told(&ops));
         faulty += usize::from(!twin.is_empty());
@@ -205,8 +207,8 @@ fn told(ops: &[Operation]) -> String {
     ops.iter().for_each(|op| checker.add(op).unwrap());
     let stories: Vec<String> = checker.judge().stories().map(|story| story.to_string()).collect();
     let mut all = stories.join("\n");
-    for (place, op) in ops.iter().enumerate() {
-        all += &format!("\n{place}: {op:?}");
+    for (index, op) in ops.iter().enumerate() {
+        all += &format!("\n{index}: {op:?}");
     }
     all
 }

@@ -250,7 +250,8 @@ impl Replica {
 
     /// Tells the leader how far this log is complete, so that the leader can resume from there.
     fn report_log(&mut self, to: NodeId, ballot: Ballot, out: &mut Output) {
-        let (upto, applied) = (self.acceptor.held.max(self.chosen), self.applied);
+        let upto = self.acceptor.held.max(self.chosen);
+        let applied = self.applied;
         let sent = Timestamp::MIN; // this message does not extend the lease
         let accepted = Accepted { ballot, upto, applied, asleep: false, sent };
         out.send_after.push((to, Message::Accepted(accepted)));

@@ -249,17 +249,17 @@ impl Replica {
     fn change_voters(&mut self, now: Interval, old: Configuration, out: &mut Output) {
         let Role::Leader(leading) = &self.role else { return };
         let Some(change) = &leading.change else { return };
-        let wanted = change.wanted.clone();
+        let desired = change.wanted.clone();
         let mut new = old.clone();
-        new.voters = wanted.voters.clone();
-        if !old.differs_by_one(&wanted.voters) && !planted(Plant::SingleStepMembership) {
+        new.voters = desired.voters.clone();
+        if !old.differs_by_one(&desired.voters) && !planted(Plant::SingleStepMembership) {
             new.outgoing = old.voters;
             // Learners that are not in the requested membership leave now. Old voters leave in the
             // next step.
-            let keep = wanted.everyone();
+            let keep = desired.everyone();
             new.members.retain(|node, _| keep.contains(node) || new.outgoing.contains(node));
         } else {
-            new.members.retain(|node, _| wanted.everyone().contains(node));
+            new.members.retain(|node, _| desired.everyone().contains(node));
         }
         if self.is_alive(now, &new) && self.leaves_a_tablet(&new) {
             self.configure(now, new, out);
@@ -366,7 +366,8 @@ impl Replica {
             return;
         }
         self.reset_election_timer(now);
-        let (ballot, last) = (self.acceptor.hard.promised, self.acceptor.log.last());
+        let ballot = self.acceptor.hard.promised;
+        let last = self.acceptor.log.last();
         let question = Message::PreVote { ballot, last };
         out.send.extend(self.voting_peers().into_iter().map(|peer| (peer, question.clone())));
     }

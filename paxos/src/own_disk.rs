@@ -104,7 +104,8 @@ mod tests {
 
     #[test]
     fn what_was_long_ago_does_not_count() {
-        let (mut disk, now_us) = (after_entries(20, 80), 2_080);
+        let mut disk = after_entries(20, 80);
+        let now_us = 2_080;
         assert!(!disk.is_slow(at(now_us + 501)));
         let later_us = now_us + 10_000;
         disk.note(at(later_us), Slot(21), true, Slot(20));

@@ -137,9 +137,11 @@ impl Replica {
     /// here.
     pub(crate) fn own_accepted(&mut self, now: Interval, out: &mut Output) {
         let Role::Leader(leading) = &self.role else { return };
-        let (ballot, sent) = (leading.ballot, now.earliest());
+        let ballot = leading.ballot;
+        let sent = now.earliest();
         self.acceptor.grant(now, out);
-        let (upto, applied) = (self.acceptor.held, self.applied);
+        let upto = self.acceptor.held;
+        let applied = self.applied;
         let accepted = Accepted { ballot, upto, applied, asleep: false, sent };
         let accepted = Message::Accepted(accepted);
         let node = self.config.node;
@@ -190,7 +192,9 @@ impl Replica {
             let Some(peer) = leading.peers.get_mut(&to) else { return };
             peer.asleep &= sleep;
             let known = peer.known(&self.acceptor.log).unwrap_or(prev);
-            let (ballot, truncate, asked) = (leading.ballot, leading.truncate, now.earliest());
+            let ballot = leading.ballot;
+            let truncate = leading.truncate;
+            let asked = now.earliest();
             let accept = |prev, entries, sent| {
                 let chosen = self.chosen;
                 Message::Accept(Accept { ballot, prev, entries, chosen, truncate, sleep, sent })
@@ -297,7 +301,8 @@ impl Replica {
             Ok(()) => {
                 self.chosen = self.chosen.max(chosen.min(self.acceptor.held));
                 self.truncate(truncate, out);
-                let (upto, applied) = (self.acceptor.held, self.applied);
+                let upto = self.acceptor.held;
+                let applied = self.applied;
                 let asleep = sleep && self.fall_asleep();
                 let accepted = Accepted { ballot, upto, applied, asleep, sent };
                 out.send_after.push((from, Message::Accepted(accepted)));

@@ -113,7 +113,8 @@ impl Replica {
         for entry in entries {
             log.append(entry);
         }
-        let (base, last) = (log.base().slot, log.last_slot());
+        let base = log.base().slot;
+        let last = log.last_slot();
         assert!(base <= applied, "P1: the log begins behind {base}, applied is {applied}");
         assert!(last >= applied, "P1: applied {applied} is beyond the log's end {last}");
         let rng = SmallRng::seed_from_u64(config.seed);
@@ -359,7 +360,8 @@ impl Replica {
     /// Returns the slots that describe this replica's progress.
     pub fn slots(&self) -> Slots {
         let log = &self.acceptor.log;
-        let (chosen, applied) = (self.chosen, self.applied);
+        let chosen = self.chosen;
+        let applied = self.applied;
         Slots { first: log.first(), last: log.last_slot(), chosen, applied }
     }
 

@@ -120,7 +120,8 @@ impl Replica {
     pub fn hand_over(&mut self, now: Interval, out: &mut Output) {
         assert!(self.may_hand_over(), "P10: the target is not level");
         let Role::Leader(leading) = &self.role else { return };
-        let (ballot, to) = (leading.ballot, leading.transfer.map(|transfer| transfer.to));
+        let ballot = leading.ballot;
+        let to = leading.transfer.map(|transfer| transfer.to);
         for peer in self.peers() {
             let is_target = Some(peer) == to;
             let message = if is_target {

@@ -13,7 +13,8 @@ const NEW: NodeId = NodeId(4);
 /// second. Returns the leader and the requested members.
 fn copying(log_slots: u64) -> (Cluster, NodeId, Wanted) {
     // Followers get one entry per message, and only after acknowledging the previous one.
-    let (message_slots, ahead_slots) = (1, 1);
+    let message_slots = 1;
+    let ahead_slots = 1;
     let limits =
         Limits { chunk_us: 100_000, log_slots, message_slots, ahead_slots, ..Limits::default() };
     let settings = Settings { limits, part_bytes: 100, trace: false, ..Settings::default() };
@@ -36,13 +37,13 @@ fn copying(log_slots: u64) -> (Cluster, NodeId, Wanted) {
 
 #[test]
 fn a_long_copy_is_waited_for() {
-    let (mut cluster, leader, wanted) = copying(1);
+    let (mut cluster, leader, expected) = copying(1);
     let began_us = cluster.us;
     while cluster.replica(leader).changing() {
         cluster.pass(100, true);
         assert!(cluster.us < began_us + 120_000_000, "the copy does not end");
     }
-    assert_eq!(cluster.replica(leader).configuration().1.voters, wanted.voters);
+    assert_eq!(cluster.replica(leader).configuration().1.voters, expected.voters);
     assert!(cluster.us > began_us + 35_000_000, "the copy was too fast to test the wait");
     cluster.checks_pass().expect("a rule is violated");
 }

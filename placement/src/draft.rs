@@ -38,16 +38,16 @@ impl<'a> Draft<'a> {
         for (id, group) in &s.groups {
             let under_way = s.under_way(group);
             draft.count(under_way.unwrap_or(&group.members), true);
-            if let Some(wanted) = under_way {
+            if let Some(desired) = under_way {
                 draft.busy.insert(*id);
-                draft.changes += usize::from(*wanted != group.members);
+                draft.changes += usize::from(*desired != group.members);
             }
         }
         draft
     }
 
-    pub fn note(&mut self, group: GroupId, what: impl Into<String>) {
-        self.notes.entry(group).or_default().push(what.into());
+    pub fn note(&mut self, group: GroupId, message: impl Into<String>) {
+        self.notes.entry(group).or_default().push(message.into());
     }
 
     pub fn step(&mut self, action: Action, reason: String) {

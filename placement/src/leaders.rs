@@ -122,7 +122,8 @@ fn even(draft: &mut Draft<'_>, leaderships: &mut Leaderships, usage: &Usage<'_>)
         }
         room -= chain.len();
         for (from, to) in chain {
-            let (many, few) = (counts[&from], counts[&to]);
+            let many = counts[&from];
+            let few = counts[&to];
             let why = format!("{from} leads {many} groups, {to} leads {few}");
             leaderships.hand(draft, ways[&(from, to)].1, to, why);
         }

@@ -92,11 +92,11 @@ fn draw(situation: &Situation) -> Draft<'_> {
 /// Plans to retire the decommissioned nodes that have no replicas left.
 fn retire(draft: &mut Draft<'_>) {
     let s = draft.s;
-    let wanted =
+    let desired =
         s.groups.values().flat_map(|group| [Some(&group.members), group.changing.as_ref()]);
-    let wanted =
-        wanted.flatten().flat_map(|members| members.voters.iter().chain(&members.learners));
-    let used: BTreeSet<_> = wanted.copied().collect();
+    let desired =
+        desired.flatten().flat_map(|members| members.voters.iter().chain(&members.learners));
+    let used: BTreeSet<_> = desired.copied().collect();
     for (id, node) in &s.nodes {
         if node.state == NodeState::Decommissioning && !used.contains(id) {
             draft.step(Action::Retire { node: *id }, format!("{id} has no replicas left"));

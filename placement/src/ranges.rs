@@ -49,7 +49,8 @@ const FIGURE_MAX: u64 = 1 << 48;
 pub(crate) fn join(fragments: &[Fragment]) -> Vec<Fragment> {
     let mut joined: Vec<Fragment> = Vec::new();
     for next in fragments.iter().filter(|fragment| !fragment.range.is_empty()) {
-        let (bytes, rate) = (next.bytes.min(FIGURE_MAX), next.rate.min(FIGURE_MAX));
+        let bytes = next.bytes.min(FIGURE_MAX);
+        let rate = next.rate.min(FIGURE_MAX);
         match joined.last_mut() {
             Some(last)
                 if last.range.end == next.range.start
@@ -161,21 +162,25 @@ impl<'a> Ranges<'_, 'a> {
     /// Moves a fragment to another group if its current group has the wrong placement options.
     /// Otherwise splits the fragment if it is too large or too busy.
     fn place(&mut self, fragment: &mut Fragment) {
-        let (s, from) = (self.draft.s, fragment.group);
+        let s = self.draft.s;
+        let from = fragment.group;
         let Some(group) = self.group(fragment).filter(|_| self.is_free(fragment)) else { return };
-        let (bytes, rate) = (fragment.bytes, fragment.rate);
+        let bytes = fragment.bytes;
+        let rate = fragment.rate;
         if fragment.options != group.options {
             let name = |options: &Option<String>| options.clone().unwrap_or("the default".into());
-            let (wanted, has) = (name(&fragment.options), name(&group.options));
+            let desired = name(&fragment.options);
+            let has = name(&group.options);
             let Some(to) = self.home(fragment, bytes, rate) else { return };
-            let why = format!("{} must follow {wanted}, but {from} follows {has}", show(fragment));
+            let why = format!("{} must follow {desired}, but {from} follows {has}", show(fragment));
             if self.go(fragment, fragment.range.clone(), to, Cause::Options, why) {
                 self.usage.take(from, bytes, rate);
                 self.usage.add(to, bytes, rate);
             }
             return;
         }
-        let (large, busy) = (bytes > s.limits.split_bytes, rate > s.limits.split_rate);
+        let large = bytes > s.limits.split_bytes;
+        let busy = rate > s.limits.split_rate;
         if !(large || busy) {
             return;
         }
@@ -183,22 +188,23 @@ impl<'a> Ranges<'_, 'a> {
         // If the fragment is both busy and large, and no cut divides its load, split it by size
         // instead.
         let busy = busy && !(large && matches!(by_load, Some(Err(_))));
-        let (what, cut) = match by_load.filter(|_| busy) {
+        let (message, cut) = match by_load.filter(|_| busy) {
             Some(cut) => (format!("has {rate} requests per second"), cut),
             None => (format!("has {} MiB", bytes >> 20), by_bytes(fragment, s.cut)),
         };
-        let what = format!("{} {what}", show(fragment));
+        let message = format!("{} {message}", show(fragment));
         if fragment.age < s.limits.settle {
-            return self.draft.note(from, format!("{what}, but has just moved"));
+            return self.draft.note(from, format!("{message}, but has just moved"));
         }
         let (at, percent) = match cut {
             Ok(cut) => cut,
-            Err(hindrance) => return self.draft.note(from, format!("{what}, but {hindrance}")),
+            Err(hindrance) => return self.draft.note(from, format!("{message}, but {hindrance}")),
         };
         let part = |of: u64| (u128::from(of) * u128::from(percent) / 100) as u64;
-        let (bytes, rate) = (if busy { bytes / 2 } else { part(bytes) }, part(rate));
+        let bytes = if busy { bytes / 2 } else { part(bytes) };
+        let rate = part(rate);
         let Some(to) = self.home(fragment, bytes, rate) else { return };
-        let why = format!("{what}: {percent} % of that moves to {to}, from {at:?} on");
+        let why = format!("{message}: {percent} % of that moves to {to}, from {at:?} on");
         let range = KeyRange { start: at, end: fragment.range.end.clone() };
         if self.go(fragment, range, to, Cause::Split, why) {
             self.usage.take(from, bytes, rate);
@@ -210,7 +216,8 @@ impl<'a> Ranges<'_, 'a> {
     /// reach next.
     fn ahead(&mut self, fragments: &mut [Fragment], at: usize) {
         let s = self.draft.s;
-        let (busy, large) = (s.limits.split_rate / 2, s.limits.split_bytes / 2);
+        let busy = s.limits.split_rate / 2;
+        let large = s.limits.split_bytes / 2;
         let of = &fragments[at];
         if of.rate <= 2 * s.limits.merge_rate && of.bytes <= large || !self.is_free(of) {
             return;
@@ -305,7 +312,8 @@ impl<'a> Ranges<'_, 'a> {
                 } else {
                     format!("those from {from:?} on")
                 };
-                let (all, rate) = (show(of), of.rate);
+                let all = show(of);
+                let rate = of.rate;
                 let why = format!(
                     "rows are appended to {all}, {rate} requests per second: {to} takes {those}"
                 );
@@ -358,7 +366,10 @@ impl<'a> Ranges<'_, 'a> {
              moves to {to}",
             show(of)
         );
-        let (from, bytes, rate, range) = (of.group, of.bytes, of.rate, of.range.clone());
+        let from = of.group;
+        let bytes = of.bytes;
+        let rate = of.rate;
+        let range = of.range.clone();
         if self.go(of, range, to, Cause::Balance, why) {
             self.usage.take(from, bytes, rate);
             self.usage.add(to, bytes, rate);
@@ -392,8 +403,11 @@ impl<'a> Ranges<'_, 'a> {
             stays.group,
             bytes >> 20
         );
-        let (from, to, range) = (goes.group, stays.group, goes.range.clone());
-        let (bytes, rate) = (goes.bytes, goes.rate);
+        let from = goes.group;
+        let to = stays.group;
+        let range = goes.range.clone();
+        let bytes = goes.bytes;
+        let rate = goes.rate;
         if self.go(goes, range, to, Cause::Merge, why) {
             stays.moving = true;
             self.usage.take(from, bytes, rate);

@@ -58,7 +58,8 @@ pub(crate) fn heal(draft: &mut Draft<'_>) -> BTreeSet<GroupId> {
     groups.sort_by_key(|(id, group)| (group.tried, **id));
     for (id, group) in groups {
         let WantedMembers { members, reasons, lacks } = aim(draft, *id, group);
-        let (is_same, is_whole) = (members == group.members, lacks.is_empty());
+        let is_same = members == group.members;
+        let is_whole = lacks.is_empty();
         lacks.into_iter().for_each(|lack| draft.note(*id, lack));
         if s.under_way(group).is_some() {
             draft.note(*id, "a change is under way, so no other is begun");
@@ -98,7 +99,8 @@ pub(crate) fn aim(draft: &Draft<'_>, id: GroupId, group: &Group) -> WantedMember
     }
     let mut gone: Vec<(NodeId, Kind)> = everyone(&group.members);
     gone.retain(|(node, _)| !search.chosen.contains_key(node));
-    let (mut coming, mut vacant) = (Vec::new(), Vec::new());
+    let mut coming = Vec::new();
+    let mut vacant = Vec::new();
     for place in open {
         let before = gone.iter().position(|(node, kind)| {
             *kind == place.kind && place.zone.is_none_or(|zone| draft.s.zone(*node) == zone)
@@ -112,7 +114,8 @@ pub(crate) fn aim(draft: &Draft<'_>, id: GroupId, group: &Group) -> WantedMember
         coming.push((node, place.kind, search.welcome(node, &place, before)));
         search.chosen.insert(node, place.kind);
     }
-    let (mut reasons, mut lacks) = (Vec::new(), Vec::new());
+    let mut reasons = Vec::new();
+    let mut lacks = Vec::new();
     for place in vacant {
         lacks.push(search.vacancy(&place));
         reasons.extend(search.keep(&place, &mut gone));
@@ -148,8 +151,8 @@ fn places<'a>(draft: &Draft<'a>, group: &Group) -> Vec<Place<'a>> {
         // permanently lost and cannot both be replaced, the group continues with three. A
         // three-voter group never shrinks to one.
         let least = (staying + 1 - staying % 2).max(voters.len().min(3));
-        let wanted = (s.replicas as usize).max(1);
-        let count = odd(wanted.min(draft.fit.max(1))).max(least.min(voters.len()).min(wanted));
+        let desired = (s.replicas as usize).max(1);
+        let count = odd(desired.min(draft.fit.max(1))).max(least.min(voters.len()).min(desired));
         return vec![Place { kind: Kind::Full, zone: None }; count];
     };
     let mut places = Vec::new();
@@ -295,7 +298,8 @@ impl Search<'_> {
     }
 
     fn welcome(&self, node: NodeId, place: &Place<'_>, before: Option<NodeId>) -> String {
-        let (s, id) = (self.draft.s, self.id);
+        let s = self.draft.s;
+        let id = self.id;
         let zone = s.zone(node);
         let alone = match self.in_zone(zone) {
             0 if place.kind.votes() => format!("; {id} has no other voter there"),

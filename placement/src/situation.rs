@@ -240,8 +240,9 @@ impl Situation {
         let everyone =
             |members: &Members| members.voters.union(&members.learners).copied().collect();
         let there: std::collections::BTreeSet<NodeId> = everyone(&group.members);
-        let wanted = group.changing.as_ref();
-        wanted.filter(|wanted| everyone(wanted).difference(&there).all(|node| self.is_alive(*node)))
+        let desired = group.changing.as_ref();
+        desired
+            .filter(|desired| everyone(desired).difference(&there).all(|node| self.is_alive(*node)))
     }
 
     pub(crate) fn is_alive(&self, node: NodeId) -> bool {

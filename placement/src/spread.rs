@@ -38,7 +38,8 @@ pub(crate) fn replicas(draft: &mut Draft<'_>, fine: &BTreeSet<GroupId>) {
     let able: BTreeSet<GroupId> = fine.iter().copied().filter(whole).collect();
     let PossibleMoves { counts, ways, better } = possible_moves(draft, &able);
     if let Some((_, (_, id), from, to)) = better {
-        let (old, new) = (s.zone(from), s.zone(to));
+        let old = s.zone(from);
+        let new = s.zone(to);
         let why = format!("{id} has more than one voter in zone {old}, but fewer in {new}");
         return replace(draft, id, from, to, format!("{why}: {to} replaces {from}"));
     }
@@ -80,7 +81,8 @@ fn possible_moves(draft: &Draft<'_>, able: &BTreeSet<GroupId>) -> PossibleMoves 
     let counts: BTreeMap<NodeId, usize> = fit.iter().map(|(id, count, _)| (*id, *count)).collect();
     let least = counts.values().min().copied().unwrap_or(0);
     let uneven = counts.values().any(|count| *count > least + 1);
-    let (mut ways, mut better) = (BTreeMap::new(), None);
+    let mut ways = BTreeMap::new();
+    let mut better = None;
     for id in able {
         let group = &s.groups[id];
         let zones: Vec<&str> = group.members.voters.iter().map(|node| s.zone(*node)).collect();

@@ -81,7 +81,8 @@ impl<'a> Usage<'a> {
     /// Returns whether a group has room for an additional `bytes` of data and `rate` of load. An
     /// empty group always has room.
     pub fn has_room(&self, group: GroupId, bytes: u64, rate: u64) -> bool {
-        let (of, limits) = (self.of(group), &self.s.limits);
+        let of = self.of(group);
+        let limits = &self.s.limits;
         of.fragments == 0
             || (of.bytes + bytes <= limits.group_bytes
                 && (rate == 0 || of.rate + rate <= limits.split_rate))
@@ -93,14 +94,14 @@ impl<'a> Usage<'a> {
     pub fn is_grown(&self, to: GroupId, from: GroupId) -> bool {
         let group = |id| self.s.groups.get(&id);
         let voters = |id| group(id).map_or(0, |group| group.members.voters.len());
-        let wanted = if group(to).is_none_or(|group| group.options.is_none()) {
+        let desired = if group(to).is_none_or(|group| group.options.is_none()) {
             voters(from).min(odd(self.s.replicas.max(1) as usize))
         } else if self.fine.contains(&to) {
             0
         } else {
             voters(from)
         };
-        voters(to) >= wanted
+        voters(to) >= desired
     }
 
     /// Returns the groups that could hold a range with these placement options. `from` is the

@@ -63,7 +63,9 @@ fn has(s: &Situation, id: GroupId, group: &Group) -> String {
 
 fn holds(s: &Situation, id: GroupId) -> Option<String> {
     let held = ranges::join(&s.fragments).into_iter().filter(|fragment| fragment.group == id);
-    let (mut count, mut bytes, mut rate) = (0, 0u64, 0u64);
+    let mut count = 0;
+    let mut bytes = 0u64;
+    let mut rate = 0u64;
     for fragment in held {
         count += 1;
         bytes += fragment.bytes;

@@ -113,7 +113,8 @@ impl Body {
 
 /// Returns the keys of the writes selected by `absent`, a list of indexes in ascending order.
 fn keys(writes: &[Write], absent: &[u32]) -> Result<Vec<Key>, Error> {
-    let (count, mut next) = (writes.len(), 0);
+    let count = writes.len();
+    let mut next = 0;
     let key = |index: &u32| {
         let write = writes.get(*index as usize).filter(|_| *index >= next);
         next = index.saturating_add(1);
@@ -135,11 +136,15 @@ mod tests {
     use crate::stamp::Stamps;
 
     fn bodies() -> [Body; 2] {
-        let (txn, age, holds_locks) = (TxnId::default(), Age::default(), false);
+        let txn = TxnId::default();
+        let age = Age::default();
+        let holds_locks = false;
         let write = |key: &'static [u8]| Write { key: Key::from_static(key), value: None };
         let writes = vec![write(b"a"), write(b"b"), write(b"c")];
-        let (coordinator, handover) = (GroupId(1), None);
-        let (participants, before) = (Vec::new(), None);
+        let coordinator = GroupId(1);
+        let handover = None;
+        let participants = Vec::new();
+        let before = None;
         [
             Body::Prepare { txn, age, holds_locks, coordinator, writes: writes.clone(), handover },
             Body::Commit { txn, age, holds_locks, writes, participants, before },

@@ -75,7 +75,8 @@ impl Layout {
     /// # Errors
     /// `FailedPrecondition` if a row cannot be read.
     pub fn from_rows<'a>(rows: impl IntoIterator<Item = &'a Row>) -> Result<Layout, Error> {
-        let (mut layout, prefix) = (Layout::default(), prefix());
+        let mut layout = Layout::default();
+        let prefix = prefix();
         for row in rows {
             let unreadable =
                 |why| Error::FailedPrecondition(format!("a row of the layout was {why}"));

@@ -85,7 +85,8 @@ pub struct RowRef<'p> {
 impl RowRef<'_> {
     /// Copies the row out of its page.
     pub fn to_row(self) -> Row {
-        let (key, value) = (Key::copy_from_slice(self.key), Value::copy_from_slice(self.value));
+        let key = Key::copy_from_slice(self.key);
+        let value = Value::copy_from_slice(self.value);
         Row { key, value, written: self.written }
     }
 }
@@ -154,7 +155,8 @@ impl Rows {
     pub fn iter(&self) -> impl ExactSizeIterator<Item = RowRef<'_>> {
         let mut start = 0;
         self.ends.iter().map(move |&Ends { key, value, written }| {
-            let (bytes, from) = (&self.bytes, std::mem::replace(&mut start, value));
+            let bytes = &self.bytes;
+            let from = std::mem::replace(&mut start, value);
             RowRef { key: &bytes[from..key], value: &bytes[key..value], written }
         })
     }
@@ -238,7 +240,8 @@ mod tests {
     use proptest::prelude::*;
 
     fn row(key: &[u8], value: &[u8], at: u64) -> Row {
-        let (key, value) = (Key::copy_from_slice(key), Value::copy_from_slice(value));
+        let key = Key::copy_from_slice(key);
+        let value = Value::copy_from_slice(value);
         Row { key, value, written: Timestamp::from_micros(at) }
     }
 

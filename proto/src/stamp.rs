@@ -62,7 +62,7 @@ pub fn is_in_key(places: &[u32]) -> bool {
 /// Returns `InvalidArgument` if there are too many offsets, if they are out of order, or if one
 /// does not point to a valid position in the value or key.
 pub fn check_places(key: &[u8], value: Option<&Value>, places: &[u32]) -> Result<(), Error> {
-    let refused = |what: String| Err(Error::InvalidArgument(what));
+    let refused = |message: String| Err(Error::InvalidArgument(message));
     if places.len() > PLACES_MAX {
         let count = places.len();
         return refused(format!(
@@ -76,7 +76,8 @@ pub fn check_places(key: &[u8], value: Option<&Value>, places: &[u32]) -> Result
         );
     }
     let (in_value, in_key) = split(places);
-    let (length, mut free) = (value.map_or(0, |value| value.len()), 0);
+    let length = value.map_or(0, |value| value.len());
+    let mut free = 0;
     for place in in_value.iter().map(|place| *place as usize) {
         if place + WIDTH > length {
             return refused(format!(
@@ -166,7 +167,8 @@ fn part(tag: u8, at: Timestamp) -> [u8; WIDTH] {
 /// later. `places` must have passed [`check_places`].
 pub fn span(key: &Key, places: &[u32], from: Timestamp) -> Span {
     let Some(place) = split(places).1.next() else { return Span::Key(key.clone()) };
-    let (before, tag) = (&key[..place], key[place - 1]);
+    let before = &key[..place];
+    let tag = key[place - 1];
     let first = [before, &part(tag, from)].concat();
     Span::Range(match tag {
         TAG_TIMESTAMP => KeyRange { start: Key::from(first), end: prefix_end(before) },

@@ -131,11 +131,12 @@ impl PlacementOptions {
         }
         let mut warnings = Vec::new();
         for (name, zone) in &self.zones {
-            let wanted = zone.read_write.saturating_add(zone.read_only);
-            let (wanted, there) = (wanted.saturating_add(zone.witnesses), nodes[name]);
-            if wanted > there {
+            let desired = zone.read_write.saturating_add(zone.read_only);
+            let desired = desired.saturating_add(zone.witnesses);
+            let there = nodes[name];
+            if desired > there {
                 warnings.push(format!(
-                    "zone {name:?} has {there} of the {wanted} nodes that this needs; the missing \
+                    "zone {name:?} has {there} of the {desired} nodes that this needs; the missing \
                      replicas are created when nodes join"
                 ));
             }

@@ -110,7 +110,9 @@ pub(crate) fn accept(
                 }
             };
             let Some(counted) = limit.count() else { continue };
-            let (security, cut, ready) = (security.clone(), cut.clone(), ready.clone());
+            let security = security.clone();
+            let cut = cut.clone();
+            let ready = ready.clone();
             // Plain HTTP has no handshake, so release the permit immediately. That way, idle
             // connections cannot delay other connections.
             let is_plain = plaintext == Plaintext::Http && matches!(security, Security::Plaintext);

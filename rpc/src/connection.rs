@@ -181,9 +181,12 @@ impl Connections {
         faults: Arc<Faults>,
         seed: u64,
     ) -> Connections {
-        let (targets, large) = (Mutex::default(), Mutex::default());
-        let (cluster, rng) = (OnceLock::new(), Mutex::new(SmallRng::seed_from_u64(seed)));
-        let (trace_context, runtime) = (OnceLock::new(), OnceLock::new());
+        let targets = Mutex::default();
+        let large = Mutex::default();
+        let cluster = OnceLock::new();
+        let rng = Mutex::new(SmallRng::seed_from_u64(seed));
+        let trace_context = OnceLock::new();
+        let runtime = OnceLock::new();
         let inner = Inner {
             security,
             versions,

@@ -117,11 +117,9 @@ impl Rule {
     fn message(&mut self, now: Instant) -> Treatment {
         // Always draw all random values, even for a message that is dropped. That way, changing one
         // probability does not change the other decisions.
-        let (drop, duplicate, reorder) = (
-            self.draw(self.fault.drop_permille),
-            self.draw(self.fault.duplicate_permille),
-            self.draw(self.fault.reorder_permille),
-        );
+        let drop = self.draw(self.fault.drop_permille);
+        let duplicate = self.draw(self.fault.duplicate_permille);
+        let reorder = self.draw(self.fault.reorder_permille);
         let delay = self.delay();
         if drop {
             return Treatment::Lost;
@@ -136,7 +134,8 @@ impl Rule {
     }
 
     fn call(&mut self) -> Option<Duration> {
-        let (drop, delay) = (self.draw(self.fault.drop_permille), self.delay());
+        let drop = self.draw(self.fault.drop_permille);
+        let delay = self.delay();
         (!drop).then_some(delay)
     }
 }
@@ -160,7 +159,8 @@ mod tests {
 
     #[test]
     fn without_rules_nothing_happens() {
-        let (faults, now) = (Faults::new(7), Instant::now());
+        let faults = Faults::new(7);
+        let now = Instant::now();
         let sent = Treatment::Sent { copies: 1, due: None };
         assert_eq!(faults.message(TO, now), sent);
         assert_eq!(faults.call(TO), Some(Duration::ZERO));
@@ -194,8 +194,8 @@ mod tests {
     #[test]
     fn probabilities_are_thousandths() {
         let now = Instant::now();
-        let count = |fault, wanted: fn(&Treatment) -> bool| {
-            fates(fault, 10_000, now).iter().filter(|fate| wanted(fate)).count()
+        let count = |fault, predicate: fn(&Treatment) -> bool| {
+            fates(fault, 10_000, now).iter().filter(|fate| predicate(fate)).count()
         };
         let dropped = LinkFault { drop_permille: 100, ..LinkFault::default() };
         let lost = count(dropped, |fate| *fate == Treatment::Lost);
@@ -222,7 +222,8 @@ mod tests {
         };
         let delayed = dues(0);
         assert!(delayed.is_sorted());
-        let (least, most) = (Duration::from_millis(50), Duration::from_millis(60));
+        let least = Duration::from_millis(50);
+        let most = Duration::from_millis(60);
         assert!(delayed.iter().all(|due| (least..=most).contains(&(*due - now))));
         assert!(!dues(300).is_sorted());
     }

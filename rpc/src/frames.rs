@@ -112,7 +112,8 @@ pub(crate) fn put_envelope(output: &mut BytesMut, kind: Kind, number: u64, envel
 /// Appends a refusal. The message is truncated if it does not fit into a frame, which can happen
 /// because it may quote the peer.
 pub(crate) fn put_refusal(output: &mut BytesMut, number: u64, status: &Status) {
-    let (code, message) = ([status.code() as u8], status.message().as_bytes());
+    let code = [status.code() as u8];
+    let message = status.message().as_bytes();
     let message = &message[..message.len().min(CONTENT_BYTES_MAX - code.len())];
     put(output, Kind::Refusal, number, &[&code, message].concat());
 }
@@ -227,7 +228,8 @@ mod tests {
             put_envelope(&mut output, kind, u64::MAX - number, &envelope);
         }
         for piece in [1, 12, 13, 14, 300, output.len()] {
-            let (mut input, mut seen) = (BytesMut::new(), Vec::new());
+            let mut input = BytesMut::new();
+            let mut seen = Vec::new();
             for bytes in output.chunks(piece) {
                 input.extend_from_slice(bytes);
                 let take = |frame: Frame<'_>| {
@@ -248,7 +250,8 @@ mod tests {
 
     #[test]
     fn a_long_refusal_fits_into_a_frame() {
-        let (mut output, reason) = (BytesMut::new(), "é".repeat(CONTENT_BYTES_MAX));
+        let mut output = BytesMut::new();
+        let reason = "é".repeat(CONTENT_BYTES_MAX);
         put_refusal(&mut output, 0, &Status::failed_precondition(reason));
         let mut codes = Vec::new();
         let take = |frame: Frame<'_>| {

@@ -86,20 +86,24 @@ impl Hello {
     /// # Errors
     /// Returns a reason that is worded to make sense in either node's log.
     pub fn meet(&self, other: &Hello) -> Result<u32, String> {
-        let (me, it) = (self.node, other.node);
+        let me = self.node;
+        let it = other.node;
         if it == NodeId(0) {
             return Err("invalid node number 0; numbers start at 1".into());
         }
         if self.cluster != other.cluster {
-            let (ours, its) = (&self.cluster, &other.cluster);
+            let ours = &self.cluster;
+            let its = &other.cluster;
             return Err(format!("{me} belongs to cluster {ours}, {it} to cluster {its}"));
         }
         if me == it {
-            let (here, there) = (&self.address, &other.address);
+            let here = &self.address;
+            let there = &other.address;
             return Err(format!("both are {me}: one at {here}, one at {there}"));
         }
         self.versions.common(other.versions).ok_or_else(|| {
-            let (ours, its) = (self.versions, other.versions);
+            let ours = self.versions;
+            let its = other.versions;
             format!(
                 "no version in common: {me} supports {} to {}, {it} supports {} to {}",
                 ours.min, ours.max, its.min, its.max

@@ -305,7 +305,8 @@ impl Inner {
             tracing::info!(peer = %node, address = %caller.address(), frames, "link accepted");
             outbound.clone()
         };
-        let (reader, own) = (self.clone(), outbound.clone());
+        let reader = self.clone();
+        let own = outbound.clone();
         self.runtime.spawn(async move {
             let reason = reader.read(&peer, &link, &own, incoming).await;
             if stream == FIRST {
@@ -317,7 +318,8 @@ impl Inner {
 
     fn check_hello(&self, hello: &Hello) -> Result<(), String> {
         self.me.meet(hello)?;
-        let (universe, theirs) = (self.handler.level(), hello.versions.max);
+        let universe = self.handler.level();
+        let theirs = hello.versions.max;
         if theirs < universe {
             let node = hello.node;
             return Err(format!(

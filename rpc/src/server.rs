@@ -124,7 +124,8 @@ impl Server {
         limit: Arc<ConnectionLimit>,
     ) -> io::Result<Server> {
         let address = listener.local_addr()?;
-        let (stop, cut) = (watch::Sender::new(false), watch::Sender::new(false));
+        let stop = watch::Sender::new(false);
+        let cut = watch::Sender::new(false);
         let (accepted, accepting) =
             accept(listener, security, Plaintext::Grpc, limit, cut.subscribe());
         let size = MESSAGE_BYTES_MAX + ENVELOPE_BYTES;
@@ -148,7 +149,8 @@ impl Server {
                 (_, accepted) => Some(accepted),
             })
         });
-        let (mut stopped, open) = (stop.subscribe(), stop.subscribe());
+        let mut stopped = stop.subscribe();
+        let open = stop.subscribe();
         let serving = tonic::transport::Server::builder()
             .http2_keepalive_interval(Some(PING_EVERY))
             .http2_keepalive_timeout(Some(PING_ANSWER))
@@ -236,7 +238,8 @@ impl Service {
         procedure: Procedure,
         request: tonic::Request<Envelope>,
     ) -> Result<Response<Envelope>, Status> {
-        let (caller, within) = (caller(&request)?.clone(), deadline(request.metadata()));
+        let caller = caller(&request)?.clone();
+        let within = deadline(request.metadata());
         self.call(procedure, &caller, request.into_inner(), within).await.map(Response::new)
     }
 
@@ -271,7 +274,8 @@ impl Service {
         if self.is_foreign(&envelope) {
             return Ok(encoder.wrong_universe::<Reply>());
         }
-        let (group, began) = (request.group, Instant::now());
+        let group = request.group;
+        let began = Instant::now();
         let answer = self.handler.ask(request, within).await;
         let traceparent = &envelope.traceparent;
         if trace::is_valid(traceparent) {
@@ -306,7 +310,8 @@ impl Service {
     fn open<T: DeserializeOwned>(&self, envelope: &Envelope) -> Result<(T, ReplyEncoder), Status> {
         let ours = self.links.hello().versions;
         let request = open(envelope, ours)?;
-        let (universe, theirs) = (self.handler.level(), speaks(envelope));
+        let universe = self.handler.level();
+        let theirs = speaks(envelope);
         if theirs < universe && !self.is_foreign(envelope) {
             return Err(Status::failed_precondition(format!(
                 "this universe has data of level {universe}, and the caller reads up to {theirs}: upgrade \
@@ -317,7 +322,8 @@ impl Service {
     }
 
     fn is_foreign(&self, envelope: &Envelope) -> bool {
-        let (theirs, ours) = (&envelope.cluster, self.handler.cluster());
+        let theirs = &envelope.cluster;
+        let ours = self.handler.cluster();
         !theirs.is_empty() && !ours.is_empty() && *theirs != ours
     }
 }

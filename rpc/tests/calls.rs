@@ -178,7 +178,8 @@ async fn a_deadline_ends_the_work_with_an_unknown_outcome() {
 async fn failed_and_unknown_outcomes_are_distinguished() {
     let node = Node::start(Plan::new(1)).await;
     let (connections, _) = connections();
-    let (to, address) = (Target::address(node.address()), node.server.address());
+    let to = Target::address(node.address());
+    let address = node.server.address();
     let known = tokio::spawn(connections.try_ask(&to, &request(HANGS), LONG));
     let endless = tokio::spawn(connections.ask(&to, &request(HANGS), LONG));
     until("both hang", || node.seen.hanging.load(Ordering::SeqCst) == 2).await;
@@ -214,7 +215,8 @@ async fn failed_and_unknown_outcomes_are_distinguished() {
 async fn calls_survive_a_restart_between_them() {
     let node = Node::start(Plan::new(1)).await;
     let (connections, _) = connections();
-    let (to, address) = (Target::address(node.address()), node.server.address());
+    let to = Target::address(node.address());
+    let address = node.server.address();
     let mut node = Some(node);
     for _ in 0..20 {
         let began = Instant::now();
@@ -233,7 +235,8 @@ async fn calls_survive_a_restart_between_them() {
 async fn a_stopping_server_finishes_open_calls() {
     let node = Node::start(Plan::new(1)).await;
     let (connections, _) = connections();
-    let (to, gate) = (Target::address(node.address()), node.gate.clone());
+    let to = Target::address(node.address());
+    let gate = node.gate.clone();
     node.open(false);
     let call = tokio::spawn(connections.try_ask(&to, &request(SLOW), LONG));
     until("the call waits", || node.seen.hung.load(Ordering::SeqCst) == 1).await;

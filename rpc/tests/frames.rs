@@ -110,7 +110,8 @@ async fn small_replies_overtake_large_ones() {
 #[tokio::test(flavor = "multi_thread")]
 async fn large_replies_arrive_whole() {
     let node = Node::start(Plan::new(1)).await;
-    let (connections, to) = (connections(Security::Plaintext), Target::address(node.address()));
+    let connections = connections(Security::Plaintext);
+    let to = Target::address(node.address());
     let ask = |bytes: u32| connections.control(&to, &ControlRequest::Why(GroupId(bytes)), LONG);
     let sizes = [0, 200_000, 262_000, 262_144, 270_000, 3_000_000, 40_000_000];
     let replies = futures::future::join_all(sizes.map(ask)).await;
@@ -148,7 +149,8 @@ async fn replies_wait_for_their_reader() {
 async fn a_large_request_does_not_share_the_connection() {
     let node = Node::start(Plan::new(1)).await;
     let relay = Relay::to(node.address()).await;
-    let (connections, to) = (connections(Security::Plaintext), Target::address(&relay.address));
+    let connections = connections(Security::Plaintext);
+    let to = Target::address(&relay.address);
     for (bytes, opened) in [(0, 1), (250_000, 1), (300_000, 2), (10, 2), (5_000_000, 2)] {
         let answer = connections.ask(&to, &sized(GroupId(1), bytes), LONG).await;
         assert!(answer.is_ok(), "{bytes} bytes: {answer:?}");
@@ -170,7 +172,8 @@ async fn a_connection_has_a_limited_number_of_requests() {
     // Each case lists the request size, the number of calls, and how many calls reach the server.
     for (bytes, count, limit) in [(0, 10_100, 9_998), (200_000, 120, 83)] {
         let node = Node::start(Plan::new(1)).await;
-        let (connections, to) = (connections(Security::Plaintext), Target::address(node.address()));
+        let connections = connections(Security::Plaintext);
+        let to = Target::address(node.address());
         let question = sized(HANGS, bytes);
         let call = |_| tokio::spawn(connections.try_ask(&to, &question, 4 * LONG));
         let cancelled: Vec<_> = (0..count).map(call).collect();
@@ -187,7 +190,8 @@ async fn a_connection_has_a_limited_number_of_requests() {
         let calls: Vec<_> = (0..count).map(call).collect();
         until("the limit again", || hanging() == limit).await;
         drop(node); // stops the server abruptly, as if its process were killed
-        let (mut lost, mut unsent) = (0, 0);
+        let mut lost = 0;
+        let mut unsent = 0;
         for call in calls {
             match call.await.expect("no panic") {
                 Err(CallError::Lost { .. }) => lost += 1,
@@ -250,7 +254,8 @@ async fn silence_is_noticed_at_both_ends() {
     let node = Node::start(Plan::new(1)).await;
     let wire = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let to = Target::address(wire.local_addr().expect("bound").to_string());
-    let (moving, end) = (watch::Sender::new(true), node.address());
+    let moving = watch::Sender::new(true);
+    let end = node.address();
     let mut still = moving.subscribe();
     let carrier = tokio::spawn(async move {
         let (mut near, _) = wire.accept().await.expect("a connection");

@@ -88,7 +88,8 @@ async fn requests_of_newer_levels_can_open_a_connection() {
 async fn a_caller_notices_that_a_server_was_upgraded() {
     let connections = Connections::new(Security::Plaintext, Arc::new(Faults::new(5)), 5);
     let old = Node::start(reading(1, 1)).await;
-    let (address, target) = (old.server.address(), Target::node(old.node, old.address()));
+    let address = old.server.address();
+    let target = Target::node(old.node, old.address());
     connections.control(&target, &ControlRequest::Map, LONG).await.expect("level 1");
     assert_eq!(connections.speaks(&target), 1);
     old.server.shutdown(LONG).await;

@@ -32,7 +32,8 @@ async fn messages_flow_both_ways_in_order() {
     for (from, to) in pairs(&nodes) {
         until("all messages", || to.seen.count(from.node.0) == COUNT as usize).await;
         assert!(to.seen.from(from.node.0).iter().map(number).eq(0..COUNT));
-        let (there, here) = (from.report(to.node.0), to.report(from.node.0));
+        let there = from.report(to.node.0);
+        let here = to.report(from.node.0);
         assert_eq!((there.sent, here.received, there.dropped), (COUNT, COUNT, 0));
         assert_eq!((there.connects, here.connects), (1, 1), "one link for both directions");
     }
@@ -100,7 +101,8 @@ async fn a_broken_connection_is_noticed_at_both_ends() {
     let two = nodes.pop().expect("two nodes");
     let one = nodes.pop().expect("two nodes");
     // Simulate a killed process: the server stops without closing its links.
-    let (one_links, server) = (one.links, one.server);
+    let one_links = one.links;
+    let server = one.server;
     drop(server);
     until("both ends", || !two.is_linked(1) && !one_links.report()[&NodeId(2)].connected).await;
     assert_ne!(two.report(1).error, "");
@@ -110,10 +112,12 @@ async fn a_broken_connection_is_noticed_at_both_ends() {
 /// stops.
 #[tokio::test(flavor = "multi_thread")]
 async fn silence_is_noticed_at_both_ends() {
-    let (one, two) = (Node::start(Plan::new(1)).await, Node::start(Plan::new(2)).await);
+    let one = Node::start(Plan::new(1)).await;
+    let two = Node::start(Plan::new(2)).await;
     let wire = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let at = wire.local_addr().expect("bound").to_string();
-    let (moving, end) = (watch::Sender::new(true), one.address());
+    let moving = watch::Sender::new(true);
+    let end = one.address();
     let still = moving.subscribe();
     tokio::spawn(async move {
         loop {
@@ -164,7 +168,8 @@ async fn a_slow_receiver_costs_a_bounded_queue() {
         frame_bytes_max: 1 << 20,
     };
     let nodes = linked(vec![Plan::new(1), Plan::new(2).queue(limits)]).await;
-    let (one, two) = (&nodes[0], &nodes[1]);
+    let one = &nodes[0];
+    let two = &nodes[1];
     one.open(false);
     let message = |number: u64| {
         let mut bytes = vec![0; BYTES];
@@ -173,7 +178,9 @@ async fn a_slow_receiver_costs_a_bounded_queue() {
     };
     // Send until a hundred messages in a row are dropped, which means that the receiver's window
     // and the queue are full.
-    let (mut number_next, mut taken, mut full) = (0_u64, Vec::new(), 0);
+    let mut number_next = 0_u64;
+    let mut taken = Vec::new();
+    let mut full = 0;
     while full < 100 {
         assert!(number_next < 10_000, "a gigabyte was accepted: back-pressure does not work");
         if two.links.send(NodeId(1), message(number_next)) {
@@ -334,7 +341,8 @@ async fn a_newer_link_replaces_the_older() {
 async fn faults_are_one_way_and_end_when_they_are_removed() {
     const COUNT: u64 = 300;
     let nodes = linked(vec![Plan::new(1), Plan::new(2)]).await;
-    let (one, two) = (&nodes[0], &nodes[1]);
+    let one = &nodes[0];
+    let two = &nodes[1];
     let fault = |fault: LinkFault| two.faults.set(vec![LinkFault { to: NodeId(1), ..fault }]);
     let send_all = |from: &Node, to: u32| {
         (0..COUNT).for_each(|number| assert!(from.links.send(NodeId(to), numbered(number))));

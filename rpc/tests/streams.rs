@@ -52,7 +52,8 @@ fn batch(messages: Vec<Bytes>) -> Frame {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_heartbeat_overtakes_a_large_message() {
-    let (one, two) = (Node::start(Plan::new(1)).await, Node::start(Plan::new(2)).await);
+    let one = Node::start(Plan::new(1)).await;
+    let two = Node::start(Plan::new(2)).await;
     let relay = Relay::to(one.address()).await;
     two.links.set_peers(BTreeMap::from([(NodeId(1), relay.address.clone())]));
     until("the link", || one.is_linked(2) && two.is_linked(1)).await;
@@ -168,13 +169,14 @@ impl Meridian for Old {
         &self,
         request: Request<Streaming<Frame>>,
     ) -> Result<Response<Self::LinkStream>, Status> {
-        let (mut frames, streams) = (request.into_inner(), self.streams.clone());
+        let mut frames = request.into_inner();
+        let streams = self.streams.clone();
         let hello = frames.message().await?.and_then(|frame| frame.hello).expect("a Hello");
-        let place = streams.lock().len();
+        let index = streams.lock().len();
         streams.lock().push(Vec::new());
         tokio::spawn(async move {
             while let Ok(Some(frame)) = frames.message().await {
-                streams.lock()[place].extend(frame.messages);
+                streams.lock()[index].extend(frame.messages);
             }
         });
         let answer = first(1, if self.has_two { hello.stream } else { 0 }, 0);
@@ -195,7 +197,8 @@ impl Old {
     fn start(&self) -> (SocketAddr, Runtime) {
         let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
         listener.set_nonblocking(true).expect("a socket");
-        let (address, old) = (listener.local_addr().expect("bound"), self.clone());
+        let address = listener.local_addr().expect("bound");
+        let old = self.clone();
         let runtime = Runtime::new().expect("a runtime");
         runtime.spawn(async move {
             let listener = TcpListener::from_std(listener).expect("it does not block");

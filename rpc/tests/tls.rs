@@ -85,7 +85,8 @@ async fn plaintext_and_tls_do_not_mix() {
 #[tokio::test(flavor = "multi_thread")]
 async fn another_authority_is_refused_by_either_side() {
     log::keep();
-    let (ours, theirs) = (Authority::new("ours"), Authority::new("theirs"));
+    let ours = Authority::new("ours");
+    let theirs = Authority::new("theirs");
     let node = Node::start(Plan::new(1).security(ours.node(1))).await;
     let to = Target::address(node.address());
     theirs.sign("mallory", &["mallory.example".into()], Valid::Now);

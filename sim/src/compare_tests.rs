@@ -26,9 +26,11 @@ pub(crate) fn run<T: Send + 'static>(
     stage: &mut Stage,
     work: impl FnOnce(Client) -> BoxFuture<'static, Result<T, Error>>,
 ) -> Result<T, Violation> {
-    let (result, client) = (Arc::new(Mutex::new(None)), stage.client());
-    let (place, work) = (result.clone(), work(client));
-    stage.world.spawn(async move { *place.lock() = Some(work.await) }.boxed());
+    let result = Arc::new(Mutex::new(None));
+    let client = stage.client();
+    let index = result.clone();
+    let work = work(client);
+    stage.world.spawn(async move { *index.lock() = Some(work.await) }.boxed());
     assert!(stage.world.run(30_000_000)?, "it does not end");
     let done = result.lock().take().expect("it has ended");
     Ok(done.unwrap_or_else(|error| panic!("{error}")))
@@ -128,11 +130,13 @@ fn compare_all(stage: &mut Stage) -> Result<Vec<Vec<NodeId>>, Violation> {
     let (_, port) = stage.client_of(ALL.to_vec(), ClientConfig::default());
     let placement =
         HashPlacement { groups: 1, root_prefix: Key::new(), directory: |key| Some(key) };
-    let (transport, placement) = (Arc::new(ShortPages(port.clone())), Arc::new(placement));
+    let transport = Arc::new(ShortPages(port.clone()));
+    let placement = Arc::new(placement);
     let client = Client::new(transport, port, placement, ClientConfig::default());
     run(stage, |_| {
         async move {
-            let (mut range, mut pages) = (KeyRange::all(), Vec::new());
+            let mut range = KeyRange::all();
+            let mut pages = Vec::new();
             loop {
                 let compared = client.compare(G1, &range, &ALL).await?;
                 pages.push(compared.differing);

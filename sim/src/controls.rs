@@ -178,7 +178,8 @@ mod tests {
     /// Sends a status request to a node. Returns the error if the node does not answer with its
     /// status.
     fn status(stage: &mut Stage, node: NodeId) -> Result<(), Error> {
-        let (client, said) = (stage.client(), Arc::new(Mutex::new(None)));
+        let client = stage.client();
+        let said = Arc::new(Mutex::new(None));
         let heard = said.clone();
         let ask = async move {
             let reply = client.router().ask_node(node, GROUP, Body::Status).await;

@@ -127,8 +127,8 @@ impl World {
 
     /// Decides at random whether, and how, to disturb a leader that has reached `point`.
     fn draw_disturbance(&mut self, point: Point) -> Option<Disturbance> {
-        let wanted = self.options.crash_point == Some(point) && self.faults.injecting;
-        if !wanted
+        let desired = self.options.crash_point == Some(point) && self.faults.injecting;
+        if !desired
             || self.disturbances.count >= DISTURBANCES_MAX
             || !self.faults.rng.random_bool(PROBABILITY)
         {
@@ -311,7 +311,8 @@ impl World {
                 // At this crash point, the client's answer has been sent but no participant's
                 // decision has, so move the answer ahead of the decisions. This is allowed because
                 // the order of outgoing messages is not guaranteed.
-                let (told, answered) = (place(&tells)?, place(&answers)?);
+                let told = place(&tells)?;
+                let answered = place(&answers)?;
                 let answer = effects.remove(answered)?;
                 effects.insert(told.min(answered), answer);
                 Some(told.min(answered) + 1)
@@ -350,9 +351,9 @@ impl World {
         place
     }
 
-    /// Whether a node has, as leader, appended a command matching `wanted` since the previous call.
-    /// Adds the slots of any such commands to `pending`.
-    fn appended(&mut self, node: NodeId, wanted: impl Fn(&Command) -> bool) -> bool {
+    /// Whether a node has, as leader, appended a command matching `predicate` since the previous
+    /// call. Adds the slots of any such commands to `pending`.
+    fn appended(&mut self, node: NodeId, predicate: impl Fn(&Command) -> bool) -> bool {
         let mut found = false;
         for group in self.groups.clone() {
             let leads = self.leads(node, group);
@@ -363,7 +364,7 @@ impl World {
             let mut slot = known.next().max(first);
             while leads && slot <= last {
                 if let Some(Payload::Command(bytes)) = replica.entry(slot).map(|e| &e.payload)
-                    && codec::decode(bytes).is_ok_and(|command: Command| wanted(&command))
+                    && codec::decode(bytes).is_ok_and(|command: Command| predicate(&command))
                 {
                     new.push((node, group, slot));
                 }

@@ -111,9 +111,9 @@ impl World {
                 self.node(node).pins.forget(group, id);
                 Ok(())
             }
-            Effect::Chunk(group, wanted) => {
+            Effect::Chunk(group, desired) => {
                 let SimNode { pins, engine, .. } = self.node(node);
-                let event = pins.read(engine.as_ref(), group, wanted).expect("memory reads");
+                let event = pins.read(engine.as_ref(), group, desired).expect("memory reads");
                 let delay = self.disk.random_range(5_000..500_000);
                 self.schedule(delay, Action::Come { node, life, event });
                 Ok(())
@@ -219,7 +219,8 @@ impl World {
     /// (P1). Also checks lease releases (L5).
     fn record_promises(&mut self, node: NodeId, message: &Message) -> Result<(), Violation> {
         let Message::Paxos { group, seat, message } = message else { return Ok(()) };
-        let (group, seat) = (*group, *seat);
+        let group = *group;
+        let seat = *seat;
         let replica = ReplicaId { node, group, seat };
         match message {
             Paxos::Promise { ballot, .. } => {

@@ -258,8 +258,8 @@ impl World {
     /// `bridge`, the middle node can reach every node, but the two sides cannot reach each other.
     fn chain(&mut self, bridge: bool) -> Vec<(NodeId, NodeId)> {
         let mut order = self.node_ids();
-        for place in (1..order.len()).rev() {
-            order.swap(place, self.faults.rng.random_range(0..=place));
+        for index in (1..order.len()).rev() {
+            order.swap(index, self.faults.rng.random_range(0..=index));
         }
         let middle = order.len() / 2;
         let apart = |a: usize, b: usize| {

@@ -45,7 +45,8 @@ fn the_horizon_of_an_idle_disk_passes_the_last_write() -> Result<(), Violation> 
 /// With `idle_horizon_is_now`, a server without history takes its disk's horizon from the clock.
 fn read_pinned_snapshot(idle_horizon_is_now: bool) -> Result<(), Violation> {
     let (mut stage, _) = idle_stage()?;
-    let (at, until) = (now(&stage), Timestamp::MAX);
+    let at = now(&stage);
+    let until = Timestamp::MAX;
     let pins = [(1, Pin { at, until })].into();
     let retain = Body::Retain(Retention { version: 1, period_ms: RETENTION_MS, pins });
     run(&mut stage, |client| async move { client.router().ask(G1, retain).await }.boxed())?;

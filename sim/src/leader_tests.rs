@@ -22,7 +22,8 @@ fn commits(stage: &mut Stage, groups: &[u32], count: usize) -> Result<Vec<u64>, 
     let mut took_ms = Vec::new();
     for _ in 0..count {
         let began_us = stage.world.elapsed_us();
-        let (client, keys) = (client.clone(), keys.clone());
+        let client = client.clone();
+        let keys = keys.clone();
         let commit = async move {
             let write = |txn: txn::client::ReadWrite| {
                 let keys = keys.clone();

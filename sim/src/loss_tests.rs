@@ -37,11 +37,13 @@ fn run_until(world: &mut World, holds: impl Fn(&World) -> bool) -> Result<(), Vi
 /// Sends a commit, and stops waiting before its answer arrives.
 async fn commit_without_answer(client: Client) -> Result<ReadWrite, Error> {
     // The first commit finds the leader, so that the second commit needs only one request.
-    let (first, txn) = (client.begin()?, client.begin()?);
+    let first = client.begin()?;
+    let txn = client.begin()?;
     first.put(key_in(G1, 1, "first"), Bytes::from_static(b"value"));
     first.commit().await?;
     txn.put(key_in(G1, 1, "second"), Bytes::from_static(b"value"));
-    let (commit, pause) = (txn.commit().boxed(), pin!(client.pause(HALF_WAY)));
+    let commit = txn.commit().boxed();
+    let pause = pin!(client.pause(HALF_WAY));
     let is_lost = matches!(select(commit, pause).await, Either::Right(_));
     assert!(is_lost, "the answer has arrived");
     Ok(txn)

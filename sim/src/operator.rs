@@ -200,8 +200,8 @@ impl Operator {
         let patience_us = pick(&mut self.rng, &[100_000, 1_000_000, 3_000_000]);
         let port = self.port.clone();
         let patience = port.sleep(Duration::from_micros(patience_us));
-        let tell = |_| {};
-        let moving = pin!(self.mover.move_range(&range, to, &tell));
+        let on_progress = |_| {};
+        let moving = pin!(self.mover.move_range(&range, to, &on_progress));
         let at = match select(moving, patience).await {
             Either::Left((Ok(moved), _)) => Some(moved.at),
             Either::Left((Err(_), _)) | Either::Right(_) => None,
@@ -273,13 +273,13 @@ impl Operator {
     async fn take_turn(&mut self, group: GroupId) {
         if self.lost.is_none() && self.rng.random_bool(self.options.damage) {
             let node = self.any_node();
-            let what = [Damage::Wiped, Damage::Rotten][self.rng.random_range(0..2)];
+            let damage = [Damage::Wiped, Damage::Rotten][self.rng.random_range(0..2)];
             // Before damaging a disk, wait until the operator's earlier requests have been handled
             // or lost.
             self.port.sleep(Duration::from_millis(700)).await;
             for _ in 0..15 {
-                if self.port.damage(node, what).await {
-                    self.lost = Some(node).filter(|_| what == Damage::Wiped);
+                if self.port.damage(node, damage).await {
+                    self.lost = Some(node).filter(|_| damage == Damage::Wiped);
                     self.sleep_us(10_000, 400_000).await;
                     break;
                 }
@@ -457,12 +457,12 @@ impl Operator {
     async fn change_until_done(&mut self, group: GroupId, target: impl Fn(&Members) -> Members) {
         loop {
             if let Some(status) = self.status(group).await {
-                let wanted = target(&status.members);
+                let desired = target(&status.members);
                 let settled = !status.is_changing() && status.lease_end.is_some();
-                if settled && status.members == wanted {
+                if settled && status.members == desired {
                     return;
                 }
-                self.change(group, wanted).await;
+                self.change(group, desired).await;
             }
             self.sleep_us(5_000, 50_000).await;
         }

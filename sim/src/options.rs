@@ -615,8 +615,8 @@ impl fmt::Display for Options {
             ("move of keys", self.move_every_us),
             ("upgrade", self.upgrade_every_us),
         ];
-        for (what, every_us) in every.into_iter().filter(|(_, every_us)| *every_us > 0) {
-            write!(f, ", {what} every {} ms", every_us / 1_000)?;
+        for (label, every_us) in every.into_iter().filter(|(_, every_us)| *every_us > 0) {
+            write!(f, ", {label} every {} ms", every_us / 1_000)?;
         }
         if self.upgrade_every_us > 0 {
             let Levels { program, retain, .. } = self.levels;
@@ -646,9 +646,9 @@ impl fmt::Display for Options {
             ("damage", self.damage),
             ("mortality", self.mortality),
         ];
-        for (what, p) in chances {
+        for (label, p) in chances {
             if p > 0.0 {
-                write!(f, ", {what} {p}")?;
+                write!(f, ", {label} {p}")?;
             }
         }
         write!(

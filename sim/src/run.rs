@@ -81,16 +81,16 @@ pub fn guarded<T>(work: impl FnOnce() -> Result<T, Violation>) -> Result<T, Viol
         Err(payload) => {
             let text = payload.downcast_ref::<String>().cloned();
             let text = text.or_else(|| payload.downcast_ref::<&str>().map(|s| s.to_string()));
-            let what = text.unwrap_or_else(|| "a panic without a message".into());
-            Err(broken_assertion(what))
+            let message = text.unwrap_or_else(|| "a panic without a message".into());
+            Err(broken_assertion(message))
         }
     }
 }
 
 /// Converts a failed assertion into a violation. Protocol assertion messages start with their rule
 /// ("P1: …"), sometimes after a prefix that Rust's assertion macros add.
-fn broken_assertion(what: String) -> Violation {
-    let said = what.split_once(" failed: ").map_or(what.as_str(), |(_, said)| said);
+fn broken_assertion(message: String) -> Violation {
+    let said = message.split_once(" failed: ").map_or(message.as_str(), |(_, said)| said);
     let rule = said.split(':').next().filter(|rule| rule.len() <= 3).unwrap_or("?").to_string();
     let checker = match rule.as_str() {
         "P1" => "durability",
@@ -98,18 +98,18 @@ fn broken_assertion(what: String) -> Violation {
         "X9" => "atomicity",
         _ => "assertion",
     };
-    Violation::new(checker, &rule, what)
+    Violation::new(checker, &rule, message)
 }
 
-/// Runs a range of seeds on `threads` threads. After each seed, calls `tell` with the number of
-/// finished seeds and that seed's violation, if any. Stops when `tell` returns false, or after
-/// `violations_max` violations.
+/// Runs a range of seeds on `threads` threads. After each seed, calls `on_progress` with the number
+/// of finished seeds and that seed's violation, if any. Stops when `on_progress` returns false, or
+/// after `violations_max` violations.
 pub fn many(
     scenario: Scenario,
     seeds: Range<u64>,
     threads: usize,
     violations_max: usize,
-    tell: &(dyn Fn(u64, Option<&Violation>) -> bool + Sync),
+    on_progress: &(dyn Fn(u64, Option<&Violation>) -> bool + Sync),
 ) -> Summary {
     let next = AtomicU64::new(seeds.start);
     let stop = AtomicBool::new(false);
@@ -123,7 +123,7 @@ pub fn many(
             let result = one(scenario, seed, false);
             let mut summary = summary.lock();
             summary.seeds += 1;
-            let go_on = tell(summary.seeds, result.as_ref().err());
+            let go_on = on_progress(summary.seeds, result.as_ref().err());
             match result {
                 Ok(report) => summary.add(&report),
                 Err(violation) => {
@@ -163,7 +163,8 @@ mod tests {
         for scenario in Scenario::ALL {
             let run = |seed| one(scenario, seed, false).unwrap();
             for seed in [3, 4] {
-                let (a, b) = (run(seed), run(seed));
+                let a = run(seed);
+                let b = run(seed);
                 assert_eq!((a.trace_hash, a.tally.events), (b.trace_hash, b.tally.events));
             }
             assert_ne!(run(3).trace_hash, run(5).trace_hash);

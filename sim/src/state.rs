@@ -13,8 +13,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use truetime::Timestamp;
 
-fn missing(rule: &str, what: String) -> Violation {
-    Violation::new("progress", rule, what)
+fn missing(rule: &str, message: String) -> Violation {
+    Violation::new("progress", rule, message)
 }
 
 impl World {
@@ -148,8 +148,9 @@ impl World {
                 let Some(replica) = replica else { continue };
                 let has = replica.slots().applied;
                 if has != applied || replica.is_in_repair() {
-                    let what = format!("{group}: {node} has applied {has}, the leader {applied}");
-                    return Err(missing("P6", what));
+                    let message =
+                        format!("{group}: {node} has applied {has}, the leader {applied}");
+                    return Err(missing("P6", message));
                 }
             }
         }
@@ -170,7 +171,8 @@ impl World {
 
     /// The timestamp and writes of each committed transaction.
     pub(crate) fn commits(&self) -> BTreeMap<TxnId, (Timestamp, Vec<Write>)> {
-        let (mut commits, mut prepared) = (BTreeMap::new(), Vec::new());
+        let mut commits = BTreeMap::new();
+        let mut prepared = Vec::new();
         for (_, _, command) in self.commands() {
             match command {
                 Command::Commit(record) => {
@@ -243,8 +245,9 @@ impl World {
         let replicated = led.manager().replicated();
         let left = replicated.prepared.len() + led.manager().lock_holders();
         if left > 0 {
-            let what = format!("{group}: {left} transactions are left prepared or holding locks");
-            return Err(Violation::new("locks", "X4/X10", what));
+            let message =
+                format!("{group}: {left} transactions are left prepared or holding locks");
+            return Err(Violation::new("locks", "X4/X10", message));
         }
         self.watch
             .durability
@@ -258,8 +261,8 @@ impl World {
 fn digest(view: &dyn Pinned, group: GroupId, past: bool) -> u64 {
     let mut hash = Fnv(0xcbf2_9ce4_8422_2325);
     let versions = view.read_versions(group, None, usize::MAX).expect("memory reads").versions;
-    for (place, (key, at, value)) in versions.iter().enumerate() {
-        let newest = versions.get(place + 1).is_none_or(|(next, ..)| next != key);
+    for (index, (key, at, value)) in versions.iter().enumerate() {
+        let newest = versions.get(index + 1).is_none_or(|(next, ..)| next != key);
         if past || (newest && value.is_some()) {
             hash.add(&codec::encode(&(key, at, value)));
         }

@@ -200,7 +200,8 @@ impl World {
         let Some(master) = self.masters.get(ask.master).filter(|master| !master.silent) else {
             return;
         };
-        let (kind, content) = (master.kind, master.interval_at(self.now_ns()));
+        let kind = master.kind;
+        let content = master.interval_at(self.now_ns());
         let delay_ns = self.node(node).node_time.as_ref().map_or(0, |node_time| node_time.delay_ns);
         self.schedule(delay_ns, Action::HearMaster { node, ask, kind, content });
     }

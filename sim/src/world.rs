@@ -264,8 +264,8 @@ impl World {
         self.absolute_ns.store(at, Ordering::Relaxed);
         self.tally.events += 1;
         if self.tally.events > self.events_max {
-            let what = format!("{} events without an end: a message storm", self.events_max);
-            return Err(Violation::new("progress", "P5/P6", what));
+            let message = format!("{} events without an end: a message storm", self.events_max);
+            return Err(Violation::new("progress", "P5/P6", message));
         }
         self.act(action)?;
         Ok(true)
@@ -340,8 +340,8 @@ impl World {
             }
             Action::Request { to, id, request } if self.up(to) => {
                 let group = request.group;
-                let what = trace::request(&request);
-                self.note(|| format!("client -> {to} r{} {group} {what}", id.0));
+                let reason = trace::request(&request);
+                self.note(|| format!("client -> {to} r{} {group} {reason}", id.0));
                 if let Some(Commit { txn, .. }) = self.commits.get(&id) {
                     let now_ns = self.now_ns();
                     let handled = Handled { node: to, arrived_ns: now_ns, left_ns: None };
@@ -567,7 +567,8 @@ impl World {
         self.groups.push(group);
         self.note(|| format!("{founder} founds {group}"));
         for node in self.node_ids() {
-            let (settings, engine) = (self.settings_of(node), self.nodes[&node].engine.clone());
+            let settings = self.settings_of(node);
+            let engine = self.nodes[&node].engine.clone();
             if let Some(server) = self.node(node).server.as_mut() {
                 server.open(group, &settings, engine.as_ref()).expect("memory reads");
                 self.wake_in(node, 0);

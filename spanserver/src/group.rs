@@ -256,8 +256,8 @@ impl Group {
         } else if let Err(error) = allowed {
             Some(error)
         } else if proposes && !self.replica.admits() {
-            let what = format!("{} has too many entries to replicate; try again", self.id);
-            Some(Error::ResourceExhausted(what))
+            let message = format!("{} has too many entries to replicate; try again", self.id);
+            Some(Error::ResourceExhausted(message))
         } else {
             None
         };
@@ -509,7 +509,8 @@ impl Group {
         let Effects { propose, reply, read, send } = fx;
         for command in propose {
             let mut px = paxos::Output::default();
-            let (level, universe) = (self.levels.of(&command), self.levels.universe);
+            let level = self.levels.of(&command);
+            let universe = self.levels.universe;
             let allowed = level <= universe || planted(Plant::LevelIgnored);
             assert!(allowed, "E2: a command of level {level}, not {universe}");
             let bytes = Bytes::from(codec::encode(&command));

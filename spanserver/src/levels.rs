@@ -69,7 +69,8 @@ impl Levels {
     /// supports (E5).
     pub(crate) fn decode(&self, bytes: &[u8]) -> Result<Command, CodecError> {
         let command = codec::decode(bytes)?;
-        let (needs, reads) = (self.of(&command), self.program);
+        let needs = self.of(&command);
+        let reads = self.program;
         if needs > reads { Err(CodecError::Level { needs, reads }) } else { Ok(command) }
     }
 }

@@ -104,13 +104,17 @@ fn put<T: Serialize>(kind: u8, group: GroupId, value: &T) -> WriteOp {
 }
 
 fn decode<T: DeserializeOwned>(
-    what: &str,
+    description: &str,
     group: GroupId,
     bytes: &[u8],
 ) -> Result<T, StorageError> {
     codec::decode(bytes).map_err(|error| {
-        let what = format!("the {what} of {group} was {error}");
-        if error.is_newer() { StorageError::Newer(what) } else { StorageError::Corruption(what) }
+        let description = format!("the {description} of {group} was {error}");
+        if error.is_newer() {
+            StorageError::Newer(description)
+        } else {
+            StorageError::Corruption(description)
+        }
     })
 }
 
@@ -137,12 +141,12 @@ impl Records for dyn crate::storage::Pinned + '_ {
 
 fn one<T: DeserializeOwned>(
     from: &(impl Records + ?Sized),
-    what: &str,
+    description: &str,
     kind: u8,
     group: GroupId,
 ) -> Result<Option<T>, StorageError> {
     let records = from.records(&group_key(kind, group))?;
-    records.first().map(|(_, value)| decode(what, group, value)).transpose()
+    records.first().map(|(_, value)| decode(description, group, value)).transpose()
 }
 
 /// Reads how far a group's tablet has applied the log.
@@ -287,11 +291,11 @@ pub fn recover(engine: &dyn Engine, group: GroupId) -> Result<Recovered, Storage
         base = Base { position: applied, configured_at, configuration };
     }
     if log.damaged_until.is_some() && base.configuration.members.len() == 1 {
-        let what = format!(
+        let message = format!(
             "the log of {group} is damaged or incomplete, and no other replica has a copy: restore a \
              backup into a new folder"
         );
-        return Err(StorageError::Corruption(what));
+        return Err(StorageError::Corruption(message));
     }
     let stored = Stored {
         seat: identity.seat,
@@ -523,7 +527,8 @@ mod tests {
     /// Recovers one of three replicas. Its log contains `slots`, and it has applied entries up to
     /// `applied`.
     fn replica(slots: &[u64], applied: u64) -> Replica {
-        let (engine, group) = (Memory::new(), GroupId(1));
+        let engine = Memory::new();
+        let group = GroupId(1);
         found(&engine, [group], &[1, 2, 3].map(NodeId)).unwrap();
         let entry = Entry { ballot: Ballot::default(), payload: Payload::Noop };
         let put =
@@ -592,7 +597,8 @@ mod tests {
 
     #[test]
     fn a_hole_that_no_other_replica_can_fill_is_refused() {
-        let (engine, group) = (Memory::new(), GroupId(1));
+        let engine = Memory::new();
+        let group = GroupId(1);
         found(&engine, [group], &[NodeId(1)]).unwrap();
         let bytes = codec::encode(&Entry { ballot: Ballot::default(), payload: Payload::Noop });
         let put = |slot| WriteOp::PutLog { group, slot: Slot(slot), bytes: bytes.clone() };

@@ -493,7 +493,8 @@ impl Server {
         found: Found,
     ) -> Option<Answer> {
         assert!(matches!(tag.purpose, Purpose::Answer(_)), "a check continues a transaction");
-        let (mut out, mut mine) = (Output::default(), GroupOutput::default());
+        let mut out = Output::default();
+        let mut mine = GroupOutput::default();
         self.awake(group)?.read_done(now, tag, found, &mut out, &mut mine);
         out.reply.pop()
     }
@@ -543,7 +544,8 @@ impl Server {
             Event::ChunkRead { group: id, id: snapshot, index, base, data, last } => {
                 if let Some(group) = self.awake(id) {
                     let mine = touched.entry(id).or_default();
-                    let (id, content) = (ChunkId { snapshot, index }, ChunkContent { data, last });
+                    let id = ChunkId { snapshot, index };
+                    let content = ChunkContent { data, last };
                     group.chunk_read(now, id, base, content, mine);
                 }
             }

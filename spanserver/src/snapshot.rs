@@ -88,8 +88,8 @@ impl Pins {
         let ChunkWanted { id, index, empty } = wanted;
         let view = match self.views.entry((group, id)) {
             std::collections::btree_map::Entry::Occupied(view) => view.into_mut(),
-            std::collections::btree_map::Entry::Vacant(place) => {
-                place.insert(View::pin(engine, group)?)
+            std::collections::btree_map::Entry::Vacant(position) => {
+                position.insert(View::pin(engine, group)?)
             }
         };
         let base = view.base.clone();
@@ -142,8 +142,9 @@ impl View {
         // The leader requests the parts in order, and requests a part again if it was lost.
         let index = usize::try_from(index).unwrap_or(usize::MAX);
         let Some(place) = self.places.get(index).cloned() else {
-            let what = format!("part {index} of a snapshot of {group} was requested out of order");
-            return Err(StorageError::Io(what));
+            let message =
+                format!("part {index} of a snapshot of {group} was requested out of order");
+            return Err(StorageError::Io(message));
         };
         let mut pieces = Vec::new();
         let Next { place, last } = match place {

@@ -89,7 +89,8 @@ fn a_beat_speaks_for_no_group_whose_vote_was_given_away_in_the_same_step() {
         found.map(|(_, group)| group.replica()).expect("the server has the group")
     };
     let asleep = replica(follower).asleep().expect("the group is asleep");
-    let (seat, last) = (replica(third).seat(), replica(third).last());
+    let seat = replica(third).seat();
+    let last = replica(third).last();
     let ballot = Ballot { round: asleep.ballot.round + 1, node: third };
     c.us += 2_000_000;
     let sent = c.now().earliest();
@@ -118,7 +119,8 @@ fn a_beat_speaks_for_no_group_whose_vote_was_given_away_in_the_same_step() {
 /// R10: the disk's horizon follows a shortened retention period at once.
 #[test]
 fn a_shorter_retention_period_does_not_wait_for_a_step_of_the_longer_one() {
-    let (mut c, group) = (Cluster::new(), GroupId(1));
+    let mut c = Cluster::new();
+    let group = GroupId(1);
     c.pass(5_000);
     let write = c.write(group, "a", "value");
     c.pass(100);

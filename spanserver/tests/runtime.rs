@@ -71,7 +71,8 @@ async fn transfer(client: &Client, from: u64, to: u64) -> Result<(), Error> {
         let keys = keys.clone();
         async move {
             let read = txn.get_many(&keys, LockMode::Exclusive).await?;
-            let (a, b) = (number(read[0].as_ref().unwrap()), number(read[1].as_ref().unwrap()));
+            let a = number(read[0].as_ref().unwrap());
+            let b = number(read[1].as_ref().unwrap());
             txn.put(keys[0].clone(), value(a - 1));
             txn.put(keys[1].clone(), value(b + 1));
             Ok::<_, Error>(())
@@ -98,7 +99,8 @@ async fn bank(servers: u32) {
     opened.await.expect("the accounts open");
 
     let began = Instant::now();
-    let (workers, rounds) = (16, 100);
+    let workers = 16;
+    let rounds = 100;
     let tasks: Vec<_> =
         (0..workers).map(|w| tokio::spawn(work(client.clone(), w, rounds))).collect();
     let mut audits = 0;

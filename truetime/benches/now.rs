@@ -25,7 +25,8 @@ fn main() {
 
 /// A bound that was measured just now, with typical values for time masters.
 fn bound() -> Bound {
-    let (local_ns, real_ns) = (boot_ns(), HostTime::new().now_ns());
+    let local_ns = boot_ns();
+    let real_ns = HostTime::new().now_ns();
     let half_ns = 1_000_000;
     Bound {
         known: Known::Since(Synchronization::new(local_ns, real_ns - half_ns, real_ns + half_ns)),

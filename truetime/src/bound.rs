@@ -142,7 +142,8 @@ impl Bound {
         let now = since.at(local_ns, self.drift_ppm);
         let age_ns = local_ns.saturating_sub(since.local_ns);
         if now.epsilon_ns() > self.epsilon_max_ns {
-            let (age_s, ms) = (age_ns / 1_000_000_000, self.epsilon_max_ns / 1_000_000);
+            let age_s = age_ns / 1_000_000_000;
+            let ms = self.epsilon_max_ns / 1_000_000;
             let reason = format!("last synchronized {age_s} s ago, and ε has grown past {ms} ms");
             return Err(ClockError { status: Status::Unsynchronized, reason, provider });
         }

@@ -116,7 +116,8 @@ mod tests {
     #[test]
     fn other_bytes_or_another_key_have_other_tags() {
         let mut rng = StdRng::seed_from_u64(1);
-        let (key, other) = (Key::draw(&mut rng), Key::draw(&mut rng));
+        let key = Key::draw(&mut rng);
+        let other = Key::draw(&mut rng);
         let tag = key.tag(b"a");
         assert!(key.verifies(b"a", &tag));
         assert!(!key.verifies(b"b", &tag) && !other.verifies(b"a", &tag));

@@ -191,7 +191,8 @@ mod tests {
     #[test]
     fn a_full_table_admits_new_sources_and_dropped_ones_gain_nothing() {
         let mut limiter = limiter(10, 20, 64);
-        let (good, greedy) = (source(1), source(2));
+        let good = source(1);
+        let greedy = source(2);
         let mut answered = [0; 3];
         for ms in 0..10_000u32 {
             let now_ns = S + u64::from(ms) * 1_000_000;

@@ -49,7 +49,8 @@ pub fn agree(masters: &[Option<Synchronization>]) -> Option<Agreement> {
     let liars_most = (masters.len() - 1) / 2;
     let honest_least = masters.iter().flatten().count() - liars_most;
     let parts = covered(masters, honest_least);
-    let (earliest_ns, latest_ns) = (parts.first()?.0, parts.last()?.1);
+    let earliest_ns = parts.first()?.0;
+    let latest_ns = parts.last()?.1;
     let touches = |of: &Synchronization| {
         majority.iter().any(|(from, to)| of.earliest_ns <= *to && *from <= of.latest_ns)
     };
@@ -69,7 +70,8 @@ fn covered(masters: &[Option<Synchronization>], quorum: usize) -> Vec<(u64, u64)
         .collect();
     edges.sort_unstable();
     let mut parts = Vec::new();
-    let (mut depth, mut since) = (0, 0);
+    let mut depth = 0;
+    let mut since = 0;
     for (at, edge) in edges {
         if edge == BEGINS {
             depth += 1;
@@ -192,7 +194,7 @@ mod tests {
             truth in 100u64..200,
             honest in proptest::collection::vec((0u64..50, 0u64..50, 0u8..4), 1..6),
             lies in proptest::collection::vec((0u64..400, 0u64..100, any::<bool>()), 0..5),
-            place in any::<proptest::sample::Index>(),
+            index in any::<proptest::sample::Index>(),
         ) {
             let lies = &lies[..lies.len().min(honest.len() - 1)];
             let mut masters: Vec<_> = honest
@@ -202,7 +204,7 @@ mod tests {
                 })
                 .collect();
             let answered = masters.iter().flatten().count();
-            let split = place.index(masters.len() + 1);
+            let split = index.index(masters.len() + 1);
             for (from, width, silent) in lies {
                 let lie = interval(*from, from + width).filter(|_| !silent);
                 masters.insert(split, lie);
@@ -211,8 +213,8 @@ mod tests {
             prop_assert!(agreement.is_some() || 2 * answered <= masters.len());
             let Some(Agreement { time, accepted }) = agreement else { return Ok(()) };
             prop_assert!(time.earliest_ns <= truth && truth <= time.latest_ns);
-            for (place, accepted) in accepted.iter().enumerate() {
-                let honest = place < split || place >= split + lies.len();
+            for (index, accepted) in accepted.iter().enumerate() {
+                let honest = index < split || index >= split + lies.len();
                 prop_assert!(!honest || *accepted || answered < masters.len() - lies.len());
             }
         }

@@ -39,7 +39,8 @@ impl TrueTime {
 
     /// Like [`new`](Self::new), with a boxed provider.
     pub fn from_boxed(clock: Box<dyn Clock>) -> TrueTime {
-        let (earliest, latest) = (AtomicU64::new(0), AtomicU64::new(0));
+        let earliest = AtomicU64::new(0);
+        let latest = AtomicU64::new(0);
         TrueTime { inner: Arc::new(Inner { clock, earliest, latest }) }
     }
 
@@ -62,11 +63,13 @@ impl TrueTime {
         let floor = earliest.load(Ordering::Relaxed);
         let highest = latest.load(Ordering::Relaxed);
         let reading = clock.read()?;
-        let (from, to) = (reading.interval.earliest().micros(), reading.interval.latest().micros());
+        let from = reading.interval.earliest().micros();
+        let to = reading.interval.latest().micros();
         if to < floor {
             return Err(self.contradiction(reading, floor));
         }
-        let (from, to) = (from.max(floor), to.max(highest));
+        let from = from.max(floor);
+        let to = to.max(highest);
         earliest.fetch_max(from, Ordering::Relaxed);
         latest.fetch_max(to, Ordering::Relaxed);
         let interval = Interval::new(Timestamp::from_micros(from), Timestamp::from_micros(to));

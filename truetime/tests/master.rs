@@ -59,10 +59,10 @@ fn interval(answer: Answer) -> (u64, u64) {
     }
 }
 
-fn wait_until(what: &str, condition: impl Fn() -> bool) {
+fn wait_until(description: &str, condition: impl Fn() -> bool) {
     let since = Instant::now();
     while !condition() {
-        assert!(since.elapsed() < TIMEOUT, "{what}");
+        assert!(since.elapsed() < TIMEOUT, "{description}");
         std::thread::sleep(Duration::from_millis(1));
     }
 }
@@ -111,7 +111,8 @@ fn a_distant_master_reads_its_clock_after_half_the_delay() {
     // On a busy machine some readings or answers are late. Repeat the requests until all readings
     // and answers are on time.
     wait_until("all looks are in the middle, and all answers come together", || {
-        let (asked, asked_ns) = (Instant::now(), host.now_ns());
+        let asked = Instant::now();
+        let asked_ns = host.now_ns();
         for caller in &callers {
             caller.send(&Request { id: 1 }.encode(&Key::PUBLIC));
         }

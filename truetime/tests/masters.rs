@@ -36,11 +36,11 @@ fn names(masters: &[Master]) -> Vec<String> {
     masters.iter().map(|master| master.address().to_string()).collect()
 }
 
-fn wait_until(what: &str, clock: &Masters, condition: impl Fn() -> bool) {
+fn wait_until(description: &str, clock: &Masters, condition: impl Fn() -> bool) {
     let since = Instant::now();
     while !condition() {
         let now = clock.read();
-        assert!(since.elapsed() < TIMEOUT, "{what}: {now:?}, {:#?}", clock.sources());
+        assert!(since.elapsed() < TIMEOUT, "{description}: {now:?}, {:#?}", clock.sources());
         rest(Duration::from_millis(1));
     }
 }
@@ -56,11 +56,14 @@ fn verdicts(clock: &Masters) -> Vec<Verdict> {
 
 /// Asserts that the clock's interval contains the host's time, which the masters use.
 fn assert_contains_truth(clock: &Masters, host: &HostTime) {
-    let (before_ns, now, after_ns) = (host.now_ns(), clock.read().unwrap(), host.now_ns());
+    let before_ns = host.now_ns();
+    let now = clock.read().unwrap();
+    let after_ns = host.now_ns();
     // The masters and `host` read the wall clock at different times, so their times may differ by
     // the errors of the readings.
     let error_us = 1_000 + host.error_ns() / 1_000;
-    let (earliest, latest) = (now.interval.earliest().micros(), now.interval.latest().micros());
+    let earliest = now.interval.earliest().micros();
+    let latest = now.interval.latest().micros();
     assert!(earliest <= after_ns / 1_000 + error_us, "{now:?} ahead of {after_ns}");
     assert!(latest + error_us >= before_ns / 1_000, "{now:?} behind {before_ns}");
 }
@@ -89,7 +92,10 @@ fn epsilon_is_half_the_round_trip_and_grows_by_the_drift() {
             && before.drift_measured_ppm == after.drift_measured_ppm;
         calm.then(|| (epsilon_us, at, at - ago, low.abs().max(high.abs()).max(200.0)))
     };
-    let (mut least_us, mut steps, mut last, began) = (u64::MAX, 0, None, Instant::now());
+    let mut least_us = u64::MAX;
+    let mut steps = 0;
+    let mut last = None;
+    let began = Instant::now();
     while steps < 50 {
         assert!(began.elapsed() < TIMEOUT, "{steps} steps in a minute");
         assert_contains_truth(&clock, &host);
@@ -101,7 +107,8 @@ fn epsilon_is_half_the_round_trip_and_grows_by_the_drift() {
         {
             let grown_us = now_us as f64 - then_us as f64;
             let passed_s = at.duration_since(then).as_secs_f64();
-            let (least_s, most_s) = (passed_s - 0.005, passed_s + 0.005);
+            let least_s = passed_s - 0.005;
+            let most_s = passed_s + 0.005;
             let expected = least_s * 200.0 - 2.0..=most_s * ppm * 1.01 + 2.0;
             assert!(expected.contains(&grown_us), "{grown_us} µs in {passed_s} s, {ppm} µs/s");
             steps += 1;
@@ -123,7 +130,8 @@ fn epsilon_is_half_the_round_trip_and_grows_by_the_drift() {
 #[test]
 fn a_wrong_master_is_rejected_and_named() {
     let masters = [0, 0, 1_000_000].map(|lie_us| start(|c| c.faults.lie_offset_us = lie_us));
-    let (names, host) = (names(&masters), HostTime::new());
+    let names = names(&masters);
+    let host = HostTime::new();
     let clock = Masters::start(config(names.clone(), 50)).unwrap();
     wait_for_bound(&clock);
     assert_contains_truth(&clock, &host);
@@ -224,18 +232,20 @@ fn masters_with_another_key_are_ignored() {
 #[test]
 fn answers_from_other_addresses_are_ignored() {
     let masters = [(); 2].map(|()| start(|_| ()));
-    let (asked, elsewhere) =
-        (UdpSocket::bind("127.0.0.1:0").unwrap(), UdpSocket::bind("127.0.0.1:0").unwrap());
+    let asked = UdpSocket::bind("127.0.0.1:0").unwrap();
+    let elsewhere = UdpSocket::bind("127.0.0.1:0").unwrap();
     asked.set_read_timeout(Some(TIMEOUT)).unwrap();
     let mut names = names(&masters);
     names.push(asked.local_addr().unwrap().to_string());
     let clock = Masters::start(config(names, 50)).unwrap();
-    let (host, mut buffer) = (HostTime::new(), [0; 128]);
+    let host = HostTime::new();
+    let mut buffer = [0; 128];
     let mut serve = |by: &UdpSocket, rounds: u32| {
         for _ in 0..rounds {
             let (length, from) = asked.recv_from(&mut buffer).unwrap();
             let id = Request::decode(&buffer[..length], &Key::PUBLIC).unwrap().id;
-            let (earliest_ns, latest_ns) = (host.now_ns() - MS, host.now_ns() + MS);
+            let earliest_ns = host.now_ns() - MS;
+            let latest_ns = host.now_ns() + MS;
             let content = Content::Time { earliest_ns, latest_ns };
             let answer = Answer { id, kind: MasterKind::Atomic, content };
             by.send_to(&answer.encode(&Key::PUBLIC), from).unwrap();

@@ -18,7 +18,8 @@ fn complaint(folder: &Path) -> Option<String> {
 
 #[test]
 fn every_damaged_file_is_named() {
-    let (world, folder) = (world(60), tempfile::tempdir().expect("no temporary folder"));
+    let world = world(60);
+    let folder = tempfile::tempdir().expect("no temporary folder");
     let path = folder.path().join("full");
     back_up(&world, &path, &wanted(None)).expect("the backup failed");
     assert_eq!(complaint(&path), None);
@@ -27,14 +28,14 @@ fn every_damaged_file_is_named() {
     for (file, contents) in &all {
         let name =
             Some(file.file_name().expect("a path without a name").to_string_lossy().into_owned());
-        let damaged = |contents: &[u8], what: &str| {
+        let damaged = |contents: &[u8], description: &str| {
             fs::write(file, contents).expect("cannot write");
-            assert_eq!(complaint(&path), name, "{what}");
+            assert_eq!(complaint(&path), name, "{description}");
         };
-        for place in (0..contents.len() - 1).step_by(7).chain([contents.len() - 2]) {
+        for index in (0..contents.len() - 1).step_by(7).chain([contents.len() - 2]) {
             let mut flipped = contents.clone();
-            flipped[place] ^= 0x10;
-            damaged(&flipped, &format!("flipped at {place}"));
+            flipped[index] ^= 0x10;
+            damaged(&flipped, &format!("flipped at {index}"));
         }
         for length in [0, 1, contents.len() / 2, contents.len() - 2] {
             damaged(&contents[..length], &format!("cut to {length}"));
@@ -46,7 +47,8 @@ fn every_damaged_file_is_named() {
     }
     assert_eq!(complaint(&path), None);
 
-    let (first, second) = (path.join("part-000001"), path.join("part-000002"));
+    let first = path.join("part-000001");
+    let second = path.join("part-000002");
     fs::write(&first, &all[&second]).expect("cannot write");
     fs::write(&second, &all[&first]).expect("cannot write");
     assert_eq!(complaint(&path), Some("part-000001".into()), "swapped");
@@ -54,7 +56,8 @@ fn every_damaged_file_is_named() {
 
 #[test]
 fn a_missing_link_of_a_chain_is_named() {
-    let (world, folder) = (world(60), tempfile::tempdir().expect("no temporary folder"));
+    let world = world(60);
+    let folder = tempfile::tempdir().expect("no temporary folder");
     let path = |name: &str| folder.path().join(name);
     back_up(&world, &path("monday"), &wanted(None)).expect("the backup failed");
     back_up(&world, &path("tuesday"), &wanted(Some(&path("monday")))).expect("the backup failed");

@@ -27,7 +27,8 @@ fn write_randomly(world: &World, rng: &mut SmallRng) {
 fn a_chain_of_backups_is_the_universe() {
     for seed in 0..SEEDS {
         let mut rng = SmallRng::seed_from_u64(seed);
-        let (world, folder) = (world(0), tempfile::tempdir().expect("no temporary folder"));
+        let world = world(0);
+        let folder = tempfile::tempdir().expect("no temporary folder");
         let mut last = None;
         for link in 0..rng.random_range(1..6) {
             write_randomly(&world, &mut rng);

@@ -68,7 +68,8 @@ fn contents(folder: &Path) -> (Manifest, Vec<(String, Vec<u8>)>) {
 
 #[test]
 fn a_backup_killed_at_any_write_can_be_continued() {
-    let (world, folder) = (world(30), tempfile::tempdir().expect("no temporary folder"));
+    let world = world(30);
+    let folder = tempfile::tempdir().expect("no temporary folder");
     let base = folder.path().join("base");
     back_up(&world, &base, &wanted(None)).expect("the backup failed");
     let changes = (0..25).map(|n| (in_table(&format!("{:04}", n * 2)), value("new")));
@@ -100,7 +101,8 @@ fn a_backup_killed_at_any_write_can_be_continued() {
 
 #[test]
 fn an_unfinished_backup_is_not_continued_as_another() {
-    let (world, folder) = (world(60), tempfile::tempdir().expect("no temporary folder"));
+    let world = world(60);
+    let folder = tempfile::tempdir().expect("no temporary folder");
     let path = folder.path().join("full");
     let disk = Killed { left: AtomicU32::new(9), whole: false };
     back_up_on(&disk, &world, &path, &wanted(None)).expect_err("the backup was not killed");
@@ -131,11 +133,13 @@ fn an_unfinished_backup_is_not_continued_as_another() {
 
 #[test]
 fn a_restore_killed_at_any_request_can_be_continued() {
-    let (world, folder) = (world(40), tempfile::tempdir().expect("no temporary folder"));
+    let world = world(40);
+    let folder = tempfile::tempdir().expect("no temporary folder");
     let path = folder.path().join("full");
     let at = back_up(&world, &path, &wanted(None)).expect("the backup failed").about.timestamp;
     let chain = Chain::open(&path).expect("the backup is incomplete");
-    let (mut late, mut kills) = (0, 0);
+    let mut late = 0;
+    let mut kills = 0;
     for killed_at in 0.. {
         let other = World::new(3);
         let client = other.client(7, killed_at);

@@ -125,13 +125,13 @@ impl World {
         Ok(self.write(writes.iter().map(|write| (write.key.clone(), write.value.clone()))))
     }
 
-    fn read(&self, group: GroupId, at: Timestamp, what: ReadSet) -> Found {
+    fn read(&self, group: GroupId, at: Timestamp, read_set: ReadSet) -> Found {
         let state = self.state.lock();
         let newest = |versions: &Versions| {
             let (written, value) = versions.range(..=at).next_back()?;
             Some((*written, value.clone()?))
         };
-        match what {
+        match read_set {
             ReadSet::Keys(keys) => {
                 Found::Values(keys.iter().map(|key| newest(state.rows.get(key)?)).collect())
             }
@@ -177,8 +177,8 @@ impl World {
         state.horizon
     }
 
-    fn check_kept(&self, at: Timestamp, what: &ReadSet) -> Result<(), Error> {
-        let at = match what {
+    fn check_kept(&self, at: Timestamp, read_set: &ReadSet) -> Result<(), Error> {
+        let at = match read_set {
             ReadSet::History { after, .. } => at.min(*after),
             _ => at,
         };
@@ -274,7 +274,8 @@ impl ClientClock for World {
     }
 
     fn sleep(&self, duration: Duration) -> BoxFuture<'static, ()> {
-        let (world, mut polls) = (self.clone(), 0);
+        let world = self.clone();
+        let mut polls = 0;
         Box::pin(poll_fn(move |context| {
             if polls == POLLS {
                 world.pass(duration);

@@ -83,7 +83,8 @@ fn files(folder: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
 
 #[test]
 fn a_backup_is_the_universe_at_its_timestamp() {
-    let (world, folder) = (world(100), tempfile::tempdir().expect("no temporary folder"));
+    let world = world(100);
+    let folder = tempfile::tempdir().expect("no temporary folder");
     let path = folder.path().join("full");
     let manifest = back_up(&world, &path, &wanted(None)).expect("the backup failed");
     world.write([(in_table("0000"), value("later")), (in_table("0001"), None)]);
@@ -110,7 +111,8 @@ fn a_backup_is_the_universe_at_its_timestamp() {
 /// backup supports a newer level.
 #[test]
 fn the_level_is_the_newest_that_a_catalog_names() {
-    let (world, folder) = (world(20), tempfile::tempdir().expect("no temporary folder"));
+    let world = world(20);
+    let folder = tempfile::tempdir().expect("no temporary folder");
     let level = |name: &str| {
         let manifest = back_up(&world, &folder.path().join(name), &wanted(None));
         manifest.expect("the backup failed").about.level
@@ -134,8 +136,10 @@ fn the_level_is_the_newest_that_a_catalog_names() {
 /// part or in a later part.
 #[test]
 fn the_catalogs_of_all_databases_are_found() {
-    let (world, folder) = (world(20), tempfile::tempdir().expect("no temporary folder"));
-    let (full, later) = (folder.path().join("full"), folder.path().join("later"));
+    let world = world(20);
+    let folder = tempfile::tempdir().expect("no temporary folder");
+    let full = folder.path().join("full");
+    let later = folder.path().join("later");
     let key = |database: u8, rest: Key| Key::from([&[0x80, 0, 0, database], &rest[..]].concat());
     let create = |database: u8, rows: usize| {
         world.write(["n", "t1"].map(|row| (key(database, in_root(row)), value("record"))));
@@ -157,7 +161,8 @@ fn the_catalogs_of_all_databases_are_found() {
 
 #[test]
 fn impossible_backups_are_refused() {
-    let (world, folder) = (world(3), tempfile::tempdir().expect("no temporary folder"));
+    let world = world(3);
+    let folder = tempfile::tempdir().expect("no temporary folder");
     let path = |name: &str| folder.path().join(name);
     let full = back_up(&world, &path("full"), &wanted(None)).expect("the backup failed");
     let at = |at: Timestamp| Wanted { at: Some(at), ..wanted(None) };
@@ -180,7 +185,8 @@ fn impossible_backups_are_refused() {
 
 #[test]
 fn only_an_empty_universe_is_restored_into() {
-    let (of_one, folder) = (world(20), tempfile::tempdir().expect("no temporary folder"));
+    let of_one = world(20);
+    let folder = tempfile::tempdir().expect("no temporary folder");
     let path = folder.path().join("full");
     back_up(&of_one, &path, &wanted(None)).expect("the backup failed");
     let fails = |world: &World, words: &str| {
@@ -198,7 +204,8 @@ fn only_an_empty_universe_is_restored_into() {
 /// Each time a restore retries writing rows, it doubles the time limit.
 #[test]
 fn a_slow_universe_gets_more_time() {
-    let (world, folder) = (world(5), tempfile::tempdir().expect("no temporary folder"));
+    let world = world(5);
+    let folder = tempfile::tempdir().expect("no temporary folder");
     let path = folder.path().join("full");
     let at = back_up(&world, &path, &wanted(None)).expect("the backup failed").about.timestamp;
     let other = World::new(1);
@@ -211,8 +218,10 @@ fn a_slow_universe_gets_more_time() {
 /// comparison.
 #[test]
 fn deletions_are_split_into_parts_too() {
-    let (world, folder) = (world(100), tempfile::tempdir().expect("no temporary folder"));
-    let (full, later) = (folder.path().join("full"), folder.path().join("later"));
+    let world = world(100);
+    let folder = tempfile::tempdir().expect("no temporary folder");
+    let full = folder.path().join("full");
+    let later = folder.path().join("later");
     back_up(&world, &full, &wanted(None)).expect("the backup failed");
     world.write((0..100).map(|n| (in_table(&format!("{n:04}")), None)));
     world.pass(Duration::from_secs(7_200));
@@ -228,9 +237,11 @@ fn deletions_are_split_into_parts_too() {
 #[test]
 fn a_base_with_another_history_is_compared_row_by_row() {
     for remembers in [false, true] {
-        let (lost, world, folder) =
-            (world(20), world(20), tempfile::tempdir().expect("no temporary folder"));
-        let (full, later) = (folder.path().join("full"), folder.path().join("later"));
+        let lost = world(20);
+        let world = world(20);
+        let folder = tempfile::tempdir().expect("no temporary folder");
+        let full = folder.path().join("full");
+        let later = folder.path().join("later");
         lost.write([(in_table("0003"), value("never was")), (in_table("0004"), None)]);
         back_up(&lost, &full, &wanted(None)).expect("the backup failed");
         world.pass(Duration::from_secs(if remembers { 60 } else { 7_200 }));
@@ -245,7 +256,8 @@ fn a_base_with_another_history_is_compared_row_by_row() {
 /// catalogs.
 #[test]
 fn a_damaged_part_hides_only_the_catalogs_near_it() {
-    let (world, folder) = (world(40), tempfile::tempdir().expect("no temporary folder"));
+    let world = world(40);
+    let folder = tempfile::tempdir().expect("no temporary folder");
     let key = |database: u8, rest: Key| Key::from([&[0x80, 0, 0, database], &rest[..]].concat());
     for id in 1..=3 {
         let rows = (0..40).flat_map(|n| [in_root(&format!("t{n:02}")), in_table(&format!("{n}"))]);
@@ -265,7 +277,8 @@ fn a_damaged_part_hides_only_the_catalogs_near_it() {
 
 #[test]
 fn a_backup_without_tables_in_main_is_restored_again_after_a_drop() {
-    let (world, folder) = (World::new(4), tempfile::tempdir().expect("no temporary folder"));
+    let world = World::new(4);
+    let folder = tempfile::tempdir().expect("no temporary folder");
     let key = |rest: Key| Key::from([&[0x80, 0, 0, 1], &rest[..]].concat());
     let keys = [in_root("n"), in_root("t1"), in_table("0001")].map(key);
     world.write([(in_root("n"), value("1"))]);

@@ -74,8 +74,8 @@ impl Control {
             }
             if began.elapsed() >= LEADER_TIMEOUT {
                 return Err(last.unwrap_or_else(|| {
-                    let what = "all nodes of the cluster were removed";
-                    ControlError::Call(Error::FailedPrecondition(what.into()).into())
+                    let message = "all nodes of the cluster were removed";
+                    ControlError::Call(Error::FailedPrecondition(message.into()).into())
                 }));
             }
             tokio::time::sleep(LEADER_PAUSE).await;
@@ -89,8 +89,8 @@ impl Control {
             async move {
                 let raised: BoxFuture<'_, _> = control.any(ControlRequest::Raise(level)).boxed();
                 raised.await.map(drop).map_err(|error| {
-                    let what = format!("the universe cannot use this feature yet: {error}");
-                    SqlError::new(ErrorKind::Unavailable, what)
+                    let message = format!("the universe cannot use this feature yet: {error}");
+                    SqlError::new(ErrorKind::Unavailable, message)
                         .with_hint("nothing was changed; upgrade all servers, and try again")
                 })
             }

@@ -78,8 +78,8 @@ struct Listed<'a>(&'a [(String, String)]);
 
 impl fmt::Display for Listed<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (place, (address, reason)) in self.0.iter().enumerate() {
-            let comma = if place == 0 { "" } else { "; " };
+        for (index, (address, reason)) in self.0.iter().enumerate() {
+            let comma = if index == 0 { "" } else { "; " };
             write!(f, "{comma}{address}: {reason}")?;
         }
         Ok(())

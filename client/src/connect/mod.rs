@@ -269,7 +269,8 @@ async fn first_map(
 ) -> Result<UniverseMap, ConnectError> {
     let mut requests = tokio::task::JoinSet::new();
     for address in addresses {
-        let (wire, address) = (wire.clone(), address.clone());
+        let wire = wire.clone();
+        let address = address.clone();
         requests.spawn(async move {
             let to = Target::address(address.clone());
             (address, wire.control(to, ControlRequest::Map, FIRST_TIMEOUT).await)
@@ -313,7 +314,8 @@ fn newer(
     received: UniverseMap,
 ) -> Result<(String, UniverseMap), ConnectError> {
     let Some((first, known)) = known else { return Ok((address, received)) };
-    let (one, other) = (known.founding.cluster.clone(), received.founding.cluster.clone());
+    let one = known.founding.cluster.clone();
+    let other = received.founding.cluster.clone();
     if one != other {
         return Err(ConnectError::Mixed { one: (first, one), other: (address, other) });
     }

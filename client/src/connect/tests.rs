@@ -74,7 +74,9 @@ impl TestCluster {
     /// its servers.
     async fn build(cluster: &str, nodes: u32, universe: Option<&Universe>) -> TestCluster {
         let behind = universe.map(|universe| Arc::new(universe.transport()));
-        let (mut endpoints, mut servers, mut addresses) = (Vec::new(), Vec::new(), Vec::new());
+        let mut endpoints = Vec::new();
+        let mut servers = Vec::new();
+        let mut addresses = Vec::new();
         for node in (1..=nodes).map(NodeId) {
             let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
             let address = listener.local_addr().unwrap().to_string();
@@ -145,8 +147,8 @@ impl TestCluster {
         self.endpoints.iter().for_each(|endpoint| endpoint.map.lock().unwrap().clone_from(map));
     }
 
-    async fn close(&mut self, place: usize) {
-        if let Some(server) = self.servers[place].take() {
+    async fn close(&mut self, index: usize) {
+        if let Some(server) = self.servers[index].take() {
             server.shutdown(Duration::ZERO).await;
         }
     }
@@ -157,10 +159,10 @@ async fn universe(folder: &tempfile::TempDir, replicas: u32) -> Universe {
     builder.open(folder.path().join("u")).await.expect("a universe")
 }
 
-async fn until(what: &str, mut is_so: impl FnMut() -> bool) {
+async fn until(description: &str, mut is_so: impl FnMut() -> bool) {
     let began = Instant::now();
     while !is_so() {
-        assert!(began.elapsed() < Duration::from_secs(60), "never: {what}");
+        assert!(began.elapsed() < Duration::from_secs(60), "never: {description}");
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
 }
@@ -216,8 +218,8 @@ async fn connection_errors_have_a_reason_and_a_hint() {
     }
     assert!(matches!(refused(&[]).await, ConnectError::Address(_)));
 
-    let (one, other) =
-        (TestCluster::build("00aa", 1, None).await, TestCluster::build("00bb", 1, None).await);
+    let one = TestCluster::build("00aa", 1, None).await;
+    let other = TestCluster::build("00bb", 1, None).await;
     let error = refused(&[&one.addresses[0], &other.addresses[0]]).await;
     assert!(matches!(error, ConnectError::Mixed { .. }), "{error}");
     assert!(error.to_string().contains("00aa") && error.to_string().contains("00bb"), "{error}");
@@ -235,7 +237,8 @@ async fn connection_errors_have_a_reason_and_a_hint() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_advertised_address_that_cannot_be_reached_is_named() {
-    let (forwarded, unused) = (TestCluster::build("00aa", 1, None).await, unused_address().await);
+    let forwarded = TestCluster::build("00aa", 1, None).await;
+    let unused = unused_address().await;
     let mut map = forwarded.map("00aa", 2);
     map.nodes.values_mut().for_each(|info| info.address.clone_from(&unused));
     forwarded.set_map(&map);

@@ -39,9 +39,9 @@ impl ColumnIndex for &str {
         let has_name = |column: &String| column.eq_ignore_ascii_case(self);
         let first = columns.iter().position(has_name);
         if first != columns.iter().rposition(has_name) {
-            let what = format!("two columns are named `{self}`");
+            let message = format!("two columns are named `{self}`");
             return Err(
-                SqlError::new(ErrorKind::UnknownColumn, what).with_hint("rename one with AS")
+                SqlError::new(ErrorKind::UnknownColumn, message).with_hint("rename one with AS")
             );
         }
         Ok(first)
@@ -70,19 +70,21 @@ impl Record {
     /// does not fit the type.
     pub fn get<T: FromValue>(&self, column: impl ColumnIndex) -> Result<T, SqlError> {
         let position = column.position(&self.columns)?.ok_or_else(|| {
-            let what = format!("the result has no {}", column.describe());
+            let message = format!("the result has no {}", column.describe());
             let known = format!("its columns are {}", self.columns.join(", "));
-            SqlError::new(ErrorKind::UnknownColumn, what).with_hint(known)
+            SqlError::new(ErrorKind::UnknownColumn, message).with_hint(known)
         })?;
         let value = &self.values[position];
         T::from_value(value).ok_or_else(|| {
-            let (column, wanted) = (column.describe(), std::any::type_name::<T>());
+            let column = column.describe();
+            let expected = std::any::type_name::<T>();
             match value.type_of() {
                 None => SqlError::new(ErrorKind::Type, format!("{column} is NULL"))
-                    .with_hint(format!("read it as Option<{wanted}>")),
+                    .with_hint(format!("read it as Option<{expected}>")),
                 Some(found) => {
-                    let what = format!("{column} has a value of type {found} that is no {wanted}");
-                    SqlError::new(ErrorKind::Type, what)
+                    let message =
+                        format!("{column} has a value of type {found} that is no {expected}");
+                    SqlError::new(ErrorKind::Type, message)
                 }
             }
         })
@@ -98,8 +100,8 @@ impl Record {
         let mut columns: Option<Arc<[String]>> = None;
         let row = |value: Value| {
             let Value::Struct(of) = value else {
-                let what = format!("an element of {} is no STRUCT", column.describe());
-                return Err(SqlError::new(ErrorKind::Type, what));
+                let message = format!("an element of {} is no STRUCT", column.describe());
+                return Err(SqlError::new(ErrorKind::Type, message));
             };
             // All STRUCTs in an array have the same fields.
             let names = || of.fields.iter().map(|field| field.name.clone()).collect();
@@ -150,10 +152,10 @@ impl FromRow for Record {
 }
 
 macro_rules! tuples {
-    ($($name:ident $place:tt),+) => {
+    ($($name:ident $index:tt),+) => {
         impl<$($name: FromValue),+> FromRow for ($($name,)+) {
             fn from_row(row: &Record) -> Result<Self, SqlError> {
-                Ok(($(row.get::<$name>($place)?,)+))
+                Ok(($(row.get::<$name>($index)?,)+))
             }
         }
     };

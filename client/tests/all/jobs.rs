@@ -48,8 +48,10 @@ type Creating = tokio::task::JoinHandle<Result<(), SqlError>>;
 fn create(
     database: &Arc<Database>,
 ) -> (Creating, Arc<Mutex<Option<JobProgress>>>, Arc<AtomicBool>) {
-    let (seen, leave) = (Arc::new(Mutex::new(None)), Arc::new(AtomicBool::new(false)));
-    let (note, told) = (seen.clone(), leave.clone());
+    let seen = Arc::new(Mutex::new(None));
+    let leave = Arc::new(AtomicBool::new(false));
+    let note = seen.clone();
+    let told = leave.clone();
     let mut session = database.session();
     session.watch_jobs(Some(Arc::new(move |progress| {
         *note.lock().expect("no panic") = Some(progress.clone());
@@ -69,7 +71,8 @@ async fn a_statement_can_leave_its_work_to_the_background() {
     let dir = tempfile::tempdir().expect("a temporary folder");
     let universe = Universe::open(dir.path()).await.expect("it opens");
     let database = universe.database();
-    let (mut holder, mut s) = (locked(&database).await, database.session());
+    let mut holder = locked(&database).await;
+    let mut s = database.session();
     let (creating, seen, leave) = create(&database);
     let jobs = until(&mut s, "SHOW JOBS", |jobs| !jobs.is_empty()).await;
     assert!(jobs.starts_with("fill_2|fill|ByV|"), "{jobs}");
@@ -94,7 +97,8 @@ async fn a_statement_ends_when_its_work_is_cancelled() {
     let dir = tempfile::tempdir().expect("a temporary folder");
     let universe = Universe::open(dir.path()).await.expect("it opens");
     let database = universe.database();
-    let (mut holder, mut s) = (locked(&database).await, database.session());
+    let mut holder = locked(&database).await;
+    let mut s = database.session();
     let (creating, _, _) = create(&database);
     until(&mut s, "SHOW JOBS", |jobs| !jobs.is_empty()).await;
     run(&mut s, "CANCEL JOB fill_2").await;
@@ -115,7 +119,8 @@ async fn a_universe_that_opens_again_completes_the_work() {
     let dir = tempfile::tempdir().expect("a temporary folder");
     let universe = Universe::open(dir.path()).await.expect("it opens");
     let database = universe.database();
-    let (holder, mut s) = (locked(&database).await, database.session());
+    let holder = locked(&database).await;
+    let mut s = database.session();
     let (creating, _, _) = create(&database);
     until(&mut s, "SHOW JOBS", |jobs| !jobs.is_empty()).await;
     drop((holder, s, database));
@@ -136,7 +141,8 @@ async fn the_rows_of_a_dropped_table_are_deleted_although_they_are_locked() {
     let dir = tempfile::tempdir().expect("a temporary folder");
     let universe = Universe::open(dir.path()).await.expect("it opens");
     let database = universe.database();
-    let (holder, mut s) = (locked(&database).await, database.session());
+    let holder = locked(&database).await;
+    let mut s = database.session();
     run(&mut s, "DROP TABLE t").await;
     until(&mut s, "SHOW JOBS", str::is_empty).await;
     drop((holder, s));
@@ -148,7 +154,8 @@ async fn the_rows_of_a_dropped_table_are_deleted_although_they_are_locked() {
 async fn a_column_is_not_dropped_and_indexed() {
     let dir = tempfile::tempdir().expect("a temporary folder");
     let universe = Universe::open(dir.path()).await.expect("it opens");
-    let (mut one, mut two) = (universe.database().session(), universe.database().session());
+    let mut one = universe.database().session();
+    let mut two = universe.database().session();
     run(&mut one, "CREATE TABLE t (id INT64 NOT NULL) PRIMARY KEY (id)").await;
     run(&mut one, "INSERT INTO t VALUES (1), (2)").await;
     for round in 0..20 {

@@ -58,7 +58,8 @@ async fn a_folder_of_level_1_is_read_at_old_timestamps() {
 
     // Find the first singer's commit timestamp by binary search. Just before that timestamp, the
     // table is empty.
-    let (mut without, mut with) = (WRITTEN_US, WRITTEN_US + MINUTE_US);
+    let mut without = WRITTEN_US;
+    let mut with = WRITTEN_US + MINUTE_US;
     while with - without > 1 {
         let middle = without.midpoint(with);
         match read_at(&mut s, middle, singers).await {

@@ -45,7 +45,8 @@ async fn refusal(session: &mut Session, sql: &str) -> String {
 
 /// Moves a seat from one flight to another, which may belong to another airline.
 async fn rebook(db: &Database, turn: i64) -> Result<(), SqlError> {
-    let (from, to) = (turn % FLIGHTS + 1, (turn * 7 + 3) % FLIGHTS + 1);
+    let from = turn % FLIGHTS + 1;
+    let to = (turn * 7 + 3) % FLIGHTS + 1;
     let airline = if turn % 5 == 0 { "AA" } else { "UA" };
     let change = |txn: client::Transaction| async move {
         for (id, n, by) in [("UA", from, -1), (airline, to, 1)] {
@@ -62,7 +63,8 @@ async fn rebook(db: &Database, turn: i64) -> Result<(), SqlError> {
 fn busy(db: Arc<Database>, stop: Arc<AtomicBool>) -> [tokio::task::JoinHandle<i64>; 2] {
     let commits = Arc::new(AtomicI64::new(0));
     let writer = {
-        let (db, stop) = (db.clone(), stop.clone());
+        let db = db.clone();
+        let stop = stop.clone();
         tokio::spawn(async move {
             while !stop.load(Ordering::Relaxed) {
                 rebook(&db, commits.fetch_add(1, Ordering::Relaxed)).await.expect("it commits");
@@ -71,7 +73,8 @@ fn busy(db: Arc<Database>, stop: Arc<AtomicBool>) -> [tokio::task::JoinHandle<i6
         })
     };
     let reader = tokio::spawn(async move {
-        let (mut session, mut reads) = (db.session(), 0);
+        let mut session = db.session();
+        let mut reads = 0;
         while !stop.load(Ordering::Relaxed) {
             let all = run(&mut session, "SELECT COUNT(*), SUM(seats) FROM flight").await;
             assert_eq!(
@@ -161,10 +164,10 @@ async fn two_clients_that_move_the_same_keys_both_succeed() {
         universe.database().catalog().await.table("airline").expect("it is there").range();
     for turn in 0..8 {
         let to = GroupId(2 + turn % 3);
-        let tell = |_| {};
+        let on_progress = |_| {};
         let (one, other) = tokio::join!(
-            client.move_range(&airline, to, &tell),
-            client.move_range(&airline, to, &tell)
+            client.move_range(&airline, to, &on_progress),
+            client.move_range(&airline, to, &on_progress)
         );
         one.and(other).unwrap_or_else(|error| panic!("move {turn}: {error}"));
         let ranges = run(&mut s, "SHOW RANGES FROM airline").await;

@@ -35,8 +35,10 @@ async fn refusal(session: &mut Session, sql: &str) -> (ErrorKind, String) {
 async fn a_schema_change_reaches_the_other_client() {
     let dir = tempfile::tempdir().expect("a temporary folder");
     let universe = Universe::open(dir.path()).await.expect("it opens");
-    let (a, b) = (open(&universe, LEASE).await, open(&universe, LEASE).await);
-    let (mut a, mut b) = (a.session(), b.session());
+    let a = open(&universe, LEASE).await;
+    let b = open(&universe, LEASE).await;
+    let mut a = a.session();
+    let mut b = b.session();
     for _ in 0..2 {
         all(&mut a, SCHEMA).await;
         all(&mut b, "SELECT * FROM account; BEGIN; DELETE FROM account WHERE id = 1").await;
@@ -82,7 +84,8 @@ async fn a_schema_change_that_ignores_leases_leaves_an_orphan() {
 async fn two_clients_change_the_schema_under_load() {
     let dir = tempfile::tempdir().expect("a temporary folder");
     let universe = Universe::builder().replicas(3).open(dir.path()).await.expect("it opens");
-    let (a, b) = (open(&universe, LEASE).await, open(&universe, LEASE).await);
+    let a = open(&universe, LEASE).await;
+    let b = open(&universe, LEASE).await;
     all(&mut a.session(), SCHEMA).await;
     let change = async |database: &Arc<Database>, table: &str| {
         let mut session = database.session();
@@ -96,7 +99,8 @@ async fn two_clients_change_the_schema_under_load() {
     };
     let changes = async { tokio::join!(change(&a, "entry"), change(&b, "note")) };
     let mut changes = std::pin::pin!(changes);
-    let (mut session, mut done) = (b.session(), 0);
+    let mut session = b.session();
+    let mut done = 0;
     loop {
         let work = session.execute("INSERT OR UPDATE INTO account VALUES (3)");
         tokio::select! {

@@ -7,7 +7,8 @@ use proto::{Error, Key, Value};
 /// Writes a value that is replaced by the commit timestamp. Returns whether the stored value is the
 /// commit timestamp.
 async fn write(universe: &Universe) -> Result<bool, Error> {
-    let (key, client) = (Key::from_static(b"\x7fstamped"), universe.client());
+    let key = Key::from_static(b"\x7fstamped");
+    let client = universe.client();
     let txn = client.begin()?;
     txn.put_stamped(key.clone(), vec![0; 8].into(), vec![0]);
     let at = txn.commit().await?.timestamp;

@@ -115,7 +115,8 @@ impl Start {
         let layout = Arc::new(SharedLayout::default());
         let client = self.client(&transport, layout.clone());
         let certificate_key = key.map(|key| key.to_hex()).unwrap_or_default();
-        let (path, named) = (self.folder.path(), self.folder.identity.level);
+        let path = self.folder.path();
+        let named = self.folder.identity.level;
         let level = Arc::new(FolderLevel::new(path, node.clone(), named, self.versions.max));
         let root = Arc::new(Root {
             node: node.clone(),
@@ -207,8 +208,11 @@ impl Start {
 
     /// Checks that the folder still has its database and its key.
     fn check_complete(&self) -> Result<(), StartError> {
-        let damaged = |what: &str| {
-            Err(StartError::Damaged { folder: self.folder.path().to_owned(), what: what.into() })
+        let damaged = |description: &str| {
+            Err(StartError::Damaged {
+                folder: self.folder.path().to_owned(),
+                what: description.into(),
+            })
         };
         if !self.folder.database().join("CURRENT").exists() {
             return damaged(

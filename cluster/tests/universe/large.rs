@@ -61,7 +61,8 @@ impl Drop for Load {
 
 impl Universe {
     fn client(&self) -> Client {
-        let (connections, addresses) = (self.connections.clone(), self.addresses.clone());
+        let connections = self.connections.clone();
+        let addresses = self.addresses.clone();
         let calls = Arc::new(Calls { connections, addresses });
         let clock = open(&"local".parse().expect("a clock"), HostTime::new()).expect("a clock");
         let config = ClientConfig { client: 77, attempt_ms_max: 15_000, ..ClientConfig::default() };

@@ -114,11 +114,11 @@ impl Universe {
 
     /// Waits until every server is ready, and has a map in which every group has the given voters.
     async fn settled(&self, voters: &[u32]) {
-        let wanted: BTreeSet<NodeId> = voters.iter().copied().map(NodeId).collect();
+        let desired: BTreeSet<NodeId> = voters.iter().copied().map(NodeId).collect();
         self.until(&format!("voters {voters:?}"), async |universe| {
             for node in universe.servers.keys() {
                 let map = universe.map(*node).await;
-                let placed = map.groups.values().all(|group| group.members.voters == wanted);
+                let placed = map.groups.values().all(|group| group.members.voters == desired);
                 let ready = universe.servers[node].ready();
                 if !placed || !ready.ready {
                     return Err(format!("n{node}: {ready:?} {:?}", map.groups));
@@ -129,13 +129,13 @@ impl Universe {
         .await;
     }
 
-    async fn until(&self, what: &str, check: impl AsyncFn(&Universe) -> Result<(), String>) {
+    async fn until(&self, description: &str, check: impl AsyncFn(&Universe) -> Result<(), String>) {
         let begun = Instant::now();
         while let Err(why) = check(self).await {
-            assert!(begun.elapsed() < TIMEOUT, "{what}: {why}");
+            assert!(begun.elapsed() < TIMEOUT, "{description}: {why}");
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
-        println!("{what}: {} ms", begun.elapsed().as_millis());
+        println!("{description}: {} ms", begun.elapsed().as_millis());
     }
 
     /// The number of groups that a server leads.
@@ -341,8 +341,9 @@ async fn new_folders_and_files_are_synced() {
         let file = format!("<{}>", path.display());
         calls.iter().any(|call| call.contains("fsync(") && call.contains(&file))
     };
-    let (mut folders, mut files) = (0, 0);
-    for (place, call) in calls.iter().enumerate() {
+    let mut folders = 0;
+    let mut files = 0;
+    for (index, call) in calls.iter().enumerate() {
         let mut paths = call.split('"').skip(1).step_by(2).map(Path::new);
         let Some(path) = paths.next().filter(|path| path.starts_with(outer.path())) else {
             continue;
@@ -353,11 +354,11 @@ async fn new_folders_and_files_are_synced() {
             folders += 1;
         } else if is_draft {
             files += 1;
-            assert!(is_synced(path, &calls[..place]), "before {call}");
+            assert!(is_synced(path, &calls[..index]), "before {call}");
         } else {
             continue; // RocksDB syncs its own files
         }
-        assert!(is_synced(parent, &calls[place..]), "after {call}");
+        assert!(is_synced(parent, &calls[index..]), "after {call}");
     }
     assert!(folders >= 3 && files >= 3, "{calls:#?}");
 }

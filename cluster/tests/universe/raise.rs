@@ -42,7 +42,8 @@ async fn exists(path: &Path) {
 
 /// Runs both nodes, and asks them repeatedly to raise the level, until the process is killed.
 async fn raise(folder: &Path) {
-    let (mut servers, mut addresses) = (Vec::new(), Vec::new());
+    let mut servers = Vec::new();
+    let mut addresses = Vec::new();
     for node in NODES {
         let config = config(node, &folder.join(format!("n{node}")), addresses.iter().cloned());
         let server = Server::start_speaking(NEWER, config).await.expect("it starts");

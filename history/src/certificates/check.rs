@@ -134,7 +134,8 @@ impl Checker {
         kept.sort_unstable_by_key(|one| (one.acknowledged_ns, one.line));
         let mut begins: Vec<usize> = (0..kept.len()).collect();
         begins.sort_unstable_by_key(|i| (kept[*i].began_ns, *i));
-        let (mut ended, mut highest) = (kept.iter().peekable(), None::<Observed>);
+        let mut ended = kept.iter().peekable();
+        let mut highest = None::<Observed>;
         for later in begins.into_iter().map(|i| kept[i]) {
             while let Some(one) = ended.next_if(|one| one.acknowledged_ns < later.began_ns) {
                 if highest.is_none_or(|highest| highest.timestamp < one.timestamp) {

@@ -54,7 +54,8 @@ pub struct Header {
 
 impl Default for Header {
     fn default() -> Header {
-        let (universe, key) = (String::new(), String::new());
+        let universe = String::new();
+        let key = String::new();
         Header { format: FORMAT.into(), version: VERSION, universe, key, zero_us: 0 }
     }
 }

@@ -30,7 +30,8 @@ pub fn observation(entry: &Entry) -> Option<(Flaw, String)> {
 }
 
 fn seal(certificate: &Certificate, key: Option<&Key>) -> Option<(Flaw, String)> {
-    let (key, txn) = (key?, certificate.txn);
+    let key = key?;
+    let txn = certificate.txn;
     if certificate.seal.is_empty() {
         return Some((Flaw::NoSeal, format!("the certificate of {txn} has no seal")));
     }
@@ -40,7 +41,8 @@ fn seal(certificate: &Certificate, key: Option<&Key>) -> Option<(Flaw, String)> 
 }
 
 fn receipt(entry: &Entry, certificate: &Certificate) -> Option<(Flaw, String)> {
-    let (told, proven) = ((entry.txn, entry.timestamp), (certificate.txn, certificate.timestamp));
+    let told = (entry.txn, entry.timestamp);
+    let proven = (certificate.txn, certificate.timestamp);
     (told != proven).then(|| {
         let story = format!(
             "the client of {} received {}, but this is the certificate of {}, which committed at \
@@ -131,7 +133,8 @@ fn timing(certificate: &Certificate) -> Option<(Flaw, String)> {
             timing.overlap_us, timing.wait_us, timing.replicate_us
         )
     } else if timing.epsilon_us != waited.epsilon_us() {
-        let (said, was) = (timing.epsilon_us, waited.epsilon_us());
+        let said = timing.epsilon_us;
+        let was = waited.epsilon_us();
         format!("the ε of {txn} is given as {said} µs, but {waited} implies {was} µs")
     } else {
         return None;

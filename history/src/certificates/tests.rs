@@ -24,7 +24,8 @@ fn key() -> Key {
 /// required for a clock with error bound `eps`.
 fn entry(seq: u64, arrived_us: u64, eps: u64) -> Entry {
     let now = |at: u64| Interval::new(t(at - eps), t(at + eps));
-    let (txn, s) = (TxnId { client: 0x1f, seq }, t(arrived_us + eps + 1));
+    let txn = TxnId { client: 0x1f, seq };
+    let s = t(arrived_us + eps + 1);
     let waited = arrived_us + 2 * eps + 2;
     let timing = Timing {
         locks_us: 0,
@@ -152,7 +153,8 @@ fn flaws_of_a_single_certificate_are_named() {
 
 #[test]
 fn swapped_certificates_are_rejected() {
-    let (mut one, mut two) = (entry(1, 1_000, 40), entry(2, 2_000, 40));
+    let mut one = entry(1, 1_000, 40);
+    let mut two = entry(2, 2_000, 40);
     std::mem::swap(&mut one.certificate, &mut two.certificate);
     for key in [Some(key()), None] {
         let judgement = judged(key, &[one.clone(), two.clone()]);
@@ -218,9 +220,9 @@ fn the_order_matches_a_naive_version() {
                 earlier.acknowledged_ns < later.began_ns && earlier.timestamp >= later.timestamp
             })
         };
-        let wanted = entries.iter().filter(wrong).count();
+        let expected = entries.iter().filter(wrong).count();
         let found = judged(None, &entries).flaws().get(&Flaw::WrongOrder).copied();
-        assert_eq!(found.unwrap_or(0), wanted, "seed {seed}");
+        assert_eq!(found.unwrap_or(0), expected, "seed {seed}");
     }
 }
 
@@ -282,7 +284,8 @@ fn no_byte_of_a_certificate_can_be_changed() {
     let before = b"\"certificate\":";
     let start = good.windows(before.len()).position(|window| window == before);
     let start = start.expect("no certificate") + before.len();
-    let (mut malformed, mut rejected) = (0, 0);
+    let mut malformed = 0;
+    let mut rejected = 0;
     for at in start..good.len() - 2 {
         for byte in (b' '..=b'~').filter(|byte| *byte != good[at]) {
             let mut forged = good.clone();

@@ -33,7 +33,8 @@ fn read(text: &[u8]) -> Result<(Header, Vec<Operation>), Malformed> {
 
 #[test]
 fn written_histories_can_be_read() {
-    let (first, second) = (op(1), op(2).txn);
+    let first = op(1);
+    let second = op(2).txn;
     let list = Cell::append(second, Some(&Cell::append(first.txn, None)));
     let read_only = |kind| Operation {
         kind,

@@ -391,7 +391,8 @@ impl Cluster {
         });
         let first = (wanted.index as usize * part_bytes).min(content.len());
         let end = (first + part_bytes).min(content.len());
-        let (data, last) = (content.slice(first..end), end == content.len());
+        let data = content.slice(first..end);
+        let last = end == content.len();
         let base = base.clone();
         self.act(id, |replica, now, out| {
             let part = (wanted.id, wanted.index);

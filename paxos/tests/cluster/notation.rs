@@ -128,7 +128,8 @@ pub fn message(message: &Message) -> String {
         Message::Durable { last, .. } => format!("{kind} upto {last}"),
         Message::Chunk { ballot, chunk } => {
             let last = if chunk.last { ", the last" } else { "" };
-            let (at, bytes) = (chunk.base.position, chunk.data.len());
+            let at = chunk.base.position;
+            let bytes = chunk.data.len();
             format!("{kind} {ballot} part {}{last}, of {at}, {bytes} bytes", chunk.index)
         }
         Message::ChunkTaken { ballot, next, .. } => format!("{kind} {ballot} next part {next}"),

@@ -436,7 +436,8 @@ impl Runner {
 
     /// Removes and returns the matching in-flight messages.
     fn take(&mut self, from: &Many, to: &Many, kind: &Option<String>) -> Vec<InFlight> {
-        let (from, to) = (Many(from.0.clone()), Many(to.0.clone()));
+        let from = Many(from.0.clone());
+        let to = Many(to.0.clone());
         let filter = Filter { from, to, kind: kind.clone() };
         let pool = std::mem::take(&mut self.cluster().pool);
         let (taken, rest): (Vec<_>, Vec<_>) = pool.into_iter().partition(|l| filter.fits(l));
@@ -478,7 +479,8 @@ fn cut(cluster: &mut Cluster, link: &str) -> Result<(), String> {
         (_, Some((a, b))) => (a, b, false),
         _ => return Err(format!("no link: {link}")),
     };
-    let (a, b) = (node(a)?, node(b)?);
+    let a = node(a)?;
+    let b = node(b)?;
     cluster.cut.insert((a, b));
     if both {
         cluster.cut.insert((b, a));

@@ -65,7 +65,8 @@ impl Store {
                 self.within(&range).map(|(key, of)| (key.clone(), *of)).collect();
             let bytes: u64 = rows.iter().map(|(_, (bytes, _))| bytes).sum();
             let rate: u64 = rows.iter().map(|(_, (_, rate))| rate).sum();
-            let (mut left, mut middle) = (bytes / 2, None);
+            let mut left = bytes / 2;
+            let mut middle = None;
             for (key, (bytes, _)) in &rows {
                 middle = Some(key.clone());
                 match left.checked_sub(*bytes) {
@@ -139,7 +140,8 @@ impl Store {
 
     /// Runs until no step has been planned for half an hour.
     fn settle(&mut self) {
-        let (mut quiet, mut rounds) = (0, 0);
+        let mut quiet = 0;
+        let mut rounds = 0;
         while quiet < 90 {
             self.now += 20;
             self.look();

@@ -163,8 +163,8 @@ impl World {
                     assert!(members.voters.difference(&members.witnesses).next().is_some());
                     let kept = old.voters.intersection(&members.voters);
                     kept.for_each(|node| {
-                        let (was, is) =
-                            (old.witnesses.contains(node), members.witnesses.contains(node));
+                        let was = old.witnesses.contains(node);
+                        let is = members.witnesses.contains(node);
                         assert_eq!(was, is, "the kind of a replica changed: {reason}");
                     });
                     assert!(old.voters.is_disjoint(&members.learners), "{reason}");
@@ -200,8 +200,8 @@ impl World {
             let here = self.s.nodes.values().filter(|node| node.zone == zone);
             here.filter(|node| node.alive && node.state == NodeState::Active).count() as u32
         };
-        let wanted = |zone: &Replicas| zone.read_write + zone.read_only + zone.witnesses;
-        if options.zones.iter().any(|(name, zone)| fit(name) < wanted(zone)) {
+        let desired = |zone: &Replicas| zone.read_write + zone.read_only + zone.witnesses;
+        if options.zones.iter().any(|(name, zone)| fit(name) < desired(zone)) {
             return;
         }
         let Members { voters, witnesses, learners } = &group.members;
@@ -221,7 +221,7 @@ impl World {
 
     fn check(&self) {
         let fit = self.counts(|_, _| true).len();
-        let wanted = (self.s.replicas as usize).min(fit);
+        let expected = (self.s.replicas as usize).min(fit);
         for (id, group) in &self.s.groups {
             if let Some(options) = group.options.as_ref().and_then(|name| self.s.options.get(name))
             {
@@ -236,7 +236,7 @@ impl World {
             let count = group.members.voters.len();
             assert!(count % 2 == 1 && count <= self.s.replicas as usize, "{id}: {group:?}");
             if fit >= self.s.replicas as usize {
-                assert_eq!((gone, count), (0, wanted), "{id}: {group:?}");
+                assert_eq!((gone, count), (0, expected), "{id}: {group:?}");
                 let active = |node: &NodeId| self.s.nodes[node].state == NodeState::Active;
                 let could = group.members.voters.iter().any(active);
                 assert_eq!(active(&group.leader.unwrap()), could, "{id}: {group:?}");
@@ -270,7 +270,8 @@ fn it_comes_to_rest_and_all_is_as_it_should_be() {
             world.pass();
         }
         world.calm();
-        let (mut quiet, mut rounds) = (0, 0);
+        let mut quiet = 0;
+        let mut rounds = 0;
         while quiet < 40 {
             let steps = plan(&world.s);
             quiet = if steps.is_empty() && world.under_way.is_empty() { quiet + 1 } else { 0 };

@@ -176,8 +176,8 @@ fn keys_go_where_their_options_want_them() {
     };
     assert_eq!((&members.voters, options.as_deref()), (&set(&[2]), Some("near")));
     s.groups.insert(id, Group { members, options, leader: Some(NodeId(2)), ..Group::default() });
-    let wanted = Some((Cause::Options, "cc".to_owned(), "dd".to_owned(), 1, 4));
-    assert_eq!(moved(&s), wanted);
+    let expected = Some((Cause::Options, "cc".to_owned(), "dd".to_owned(), 1, 4));
+    assert_eq!(moved(&s), expected);
 }
 
 #[test]
@@ -185,6 +185,6 @@ fn a_node_with_too_much_to_do_gives_a_range_away() {
     let hot =
         |start, end, rate| Fragment { rate, ..Fragment::quiet(range(start, end), GroupId(1)) };
     let s = with(vec![hot("aa", "cc", 2_000), hot("dd", "ee", 1_500), hot("ff", "", 100)]);
-    let wanted = Some((Cause::Balance, "aa".to_owned(), "cc".to_owned(), 1, 2));
-    assert_eq!(moved(&s), wanted);
+    let expected = Some((Cause::Balance, "aa".to_owned(), "cc".to_owned(), 1, 2));
+    assert_eq!(moved(&s), expected);
 }

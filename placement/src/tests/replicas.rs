@@ -166,8 +166,8 @@ fn options_say_which_kinds_are_where() {
         .insert("near".into(), options(&[("a", 1, 1, 0), ("b", 1, 0, 0), ("c", 0, 0, 1)], None));
     s.groups.get_mut(&GroupId(0)).unwrap().options = Some("near".into());
     let seen = settle(&mut s);
-    let wanted = Members { voters: set(&[1, 3, 4]), witnesses: set(&[4]), learners: set(&[2]) };
-    assert_eq!(seen.last(), Some(&wanted));
+    let expected = Members { voters: set(&[1, 3, 4]), witnesses: set(&[4]), learners: set(&[2]) };
+    assert_eq!(seen.last(), Some(&expected));
     // n4's replica cannot change its kind, so n4 leaves first.
     assert_eq!(
         seen[0],

@@ -82,7 +82,8 @@ impl FrameClient {
         stream: impl AsyncRead + AsyncWrite + Send + 'static,
         state: ConnectionState,
     ) -> FrameClient {
-        let (room, calls) = (Semaphore::new(BYTES_MAX), Mutex::default());
+        let room = Semaphore::new(BYTES_MAX);
+        let calls = Mutex::default();
         let shared = Arc::new(Shared { state, room, calls, added: Notify::new() });
         let task = tokio::spawn(shared.clone().run(stream)).abort_handle();
         FrameClient { shared, task }

@@ -42,7 +42,8 @@ pub(crate) async fn serve(
     service: Arc<Service>,
     stop: watch::Receiver<bool>,
 ) {
-    let (caller, cut) = (connection.connect_info(), connection.take_cut());
+    let caller = connection.connect_info();
+    let cut = connection.take_cut();
     let peer = caller.address();
     let ended = tokio::select! {
         biased;
@@ -112,7 +113,8 @@ impl Calls {
         let mut silence = Duration::ZERO;
         let mut input = BytesMut::new();
         while !(self.is_stopping && self.requests.is_empty() && self.large.is_empty()) {
-            let (reads, has_large) = (self.has_room(), !self.large.is_empty());
+            let reads = self.has_room();
+            let has_large = !self.large.is_empty();
             tokio::select! {
                 biased;
                 () = &mut stopped, if !self.is_stopping => {
@@ -196,7 +198,8 @@ impl Calls {
         self.last = number;
         let request = Envelope::decode(frame.content);
         let request = request.map_err(|error| invalid(format!("a damaged request: {error}")))?;
-        let (service, caller) = (self.service.clone(), self.caller.clone());
+        let service = self.service.clone();
+        let caller = self.caller.clone();
         let call = async move {
             let within = Duration::from_micros(request.within_us);
             let reply = service.call(procedure, &caller, request, Some(within));

@@ -114,7 +114,8 @@ mod tests {
 
     #[test]
     fn delayed_messages_are_sent_in_order() {
-        let (delayed, now) = (Delayed::default(), Instant::now());
+        let delayed = Delayed::default();
+        let now = Instant::now();
         let at = |ms| now + Duration::from_millis(ms);
         let message = |text: &'static str| {
             let bytes = Bytes::from_static(text.as_bytes());

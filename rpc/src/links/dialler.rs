@@ -88,7 +88,9 @@ impl Inner {
                 let second = self.outbound(peer, id);
                 link.0.set_second(second.clone())?;
                 let (_, _, incoming) = self.open_stream(&mut transport, peer, &second).await?;
-                let (reader, peer, link) = (self.clone(), peer.clone(), link.0.clone());
+                let reader = self.clone();
+                let peer = peer.clone();
+                let link = link.0.clone();
                 self.runtime.spawn(async move {
                     reader.read(&peer, &link, &second, incoming).await;
                 });
@@ -131,7 +133,8 @@ struct Pauses {
 
 impl Pauses {
     fn new(config: &LinksConfig, peer: u32) -> Pauses {
-        let (min, max) = (config.pause_min, config.pause_max.max(config.pause_min));
+        let min = config.pause_min;
+        let max = config.pause_max.max(config.pause_min);
         let rng = SmallRng::seed_from_u64(config.seed ^ u64::from(peer));
         Pauses { min, max, next: min, rng }
     }

@@ -30,7 +30,8 @@ use tonic::transport::server::Connected;
 /// Serves a connection that another node has opened for one stream of a link, until the stream
 /// ends. `open` is dropped on return, which tells the server that the connection has ended.
 pub(crate) async fn serve(mut connection: Accepted, links: Links, open: watch::Receiver<bool>) {
-    let (caller, cut) = (connection.connect_info(), connection.take_cut());
+    let caller = connection.connect_info();
+    let cut = connection.take_cut();
     tokio::select! {
         () = cut => {}
         () = accept(connection, &links, &caller) => {}
@@ -176,7 +177,8 @@ mod tests {
         }
         let (near, far) = tokio::io::duplex(10_000);
         let reading = async {
-            let (mut reader, mut received) = (Reader::new(far), Vec::new());
+            let mut reader = Reader::new(far);
+            let mut received = Vec::new();
             while received.len() < count {
                 let batch = reader.next().await.expect("a batch");
                 received.extend(messages(batch).expect("whole"));
@@ -214,7 +216,8 @@ mod tests {
 
     #[test]
     fn parts_have_a_limited_total_size() {
-        let (mut batches, content) = (Batches::default(), vec![0; CONTENT_BYTES_MAX]);
+        let mut batches = Batches::default();
+        let content = vec![0; CONTENT_BYTES_MAX];
         let part = frames::Frame { kind: Kind::Part, number: 0, content: &content };
         assert!((0..512).all(|_| batches.take(part).is_ok()));
         let error = batches.take(part).expect_err("too large").to_string();

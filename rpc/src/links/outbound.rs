@@ -95,7 +95,8 @@ impl Outbound {
     /// Creates a stream's send queue. `first` is the first frame to send.
     pub fn new(limits: QueueLimits, counters: Arc<Counters>, first: Frame) -> Arc<Outbound> {
         let queue = Mutex::new(Queue { first: Some(first), ..Queue::default() });
-        let (second, level) = (OnceLock::new(), AtomicU32::new(0));
+        let second = OnceLock::new();
+        let level = AtomicU32::new(0);
         let ended = watch::Sender::new(None);
         Arc::new(Outbound { limits, counters, queue, second, level, ended })
     }
@@ -229,7 +230,8 @@ impl Queue {
     /// Removes as many of the oldest messages as fit in one frame, and at least one unless the
     /// queue is empty.
     fn take(&mut self, frame_bytes_max: usize) -> Vec<Bytes> {
-        let (mut taken, mut bytes) = (Vec::new(), 0);
+        let mut taken = Vec::new();
+        let mut bytes = 0;
         while let Some((_, message)) = self.messages.front() {
             if !taken.is_empty() && bytes + message.len() > frame_bytes_max {
                 break;
@@ -315,7 +317,8 @@ mod tests {
 
     #[test]
     fn frames_are_bounded_and_in_order() {
-        let (outbound, now) = (outbound(), Instant::now());
+        let outbound = outbound();
+        let now = Instant::now();
         for length in [10, 39, 2, 49] {
             assert!(outbound.push(message(length), now));
         }
@@ -331,7 +334,8 @@ mod tests {
 
     #[test]
     fn messages_beyond_the_limit_are_counted() {
-        let (outbound, now) = (outbound(), Instant::now());
+        let outbound = outbound();
+        let now = Instant::now();
         assert!((0..4).all(|_| outbound.push(message(1), now)));
         assert!(!outbound.push(message(1), now), "the limit is four");
         assert_eq!((dropped(&outbound), outbound.bytes()), (1, 4));
@@ -344,7 +348,8 @@ mod tests {
 
     #[test]
     fn old_messages_are_dropped_first() {
-        let (outbound, long_ago) = (outbound(), Instant::now());
+        let outbound = outbound();
+        let long_ago = Instant::now();
         assert!((0..4).all(|_| outbound.push(message(1), long_ago)));
         let now = long_ago + LIMITS.age_max;
         assert!(!outbound.push(message(2), now));
@@ -355,7 +360,8 @@ mod tests {
 
     #[test]
     fn a_closed_queue_counts_its_messages() {
-        let (outbound, now) = (outbound(), Instant::now());
+        let outbound = outbound();
+        let now = Instant::now();
         assert!(outbound.push(message(1), now));
         assert!(outbound.push(message(2), now));
         outbound.close("first");

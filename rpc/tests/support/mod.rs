@@ -31,10 +31,10 @@ use truetime::Timestamp;
 const TIMEOUT: Duration = Duration::from_secs(40);
 
 /// Waits for a condition.
-pub async fn until(what: &str, mut condition: impl FnMut() -> bool) {
+pub async fn until(description: &str, mut condition: impl FnMut() -> bool) {
     let began = Instant::now();
     while !condition() {
-        assert!(began.elapsed() < TIMEOUT, "timed out waiting for: {what}");
+        assert!(began.elapsed() < TIMEOUT, "timed out waiting for: {description}");
         tokio::time::sleep(Duration::from_millis(2)).await;
     }
 }
@@ -223,7 +223,8 @@ pub struct Node {
 impl Node {
     pub async fn start(plan: Plan) -> Node {
         let node = plan.hello.node;
-        let (gate, seen) = (watch::Sender::new(true), Arc::<Seen>::default());
+        let gate = watch::Sender::new(true);
+        let seen = Arc::<Seen>::default();
         let handler = Arc::new(Recorder { seen: seen.clone(), open: gate.subscribe() });
         let faults = Arc::new(Faults::new(11));
         let security = plan.security;

@@ -23,7 +23,8 @@ impl Relay {
             held: Arc::default(),
             connections: Arc::default(),
         };
-        let (holds, held) = (relay.holds.subscribe(), relay.held.clone());
+        let holds = relay.holds.subscribe();
+        let held = relay.held.clone();
         let connections = relay.connections.clone();
         tokio::spawn(async move {
             while let Ok((near, _)) = listener.accept().await {
@@ -60,7 +61,8 @@ async fn carry(
     let ((mut asks, mut hears), (mut answers, mut listens)) = (near.into_split(), far.into_split());
     let back = copy(&mut answers, &mut hears);
     let forth = async {
-        let (mut waiting, mut buffer) = (Vec::new(), vec![0; 64 << 10]);
+        let mut waiting = Vec::new();
+        let mut buffer = vec![0; 64 << 10];
         loop {
             if !*holds.borrow_and_update() {
                 if listens.write_all(&waiting).await.is_err() {

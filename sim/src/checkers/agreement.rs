@@ -35,11 +35,11 @@ impl Agreement {
         if value == entry {
             return Ok(());
         }
-        let what = format!(
+        let message = format!(
             "{group} {slot}: {node} has applied another value (of {}) than {first} (of {})",
             entry.ballot, value.ballot
         );
-        Err(Violation::new("agreement", "P2", what))
+        Err(Violation::new("agreement", "P2", message))
     }
 
     /// All applied entries, ordered by group and slot.
@@ -66,8 +66,8 @@ impl Agreement {
         if first.1 == digest {
             return Ok(());
         }
-        let what = format!("{group} at {slot}: {node} holds other rows than {}", first.0);
-        Err(Violation::new("agreement", "P2/P7", what))
+        let message = format!("{group} at {slot}: {node} holds other rows than {}", first.0);
+        Err(Violation::new("agreement", "P2/P7", message))
     }
 
     /// Whether the node's tablet was last compared at `slot`.
@@ -96,7 +96,8 @@ mod tests {
     #[test]
     fn catches_two_values_of_one_slot() {
         let mut agreement = Agreement::default();
-        let (a, b) = (entry(1, "a"), entry(1, "b"));
+        let a = entry(1, "a");
+        let b = entry(1, "b");
         assert!(agreement.check(NodeId(1), GroupId(1), Slot(1), &a).is_ok());
         assert!(agreement.check(NodeId(2), GroupId(1), Slot(2), &b).is_ok());
         assert!(agreement.check(NodeId(2), GroupId(2), Slot(1), &b).is_ok());

@@ -26,8 +26,8 @@ struct Logged<'l> {
     decisions: Vec<(GroupId, Slot, Outcome)>,
 }
 
-fn broken(rule: &str, what: String) -> Result<(), Violation> {
-    Err(Violation::new("atomicity", rule, what))
+fn broken(rule: &str, message: String) -> Result<(), Violation> {
+    Err(Violation::new("atomicity", rule, message))
 }
 
 /// Checks all chosen commands, ordered by group and slot.
@@ -37,7 +37,8 @@ fn broken(rule: &str, what: String) -> Result<(), Violation> {
 pub fn check(log: &[(GroupId, Slot, Command)]) -> Result<(), Violation> {
     let mut all: BTreeMap<TxnId, Logged<'_>> = BTreeMap::new();
     for (group, slot, command) in log {
-        let (group, slot) = (*group, *slot);
+        let group = *group;
+        let slot = *slot;
         match command {
             Command::Noop
             | Command::Copy(_)
@@ -48,11 +49,11 @@ pub fn check(log: &[(GroupId, Slot, Command)]) -> Result<(), Violation> {
                 own_values(record.txn, &record.writes)?;
                 let logged = all.entry(record.txn).or_default();
                 if let Some((other, at, _)) = logged.commit.replace((group, slot, record)) {
-                    let what = format!(
+                    let message = format!(
                         "{} commits in {other} {at}, and again in {group} {slot}",
                         record.txn
                     );
-                    return broken("X9", what);
+                    return broken("X9", message);
                 }
             }
             Command::Abort { txn, .. } => all.entry(*txn).or_default().aborts.push((group, slot)),
@@ -92,24 +93,24 @@ impl Logged<'_> {
         };
         let s = record.timestamp;
         if let Some((group, at)) = self.aborts.first() {
-            let what =
+            let message =
                 format!("{txn} committed in {by} {slot} at {s}, and aborted in {group} {at}");
-            return broken("X9", what);
+            return broken("X9", message);
         }
         let other = |decision: &&(GroupId, Slot, Outcome)| decision.2 != Outcome::Committed(s);
         if let Some((group, at, outcome)) = self.decisions.iter().find(other) {
-            let what =
+            let message =
                 format!("{txn} committed in {by} {slot} at {s}, in {group} {at}: {outcome:?}");
-            return broken("X9", what);
+            return broken("X9", message);
         }
         for (group, prepared) in &record.participants {
             let logged = self.prepares.get(group).map(|record| record.timestamp);
             if logged != Some(*prepared) {
-                let what = format!(
+                let message = format!(
                     "{txn} committed in {by} {slot}, with {group} prepared at {prepared}; but \
                      {group} has logged {logged:?}"
                 );
-                return broken("X6", what);
+                return broken("X6", message);
             }
         }
         Ok(())
@@ -128,8 +129,9 @@ pub fn check_tables(
     for (group, txn, outcome) in tables {
         let (first, said) = *known.entry(txn).or_insert((group, outcome));
         if said != outcome {
-            let what = format!("{txn}: {first} has the outcome {said:?}, {group} has {outcome:?}");
-            return broken("X9", what);
+            let message =
+                format!("{txn}: {first} has the outcome {said:?}, {group} has {outcome:?}");
+            return broken("X9", message);
         }
     }
     Ok(())
@@ -218,7 +220,8 @@ mod tests {
     #[test]
     fn catches_tables_that_differ() {
         let row = |group, outcome| (group, txn(), outcome);
-        let (done, other) = (Outcome::Committed(t(9)), Outcome::Aborted);
+        let done = Outcome::Committed(t(9));
+        let other = Outcome::Aborted;
         assert!(check_tables([row(HERE, done), row(THERE, done)].into_iter()).is_ok());
         assert!(check_tables([row(HERE, done), row(THERE, other)].into_iter()).is_err());
     }

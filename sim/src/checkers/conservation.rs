@@ -15,8 +15,8 @@ pub fn check(history: &[Operation], accounts: usize, total: i64) -> Result<(), V
         }
         let sum: i64 = op.reads.values().flatten().filter_map(|account| account.as_number()).sum();
         if sum != total {
-            let what = format!("the accounts add up to {sum} at {s}, not to {total}");
-            return Err(Violation::new("conservation", "X9/R6", what));
+            let message = format!("the accounts add up to {sum} at {s}, not to {total}");
+            return Err(Violation::new("conservation", "X9/R6", message));
         }
     }
     Ok(())

@@ -22,8 +22,8 @@ struct Move {
     at: Option<Timestamp>,
 }
 
-fn broken(what: String) -> Result<(), Violation> {
-    Err(Violation::new("cover", "S2/S3", what))
+fn broken(message: String) -> Result<(), Violation> {
+    Err(Violation::new("cover", "S2/S3", message))
 }
 
 /// Checks all chosen commands and the final holdings. Returns the number of moves.
@@ -61,7 +61,8 @@ pub fn check(
     let mut layout = Layout::default();
     for (at, txn, of) in &committed {
         let ([(from, given, to)], [(taker, taken)]) = (&of.gives[..], &of.takes[..]) else {
-            let (gives, takes) = (of.gives.len(), of.takes.len());
+            let gives = of.gives.len();
+            let takes = of.takes.len();
             broken(format!("{txn} at {at}: {gives} give and {takes} take"))?;
             continue;
         };

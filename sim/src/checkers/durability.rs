@@ -61,8 +61,8 @@ pub struct Durability {
     acknowledged: BTreeMap<(GroupId, TxnId), Timestamp>,
 }
 
-fn broken(rule: &str, what: String) -> Violation {
-    Violation::new("durability", rule, what)
+fn broken(rule: &str, message: String) -> Violation {
+    Violation::new("durability", rule, message)
 }
 
 impl Durability {
@@ -101,15 +101,15 @@ impl Durability {
         self.running.remove(&(node, group));
         let sent = self.sent.get(&replica).copied().unwrap_or_default();
         if promised < sent.promised {
-            let what = format!("{group}: {node} promised {} and forgot it", sent.promised);
-            return Err(broken("P1", what));
+            let message = format!("{group}: {node} promised {} and forgot it", sent.promised);
+            return Err(broken("P1", message));
         }
         if let Some(last) = last.filter(|last| *last < sent.accepted) {
-            let what = format!(
+            let message = format!(
                 "{group}: {node} accepted up to {}, after a restart its log ends with {last}",
                 sent.accepted
             );
-            return Err(broken("P1", what));
+            return Err(broken("P1", message));
         }
         Ok(())
     }
@@ -129,8 +129,8 @@ impl Durability {
         let ReplicaId { node, group, seat } = replica;
         let before = self.running.insert((node, group), (seat, slot));
         if let Some((_, was)) = before.filter(|(held, was)| *held == seat && *was > slot) {
-            let what = format!("{group}: {node} had applied {was}, now only {slot}");
-            return Err(broken("P6", what));
+            let message = format!("{group}: {node} had applied {was}, now only {slot}");
+            return Err(broken("P6", message));
         }
         let applied = self.applied.entry(group).or_default();
         if applied.range(..=promised).next_back().is_none_or(|(_, known)| *known < slot) {
@@ -158,21 +158,21 @@ impl Durability {
         let applied = self.applied.get(&group).and_then(|a| a.range(..=ballot).next_back());
         let Some((under, applied)) = applied else { return Ok(()) };
         if last < *applied {
-            let what = format!(
+            let message = format!(
                 "{group}: {ballot} is elected with a log that ends at {last}, but {applied} was \
                  applied under {under}"
             );
-            return Err(broken("P3", what));
+            return Err(broken("P3", message));
         }
         for slot in (base.next().0..=applied.0).map(Slot) {
             let Some(chosen) = agreement.chosen(group, slot) else { continue };
             if entry(slot) != Some(chosen.ballot) {
-                let what = format!(
+                let message = format!(
                     "{group} {slot}: {ballot} is elected with another entry than the one of {} \
                      that was applied",
                     chosen.ballot
                 );
-                return Err(broken("P3", what));
+                return Err(broken("P3", message));
             }
         }
         Ok(())
@@ -194,9 +194,9 @@ impl Durability {
     ) -> Result<(), Violation> {
         for ((of, txn), at) in &self.acknowledged {
             if *of == group && outcome(*txn) != Some(Outcome::Committed(*at)) {
-                let what =
+                let message =
                     format!("{group}: {txn} was acknowledged at {at} but its outcome is lost");
-                return Err(broken("P1/X9", what));
+                return Err(broken("P1/X9", message));
             }
         }
         Ok(())
@@ -260,7 +260,8 @@ mod tests {
         durability.applied(REPLICA, ballot(5), Slot(4)).unwrap();
         let elected = |round, last, of: u64| {
             let has = move |_| Some(ballot(of));
-            let (group, base) = (GroupId(1), Slot(3));
+            let group = GroupId(1);
+            let base = Slot(3);
             let leader = Elected { group, ballot: ballot(round), base, last: Slot(last) };
             durability.elected(leader, has, &agreement)
         };

@@ -15,11 +15,11 @@ use crate::history::{Operation, Violation};
 pub fn check(history: &[Operation]) -> Result<(), Violation> {
     let Some(first) = disorders(history).into_iter().next() else { return Ok(()) };
     let Disorder { earlier, earlier_at, later, later_at } = first;
-    let what = format!(
+    let message = format!(
         "{} ended at {} ns with {earlier_at}; {} began at {} ns and got {later_at}",
         earlier.txn, earlier.ended_ns, later.txn, later.began_ns
     );
-    Err(Violation::new("external_consistency", "X7/X8", what))
+    Err(Violation::new("external_consistency", "X7/X8", message))
 }
 
 #[cfg(test)]

@@ -28,8 +28,8 @@ pub struct Leases {
     handed_out: BTreeMap<GroupId, BTreeMap<Ballot, (Timestamp, Timestamp)>>,
 }
 
-fn broken(rule: &str, what: String) -> Result<(), Violation> {
-    Err(Violation::new("lease_disjoint", rule, what))
+fn broken(rule: &str, message: String) -> Result<(), Violation> {
+    Err(Violation::new("lease_disjoint", rule, message))
 }
 
 impl Leases {
@@ -53,11 +53,11 @@ impl Leases {
             && other != ballot
             && absolute_ns / 1_000 < until.micros()
         {
-            let what = format!(
+            let message = format!(
                 "{group}: {ballot} holds a lease at {} µs, that of {other} runs until {until}",
                 absolute_ns / 1_000
             );
-            return broken("L3", what);
+            return broken("L3", message);
         }
         self.in_force.insert(group, (ballot, end));
         self.check_timestamps(group, lease)
@@ -74,11 +74,11 @@ impl Leases {
             let overlap = (*other < ballot && *other_s_max > start)
                 || (*other > ballot && s_max > *other_start);
             if overlap {
-                let what = format!(
+                let message = format!(
                     "{group}: {ballot} hands out timestamps in {start}..{s_max}, {other} in \
                      {other_start}..{other_s_max}"
                 );
-                return broken("L4/L5", what);
+                return broken("L4/L5", message);
             }
         }
         Ok(())
@@ -177,7 +177,8 @@ mod tests {
     #[test]
     fn catches_votes_that_are_released_before_the_last_timestamp() {
         let mut leases = Leases::default();
-        let (group, ballot) = (GroupId(1), lease(1, 5, 50, 40).ballot);
+        let group = GroupId(1);
+        let ballot = lease(1, 5, 50, 40).ballot;
         assert!(at(&mut leases, 10, 1, lease(1, 5, 50, 40)).is_ok());
         assert_eq!(leases.released(40_999, group, ballot).unwrap_err().rule, "L5");
         assert!(leases.released(41_000, group, ballot).is_ok());

@@ -22,17 +22,17 @@ pub struct Use {
 pub fn check(level: u32, uses: &[Use]) -> Result<(), Violation> {
     for Use { is_allowed, answer, folders } in uses {
         let older = folders.iter().find(|(_, named)| *named < level);
-        let (rule, what) = match (answer, older) {
+        let (rule, message) = match (answer, older) {
             (Ok(()), Some((node, named))) => {
-                let what = "was accepted while the folder of";
-                ("E4", format!("a command of level {level} {what} {node} named level {named}"))
+                let message = "was accepted while the folder of";
+                ("E4", format!("a command of level {level} {message} {node} named level {named}"))
             }
             (Err(Error::FailedPrecondition(why)), _) if *is_allowed => {
                 ("E2", format!("a command of level {level} was refused in a universe of it: {why}"))
             }
             _ => continue,
         };
-        return Err(Violation::new("levels", rule, what));
+        return Err(Violation::new("levels", rule, message));
     }
     Ok(())
 }

@@ -23,13 +23,13 @@ pub fn check<'p>(
         let spans = report.spans.iter();
         spans.flat_map(|span| span.holders.iter().map(move |holder| (&span.span, holder)))
     };
-    for (place, (span, holder)) in holders().enumerate() {
-        let others = holders().skip(place + 1);
+    for (index, (span, holder)) in holders().enumerate() {
+        let others = holders().skip(index + 1);
         let mut in_conflict =
             others.filter(|(at, other)| excludes(holder, other) && at.overlaps(span));
         if let Some((_, other)) = in_conflict.next() {
-            let what = format!("{} and {} both hold {span:?}", holder.txn, other.txn);
-            return Err(Violation::new("locks", "X1/X2", what));
+            let message = format!("{} and {} both hold {span:?}", holder.txn, other.txn);
+            return Err(Violation::new("locks", "X1/X2", message));
         }
     }
     let mut exclusive: BTreeMap<TxnId, Vec<&Span>> = BTreeMap::new();
@@ -40,8 +40,8 @@ pub fn check<'p>(
         let held = exclusive.get(&record.txn).map(Vec::as_slice).unwrap_or_default();
         for written in stamp::spans(&record.writes, stamps, record.timestamp) {
             if !held.iter().any(|span| span.overlaps(&written)) {
-                let what = format!("{} is prepared but does not hold {written:?}", record.txn);
-                return Err(Violation::new("locks", "X2/X10", what));
+                let message = format!("{} is prepared but does not hold {written:?}", record.txn);
+                return Err(Violation::new("locks", "X2/X10", message));
             }
         }
     }

@@ -25,8 +25,8 @@ pub fn check(refused: &[Refused]) -> Result<(), Violation> {
         None => Ok(()),
         Some(Refused { at, until, heard_ns }) => {
             let heard = Timestamp::from_micros(heard_ns / 1_000);
-            let what = format!("{at} is pinned until {until}, but refused at {heard}");
-            Err(Violation::new("pins", "R5", what))
+            let message = format!("{at} is pinned until {until}, but refused at {heard}");
+            Err(Violation::new("pins", "R5", message))
         }
     }
 }
@@ -37,7 +37,8 @@ mod tests {
 
     #[test]
     fn catches_what_was_refused_too_early() {
-        let (at, until) = (Timestamp::from_micros(5), Timestamp::from_micros(90));
+        let at = Timestamp::from_micros(5);
+        let until = Timestamp::from_micros(90);
         let refused = |heard_ns| check(&[Refused { at, until, heard_ns }]);
         assert!(refused(91_000).is_ok(), "the pin had expired");
         assert_eq!(refused(89_000).unwrap_err().checker, "pins");

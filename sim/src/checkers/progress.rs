@@ -16,16 +16,16 @@ pub struct Bounds {
 
 impl Bounds {
     /// Checks that an activity has finished within `finish_us`. `done` says whether it has
-    /// finished, and `what` is its name.
+    /// finished, and `description` is its name.
     ///
     /// # Errors
     /// The violation, if there is one.
-    pub fn finished(&self, done: bool, what: &str) -> Result<(), Violation> {
+    pub fn finished(&self, done: bool, description: &str) -> Result<(), Violation> {
         if done {
             return Ok(());
         }
-        let what = format!("not within {} s: {what}", self.finish_us / 1_000_000);
-        Err(Violation::new("progress", "P8/X10", what))
+        let description = format!("not within {} s: {description}", self.finish_us / 1_000_000);
+        Err(Violation::new("progress", "P8/X10", description))
     }
 
     /// Decides whether to keep waiting for a condition. `since_us` is the time since all clients

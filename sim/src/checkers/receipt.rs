@@ -10,7 +10,7 @@ use proto::request::Receipt;
 pub fn check(receipt: &Receipt) -> Result<(), Violation> {
     let Some(certificate) = &receipt.certificate else { return Ok(()) };
     let s = receipt.timestamp;
-    let broken = |rule, what: String| Err(Violation::new("receipt", rule, what));
+    let broken = |rule, message: String| Err(Violation::new("receipt", rule, message));
     if let Some((group, at)) = certificate.prepared.iter().find(|(_, at)| *at > s) {
         return broken("X7", format!("committed at {s}, prepared at {at} by {group}"));
     }

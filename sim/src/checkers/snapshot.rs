@@ -24,11 +24,11 @@ pub fn check(history: &[Operation]) -> Result<(), Violation> {
             let expected = newest.map(|(_, cell)| cell);
             if seen.as_ref() != expected {
                 let kind = if op.read_only() { "snapshot" } else { "transaction" };
-                let what = format!(
+                let message = format!(
                     "{kind} {} at {s} read {key:?} = {seen:?}, expected {expected:?}",
                     op.txn
                 );
-                return Err(Violation::new("snapshot", "R1/X1/P1", what));
+                return Err(Violation::new("snapshot", "R1/X1/P1", message));
             }
         }
     }
@@ -42,8 +42,8 @@ fn model(history: &[Operation]) -> Result<Versions, Violation> {
         for (key, cell) in &op.writes {
             let before = versions.entry(key.clone()).or_default().insert(s, cell.clone());
             if let Some(before) = before {
-                let what = format!("{} and {} wrote {key:?} at {s}", before.writer, op.txn);
-                return Err(Violation::new("snapshot", "L4", what));
+                let message = format!("{} and {} wrote {key:?} at {s}", before.writer, op.txn);
+                return Err(Violation::new("snapshot", "L4", message));
             }
         }
     }

@@ -36,9 +36,10 @@ impl Placed {
 /// # Errors
 /// The violation, if there is one.
 pub fn check(placed: &Placed, replicas: usize) -> Result<(), Violation> {
-    let broken = |what: String| Err(Violation::new("spread", "S3/S4", what));
+    let broken = |label: String| Err(Violation::new("spread", "S3/S4", label));
     let none = || placed.nodes.iter().map(|node| (*node, 0usize)).collect::<BTreeMap<_, _>>();
-    let (mut has, mut leads) = (none(), none());
+    let mut has = none();
+    let mut leads = none();
     for (group, (voters, leader)) in &placed.groups {
         if voters.len() != replicas.min(placed.nodes.len()) {
             return broken(format!("{group} has the voters {voters:?}, but needs {replicas}"));
@@ -54,10 +55,11 @@ pub fn check(placed: &Placed, replicas: usize) -> Result<(), Violation> {
             None => return broken(format!("{group} is led by {leader:?}")),
         }
     }
-    for (what, counts) in [("replicas", has), ("leaderships", leads)] {
-        let (most, least) = (counts.values().max(), counts.values().min());
+    for (label, counts) in [("replicas", has), ("leaderships", leads)] {
+        let most = counts.values().max();
+        let least = counts.values().min();
         if most.zip(least).is_some_and(|(most, least)| most - least > 1) {
-            return broken(format!("{what} are uneven: {counts:?}"));
+            return broken(format!("{label} are uneven: {counts:?}"));
         }
     }
     Ok(())

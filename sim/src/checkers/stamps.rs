@@ -26,8 +26,8 @@ impl CommitStamps {
         if known == at {
             return Ok(());
         }
-        let what = format!("{txn} has the timestamps {known} and {at}");
-        Err(Violation::new("stamps", "C3", what))
+        let message = format!("{txn} has the timestamps {known} and {at}");
+        Err(Violation::new("stamps", "C3", message))
     }
 
     /// Checks the versions that a node stores.
@@ -69,8 +69,9 @@ impl CommitStamps {
     fn value(&mut self, node: NodeId, at: Timestamp, value: &[u8]) -> Result<(), Violation> {
         let Some((cell, Some(stamp))) = stamped::decode(value) else { return Ok(()) };
         if stamp != at {
-            let what = format!("{node}: the version of {} at {at} contains {stamp}", cell.writer);
-            return Err(Violation::new("stamps", "C3", what));
+            let message =
+                format!("{node}: the version of {} at {at} contains {stamp}", cell.writer);
+            return Err(Violation::new("stamps", "C3", message));
         }
         self.committed(cell.writer, stamp)
     }

@@ -8,12 +8,13 @@ use truetime::Interval;
 /// # Errors
 /// The violation, if there is one.
 pub fn check(absolute_ns: u64, reading: Interval) -> Result<(), Violation> {
-    let (earliest, latest) = (reading.earliest().micros(), reading.latest().micros());
+    let earliest = reading.earliest().micros();
+    let latest = reading.latest().micros();
     if earliest <= absolute_ns / 1_000 && absolute_ns.div_ceil(1_000) <= latest {
         return Ok(());
     }
-    let what = format!("{reading} does not contain {} µs", absolute_ns / 1_000);
-    Err(Violation::new("truetime_contains", "T1", what))
+    let message = format!("{reading} does not contain {} µs", absolute_ns / 1_000);
+    Err(Violation::new("truetime_contains", "T1", message))
 }
 
 #[cfg(test)]

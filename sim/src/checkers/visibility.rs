@@ -14,8 +14,8 @@ pub fn check(absolute_ns: u64, node: NodeId, applied: &[WriteOp]) -> Result<(), 
         let WriteOp::PutVersion { group, at, .. } = op else { continue };
         if absolute_ns / 1_000 <= at.micros() {
             let now_us = absolute_ns / 1_000;
-            let what = format!("{node} shows a write of {group} at {at} when it is {now_us} µs");
-            return Err(Violation::new("visibility", "X8", what));
+            let message = format!("{node} shows a write of {group} at {at} when it is {now_us} µs");
+            return Err(Violation::new("visibility", "X8", message));
         }
     }
     Ok(())

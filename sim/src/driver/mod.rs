@@ -196,7 +196,9 @@ impl Driver {
     /// Moves keys in the background.
     fn relocate(&self, range: KeyRange, to: GroupId, cause: Cause) {
         self.moving.lock().push(range.clone());
-        let (mover, moving, done) = (self.mover.clone(), self.moving.clone(), self.done.clone());
+        let mover = self.mover.clone();
+        let moving = self.moving.clone();
+        let done = self.done.clone();
         let task = async move {
             let moved = mover.move_range(&range, to, &|_| {}).await;
             moving.lock().retain(|other| *other != range);

@@ -191,8 +191,8 @@ impl ClusterView {
         }
         let leads = best.filter(|status| status.lease_end.is_some());
         let changing = leads.and_then(|status| status.changing.clone());
-        if let Some((until, wanted)) = self.begun.get(&id) {
-            let done = leads.is_some() && changing.is_none() && wanted.as_ref() == Some(&members);
+        if let Some((until, desired)) = self.begun.get(&id) {
+            let done = leads.is_some() && changing.is_none() && desired.as_ref() == Some(&members);
             if done {
                 self.tried.remove(&id);
             }
@@ -200,8 +200,8 @@ impl ClusterView {
                 self.begun.remove(&id);
             }
         }
-        let begun = self.begun.get(&id).map(|(_, wanted)| wanted.clone());
-        let begun = begun.map(|wanted| wanted.unwrap_or_else(|| members.clone()));
+        let begun = self.begun.get(&id).map(|(_, desired)| desired.clone());
+        let begun = begun.map(|desired| desired.unwrap_or_else(|| members.clone()));
         Group {
             leader: leads.and_then(|status| status.leader),
             changing: changing.or(begun),

@@ -105,8 +105,8 @@ pub enum LabError {
 
 impl LabError {
     /// A [`LabError::Failed`] with this message.
-    pub fn failed(what: impl Into<String>) -> LabError {
-        LabError::Failed(what.into())
+    pub fn failed(message: impl Into<String>) -> LabError {
+        LabError::Failed(message.into())
     }
 }
 

@@ -45,7 +45,9 @@ impl Parameter {
         (min, max): (u32, u32),
         what: &'static str,
     ) -> Parameter {
-        let (default, min, max) = (default as f64, min as f64, max as f64);
+        let default = default as f64;
+        let min = min as f64;
+        let max = max as f64;
         Parameter { name, unit, default, min, max, whole: true, what }
     }
 

@@ -124,7 +124,8 @@ impl ProgramWorld {
         let clock = open_clock(&self.client_clock, &self.world, &mut self.errors);
         let clock = TrueTime::new(clock.expect("`new` has checked it"));
         self.clients += 1;
-        let (nodes, absolute) = (self.world.nodes(), self.world.absolute());
+        let nodes = self.world.nodes();
+        let absolute = self.world.absolute();
         let port = self.world.open_port(nodes, clock);
         Port::new(self.clients, port, absolute, self.notes.clone())
     }
@@ -161,7 +162,8 @@ impl ProgramWorld {
         self.world.begin_faults();
         if !leader_move_every.is_zero() {
             self.desk = Desk::default();
-            let (desk, done) = (self.desk.clone(), Arc::default());
+            let desk = self.desk.clone();
+            let done = Arc::default();
             let operator = Operator::new(&mut self.world, self.seed, Vec::new(), desk, done);
             self.world.spawn(operator.work().boxed());
         }

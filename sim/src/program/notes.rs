@@ -104,7 +104,9 @@ impl Notes {
                     Some(read_ns) => (Kind::Strong, *read_ns),
                     None => (Kind::Stale, now_ns),
                 };
-                let (at, ended_ns, seen) = (*at, now_ns, seen(what, found));
+                let at = *at;
+                let ended_ns = now_ns;
+                let seen = seen(what, found);
                 self.snapshots.push(SnapshotRead { client, kind, began_ns, ended_ns, at, seen });
             }
             (
@@ -167,8 +169,8 @@ impl Notes {
 }
 
 /// The results of a read.
-fn seen(what: &ReadSet, found: &Found) -> Vec<Seen> {
-    match (what, found) {
+fn seen(read_set: &ReadSet, found: &Found) -> Vec<Seen> {
+    match (read_set, found) {
         (ReadSet::Keys(keys), Found::Values(values)) => {
             let one = |(key, value): (&Key, &Option<(Timestamp, Bytes)>)| Seen {
                 range: KeyRange { start: key.clone(), end: key_after(key) },
@@ -246,8 +248,8 @@ impl Versions {
 
 /// The version with timestamp `at`, as a cell holding its writer and version number.
 fn cell_at(versions: &[Version], at: Timestamp) -> Option<Cell> {
-    let place = versions.binary_search_by_key(&at, |version| version.at).ok()?;
-    Some(Cell::number(versions[place].writer, place as i64 + 1))
+    let index = versions.binary_search_by_key(&at, |version| version.at).ok()?;
+    Some(Cell::number(versions[index].writer, index as i64 + 1))
 }
 
 #[cfg(test)]
@@ -267,7 +269,9 @@ mod tests {
 
     /// Records a commit that was requested at `began_us` and acknowledged a microsecond after `s`.
     fn commit(notes: &mut Notes, txn: TxnId, began_us: u64, s: u64) {
-        let (age, writes, participants) = (Age::default(), Vec::new(), Vec::new());
+        let age = Age::default();
+        let writes = Vec::new();
+        let participants = Vec::new();
         let body =
             Body::Commit { txn, age, holds_locks: false, writes, participants, before: None };
         notes.asked(1, &body, began_us * 1_000);

@@ -41,8 +41,10 @@ impl Port {
 
 impl Transport for Port {
     fn call(&self, node: NodeId, request: Request) -> BoxFuture<'static, Result<Reply, Error>> {
-        let (number, body) = (self.number, request.body.clone());
-        let (absolute_ns, notes) = (self.absolute_ns.clone(), self.notes.clone());
+        let number = self.number;
+        let body = request.body.clone();
+        let absolute_ns = self.absolute_ns.clone();
+        let notes = self.notes.clone();
         notes.lock().asked(number, &body, absolute_ns.load(Ordering::Relaxed));
         let answer = self.port.call(node, request);
         async move {

@@ -117,7 +117,8 @@ async fn part_twins(process: &mut Process, rows: u32) {
         let values = vec![Value::Int64(i64::from(id)), Value::Int64(a)];
         Mutation::new(MutationKind::InsertOrUpdate, TABLE, &["id", "a"], values)
     };
-    let (twins, parted) = ([row(0, same), row(rows - 1, same)], [row(rows - 1, same + 10)]);
+    let twins = [row(0, same), row(rows - 1, same)];
+    let parted = [row(rows - 1, same + 10)];
     let index = CreateIndex {
         name: "twins".into(),
         table: TABLE.into(),
@@ -239,8 +240,8 @@ async fn judge(mut process: Process, commits: Commits, notes: SharedNotes) {
     commits.sort_by_key(|(at, _)| *at);
     let mut looks: Vec<Option<Timestamp>> = vec![None];
     for _ in 0..LOOKS.min(commits.len()) {
-        let place = process.rng.random_range(0..commits.len());
-        looks.push(Some(commits[place].0));
+        let index = process.rng.random_range(0..commits.len());
+        looks.push(Some(commits[index].0));
     }
     for at in looks {
         if let Err(error) = compare(&process, at, &notes).await {
@@ -287,8 +288,8 @@ async fn compare(process: &Process, at: Option<Timestamp>, notes: &Mutex<Notes>)
         let verified = verify(&snapshot, table, index, &|_| {}).await?;
         if let Some(difference) = verified.told.first() {
             let at = shown(snapshot.timestamp());
-            let what = format!("index {} at {at}: {difference}", index.name());
-            return Err(SqlError::internal(what));
+            let message = format!("index {} at {at}: {difference}", index.name());
+            return Err(SqlError::internal(message));
         }
     }
     notes.lock().checked += 1;
@@ -307,8 +308,8 @@ async fn nothing_left(process: &Process) -> Result<()> {
     for row in snapshot.scan_all(&all).await? {
         let id = row.key.first_chunk().map_or(0, |id| u32::from_be_bytes(*id));
         if !known.contains(&id) {
-            let what = format!("a key of {id}, which was dropped, is still there");
-            return Err(SqlError::internal(what));
+            let message = format!("a key of {id}, which was dropped, is still there");
+            return Err(SqlError::internal(message));
         }
     }
     Ok(())
@@ -328,8 +329,10 @@ async fn same_schema(
     if then.extends(used) {
         return Ok(());
     }
-    let (used, then, at) = (shown(used.since), shown(then.since), shown(at));
-    let what =
+    let used = shown(used.since);
+    let then = shown(then.since);
+    let at = shown(at);
+    let message =
         format!("a commit at {at} used the schema of {used}, but that of {then} was in force");
-    Err(SqlError::internal(what))
+    Err(SqlError::internal(message))
 }

@@ -49,7 +49,8 @@ async fn work(mut process: Process, notes: SharedNotes) {
     for turn in 0..process.options.operations {
         process.think().await;
         let name = format!("d{}_{turn}", process.number());
-        let (action, place) = (process.rng.random_range(0..10), process.rng.random_range(0..100));
+        let action = process.rng.random_range(0..10);
+        let index = process.rng.random_range(0..100);
         let id = process.rng.random_range(0..ROWS);
         let done = process.risk(|client, databases| async move {
             if action < 3 {
@@ -59,7 +60,7 @@ async fn work(mut process: Process, notes: SharedNotes) {
                 return databases.clear().await;
             }
             let all = databases.list().await?;
-            let named = &all[place % all.len()];
+            let named = &all[index % all.len()];
             match action {
                 _ if named.name == MAIN => Ok(()),
                 3 => databases.drop_database(&named.name).await,
@@ -143,8 +144,8 @@ async fn check_all(
         for row in snapshot.scan_all(&table.range()).await? {
             let row = table.decode(&row.key, &row.value)?.unwrap_or_default();
             if row.get(1) != Some(&Value::from(owner(&named.name))) {
-                let what = format!("database {} has the row {row:?}", named.name);
-                return Err(SqlError::internal(what));
+                let message = format!("database {} has the row {row:?}", named.name);
+                return Err(SqlError::internal(message));
             }
         }
         notes.lock().checked += 1;

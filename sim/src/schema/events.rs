@@ -178,18 +178,19 @@ async fn check(process: &Process, at: Option<Timestamp>, notes: &Mutex<Notes>) -
         let Some(values) = table.decode(&row.key, &row.value)? else { continue };
         let [Value::Int64(log), at, _, found] = &values[..] else { continue };
         if *at != Value::from(row.written) {
-            let what = format!("the event of {at} was committed at {}", shown(row.written));
-            return Err(SqlError::internal(what));
+            let message = format!("the event of {at} was committed at {}", shown(row.written));
+            return Err(SqlError::internal(message));
         }
         logs.entry(*log).or_default().push((row.written, found.clone()));
     }
     for (log, mut events) in logs {
         events.sort_by_key(|(at, _)| *at);
-        for (place, (at, found)) in events.iter().enumerate() {
-            if !found.is_null() && *found != Value::Int64(place as i64) {
+        for (position, (at, found)) in events.iter().enumerate() {
+            if !found.is_null() && *found != Value::Int64(position as i64) {
                 let at = shown(*at);
-                let what = format!("log {log}: the event of {at} is number {place}, not {found}");
-                return Err(SqlError::internal(what));
+                let message =
+                    format!("log {log}: the event of {at} is number {position}, not {found}");
+                return Err(SqlError::internal(message));
             }
         }
     }

@@ -90,7 +90,8 @@ fn run_in(
     open(world, seed, &processes)?;
 
     world.begin_faults();
-    let (desk, done) = (Desk::default(), Arc::new(Mutex::new(Done::default())));
+    let desk = Desk::default();
+    let done = Arc::new(Mutex::new(Done::default()));
     let operator = Operator::new(world, seed, processes.cuts(), desk.clone(), done.clone());
     world.spawn(operator.work().boxed());
     for number in 1..=options.clients {
@@ -122,7 +123,8 @@ fn open(
     seed: u64,
     processes: &Arc<dyn SchemaScenario>,
 ) -> Result<(), Violation> {
-    let (process, processes) = (Process::new(world, seed, 0), processes.clone());
+    let process = Process::new(world, seed, 0);
+    let processes = processes.clone();
     world.spawn(async move { while processes.open(&process).await.is_err() {} }.boxed());
     let opened = world.run(60_000_000)?;
     let bounds = Bounds { finish_us: 60_000_000, level_us: 0 };
@@ -136,13 +138,14 @@ fn report(
     committed: usize,
     snapshots: usize,
 ) -> Report {
-    let (trace_hash, tally) = (world.trace_hash(), world.tally());
+    let trace_hash = world.trace_hash();
+    let tally = world.tally();
     Report { options, trace_hash, tally, operator, committed, snapshots, unknown: 0 }
 }
 
 impl Notes {
-    fn violate(&mut self, checker: &'static str, rule: &str, what: String) {
-        self.violation.get_or_insert_with(|| Violation::new(checker, rule, what));
+    fn violate(&mut self, checker: &'static str, rule: &str, message: String) {
+        self.violation.get_or_insert_with(|| Violation::new(checker, rule, message));
     }
 }
 

@@ -42,7 +42,8 @@ impl Process {
     /// Starts a process.
     pub fn new(world: &mut World, seed: u64, number: u32) -> Process {
         let options = world.options.clone();
-        let (port, clock) = (world.client_port(), world.client_port());
+        let port = world.client_port();
+        let clock = world.client_port();
         let (client, databases) = start(&port, &options, seed, u64::from(number));
         let rng = stream(seed, 300 + u64::from(number));
         Process { number, seed, options, client, databases, rng, port, clock, deaths: 0 }
@@ -65,7 +66,8 @@ impl Process {
         &mut self,
         work: impl FnOnce(Client, Arc<Databases>) -> F,
     ) -> Option<T> {
-        let (mortality, rng) = (self.options.mortality, &mut self.rng);
+        let mortality = self.options.mortality;
+        let rng = &mut self.rng;
         let work = work(self.client.clone(), self.databases.clone());
         if mortality == 0.0 || !rng.random_bool(mortality) {
             return Some(work.await);

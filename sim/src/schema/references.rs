@@ -196,7 +196,8 @@ async fn compare(process: &Process, at: Option<Timestamp>, notes: &Mutex<Notes>)
     let snapshot = process.client.snapshot(bound)?;
     let (_, schema) = process.databases.open(MAIN).await?;
     let catalog = schema.fresh_at(&snapshot).await?;
-    let (authors, books) = (catalog.table(AUTHORS)?, catalog.table(BOOKS)?);
+    let authors = catalog.table(AUTHORS)?;
+    let books = catalog.table(BOOKS)?;
     let mut keys = books.definition().foreign_keys.iter();
     if !keys.any(|key| key.phase == Phase::Public) {
         return Ok(());
@@ -216,11 +217,11 @@ async fn compare(process: &Process, at: Option<Timestamp>, notes: &Mutex<Notes>)
 }
 
 /// Returns the distinct values in a column.
-async fn column(snapshot: &Snapshot, table: &Table, place: usize) -> Result<BTreeSet<i64>> {
+async fn column(snapshot: &Snapshot, table: &Table, index: usize) -> Result<BTreeSet<i64>> {
     let mut values = BTreeSet::new();
     for row in snapshot.scan_all(&table.range()).await? {
         if let Some(row) = table.decode(&row.key, &row.value)?
-            && let Value::Int64(value) = row[place]
+            && let Value::Int64(value) = row[index]
         {
             values.insert(value);
         }

@@ -52,8 +52,8 @@ impl World {
     fn start_program(&mut self, node: NodeId, program: u32) -> Result<(), Error> {
         let folder = self.nodes[&node].levels.folder;
         if folder > program {
-            let what = format!("{node} has a folder of level {folder}, not {program}");
-            return Err(Error::FailedPrecondition(what));
+            let message = format!("{node} has a folder of level {folder}, not {program}");
+            return Err(Error::FailedPrecondition(message));
         }
         self.note(|| format!("{node} gets a program of level {program}"));
         self.node(node).levels.program = program;
@@ -64,14 +64,15 @@ impl World {
 
     fn order_process(&mut self, node: NodeId, order: Order) -> Result<Levels, Error> {
         let this = self.node(node);
-        let (life, is_paused) = (this.life, this.stalled.is_some());
+        let life = this.life;
+        let is_paused = this.stalled.is_some();
         let Some(server) = this.server.as_mut().filter(|_| !is_paused) else {
             return Err(Error::DeadlineExceeded(format!("no answer from {node}")));
         };
         match order {
             Order::Name(level) if level > this.levels.program => {
-                let what = format!("{node} does not know level {level}");
-                return Err(Error::FailedPrecondition(what));
+                let message = format!("{node} does not know level {level}");
+                return Err(Error::FailedPrecondition(message));
             }
             Order::Name(level) => {
                 this.levels.folder = this.levels.folder.max(level);

@@ -67,7 +67,8 @@ pub(crate) struct Upgrade {
 impl Upgrade {
     /// Starts replacing programs and using the `Retain` command.
     pub fn begin(world: &mut World, seed: u64) -> Upgrade {
-        let (notes, options) = (SharedNotes::default(), world.options.clone());
+        let notes = SharedNotes::default();
+        let options = world.options.clone();
         let mut worker = |number: u64| Worker {
             machines: Machines::new(world, seed, 2_000 + number),
             rng: stream(seed, 2_000 + number),
@@ -121,7 +122,8 @@ impl Worker {
     }
 
     async fn replace_programs(mut self) {
-        let (older, newer) = (self.options.levels.program, self.options.levels.retain);
+        let older = self.options.levels.program;
+        let newer = self.options.levels.retain;
         for node in self.in_random_order() {
             self.replace(node, newer).await;
             if self.rng.random_bool(0.2) {
@@ -169,8 +171,8 @@ impl Worker {
                 Ok::<(), Error>(())
             };
             if let Err(error) = self.machines.client.run(write).await {
-                let what = format!("{group} takes no writes while {away} is away: {error}");
-                let outage = Violation::new("progress", "P8", what);
+                let message = format!("{group} takes no writes while {away} is away: {error}");
+                let outage = Violation::new("progress", "P8", message);
                 self.notes.lock().outage.get_or_insert(outage);
             }
         }

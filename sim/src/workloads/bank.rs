@@ -36,7 +36,8 @@ impl Bank {
         let to = (from + worker.rng.random_range(1..accounts.len())) % accounts.len();
         let amount = worker.rng.random_range(1..=20);
         let mode = [LockMode::Shared, LockMode::Exclusive][worker.rng.random_range(0..2)];
-        let (from, to) = (accounts[from].clone(), accounts[to].clone());
+        let from = accounts[from].clone();
+        let to = accounts[to].clone();
         let mut keys = vec![from.clone(), to.clone()];
         if worker.rng.random_bool(0.3) {
             // A third account that is only read.

@@ -121,12 +121,12 @@ fn no_effect_without_cause(history: &[Operation]) -> Result<(), Violation> {
                 })
             };
             if let Some(key) = cause.writes.keys().find(|key| lacks(key)) {
-                let what = format!(
+                let message = format!(
                     "client {} saw {}, which began at {} ns, but in {key:?} not {}, which was \
                      acknowledged at {} ns",
                     read.client, effect.txn, effect.began_ns, cause.txn, cause.ended_ns
                 );
-                return Err(Violation::new("causal_reverse", "X8/R3", what));
+                return Err(Violation::new("causal_reverse", "X8/R3", message));
             }
         }
     }
@@ -147,7 +147,8 @@ mod tests {
             write.writes = [(Key::from_static(key), Cell::number(write.txn, 1))].into();
             write
         };
-        let (cause, effect) = (write(3, b"x", 0, 10), write(4, b"y", 11, 20));
+        let cause = write(3, b"x", 0, 10);
+        let effect = write(4, b"y", 11, 20);
         let mut read = op(5, 12, 30, 4, None);
         read.reads = [(Key::from_static(b"x"), None), (Key::from_static(b"y"), None)].into();
         for (key, cell) in &effect.writes {

@@ -75,14 +75,14 @@ impl Workload for HotRow {
 /// Checks that each committed increment produced a different number, and that no client saw the
 /// number decrease, except when reading at a past timestamp.
 fn all_counted(history: &[Operation], row: &Key) -> Result<(), Violation> {
-    let broken = |what| Err(Violation::new("counter", "X1/X8", what));
+    let broken = |message| Err(Violation::new("counter", "X1/X8", message));
     let done = |op: &&Operation| op.at().is_some();
     let mut made: BTreeMap<i64, &Operation> = BTreeMap::new();
     for op in history.iter().filter(done) {
         let Some(cell) = op.writes.get(row) else { continue };
         if let Some(other) = made.insert(number(Some(cell)), op) {
-            let what = format!("{} and {} both wrote {cell:?} to {row:?}", other.txn, op.txn);
-            return broken(what);
+            let message = format!("{} and {} both wrote {cell:?} to {row:?}", other.txn, op.txn);
+            return broken(message);
         }
     }
     let mut last: BTreeMap<u32, i64> = BTreeMap::new();
@@ -91,8 +91,8 @@ fn all_counted(history: &[Operation], row: &Key) -> Result<(), Violation> {
         let seen = op.writes.get(row).or_else(|| op.reads.get(row)?.as_ref());
         let Some(seen) = seen.map(|cell| number(Some(cell))) else { continue };
         if let Some(before) = last.insert(op.client, seen).filter(|before| *before > seen) {
-            let what = format!("client {} saw {row:?} fall from {before} to {seen}", op.client);
-            return broken(what);
+            let message = format!("client {} saw {row:?} fall from {before} to {seen}", op.client);
+            return broken(message);
         }
     }
     Ok(())

@@ -83,8 +83,8 @@ fn one_order(history: &[Operation]) -> Result<(), Violation> {
             let (short, long) =
                 if known.len() < list.len() { (*known, list) } else { (list, *known) };
             if !long.starts_with(short) {
-                let what = format!("{key:?} was read as {short:?} and as {long:?}");
-                return Err(Violation::new("lists", "X1/R6", what));
+                let message = format!("{key:?} was read as {short:?} and as {long:?}");
+                return Err(Violation::new("lists", "X1/R6", message));
             }
             *known = long;
         }

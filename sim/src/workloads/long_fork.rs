@@ -82,17 +82,17 @@ fn one_order(history: &[Operation], keys: &[Key]) -> Result<(), Violation> {
     seen.sort_by(|(a, _), (b, _)| a.cmp(b));
     for pair in seen.windows(2) {
         let [(a, first), (b, second)] = pair else { continue };
-        if let Some(place) = (0..keys.len()).find(|place| a[*place] > b[*place]) {
-            let what = format!(
+        if let Some(index) = (0..keys.len()).find(|index| a[*index] > b[*index]) {
+            let message = format!(
                 "clients {} and {} read at {:?} and {:?}; the first saw a newer {:?}, the second \
                  newer values of others",
                 first.client,
                 second.client,
                 first.at(),
                 second.at(),
-                keys[place]
+                keys[index]
             );
-            return Err(Violation::new("long_fork", "R3/R6", what));
+            return Err(Violation::new("long_fork", "R3/R6", message));
         }
     }
     Ok(())
@@ -113,15 +113,18 @@ mod tests {
             write.writes = [(key.clone(), Cell::number(write.txn, 1))].into();
             write
         };
-        let (x, y) = (write(3, &keys[0]), write(4, &keys[1]));
+        let x = write(3, &keys[0]);
+        let y = write(4, &keys[1]);
         let read = |seq, x: Option<&Operation>, y: Option<&Operation>| {
             let mut read = op(seq, 0, 1, seq, None);
             let cell = |w: Option<&Operation>| w.and_then(|w| w.writes.values().next().cloned());
             read.reads = [(keys[0].clone(), cell(x)), (keys[1].clone(), cell(y))].into();
             read
         };
-        let (none, both) = (read(7, None, None), read(8, Some(&x), Some(&y)));
-        let (only_x, only_y) = (read(9, Some(&x), None), read(10, None, Some(&y)));
+        let none = read(7, None, None);
+        let both = read(8, Some(&x), Some(&y));
+        let only_x = read(9, Some(&x), None);
+        let only_y = read(10, None, Some(&y));
         let good = [x.clone(), y.clone(), both.clone(), only_x.clone(), none.clone()];
         assert!(one_order(&good, &keys).is_ok());
         let bad = [x, y, both, only_x, only_y, none];

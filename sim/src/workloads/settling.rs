@@ -72,11 +72,11 @@ pub async fn settle(
     let places: Vec<(usize, TxnId)> = {
         let history = history.lock();
         let all = history.iter().enumerate();
-        all.filter(|(_, op)| unknown(op)).map(|(place, op)| (place, op.txn)).collect()
+        all.filter(|(_, op)| unknown(op)).map(|(index, op)| (index, op.txn)).collect()
     };
-    for (place, txn) in places {
+    for (index, txn) in places {
         let ending = resolve(&worker.client, &asked, txn).await;
-        history.lock()[place].ending = ending;
+        history.lock()[index].ending = ending;
     }
     let keys: Vec<Key> = workload.opening().into_iter().map(|(key, _)| key).collect();
     while worker.snapshot(TimestampBound::Strong, &keys).await.is_none() {}

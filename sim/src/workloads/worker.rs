@@ -335,8 +335,8 @@ impl Worker {
         if self.seen.is_empty() {
             return None;
         }
-        let place = self.rng.random_range(0..self.seen.len());
-        Some(self.seen[place].clone())
+        let index = self.rng.random_range(0..self.seen.len());
+        Some(self.seen[index].clone())
     }
 
     /// The newest timestamp that this client has written or read.

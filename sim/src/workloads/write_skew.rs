@@ -36,9 +36,11 @@ impl WriteSkew {
         let amount = worker.rng.random_range(30..=100);
         let mode = if worker.rng.random_bool(0.8) { LockMode::Shared } else { LockMode::Exclusive };
         let one_by_one = worker.rng.random_bool(0.5);
-        let (this, that) = (pair[0].clone(), pair[1].clone());
+        let this = pair[0].clone();
+        let that = pair[1].clone();
         let plan = Plan::new(pair, mode, move |_, read| {
-            let (mine, other) = (number(read[&this].as_ref()), number(read[&that].as_ref()));
+            let mine = number(read[&this].as_ref());
+            let other = number(read[&that].as_ref());
             let after = if mine + other >= amount { mine - amount } else { mine + amount };
             vec![(this.clone(), CellValue::Number(after))]
         });
@@ -82,8 +84,8 @@ fn never_below_zero(history: &[Operation], keys: &[Key]) -> Result<(), Violation
             let read = |key: &Key| op.reads.get(key).map(|cell| number(cell.as_ref()));
             let sum: Option<i64> = pair.iter().map(read).sum();
             if let Some(sum) = sum.filter(|sum| *sum < 0) {
-                let what = format!("client {} saw {pair:?} add up to {sum}: {op:?}", op.client);
-                return Err(Violation::new("write_skew", "X1/X3", what));
+                let message = format!("client {} saw {pair:?} add up to {sum}: {op:?}", op.client);
+                return Err(Violation::new("write_skew", "X1/X3", message));
             }
         }
     }

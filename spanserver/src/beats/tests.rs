@@ -32,7 +32,8 @@ fn promised(beats: &mut Beats, at: Interval, stirred: &[GroupId]) -> Timestamp {
 
 /// Makes `nodes` accept the beat that was sent at time `ms`.
 fn taken_by(beats: &mut Beats, nodes: &[NodeId], ms: u64) {
-    let (anchor, sent) = (GroupId(1), now(ms).earliest());
+    let anchor = GroupId(1);
+    let sent = now(ms).earliest();
     let taken = BeatTaken { anchor, digest: 0, sent, agrees: true, awake: Vec::new() };
     for node in nodes {
         beats.on_taken(now(ms), *node, &taken, &mut Outcome::default());

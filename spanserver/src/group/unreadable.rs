@@ -34,7 +34,8 @@ impl Group {
         } else {
             "restore a backup into a new universe"
         };
-        let (group, node) = (self.id, self.node);
+        let group = self.id;
+        let node = self.node;
         Some(format!(
             "the replica of {group} on {node} has stopped at {slot}: the command there was {error}; {remedy}"
         ))

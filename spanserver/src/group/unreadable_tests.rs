@@ -56,7 +56,7 @@ impl Replicas {
 
     /// Advances the time until a condition holds. Messages to missing nodes are lost.
     #[track_caller]
-    fn until(&mut self, what: &str, is_so: impl Fn(&Replicas) -> bool) {
+    fn until(&mut self, description: &str, is_so: impl Fn(&Replicas) -> bool) {
         for _ in 0..30_000 {
             if is_so(self) {
                 return;
@@ -79,7 +79,7 @@ impl Replicas {
                 }
             }
         }
-        panic!("not within 30 s: {what}");
+        panic!("not within 30 s: {description}");
     }
 
     fn group(&self, node: u32) -> &super::Group {

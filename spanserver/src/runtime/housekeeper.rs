@@ -56,7 +56,8 @@ pub(super) fn start(
 ) -> JoinHandle<()> {
     let name = format!("{}-house", shared.node);
     spawn(name, move || {
-        let (shared, engine) = (shared.as_ref(), engine.as_ref());
+        let shared = shared.as_ref();
+        let engine = engine.as_ref();
         let reported = Horizons::default();
         Housekeeper { shared, engine, reported, compaction: None }.run(&requests, collect_every);
     })

@@ -33,7 +33,8 @@ pub(super) fn start(
 fn run(shared: &Shared, engine: &dyn Engine, jobs: &Receiver<Job>) {
     while let Ok(first) = jobs.recv() {
         let mut ops: Vec<WriteOp> = Vec::new();
-        let (mut answers, mut long) = (Vec::new(), 0);
+        let mut answers = Vec::new();
+        let mut long = 0;
         for job in std::iter::once(first).chain(jobs.try_iter()) {
             match job {
                 Job::Write { shard, persist, is_long } => {

@@ -26,7 +26,8 @@ impl LongMessages {
     pub fn new(node: NodeId, direct: Arc<dyn Outbound>) -> LongMessages {
         let (queue, messages) = channel::<(NodeId, Message)>();
         let waiting = Arc::new(AtomicUsize::new(0));
-        let (outbound, left) = (direct.clone(), waiting.clone());
+        let outbound = direct.clone();
+        let left = waiting.clone();
         spawn(format!("{node}-messages"), move || {
             for (to, message) in messages {
                 outbound.send(to, message);

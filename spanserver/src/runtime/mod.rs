@@ -84,9 +84,9 @@ impl Drop for EndOnPanic {
 
 /// Terminates the process after a disk error, because a process that cannot write must not reply
 /// (P1). Does not retry or clean up; the next start recovers from disk.
-fn fatal(what: &str, error: &StorageError) -> ! {
+fn fatal(description: &str, error: &StorageError) -> ! {
     let hint = "if the disk is full, free some space; then start the server again";
     // The log may be on the same disk. `eprintln!` would then panic, and change the exit code.
-    let _ = writeln!(io::stderr(), "fatal: {what}: {error}\nhint: {hint}");
+    let _ = writeln!(io::stderr(), "fatal: {description}: {error}\nhint: {hint}");
     std::process::exit(EXIT_DISK);
 }

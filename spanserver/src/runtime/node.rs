@@ -186,11 +186,14 @@ impl Node {
             let shard = GroupId(u32::try_from(index).unwrap_or(u32::MAX));
             let engine = engine.clone();
             let server = Server::recover_shard(node, shard, mine, &settings, engine.as_ref())?;
-            let (log, reads, versions) = (log.clone(), reads.clone(), versions.clone());
+            let log = log.clone();
+            let reads = reads.clone();
+            let versions = versions.clone();
             let inbox = Inbox { index, queue, log, reads, versions };
             threads.push(Shard::start(shared.clone(), engine, server, settings.clone(), inbox));
         }
-        let (engine, threads) = (Mutex::new(Some(engine)), Mutex::new(threads));
+        let engine = Mutex::new(Some(engine));
+        let threads = Mutex::new(threads);
         let house = Mutex::new(Some(house));
         Ok(Node { shared, engine, threads, log, reads, versions, house })
     }

@@ -294,7 +294,8 @@ impl Shard<'_> {
         if self.late.is_empty() && !self.is_long(&out.apply) {
             return self.execute(out);
         }
-        let (send, reply) = (std::mem::take(&mut out.send), std::mem::take(&mut out.reply));
+        let send = std::mem::take(&mut out.send);
+        let reply = std::mem::take(&mut out.reply);
         // Log batches must be written in sequence order. A batch that removes log entries must also
         // wait until the versions from those entries are written.
         let in_turn = self.late.iter().all(|late| late.persist.is_none());

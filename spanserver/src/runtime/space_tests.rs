@@ -18,7 +18,8 @@ const ROWS: u64 = 1_000;
 const HOUR: Duration = Duration::from_secs(3_600);
 
 fn start(folder: &Path, retention_ms: u64, collect_every: Duration) -> (Arc<Node>, Client) {
-    let (node, clock) = (NodeId(1), TrueTime::new(Local::default()));
+    let node = NodeId(1);
+    let clock = TrueTime::new(Local::default());
     let engine = Rocks::open(folder).unwrap();
     found(&engine, GROUPS, &[node]).unwrap();
     let mut settings = Settings::default();

@@ -53,7 +53,8 @@ fn write(engine: &dyn Engine, ops: Vec<WriteOp>) -> Result<(), StorageError> {
         return engine.write(&ops, Durability::Buffered); // these operations must stay in order
     }
     let (versions, records): (Vec<_>, Vec<_>) = ops.into_iter().partition(is_version);
-    let (mut part, mut bytes) = (Vec::new(), 0);
+    let mut part = Vec::new();
+    let mut bytes = 0;
     for version in versions {
         bytes += version.payload_bytes();
         part.push(version);

@@ -36,8 +36,8 @@ impl Unrelayed {
     fn comes_again(&mut self, message: &PeerMessage) -> bool {
         let PeerMessage { from, to, txn, body } = message;
         let stray = (*from, *to, *txn, discriminant(body));
-        if let Some(place) = self.0.iter().position(|before| *before == stray) {
-            self.0.remove(place);
+        if let Some(index) = self.0.iter().position(|before| *before == stray) {
+            self.0.remove(index);
             return true;
         }
         if self.0.len() == STRAYS_MAX {

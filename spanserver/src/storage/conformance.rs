@@ -209,7 +209,9 @@ fn groups_do_not_leak_into_each_other(engine: &dyn Engine) {
 fn paged(engine: &dyn Engine, max_rows: usize, max_bytes: usize) -> Vec<usize> {
     let whole = engine.scan(G, &KeyRange::all(), Timestamp::MAX, FAR, FAR).unwrap().rows;
     let whole: Vec<Row> = whole.into_iter().collect();
-    let (mut rows, mut sizes, mut rest) = (Vec::new(), Vec::new(), KeyRange::all());
+    let mut rows = Vec::new();
+    let mut sizes = Vec::new();
+    let mut rest = KeyRange::all();
     loop {
         let page = engine.scan(G, &rest, Timestamp::MAX, max_rows, max_bytes).unwrap();
         sizes.push(page.rows.len());

@@ -34,7 +34,8 @@ pub fn key_behind(
     error: u64,
     size: impl Fn(&KeyRange) -> u64,
 ) -> Option<Key> {
-    let (mut low, mut high) = (range.start.clone(), range.end.clone());
+    let mut low = range.start.clone();
+    let mut high = range.end.clone();
     for _ in 0..HALVINGS_MAX {
         let Some(between) = key_between(&low, &high) else { break };
         let before = size(&KeyRange { start: range.start.clone(), end: between.clone() });
@@ -61,7 +62,8 @@ fn key_between(low: &[u8], high: &[u8]) -> Option<Key> {
         eight[..length].copy_from_slice(&tail[..length]);
         u64::from_be_bytes(eight)
     };
-    let (a, b) = (number(low, 0), number(high, if high.is_empty() { 0xff } else { 0 }));
+    let a = number(low, 0);
+    let b = number(high, if high.is_empty() { 0xff } else { 0 });
     let between = a + b.checked_sub(a)? / 2;
     let key = [&low[..common], &between.to_be_bytes()[..]].concat();
     (between > a).then(|| Key::from(key))
@@ -93,10 +95,11 @@ mod tests {
     fn the_parts_are_about_equal() {
         for range in [KeyRange::all(), KeyRange { start: key(0), end: Key::new() }] {
             assert_eq!(parts(1 << 20, &range, 1), [100]);
-            for wanted in [2, 3, 7] {
-                let parts = parts(1 << 20, &range, wanted);
-                let (least, most) = (parts.iter().min(), parts.iter().max());
-                assert_eq!((parts.len(), parts.iter().sum::<usize>()), (wanted, 100));
+            for expected in [2, 3, 7] {
+                let parts = parts(1 << 20, &range, expected);
+                let least = parts.iter().min();
+                let most = parts.iter().max();
+                assert_eq!((parts.len(), parts.iter().sum::<usize>()), (expected, 100));
                 assert!(
                     most.zip(least).is_some_and(|(most, least)| most - least <= 2),
                     "{parts:?}"

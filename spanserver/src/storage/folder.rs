@@ -94,7 +94,8 @@ mod tests {
     #[test]
     fn each_new_folder_is_synced_into_the_one_above_it() {
         let outer = tempfile::tempdir().unwrap();
-        let (first, second) = (outer.path().join("a"), outer.path().join("a/b"));
+        let first = outer.path().join("a");
+        let second = outer.path().join("a/b");
         let mut synced = Vec::new();
         let mut create = |path: &Path| {
             synced.clear();

@@ -227,7 +227,8 @@ impl Engine for Memory {
 
     fn pin(&self) -> Result<Box<dyn Pinned>, StorageError> {
         let disk = self.disk.lock();
-        let (meta, tablets) = (disk.meta.clone(), disk.live.clone());
+        let meta = disk.meta.clone();
+        let tablets = disk.live.clone();
         Ok(Box::new(View { meta, tablets, horizon: disk.horizon }))
     }
 
@@ -456,15 +457,15 @@ fn set_version(
     version: Option<Option<Value>>,
 ) -> Option<Option<Value>> {
     let versions = tablet.entry(key.clone()).or_default();
-    let place = versions.binary_search_by_key(&at, |(written, _)| *written);
-    match (place, version) {
-        (Ok(place), Some(value)) => Some(std::mem::replace(&mut versions[place].1, value)),
-        (Err(place), Some(value)) => {
-            versions.insert(place, (at, value));
+    let index = versions.binary_search_by_key(&at, |(written, _)| *written);
+    match (index, version) {
+        (Ok(index), Some(value)) => Some(std::mem::replace(&mut versions[index].1, value)),
+        (Err(index), Some(value)) => {
+            versions.insert(index, (at, value));
             None
         }
-        (Ok(place), None) => {
-            let old = versions.remove(place).1;
+        (Ok(index), None) => {
+            let old = versions.remove(index).1;
             if versions.is_empty() {
                 tablet.remove(key);
             }

@@ -506,8 +506,8 @@ fn read_meta(
     cursor.seek_to_first();
     while let Some((key, sealed)) = cursor.item() {
         let record = unseal(key, sealed).ok_or_else(|| {
-            let place = key.escape_ascii();
-            beyond_repair(format!("meta record {place}: checksum mismatch"))
+            let escaped_key = key.escape_ascii();
+            beyond_repair(format!("meta record {escaped_key}: checksum mismatch"))
         })?;
         records.push((key.to_vec(), record.to_vec()));
         cursor.next();
@@ -567,17 +567,17 @@ fn folder_bytes(path: &Path) -> u64 {
 }
 
 /// Returns the error that stopped a cursor, or `Ok` if the cursor reached the end of the data.
-fn finish(cursor: &Cursor<'_>, what: impl Fn() -> String) -> Result<(), StorageError> {
+fn finish(cursor: &Cursor<'_>, description: impl Fn() -> String) -> Result<(), StorageError> {
     cursor.status().map_err(|error| match storage_error(error) {
-        StorageError::Corruption(e) => beyond_repair(format!("{}: {e}", what())),
-        StorageError::Io(e) => StorageError::Io(format!("{}: {e}", what())),
+        StorageError::Corruption(e) => beyond_repair(format!("{}: {e}", description())),
+        StorageError::Io(e) => StorageError::Io(format!("{}: {e}", description())),
         other => other,
     })
 }
 
 /// Builds the error for damage that cannot be repaired locally, including advice for the user.
-fn beyond_repair(what: String) -> StorageError {
-    StorageError::Corruption(format!("{what}; {ADVICE}"))
+fn beyond_repair(message: String) -> StorageError {
+    StorageError::Corruption(format!("{message}; {ADVICE}"))
 }
 
 /// Classifies a RocksDB error, which is plain text, by the action that the operator should take.

@@ -357,7 +357,8 @@ impl Daemon {
         } else {
             agreed.earliest_ns.saturating_sub(allowed.latest_ns)
         };
-        let (gap_us, side) = (gap_ns / 1_000, if ahead { "ahead of" } else { "behind" });
+        let gap_us = gap_ns / 1_000;
+        let side = if ahead { "ahead of" } else { "behind" };
         let reason = format!("its bound lies at least {gap_us} µs {side} the majority of masters");
         self.has_wrong_rate = false;
         Some((reason, 0))
@@ -415,22 +416,22 @@ impl Daemon {
     ) {
         let since = self.since().copied();
         let middle = |of: &Synchronization| of.earliest_ns / 2 + of.latest_ns / 2;
-        for (place, seen) in self.seen.iter_mut().enumerate() {
-            let Some(answer) = round.best(place) else {
+        for (index, seen) in self.seen.iter_mut().enumerate() {
+            let Some(answer) = round.best(index) else {
                 seen.verdict = Verdict::Silent;
                 continue;
             };
-            self.answered_ns[place] = Some(answer.received_ns);
+            self.answered_ns[index] = Some(answer.received_ns);
             seen.kind = Some(answer.kind.to_string());
             seen.delay_ns = Some(answer.delay_ns);
-            let Some((time, (earliest_ns, latest_ns))) = times[place].zip(answer.content) else {
+            let Some((time, (earliest_ns, latest_ns))) = times[index].zip(answer.content) else {
                 seen.verdict = Verdict::Unsynchronized;
                 continue;
             };
             seen.uncertainty_ns = Some((latest_ns - earliest_ns).div_ceil(2));
             let mine = since.map(|since| since.at(time.local_ns, self.bound.drift_ppm));
             seen.offset_ns = mine.map(|mine| middle(&time).wrapping_sub(middle(&mine)) as i64);
-            seen.verdict = match ok.map(|accepted| accepted[place]) {
+            seen.verdict = match ok.map(|accepted| accepted[index]) {
                 None => Verdict::NoMajority,
                 Some(true) => Verdict::Accepted,
                 Some(false) => Verdict::Rejected,

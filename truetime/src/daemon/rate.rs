@@ -96,9 +96,9 @@ impl Meter {
     /// Removes one agreement: the one whose two neighbours are closest together in time. The oldest
     /// agreement and the newest `RECENT` agreements are always kept.
     fn thin(&mut self) {
-        let gap = |place: &usize| self.kept[place + 1].local_ns - self.kept[place - 1].local_ns;
-        if let Some(place) = (1..self.kept.len() - RECENT).min_by_key(gap) {
-            self.kept.remove(place);
+        let gap = |index: &usize| self.kept[index + 1].local_ns - self.kept[index - 1].local_ns;
+        if let Some(index) = (1..self.kept.len() - RECENT).min_by_key(gap) {
+            self.kept.remove(index);
         }
     }
 
@@ -109,8 +109,8 @@ impl Meter {
     pub fn rate(&self) -> Option<Rate> {
         let mut common: Option<Rate> = None;
         let mut all: Option<Rate> = None;
-        for (place, later) in self.kept.iter().enumerate() {
-            for earlier in self.kept.iter().take(place) {
+        for (index, later) in self.kept.iter().enumerate() {
+            for earlier in self.kept.iter().take(index) {
                 let Some(rate) = Rate::between(earlier, later) else { continue };
                 common = Some(common.map_or(rate, |common| common.intersect(&rate)));
                 all = Some(all.map_or(rate, |all| all.unite(&rate)));
@@ -183,7 +183,8 @@ mod tests {
             meter.add(agreed(at_s, 100.0), 200);
             assert!(meter.kept.len() <= KEPT);
         }
-        let (first, last) = (meter.kept[0].local_ns, meter.kept[meter.kept.len() - 1].local_ns);
+        let first = meter.kept[0].local_ns;
+        let last = meter.kept[meter.kept.len() - 1].local_ns;
         assert!((100 * S..=121 * S).contains(&(last - first)), "{}", last - first);
         let rate = meter.rate().unwrap();
         assert!(rate.low_ppm > 80.0 && rate.high_ppm < 120.0, "{rate:?}");

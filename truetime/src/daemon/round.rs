@@ -78,9 +78,9 @@ impl Round {
         &mut self,
         local_ns: u64,
         rng: &mut impl Rng,
-        wanted: impl Fn(&Option<BestAnswer>) -> bool,
+        predicate: impl Fn(&Option<BestAnswer>) -> bool,
     ) -> Vec<Ask> {
-        let masters = self.best.iter().enumerate().filter(|(_, best)| wanted(best));
+        let masters = self.best.iter().enumerate().filter(|(_, best)| predicate(best));
         let asks: Vec<Ask> = masters.map(|(master, _)| Ask { master, id: rng.random() }).collect();
         self.requests.extend(asks.iter().map(|ask| (*ask, local_ns)));
         asks

@@ -150,7 +150,10 @@ impl Bench {
 fn epsilon_is_a_sawtooth() {
     let mut bench = Bench::new(&[HONEST; 3], |_| {});
     bench.run(120, Bench::assert_honest); // until the rate is measured
-    let (mut least, mut most, mut sum, mut count) = (u64::MAX, 0, 0, 0);
+    let mut least = u64::MAX;
+    let mut most = 0;
+    let mut sum = 0;
+    let mut count = 0;
     bench.published.clear();
     bench.run(600, |bench| {
         let epsilon = bench.epsilon_us();
@@ -303,7 +306,8 @@ fn a_wrong_minority_of_masters_is_rejected() {
     bench.masters[1].off_ns = 50_000_000;
     bench.masters[3].off_ns = -300_000_000;
     bench.run(31, Bench::assert_honest);
-    let (good, bad) = (Verdict::Accepted, Verdict::Rejected);
+    let good = Verdict::Accepted;
+    let bad = Verdict::Rejected;
     assert_eq!(bench.verdicts(), [good, bad, good, bad, good]);
     let offset_ns = bench.daemon.sources(bench.local()).masters[1].offset_ns.unwrap();
     assert!((offset_ns - 50_000_000).unsigned_abs() < 7 * MS, "{offset_ns}");
@@ -423,7 +427,8 @@ fn a_wrong_majority_that_agrees_breaks_the_clock() {
     bench.masters[1].off_ns = 50_000_000;
     bench.run(150, Bench::assert_honest);
     assert_eq!(bench.reading(), Err(Status::Broken));
-    let (good, bad) = (Verdict::Accepted, Verdict::Rejected);
+    let good = Verdict::Accepted;
+    let bad = Verdict::Rejected;
     assert_eq!(bench.verdicts(), [good, good, bad]);
 }
 

@@ -160,7 +160,8 @@ fn judge(window: &TimeWindow) -> Result<Window, String> {
             return Err("clockbound reports that the clock was disrupted".to_owned());
         }
     };
-    let (earliest_ns, latest_ns) = (nanoseconds(&window.earliest), nanoseconds(&window.latest));
+    let earliest_ns = nanoseconds(&window.earliest);
+    let latest_ns = nanoseconds(&window.latest);
     match earliest_ns.zip(latest_ns).filter(|(earliest_ns, latest_ns)| earliest_ns <= latest_ns) {
         Some((earliest_ns, latest_ns)) => Ok(Window { earliest_ns, latest_ns, holdover }),
         None => Err("clockbound reports an invalid time".to_owned()),

@@ -210,7 +210,8 @@ mod tests {
     }
 
     fn reading(local_ns: u64, middle_ns: u64, epsilon_ns: u64) -> Bracket<Result<Window, String>> {
-        let (earliest_ns, latest_ns) = (middle_ns - epsilon_ns, middle_ns + epsilon_ns);
+        let earliest_ns = middle_ns - epsilon_ns;
+        let latest_ns = middle_ns + epsilon_ns;
         let window = Window { earliest_ns, latest_ns, holdover: false };
         Bracket { before_ns: local_ns, value: Ok(window), after_ns: local_ns }
     }

@@ -90,7 +90,8 @@ impl Guard {
             // corrected.
             None if was_broken.is_some() => was_broken.map(|(why, good)| (why, good + 1)),
             None if off_ns.unsigned_abs() > skew.claims_ns() => {
-                let (off_us, claims_us) = (off_ns / 1_000, skew.claims_ns() / 1_000);
+                let off_us = off_ns / 1_000;
+                let claims_us = skew.claims_ns() / 1_000;
                 Some((format!("it is off by {off_us} µs but claims ±{claims_us} µs"), 0))
             }
             None => None,
@@ -158,7 +159,8 @@ mod tests {
         let guard = Guard::new(200.0, S);
         let bad = Skew::new(Drift::Constant { offset_ns: 50_000_000 }, 5_000_000);
         let good = Skew::new(Drift::Constant { offset_ns: 0 }, 5_000_000);
-        let (mut at, mut set) = (100 * S, false);
+        let mut at = 100 * S;
+        let mut set = false;
         while !set {
             let _ = guard.check(at, || bad, || set = true);
             at += S;

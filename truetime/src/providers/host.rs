@@ -158,8 +158,8 @@ impl SharedHostTime {
         options.read(true).write(true).create(true).truncate(false).mode(0o600);
         let mut file = options.open(&path)?;
         if file.metadata()?.uid() != rustix::process::getuid().as_raw() {
-            let what = format!("{} belongs to another user", path.display());
-            return Err(io::Error::new(io::ErrorKind::PermissionDenied, what));
+            let message = format!("{} belongs to another user", path.display());
+            return Err(io::Error::new(io::ErrorKind::PermissionDenied, message));
         }
         loop {
             if flock(&file, FlockOperation::NonBlockingLockExclusive).is_ok() {
@@ -256,7 +256,9 @@ mod tests {
     fn host_time_is_the_wall_clock_within_its_error() {
         let host = HostTime::new();
         let error_ns = host.error_ns() + 1_000_000;
-        let (before_ns, real_ns, after_ns) = (host.now_ns(), real_ns(), host.now_ns());
+        let before_ns = host.now_ns();
+        let real_ns = real_ns();
+        let after_ns = host.now_ns();
         assert!(before_ns <= real_ns + error_ns && real_ns <= after_ns + error_ns, "{host:?}");
     }
 }

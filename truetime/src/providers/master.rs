@@ -133,7 +133,8 @@ impl Master {
         let socket = UdpSocket::bind(config.listen)?;
         socket.set_read_timeout(Some(STOP_CHECK_EVERY))?;
         let address = socket.local_addr()?;
-        let (counts, stop) = (Arc::new(Counters::default()), Arc::new(AtomicBool::new(false)));
+        let counts = Arc::new(Counters::default());
+        let stop = Arc::new(AtomicBool::new(false));
         let responder = Responder {
             clock: MasterClock::new(&config, HostTime::new()),
             key: config.key,
@@ -144,7 +145,8 @@ impl Master {
             0 => None,
             us => Some(delay_answers(responder.clone(), Duration::from_micros(us))?),
         };
-        let (limiter, stopped) = (Limiter::new(config.limits), stop.clone());
+        let limiter = Limiter::new(config.limits);
+        let stopped = stop.clone();
         let thread = spawn("time-master", move || {
             responder.listen(limiter, &stopped, |client| match &held {
                 None => responder.answer(&client),

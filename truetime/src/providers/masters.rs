@@ -80,7 +80,8 @@ impl Masters {
             return Err(io::Error::new(ErrorKind::InvalidInput, reason));
         }
         let found = look_up(&names);
-        let (lonely, beyond) = (key.is_public(), |at: &SocketAddr| !at.ip().is_loopback());
+        let lonely = key.is_public();
+        let beyond = |at: &SocketAddr| !at.ip().is_loopback();
         if lonely && let Some(at) = found.iter().flatten().find(|at| beyond(at)) {
             let reason = format!(
                 "{at} is on another host: without a secret key (a key file) any host could answer \
@@ -196,9 +197,9 @@ impl Poller {
         true
     }
 
-    fn ask(&mut self, wanted: &[Ask]) {
+    fn ask(&mut self, requested: &[Ask]) {
         let addresses = self.addresses.load();
-        for ask in wanted {
+        for ask in requested {
             let Some(to) = addresses.get(ask.master).copied().flatten() else { continue };
             let datagram = Request { id: ask.id }.encode(&self.key);
             // If a request cannot be sent, the master appears silent and the daemon retries.

@@ -111,7 +111,8 @@ impl Nodes {
     fn update(&self, from: &str, answer: &Bracket<Interval>) {
         let ns = |at: crate::Timestamp| at.micros().saturating_mul(1_000);
         let drift_ppm = self.config.drift_ppm;
-        let (earliest_ns, latest_ns) = (ns(answer.value.earliest()), ns(answer.value.latest()));
+        let earliest_ns = ns(answer.value.earliest());
+        let latest_ns = ns(answer.value.latest());
         let new = answer.synchronization(earliest_ns, latest_ns, drift_ppm);
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         let before = state.last.map(|last| last.at(new.local_ns, drift_ppm));
@@ -237,7 +238,8 @@ mod tests {
     #[test]
     fn the_round_trip_is_part_of_the_bound() {
         let clock = Nodes::new(NodesConfig::default());
-        let (before_ns, after_ns) = (1_000 * MS, 1_010 * MS);
+        let before_ns = 1_000 * MS;
+        let after_ns = 1_010 * MS;
         clock.update("n1", &Bracket { before_ns, value: interval(5_000_000, 5_000_100), after_ns });
         let then = at(&clock, before_ns).unwrap();
         // The round trip took 10 ms, in which the local clock may have drifted by 700 µs/s.

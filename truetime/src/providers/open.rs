@@ -113,7 +113,8 @@ mod tests {
         let wide = opened("local:epsilon=7", host);
         let ahead = opened("simulated:offset=1s,epsilon=10,evict=off", host);
         for _ in 0..1_000 {
-            let (before, then) = (wide.clock.now().unwrap(), ahead.clock.now().unwrap());
+            let before = wide.clock.now().unwrap();
+            let then = ahead.clock.now().unwrap();
             let after = wide.clock.now().unwrap();
             assert!(then.earliest().micros() >= before.earliest().micros() + 1_000_000 - 10);
             assert!(then.latest().micros() <= after.latest().micros() + 1_000_000 + 10);
@@ -157,7 +158,8 @@ mod tests {
         let key = new_key_file(&path).unwrap();
         let config = MasterConfig { key, ..MasterConfig::new(MasterKind::Gps) };
         let master = Master::start(config).unwrap();
-        let (at, path) = (master.address(), path.display());
+        let at = master.address();
+        let path = path.display();
         let with_key = opened(&format!("masters:{at},poll=1,key-file={path}"), HostTime::new());
         let without = opened(&format!("masters:{at},poll=1"), HostTime::new());
         while with_key.clock.read().is_err() {

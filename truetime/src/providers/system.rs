@@ -135,7 +135,8 @@ impl KernelState {
             Reliability::Doubtful => {
                 let measured = self.measured.ok_or_else(|| clock.numbers.reason())?;
                 let now = measured.at(reading.before_ns, KERNEL_DRIFT_PPM);
-                let (earliest_ns, latest_ns) = (now.earliest_ns, now.latest_ns);
+                let earliest_ns = now.earliest_ns;
+                let latest_ns = now.latest_ns;
                 Ok(Window { earliest_ns, latest_ns, holdover: true })
             }
         }
@@ -213,7 +214,8 @@ impl KernelClock {
             ));
         };
         if epsilon_ns > epsilon_max_ns {
-            let (ms, max) = (epsilon_ns / 1_000_000, epsilon_max_ns / 1_000_000);
+            let ms = epsilon_ns / 1_000_000;
+            let max = epsilon_max_ns / 1_000_000;
             return Err(format!(
                 "the kernel reports an error of up to {ms} ms; the limit is {max} ms"
             ));
@@ -271,7 +273,8 @@ mod tests {
     #[test]
     fn the_bound_is_the_maximum_error_of_the_kernel() {
         let now_ns = NOON_S * 1_000_000_000;
-        let (earliest_ns, latest_ns) = (now_ns - 1_500_000, now_ns + 1_500_000);
+        let earliest_ns = now_ns - 1_500_000;
+        let latest_ns = now_ns + 1_500_000;
         let clock = clock(libc::TIME_OK, libc::STA_PLL | libc::STA_NANO, 1_500);
         assert_eq!(window(clock), Ok(Window { earliest_ns, latest_ns, holdover: false }));
     }
@@ -410,7 +413,8 @@ mod tests {
         let system = System::start(SystemConfig::default()).unwrap();
         let read = system.read();
         let after = adjtimex().unwrap();
-        let (had, has) = (window(before), window(after));
+        let had = window(before);
+        let has = window(after);
         if had.is_err() && has.is_err() {
             let error = read.unwrap_err();
             assert_eq!((error.status, error.provider), (Status::Unsynchronized, NAME));

@@ -44,12 +44,12 @@ pub fn specs<'t>(texts: impl Iterator<Item = &'t str>) -> Result<ClockSpecs, Spe
 }
 
 fn set(
-    place: &mut Option<ClockSpec>,
+    index: &mut Option<ClockSpec>,
     spec: ClockSpec,
     text: &str,
     whose: &str,
 ) -> Result<(), SpecError> {
-    match place.replace(spec) {
+    match index.replace(spec) {
         None => Ok(()),
         Some(_) => Err(error(format!("the clock of {whose} is given twice"), text, 0, None)),
     }
@@ -292,7 +292,9 @@ impl<'t> Settings<'t> {
         let Some((value, at)) = self.take(key) else { return Ok(None) };
         let name = |ns| UNITS.iter().find(|(_, of)| *of == ns).map_or("", |(name, _)| *name);
         let hint = || {
-            let (low, high, unit) = (range.start(), range.end(), name(unit));
+            let low = range.start();
+            let high = range.end();
+            let unit = name(unit);
             let plain = name(plain);
             format!("a time from {low}{unit} to {high}{unit}; a plain number is in {plain}")
         };

@@ -96,9 +96,9 @@ fn errors_have_a_place_and_a_hint() {
 #[test]
 fn a_caret_stands_below_the_place() {
     let error = "simulated:epsilon=5µs,lye=1".parse::<ClockSpec>().unwrap_err();
-    let wanted = "unknown setting `lye`\n  simulated:epsilon=5µs,lye=1\n                        \
+    let expected = "unknown setting `lye`\n  simulated:epsilon=5µs,lye=1\n                        \
                   ^\nHint: did you mean `lie`?";
-    assert_eq!(error.to_string(), wanted);
+    assert_eq!(error.to_string(), expected);
 }
 
 #[test]

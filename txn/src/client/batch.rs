@@ -103,8 +103,8 @@ where
     let values = send(keys).await?;
     if values.len() != count {
         let answered = values.len();
-        let what = format!("the server answered {answered} values for {count} keys");
-        return Err(Error::FailedPrecondition(what));
+        let message = format!("the server answered {answered} values for {count} keys");
+        return Err(Error::FailedPrecondition(message));
     }
     Ok(Arc::new(values))
 }

@@ -144,7 +144,8 @@ struct Undecided<'a> {
 impl Drop for Undecided<'_> {
     fn drop(&mut self) {
         if !self.known {
-            let (router, txn) = (&self.inner.router, self.request.txn);
+            let router = &self.inner.router;
+            let txn = self.request.txn;
             let Coordinator { group, known_until, .. } = self.request.coordinator;
             if self.inner.clock.now().is_ok_and(|now| now.latest() < known_until) {
                 router.tell(group, Body::Resolve { txn });
@@ -178,9 +179,9 @@ impl ReadWrite {
         let when_settled = self.shared.state.lock().when_settled.take();
         let answer = self.settle().await;
         if !matches!(answer, Err(Error::OutcomeUnknown { .. }))
-            && let Some(tell) = when_settled
+            && let Some(on_settled) = when_settled
         {
-            tell();
+            on_settled();
         }
         let receipt = answer?;
         self.commit_wait(receipt.timestamp).await?;
@@ -232,7 +233,8 @@ impl ReadWrite {
         let coordinator = Coordinator { group, known_until, answers_early };
         self.shared.state.lock().coordinator = Some(coordinator);
         let participants = parts.keys().copied().filter(|other| *other != group).collect();
-        let (txn, age) = (self.shared.txn, self.shared.age);
+        let txn = self.shared.txn;
+        let age = self.shared.age;
         let lost = AtomicBool::new(false);
         let request = Request { txn, age, coordinator, participants, before, parts, lost };
         if planted(Plant::RetryNewId) {
@@ -281,8 +283,8 @@ impl ReadWrite {
         let inner = &self.shared.inner;
         let coordinator = self.shared.state.lock().coordinator;
         let Some(coordinator) = coordinator else {
-            let what = "the transaction has no outcome: it was not committed";
-            return Err(Error::FailedPrecondition(what.into()));
+            let message = "the transaction has no outcome: it was not committed";
+            return Err(Error::FailedPrecondition(message.into()));
         };
         let limits = Limits { deadline: None, ..self.shared.limits };
         let asked = Error::DeadlineExceeded("the coordinator did not answer".into());
@@ -357,7 +359,8 @@ impl Request {
         };
         let stamped = !part.stamps.is_empty();
         let body = if stamped { body.with_stamps(part.stamps.clone()) } else { body };
-        let (mut body, mut locked) = (part.on_condition(body), part.locked);
+        let mut body = part.on_condition(body);
+        let mut locked = part.locked;
         // Resend a refused request. A participant reports its refusal to the coordinator only once
         // per request, and if that message is lost, the coordinator keeps its locks until the
         // transaction times out. The loop ends when the coordinator replies, because this future is
@@ -407,7 +410,8 @@ impl Request {
         // rejects the commit immediately if the universe's level is too low for stamps.
         let stamped = self.parts.values().any(|part| !part.stamps.is_empty());
         let body = if stamped { body.with_stamps(part.stamps.clone()) } else { body };
-        let (body, limits) = (part.on_condition(body), limits.until(known_until));
+        let body = part.on_condition(body);
+        let limits = limits.until(known_until);
         let reply = inner.router.ask_within(group, body, part.locked, limits).await?;
         match reply.body {
             ReplyBody::Committed(receipt) => Ok(receipt),

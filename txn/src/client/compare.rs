@@ -60,7 +60,8 @@ impl Client {
                 .iter()
                 .map(|node| async move { (*node, self.page_of(*node, group, range, at).await) }),
         );
-        let (mut pages, mut silent) = (Vec::new(), String::new());
+        let mut pages = Vec::new();
+        let mut silent = String::new();
         for (node, page) in pages_of.await {
             match page {
                 Ok(page) => pages.push((node, page)),
@@ -69,7 +70,8 @@ impl Client {
         }
         let resume = align(&mut pages);
         let Some(differing) = judge(&pages, replicas.len()) else {
-            let (answered, all) = (pages.len(), replicas.len());
+            let answered = pages.len();
+            let all = replicas.len();
             return Err(Error::FailedPrecondition(format!(
                 "no majority of {all} replicas of {group} holds the same; {answered} answered{silent}"
             )));

@@ -86,7 +86,8 @@ pub struct MovedRange {
 
 impl Default for MovedRange {
     fn default() -> MovedRange {
-        let (at, locked) = (Timestamp::MIN, Duration::ZERO);
+        let at = Timestamp::MIN;
+        let locked = Duration::ZERO;
         MovedRange { step: MoveStep::Copying, versions: 0, bytes: 0, at, locked }
     }
 }
@@ -102,7 +103,7 @@ struct Piece<'a> {
     range: parking_lot::Mutex<KeyRange>,
     from: GroupId,
     to: GroupId,
-    tell: Watcher<'a>,
+    on_progress: Watcher<'a>,
     done: parking_lot::Mutex<MovedRange>,
     /// How long the universe keeps old versions.
     period: Duration,
@@ -188,21 +189,23 @@ impl Client {
         &self,
         range: &KeyRange,
         to: GroupId,
-        tell: Watcher<'_>,
+        on_progress: Watcher<'_>,
     ) -> Result<MovedRange, Error> {
         let root = KeyRange::prefix(&proto::layout::ROOT_PREFIX);
         if to == GroupId::ROOT || range.overlaps(&root) || range.is_empty() {
-            let what = "the root group keeps what it has, takes nothing else, and an empty range is \
-                        none";
-            return Err(Error::InvalidArgument(what.into()));
+            let message = "the root group keeps what it has, takes nothing else, and an empty \
+                           range is none";
+            return Err(Error::InvalidArgument(message.into()));
         }
         let period = Duration::from_millis(self.retention().await?.period_ms);
-        let (mut whole, mut outrun) = (MovedRange::default(), 0);
+        let mut whole = MovedRange::default();
+        let mut outrun = 0;
         self.look_up_layout().await?;
         while let Some((from, part)) = self.first_elsewhere(range, to) {
-            let (done, kept) = (parking_lot::Mutex::new(whole), parking_lot::Mutex::default());
+            let done = parking_lot::Mutex::new(whole);
+            let kept = parking_lot::Mutex::default();
             let range = parking_lot::Mutex::new(part);
-            let piece = Piece { client: self, range, from, to, tell, done, period, kept };
+            let piece = Piece { client: self, range, from, to, on_progress, done, period, kept };
             let carried = Box::pin(piece.carry()).await;
             let kept = piece.kept.lock().take();
             if let Some(kept) = kept {
@@ -248,8 +251,8 @@ impl Piece<'_> {
                 Ok(((), receipt)) => break receipt,
                 Err(StepError::Error(error)) => return Err(error),
                 Err(_) if failures == FAILURES_MAX => {
-                    let what = "other transactions keep locking or moving the range";
-                    return Err(Error::aborted(what));
+                    let message = "other transactions keep locking or moving the range";
+                    return Err(Error::aborted(message));
                 }
                 Err(StepError::Uncopied) => self.client.inner.back_off(failures).await,
                 Err(StepError::Busy) => {
@@ -259,7 +262,9 @@ impl Piece<'_> {
             failures += 1;
         };
         // Remember the new group, so that this client need not ask the old group first.
-        let (range, group, since) = (self.range(), self.to, receipt.timestamp);
+        let range = self.range();
+        let group = self.to;
+        let since = receipt.timestamp;
         self.client.placement().learn(&Fragment { range, group, since });
         let mut done = self.done.lock();
         done.at = receipt.timestamp;
@@ -275,8 +280,8 @@ impl Piece<'_> {
         let rows = txn.scan_all(&Layout::rows(), LockMode::Exclusive).await?;
         let layout = Layout::from_rows(&rows)?;
         if layout.pieces_of(&range).iter().any(|piece| piece.group != self.from) {
-            let what = format!("{} no longer holds all of the range", self.from);
-            return Err(Error::FailedPrecondition(what).into());
+            let message = format!("{} no longer holds all of the range", self.from);
+            return Err(Error::FailedPrecondition(message).into());
         }
         // Send the retention to the new group, so that it keeps all pinned snapshots (R5).
         let retention = self.client.retention_in(txn).await?;
@@ -331,7 +336,7 @@ impl Piece<'_> {
         change(&mut done);
         let now = *done;
         drop(done);
-        (self.tell)(now);
+        (self.on_progress)(now);
     }
 
     fn range(&self) -> KeyRange {
@@ -362,7 +367,10 @@ impl Piece<'_> {
     /// true or it has restarted too often.
     async fn copy_until(&self, at: Timestamp, locked: bool) -> Result<(Progress, u64), Error> {
         let mut progress = self.copied().await?;
-        let (mut copied, mut bytes, mut begun, mut in_vain) = (0, 0, 0, 0);
+        let mut copied = 0;
+        let mut bytes = 0;
+        let mut begun = 0;
+        let mut in_vain = 0;
         while progress.id == 0 || progress.whole != progress.window || progress.whole < at {
             let part = if is_whole(&progress) || (progress.id != 0 && !locked) {
                 self.next_part(&progress, at, locked).await
@@ -393,8 +401,8 @@ impl Piece<'_> {
                 // keys is undecided, or the group has not applied that move's outcome yet.
                 in_vain += 1;
                 if in_vain > IN_VAIN_MAX {
-                    let what = format!("{} is already taking some of these keys", self.to);
-                    return Err(Error::aborted(what));
+                    let message = format!("{} is already taking some of these keys", self.to);
+                    return Err(Error::aborted(message));
                 }
                 self.client.inner.back_off(in_vain).await;
             }
@@ -461,10 +469,10 @@ impl Piece<'_> {
         bytes: &mut u64,
     ) -> Option<usize> {
         let mut last = progress.resume.as_ref().map(|(key, _)| key);
-        for (place, version) in versions.iter().enumerate() {
+        for (index, version) in versions.iter().enumerate() {
             let full = *bytes >= self.client.inner.config.fragment_bytes;
             if full && last.is_some_and(|last| *last != version.key) {
-                return Some(place);
+                return Some(index);
             }
             *bytes += size(version);
             last = Some(&version.key);
@@ -481,8 +489,10 @@ impl Piece<'_> {
         after: Progress,
         upto: Option<Key>,
     ) -> Result<Progress, Error> {
-        let (count, bytes) = (versions.len() as u64, versions.iter().map(size).sum::<u64>());
-        let (range, before) = (self.range(), before.clone());
+        let count = versions.len() as u64;
+        let bytes = versions.iter().map(size).sum::<u64>();
+        let range = self.range();
+        let before = before.clone();
         let part = CopyPart { range, before, versions, after, upto };
         let progress = self.ask(Body::Copy(part)).await?;
         self.note(|done| (done.versions, done.bytes) = (done.versions + count, done.bytes + bytes));

@@ -118,7 +118,8 @@ impl Client {
         name: &str,
         change: impl Fn(Option<PlacementOptions>) -> Result<PlacementOptions, Error>,
     ) -> Result<(Vec<String>, Receipt), Error> {
-        let (key, change) = (row(root_rows::OPTIONS, name.as_bytes()), &change);
+        let key = row(root_rows::OPTIONS, name.as_bytes());
+        let change = &change;
         let write = |txn: ReadWrite| {
             let key = key.clone();
             async move {
@@ -150,8 +151,8 @@ impl Client {
                     assigned.iter().filter(|assigned| assigned.placement == name).count();
                 if followers > 0 {
                     let places = if followers == 1 { "one place" } else { "several places" };
-                    let what = format!("placement `{name}` is assigned in {places}");
-                    return Err(Error::FailedPrecondition(what));
+                    let message = format!("placement `{name}` is assigned in {places}");
+                    return Err(Error::FailedPrecondition(message));
                 }
                 txn.delete(key);
                 Ok(true)
@@ -190,8 +191,8 @@ impl Client {
                 return Ok(());
             };
             if txn.get(&row(root_rows::OPTIONS, name.as_bytes())).await?.is_none() {
-                let what = format!("placement `{name}` does not exist");
-                return Err(Error::FailedPrecondition(what));
+                let message = format!("placement `{name}` does not exist");
+                return Err(Error::FailedPrecondition(message));
             }
             for range in ranges {
                 let assigned = Assignment { range: range.clone(), placement: name.to_owned() };

@@ -128,8 +128,8 @@ impl Snapshot {
         // Ask each group once, even if it holds several ranges.
         let groups: BTreeSet<GroupId> =
             self.pieces_of(&all).into_iter().map(|(group, _)| group).collect();
-        let what = ReadSet::Range { range: all, max_rows: 0 };
-        self.fix(groups.into_iter().map(|group| (group, what.clone())).collect()).await
+        let read_set = ReadSet::Range { range: all, max_rows: 0 };
+        self.fix(groups.into_iter().map(|group| (group, read_set.clone())).collect()).await
     }
 
     /// Reads a key. Returns `None` if it has no value.
@@ -160,8 +160,8 @@ impl Snapshot {
             None => self.read_first(&by_group).await?,
         };
         for (places, values) in parts {
-            for (place, value) in places.iter().zip(values) {
-                found[*place] = value.map(|(_, value)| value);
+            for (index, value) in places.iter().zip(values) {
+                found[*index] = value.map(|(_, value)| value);
             }
         }
         Ok(found)
@@ -189,10 +189,10 @@ impl Snapshot {
         let shared = &self.shared;
         let ask = || async move {
             let (group, part) = shared.inner.placement.first_of(group, range);
-            let what = ReadSet::Range { range: part.clone(), max_rows };
+            let read_set = ReadSet::Range { range: part.clone(), max_rows };
             let found = match self.fixed() {
-                Some(at) => shared.read(group, ReadAt::Exactly(at), what).await?.1,
-                None => self.newest(group, what).await?,
+                Some(at) => shared.read(group, ReadAt::Exactly(at), read_set).await?.1,
+                None => self.newest(group, read_set).await?,
             };
             let Found::Page(page) = found else { return Err(other_kind(&found)) };
             let rest = (part.end != range.end).then_some(part.end);
@@ -214,8 +214,8 @@ impl Snapshot {
         parts: u32,
     ) -> Result<Vec<Key>, Error> {
         let at = ReadAt::Exactly(self.settle().await?);
-        let what = ReadSet::Cuts { range: range.clone(), parts };
-        match self.shared.read(group, at, what).await {
+        let read_set = ReadSet::Cuts { range: range.clone(), parts };
+        match self.shared.read(group, at, read_set).await {
             Ok((_, Found::Cuts(keys))) => Ok(keys),
             Ok((_, other)) => Err(other_kind(&other)),
             Err(Error::FailedPrecondition(_)) => Ok(Vec::new()),
@@ -244,8 +244,8 @@ impl Snapshot {
         let ask = || async move {
             let (group, range) = shared.inner.placement.first_of(GroupId::ROOT, rest);
             let end = range.end.clone();
-            let what = ReadSet::History { range, after, resume: resume.cloned() };
-            let found = shared.read(group, ReadAt::Exactly(at), what).await?.1;
+            let read_set = ReadSet::History { range, after, resume: resume.cloned() };
+            let found = shared.read(group, ReadAt::Exactly(at), read_set).await?.1;
             let Found::History(page) = found else { return Err(other_kind(&found)) };
             // If the range continues in another group, resume at that group's first key. The
             // timestamp `MIN` makes the next page include all versions of that key.
@@ -267,9 +267,9 @@ impl Snapshot {
         for (group, piece) in self.pieces_of(range) {
             let mut rest = Some(piece);
             while let Some(part) = rest.take() {
-                let wanted = &part;
+                let requested = &part;
                 let ask = || async move {
-                    let (group, held) = shared.inner.placement.first_of(group, wanted);
+                    let (group, held) = shared.inner.placement.first_of(group, requested);
                     let at = ReadAt::Newest { at_least: Timestamp::MIN };
                     match shared.read(group, at, ReadSet::Size(held.clone())).await?.1 {
                         Found::Size(bytes) => Ok((bytes, held.end)),
@@ -291,9 +291,9 @@ impl Snapshot {
     pub async fn scan_all(&self, range: &KeyRange) -> Result<Vec<Row>, Error> {
         let pieces = self.pieces_of(range);
         if pieces.len() > 1 {
-            let what =
+            let message =
                 |range: &KeyRange| ReadSet::Range { range: range.clone(), max_rows: u32::MAX };
-            self.fix(pieces.iter().map(|(group, part)| (*group, what(part))).collect()).await?;
+            self.fix(pieces.iter().map(|(group, part)| (*group, message(part))).collect()).await?;
         }
         let mut rows = Vec::new();
         for (group, piece) in pieces {
@@ -349,7 +349,7 @@ impl Snapshot {
 
     /// Reads from one group at the newest timestamp that its nearest replica can serve, and fixes
     /// the snapshot to that timestamp.
-    async fn newest(&self, group: GroupId, what: ReadSet) -> Result<Found, Error> {
+    async fn newest(&self, group: GroupId, read_set: ReadSet) -> Result<Found, Error> {
         let shared = &self.shared;
         let turn = shared.turn.lock().await;
         let at = match shared.at.get() {
@@ -359,7 +359,7 @@ impl Snapshot {
         if shared.at.get().is_some() {
             drop(turn); // other reads may continue, because the timestamp is fixed
         }
-        let (at, found) = shared.read(group, at, what).await?;
+        let (at, found) = shared.read(group, at, read_set).await?;
         shared.at.get_or_init(|| at);
         Ok(found)
     }
@@ -418,7 +418,8 @@ impl Shared {
         at: ReadAt,
         what: ReadSet,
     ) -> Result<(Timestamp, Found), Error> {
-        let (body, router) = (Body::Snapshot { at, what }, &self.inner.router);
+        let body = Body::Snapshot { at, what };
+        let router = &self.inner.router;
         let reply = match at {
             ReadAt::Exactly(at) if self.is_strong => {
                 router.ask_strong(group, body, at, self.limits).await?

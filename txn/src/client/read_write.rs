@@ -187,9 +187,9 @@ impl Inner {
         keys: impl Iterator<Item = (usize, &'a Key)>,
     ) -> BTreeMap<GroupId, (Vec<usize>, Vec<Key>)> {
         let mut by_group: BTreeMap<GroupId, (Vec<usize>, Vec<Key>)> = BTreeMap::new();
-        for (place, key) in keys {
+        for (index, key) in keys {
             let entry = by_group.entry(self.placement.group_of(key)).or_default();
-            entry.0.push(place);
+            entry.0.push(index);
             entry.1.push(key.clone());
         }
         by_group
@@ -207,7 +207,8 @@ impl ReadWrite {
         let txn = inner.next_txn();
         let is_first = age.is_none();
         let age = age.unwrap_or(Age { start: now, first: txn });
-        let (state, batches) = (Mutex::default(), Batches::default());
+        let state = Mutex::default();
+        let batches = Batches::default();
         let shared = Shared { inner, txn, age, options, limits, is_first, state, batches };
         ReadWrite { shared: Arc::new(shared), visible: usize::MAX }
     }
@@ -281,10 +282,10 @@ impl ReadWrite {
         let mut missing = Vec::new();
         {
             let state = self.open_state()?;
-            for (place, key) in keys.iter().enumerate() {
+            for (index, key) in keys.iter().enumerate() {
                 match state.writes.get(key).and_then(|own| state.as_of(own, self.visible)) {
-                    Some(own) => found[place] = own.value.clone(),
-                    None => missing.push((place, key)),
+                    Some(own) => found[index] = own.value.clone(),
+                    None => missing.push((index, key)),
                 }
             }
         }
@@ -300,8 +301,8 @@ impl ReadWrite {
             Ok((places, self.shared.batches.read(to, keys, send).await?))
         });
         for (places, values) in try_join_all(calls).await? {
-            for (place, value) in places.iter().zip(values) {
-                found[*place] = value.map(|(_, value)| value);
+            for (index, value) in places.iter().zip(values) {
+                found[*index] = value.map(|(_, value)| value);
             }
         }
         Ok(found)
@@ -376,8 +377,8 @@ impl ReadWrite {
     ) -> Result<(), Error> {
         let limits = self.shared.limits.at_most(within);
         let ask = || async move {
-            let what = ReadSet::Range { range: range.clone(), max_rows: 0 };
-            self.read_within(group, LockMode::Exclusive, what, limits).await.map(drop)
+            let read_set = ReadSet::Range { range: range.clone(), max_rows: 0 };
+            self.read_within(group, LockMode::Exclusive, read_set, limits).await.map(drop)
         };
         self.shared.inner.follow(limits, ask).await
     }
@@ -479,10 +480,10 @@ impl ReadWrite {
         self.shared.state.lock().before = Some(before);
     }
 
-    /// Calls `tell` once the outcome of the next commit is known. If the commit fails with
-    /// `OutcomeUnknown` or its future is dropped, `tell` is dropped without being called.
-    pub fn when_settled(&self, tell: Box<dyn FnOnce() + Send>) {
-        self.shared.state.lock().when_settled = Some(tell);
+    /// Calls `on_settled` once the outcome of the next commit is known. If the commit fails with
+    /// `OutcomeUnknown` or its future is dropped, `on_settled` is dropped without being called.
+    pub fn when_settled(&self, on_settled: Box<dyn FnOnce() + Send>) {
+        self.shared.state.lock().when_settled = Some(on_settled);
     }
 
     /// The timestamp that must pass before the client acts on what it has read (X8). After
@@ -559,9 +560,9 @@ impl ReadWrite {
         &self,
         group: GroupId,
         mode: LockMode,
-        what: ReadSet,
+        read_set: ReadSet,
     ) -> Result<ReplyBody, Error> {
-        self.read_within(group, mode, what, self.shared.limits).await
+        self.read_within(group, mode, read_set, self.shared.limits).await
     }
 
     async fn read_within(

@@ -257,7 +257,8 @@ impl Router {
     fn no_leader(&self, group: GroupId, search: &Search) -> Error {
         let nodes = self.replicas(group);
         let timeless = || search.timeless.iter().filter(|(node, _)| nodes.contains(node));
-        let (count, of) = (timeless().count(), nodes.len());
+        let count = timeless().count();
+        let of = nodes.len();
         match timeless().next() {
             Some((node, reason)) if count > of / 2 => {
                 let reason = format!("{count} of {of} nodes have no clock bound; {node}: {reason}");
@@ -396,8 +397,8 @@ impl Router {
         let hint = hint.filter(|hint| !search.hinted && known(hint));
         search.hinted = hint.is_some();
         let node = hint.unwrap_or_else(|| {
-            let place = nodes.iter().position(|n| *n == search.turn).map_or(0, |i| i + 1);
-            if place == nodes.len() && !search.strays {
+            let index = nodes.iter().position(|n| *n == search.turn).map_or(0, |i| i + 1);
+            if index == nodes.len() && !search.strays {
                 self.transport.lost(); // a full round found no leader
                 let mut others = self.transport.nodes();
                 others.retain(|node| !nodes.contains(node));
@@ -408,7 +409,7 @@ impl Router {
                 }
             }
             search.strays = false;
-            search.turn = nodes.get(place).or(nodes.first()).copied().unwrap_or_default();
+            search.turn = nodes.get(index).or(nodes.first()).copied().unwrap_or_default();
             search.turn
         });
         Leader { node, ballot: None }

@@ -180,8 +180,8 @@ impl Manager {
             return;
         }
         if participants.contains(&self.group) {
-            let what = format!("{} cannot be coordinator and participant of {txn}", self.group);
-            out.reply.push((id, Err(Error::InvalidArgument(what))));
+            let message = format!("{} cannot be coordinator and participant of {txn}", self.group);
+            out.reply.push((id, Err(Error::InvalidArgument(message))));
             return;
         }
         if self.refuse_as_participant(id, txn, out)
@@ -337,8 +337,8 @@ impl Manager {
         if !self.promised(txn) {
             return false;
         }
-        let what = format!("{} is a participant of {txn}; its coordinator decides", self.group);
-        out.reply.push((id, Err(Error::FailedPrecondition(what))));
+        let message = format!("{} is a participant of {txn}; its coordinator decides", self.group);
+        out.reply.push((id, Err(Error::FailedPrecondition(message))));
         true
     }
 

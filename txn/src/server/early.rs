@@ -149,12 +149,12 @@ impl Manager {
     }
 
     /// The chosen writes that a locking read must see in addition to the stored versions.
-    pub(super) fn unapplied_in(&self, what: &ReadSet) -> Vec<Unapplied> {
+    pub(super) fn unapplied_in(&self, read_set: &ReadSet) -> Vec<Unapplied> {
         let Some(leading) = &self.leading else { return Vec::new() };
         if leading.unapplied.is_empty() {
             return Vec::new();
         }
-        let spans: BTreeSet<Span> = spans(what).into_iter().collect();
+        let spans: BTreeSet<Span> = spans(read_set).into_iter().collect();
         spans.iter().flat_map(|span| leading.unapplied_in(span)).cloned().collect()
     }
 

@@ -216,8 +216,8 @@ impl Manager {
     ///
     /// # Errors
     /// Returns `Moved` if the group does not hold all of them.
-    pub(super) fn holds(&self, what: &ReadSet) -> Result<(), Error> {
-        match what {
+    pub(super) fn holds(&self, read_set: &ReadSet) -> Result<(), Error> {
+        match read_set {
             ReadSet::Keys(keys) => self.judge(keys.iter(), None),
             ReadSet::Range { range, .. }
             | ReadSet::History { range, .. }
@@ -232,9 +232,9 @@ impl Manager {
     ///
     /// # Errors
     /// `Moved` if the group does not hold all of the keys, and none of them is about to arrive.
-    pub(super) fn may_lock(&self, what: &ReadSet) -> Result<(), Error> {
-        self.holds(what).or_else(|moved| {
-            let spans = spans(what);
+    pub(super) fn may_lock(&self, read_set: &ReadSet) -> Result<(), Error> {
+        self.holds(read_set).or_else(|moved| {
+            let spans = spans(read_set);
             let coming = self.replicated.prepared.values().any(|record| match &record.handover {
                 Some(Handover::Take { range, .. }) => {
                     let range = Span::Range(range.clone());
@@ -308,8 +308,8 @@ impl Manager {
         };
         let Some(leading) = &mut self.leading else { return };
         if let Some(why) = refused {
-            let what = format!("{} {why}", self.group);
-            return out.reply.push((id, Err(Error::FailedPrecondition(what))));
+            let message = format!("{} {why}", self.group);
+            return out.reply.push((id, Err(Error::FailedPrecondition(message))));
         }
         leading.copying.push_back((part.range.clone(), Some(id)));
         out.propose.push(Command::Copy(part));
@@ -327,8 +327,10 @@ impl Manager {
                 (*copied, *since) = (before.clone(), now.latest());
             } else if now.after(since.plus_micros(ABANDONED_US)) && leading.copying.is_empty() {
                 leading.copying.push_back((range.clone(), None));
-                let (versions, after) = (Vec::new(), Progress::default());
-                let (range, before) = (range.clone(), before.clone());
+                let versions = Vec::new();
+                let after = Progress::default();
+                let range = range.clone();
+                let before = before.clone();
                 let part = CopyPart { range, before, versions, after, upto: None };
                 out.propose.push(Command::Copy(part));
             }
@@ -458,7 +460,8 @@ mod tests {
             changes in proptest::collection::vec((any::<bool>(), 0u8..20, 0u8..20), 0..30),
         ) {
             let key = |n: u8| if n == 0 { Key::new() } else { Key::from(vec![n]) };
-            let (mut holdings, mut twin) = (Holdings::default(), [false; 30]);
+            let mut holdings = Holdings::default();
+            let mut twin = [false; 30];
             for (add, start, end) in changes {
                 let range = KeyRange { start: key(start), end: key(end) };
                 if range.is_empty() {

@@ -196,7 +196,8 @@ pub struct Manager {
 impl Manager {
     /// Creates a group's manager from its replicated state.
     pub fn new(group: GroupId, config: Config, replicated: Replicated) -> Manager {
-        let (reads, usage) = (Reads::default(), Usage::default());
+        let reads = Reads::default();
+        let usage = Usage::default();
         let at_first = config.origin.holdings(group);
         Manager { group, config, replicated, leading: None, reads, usage, at_first }
     }
@@ -512,8 +513,9 @@ impl Manager {
         }
         self.after_locks(now, changes, out);
         if refused {
-            let what = format!("{max} requests wait for locks in {}; try again later", self.group);
-            return Err(Error::ResourceExhausted(what));
+            let message =
+                format!("{max} requests wait for locks in {}; try again later", self.group);
+            return Err(Error::ResourceExhausted(message));
         }
         Ok(())
     }
@@ -548,7 +550,8 @@ impl Manager {
             let Manager { leading, replicated, at_first, .. } = self;
             let Some(leading) = leading.as_mut().filter(|_| !surplus.is_empty()) else { return };
             let holdings = replicated.holdings.as_ref().unwrap_or(at_first);
-            let (next, now) = (changes.insert(Changes::default()), now.latest());
+            let next = changes.insert(Changes::default());
+            let now = now.latest();
             for surplus in surplus {
                 match surplus {
                     Surplus::All(txn) => leading.locks.release(txn, now, next),

@@ -75,8 +75,8 @@ impl Manager {
             return;
         }
         if preparing.handover.as_ref().is_some_and(|handover| handover.range().is_empty()) {
-            let what = format!("{txn} would move an empty range");
-            out.reply.push((id, Err(Error::InvalidArgument(what))));
+            let message = format!("{txn} would move an empty range");
+            out.reply.push((id, Err(Error::InvalidArgument(message))));
             return;
         }
         let Some(leading) = &mut self.leading else { return };
@@ -239,8 +239,8 @@ impl Manager {
     fn may_participate(&self, txn: TxnId, coordinator: GroupId) -> Result<(), Error> {
         let decides = self.leading.as_ref().is_some_and(|l| l.deciding.contains_key(&txn));
         if coordinator == self.group || decides {
-            let what = format!("{} cannot be coordinator and participant of {txn}", self.group);
-            return Err(Error::InvalidArgument(what));
+            let message = format!("{} cannot be coordinator and participant of {txn}", self.group);
+            return Err(Error::InvalidArgument(message));
         }
         Ok(())
     }

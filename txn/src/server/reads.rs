@@ -113,8 +113,8 @@ impl Reads {
 }
 
 /// The spans of the rows that a read returns.
-pub(super) fn spans(what: &ReadSet) -> Vec<Span> {
-    match what {
+pub(super) fn spans(read_set: &ReadSet) -> Vec<Span> {
+    match read_set {
         ReadSet::Keys(keys) => keys.iter().cloned().map(Span::Key).collect(),
         ReadSet::Range { range, .. } | ReadSet::History { range, .. } | ReadSet::Size(range) => {
             vec![Span::Range(range.clone())]
@@ -133,7 +133,8 @@ impl Manager {
         holds_locks: bool,
         out: &mut Effects,
     ) {
-        let (id, mode) = (read.id, read.mode);
+        let id = read.id;
+        let mode = read.mode;
         if self.supersede(now, txn, &read, out) {
             return;
         }
@@ -201,8 +202,10 @@ impl Manager {
         // Read the newest versions. While the transaction holds the locks, no newer version can be
         // written.
         let ballot = self.serving().unwrap_or_default();
-        let (id, mut what) = (read.id, read.what);
-        let (tablet, mut unapplied) = (self.reads.tablet, self.unapplied_in(&what));
+        let id = read.id;
+        let mut what = read.what;
+        let tablet = self.reads.tablet;
+        let mut unapplied = self.unapplied_in(&what);
         let mut ahead = unapplied.iter().map(|newer| newer.at).max().unwrap_or_default();
         if matches!(what, ReadSet::Range { max_rows: 0, .. }) {
             // This read only locks a range, as a client does before it moves the range. That client
@@ -211,7 +214,8 @@ impl Manager {
             ahead = self.s_max().unwrap_or_default();
             (what, unapplied) = (ReadSet::Keys(Vec::new()), Vec::new());
         }
-        let (purpose, at) = (Purpose::Answer(id), Timestamp::MAX);
+        let purpose = Purpose::Answer(id);
+        let at = Timestamp::MAX;
         let tag = ReadTag { purpose, txn: Some(txn), ballot, at, ahead, tablet };
         out.read.push(ReadJob { tag, what, unapplied });
         Ok(())
@@ -281,8 +285,10 @@ impl Manager {
                     continue;
                 }
                 let PendingRead { id, at, what, .. } = read;
-                let (ballot, tablet) = (self.serving().unwrap_or_default(), self.reads.tablet);
-                let (purpose, ahead) = (Purpose::Answer(id), Timestamp::MIN);
+                let ballot = self.serving().unwrap_or_default();
+                let tablet = self.reads.tablet;
+                let purpose = Purpose::Answer(id);
+                let ahead = Timestamp::MIN;
                 let tag = ReadTag { purpose, txn: None, ballot, at, ahead, tablet };
                 out.read.push(ReadJob { tag, what, unapplied: Vec::new() });
             } else if now.after(read.deadline) {

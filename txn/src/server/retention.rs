@@ -60,7 +60,8 @@ impl Manager {
     /// The oldest timestamp that must still be readable at the time `at`, according to the
     /// retention period and the pins that this replica knows.
     fn kept_from(&self, at: Timestamp) -> Timestamp {
-        let (none, retention) = (BTreeMap::new(), self.replicated.retention.as_ref());
+        let none = BTreeMap::new();
+        let retention = self.replicated.retention.as_ref();
         let pins = retention.map_or(&none, |kept| &kept.pins).values();
         let pinned = pins.filter(|pin| at <= pin.until).map(|pin| pin.at).min();
         let pinned = pinned.filter(|_| !planted(Plant::GcIgnoresPins));

@@ -168,32 +168,32 @@ impl Manager {
     }
 
     /// Makes a promise that later entries have timestamps above a limit (R2). The limit is the
-    /// highest timestamp that delays no commit, or `wanted` if that is higher. The promise names a
-    /// chosen slot, so its receiver also learns that the slot is chosen. Returns `None` if the
-    /// leader cannot promise now, or if an entry at or below `wanted` is not chosen yet.
+    /// highest timestamp that delays no commit, or `requested` if that is higher. The promise names
+    /// a chosen slot, so its receiver also learns that the slot is chosen. Returns `None` if the
+    /// leader cannot promise now, or if an entry at or below `requested` is not chosen yet.
     ///
     /// `applied` and `chosen` are the last applied and the last chosen slot of this replica.
     pub fn min_next(
         &mut self,
         now: Interval,
-        wanted: Option<Timestamp>,
+        requested: Option<Timestamp>,
         (applied, chosen): (Slot, Slot),
     ) -> Option<MinNext> {
         let max = self.promise_max(now)?;
-        let wanted = wanted.unwrap_or(Timestamp::MIN);
-        if wanted > max {
+        let requested = requested.unwrap_or(Timestamp::MIN);
+        if requested > max {
             return None;
         }
         // A promise up to `earliest` delays no commit, because later commits get higher timestamps
         // anyway.
-        let promised = wanted.max(now.earliest().min(max));
+        let promised = requested.max(now.earliest().min(max));
         self.vow(promised);
         let leading = self.leading.as_ref()?;
         let unchosen = leading.proposed.iter().find(|entry| entry.slot > chosen);
         let at = unchosen.map_or(promised, |entry| entry.at.prev().min(promised));
         let last = leading.proposed.iter().rev().find(|entry| entry.at <= at);
         let slot = last.map_or(applied, |entry| entry.slot);
-        (at >= wanted).then_some(MinNext { slot, at })
+        (at >= requested).then_some(MinNext { slot, at })
     }
 
     /// The highest timestamp that this leader may promise now: inside its lease (L4), and at most
@@ -215,26 +215,26 @@ impl Manager {
     }
 
     /// Returns the timestamp up to which this replica's log is complete, meaning that all entries
-    /// up to it are applied and no more can follow (R1). A leader raises the result to `wanted`,
-    /// but keeps it below the timestamp of its first unapplied entry. `wanted` must be at most
+    /// up to it are applied and no more can follow (R1). A leader raises the result to `requested`,
+    /// but keeps it below the timestamp of its first unapplied entry. `requested` must be at most
     /// `promise_max`.
-    pub(super) fn t_paxos(&mut self, wanted: Option<Timestamp>) -> Timestamp {
+    pub(super) fn t_paxos(&mut self, requested: Option<Timestamp>) -> Timestamp {
         let known = self.replicated.applied_at.max(self.reads.words.reached);
-        let Some(wanted) = wanted.filter(|at| *at > known && self.leading.is_some()) else {
+        let Some(requested) = requested.filter(|at| *at > known && self.leading.is_some()) else {
             return known;
         };
-        self.vow(wanted);
+        self.vow(requested);
         let in_flight = self.leading.as_ref().and_then(|leading| leading.in_flight.front());
-        known.max(in_flight.map_or(wanted, |first| first.prev().min(wanted)))
+        known.max(in_flight.map_or(requested, |first| first.prev().min(requested)))
     }
 
     /// The lowest prepare timestamp among the transactions that write any of this read's keys. Each
     /// may commit at that timestamp or above, so `t_tm` is just below it (R1).
-    pub(super) fn prepared_in(&self, what: &ReadSet) -> Option<Timestamp> {
+    pub(super) fn prepared_in(&self, read_set: &ReadSet) -> Option<Timestamp> {
         if planted(Plant::TmIgnored) || self.replicated.prepared.is_empty() {
             return None;
         }
-        let spans = spans(what);
+        let spans = spans(read_set);
         let conflicts = self.replicated.prepared.values().filter(|record| {
             let stamps = self.replicated.stamps.get(&record.txn).map_or(&[][..], Vec::as_slice);
             let writes = stamp::spans(&record.writes, stamps, record.timestamp);
@@ -247,9 +247,9 @@ impl Manager {
     }
 
     /// The newest timestamp at which this replica can serve the read without waiting (R1).
-    pub(super) fn safe_time(&mut self, now: Interval, what: &ReadSet) -> Timestamp {
+    pub(super) fn safe_time(&mut self, now: Interval, read_set: &ReadSet) -> Timestamp {
         let t_paxos = self.t_paxos(self.promise_max(now).map(|max| max.min(now.earliest())));
-        self.prepared_in(what).map_or(t_paxos, |prepared| prepared.prev().min(t_paxos))
+        self.prepared_in(read_set).map_or(t_paxos, |prepared| prepared.prev().min(t_paxos))
     }
 
     /// Returns the timestamp that this follower should ask the leader to promise. It is the newest
@@ -261,7 +261,7 @@ impl Manager {
         }
         let told = self.replicated.applied_at.max(self.reads.words.told());
         let max = ahead_max(now);
-        let wanted = self.reads.pending.iter().map(|read| read.at);
-        wanted.filter(|at| *at > told && *at <= max).max()
+        let requested = self.reads.pending.iter().map(|read| read.at);
+        requested.filter(|at| *at > told && *at <= max).max()
     }
 }

@@ -57,20 +57,26 @@ impl Bench {
     /// Sends `READER`'s first read, or a delayed duplicate of it.
     fn read(&mut self, at_ms: u64) -> Effects {
         let what = ReadSet::Keys(vec![Key::from_static(b"k")]);
-        let (txn, age, mode) = (READER, age(READER), LockMode::Shared);
+        let txn = READER;
+        let age = age(READER);
+        let mode = LockMode::Shared;
         let body = Body::Read { txn, age, holds_locks: false, mode, what };
         self.ask(at_ms, None, body)
     }
 
     fn prepare(&mut self, at_ms: u64, coordinator: GroupId) -> Effects {
-        let (txn, age, writes) = (READER, age(READER), Vec::new());
+        let txn = READER;
+        let age = age(READER);
+        let writes = Vec::new();
         let body =
             Body::Prepare { txn, age, holds_locks: true, coordinator, writes, handover: None };
         self.ask(at_ms, Some(self.ballot), body)
     }
 
     fn commit_of_reads(&mut self, at_ms: u64) -> Vec<Result<ReplyBody, Error>> {
-        let (txn, age, participants) = (READER, age(READER), Vec::new());
+        let txn = READER;
+        let age = age(READER);
+        let participants = Vec::new();
         let body = Body::Commit {
             txn,
             age,
@@ -87,12 +93,15 @@ impl Bench {
     /// commit timestamp.
     fn overwrite(&mut self, at_ms: u64) -> Timestamp {
         let writes = vec![Write { key: Key::from_static(b"k"), value: Some(Value::new()) }];
-        let (txn, age, participants) = (WRITER, age(WRITER), Vec::new());
+        let txn = WRITER;
+        let age = age(WRITER);
+        let participants = Vec::new();
         let body =
             Body::Commit { txn, age, holds_locks: false, writes, participants, before: None };
         let proposed = self.ask(at_ms, Some(self.ballot), body).propose;
         let [Command::Commit(record)] = &proposed[..] else { panic!("no lock for {txn}") };
-        let (at, mut out) = (record.timestamp, Effects::default());
+        let at = record.timestamp;
+        let mut out = Effects::default();
         for command in proposed {
             self.manager.chosen(now(at_ms), &command, &mut out);
             self.manager.apply(now(at_ms + 50), command, &mut out);
@@ -213,7 +222,9 @@ fn who_locks_a_range_to_copy_it_hears_of_the_newest_timestamp() {
     let mut bench = Bench::new(ms(60_000));
     let written = bench.overwrite(100);
     let what = ReadSet::Range { range: KeyRange::all(), max_rows: 0 };
-    let (txn, age, mode) = (READER, age(READER), LockMode::Exclusive);
+    let txn = READER;
+    let age = age(READER);
+    let mode = LockMode::Exclusive;
     let body = Body::Read { txn, age, holds_locks: false, mode, what };
     let out = bench.ask(200, None, body);
     assert!(matches!(&out.read[..], [job] if job.tag.ahead >= written), "{out:?}");
@@ -223,8 +234,11 @@ fn who_locks_a_range_to_copy_it_hears_of_the_newest_timestamp() {
 #[test]
 fn nobody_moves_a_range_without_keys() {
     let mut bench = Bench::new(ms(60_000));
-    let (txn, age, writes) = (READER, age(READER), Vec::new());
-    let (range, to) = (KeyRange { start: b"b"[..].into(), end: b"a"[..].into() }, GroupId(3));
+    let txn = READER;
+    let age = age(READER);
+    let writes = Vec::new();
+    let range = KeyRange { start: b"b"[..].into(), end: b"a"[..].into() };
+    let to = GroupId(3);
     let handover = Some(Handover::Give { range, to });
     let body = Body::Prepare { txn, age, holds_locks: false, coordinator: OTHER, writes, handover };
     let out = bench.ask(10, Some(bench.ballot), body);
@@ -237,7 +251,9 @@ fn a_commit_that_waits_for_the_lease_stays_below_its_bound() {
     for (bound, commits) in [(ms(14).next().next(), true), (ms(14).next(), false)] {
         let mut bench = Bench::new(ms(12)); // no timestamp fits into this lease
         let writes = vec![Write { key: Key::from_static(b"k"), value: Some(Value::new()) }];
-        let (txn, age, participants) = (WRITER, age(WRITER), Vec::new());
+        let txn = WRITER;
+        let age = age(WRITER);
+        let participants = Vec::new();
         let before = Some(bound);
         let body = Body::Commit { txn, age, holds_locks: false, writes, participants, before };
         let out = bench.ask(10, Some(bench.ballot), body);
@@ -289,7 +305,8 @@ fn a_participant_fills_its_stamps_with_the_decision() {
             let mut bench = Bench::new(ms(60_000));
             bench.manager.config.early_release = early_release;
             let (txn, age, (writes, stamps)) = (READER, age(READER), stamped_write());
-            let (coordinator, handover) = (OTHER, None);
+            let coordinator = OTHER;
+            let handover = None;
             let body =
                 Body::Prepare { txn, age, holds_locks: false, coordinator, writes, handover };
             let mut out = bench.ask(10, Some(bench.ballot), body.with_stamps(stamps.clone()));
@@ -324,9 +341,14 @@ fn stamps_outside_of_their_values_are_refused() {
     for (write, places) in [(0, vec![2]), (0, vec![1, 0]), (1, vec![1]), (u32::MAX, vec![u32::MAX])]
     {
         let mut bench = Bench::new(ms(60_000));
-        let (txn, age, writes) = (WRITER, age(WRITER), stamped_write().0);
-        let (participants, coordinator) = (Vec::new(), OTHER);
-        let (before, handover, holds_locks) = (None, None, false);
+        let txn = WRITER;
+        let age = age(WRITER);
+        let writes = stamped_write().0;
+        let participants = Vec::new();
+        let coordinator = OTHER;
+        let before = None;
+        let handover = None;
+        let holds_locks = false;
         let commit =
             Body::Commit { txn, age, holds_locks, writes: writes.clone(), participants, before };
         let prepare = Body::Prepare { txn, age, holds_locks, coordinator, writes, handover };
@@ -352,13 +374,15 @@ impl Bench {
         let txn = TxnId { client, seq: 1 };
         let writes = vec![Write { key: event(ms(0)), value: Some(Value::new()) }];
         let stamps = vec![Stamps { write: 0, places: vec![IN_KEY + 2] }];
-        let (age, holds_locks) = (age(txn), false);
+        let age = age(txn);
+        let holds_locks = false;
         let body = match coordinator {
             Some(coordinator) => {
                 Body::Prepare { txn, age, holds_locks, coordinator, writes, handover: None }
             }
             None => {
-                let (participants, before) = (Vec::new(), None);
+                let participants = Vec::new();
+                let before = None;
                 Body::Commit { txn, age, holds_locks, writes, participants, before }
             }
         };
@@ -369,7 +393,8 @@ impl Bench {
     fn read_log(&mut self, at_ms: u64, client: u64) -> Effects {
         let txn = TxnId { client, seq: 1 };
         let what = ReadSet::Range { range: KeyRange::prefix(b"e"), max_rows: 100 };
-        let (age, mode) = (age(txn), LockMode::Shared);
+        let age = age(txn);
+        let mode = LockMode::Shared;
         self.ask(at_ms, None, Body::Read { txn, age, holds_locks: false, mode, what })
     }
 }
@@ -392,7 +417,9 @@ fn a_prepare_request_is_refused_if_a_commit_came_while_it_waited() {
     let waiting = bench.append(20, 3, Some(OTHER));
     assert!(waiting.reply.is_empty() && waiting.propose.is_empty(), "{waiting:?}");
     let txn = TxnId { client: 3, seq: 1 };
-    let (age, writes, participants) = (age(txn), Vec::new(), vec![OTHER]);
+    let age = age(txn);
+    let writes = Vec::new();
+    let participants = vec![OTHER];
     let commit = Body::Commit { txn, age, holds_locks: false, writes, participants, before: None };
     assert!(bench.ask(30, Some(bench.ballot), commit).reply.is_empty());
     let out = bench.ask(40, None, Body::Rollback { txn: WRITER });
@@ -464,7 +491,8 @@ impl Bench {
     /// Sends the commit of a transaction that inserts the key `k`.
     fn insert(&mut self, at_ms: u64, txn: TxnId) -> Effects {
         let writes = vec![Write { key: Key::from_static(b"k"), value: Some(Value::new()) }];
-        let (age, participants) = (age(txn), Vec::new());
+        let age = age(txn);
+        let participants = Vec::new();
         let body =
             Body::Commit { txn, age, holds_locks: false, writes, participants, before: None };
         self.ask(at_ms, Some(self.ballot), body.with_absent(vec![0]))
@@ -473,7 +501,9 @@ impl Bench {
     /// Sends the prepare request of a transaction that inserts the key `k`.
     fn prepare_insert(&mut self, at_ms: u64) -> Effects {
         let writes = vec![Write { key: Key::from_static(b"k"), value: Some(Value::new()) }];
-        let (txn, age, coordinator) = (WRITER, age(WRITER), OTHER);
+        let txn = WRITER;
+        let age = age(WRITER);
+        let coordinator = OTHER;
         let body =
             Body::Prepare { txn, age, holds_locks: false, coordinator, writes, handover: None };
         self.ask(at_ms, Some(self.ballot), body.with_absent(vec![0]))

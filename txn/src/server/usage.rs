@@ -64,9 +64,9 @@ impl Manager {
         &self.usage
     }
 
-    pub(super) fn note_read(&mut self, what: &ReadSet) {
+    pub(super) fn note_read(&mut self, read_set: &ReadSet) {
         self.usage.requests += 1;
-        match what {
+        match read_set {
             ReadSet::Keys(keys) => keys.iter().for_each(|key| self.usage.read(key)),
             ReadSet::Range { range, .. } => self.usage.read(&range.start),
             // Copies, backups and statistics are not sampled, and cuts read no rows.
@@ -94,7 +94,8 @@ mod tests {
                 usage.write(us(1_000_000 + at), &Key::from_static(key.as_bytes()));
             }
         }
-        let (first, last) = (usage.writes[0].0, usage.writes[NOTED_MAX - 1].0);
+        let first = usage.writes[0].0;
+        let last = usage.writes[NOTED_MAX - 1].0;
         assert!(last.since(first).as_secs() >= 6, "{first} to {last}");
         let firsts = usage.writes.iter().filter(|(_, key)| key == "a").count();
         assert!((NOTED_MAX / 4..3 * NOTED_MAX / 4).contains(&firsts), "{firsts} of the first key");

@@ -185,7 +185,7 @@ impl goldenscript::Runner for Runner {
                 }
                 self.output.clear();
             }
-            Command::Read(txn, group, wanted) => self.read(*txn, *group, wanted)?,
+            Command::Read(txn, group, requested) => self.read(*txn, *group, requested)?,
             Command::Snapshot { group, spans, at, by } => {
                 self.snapshot(*group, spans, at.map(|ms| ms * 1_000), *by)?;
             }
@@ -212,7 +212,8 @@ impl goldenscript::Runner for Runner {
                     (None, None, None) => None,
                     _ => return Err("expected `gives` with `to`, or `takes`".into()),
                 };
-                let (age, coordinator) = (txn.age(), coordinator.0);
+                let age = txn.age();
+                let coordinator = coordinator.0;
                 let (ballot, holds_locks) = self.ballot(txn.0, group.0)?;
                 let body =
                     Body::Prepare { txn: txn.0, age, holds_locks, coordinator, writes, handover };
@@ -221,7 +222,8 @@ impl goldenscript::Runner for Runner {
             Command::Commit { txn, group, writes, with, before, values } => {
                 let with = with.iter().flat_map(|with| with.split('/')).map(str::parse::<Group>);
                 let participants = with.map(|g| Ok(g?.0)).collect::<Result<_, String>>()?;
-                let (age, writes) = (txn.age(), write(*txn, writes, values));
+                let age = txn.age();
+                let writes = write(*txn, writes, values);
                 let (ballot, holds_locks) = self.ballot(txn.0, group.0)?;
                 let before = before.map(|ms| Timestamp::from_micros(ms * 1_000));
                 let txn = txn.0;
@@ -337,13 +339,15 @@ impl Runner {
         by: Option<Txn>,
     ) -> Result<(), Box<dyn Error>> {
         let spans: Vec<Span> = wanted.iter().map(|span| span.0.clone()).collect();
-        let (at, now) = (at.map(Timestamp::from_micros), self.now().latest());
+        let at = at.map(Timestamp::from_micros);
+        let now = self.now().latest();
         let chosen = match by {
             Some(txn) => self.story.snapshot(txn.0, at, now),
             None => at.ok_or("a snapshot needs a timestamp or a transaction")?,
         };
         let body = Body::Snapshot { at: ReadAt::Exactly(chosen), what: read_set(&spans) };
-        let (names, ms) = (notation::spans(&spans), chosen.micros() / 1_000);
+        let names = notation::spans(&spans);
+        let ms = chosen.micros() / 1_000;
         let name = match by {
             Some(_) => format!("snapshot of {names} at {ms} by"),
             None => format!("snapshot of {names} at {ms}"),
@@ -488,7 +492,8 @@ impl Runner {
         let asked = self.asked.get(id.0 as usize).ok_or("an answer without a request")?;
         let told = match (answer, &asked.what) {
             (Ok(ReplyBody::Read { found, .. } | ReplyBody::Snapshot { found, .. }), Some(what)) => {
-                let (spans, rows) = (spans_of(what), story::rows(what, found));
+                let spans = spans_of(what);
+                let rows = story::rows(what, found);
                 let told = story::tell(&spans, &rows);
                 if let Some(txn) = asked.by {
                     self.story.sees(txn, group, spans, rows);
@@ -532,12 +537,12 @@ impl Runner {
             writeln!(self.output, "{told}")?;
         }
         for job in out.read {
-            let what = spans_of(&job.what);
+            let reason = spans_of(&job.what);
             let whose = match job.tag.txn {
                 Some(txn) => format!("for {txn}"),
                 None => format!("at {}", notation::time(job.tag.at)),
             };
-            writeln!(self.output, "{group} reads {} {whose}", notation::spans(&what))?;
+            writeln!(self.output, "{group} reads {} {whose}", notation::spans(&reason))?;
             self.reads.push((group, job));
         }
         for message in &out.send {
@@ -580,8 +585,8 @@ fn stamped(body: Body) -> Body {
     if stamps.is_empty() { body } else { body.with_stamps(stamps) }
 }
 
-fn spans_of(what: &ReadSet) -> Vec<Span> {
-    match what {
+fn spans_of(read_set: &ReadSet) -> Vec<Span> {
+    match read_set {
         ReadSet::Keys(keys) => keys.iter().cloned().map(Span::Key).collect(),
         ReadSet::Range { range, .. } | ReadSet::History { range, .. } | ReadSet::Size(range) => {
             vec![Span::Range(range.clone())]

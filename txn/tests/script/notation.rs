@@ -112,7 +112,8 @@ pub fn command(command: &Command) -> String {
         Command::Noop => "noop".into(),
         Command::Commit(CommitRecord { txn, timestamp, writes, participants }) => {
             let with = participants.iter().map(|(g, at)| format!("; {g} prepared {}", time(*at)));
-            let (at, written) = (time(*timestamp), keys(writes.iter().map(|w| &w.key)));
+            let at = time(*timestamp);
+            let written = keys(writes.iter().map(|w| &w.key));
             format!("commit {txn} at {at}, writes {written}{}", with.collect::<String>())
         }
         Command::Abort { txn, at, participants } if participants.is_empty() => {
@@ -136,7 +137,8 @@ pub fn command(command: &Command) -> String {
 
 fn prepare(record: &PrepareRecord) -> String {
     let PrepareRecord { txn, timestamp, coordinator, writes, reads, .. } = record;
-    let (at, written) = (time(*timestamp), keys(writes.iter().map(|w| &w.key)));
+    let at = time(*timestamp);
+    let written = keys(writes.iter().map(|w| &w.key));
     let reads =
         if reads.is_empty() { String::new() } else { format!(", has read {}", spans(reads)) };
     format!("prepare {txn} at {at} for {coordinator}, writes {written}{reads}")

@@ -295,11 +295,12 @@ impl Runner {
         }
     }
 
-    fn word(&mut self, wanted: Option<Timestamp>) -> Result<(), Box<dyn Error>> {
-        let (now, chosen) = (self.now(), self.chosen);
+    fn word(&mut self, requested: Option<Timestamp>) -> Result<(), Box<dyn Error>> {
+        let now = self.now();
+        let chosen = self.chosen;
         let leader = self.replica(Role::Leader)?;
         let applied = leader.applied;
-        match leader.manager.min_next(now, wanted, (applied, chosen)) {
+        match leader.manager.min_next(now, requested, (applied, chosen)) {
             Some(word) => {
                 let at = notation::time(word.at);
                 writeln!(self.output, "leader: behind {} nothing up to {at}", word.slot)?;
@@ -329,7 +330,8 @@ impl Runner {
         // A real lease begins after the previous one ends (L3). This test only needs the new lease
         // to begin at or after every timestamp that the previous leader has promised.
         let lease_start = now.latest().max(bound.unwrap_or_default());
-        let (ballot, lease_end) = (self.ballot, lease_start.plus_micros(LEASE_US));
+        let ballot = self.ballot;
+        let lease_end = lease_start.plus_micros(LEASE_US);
         self.replica(Role::Leader)?.manager.lead(ballot, lease_start, lease_end);
         writeln!(self.output, "led under {ballot}")?;
         Ok(())
@@ -346,7 +348,8 @@ impl Runner {
 
     fn apply(&mut self, role: Role) -> Result<(), Box<dyn Error>> {
         loop {
-            let (now, chosen) = (self.now(), self.chosen);
+            let now = self.now();
+            let chosen = self.chosen;
             let slot = self.replica(role)?.applied.next();
             if slot > chosen {
                 return Ok(());
@@ -423,7 +426,8 @@ impl Runner {
             )?;
         }
         for job in out.read {
-            let (spans, at) = (spans_of(&job.what), notation::time(job.tag.at));
+            let spans = spans_of(&job.what);
+            let at = notation::time(job.tag.at);
             writeln!(self.output, "{} reads {} at {at}", role.name(), notation::spans(&spans))?;
             self.replica(role)?.reads.push(job);
         }
@@ -455,8 +459,8 @@ fn read_set(spans: &[Span]) -> ReadSet {
     }
 }
 
-fn spans_of(what: &ReadSet) -> Vec<Span> {
-    match what {
+fn spans_of(read_set: &ReadSet) -> Vec<Span> {
+    match read_set {
         ReadSet::Keys(keys) => keys.iter().cloned().map(Span::Key).collect(),
         ReadSet::Range { range, .. } | ReadSet::History { range, .. } | ReadSet::Size(range) => {
             vec![Span::Range(range.clone())]

@@ -48,7 +48,8 @@ impl Tablet {
     pub fn history(&self, range: &KeyRange) -> Vec<Version> {
         let keys = self.0.iter().filter(|(key, _)| range.contains(key));
         let version = |(at, write): (&Timestamp, &Write)| {
-            let (key, value) = (write.key.clone(), write.value.clone());
+            let key = write.key.clone();
+            let value = write.value.clone();
             Version { key, at: *at, value }
         };
         keys.flat_map(|(_, versions)| versions.iter().map(version)).collect()
@@ -67,8 +68,8 @@ impl Tablet {
 }
 
 /// The rows that a read found.
-pub fn rows(what: &ReadSet, found: &Found) -> Vec<Row> {
-    match (what, found) {
+pub fn rows(read_set: &ReadSet, found: &Found) -> Vec<Row> {
+    match (read_set, found) {
         (ReadSet::Keys(keys), Found::Values(values)) => {
             let row = |(key, value): (&Key, &Option<(Timestamp, Key)>)| {
                 let (written, value) = value.clone()?;
@@ -166,14 +167,19 @@ impl Story {
 
     /// Returns a read-only transaction's timestamp, which is chosen at its first read and reused
     /// for all later reads.
-    pub fn snapshot(&mut self, txn: TxnId, wanted: Option<Timestamp>, now: Timestamp) -> Timestamp {
+    pub fn snapshot(
+        &mut self,
+        txn: TxnId,
+        requested: Option<Timestamp>,
+        now: Timestamp,
+    ) -> Timestamp {
         self.asks(txn);
         let Some(activity) = self.activity.get_mut(&txn) else { return now };
         if let Ending::Snapshot { at, .. } = activity.ending {
             return at;
         }
-        let at = wanted.unwrap_or(now);
-        activity.ending = Ending::Snapshot { at, chosen: wanted.is_some() };
+        let at = requested.unwrap_or(now);
+        activity.ending = Ending::Snapshot { at, chosen: requested.is_some() };
         at
     }
 

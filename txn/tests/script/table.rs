@@ -52,11 +52,11 @@ impl goldenscript::Runner for Runner {
         self.tries = self.table.tries();
         let now = Timestamp::from_micros(self.ms * 1_000);
         match command {
-            Command::Lock(txn, wanted) => {
+            Command::Lock(txn, requested) => {
                 self.ticket += 1;
                 self.waiting.insert(self.ticket, txn.0);
                 let spans =
-                    wanted.iter().map(|(mode, span)| (span.0.clone(), mode.0.into())).collect();
+                    requested.iter().map(|(mode, span)| (span.0.clone(), mode.0.into())).collect();
                 self.table.request(self.ticket, txn.0, txn.age(), spans, now, &mut changes);
                 self.changes(changes, Some(self.ticket), &mut output)?;
             }
@@ -73,8 +73,8 @@ impl goldenscript::Runner for Runner {
                 self.waiting.remove(ticket);
                 self.changes(changes, None, &mut output)?;
             }
-            Command::Restore(txn, wanted) => {
-                let spans = wanted.iter().map(|(mode, span)| (span.0.clone(), mode.0.into()));
+            Command::Restore(txn, requested) => {
+                let spans = requested.iter().map(|(mode, span)| (span.0.clone(), mode.0.into()));
                 self.table.restore(txn.0, txn.age(), spans, now);
             }
             Command::Table => writeln!(output, "{}", self.table.report(1_000))?,

@@ -60,7 +60,8 @@ enum Dropped {
 
 /// Polls a future up to `polls` times, and drops it. Returns its result if it has completed.
 async fn poll_times<F: Future>(future: F, polls: u32, dropped: Dropped) -> Option<F::Output> {
-    let (mut future, mut polled) = (Box::pin(future), 0);
+    let mut future = Box::pin(future);
+    let mut polled = 0;
     poll_fn(move |context| {
         if polled == polls {
             return Poll::Ready(None);
@@ -77,7 +78,9 @@ async fn poll_times<F: Future>(future: F, polls: u32, dropped: Dropped) -> Optio
 
 pub async fn a_transaction_can_be_dropped_at_any_await(db: Arc<Database>) {
     create_counters(&db).await;
-    let (mut before, mut polls, mut is_complete) = (0, 0, false);
+    let mut before = 0;
+    let mut polls = 0;
+    let mut is_complete = false;
     while !is_complete {
         polls += 1;
         for dropped in [Dropped::Early, Dropped::Late] {

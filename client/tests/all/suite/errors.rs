@@ -80,7 +80,9 @@ pub async fn errors_of_rows_name_their_table(db: Arc<Database>) {
     create(&db, &[SHELVES, BOOKS, LOANS, CODES]).await;
     // These keys look like table and column names when they appear in an error message. The error
     // must not report them as its table or column.
-    let (full, lent, new) = ("table `a`", "column `b` of table `c`", "in table `d`");
+    let full = "table `a`";
+    let lent = "column `b` of table `c`";
+    let new = "in table `d`";
     let rows = vec![shelf(full, "f", 1), book(full), shelf(lent, "`l`", 1), loan(1, lent)];
     db.apply(rows).await.expect("the rows fit");
     let update = Mutation { kind: MutationKind::Update, ..shelf(new, "n", 1) };

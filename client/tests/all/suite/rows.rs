@@ -133,14 +133,14 @@ pub async fn arrays_of_structs_are_rows(db: Arc<Database>) {
 pub async fn tuples_are_keys(db: Arc<Database>) {
     create_items(&db).await;
     let keys = params! { "keys" => vec![(7, "tea"), (8, "tea")] };
-    for (sql, wanted) in [
+    for (sql, expected) in [
         ("SELECT id FROM items WHERE (id, name) IN UNNEST(@keys)", vec![7]),
         ("SELECT id FROM items WHERE (id, name) NOT IN UNNEST(@keys)", vec![]),
         ("SELECT id FROM items WHERE (id, 'tea') = @keys[OFFSET(0)]", vec![7]),
     ] {
         let result = db.session().execute_with(sql, &keys).await.expect(sql);
         let found: Vec<(i64,)> = result.all().await.expect(sql);
-        assert_eq!(found.into_iter().map(|(id,)| id).collect::<Vec<i64>>(), wanted, "{sql}");
+        assert_eq!(found.into_iter().map(|(id,)| id).collect::<Vec<i64>>(), expected, "{sql}");
     }
 }
 

@@ -105,7 +105,8 @@ pub fn measure(point: Point) -> Result<f64, Violation> {
         .collect();
     let leaders = in_turn(options.groups, options.nodes);
     let mut stage = Stage::open(point.seed, options, &clocks, &leaders)?;
-    let (client, absolute) = (stage.client(), stage.world.absolute());
+    let client = stage.client();
+    let absolute = stage.world.absolute();
     let took = Arc::new(Mutex::new(Vec::new()));
     let taken = took.clone();
     let work = async move {
@@ -123,8 +124,8 @@ pub fn measure(point: Point) -> Result<f64, Violation> {
     let ended = stage.world.run(600_000_000)?;
     let took = took.lock();
     if !ended || took.len() != point.commits as usize {
-        let what = format!("{} of {} commits ended", took.len(), point.commits);
-        return Err(Violation::new("progress", "P8", what));
+        let message = format!("{} of {} commits ended", took.len(), point.commits);
+        return Err(Violation::new("progress", "P8", message));
     }
     Ok(mean(&took))
 }
@@ -132,7 +133,8 @@ pub fn measure(point: Point) -> Result<f64, Violation> {
 /// The slope of a least-squares line.
 fn slope(points: &[(f64, f64)]) -> f64 {
     let (xs, ys): (Vec<f64>, Vec<f64>) = points.iter().copied().unzip();
-    let (x, y) = (mean(&xs), mean(&ys));
+    let x = mean(&xs);
+    let y = mean(&ys);
     let rise: f64 = points.iter().map(|(a, b)| (a - x) * (b - y)).sum();
     rise / points.iter().map(|(a, _)| (a - x) * (a - x)).sum::<f64>()
 }
@@ -182,7 +184,8 @@ impl CommitWait {
         let hidden: Vec<_> = measured.iter().filter(|(point, _)| !point.waits()).copied().collect();
         let worst_waiting = waiting.iter().map(error).fold(0.0, f64::max);
         let mut slopes = Vec::new();
-        let (epsilon, latency) = (Axis::new("ε̄", "ms"), Axis::new("commit latency", "ms"));
+        let epsilon = Axis::new("ε̄", "ms");
+        let latency = Axis::new("commit latency", "ms");
         let mut chart = Chart::new("Commit latency against ε", epsilon, latency).caption(
             "Flat while replication takes longer than the wait, which runs beside it; then two \
              milliseconds more for each millisecond of ε.",
@@ -196,7 +199,8 @@ impl CommitWait {
             let line = |y: fn(&(Point, f64)) -> f64| {
                 mine.iter().map(|at| (at.0.epsilon_ms, y(at))).collect::<Vec<_>>()
             };
-            let (took, said) = (line(|at| at.1), line(|at| at.0.predicted_ms()));
+            let took = line(|at| at.1);
+            let said = line(|at| at.0.predicted_ms());
             let replication = mine.first().map_or(0.0, |at| at.0.replication_ms());
             let name = format!("replication {replication:.1} ms");
             chart = chart.series(&name, Style::Points, took);
@@ -289,7 +293,9 @@ mod tests {
             seed: 3,
         };
         let took = |epsilon_ms| measure(point(epsilon_ms)).unwrap();
-        let (none, little, much) = (took(0.0), took(1.0), took(10.0));
+        let none = took(0.0);
+        let little = took(1.0);
+        let much = took(10.0);
         assert!((none - 5.1).abs() < 0.1, "{none}");
         assert!((little - none).abs() < 0.05, "{little} is {none}: hidden");
         assert!((much - 21.0).abs() < 0.1, "{much}: 1 ms of round trip, 20 ms of wait");

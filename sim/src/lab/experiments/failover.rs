@@ -222,7 +222,8 @@ fn start_client(
     let (client, port) = stage.client_of(nodes, config);
     let mut rng = stream(point.seed, 300 + 2 * u64::from(group.0) + u64::from(writes));
     let row = key_in(group, point.groups, "row");
-    let (absolute, outcome) = (stage.world.absolute(), outcome.clone());
+    let absolute = stage.world.absolute();
+    let outcome = outcome.clone();
     let work = async move {
         loop {
             let pause_us = rng.random_range(0..=ms_us(2.0 * point.pause_ms));
@@ -311,7 +312,8 @@ impl Experiment for Failover {
 impl Failover {
     fn report(&self, setup: &Setup, measured: &[(Point, Outcome)]) -> Report {
         let mut report = Report::new(self, "Killing a server (Figure 5)", setup);
-        let (length_s, lease_s) = (length_s(setup), setup.get("lease"));
+        let length_s = length_s(setup);
+        let lease_s = setup.get("lease");
         let chart = |title: &str, of: fn(&Outcome) -> &Vec<f64>| {
             let chart = Chart::new(title, Axis::new("time", "s"), Axis::new("operations done", ""))
                 .mark(KILL_S, "killed");
@@ -336,10 +338,11 @@ impl Failover {
             "in the last 5 s",
         ];
         let mut table = Table::new("What clients feel", &columns);
-        let (mut gaps, mut back) = (Vec::new(), true);
+        let mut gaps = Vec::new();
+        let mut back = true;
         for (point, outcome) in measured {
-            let (before, after) =
-                (outcome.rate(0.0, KILL_S), outcome.rate(length_s - 5.0, length_s));
+            let before = outcome.rate(0.0, KILL_S);
+            let after = outcome.rate(length_s - 5.0, length_s);
             let gap_s = outcome.longest_gap_s(length_s);
             gaps.push((point.blow, gap_s));
             back &= after >= 0.9 * before;
@@ -354,7 +357,9 @@ impl Failover {
         }
         report.tabulate(table);
         let gap = |blow| gaps.iter().find(|(of, _)| *of == blow).map_or(f64::NAN, |(_, gap)| *gap);
-        let (other, hard, soft) = (gap(Blow::NonLeader), gap(Blow::Hard), gap(Blow::Soft));
+        let other = gap(Blow::NonLeader);
+        let hard = gap(Blow::Hard);
+        let soft = gap(Blow::Soft);
         report.summarize(format!(
             "The death of a follower interrupts no client. The death of a leader interrupts its \
              groups for {hard:.1} s, until its leases of {lease_s:.0} s have expired. A leader \

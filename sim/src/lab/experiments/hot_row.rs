@@ -71,8 +71,10 @@ fn measure(point: Point) -> Result<f64, Violation> {
     let until_ns = stage.world.absolute().load(Ordering::Relaxed) + (point.seconds * 1e9) as u64;
     let done = Arc::new(AtomicU64::new(0));
     for _ in 0..point.clients {
-        let (client, absolute) = (stage.client(), stage.world.absolute());
-        let (row, done) = (row.clone(), done.clone());
+        let client = stage.client();
+        let absolute = stage.world.absolute();
+        let row = row.clone();
+        let done = done.clone();
         let work = async move {
             while absolute.load(Ordering::Relaxed) < until_ns {
                 let increment = client.run(|txn| {
@@ -150,7 +152,8 @@ impl HotRow {
                 |(p, _): &&(Point, f64)| p.early_release == early && p.epsilon_ms == epsilon_ms;
             measured.iter().find(at).map_or(0.0, |(_, rate)| *rate)
         };
-        let (axis, rates) = (Axis::new("ε̄", "ms"), Axis::new("increments", "1/s"));
+        let axis = Axis::new("ε̄", "ms");
+        let rates = Axis::new("increments", "1/s");
         let mut chart = Chart::new("One row, incremented by all clients", axis, rates).caption(
             "Locks held until the timestamp has passed cost 2ε̄ per commit. Locks released when \
              the commit is chosen cost its replication time.",
@@ -167,11 +170,14 @@ impl HotRow {
         );
         for (point, _) in measured.iter().filter(|(point, _)| point.early_release) {
             let ms = point.epsilon_ms;
-            let (held, released) = (rate(false, ms), rate(true, ms));
+            let held = rate(false, ms);
+            let released = rate(true, ms);
             table.row(vec![number(ms, 1), number(held, 0), number(released, 0)]);
         }
         report.tabulate(table);
-        let (off, on, exact) = (rate(false, EPSILON_MS), rate(true, EPSILON_MS), rate(true, 0.0));
+        let off = rate(false, EPSILON_MS);
+        let on = rate(true, EPSILON_MS);
+        let exact = rate(true, 0.0);
         report.summarize(format!(
             "With ε̄ = 5 ms one row takes {} increments per second when locks end as the commit is \
              chosen, and {} when they are held until its timestamp has passed.",

@@ -136,7 +136,8 @@ struct Operations {
 /// Fails if a violation occurs even though the clock is within its bound, or if the expected leader
 /// is missing.
 pub fn measure(point: Point) -> Result<Outcome, Violation> {
-    let (epsilon_ns, off_ns) = (ms_ns(point.epsilon_ms), ms_ns(point.off_ms) as i64);
+    let epsilon_ns = ms_ns(point.epsilon_ms);
+    let off_ns = ms_ns(point.off_ms) as i64;
     let options = Options {
         epsilon_us: ms_us(point.epsilon_ms),
         lease_ms: point.lease_ms as u64,
@@ -234,7 +235,8 @@ fn start_clients(stage: &mut Stage, row: &Key, readers: u32, operations: &Arc<Mu
         nodes.retain(|node| *node != OLD);
     }
     let (writer, port) = stage.client_of(nodes, config);
-    let (row, operations) = (row.clone(), operations.clone());
+    let row = row.clone();
+    let operations = operations.clone();
     let work = async move {
         let mut numbers = if readers > 0 { 1..u64::MAX } else { 0..1 };
         let mut next = numbers.next();

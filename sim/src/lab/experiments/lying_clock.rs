@@ -245,7 +245,8 @@ fn look(world: &World, lies_since_ns: Option<u64>, outcome: &mut Outcome) {
 
 /// How far absolute time lies outside an interval, in milliseconds.
 fn outside_ms(now_ns: u64, said: Interval) -> f64 {
-    let (from_ns, to_ns) = (said.earliest().micros() * 1_000, said.latest().micros() * 1_000);
+    let from_ns = said.earliest().micros() * 1_000;
+    let to_ns = said.latest().micros() * 1_000;
     as_ms(from_ns.saturating_sub(now_ns).max(now_ns.saturating_sub(to_ns)))
 }
 

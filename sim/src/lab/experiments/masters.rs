@@ -123,7 +123,8 @@ impl Case {
     /// Returns the two masters that may lie, configured to behave that way starting at absolute
     /// time `now_ns`.
     fn lies(self, lie_ns: i64, applied_ppm: f64, now_ns: u64) -> [Master; 2] {
-        let (ahead, behind) = (Master::lying(lie_ns), Master::lying(-lie_ns));
+        let ahead = Master::lying(lie_ns);
+        let behind = Master::lying(-lie_ns);
         let rate_ppm = 0.75 * applied_ppm;
         let drift = Drift::Linear { offset_ns: 0, rate_ppm, since_ns: now_ns };
         let slow = Master { drift, ..Master::honest() };
@@ -183,9 +184,9 @@ impl Outcome {
         self.looks.iter().map(|look| look.2).filter(|ms| ms.is_finite()).fold(0.0, f64::max)
     }
 
-    /// When the clock first had the `wanted` status.
-    fn since_s(&self, wanted: Status) -> Option<f64> {
-        self.statuses.iter().find(|(_, status)| *status == wanted).map(|(at_s, _)| *at_s)
+    /// When the clock first had the `desired` status.
+    fn since_s(&self, desired: Status) -> Option<f64> {
+        self.statuses.iter().find(|(_, status)| *status == desired).map(|(at_s, _)| *at_s)
     }
 }
 
@@ -238,7 +239,8 @@ fn watch(world: &mut World, point: Point) -> Result<Outcome, Violation> {
         let at_s = as_ms(now_ns - zero_ns) / 1_000.0;
         let status = match world.reading(NODE) {
             Ok(reading) => {
-                let (from, to) = (reading.interval.earliest(), reading.interval.latest());
+                let from = reading.interval.earliest();
+                let to = reading.interval.latest();
                 let now = Timestamp::from_micros(now_ns / 1_000);
                 if now < from || to < now {
                     outcome.wrong_s += LOOK_MS as f64 / 1e3;
@@ -306,7 +308,7 @@ impl Masters {
     fn report(&self, setup: &Setup, measured: &[(Case, Outcome)]) -> Report {
         let mut report = Report::new(self, "Masters that lie", setup);
         let high_ms = setup.get("delay") + setup.get("poll") * setup.get("applied_drift") / 1_000.0;
-        let of = |wanted: Case| measured.iter().find(|(case, _)| *case == wanted).map(|(_, o)| o);
+        let of = |desired: Case| measured.iter().find(|(case, _)| *case == desired).map(|(_, o)| o);
         let since = || Axis::new("since the lies began", "s");
         let draw = |title: &str, axis: Axis, cases: &[Case], value: fn(&(f64, f64, f64)) -> f64| {
             let chart = Chart::new(title, since(), axis);
@@ -356,8 +358,9 @@ impl Masters {
             seconds => format!("wrong for {seconds:.1} s"),
         };
         for (case, outcome) in measured.iter().filter(|(case, _)| case.is_minority()) {
-            let (rejected, liars, epsilon_ms) =
-                (outcome.rejected, case.liars(), outcome.epsilon_max_ms());
+            let rejected = outcome.rejected;
+            let liars = case.liars();
+            let epsilon_ms = outcome.epsilon_max_ms();
             report.find(
                 case.name(),
                 format!("{rejected} rejected, ε ≤ {epsilon_ms:.2} ms, {}", wrong(outcome)),

@@ -79,7 +79,8 @@ pub struct Outcome {
 /// # Errors
 /// Fails if a violation occurs even though commit wait is on, or if the relays do not finish.
 pub fn measure(point: Point) -> Result<Outcome, Violation> {
-    let (epsilon_ns, delay_us) = (ms_ns(point.epsilon_ms), ms_us(point.delay_ms));
+    let epsilon_ns = ms_ns(point.epsilon_ms);
+    let delay_us = ms_us(point.delay_ms);
     let options = Options {
         groups: 3,
         epsilon_us: ms_us(point.epsilon_ms),

@@ -81,7 +81,8 @@ fn measure(point: Point) -> Result<(f64, f64), Violation> {
     let keys: Vec<Key> = (1..=point.groups)
         .map(|group| key_in(GroupId(group), point.groups, &format!("row-{group}")))
         .collect();
-    let (client, absolute) = (stage.client(), stage.world.absolute());
+    let client = stage.client();
+    let absolute = stage.world.absolute();
     let took = Arc::new(Mutex::new(Vec::new()));
     let taken = took.clone();
     let work = async move {
@@ -108,8 +109,8 @@ fn measure(point: Point) -> Result<(f64, f64), Violation> {
     let ended = stage.world.run(600_000_000)?;
     let took = took.lock();
     if !ended || took.len() != point.commits as usize {
-        let what = format!("{} of {} commits ended", took.len(), point.commits);
-        return Err(Violation::new("progress", "P8", what));
+        let message = format!("{} of {} commits ended", took.len(), point.commits);
+        return Err(Violation::new("progress", "P8", message));
     }
     let middle = mean(&took);
     let squares: Vec<f64> = took.iter().map(|ms| (ms - middle) * (ms - middle)).collect();
@@ -164,7 +165,8 @@ impl Participants {
         let line = |y: &dyn Fn(u32, f64) -> f64| -> Vec<(f64, f64)> {
             TABLE_4.iter().map(|(n, paper)| (f64::from(*n), y(*n, *paper))).collect()
         };
-        let (groups, latency) = (Axis::new("groups", ""), Axis::new("commit latency", "ms"));
+        let groups = Axis::new("groups", "");
+        let latency = Axis::new("commit latency", "ms");
         let chart = Chart::new("Commit latency against groups that take part", groups, latency)
             .caption(
                 "Prepares run in parallel, so a commit waits for the slowest one. Each further \
@@ -182,7 +184,9 @@ impl Participants {
             table.row([vec![n.to_string()], cells.to_vec()].concat());
         }
         report.tabulate(table);
-        let (one, two, fifty) = (took(1, false).0, took(2, false).0, took(50, false).0);
+        let one = took(1, false).0;
+        let two = took(2, false).0;
+        let fifty = took(50, false).0;
         report.summarize(format!(
             "One group commits in {} ms, two in {}, fifty in {}: the second phase has a fixed \
              cost, and each further group costs very little.",

@@ -132,7 +132,7 @@ impl Run {
 ///
 /// # Errors
 /// A violation that a checker found, usually an interval that does not contain absolute time.
-pub fn measure(run: Run, tell: &dyn Fn()) -> Result<Vec<Look>, Violation> {
+pub fn measure(run: Run, on_progress: &dyn Fn()) -> Result<Vec<Look>, Violation> {
     let names = (1..=run.masters).map(|n| format!("m{n}")).collect();
     let poll_ns = ms_ns(run.poll_s * 1_000.0);
     let config = DaemonConfig::new(names, run.seed);
@@ -152,7 +152,8 @@ pub fn measure(run: Run, tell: &dyn Fn()) -> Result<Vec<Look>, Violation> {
         let silent = (run.lost_s()..run.back_s()).contains(&at_s);
         world.masters().iter_mut().for_each(|master| master.silent = silent);
         if let Ok(reading) = world.reading(NODE) {
-            let (from, to) = (reading.interval.earliest(), reading.interval.latest());
+            let from = reading.interval.earliest();
+            let to = reading.interval.latest();
             let now_ns = world.absolute_ns();
             let middle_us = (from.micros() + to.micros()) as f64 / 2.0;
             let now = Timestamp::from_micros(now_ns / 1_000);
@@ -166,7 +167,7 @@ pub fn measure(run: Run, tell: &dyn Fn()) -> Result<Vec<Look>, Violation> {
         }
         world.run_for(LOOK_MS * 1_000)?;
         if step % 100 == 0 {
-            tell();
+            on_progress();
         }
     }
     Ok(looks)
@@ -218,8 +219,9 @@ impl Experiment for Sawtooth {
             return Err(LabError::Stopped);
         }
         if looks.is_empty() {
-            let what = "the clock never had a bound: its oscillator drifts beyond the applied rate";
-            return Err(LabError::failed(what));
+            let message =
+                "the clock never had a bound: its oscillator drifts beyond the applied rate";
+            return Err(LabError::failed(message));
         }
         Ok(self.report(setup, run, &looks))
     }
@@ -284,7 +286,8 @@ impl Sawtooth {
             ]);
         }
         report.tabulate(table);
-        let (low_ms, high_ms) = (run.low_ms(), run.high_ms());
+        let low_ms = run.low_ms();
+        let high_ms = run.high_ms();
         let middle_ms = (low_ms + high_ms) / 2.0;
         report.summarize(format!(
             "ε is a sawtooth from {low:.1} to {high:.1} ms, with a mean of {average:.1} ms. \

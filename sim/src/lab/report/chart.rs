@@ -103,7 +103,8 @@ impl Extent {
         let x = span(points().map(|point| point.0).chain(marks));
         let y = span(points().map(|point| point.1));
         // Zero is always shown, so that heights can be compared.
-        let (low, high) = (y.0.min(0.0), y.1.max(0.0));
+        let low = y.0.min(0.0);
+        let high = y.1.max(0.0);
         let room = 0.06 * (high - low);
         let low = if low < 0.0 { low - room } else { low };
         Extent { x: widened(x.0, x.1), y: widened(low, high + room) }
@@ -169,14 +170,14 @@ fn draw(
     draw_marks(&root, &context, label_rows, extent, &ink)?;
     let shapes = marker::shapes(&chart.series);
     let looks = palette::colours(&chart.series).into_iter().zip(shapes);
-    for (place, (series, (colour, shape))) in chart.series.iter().zip(looks).enumerate() {
+    for (index, (series, (colour, shape))) in chart.series.iter().zip(looks).enumerate() {
         let marked = if series.style == Style::Points {
             all_points(series, extent, frame)
         } else {
             draw_line(&mut context, series, extent, frame, colour)?;
             // Each series gets a different phase, so that the shapes on overlapping lines do not
             // hide each other.
-            let phase = (place as f64 + 0.5) / chart.series.len() as f64;
+            let phase = (index as f64 + 0.5) / chart.series.len() as f64;
             let x = (extent.x.start, extent.x.end);
             marker::along(&series.points, x, frame.ticks().1, phase)
         };
@@ -226,7 +227,8 @@ fn draw_line(
 /// The points to draw for a scatter series. A long series keeps one point per pixel.
 fn all_points(series: &Series, extent: &Extent, frame: Frame) -> Vec<(f64, f64)> {
     let (width, height) = frame.size();
-    let (x, y) = ((extent.x.start, extent.x.end), (extent.y.start, extent.y.end));
+    let x = (extent.x.start, extent.x.end);
+    let y = (extent.y.start, extent.y.end);
     let mut points = thin_points(&series.points, x, y, width as usize, height as usize);
     points.retain(|(x, y)| x.is_finite() && y.is_finite());
     points
@@ -314,14 +316,15 @@ fn label_rows<'c>(marks: &'c [Mark], frame: Frame, extent: &Extent) -> LabelRows
         let at = left + part * (right - left);
         let width = LETTER * mark.label.chars().count() as f64 + 10.0;
         let to_the_left = at + width > f64::from(frame.size().0) && at > width;
-        let wanted = if to_the_left { (at - width, at) } else { (at, at + width) };
-        let free =
-            |row: &Vec<(f64, f64)>| row.iter().all(|(from, to)| wanted.1 < *from || *to < wanted.0);
+        let desired = if to_the_left { (at - width, at) } else { (at, at + width) };
+        let free = |row: &Vec<(f64, f64)>| {
+            row.iter().all(|(from, to)| desired.1 < *from || *to < desired.0)
+        };
         let row = taken.iter().position(free).unwrap_or(taken.len());
         if row == taken.len() {
             taken.push(Vec::new());
         }
-        taken[row].push(wanted);
+        taken[row].push(desired);
         placed.push(Placed { mark, row: row as u32, to_the_left });
     }
     LabelRows { marks: placed, height: taken.len() as u32 }

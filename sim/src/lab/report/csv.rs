@@ -15,8 +15,10 @@ pub fn points(report: &Report) -> String {
     let lines = report.charts.iter().flat_map(|chart| {
         chart.series.iter().flat_map(move |series| {
             series.points.iter().map(move |(x, y)| {
-                let (title, name) = (chart.title.clone(), series.name.clone());
-                let (x, y) = (number(*x), number(*y));
+                let title = chart.title.clone();
+                let name = series.name.clone();
+                let x = number(*x);
+                let y = number(*y);
                 [title, name, x, chart.x.unit.clone(), y, chart.y.unit.clone()]
             })
         })

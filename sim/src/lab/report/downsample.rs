@@ -16,10 +16,10 @@ pub fn thin_line(points: &[(f64, f64)], x: (f64, f64), columns: usize) -> Vec<(f
     let mut thinned = Vec::new();
     let mut rest = points;
     while let Some(first) = rest.first() {
-        let place = column(first.0, x.0, x.1, columns);
+        let index = column(first.0, x.0, x.1, columns);
         let is_gap = !is_finite(first);
         let same = |point: &(f64, f64)| {
-            is_finite(point) != is_gap && (is_gap || column(point.0, x.0, x.1, columns) == place)
+            is_finite(point) != is_gap && (is_gap || column(point.0, x.0, x.1, columns) == index)
         };
         let end = rest.iter().position(|point| !same(point)).unwrap_or(rest.len());
         let (inside, after) = rest.split_at(end);
@@ -61,7 +61,7 @@ fn keep_extremes(points: &[(f64, f64)], kept: &mut Vec<(f64, f64)>) {
         [Some(0), lowest, highest, points.len().checked_sub(1)].into_iter().flatten().collect();
     places.sort_unstable();
     places.dedup();
-    kept.extend(places.into_iter().map(|place| points[place]));
+    kept.extend(places.into_iter().map(|index| points[index]));
 }
 
 /// Divides `from..to` into `columns` equal parts, and returns the index of the part that contains
@@ -98,21 +98,23 @@ mod tests {
 
     #[test]
     fn extremes_of_every_column_stay() {
-        let (points, range, columns) = (long(), (0.0, 100_000.0), 500);
+        let points = long();
+        let range = (0.0, 100_000.0);
+        let columns = 500;
         let thinned = thin_line(&points, range, columns);
         assert!(thinned.len() <= 4 * columns, "{}", thinned.len());
         assert!(thinned.is_sorted_by(|a, b| a.0 < b.0), "points are out of order or repeated");
         assert_eq!((thinned[0], thinned.last()), (points[0], points.last()));
-        for place in 0..columns {
+        for index in 0..columns {
             let extremes = |points: &[(f64, f64)]| {
                 let inside = points
                     .iter()
-                    .filter(|point| column(point.0, range.0, range.1, columns) == place);
+                    .filter(|point| column(point.0, range.0, range.1, columns) == index);
                 inside.fold((f64::MAX, f64::MIN), |(low, high), point| {
                     (low.min(point.1), high.max(point.1))
                 })
             };
-            assert_eq!(extremes(&thinned), extremes(&points), "column {place}");
+            assert_eq!(extremes(&thinned), extremes(&points), "column {index}");
         }
     }
 

@@ -92,8 +92,8 @@ mod tests {
         for _ in 0..2 {
             let paths = write(&sample(), &inside).unwrap();
             assert_eq!(paths[0], inside.join("report.html"));
-            let wanted = ["data.csv", "parameters.json", "report.html", "tables.csv"];
-            assert_eq!(names(&inside), wanted);
+            let expected = ["data.csv", "parameters.json", "report.html", "tables.csv"];
+            assert_eq!(names(&inside), expected);
         }
         assert_eq!(fs::read_to_string(inside.join("report.html")).unwrap(), html::page(&sample()));
         let index = write_index(&[&sample()], &[], &folder.0.join("deep")).unwrap();

@@ -230,14 +230,14 @@ fn story(History { title, lines }: &History) -> String {
 fn table(Table { title, columns, rows }: &Table) -> String {
     // A column is numeric if every cell other than a placeholder is a number.
     let says_number =
-        |row: &Vec<String>, place: usize| !says(&row[place]) || is_number(&row[place]);
-    let is_numeric = |place: usize| {
-        rows.iter().any(|row| says(&row[place])) && rows.iter().all(|row| says_number(row, place))
+        |row: &Vec<String>, index: usize| !says(&row[index]) || is_number(&row[index]);
+    let is_numeric = |index: usize| {
+        rows.iter().any(|row| says(&row[index])) && rows.iter().all(|row| says_number(row, index))
     };
     let classes: Vec<&str> = (0..columns.len())
-        .map(|place| {
-            let is_long = rows.iter().any(|row| row[place].chars().count() > LONG);
-            match (is_numeric(place), is_long) {
+        .map(|index| {
+            let is_long = rows.iter().any(|row| row[index].chars().count() > LONG);
+            match (is_numeric(index), is_long) {
                 (_, true) => " class=\"long\"",
                 (true, false) => " class=\"number\"",
                 (false, false) => "",

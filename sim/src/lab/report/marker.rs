@@ -55,9 +55,9 @@ pub fn along(points: &[(f64, f64)], x: (f64, f64), count: usize, phase: f64) -> 
         return points.iter().filter(finite).copied().collect();
     }
     let mut chosen: Vec<(f64, f64)> = Vec::new();
-    for place in 0..count {
-        let wanted = x.0 + (x.1 - x.0) * (place as f64 + phase) / count as f64;
-        let found = points.iter().filter(finite).find(|point| point.0 >= wanted);
+    for index in 0..count {
+        let desired = x.0 + (x.1 - x.0) * (index as f64 + phase) / count as f64;
+        let found = points.iter().filter(finite).find(|point| point.0 >= desired);
         // Skip a point that was already chosen. The search finds a point twice if the line has a
         // gap or starts to the right of the axis minimum.
         chosen.extend(found.filter(|point| chosen.last() != Some(*point)));
@@ -82,15 +82,16 @@ mod tests {
         assert_eq!(of(&[Points, Dashed]), [Some(Shape::Circle), None]);
         let many = of(&[Line, Dashed, Area, Step, Points]);
         assert_eq!(many[1], None);
-        for (place, shape) in many.iter().enumerate().filter(|(place, _)| *place != 1) {
-            assert!(shape.is_some() && !many[..place].contains(shape));
+        for (index, shape) in many.iter().enumerate().filter(|(index, _)| *index != 1) {
+            assert!(shape.is_some() && !many[..index].contains(shape));
         }
     }
 
     #[test]
     fn shapes_along_a_line_are_its_points() {
         let points: Vec<(f64, f64)> = (0..1_000).map(|n| (f64::from(n), 1.0)).collect();
-        let (a, b) = (along(&points, (0.0, 999.0), 8, 0.2), along(&points, (0.0, 999.0), 8, 0.7));
+        let a = along(&points, (0.0, 999.0), 8, 0.2);
+        let b = along(&points, (0.0, 999.0), 8, 0.7);
         assert_eq!((a.len(), b.len()), (8, 8));
         assert!(a.iter().all(|point| points.contains(point) && !b.contains(point)));
         assert_eq!(along(&points[..5], (0.0, 999.0), 8, 0.5), points[..5]);

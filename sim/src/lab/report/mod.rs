@@ -195,7 +195,9 @@ impl Report {
         expected: impl Into<String>,
         holds: bool,
     ) {
-        let (what, measured, expected) = (what.into(), measured.into(), expected.into());
+        let what = what.into();
+        let measured = measured.into();
+        let expected = expected.into();
         self.findings.push(Finding { what, measured, expected, holds });
     }
 
@@ -206,8 +208,8 @@ impl Report {
     pub fn draw(&mut self, chart: Chart) {
         let title = &chart.title;
         assert!(self.charts.iter().all(|other| other.title != *title), "two charts: {title}");
-        for (place, series) in chart.series.iter().enumerate() {
-            let is_new = chart.series[..place].iter().all(|other| other.name != series.name);
+        for (index, series) in chart.series.iter().enumerate() {
+            let is_new = chart.series[..index].iter().all(|other| other.name != series.name);
             assert!(is_new, "{title}: two series are called {}", series.name);
         }
         self.charts.push(chart);
@@ -312,8 +314,8 @@ pub fn number(value: f64, decimals: usize) -> String {
     let (sign, digits) = text.strip_prefix('-').map_or(("", text.as_str()), |rest| ("-", rest));
     let (whole, fraction) = digits.split_at(digits.find('.').unwrap_or(digits.len()));
     let mut grouped = String::new();
-    for (place, digit) in whole.chars().enumerate() {
-        if place > 0 && (whole.len() - place) % 3 == 0 {
+    for (index, digit) in whole.chars().enumerate() {
+        if index > 0 && (whole.len() - index) % 3 == 0 {
             grouped.push(',');
         }
         grouped.push(digit);
@@ -350,7 +352,8 @@ fn sample() -> Report {
             let mut report = Report::new(self, "ε between polls", setup);
             report.summarize("ε rises from 1 ms to 7 ms between polls; its mean is 4.0 ms.");
             report.find("mean ε", "4.0 ms", "4 ms, within 5 %", true);
-            let (time, epsilon) = (Axis::new("time", "s"), Axis::new("ε", "ms"));
+            let time = Axis::new("time", "s");
+            let epsilon = Axis::new("ε", "ms");
             let saw = |n: u32| (f64::from(n) / 10.0, 1.0 + 0.02 * f64::from(n % 300));
             let chart = Chart::new("ε over time", time, epsilon)
                 .caption("Each poll brings it down to half the round trip.")

@@ -70,8 +70,8 @@ pub fn hex(RGBColor(red, green, blue): RGBColor) -> String {
 pub fn style_rules(scale: u32) -> String {
     let named =
         |kind: &'static str, list: &[(RGBColor, RGBColor)]| -> Vec<(String, RGBColor, RGBColor)> {
-            let name = |(place, (light, dark)): (usize, &(RGBColor, RGBColor))| {
-                (format!("--{kind}-{place}"), *light, *dark)
+            let name = |(index, (light, dark)): (usize, &(RGBColor, RGBColor))| {
+                (format!("--{kind}-{index}"), *light, *dark)
             };
             list.iter().enumerate().map(name).collect()
         };
@@ -125,14 +125,16 @@ mod tests {
     }
 
     fn contrast(a: RGBColor, b: RGBColor) -> f64 {
-        let (a, b) = (luminance(a), luminance(b));
+        let a = luminance(a);
+        let b = luminance(b);
         (a.max(b) + 0.05) / (a.min(b) + 0.05)
     }
 
     #[test]
     fn colours_stand_out_from_their_background() {
         // These are the backgrounds in page.css.
-        let (light, dark) = (RGBColor(0xFF, 0xFF, 0xFF), RGBColor(0x14, 0x17, 0x1C));
+        let light = RGBColor(0xFF, 0xFF, 0xFF);
+        let dark = RGBColor(0x14, 0x17, 0x1C);
         assert!(super::super::html::STYLE.contains(&hex(dark).to_lowercase()));
         for (in_light, in_dark) in SERIES {
             assert!(contrast(in_light, light) >= 4.5, "{}", hex(in_light));
@@ -158,7 +160,7 @@ mod tests {
     fn a_prediction_has_the_colour_of_its_points() {
         let styles = [Style::Points, Style::Dashed, Style::Line, Style::Dashed, Style::Dashed];
         let series = styles.map(|style| Series { name: String::new(), style, points: vec![] });
-        let [a, b, c, d] = [0, 1, 2, 3].map(|place: usize| SERIES[place].0);
+        let [a, b, c, d] = [0, 1, 2, 3].map(|index: usize| SERIES[index].0);
         assert_eq!(colours(&series), [a, dashed(a), b, dashed(c), dashed(d)]);
         let many = vec![series[2].clone(); SERIES.len() + 1];
         assert_eq!(colours(&many)[SERIES.len()], SERIES[0].0, "the colours repeat");

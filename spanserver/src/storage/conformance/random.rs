@@ -116,7 +116,9 @@ fn assert_same_history(rocks: &dyn Engine, memory: &dyn Engine, group: GroupId, 
 /// Checks that a copy of a range returns the same results as the original, even if the receiving
 /// group still has leftover rows from a dropped range.
 fn assert_copies(engine: &dyn Engine, horizon: u64) {
-    let (from, to, range) = (GroupId(0), GroupId(1), range(b"\0", b"\xff\x01"));
+    let from = GroupId(0);
+    let to = GroupId(1);
+    let range = range(b"\0", b"\xff\x01");
     write(engine, &[ranges::drop_range(to, &range.start, &range.end)]);
     for window in [(0, horizon + 5), (horizon + 5, u64::MAX)] {
         ranges::write_versions(engine, to, &ranges::history(engine, from, &range, window, 20));
@@ -131,7 +133,8 @@ fn assert_copies(engine: &dyn Engine, horizon: u64) {
 /// between calls.
 fn assert_same(rocks: &dyn Engine, points: &mut dyn PointReads, memory: &dyn Engine, horizon: u64) {
     assert_eq!(rocks.read_meta(b"").unwrap(), memory.read_meta(b"").unwrap());
-    let (pinned, expected) = (rocks.pin().unwrap(), memory.pin().unwrap());
+    let pinned = rocks.pin().unwrap();
+    let expected = memory.pin().unwrap();
     assert_eq!(pinned.read_meta(b"").unwrap(), expected.read_meta(b"").unwrap());
     assert_eq!((pinned.horizon(), expected.horizon()), (s(horizon), s(horizon)));
     for group in (0..3).map(GroupId) {
@@ -170,8 +173,10 @@ proptest! {
     #[test]
     fn rocks_and_memory_agree(steps in proptest::collection::vec(any_step(), 1..40)) {
         let folder = tempfile::tempdir().unwrap();
-        let (rocks, memory) = (Rocks::open(folder.path()).unwrap(), Memory::new());
-        let (mut newest, mut horizon) = (Newest::default(), 0);
+        let rocks = Rocks::open(folder.path()).unwrap();
+        let memory = Memory::new();
+        let mut newest = Newest::default();
+        let mut horizon = 0;
         let mut points = rocks.point_reads();
         for step in steps {
             match step {

@@ -33,7 +33,8 @@ pub(super) fn history(
     (after, upto): (u64, u64),
     page_bytes: usize,
 ) -> Vec<Version> {
-    let (mut all, mut resume) = (Vec::new(), None);
+    let mut all = Vec::new();
+    let mut resume = None;
     loop {
         let window = (s(after), s(upto));
         let page = engine.history(group, range, window, resume.as_ref(), page_bytes).unwrap();
@@ -62,7 +63,8 @@ fn history_is_cut_by_keys_and_timestamps(engine: &dyn Engine) {
     }
     write(engine, &[put(G, b"a", 3, Some(b"a")), put(G, b"c", 5, None), put(G, b"d", 3, None)]);
     let of = |start: &[u8], end: &[u8], window| history(engine, G, &range(start, end), window, FAR);
-    let (b, gone) = (|at| version(b"b", at, Some(b"v")), version(b"b", 4, None));
+    let b = |at| version(b"b", at, Some(b"v"));
+    let gone = version(b"b", 4, None);
     assert_eq!(of(b"b", b"d", (2, 5)), [b(3), gone.clone(), b(5), version(b"c", 5, None)]);
     assert_eq!(of(b"b", b"c", (3, 4)), [gone]);
     assert_eq!(of(b"a\0", b"c", (0, 2)), [b(1), b(2)]);
@@ -96,7 +98,8 @@ fn history_comes_in_pages(engine: &dyn Engine) {
         assert_eq!(all.len(), if window.0 == 0 { 75 } else { 23 + 22 - 2 });
         for page_bytes in [0, 1, 100, 250, 1000, 3000, 4000] {
             assert_eq!(history(engine, G, &KeyRange::all(), window, page_bytes), all);
-            let (window, range) = ((s(window.0), s(window.1)), range(b"hot", b""));
+            let window = (s(window.0), s(window.1));
+            let range = range(b"hot", b"");
             let page = engine.history(G, &range, window, None, page_bytes).unwrap();
             let bytes: usize = page
                 .versions
@@ -159,7 +162,8 @@ fn a_copied_range_answers_alike(engine: &dyn Engine) {
             write(engine, &[put(G, key, at, (at % 5 != 0).then_some(&[at as u8; 3][..]))]);
         }
     };
-    let (moved, to) = (range(b"b", b"n"), GroupId(9));
+    let moved = range(b"b", b"n");
+    let to = GroupId(9);
     write(engine, &[put(to, b"a", 99, Some(b"stays")), put(to, b"c", 99, Some(b"left over"))]);
     write(engine, &[drop_range(to, &moved.start, &moved.end)]);
     fill(1..60);
@@ -281,7 +285,8 @@ fn a_pinned_view_keeps_what_is_dropped(engine: &dyn Engine) {
     }
     write(engine, &[drop_range(G, b"a", b"b")]);
     write(engine, &[put(G, b"a", 1, Some(b"again"))]);
-    let (view, before) = (engine.pin().unwrap(), versions(engine, G));
+    let view = engine.pin().unwrap();
+    let before = versions(engine, G);
     assert_eq!(before.len(), 5);
     write(engine, &[drop_range(G, b"", b"c"), put(G, b"b", 1, Some(b"again"))]);
     engine.sweep().unwrap();
@@ -323,7 +328,8 @@ fn a_range_has_a_size(engine: &dyn Engine) {
             &[put(G, &[n], 1, Some(&[n; 1000])), put(GroupId(2), &[n], 1, Some(b"other"))],
         );
     }
-    let (whole, tenth) = (of(b"", b""), of(&[20], &[30]));
+    let whole = of(b"", b"");
+    let tenth = of(&[20], &[30]);
     assert!((100_000..120_000).contains(&whole), "{whole}");
     assert!((10_000..12_000).contains(&tenth), "{tenth}");
     assert_eq!((of(&[100], b""), of(&[5], &[5]), of(&[9], &[5])), (0, 0, 0));

@@ -23,7 +23,8 @@ pub(super) type Version = (Vec<u8>, u64, Option<Vec<u8>>);
 
 /// Reads a group's versions from a view, in pages of the given size.
 pub(super) fn all_versions(view: &dyn Pinned, group: GroupId, page_bytes: usize) -> Vec<Version> {
-    let (mut all, mut after) = (Vec::new(), None);
+    let mut all = Vec::new();
+    let mut after = None;
     loop {
         let page = view.read_versions(group, after.as_ref(), page_bytes).unwrap();
         assert!(page.done || !page.versions.is_empty(), "an empty page that is not the last");
@@ -273,7 +274,8 @@ fn a_copied_tablet_answers_alike(engine: &dyn Engine) {
         write(engine, &[put(G, key, at, (at % 5 != 0).then_some(&[at as u8; 3][..]))]);
     }
     engine.keep_history_from(s(30)).unwrap();
-    let (view, to) = (engine.pin().unwrap(), GroupId(9));
+    let view = engine.pin().unwrap();
+    let to = GroupId(9);
     write(engine, &[put(to, b"old", 1, Some(b"old"))]);
     let mut after = None;
     loop {

@@ -110,8 +110,9 @@ fn a_power_cut_around_an_install_leaves_either_tablet_whole() {
         let page = disk.scan(G, &KeyRange::all(), Timestamp::MAX, 99, 99).unwrap();
         let rows: Vec<_> = page.rows.iter().map(|row| (row.key, row.value)).collect();
         let applied = disk.read_meta(b"applied").unwrap().pop().map(|(_, value)| value);
-        let (k, l, m) =
-            ((&b"k"[..], &b"new"[..]), (&b"l"[..], &b"new"[..]), (&b"m"[..], &b"on"[..]));
+        let k = (&b"k"[..], &b"new"[..]);
+        let l = (&b"l"[..], &b"new"[..]);
+        let m = (&b"m"[..], &b"on"[..]);
         let (expected, slot) = match keep {
             0..=2 => (vec![(&b"k"[..], &b"old"[..]), (&b"o"[..], &b"old"[..])], Some("2")),
             3 => (vec![k, l], Some("6")),

@@ -67,23 +67,23 @@ pub(super) fn flip(file: &Path, thousandth: u64) {
 
 #[test]
 fn a_damaged_block_hides_no_other_entry() {
-    for (place, group) in
+    for (index, group) in
         [(500, G), (1, GroupId(G.0 - 1)), (150, GroupId(G.0 - 1)), (850, GroupId(G.0 + 1))]
     {
         let folder = tempfile::tempdir().unwrap();
         let file = folder_with_logs(folder.path());
-        flip(&file, place);
+        flip(&file, index);
         let engine = Rocks::open(folder.path()).unwrap();
         for other in [G.0 - 1, G.0, G.0 + 1].map(GroupId) {
             let count = if other.0 > G.0 { ENTRIES + 10 } else { ENTRIES };
             let slots = damaged(&engine, other, count);
             if other != group {
-                assert_eq!(slots, [], "place {place}, {other}");
+                assert_eq!(slots, [], "place {index}, {other}");
                 continue;
             }
             // A block has 8 KiB, which is about 70 entries.
-            assert!((1..200).contains(&slots.len()), "place {place}: {slots:?}");
-            assert!(slots.windows(2).all(|two| two[0] + 1 == two[1]), "place {place}: {slots:?}");
+            assert!((1..200).contains(&slots.len()), "place {index}: {slots:?}");
+            assert!(slots.windows(2).all(|two| two[0] + 1 == two[1]), "place {index}: {slots:?}");
         }
     }
 }
@@ -140,7 +140,8 @@ fn truncated_slots_under_a_damaged_block_stay_absent() {
     flip(&file, 500);
     let engine = Rocks::open(folder.path()).unwrap();
     let middle = damaged(&engine, G, ENTRIES);
-    let (upto, after) = (Slot(middle[0] + 2), Slot(middle[0] + 5));
+    let upto = Slot(middle[0] + 2);
+    let after = Slot(middle[0] + 5);
     let truncate = WriteOp::TruncateLog { group: G, upto };
     engine.write(&[truncate, WriteOp::CutLogTail { group: G, after }], Durability::Synced).unwrap();
     let log = engine.read_log(G, Slot(0)).unwrap();
@@ -162,7 +163,8 @@ pub(super) fn image(of: &Path) -> tempfile::TempDir {
 }
 
 fn stage(key: &[u8], at: u64, value: &[u8]) -> WriteOp {
-    let (key, value) = (Key::copy_from_slice(key), Some(Value::copy_from_slice(value)));
+    let key = Key::copy_from_slice(key);
+    let value = Some(Value::copy_from_slice(value));
     WriteOp::StageVersion { group: G, key, at: Timestamp::from_micros(at), value }
 }
 

@@ -85,8 +85,10 @@ pub(super) fn copy(
 ) -> Result<bool, StorageError> {
     let [live, spare] = names(db)?;
     db.create_cf(spare, options).map_err(storage_error)?;
-    let (from, to) = (family(db, live), family(db, spare));
-    let (mut batch, mut sealed) = (WriteBatch::default(), Vec::new());
+    let from = family(db, live);
+    let to = family(db, spare);
+    let mut batch = WriteBatch::default();
+    let mut sealed = Vec::new();
     for (group, start) in starts.iter() {
         let records = match log::read_whole(db, from, group, start) {
             Err(StorageError::Corruption(_)) => return Ok(false),
@@ -113,7 +115,8 @@ pub(super) fn copy(
 /// Durably makes the spare family the live one.
 pub(super) fn switch(db: &Db) -> Result<(), StorageError> {
     let [_, spare] = names(db)?;
-    let (mut sealed, mut options) = (Vec::new(), WriteOptions::default());
+    let mut sealed = Vec::new();
+    let mut options = WriteOptions::default();
     seal(&mut sealed, LIVE, spare.as_bytes());
     options.set_sync(true);
     db.put_opt(LIVE, sealed, &options).map_err(storage_error)

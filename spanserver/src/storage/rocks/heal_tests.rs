@@ -111,12 +111,12 @@ fn a_crash_at_any_point_of_the_move_leaves_one_log_whole() {
     let (folder, _) = damaged_folder();
     let before = logs(|group| log::read(&raw(folder.path()), group, Slot(0)).unwrap());
     let cache = options::cache();
-    let check = |what: &str, live: &str, image: tempfile::TempDir| {
+    let check = |description: &str, live: &str, image: tempfile::TempDir| {
         // Open the folder twice. The second time there is nothing to repair.
         for _ in 0..2 {
             let engine = Rocks::open(image.path()).unwrap();
-            assert_eq!(engine_logs(&engine), before, "{what}");
-            assert_eq!(log_files(&engine.db).0, [live], "{what}");
+            assert_eq!(engine_logs(&engine), before, "{description}");
+            assert_eq!(log_files(&engine.db).0, [live], "{description}");
         }
     };
     {
@@ -204,7 +204,8 @@ fn a_log_that_lies_in_damaged_blocks_as_a_whole_is_found_by_its_start() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder_with_logs(folder.path());
     let engine = Rocks::open(folder.path()).unwrap();
-    let (middle, length) = (ENTRIES / 2, 5);
+    let middle = ENTRIES / 2;
+    let length = 5;
     // Truncate the first group's log completely, and the second group's to a few slots.
     let truncate = [
         WriteOp::TruncateLog { group: GROUPS[0], upto: Slot(ENTRIES) },
@@ -214,8 +215,8 @@ fn a_log_that_lies_in_damaged_blocks_as_a_whole_is_found_by_its_start() {
     engine.write(&truncate, Durability::Synced).unwrap();
     engine.settle(false);
     drop(engine);
-    for place in [1, 100, 200, 333, 334, 499, 500, 501] {
-        flip(&file, place);
+    for index in [1, 100, 200, 333, 334, 499, 500, 501] {
+        flip(&file, index);
     }
     let engine = Rocks::open(folder.path()).unwrap();
     assert_eq!(log_files(&engine.db).0, ["log2"]);
@@ -297,9 +298,9 @@ fn other_damage_is_an_error_that_says_what_to_do() {
     engine.settle(true);
     let written = engine.write(&[entry(1, b"e")], Durability::Synced).unwrap_err();
     let meta = engine.read_meta(b"").unwrap_err();
-    for (error, place) in [(scanned, &file[..]), (written, "versions"), (meta, "meta record m")] {
+    for (error, index) in [(scanned, &file[..]), (written, "versions"), (meta, "meta record m")] {
         let words = error.to_string();
         assert!(matches!(error, StorageError::Corruption(_)), "{words}");
-        assert!(words.contains(place) && words.contains("with an empty folder"), "{words}");
+        assert!(words.contains(index) && words.contains("with an empty folder"), "{words}");
     }
 }

@@ -46,9 +46,9 @@ impl LogStarts {
             let group = key.strip_prefix(START).and_then(|group| group.try_into().ok());
             let slot = unseal(key, sealed).and_then(|slot| slot.try_into().ok());
             let (Some(group), Some(slot)) = (group, slot) else {
-                let place = key.escape_ascii();
+                let escaped_key = key.escape_ascii();
                 return Err(beyond_repair(format!(
-                    "the record of a log's first slot is damaged: {place}"
+                    "the record of a log's first slot is damaged: {escaped_key}"
                 )));
             };
             starts.of.insert(GroupId(u32::from_be_bytes(group)), Slot(u64::from_be_bytes(slot)));

@@ -113,8 +113,9 @@ impl Generations {
         }
         let end =
             if range.end.is_empty() { Bound::Unbounded } else { Bound::Excluded(&range.end[..]) };
-        let (mut parts, mut start, mut generation) =
-            (Vec::new(), &range.start, self.at(&range.start));
+        let mut parts = Vec::new();
+        let mut start = &range.start;
+        let mut generation = self.at(&range.start);
         let mut add = |generation: Option<u32>, start: &Key, end: &Key| {
             let range = KeyRange { start: start.clone(), end: end.clone() };
             parts.extend(generation.map(|generation| (generation, range)));
@@ -175,7 +176,8 @@ impl Generations {
         };
         let part = |number: u32| (number != NONE).then_some(number);
         let mut live = BTreeMap::from([(Key::new(), part(number(&mut bytes)?))]);
-        let (staged, newest) = (number(&mut bytes)?, number(&mut bytes)?);
+        let staged = number(&mut bytes)?;
+        let newest = number(&mut bytes)?;
         while !bytes.is_empty() {
             let length = number(&mut bytes)? as usize;
             let (start, rest) = bytes.split_at_checked(length)?;

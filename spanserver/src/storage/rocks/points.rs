@@ -43,20 +43,21 @@ impl<'r> Points<'r> {
         }
         let cursor = self.newest.get_or_insert_with(|| rocks.point_cursor(Timestamp::MAX));
         drop(tablets);
-        let (mut found, mut older) = (vec![None; keys.len()], Vec::new());
-        for (place, stored) in stored.iter().enumerate() {
+        let mut found = vec![None; keys.len()];
+        let mut older = Vec::new();
+        for (index, stored) in stored.iter().enumerate() {
             let Some(stored) = stored else { continue };
             let newest = seek(cursor, group, stored)?;
             if newest.as_ref().is_some_and(|(written, _)| *written <= at) {
-                found[place] = newest;
+                found[index] = newest;
             } else if at < Timestamp::MAX {
-                older.push(place);
+                older.push(index);
             }
         }
         if !older.is_empty() {
-            let keys: Vec<&Key> = older.iter().map(|place| &keys[*place]).collect();
-            for (place, value) in older.iter().zip(rocks.find(group, &keys, at)?) {
-                found[*place] = value;
+            let keys: Vec<&Key> = older.iter().map(|index| &keys[*index]).collect();
+            for (index, value) in older.iter().zip(rocks.find(group, &keys, at)?) {
+                found[*index] = value;
             }
         }
         Ok(found)

@@ -172,7 +172,8 @@ fn sizes_count_files_too() {
     }
     let half = KeyRange { start: Key::new(), end: Key::copy_from_slice(&1000u16.to_be_bytes()) };
     for _ in 0..2 {
-        let (all, half) = (engine.range_bytes(G, &KeyRange::all()), engine.range_bytes(G, &half));
+        let all = engine.range_bytes(G, &KeyRange::all());
+        let half = engine.range_bytes(G, &half);
         assert!((1_800_000..2_300_000).contains(&all), "{all}");
         assert!((800_000..1_200_000).contains(&half), "{half}");
         engine.settle(true);

@@ -25,7 +25,8 @@ pub fn in_files(db: &Db, parts: &[Part]) -> u64 {
 }
 
 fn in_memory(db: &Db, parts: &[Part]) -> u64 {
-    let (mut bytes, mut counted) = (0, 0);
+    let mut bytes = 0;
+    let mut counted = 0;
     for part in parts {
         let mut options = part.bounds();
         options.set_read_tier(ReadTier::Memtable);

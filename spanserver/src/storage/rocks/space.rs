@@ -223,10 +223,13 @@ fn files(db: &Db) -> Result<Vec<File>, StorageError> {
         key
     };
     let describe = |file: LiveFile| {
-        let (first, last) = (without_timestamp(file.start_key?), without_timestamp(file.end_key?));
+        let first = without_timestamp(file.start_key?);
+        let last = without_timestamp(file.end_key?);
         let bytes = file.size as u64;
         let entries = if file.num_entries == 0 { bytes / ENTRY_BYTES } else { file.num_entries };
-        let (name, level, deletions) = (file.name, file.level, file.num_deletions);
+        let name = file.name;
+        let level = file.level;
+        let deletions = file.num_deletions;
         Some(File { name, level, span: Span { first, last }, bytes, entries, deletions })
     };
     let live = db.live_files().map_err(storage_error)?.into_iter();

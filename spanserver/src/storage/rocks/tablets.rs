@@ -39,9 +39,9 @@ impl Tablets {
             let group = <[u8; 4]>::try_from(key).ok().map(|key| GroupId(u32::from_be_bytes(key)));
             let record = unseal(key, sealed).and_then(Generations::decode);
             let (Some(group), Some(record)) = (group, record) else {
-                let place = key.escape_ascii();
+                let escaped_key = key.escape_ascii();
                 return Err(beyond_repair(format!(
-                    "the record of a group's tablets is damaged: {place}"
+                    "the record of a group's tablets is damaged: {escaped_key}"
                 )));
             };
             tablets.groups.insert(group, record);
@@ -118,7 +118,8 @@ impl Tablets {
 
     /// Adds a group's tablet record to a RocksDB batch.
     pub fn record(&self, db: &Db, group: GroupId, batch: &mut WriteBatch) {
-        let (key, mut sealed) = (group.0.to_be_bytes(), Vec::new());
+        let key = group.0.to_be_bytes();
+        let mut sealed = Vec::new();
         seal(&mut sealed, &key, &self.of(group).encode());
         batch.put_cf(family(db, TABLETS), key, sealed);
     }

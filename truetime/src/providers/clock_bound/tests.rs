@@ -85,10 +85,10 @@ fn start(path: &Path) -> ClockBound {
     .unwrap()
 }
 
-fn wait_until(what: &str, condition: impl Fn() -> bool) {
+fn wait_until(description: &str, condition: impl Fn() -> bool) {
     let since = Instant::now();
     while !condition() {
-        assert!(since.elapsed() < Duration::from_secs(20), "{what}");
+        assert!(since.elapsed() < Duration::from_secs(20), "{description}");
         std::thread::sleep(Duration::from_millis(1));
     }
 }
@@ -181,7 +181,7 @@ fn other_files_give_no_bound() {
     let mut magic = bytes.clone();
     magic[0] ^= 1;
     let absurd = Written { bound_ns: i64::MAX, as_of_ns: i64::MAX - 1, ..good };
-    for (what, bytes) in [
+    for (label, bytes) in [
         ("nothing", Vec::new()),
         ("half a header", bytes[..10].to_vec()),
         ("another magic", magic),
@@ -198,7 +198,7 @@ fn other_files_give_no_bound() {
     ] {
         fs::write(&path, &bytes).unwrap();
         let read = start(&path).read();
-        assert_eq!(read.map_err(|error| error.status), Err(Status::Unsynchronized), "{what}");
+        assert_eq!(read.map_err(|error| error.status), Err(Status::Unsynchronized), "{label}");
         fs::remove_file(&path).unwrap();
     }
     good.write(&path);

@@ -61,7 +61,9 @@ pub(super) struct Distances {
 
 impl Default for Distances {
     fn default() -> Distances {
-        let (nodes, refused, silent) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
+        let nodes = BTreeMap::new();
+        let refused = BTreeMap::new();
+        let silent = BTreeMap::new();
         Distances { nodes, refused, silent, saved: HEDGE_SAVED_MAX }
     }
 }

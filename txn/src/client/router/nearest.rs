@@ -202,7 +202,8 @@ impl<'a> HedgedRead<'a> {
             return Ok(());
         }
         let deadline = self.give_up.min(since.plus_micros(super::micros(router.attempt)));
-        let (generation, body) = (router.generation(self.group), self.body.clone());
+        let generation = router.generation(self.group);
+        let body = self.body.clone();
         let request = Request { group: self.group, generation, ballot: None, deadline, body };
         let call = router.attempt(node, request, deadline.since(since));
         self.calls.push(call.map(move |answer| (node, answer)).boxed());

@@ -42,7 +42,8 @@ async fn insert(client: &Client, keys: &[Key]) -> Result<Vec<Key>, Error> {
 
 /// Returns a client that knows both groups' ballots.
 fn client(world: &World) -> Client {
-    let (client, keys) = (world.client(1), [world.key(1, 9), world.key(2, 9)]);
+    let client = world.client(1);
+    let keys = [world.key(1, 9), world.key(2, 9)];
     let known = client.clone();
     world.run(async move { insert(&known, &keys).await }).expect("inserts");
     world.arrivals();
@@ -54,14 +55,16 @@ fn new_keys_need_one_request_for_each_group() {
     let world = World::new(0, 1, 2);
     let client = client(&world);
     let keys = [world.key(1, 0), world.key(1, 1), world.key(2, 0)];
-    let (inserts, same) = (client.clone(), keys.clone());
+    let inserts = client.clone();
+    let same = keys.clone();
     assert_eq!(world.run(async move { insert(&inserts, &same).await }), Ok(Vec::new()));
     let both = [(GroupId(1), "commit if absent"), (GroupId(2), "prepare if absent")];
     assert_eq!(asked(&world), both);
 
     // The next transaction inserts a key that already has a row. Its first attempt aborts, and its
     // second attempt reads the keys.
-    let (there, new) = (keys[2].clone(), world.key(1, 2));
+    let there = keys[2].clone();
+    let new = world.key(1, 2);
     let more = [there.clone(), new.clone()];
     assert_eq!(world.run(async move { insert(&client, &more).await }), Ok(vec![there]));
     let asked = asked(&world);
@@ -72,13 +75,16 @@ fn new_keys_need_one_request_for_each_group() {
 #[test]
 fn a_key_stays_new_whatever_is_written_to_it() {
     let world = World::new(0, 1, 2);
-    let (client, key, other) = (client(&world), world.key(1, 0), world.key(1, 1));
+    let client = client(&world);
+    let key = world.key(1, 0);
+    let other = world.key(1, 1);
     let body = |world: &World| {
         let commits = world.arrivals().into_iter().map(|(_, _, body)| body);
         let mut commits = commits.filter(|body| !matches!(body, Body::Rollback { .. }));
         commits.next_back().expect("a request").split_absent().expect("valid")
     };
-    let (txn, keys) = (client.begin().expect("a clock"), [key.clone()]);
+    let txn = client.begin().expect("a clock");
+    let keys = [key.clone()];
     let first = key.clone();
     world.run(async move {
         txn.assume_new_keys();
@@ -91,7 +97,8 @@ fn a_key_stays_new_whatever_is_written_to_it() {
     assert_eq!(body(&world).1, [key]);
 
     // A rollback to a savepoint also undoes the assumption that the key has no row.
-    let (txn, keys) = (client.begin().expect("a clock"), [other.clone()]);
+    let txn = client.begin().expect("a clock");
+    let keys = [other.clone()];
     world.run(async move {
         txn.assume_new_keys();
         let savepoint = txn.savepoint();
@@ -106,7 +113,8 @@ fn a_key_stays_new_whatever_is_written_to_it() {
 #[test]
 fn only_a_first_attempt_assumes() {
     let world = World::new(0, 1, 2);
-    let (client, key) = (client(&world), world.key(1, 0));
+    let client = client(&world);
+    let key = world.key(1, 0);
     world.run(async move {
         let txn = client.begin().expect("a clock").again();
         txn.assume_new_keys();

@@ -34,7 +34,8 @@ fn asked(world: &World) -> Vec<(u32, u32, &'static str)> {
 }
 
 fn read(world: &World, client: u64, bound: TimestampBound, keys: &[Key]) -> (Snapshot, u64) {
-    let (client, keys) = (world.client(client), keys.to_vec());
+    let client = world.client(client);
+    let keys = keys.to_vec();
     let before_us = world.now_us();
     let snapshot = world.run(async move {
         let snapshot = client.snapshot(bound).expect("a valid bound");
@@ -45,7 +46,8 @@ fn read(world: &World, client: u64, bound: TimestampBound, keys: &[Key]) -> (Sna
 }
 
 fn put(world: &World, key: &Key, value: &'static str) -> Timestamp {
-    let (client, key) = (world.client(99), key.clone());
+    let client = world.client(99);
+    let key = key.clone();
     world.run(async move {
         let txn = client.begin().expect("a clock");
         txn.put(key, Bytes::from_static(value.as_bytes()));
@@ -90,7 +92,8 @@ fn one_group_fixes_an_open_bound_in_one_message() {
     let age_us = world.now_us() - snapshot.timestamp().micros();
     assert!((40_000..41_000).contains(&age_us), "not the newest data there: {age_us} µs");
     // Every later read uses the timestamp that the first read has fixed, in other groups too.
-    let (other, at) = (world.key(2, 0), snapshot.timestamp());
+    let other = world.key(2, 0);
+    let at = snapshot.timestamp();
     world.run(async move {
         snapshot.get(&other).await.expect("reads");
         assert_eq!(snapshot.timestamp(), at);
@@ -153,7 +156,8 @@ fn settling_asks_every_group() {
     let world = World::new(0, 1, 3);
     behind(&world, 2, 1, 30 * MS);
     let client = world.client(1);
-    let (at, now_us) = (world.clone(), world.now_us());
+    let at = world.clone();
+    let now_us = world.now_us();
     let settled = at.run(async move {
         let snapshot = client.snapshot(TimestampBound::MaxStaleness(500 * MS)).expect("a clock");
         let settled = snapshot.settle().await.expect("all groups answer");
@@ -177,7 +181,8 @@ fn a_session_finds_what_it_has_seen() {
         // Pass the token to another process as text.
         let token: SessionToken = session.to_string().parse().expect("a token");
         let bound = TimestampBound::Session(token);
-        let (client, key) = (world.client(u64::from(near)), key.clone());
+        let client = world.client(u64::from(near));
+        let key = key.clone();
         let (value, at) = world.run(async move {
             let snapshot = client.snapshot(bound).expect("a clock");
             (snapshot.get(&key).await, snapshot.timestamp())
@@ -216,7 +221,9 @@ fn tokens_are_read_back_and_merged() {
 fn reads_go_to_the_nearest_replica() {
     let world = World::new(0, 3, 1);
     [(1, 30), (2, 5), (3, 15)].into_iter().for_each(|(node, ms)| far(&world, node, ms * MS));
-    let (client, key, inner) = (world.client(1), world.key(1, 0), world.clone());
+    let client = world.client(1);
+    let key = world.key(1, 0);
+    let inner = world.clone();
     let nodes = world.run(async move {
         let mut nodes = Vec::new();
         for _ in 0..60 {
@@ -243,7 +250,9 @@ fn a_slow_replica_is_hedged_against() {
     let world = World::new(0, 3, 1);
     far(&world, 3, 20 * MS);
     far(&world, 1, 20 * MS);
-    let (client, key, inner) = (world.client(1), world.key(1, 0), world.clone());
+    let client = world.client(1);
+    let key = world.key(1, 0);
+    let inner = world.clone();
     let slowest_us = world.run(async move {
         let read = async |slow: bool| {
             far(&inner, 2, if slow { 10_000 * MS } else { Duration::ZERO });
@@ -269,7 +278,9 @@ fn a_slow_replica_is_hedged_against() {
 #[test]
 fn hedges_are_rationed() {
     let world = World::new(0, 3, 1);
-    let (client, key, inner) = (world.client(1), world.key(1, 0), world.clone());
+    let client = world.client(1);
+    let key = world.key(1, 0);
+    let inner = world.clone();
     let messages = world.run(async move {
         for turn in 0..400u64 {
             // Alternate between short and long round trips, so that the client cannot predict them.
@@ -294,7 +305,9 @@ fn whoever_does_not_serve_is_passed_over() {
         group.replicas = serving.iter().map(|node| (NodeId(*node), 0)).collect();
     };
     group(3, &[3]); // the other nodes serve no reads, like witnesses
-    let (client, key, inner) = (world.client(1), world.key(1, 0), world.clone());
+    let client = world.client(1);
+    let key = world.key(1, 0);
+    let inner = world.clone();
     let asked = world.run(async move {
         let mut asked = Vec::new();
         for _ in 0..3 {
@@ -328,7 +341,8 @@ fn one_that_is_too_far_behind_is_passed_over() {
 /// contacted and its duration in microseconds.
 fn strong_reads(world: &World, client: &Client, count: usize) -> Vec<(Vec<(u32, u32)>, u64)> {
     let keys = [world.key(1, 0), world.key(2, 0)];
-    let (client, inner) = (client.clone(), world.clone());
+    let client = client.clone();
+    let inner = world.clone();
     world.run(async move {
         let mut reads = Vec::new();
         for key in keys.iter().cycle().take(count) {
@@ -367,7 +381,8 @@ fn strong_reads_go_to_the_leader_in_one_call() {
 
     // Once the timestamp is old enough for followers, a strong read goes to the nearest replica, as
     // a stale read does.
-    let (inner, keys) = (world.clone(), [world.key(1, 0), world.key(2, 0)]);
+    let inner = world.clone();
+    let keys = [world.key(1, 0), world.key(2, 0)];
     let nodes = world.run(async move {
         let strong = client.snapshot(TimestampBound::Strong).expect("a clock");
         inner.sleep(200 * MS).await;

@@ -43,14 +43,16 @@ async fn prepare(client: &Client, keys: &[Key]) -> Result<ReadWrite, Error> {
 /// have the same outcome. This does not rely on the servers' time-outs.
 #[test]
 fn a_transaction_dropped_at_any_time_leaves_no_locks() {
-    let (mut committed, mut aborted) = (0, 0);
+    let mut committed = 0;
+    let mut aborted = 0;
     for after_us in (0..2_000).step_by(10) {
         let world = World::new(after_us, 1, 2);
         // Use a constant delay to keep messages in order. A rollback that overtook its read would
         // release nothing, and the read's locks would remain.
         world.0.lock().network.delay_us = 150..151;
-        let (client, wanted) = (world.client(1), keys(&world));
-        let work = async move { prepare(&client, &wanted).await?.commit().await };
+        let client = world.client(1);
+        let requested = keys(&world);
+        let work = async move { prepare(&client, &requested).await?.commit().await };
         let done = world.run_for(Duration::from_micros(after_us), work);
         world.pass(5 * MS);
         assert_eq!(holders(&world), 0, "locks remain after a drop at {after_us} µs");
@@ -72,10 +74,12 @@ fn a_dropped_commit_has_one_outcome() {
     for seed in 0..100 {
         let world = World::new(seed, 1, 2);
         world.0.lock().network.delay_us = 0..2_000; // messages arrive out of order
-        let (client, wanted) = (world.client(1), keys(&world));
-        let (inner, patience) = (world.clone(), Duration::from_micros(seed * 20));
+        let client = world.client(1);
+        let requested = keys(&world);
+        let inner = world.clone();
+        let patience = Duration::from_micros(seed * 20);
         let outcome = world.run(async move {
-            let txn = prepare(&client, &wanted).await?;
+            let txn = prepare(&client, &requested).await?;
             let committing = txn.clone();
             let mut commit = Box::pin(async move { committing.commit().await });
             let sleep = crate::client::ClientClock::sleep(&inner, patience);
@@ -115,11 +119,13 @@ fn without_a_commit_there_is_no_outcome() {
 #[test]
 fn a_deadline_ends_reads_commits_and_attempts() {
     let world = World::new(0, 1, 2);
-    let wanted = keys(&world);
+    let requested = keys(&world);
     let late = |error: &Error| matches!(error, Error::DeadlineExceeded(_));
 
     // No server answers the second read, so that read fails at the transaction's deadline.
-    let (client, inner, key) = (world.client(1), world.clone(), wanted[0].clone());
+    let client = world.client(1);
+    let inner = world.clone();
+    let key = requested[0].clone();
     let before_us = world.now_us();
     let read = world.run(async move {
         let txn = client.begin_with(within(70 * MS)).expect("a clock");
@@ -133,7 +139,9 @@ fn a_deadline_ends_reads_commits_and_attempts() {
     // A commit after the deadline is not sent, and the locks are released.
     world.sever(0.0);
     world.pass(2_000 * MS);
-    let (client, inner, some) = (world.client(2), world.clone(), wanted.clone());
+    let client = world.client(2);
+    let inner = world.clone();
+    let some = requested.clone();
     world.arrivals();
     let commit = world.run(async move {
         let txn = client.begin_with(within(20 * MS)).expect("a clock");
@@ -150,7 +158,9 @@ fn a_deadline_ends_reads_commits_and_attempts() {
 
     // If the deadline passes during a commit, the client stops waiting, and the coordinator decides
     // the outcome.
-    let (client, inner, some) = (world.client(3), world.clone(), wanted.clone());
+    let client = world.client(3);
+    let inner = world.clone();
+    let some = requested.clone();
     let commit = world.run(async move {
         let txn = client.begin_with(within(20 * MS)).expect("a clock");
         txn.put(some[0].clone(), Bytes::new());
@@ -163,7 +173,9 @@ fn a_deadline_ends_reads_commits_and_attempts() {
     assert_eq!(commit.1, Ok(Outcome::Aborted), "the commit never arrived");
 
     // Another transaction never releases the lock. The retries must stop at the deadline.
-    let (holder, client, key) = (world.client(4), world.client(5), wanted[2].clone());
+    let holder = world.client(4);
+    let client = world.client(5);
+    let key = requested[2].clone();
     let tried = Arc::new(AtomicU32::new(0));
     let count = tried.clone();
     let run = world.run(async move {
@@ -183,13 +195,14 @@ fn a_deadline_ends_reads_commits_and_attempts() {
 #[test]
 fn a_closure_that_never_ends_is_dropped_at_the_deadline() {
     let world = World::new(0, 1, 2);
-    let (client, wanted) = (world.client(1), keys(&world));
+    let client = world.client(1);
+    let requested = keys(&world);
     let before_us = world.now_us();
     let run: Result<((), _), Error> = world.run(async move {
         let work = |txn: ReadWrite| {
-            let wanted = wanted.clone();
+            let requested = requested.clone();
             async move {
-                txn.get_many(&wanted, LockMode::Exclusive).await?;
+                txn.get_many(&requested, LockMode::Exclusive).await?;
                 std::future::pending::<Result<(), Error>>().await
             }
         };
@@ -205,7 +218,8 @@ fn a_closure_that_never_ends_is_dropped_at_the_deadline() {
 fn a_snapshot_has_a_deadline_too() {
     let world = World::new(0, 3, 1);
     world.sever(1.0);
-    let (client, key) = (world.client(1), world.key(1, 0));
+    let client = world.client(1);
+    let key = world.key(1, 0);
     let before_us = world.now_us();
     let read = world.run(async move {
         let snapshot = client.snapshot_with(TimestampBound::Strong, &within(30 * MS))?;
@@ -221,7 +235,9 @@ fn a_snapshot_has_a_deadline_too() {
 fn a_refusal_that_was_lost_is_said_again() {
     let world = World::new(0, 1, 2);
     world.0.lock().groups.refusals_lost = 2;
-    let (client, inner, some) = (world.client(1), world.clone(), keys(&world));
+    let client = world.client(1);
+    let inner = world.clone();
+    let some = keys(&world);
     let before_us = world.now_us();
     let commit = world.run(async move {
         let txn = prepare(&client, &some).await.expect("reads");
@@ -239,7 +255,8 @@ fn who_is_slow_is_waited_for_longer_each_time() {
     let world = World::new(0, 1, 1);
     world.slow_down(60 * MS);
     for (attempt_ms_max, is_answered) in [(0, false), (100, false), (1_000, true)] {
-        let (client, key) = (world.patient_client(attempt_ms_max, attempt_ms_max), world.key(1, 0));
+        let client = world.patient_client(attempt_ms_max, attempt_ms_max);
+        let key = world.key(1, 0);
         let before_us = world.now_us();
         let read = world.run(async move { client.begin().expect("a clock").get(&key).await });
         assert_eq!(read.is_ok(), is_answered, "{attempt_ms_max}: {read:?}");
@@ -277,22 +294,25 @@ fn attempts_can_be_counted() {
 fn a_slow_closure_keeps_its_locks() {
     for slow in [true, false] {
         let world = World::new(0, 1, 2);
-        let (client, wanted, inner) = (world.client(1), keys(&world), world.clone());
+        let client = world.client(1);
+        let requested = keys(&world);
+        let inner = world.clone();
         let rival = world.client(2);
         let done = world.run(async move {
             let work = |txn: ReadWrite| {
-                let (wanted, inner) = (wanted.clone(), inner.clone());
+                let requested = requested.clone();
+                let inner = inner.clone();
                 let rival = rival.begin().expect("a clock");
                 async move {
-                    txn.get_many(&wanted, LockMode::Exclusive).await?;
+                    txn.get_many(&requested, LockMode::Exclusive).await?;
                     if slow {
                         crate::client::ClientClock::sleep(&inner, 3_500 * MS).await;
                     } else {
                         inner.pass(3_500 * MS); // nothing is polled, as in a paused process
                     }
                     // Another client requests the locks.
-                    let taken = rival.get(&wanted[0]).await;
-                    txn.put(wanted[1].clone(), Bytes::new());
+                    let taken = rival.get(&requested[0]).await;
+                    txn.put(requested[1].clone(), Bytes::new());
                     Ok::<_, Error>(taken.is_ok())
                 }
             };
@@ -310,11 +330,13 @@ fn a_slow_closure_keeps_its_locks() {
 #[test]
 fn keep_alives_end_with_the_transaction() {
     let world = World::new(0, 1, 2);
-    let (client, wanted, inner) = (world.client(1), keys(&world), world.clone());
+    let client = world.client(1);
+    let requested = keys(&world);
+    let inner = world.clone();
     let (lost, ended) = world.run(async move {
-        let txn = prepare(&client, &wanted).await.expect("reads");
+        let txn = prepare(&client, &requested).await.expect("reads");
         inner.pass(5_000 * MS);
-        let other = prepare(&client, &wanted).await; // takes over the silent client's locks
+        let other = prepare(&client, &requested).await; // takes over the silent client's locks
         let lost = txn.keep_alive_every(10 * MS).await;
         let other = other.expect("reads");
         other.rollback().await;
@@ -331,7 +353,8 @@ fn keep_alives_end_with_the_transaction() {
 fn a_rollback_waits_out_what_was_read() {
     for (ahead_us, patient) in [(3_000, true), (0, false)] {
         let world = World::new(0, 1, 1);
-        let (client, key) = (world.client(1), world.key(1, 0));
+        let client = world.client(1);
+        let key = world.key(1, 0);
         let written = Timestamp::from_micros(world.now_us() + ahead_us);
         let value = Some(Bytes::from_static(b"v"));
         let rows = [(key.clone(), [(written, value)].into())].into();
@@ -365,7 +388,8 @@ fn a_rollback_waits_out_what_was_read() {
 fn rollbacks_follow_the_leader() {
     let world = World::new(0, 3, 1);
     world.0.lock().groups.group(1).leader = NodeId(3);
-    let (client, key) = (world.client(1), world.key(1, 0));
+    let client = world.client(1);
+    let key = world.key(1, 0);
     world.run(async move {
         let txn = client.begin().expect("a clock");
         txn.get(&key).await.expect("reads");

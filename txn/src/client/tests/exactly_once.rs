@@ -79,7 +79,8 @@ fn a_commit_is_not_repeated_after_its_outcome_is_forgotten() {
     };
     let txn = world.client(1).begin_with(patient).expect("there is time");
     txn.put(world.key(1, 0), Bytes::from_static(b"new"));
-    let (network, client) = (world.clone(), world.clone());
+    let network = world.clone();
+    let client = world.clone();
     let cut = async move {
         network.sleep(HALF_WAY).await;
         network.sever(1.0);

@@ -178,12 +178,12 @@ impl Group {
         }
     }
 
-    fn find(&self, at: Timestamp, what: &ReadSet, mine: impl Fn(&Key) -> bool) -> Found {
+    fn find(&self, at: Timestamp, read_set: &ReadSet, mine: impl Fn(&Key) -> bool) -> Found {
         let newest = |key: &Key| {
             let (written, value) = self.rows.get(key)?.range(..=at).next_back()?;
             Some((*written, value.clone()?))
         };
-        match what {
+        match read_set {
             ReadSet::Keys(keys) => Found::Values(keys.iter().map(newest).collect()),
             ReadSet::Range { range, max_rows } => {
                 let mut page = Page::default();
@@ -457,7 +457,8 @@ impl Groups {
             return Vec::new();
         }
         // X9: the transaction is unknown, so it is permanently aborted.
-        let (writes, participants) = (Writes::default(), Vec::new());
+        let writes = Writes::default();
+        let participants = Vec::new();
         let asked = vec![(node, answer, false)];
         group.commits.insert(txn, Commit { writes, participants, asked });
         self.decide(now_us, id, txn, false)

@@ -112,8 +112,8 @@ impl Teller {
                 let first = known(txn).await;
                 let again = known(txn).await;
                 if first != again {
-                    let what = format!("X9: {number} was {first:?}, then {again:?}");
-                    self.changed.lock().push(what);
+                    let message = format!("X9: {number} was {first:?}, then {again:?}");
+                    self.changed.lock().push(message);
                 }
                 Ok(first)
             }
@@ -144,7 +144,8 @@ pub fn judge(seed: u64, forgetful: bool) -> Result<Tally, String> {
         state.groups.forgetful = forgetful;
         state.groups.group(2).leader = NodeId(2);
     }
-    let (told, asked) = (Told::default(), Arc::new(Mutex::new(0)));
+    let told = Told::default();
+    let asked = Arc::new(Mutex::new(0));
     let changed = Arc::new(Mutex::new(Vec::new()));
     let tellers = (0..CLIENTS).map(|number| Teller {
         world: world.clone(),

@@ -25,7 +25,9 @@ fn range(from: u8, to: u8) -> KeyRange {
 
 /// Scans a range page by page. Returns its rows and the size of the largest page.
 async fn scan(txn: &ReadWrite, range: KeyRange, max_rows: u32) -> (Vec<(Key, Bytes)>, usize) {
-    let (mut rows, mut largest, mut rest) = (Vec::new(), 0, Some(range.clone()));
+    let mut rows = Vec::new();
+    let mut largest = 0;
+    let mut rest = Some(range.clone());
     while let Some(part) = rest.take() {
         let page = txn.scan_page(GROUP, &part, max_rows, LockMode::Shared).await.expect("a page");
         if let Some(resume) = &page.resume {
@@ -84,13 +86,14 @@ proptest! {
             before.commit().await.expect("commits");
 
             let txn = client.begin().expect("a clock");
-            let (mut twin, mut saved) = (stored, Vec::new());
+            let mut twin = stored;
+            let mut saved = Vec::new();
             let mut frozen: Vec<(ReadWrite, BTreeMap<Key, Bytes>)> = Vec::new();
             let mut counts: Vec<usize> = Vec::new();
-            for (place, step) in steps.into_iter().enumerate() {
+            for (index, step) in steps.into_iter().enumerate() {
                 match step {
                     Step::Put(n) => {
-                        let value = Bytes::from(format!("new-{place}"));
+                        let value = Bytes::from(format!("new-{index}"));
                         twin.insert(key(n), value.clone());
                         txn.put(key(n), value);
                     }
@@ -114,11 +117,11 @@ proptest! {
                         frozen.push((txn.as_of(txn.visible_writes()), twin.clone()));
                     }
                     Step::Scan(a, b, max) => {
-                        let wanted = range(a, b);
-                        let (found, largest) = scan(&txn, wanted.clone(), max).await;
+                        let requested = range(a, b);
+                        let (found, largest) = scan(&txn, requested.clone(), max).await;
                         let expected: Vec<_> = twin
                             .iter()
-                            .filter(|(key, _)| wanted.contains(key))
+                            .filter(|(key, _)| requested.contains(key))
                             .map(|(key, value)| (key.clone(), value.clone()))
                             .collect();
                         assert_eq!(found, expected);

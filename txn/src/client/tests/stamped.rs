@@ -27,7 +27,8 @@ fn commit(
     keys: &[Key],
     buffer: impl FnOnce(&ReadWrite),
 ) -> (Timestamp, Vec<Option<Bytes>>) {
-    let (client, keys) = (world.client(world.now_us()), keys.to_vec()); // a new client id each time
+    let client = world.client(world.now_us());
+    let keys = keys.to_vec(); // a new client id each time
     let txn = client.begin().expect("a clock");
     buffer(&txn);
     world.run(async move {
@@ -90,7 +91,8 @@ fn stamped_writes_are_buffered_like_others() {
     let world = World::new(0, 1, 1);
     let keys = [world.key(1, 0), world.key(1, 1), world.key(1, 2)];
     let read = |txn: &ReadWrite| {
-        let (txn, key) = (txn.clone(), keys[0].clone());
+        let txn = txn.clone();
+        let key = keys[0].clone();
         world.run(async move { txn.get(&key).await.expect("reads") })
     };
     let (at, found) = commit(&world, &keys, |txn| {
@@ -134,9 +136,11 @@ fn event(at: Timestamp) -> Key {
 fn ranges_are_unreadable_while_a_key_in_them_is_unknown() {
     let world = World::new(0, 1, 1);
     let txn = world.client(1).begin().expect("a clock");
-    let (later, places) = (event(Timestamp::MAX), vec![2, IN_KEY + 2]);
+    let later = event(Timestamp::MAX);
+    let places = vec![2, IN_KEY + 2];
     let read = |txn: &ReadWrite, start: Key| {
-        let (txn, range) = (txn.clone(), KeyRange { start, end: Key::new() });
+        let txn = txn.clone();
+        let range = KeyRange { start, end: Key::new() };
         world
             .run(async move { txn.scan_all(&range, LockMode::Shared).await.map(|rows| rows.len()) })
     };
@@ -154,7 +158,8 @@ fn ranges_are_unreadable_while_a_key_in_them_is_unknown() {
     let client = world.client(2);
     let (at, found) = world.run(async move {
         let at = txn.commit().await.expect("commits").timestamp;
-        let (after, keys) = (client.begin().expect("a clock"), [event(at), later]);
+        let after = client.begin().expect("a clock");
+        let keys = [event(at), later];
         (at, after.get_many(&keys, LockMode::Shared).await.expect("reads"))
     });
     assert_eq!(found, [Some(filled(at)), None]);

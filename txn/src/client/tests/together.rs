@@ -18,7 +18,8 @@ fn read_messages(world: &World) -> Vec<usize> {
 }
 
 fn fill(world: &World, keys: &[Key]) {
-    let (client, keys) = (world.client(9), keys.to_vec());
+    let client = world.client(9);
+    let keys = keys.to_vec();
     world.run(async move {
         let txn = client.begin().expect("a clock");
         keys.iter().for_each(|key| txn.put(key.clone(), key.clone()));
@@ -32,19 +33,21 @@ fn reads_of_one_turn_share_a_message() {
     let world = World::new(0, 1, 2);
     let keys: Vec<Key> = (0..12).map(|n| world.key(1 + n % 2, (n / 2) as usize)).collect();
     fill(&world, &keys);
-    let (client, wanted) = (world.client(1), keys.clone());
+    let client = world.client(1);
+    let requested = keys.clone();
     let read = world.run(async move {
         let txn = client.begin().expect("a clock");
-        join_all(wanted.iter().map(|key| txn.get(key))).await
+        join_all(requested.iter().map(|key| txn.get(key))).await
     });
     let expected: Vec<_> = keys.iter().map(|key| Ok(Some(key.clone()))).collect();
     assert_eq!(read, expected, "each gets its own value");
     assert_eq!(read_messages(&world), [6, 6], "one message to each group");
 
-    let (client, wanted) = (world.client(2), keys.clone());
+    let client = world.client(2);
+    let requested = keys.clone();
     let read = world.run(async move {
         let snapshot = client.snapshot(crate::client::TimestampBound::Strong).expect("a clock");
-        join_all(wanted.iter().map(|key| snapshot.get(key))).await
+        join_all(requested.iter().map(|key| snapshot.get(key))).await
     });
     assert_eq!(read, expected);
     assert_eq!(read_messages(&world), [6, 6], "snapshots too");
@@ -60,7 +63,8 @@ fn reads_of_different_turns_and_strengths_do_not() {
         let txn = client.begin().expect("a clock");
         txn.get(&keys[0]).await.expect("reads");
         txn.get(&keys[1]).await.expect("reads");
-        let (shared, exclusive) = (&keys[2..3], &keys[3..4]);
+        let shared = &keys[2..3];
+        let exclusive = &keys[3..4];
         try_join(
             txn.get_many(shared, LockMode::Shared),
             txn.get_many(exclusive, LockMode::Exclusive),
@@ -101,7 +105,8 @@ fn one_that_is_dropped_takes_nothing_from_the_others() {
     let keys: Vec<Key> = (0..2).map(|n| world.key(1, n)).collect();
     fill(&world, &keys);
     let client = world.client(1);
-    let (first, second) = (keys[0].clone(), keys[1].clone());
+    let first = keys[0].clone();
+    let second = keys[1].clone();
     let read = world.run(async move {
         let txn = client.begin().expect("a clock");
         // Drop the read that opened the batch, in two cases: before the batch is sent, and while it
@@ -130,7 +135,8 @@ fn a_batch_that_all_have_left_holds_no_locks() {
     let world = World::new(0, 1, 1);
     let key = world.key(1, 0);
     for polls in 1..4 {
-        let (client, key) = (world.client(polls), key.clone());
+        let client = world.client(polls);
+        let key = key.clone();
         world.run(async move {
             let txn = client.begin().expect("a clock");
             txn.get(&Bytes::from_static(b"k0000")).await.expect("reads");
@@ -149,7 +155,8 @@ fn a_batch_that_all_have_left_holds_no_locks() {
 fn errors_are_shared() {
     let world = World::new(0, 1, 1);
     let keys: Vec<Key> = (0..2).map(|n| world.key(1, n)).collect();
-    let (holder, client) = (world.client(1), world.client(2));
+    let holder = world.client(1);
+    let client = world.client(2);
     world.run(async move {
         let first = holder.begin().expect("a clock");
         first.get_many(&keys[..1], LockMode::Exclusive).await.expect("locks");

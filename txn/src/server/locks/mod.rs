@@ -221,9 +221,9 @@ fn conflict(a: Mode, b: Mode) -> bool {
     a != b || a == Mode::Exclusive
 }
 
-/// Whether a lock in mode `held` also satisfies a request for mode `wanted`.
-fn covers(held: Mode, wanted: Mode) -> bool {
-    held == Mode::Exclusive || held == wanted
+/// Whether a lock in mode `held` also satisfies a request for mode `requested`.
+fn covers(held: Mode, requested: Mode) -> bool {
+    held == Mode::Exclusive || held == requested
 }
 
 impl LockTable {

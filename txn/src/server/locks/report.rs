@@ -147,7 +147,8 @@ impl LockTable {
         let holders = self.held.get(span).into_iter().flatten();
         let report = |(txn, lock): (&TxnId, &super::Lock)| {
             let owner = &self.owners[txn];
-            let (age, immune) = (owner.who.age, owner.immune);
+            let age = owner.who.age;
+            let immune = owner.immune;
             HolderReport { txn: *txn, age, mode: lock.mode, since: lock.since, immune }
         };
         holders.map(report).collect()

@@ -260,7 +260,8 @@ impl Both {
     }
 
     fn ask(&mut self, who: Seniority, spans: Vec<(Span, Mode)>) -> (Changes, Changes) {
-        let (mut found, mut expected) = (Changes::default(), Changes::default());
+        let mut found = Changes::default();
+        let mut expected = Changes::default();
         self.ticket += 1;
         let rank = Rank { who, ticket: self.ticket };
         self.table.request(self.ticket, who.txn(), who.age, spans.clone(), NOW, &mut found);
@@ -274,7 +275,8 @@ impl Both {
     }
 
     fn release(&mut self, txn: TxnId) -> (Changes, Changes) {
-        let (mut found, mut expected) = (Changes::default(), Changes::default());
+        let mut found = Changes::default();
+        let mut expected = Changes::default();
         self.table.release(txn, NOW, &mut found);
         self.naive.remove(txn);
         self.naive.settle(&mut expected);
@@ -312,7 +314,8 @@ impl Both {
                 }
             }
             Step::Withdraw(ticket) => {
-                let (mut found, mut expected) = (Changes::default(), Changes::default());
+                let mut found = Changes::default();
+                let mut expected = Changes::default();
                 self.table.withdraw(ticket, NOW, &mut found);
                 self.naive.withdraw(ticket);
                 self.naive.settle(&mut expected);
@@ -374,7 +377,8 @@ proptest! {
             let waits = |owner: &Owner| !owner.tickets.is_empty() && !owner.immune;
             let done = both.table.owners.iter().find(|(_, owner)| !waits(owner));
             let Some((done, _)) = done else { return Err(TestCaseError::fail("deadlock")) };
-            let (done, tries) = (*done, both.table.tries());
+            let done = *done;
+            let tries = both.table.tries();
             let (found, expected) = both.release(done);
             both.compare(tries, found, expected);
         }
@@ -389,10 +393,10 @@ proptest! {
         let mut order: Vec<u64> = clients.iter().copied().collect();
         order.sort_by_key(|n| n.wrapping_mul(seed | 1));
         let mut both = Both::default();
-        let wanted = || vec![(Span::Key(Key::from_static(b"hot")), Mode::Exclusive)];
-        both.ask(attempt(1, 2), wanted());
+        let requested = || vec![(Span::Key(Key::from_static(b"hot")), Mode::Exclusive)];
+        both.ask(attempt(1, 2), requested());
         for client in order {
-            both.ask(attempt(client, 2), wanted());
+            both.ask(attempt(client, 2), requested());
         }
         let mut holder = 1;
         for client in clients {
@@ -410,9 +414,9 @@ proptest! {
 #[test]
 fn a_release_does_not_try_those_who_wait_elsewhere() {
     let mut both = Both::default();
-    let wanted = |n: u64| vec![(Span::Key(Key::from(n.to_string())), Mode::Exclusive)];
+    let requested = |n: u64| vec![(Span::Key(Key::from(n.to_string())), Mode::Exclusive)];
     for n in 1..=200 {
-        both.ask(attempt(n, 2), wanted(n % 100));
+        both.ask(attempt(n, 2), requested(n % 100));
     }
     let tries = both.table.tries();
     both.release(attempt(1, 2).txn());
@@ -451,7 +455,8 @@ fn a_report_has_bounded_room() {
     assert_eq!(both.table.list(&KeyRange::all(), 4).present.len(), 4);
 
     // 200 transactions read a key, and 200 wait to write it.
-    let (mut table, key) = (LockTable::default(), Span::Key(Key::from_static(b"k")));
+    let mut table = LockTable::default();
+    let key = Span::Key(Key::from_static(b"k"));
     for n in 1..=400 {
         let Seniority { age, attempt: Reverse(txn) } = attempt(n, 2);
         let mode = if n <= 200 { Mode::Shared } else { Mode::Exclusive };

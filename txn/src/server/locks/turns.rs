@@ -29,7 +29,8 @@ impl LockTable {
     pub(super) fn advance(&mut self, mut waiting: Waiting, turn: &mut Turn<'_>) {
         self.tries += 1;
         let rank = waiting.rank;
-        let (txn, ticket) = (rank.who.txn(), rank.ticket);
+        let txn = rank.who.txn();
+        let ticket = rank.ticket;
         while let Some((span, mode)) = waiting.rest.pop() {
             match self.clear_the_way(rank, &span, mode, turn) {
                 Availability::Blocked => {

@@ -140,8 +140,9 @@ impl Relay {
     }
 
     async fn write(&mut self, runner: usize, turn: u64) {
-        let place = self.rng.random_range(0..self.keys.len());
-        let (group, key) = (GroupId(place as u32 + 1), self.keys[place].clone());
+        let index = self.rng.random_range(0..self.keys.len());
+        let group = GroupId(index as u32 + 1);
+        let key = self.keys[index].clone();
         let began_ns = self.now_ns();
         let Ok(txn) = self.runners[runner].begin() else { return };
         let row = Cell::number(txn.id(), turn as i64);

@@ -79,13 +79,13 @@ impl Stage {
             self.ask_for(leaders);
             self.world.run_for(100_000)?;
         }
-        let what = format!("{leaders:?} do not lead after {ROUNDS_MAX} rounds");
-        Err(Violation::new("progress", "P8/P10", what))
+        let message = format!("{leaders:?} do not lead after {ROUNDS_MAX} rounds");
+        Err(Violation::new("progress", "P8/P10", message))
     }
 
     fn astray(&self, leaders: &[NodeId]) -> Vec<(GroupId, NodeId)> {
-        let wanted = (1..).map(GroupId).zip(leaders.iter().copied());
-        wanted.filter(|(group, node)| self.world.leader(*group) != Some(*node)).collect()
+        let desired = (1..).map(GroupId).zip(leaders.iter().copied());
+        desired.filter(|(group, node)| self.world.leader(*group) != Some(*node)).collect()
     }
 
     /// Asks each group's leader to transfer leadership to the node specified in `leaders`, unless

@@ -53,7 +53,8 @@ fn describe(disorder: &Disorder<'_>, track: &Track, world: &World) -> Vec<String
             lines.push(format!("{:>10.3} ms  {source:<9} {what}", describer.since(at_ns)));
         }
     }
-    let (early, late) = (describer.show(earlier_at), describer.show(later_at));
+    let early = describer.show(earlier_at);
+    let late = describer.show(later_at);
     let after = later.began_ns.saturating_sub(earlier.ended_ns) as f64 / 1e6;
     let so = if !later.read_only() {
         format!(
@@ -90,7 +91,8 @@ impl Describer<'_> {
     /// Formats `said`, the interval that a clock returned at the absolute time `at_ns`. If the
     /// interval does not contain `at_ns`, adds the distance between them.
     fn clock(&self, at_ns: u64, said: Interval) -> String {
-        let (from_ns, to_ns) = (said.earliest().micros() * 1_000, said.latest().micros() * 1_000);
+        let from_ns = said.earliest().micros() * 1_000;
+        let to_ns = said.latest().micros() * 1_000;
         let shown = format!("[{:.3}, {:.3}]", self.since(from_ns), self.since(to_ns));
         let by = |ns: u64| format!("{:.3} ms", ns as f64 / 1e6);
         match () {
@@ -118,13 +120,13 @@ impl Describer<'_> {
             let node: NodeId = handled.node;
             if let Some(said) = commit.receipt.certificate.as_ref().map(|c| c.arrived) {
                 let clock = self.clock(handled.arrived_ns, said);
-                let what = format!("takes {name}; {clock}: {name} gets {}", self.show(at));
-                lines.push((handled.arrived_ns, node.to_string(), what));
+                let message = format!("takes {name}; {clock}: {name} gets {}", self.show(at));
+                lines.push((handled.arrived_ns, node.to_string(), message));
             }
             let waited = commit.receipt.certificate.as_ref().map(|c| c.waited);
             if let (Some(said), Some(left_ns)) = (waited, handled.left_ns) {
-                let what = format!("acknowledges {name}; {}", self.clock(left_ns, said));
-                lines.push((left_ns, node.to_string(), what));
+                let message = format!("acknowledges {name}; {}", self.clock(left_ns, said));
+                lines.push((left_ns, node.to_string(), message));
             }
         }
         let receives = format!("receives the commit of {name}, at {}", self.show(at));

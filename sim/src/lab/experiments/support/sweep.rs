@@ -21,10 +21,10 @@ pub fn sweep<P: Sync, R: Send>(
         Mutex::new(points.iter().map(|_| None).collect());
     let worker = || {
         while !progress.stopped() {
-            let place = next.fetch_add(1, Ordering::Relaxed);
-            let Some(point) = points.get(place) else { return };
+            let index = next.fetch_add(1, Ordering::Relaxed);
+            let Some(point) = points.get(index) else { return };
             let result = measure(point);
-            results.lock()[place] = Some(result);
+            results.lock()[index] = Some(result);
             progress.step();
         }
     };

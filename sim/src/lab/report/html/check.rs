@@ -34,9 +34,9 @@ pub fn well_formed(text: &str) -> Result<(), String> {
 pub fn no_reference(text: &str) -> Result<(), String> {
     let without = text.replace("xmlns=\"http://www.w3.org/2000/svg\"", "");
     for word in ["http:", "https:", "//", "@import", "url(", "<script", "src=", "ftp:"] {
-        if let Some(place) = without.find(word) {
-            let from = without.floor_char_boundary(place.saturating_sub(30));
-            let to = without.ceil_char_boundary((place + 30).min(without.len()));
+        if let Some(index) = without.find(word) {
+            let from = without.floor_char_boundary(index.saturating_sub(30));
+            let to = without.ceil_char_boundary((index + 30).min(without.len()));
             return Err(format!("{word} in …{}…", &without[from..to]));
         }
     }

@@ -47,7 +47,7 @@ fn text_is_escaped() {
 fn everything_of_a_report_is_on_its_page() {
     let report = sample();
     let html = page(&report);
-    let mut wanted = vec![
+    let mut expected = vec![
         report.title.clone(),
         report.question.into(),
         report.summary.clone(),
@@ -57,16 +57,16 @@ fn everything_of_a_report_is_on_its_page() {
         "✓ holds".into(),
     ];
     for chart in &report.charts {
-        wanted
+        expected
             .extend([format!("<strong>{}</strong>", escape(&chart.title)), chart.caption.clone()]);
-        wanted.extend(chart.series.iter().map(|series| format!("{}</li>", escape(&series.name))));
+        expected.extend(chart.series.iter().map(|series| format!("{}</li>", escape(&series.name))));
     }
     for table in &report.tables {
-        wanted.extend(table.columns.iter().chain(table.rows.iter().flatten()).cloned());
+        expected.extend(table.columns.iter().chain(table.rows.iter().flatten()).cloned());
     }
-    wanted.extend(report.notes.iter().cloned());
-    wanted.extend(report.history.iter().flat_map(|history| history.lines.clone()));
-    for text in wanted {
+    expected.extend(report.notes.iter().cloned());
+    expected.extend(report.history.iter().flat_map(|history| history.lines.clone()));
+    for text in expected {
         assert!(html.contains(&text), "{text}");
     }
     assert_eq!(html.matches("<figure>").count(), report.charts.len());
