@@ -15,8 +15,8 @@
 //! the order.
 
 use crate::classify::{Classified, Classifier, Evidence};
+use crate::explanation::{Story, StoryWriter};
 use crate::real_time::{self, Late, RealTime, Stale};
-use crate::story::{Story, StoryWriter};
 use crate::table::{EMPTY, Table, TransactionState, Twice, Value, longer};
 use crate::versions::{self, Versions};
 use crate::{Anomaly, Operation, Violation, unknown, witness};

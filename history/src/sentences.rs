@@ -1,8 +1,8 @@
 //! Writes the headline and the explanation of an anomaly.
 
 use crate::classify::{Classified, Evidence, Reason};
+use crate::explanation::StoryWriter;
 use crate::real_time::timestamp;
-use crate::story::StoryWriter;
 use crate::table::{NONE, TransactionState};
 
 /// Maps a transaction's row to its name in a story, which is either a label such as `T1` or its id.

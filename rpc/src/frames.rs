@@ -12,9 +12,9 @@
 //! Each end sends a frame at least every five seconds ([`PING_EVERY`]). An end that receives
 //! nothing for [`SILENCE`] closes the connection.
 
-mod question;
+mod negotiation;
 
-pub(crate) use question::{Protocol, WELCOME, ask_for_frames, read_question};
+pub(crate) use negotiation::{Protocol, WELCOME, ask_for_frames, read_question};
 
 use crate::dial::{PING_ANSWER, PING_EVERY};
 use crate::wire::Envelope;

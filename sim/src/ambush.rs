@@ -4,8 +4,8 @@
 
 use crate::disturbances::Disturbance;
 use crate::node::{Action, PendingFault};
+use crate::step_checks::LeaderEvent;
 use crate::tally::Fault;
-use crate::watch::LeaderEvent;
 use crate::world::World;
 use proto::{GroupId, NodeId};
 use rand::Rng;

@@ -20,15 +20,15 @@
 //!
 //! - [`scenario`]: the named scenarios, and how one is run.
 //! - [`world`]: the queue, nodes and events. Its parts are in `node`, `effects` and `state`.
-//! - [`faults`], `ambush`, `closings`: the injected faults. [`options`]: fault rates. [`network`]:
+//! - [`faults`], `ambush`, `shutdowns`: the injected faults. [`options`]: fault rates. [`network`]:
 //!   links. [`lines`]: link bandwidth.
 //! - [`workloads`]: client workloads, one file each. [`schema`]: clients that use tables.
 //!   [`upgrade`]: replaces programs with newer versions. [`operator`]: changes leaders and members.
 //!   `driver`: executes the production planner's plans while nodes join, leave and die.
 //! - [`crash_points`]: the points in a commit at which leaders are disturbed (`disturbances`).
 //! - [`history`]: the recorded client operations, and the checker that verifies their order.
-//!   [`checkers`]: one file per checked property. `watch` runs some of the checkers after every
-//!   step. [`plants`]: which checker must detect each planted fault.
+//!   [`checkers`]: one file per checked property. `step_checks` runs some of the checkers after
+//!   every step. [`plants`]: which checker must detect each planted fault.
 //! - [`lab`]: the clock laboratory, which runs experiments on simulated worlds and reports on them.
 //!   [`controls`]: how an experiment controls a world. [`verdicts`]: violations, which either end a
 //!   run or are collected.
@@ -45,7 +45,6 @@ pub use ::history;
 
 mod ambush;
 pub mod checkers;
-mod closings;
 #[cfg(test)]
 mod compare_tests;
 pub mod controls;
@@ -72,12 +71,13 @@ pub mod program;
 pub mod run;
 pub mod scenario;
 pub mod schema;
+mod shutdowns;
 mod state;
+mod step_checks;
 pub mod tally;
 pub mod timekeeping;
 pub mod trace;
 pub mod upgrade;
 pub mod verdicts;
-mod watch;
 pub mod workloads;
 pub mod world;

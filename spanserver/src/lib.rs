@@ -45,7 +45,7 @@ mod settings;
 pub mod snapshot;
 #[allow(clippy::disallowed_types, clippy::disallowed_methods)]
 pub mod storage;
-mod wakes;
+mod timers;
 
 #[doc(hidden)]
 pub use group::collect_request;

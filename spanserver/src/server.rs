@@ -16,7 +16,7 @@ use crate::levels::Levels;
 use crate::meta;
 use crate::settings::Settings;
 use crate::storage::{Engine, StorageError, WriteOp};
-use crate::wakes::Wakes;
+use crate::timers::Wakes;
 use bytes::Bytes;
 use paxos::{Base, ChunkContent, ChunkId, ChunkWanted, ReplicaId, SnapshotId};
 use proto::level::Word;

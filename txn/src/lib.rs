@@ -25,8 +25,8 @@
 //!
 //! A read-only participant logs nothing. It replies `Validated` with the range of commit timestamps
 //! for which its read locks are valid. Locks are released when the commit record is chosen, so the
-//! next transaction to acquire them also waits until `after(s)` (`server/early.rs`). Reads at a
-//! timestamp take no locks, and any replica serves them up to its safe time.
+//! next transaction to acquire them also waits until `after(s)` (`server/early_release.rs`). Reads
+//! at a timestamp take no locks, and any replica serves them up to its safe time.
 //!
 //! Timestamps follow real time. If a transaction starts after the commit at `s` was acknowledged,
 //! `after(s)` already holds. The new transaction's timestamp is above `now().latest`, read when its

@@ -1,6 +1,6 @@
 //! The two-phase commit coordinator. A single-group commit has no participants (X5–X9).
 
-use super::early::Asked;
+use super::early_release::Asked;
 use super::locks::Mode;
 use super::{Effects, Manager, RequestId, Then, tickets_of, written};
 use bytes::Bytes;

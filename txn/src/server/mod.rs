@@ -20,7 +20,7 @@ mod absent;
 mod apply;
 mod config;
 mod coordinator;
-mod early;
+mod early_release;
 pub mod holdings;
 mod housekeeping;
 pub mod locks;
@@ -40,7 +40,7 @@ pub use safe_time::MinNext;
 pub use usage::Usage;
 
 use coordinator::{Deciding, Ready};
-use early::ReadingCommit;
+use early_release::ReadingCommit;
 use locks::{Changes, LockReport, LockTable, Mode, Ticket};
 use participant::Validated;
 use proto::command::{PrepareRecord, Progress, Retention};

@@ -83,15 +83,16 @@
 //! assert_eq!(changes.granted, [(retry, 3)]);
 //! ```
 
+mod grant_order;
 mod report;
 mod spans;
 #[cfg(test)]
 mod tests;
-mod turns;
 mod waits;
 
 pub use report::{HolderReport, LockReport, SpanReport, WaiterReport};
 
+use grant_order::Turn;
 use proto::keys::Span;
 use proto::request::{Age, LockMode};
 use proto::{Key, TxnId};
@@ -99,7 +100,6 @@ use spans::SpanMap;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use truetime::Timestamp;
-use turns::Turn;
 use waits::Waits;
 
 /// The id of a lock request. Tickets increase, so they sort in arrival order.
