@@ -67,6 +67,9 @@ const IMPURE: &[(&str, &str)] = &[
 const DATAFUSION_IN: &str = "sql/src/query/";
 
 const LINES_PER_FILE_MAX: usize = 1_000;
+/// The folder whose files a script has written.
+const GENERATED_IN: &str = "tests/api/frozen/";
+
 const LINES_OF_CHAPTER_MIN: usize = 5;
 
 // ---------------------------------------------------------------------------------------- rules
@@ -118,8 +121,8 @@ fn crates_open_with_a_chapter() -> Result<()> {
 fn files_are_short() -> Result<()> {
     let mut findings = Vec::new();
     for name in members()? {
-        for path in sources(&name)? {
-            findings.extend(check_length(&path, &read(&path)?));
+        for path in sources(&name)?.iter().filter(|path| !path.starts_with(GENERATED_IN)) {
+            findings.extend(check_length(path, &read(path)?));
         }
     }
     report(findings)
