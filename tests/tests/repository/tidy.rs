@@ -15,6 +15,7 @@
 //! | [`features::only_embedded_universes_need_rocksdb`] | RocksDB accounts for most of the build time |
 //! | [`modes::new_files_are_private`] | other users of a machine must not read rows |
 //! | [`printing::commands_print_safely`] | stored text must not control the terminal |
+//! | [`open_types::new_public_types_are_open`] | a new variant or field must not break programs |
 //! | [`wording::messages_are_plain`] | users read messages without seeing the source |
 //! | [`wording::commit_subjects_are_short`] | `git log --oneline` stays readable |
 //! | [`writer::rows_have_one_writer`] | a row that is written elsewhere lacks its index entries |
@@ -28,6 +29,7 @@ mod features;
 mod layers;
 mod modes;
 mod printing;
+mod open_types;
 mod wording;
 mod writer;
 

@@ -22,7 +22,7 @@ pub const SCALE: u32 = 4;
 
 /// The size of a drawing, in pixels.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Frame {
+pub(crate) enum Frame {
     /// A wide page.
     Wide,
     /// A phone.

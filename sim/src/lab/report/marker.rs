@@ -7,7 +7,7 @@ use super::{Series, Style};
 
 /// The shape of a point.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Shape {
+pub(crate) enum Shape {
     /// ●
     Circle,
     /// ▲

@@ -31,7 +31,7 @@ pub fn slot_of(key: &[u8]) -> Option<Slot> {
 /// a number that the group has never used. A range that was dropped and is refilled also gets a new
 /// generation (`super::parts`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct TabletId {
+pub(crate) struct TabletId {
     pub group: GroupId,
     pub generation: u32,
 }

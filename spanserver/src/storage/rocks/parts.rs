@@ -25,7 +25,7 @@ use std::ops::Bound;
 
 /// A range of keys with the same generation.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Part {
+pub(crate) struct Part {
     pub tablet: TabletId,
     pub range: KeyRange,
 }
