@@ -40,6 +40,7 @@ pub mod databases;
 pub mod encoding;
 mod error;
 pub mod formula;
+mod frozen;
 pub mod jobs;
 pub mod lease;
 #[cfg(test)]

@@ -9,3 +9,5 @@
 #[rustfmt::skip]
 #[allow(warnings, unused, clippy::all, rust_2018_idioms)]
 mod frozen;
+#[allow(clippy::type_complexity)]
+mod restored;

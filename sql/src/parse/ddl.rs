@@ -3,14 +3,15 @@
 use super::constraint::{Constraint, clauses, constraint, deletion};
 use super::dml::Name;
 use super::{
-    ColumnDefinition, CreateTable, Statement, bundle, database, expected, from_parser, object,
-    placement, position, role, schema, unsupported_kind,
+    Statement, bundle, database, expected, from_parser, object, placement, position, role, schema,
+    unsupported_kind,
 };
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
 use tables::Type;
 use tables::catalog::OnDelete;
+pub use tables::change::{ColumnDefinition, CreateTable};
 use tables::{Result, SqlError};
 
 pub(super) fn create(parser: &mut Parser<'_>) -> Result<Statement> {

@@ -40,6 +40,8 @@ mod proto_bundles;
 mod random_queries;
 #[cfg(feature = "plants")]
 mod repairs;
+mod restored;
+mod robustness;
 mod roles;
 mod scan_pages;
 mod scans;

@@ -8,6 +8,7 @@
 //! to another universe. [`v1`] defines the row format that the first release reads.
 
 mod bundle;
+pub mod create;
 mod definition;
 pub(crate) mod descriptors;
 mod index;
@@ -124,6 +125,7 @@ impl Catalog {
             let ancestors = ancestors(definition, &newest)?;
             let mut table = Table::new(prefix, definition.clone(), &ancestors)?;
             table.needs = record.needs.write;
+            table.state = TableState::of(record);
             table.time_zone = time_zone.clone();
             let table = Arc::new(table);
             if !is_used {

@@ -19,6 +19,7 @@ use super::timeline::Timeline;
 use crate::change::Changes;
 use crate::encoding::Prefix;
 use crate::error::{Result, SqlError};
+pub use crate::frozen::restored::{finish_drop, start_drop};
 use crate::jobs::pages;
 use crate::sequence;
 use proto::keys::{Row, prefix_end};

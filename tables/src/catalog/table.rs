@@ -1,25 +1,27 @@
 //! A table with its key layout, indexes and column positions.
 
-use super::Catalog;
 use super::definition::{Column, Definition, Interleave};
 use super::index::TableIndex;
 use super::names::quoted_name;
 use super::path::{Path, is_negative_zero};
 use super::rules::Rules;
 use super::statements::Statements;
+use super::{Catalog, TableState};
 use crate::encoding::Prefix;
 use crate::encoding::key::{KeyLayout, Level};
 use crate::error::{ErrorKind, Result, SqlError, nearest};
 use crate::formula::{Formulas, InZone};
 use crate::value::{Row, Value, unbounded};
 use proto::{Key, KeyRange};
+use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::{Arc, OnceLock};
+use truetime::Timestamp;
 
 /// One part of a primary key.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeyPart {
     /// The position of the column in [`Table::columns`].
     pub column: usize,
@@ -39,6 +41,8 @@ pub struct Table {
     pub(super) depth: usize,
     /// The level that a program must support to write rows.
     pub(super) needs: u32,
+    /// When the table is in use.
+    pub(crate) state: TableState,
     /// The database's default time zone, which is used to evaluate expressions.
     pub(super) time_zone: Option<Arc<str>>,
     /// The table's expressions, compiled on first use.
@@ -100,7 +104,8 @@ impl Table {
         let names = names.map(|(place, column)| (column.name.to_lowercase(), place)).collect();
         let (depth, rules) = (ancestors.len(), OnceLock::new());
         let (needs, time_zone) = (1, None);
-        Ok(Table { definition, key, path, indexes, names, depth, needs, time_zone, rules })
+        let state = TableState::Live { from: Timestamp::MIN };
+        Ok(Table { definition, key, path, indexes, names, depth, needs, state, time_zone, rules })
     }
 
     /// Returns the id.

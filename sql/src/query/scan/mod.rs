@@ -10,6 +10,7 @@ pub mod estimates;
 pub mod filters;
 pub mod parts;
 pub mod provider;
+pub mod ranges;
 pub mod stream;
 
 pub use tables::read::Reader;

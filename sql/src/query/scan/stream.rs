@@ -13,7 +13,7 @@
 use super::Reader;
 use super::batch::Projection;
 use super::estimates::Count;
-use super::parts::Part;
+pub use super::parts::Part;
 use datafusion::arrow::array::RecordBatch;
 use datafusion::common::runtime::SpawnedTask;
 use futures::stream::{Stream, try_unfold};
