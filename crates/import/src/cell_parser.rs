@@ -201,13 +201,7 @@ pub fn marked_hex(text: &str) -> Option<&str> {
 
 /// Decodes hexadecimal digits.
 pub fn from_hex(text: &str) -> Option<Vec<u8>> {
-    let digits = marked_hex(text).unwrap_or(text).as_bytes();
-    let digit = |byte: &u8| char::from(*byte).to_digit(16);
-    let pair = |pair: &[u8]| match pair {
-        [high, low] => u8::try_from(digit(high)? * 16 + digit(low)?).ok(),
-        _ => None,
-    };
-    digits.chunks(2).map(pair).collect()
+    hex::decode(marked_hex(text).unwrap_or(text)).ok()
 }
 
 /// Whether `text` is valid padded base64.

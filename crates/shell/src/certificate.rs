@@ -42,7 +42,7 @@ pub fn lines(receipt: &CommitReceipt) -> Vec<String> {
             timing.epsilon_us
         ),
     ]);
-    let seal: String = certificate.seal.iter().map(|byte| format!("{byte:02x}")).collect();
+    let seal = hex::encode(&certificate.seal);
     lines.push(format!("seal          {}", if seal.is_empty() { "none".into() } else { seal }));
     lines
 }

@@ -213,8 +213,11 @@ impl Shell {
         if command == "\\watch" {
             let invalid = || ShellError::command(format!("invalid number of seconds {argument}"));
             let seconds = if argument.is_empty() { "2" } else { argument };
-            let seconds: f64 = seconds.parse().map_err(|_| invalid())?;
-            let pause = Duration::try_from_secs_f64(seconds).map_err(|_| invalid())?;
+            let pause = match seconds.parse() {
+                Ok(seconds) => Duration::try_from_secs_f64(seconds).ok(),
+                Err(_) => truetime::spec::parse_duration(seconds),
+            };
+            let pause = pause.ok_or_else(invalid)?;
             settings.pager = false;
             return self.watch(&statement, pause, settings).await;
         }
