@@ -13,6 +13,8 @@
 //! | [`every_dependency_has_a_reason`] | a crate is easier to add than to remove |
 //! | [`features::one_feature_set`] | otherwise DataFusion is compiled once per selection of crates |
 //! | [`features::only_embedded_universes_need_rocksdb`] | RocksDB accounts for most of the build time |
+//! | [`messages::no_code_reads_a_message`] | messages contain values of users, and their wording changes |
+//! | [`parser::the_parser_stands_alone`] | syntax must not depend on planning or execution |
 //! | [`modes::new_files_are_private`] | other users of a machine must not read rows |
 //! | [`printing::commands_print_safely`] | stored text must not control the terminal |
 //! | [`open_types::new_public_types_are_open`] | a new variant or field must not break programs |
@@ -27,9 +29,11 @@
 
 mod features;
 mod layers;
+mod messages;
 mod modes;
-mod printing;
 mod open_types;
+mod parser;
+mod printing;
 mod wording;
 mod writer;
 

@@ -23,6 +23,10 @@ const FOLDERS: &[&str] = &[
 const WRITERS: &[(&str, &str)] = &[
     ("tables/src/write/", "rows and entries: this is the row writer"),
     ("tables/src/catalog/store.rs", "the catalog"),
+    (
+        "tables/src/frozen/catalog.rs",
+        "the values of rows, for callers of the released `encode_row`",
+    ),
     ("tables/src/sequence.rs", "the counters of sequences"),
     ("tables/src/batch/record.rs", "the records of batches"),
     ("tables/src/jobs/claim.rs", "the records of jobs"),
@@ -62,7 +66,8 @@ fn rows_have_one_writer() -> Result<()> {
 fn check_writes(path: &str, text: &str) -> Vec<String> {
     let code = without_tests(text).lines().map(code_of).collect::<Vec<String>>().join("\n");
     let transactions = transactions(&code);
-    let mut places: Vec<usize> = code.match_indices(".encode_row(").map(|(at, _)| at).collect();
+    let encoders = code.match_indices(".encode_row(").chain(code.match_indices(".try_encode_row("));
+    let mut places: Vec<usize> = encoders.map(|(at, _)| at).collect();
     for method in METHODS {
         for (at, _) in code.match_indices(&format!(".{method}(")) {
             let receiver = code[..at].trim_end();
@@ -106,6 +111,7 @@ fn writer_rule_fires() {
         "client.run(|t: txn::client::ReadWrite| async move { t.put(key, value) })",
         "ReadWrite::put_stamped(&other, key, value, places);",
         "let value = table.encode_row(&row)?;",
+        "let value = table.try_encode_row(&row)?;",
     ];
     for text in violations {
         assert_eq!(check_writes("f.rs", text), ["f.rs:1: use tables::write::Writer"], "{text}");
