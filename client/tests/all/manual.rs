@@ -2,7 +2,8 @@
 //! checks that each of them is in this file.
 
 use client::{
-    Database, ErrorKind, FaultRates, FromRow, SqlError, TimestampBound, Typed, Universe, params,
+    Code, Database, ErrorKind, FaultRates, FromRow, SqlError, TimestampBound, Typed, Universe,
+    params,
 };
 use std::sync::Arc;
 use std::time::Duration;
@@ -56,6 +57,7 @@ fn rows_and_transactions_behave_as_described() -> Result<(), Box<dyn std::error:
     let run = Universe::simulated(1).run(|universe| async move {
         let db = universe.database();
         rows(&db).await?;
+        prepared_statements(&db).await?;
         transactions(&db).await
     })?;
     run.value?;
@@ -80,6 +82,22 @@ async fn rows(db: &Arc<Database>) -> Result<(), SqlError> {
 
     assert_eq!(books.len(), 1);
     assert_eq!((books[0].id, books[0].name.as_str(), books[0].pages), (1, "Clocks", None));
+    Ok(())
+}
+
+async fn prepared_statements(db: &Arc<Database>) -> Result<(), SqlError> {
+    let schema = "CREATE TABLE seats (
+                    id INT64, price INT64, CONSTRAINT positive_price CHECK (price > 0)
+                  ) PRIMARY KEY (id)";
+    db.session().execute(schema).await?;
+
+    let insert = db.prepare("INSERT INTO seats (id, price) VALUES (@id, @price)", &[]).await?;
+    let mut session = db.session();
+    session.run(&insert, &params! { "id" => 1, "price" => 20 }).await?;
+    let refused = session.run(&insert, &params! { "id" => 2, "price" => -5 }).await;
+    let Err(error) = refused else { panic!("a negative price was accepted") };
+    assert_eq!(error.code(), Code::CheckFailed);
+    assert_eq!((error.table(), error.constraint()), (Some("seats"), Some("positive_price")));
     Ok(())
 }
 
