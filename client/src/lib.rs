@@ -180,9 +180,9 @@ pub use simulated::{
     Anomaly, FaultRates, SimulatedRun, SimulatedUniverse, Simulation, SimulationError, Story, Tally,
 };
 pub use sql::{
-    Database, Databases, Element, ErrorKind, JobKind, JobProgress, JobWatcher, MoveWatcher,
-    Mutation, MutationKind, Params, ReadOnlyTransaction, ResultSet, Session, SqlError, Transaction,
-    TransactionBuilder, Type, Value, params,
+    Code, Database, Databases, Element, Error, ErrorKind, Field, JobKind, JobProgress, JobWatcher,
+    MoveWatcher, Mutation, MutationKind, Params, Prepared, ReadOnlyTransaction, ResultSet, Session,
+    SqlError, StatementKind, Transaction, TransactionBuilder, Type, Value, params,
 };
 pub use truetime::spec::{ClockChange, ClockSpec, ClockSpecs};
 pub use txn::client::{

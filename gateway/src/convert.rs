@@ -202,10 +202,10 @@ fn read_text(text: &str, of: &sql::Type) -> Option<Value> {
                 }
                 None => text.to_owned(),
             };
-            Value::parse(&text, of).ok()
+            Value::try_parse(&text, of).ok()
         }
         sql::Type::Bool | sql::Type::Array(_) | sql::Type::Struct => None,
-        _ => Value::parse(text, of).ok(),
+        _ => Value::try_parse(text, of).ok(),
     }
 }
 

@@ -4,13 +4,12 @@
 //! message. An `ABORTED` status carries the retry delay twice, because some clients read only the
 //! details and others only the trailer.
 
-mod codes;
-
 use bytes::Bytes;
 use googleapis_tonic_google_rpc::google::rpc;
 use prost::Message;
 use prost_types::{Any, Duration};
-use sql::{ErrorKind, SqlError};
+use sql::{Code as Cause, Error, ErrorKind};
+pub(crate) use tables::internal::Request;
 use tonic::metadata::{MetadataMap, MetadataValue};
 use tonic::{Code, Status};
 
@@ -21,37 +20,25 @@ const LINE_MAX: usize = 200;
 /// Maximum message length, in bytes. Clients limit the size of headers and trailers.
 const MESSAGE_MAX: usize = 1_024;
 
-/// The kind of request that failed. The same error maps to different codes depending on the
-/// request.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Request {
-    /// A SQL statement.
-    Sql,
-    /// A read by key, or a mutation.
-    Rows,
-    /// A schema change.
-    Schema,
-}
-
 /// Converts an error from a SQL statement. The message shows the error's position in the statement.
-pub(crate) fn of_statement(error: &SqlError, sql: &str) -> Status {
+pub(crate) fn of_statement(error: &Error, sql: &str) -> Status {
     describe(error, Request::Sql, sql)
 }
 
 /// Converts an error from one statement of a schema change.
-pub(crate) fn of_change(error: &SqlError, sql: &str) -> Status {
+pub(crate) fn of_change(error: &Error, sql: &str) -> Status {
     describe(error, Request::Schema, sql)
 }
 
-/// Converts an error.
-pub(crate) fn status(error: &SqlError, request: Request) -> Status {
-    describe(error, request, "")
+/// Converts an [`Error`] or an [`sql::SqlError`].
+pub(crate) fn status(error: &(impl Clone + Into<Error>), request: Request) -> Status {
+    describe(&error.clone().into(), request, "")
 }
 
-fn describe(error: &SqlError, request: Request, sql: &str) -> Status {
-    let code = codes::of(error, request, sql);
-    let mut text = text(error, request, code);
-    if let Some(position) = error.position {
+fn describe(error: &Error, request: Request, sql: &str) -> Status {
+    let code = Code::from_i32(error.code().grpc(request) as i32);
+    let mut text = text(error, request);
+    if let Some(position) = error.position() {
         text.push_str(&format!(" [at {}:{}]", position.line, position.column));
         let line = sql.lines().nth((position.line as usize).saturating_sub(1));
         if let Some(line) = line.filter(|line| line.len() < LINE_MAX) {
@@ -59,7 +46,7 @@ fn describe(error: &SqlError, request: Request, sql: &str) -> Status {
             text.push_str(&format!("\n{line}\n{}^", " ".repeat(column.min(LINE_MAX))));
         }
     }
-    if let Some(hint) = error.hint.as_ref().filter(|_| code != Code::Aborted) {
+    if let Some(hint) = error.hint().filter(|_| code != Code::Aborted) {
         let end = if text.contains('\n') {
             "\n"
         } else if text.ends_with('.') {
@@ -73,50 +60,51 @@ fn describe(error: &SqlError, request: Request, sql: &str) -> Status {
 }
 
 /// Returns an error's message, including the phrases that Cloud Spanner applications match on.
-fn text(error: &SqlError, request: Request, code: Code) -> String {
-    use ErrorKind as K;
-    let message = &error.message;
-    let name = last_quoted(message).unwrap_or_default();
-    let begin = match (error.kind, request) {
-        (K::UnknownTable, _) if message.contains("has no index") => "Index not found: ",
-        (K::UnknownTable, _) => return format!("Table not found: {name}"),
-        (K::UnknownColumn, Request::Sql) if message.contains("does not exist") => {
-            return format!("Unrecognized name: {name}");
+fn text(error: &Error, request: Request) -> String {
+    let message = error.message();
+    let begin = match (error.code(), request) {
+        (Cause::UnknownTable | Cause::UnknownTableInView, _) if let Some(table) = error.table() => {
+            return format!("Table not found: {table}");
         }
-        (K::UnknownColumn, Request::Rows) => "Column not found in table: ",
-        (K::Schema, _) if message.ends_with("already exists") => {
+        (Cause::UnknownColumn, Request::Sql)
+            if let (None, Some(column)) = (error.table(), error.column()) =>
+        {
+            return format!("Unrecognized name: {column}");
+        }
+        (Cause::DuplicateName, _) if let Some((_, name)) = error.object() => {
             return format!("Duplicate name in schema: {name}.");
         }
-        (K::Schema, _) if code == Code::NotFound && message.ends_with("does not exist") => {
-            let object = message.split(' ').next().unwrap_or_default();
-            return format!("{} not found: {name}", capitalised(object));
+        (Cause::UnknownObject, Request::Schema) if let Some((kind, name)) = error.object() => {
+            return format!("{} not found: {name}", capitalised(kind));
         }
-        (K::AlreadyExists, Request::Sql | Request::Rows) if message.contains("` is UNIQUE;") => {
-            "UNIQUE violation on index: "
+        // Cloud Spanner's message has no backticks.
+        (Cause::PermissionDenied, _) => return capitalised(&without_backticks(message)),
+        (Cause::UnknownIndex, _) => "Index not found: ",
+        (_, Request::Rows) if error.kind() == ErrorKind::UnknownColumn => {
+            "Column not found in table: "
         }
-        (K::AlreadyExists, Request::Sql) => "Failed to insert row with primary key: ",
-        (K::NotFound, _) => "Row not found: ",
-        (K::ParentMissing, _) => "The parent table has no such row: ",
-        (K::ForeignKey, _) => "Foreign key constraint violation: ",
-        (K::CheckFailed, _) => "Check constraint violation: ",
-        (K::Syntax, _) => "Syntax error: ",
-        (K::Parameter, _) => "Incomplete query parameters: ",
-        // Remove the backticks, because Cloud Spanner's message has none.
-        (K::PermissionDenied, _) => return capitalised(&message.replace('`', "")),
-        (K::SnapshotTooOld, _) => "The read exceeded the maximum timestamp staleness: ",
-        _ => return capitalised(message),
+        (Cause::UniqueViolation, Request::Sql | Request::Rows) => "UNIQUE violation on index: ",
+        (Cause::AlreadyExists, Request::Sql) => "Failed to insert row with primary key: ",
+        (Cause::NotFound, _) => "Row not found: ",
+        (Cause::ParentMissing, _) => "The parent table has no such row: ",
+        (Cause::ForeignKey, _) => "Foreign key constraint violation: ",
+        (Cause::CheckFailed, _) => "Check constraint violation: ",
+        (Cause::Syntax, _) => "Syntax error: ",
+        (Cause::Parameter, _) => "Incomplete query parameters: ",
+        (Cause::SnapshotTooOld, _) => "The read exceeded the maximum timestamp staleness: ",
+        _ => "",
     };
     format!("{begin}{}", capitalised(message))
+}
+
+fn without_backticks(text: &str) -> String {
+    text.chars().filter(|letter| *letter != '`').collect()
 }
 
 /// Capitalises the first letter of a string, as in Cloud Spanner's messages.
 fn capitalised(text: &str) -> String {
     let mut letters = text.chars();
     letters.next().map_or_else(String::new, |first| first.to_uppercase().chain(letters).collect())
-}
-
-fn last_quoted(text: &str) -> Option<&str> {
-    text.rsplit('`').nth(1)
 }
 
 fn limited(mut text: String) -> String {
@@ -230,12 +218,10 @@ mod tests {
 
     #[test]
     fn texts_have_what_clients_look_for() {
-        let error = SqlError::new(ErrorKind::UnknownTable, "table `Singers` does not exist")
-            .at(Some(Position { line: 1, column: 15 }));
+        let error = Error::unknown_table("Singers").at(Some(Position { line: 1, column: 15 }));
         assert_eq!(status(&error, Request::Sql).message(), "Table not found: Singers [at 1:15]");
         assert_eq!(status(&error, Request::Rows).code(), Code::NotFound);
-        let taken =
-            SqlError::new(ErrorKind::Schema, "table `t` already exists").with_hint("drop it");
+        let taken = Error::duplicate_name("table", "t").with_hint("drop it");
         let text = "Duplicate name in schema: t. Drop it";
         assert_eq!(status(&taken, Request::Schema).message(), text);
         assert!(no_session("s").message().starts_with("Session not found: "));
@@ -243,6 +229,8 @@ mod tests {
         let denied = status(&SqlError::new(ErrorKind::PermissionDenied, denied), Request::Rows);
         let text = "Role r does not have required privileges on table t: it needs SELECT";
         assert_eq!((denied.code(), denied.message()), (Code::PermissionDenied, text));
+        let imitation = Error::new(Cause::AlreadyExists, "row ('a` is UNIQUE;') already exists");
+        assert!(status(&imitation, Request::Rows).message().starts_with("Row ("));
         let long = SqlError::new(ErrorKind::Type, "ä".repeat(2_000));
         assert!(status(&long, Request::Sql).message().len() <= MESSAGE_MAX);
     }

@@ -5,44 +5,36 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::Type;
 use sql::catalog::{Catalog, Object};
-use sql::parse::{Statement, parse};
+use sql::internal::{Ddl, Parsed};
 use std::collections::BTreeMap;
-use tables::change::Statement::{AlterBundle, CreateBundle};
+
 use tonic::Status;
 
 /// Maximum total size, in bytes, of the descriptors copied into a request's statements.
 const COPIES_BYTES_MAX: usize = 16 << 20;
 
-/// Embeds a request's descriptors in each of its proto bundle statements.
+/// Gives each proto bundle statement of a request the request's descriptors.
 ///
 /// # Errors
 /// `INVALID_ARGUMENT` if the copies exceed [`COPIES_BYTES_MAX`].
-pub(crate) fn with_descriptors(
-    statements: &[String],
-    descriptors: &[u8],
-) -> Result<Vec<String>, Status> {
+pub(crate) fn add_descriptors(statements: &mut [Ddl], descriptors: &[u8]) -> Result<(), Status> {
+    if descriptors.is_empty() {
+        return Ok(());
+    }
+    let encoded = BASE64_STANDARD.encode(descriptors);
     let mut copied = 0;
-    let complete = |statement: &String| {
-        if !descriptors.is_empty()
-            && let Ok(Statement::ChangeSchema(CreateBundle(change) | AlterBundle(change))) =
-                parse(statement)
-            && change.descriptors.is_none()
-            && let Some(text) = sql::split(statement).first()
-        {
-            copied += descriptors.len();
-            if copied > COPIES_BYTES_MAX {
-                return Err(failure::invalid(format!(
-                    "The size of proto_descriptors times the number of PROTO BUNDLE statements \
-                     exceeds {COPIES_BYTES_MAX} bytes"
-                )));
-            }
-            // The statement may end with a comment, so put the clause on its own line.
-            let encoded = BASE64_STANDARD.encode(descriptors);
-            return Ok(format!("{}\nWITH DESCRIPTORS '{encoded}'", text.sql));
+    for statement in statements {
+        let Some(complete) = statement.with_descriptors(&encoded) else { continue };
+        copied += descriptors.len();
+        if copied > COPIES_BYTES_MAX {
+            return Err(failure::invalid(format!(
+                "The size of proto_descriptors times the number of PROTO BUNDLE statements \
+                 exceeds {COPIES_BYTES_MAX} bytes"
+            )));
         }
-        Ok(statement.clone())
-    };
-    statements.iter().map(complete).collect()
+        *statement = complete;
+    }
+    Ok(())
 }
 
 /// Returns a database's descriptors, which are empty if it has no proto bundle.
@@ -58,25 +50,18 @@ pub(crate) fn descriptors(catalog: &Catalog) -> Result<Vec<u8>, Status> {
 /// Finds the result columns that consist of just a parameter with a protocol buffer type. Returns
 /// the position and the declared type of each. The query itself sees such parameters only as BYTES
 /// or INT64.
-///
-/// # Errors
-/// Fails if the statement cannot be parsed.
-pub(crate) fn selected(
-    sql: &str,
-    declared: &BTreeMap<String, Type>,
-) -> Result<Vec<(usize, Type)>, Status> {
+pub(crate) fn selected(parsed: &Parsed, declared: &BTreeMap<String, Type>) -> Vec<(usize, Type)> {
     let is_proto =
         |of: &Type| !of.array_element_type.as_deref().unwrap_or(of).proto_type_fqn.is_empty();
     if !declared.values().any(is_proto) {
-        return Ok(Vec::new());
+        return Vec::new();
     }
-    let columns = sql::selected_parameters(sql);
-    let columns = columns.map_err(|error| failure::of_statement(&error, sql))?;
+
     let typed = |(place, name): (usize, String)| {
         let (_, of) = declared.iter().find(|(own, _)| own.to_lowercase() == name)?;
         is_proto(of).then(|| (place, of.clone()))
     };
-    Ok(columns.into_iter().filter_map(typed).collect())
+    parsed.selected_parameters().into_iter().filter_map(typed).collect()
 }
 
 #[cfg(test)]
@@ -85,11 +70,12 @@ mod tests {
 
     #[test]
     fn the_copies_of_descriptors_have_a_limit() {
-        let statements = vec!["ALTER PROTO BUNDLE INSERT (a.B)".to_owned(); 2];
+        let statement = Ddl::parse("ALTER PROTO BUNDLE INSERT (a.B)").expect("valid");
         let descriptors = vec![0; COPIES_BYTES_MAX / 2 + 1];
-        let refused = with_descriptors(&statements, &descriptors).err();
+        let mut statements = vec![statement; 2];
+        let refused = add_descriptors(&mut statements.clone(), &descriptors).err();
         assert_eq!(refused.map(|status| status.code()), Some(tonic::Code::InvalidArgument));
-        let written = with_descriptors(&statements, b"abc").expect("they are small");
-        assert_eq!(written[1], "ALTER PROTO BUNDLE INSERT (a.B)\nWITH DESCRIPTORS 'YWJj'");
+        add_descriptors(&mut statements, b"abc").expect("they are small");
+        assert!(statements[1].with_descriptors("").is_none(), "it has descriptors now");
     }
 }

@@ -20,6 +20,7 @@ use crate::failure::{self, Request};
 use crate::names::{DatabaseName, InstanceName};
 use parking_lot::Mutex;
 use prost::Message;
+use sql::internal::Ddl;
 use sql::{
     Database, Databases, ErrorKind, Mutation, MutationKind, SqlError, Transaction, Value, params,
 };
@@ -90,7 +91,7 @@ impl Registry {
     pub async fn get(&self, name: &str) -> Result<Option<Resource>, Status> {
         let found = async {
             let reads = self.own().await?.read_only(TimestampBound::Strong).await?;
-            reads.read(TABLE, &[Value::from(name)]).await
+            reads.try_read(TABLE, &[Value::from(name)]).await
         };
         Ok(found.await.map_err(schema_status)?.map(resource))
     }
@@ -103,7 +104,7 @@ impl Registry {
             let reads = self.own().await?.read_only(TimestampBound::Strong).await?;
             let behind = format!("{prefix}{}", char::MAX);
             let params = params(&[("first", prefix.into()), ("behind", behind.into())]);
-            reads.query(sql, &params).await?.collect().await
+            reads.query(sql, &params).await?.try_collect().await
         };
         Ok(found.await.map_err(schema_status)?.into_iter().map(resource).collect())
     }
@@ -146,7 +147,8 @@ impl Registry {
     ) -> Result<bool, Status> {
         let name = &before.name[..];
         let replace = |txn: Transaction| async move {
-            let found = txn.read_to_change(TABLE, &[&[Value::from(name)]]).await?.pop().flatten();
+            let found =
+                txn.try_read_to_change(TABLE, &[&[Value::from(name)]]).await?.pop().flatten();
             let found = found.map(resource);
             // An earlier attempt may have succeeded even though its reply was lost, in which case
             // the row is already up to date.
@@ -209,7 +211,8 @@ impl Registry {
         let row = Resource::new(name, Some(target), record);
         let row = &row.write(MutationKind::InsertOrUpdate);
         let claim = |txn: Transaction| async move {
-            let found = txn.read_to_change(TABLE, &[&[Value::from(name)]]).await?.pop().flatten();
+            let found =
+                txn.try_read_to_change(TABLE, &[&[Value::from(name)]]).await?.pop().flatten();
             // An existing row does not always mean that the name is taken. After an interrupted
             // deletion, the row refers to a database that no longer exists.
             let before = found.map(|row| resource(row).target);
@@ -263,12 +266,12 @@ impl Registry {
     ///
     /// # Errors
     /// Fails if a statement is invalid.
-    pub async fn create(&self, name: &DatabaseName, ddl: &[&str]) -> Result<String, Status> {
+    pub async fn create(&self, name: &DatabaseName, ddl: &[Ddl]) -> Result<String, Status> {
         for target in targets(name) {
             if self.is_taken(&target).await? {
                 continue;
             }
-            match self.databases.create_in(&target, TIME_ZONE, ddl).await {
+            match self.databases.create_from(&target, TIME_ZONE, ddl).await {
                 Ok(_) => return Ok(target),
                 // Another client may have taken the name since the check. If so, try the next name.
                 Err(_) if self.is_taken(&target).await? => {}
@@ -362,6 +365,6 @@ impl Resource {
 }
 
 /// Converts an error from a schema change.
-pub(crate) fn schema_status(error: SqlError) -> Status {
-    failure::status(&error, Request::Schema)
+pub(crate) fn schema_status(error: impl Into<sql::Error>) -> Status {
+    failure::status(&error.into(), Request::Schema)
 }

@@ -1,16 +1,11 @@
 //! Parameters of type STRUCT and ARRAY of STRUCT.
-//!
-//! An empty array or NULL does not carry the fields of its STRUCT type, so such a parameter is
-//! inlined into the statement as a typed literal. Parameters of other types are inlined too,
-//! wherever they can determine a result type.
 
 use crate::convert::{self, read_type};
 use crate::failure;
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::{StructType, Type};
 use prost_types::value::Kind;
 use prost_types::{ListValue, Value};
-use sql::{Element, Field, Params, Struct, kind_name};
-use std::borrow::Cow;
+use sql::{Element, Field, Struct};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tonic::Status;
@@ -81,106 +76,24 @@ fn read_fields(of: &StructType) -> Result<Arc<[Field]>, Status> {
     of.fields.iter().map(field).collect()
 }
 
-/// Inlines STRUCT parameters as typed literals if their values do not carry the fields. This
-/// applies to NULL and to arrays that are empty or contain only NULLs. Such values of other types
-/// are inlined only in clauses that produce the result. Conditions and `VALUES` thus keep their
-/// parameters, which fast paths and kept plans need.
+/// Returns the declared parameters that have a complete type.
 ///
 /// # Errors
-/// `INVALID_ARGUMENT` if a type is incomplete.
-pub(crate) fn write_in<'s>(
-    sql: &'s str,
-    params: &Params,
-    declared: &BTreeMap<String, Type>,
-) -> Result<Cow<'s, str>, Status> {
-    let mut written = Cow::Borrowed(sql);
+/// `INVALID_ARGUMENT` if a type is invalid.
+pub(crate) fn declared_types(declared: &BTreeMap<String, Type>) -> Result<Vec<Field>, Status> {
+    let mut types = Vec::new();
     for (name, declared) in declared {
         let Some(own) = read_type(declared)? else { continue };
-        let Some(fields) = struct_type(&own, declared) else {
-            let value = params.get(&name.to_lowercase());
-            if let Some(literal) = value.and_then(|value| typed_literal(value, &own)) {
-                written = replaced(&written, name, &literal, false).into();
-            }
-            continue;
-        };
-        let element = type_text(&sql::Type::Struct, &read_fields(fields)?);
-        let literal = match (params.get(&name.to_lowercase()), &own) {
-            // SQL cannot name the type of a STRUCT without fields, so the parameter is not
-            // replaced.
-            (Some(sql::Value::Null), sql::Type::Struct) if fields.fields.is_empty() => continue,
-            (Some(sql::Value::Null), sql::Type::Struct) => format!("CAST(NULL AS {element})"),
-            (Some(sql::Value::Null), _) => format!("CAST(NULL AS ARRAY<{element}>)"),
-            (Some(sql::Value::Array(all)), _) if all.iter().all(sql::Value::is_null) => {
-                format!("ARRAY<{element}>[{}]", vec!["NULL"; all.len()].join(", "))
-            }
-            _ => continue,
-        };
-        written = replaced(&written, name, &literal, true).into();
-    }
-    Ok(written)
-}
-
-/// Formats a type and its fields as SQL.
-fn type_text(of: &sql::Type, fields: &[Field]) -> String {
-    match of {
-        sql::Type::Struct => {
-            let field = |field: &Field| {
-                let own = type_text(&field.data_type, &field.fields);
-                if field.name.is_empty() { own } else { format!("`{}` {own}", field.name) }
-            };
-            format!("STRUCT<{}>", fields.iter().map(field).collect::<Vec<_>>().join(", "))
+        let fields = struct_type(&own, declared).map(read_fields).transpose()?;
+        if fields.is_some() || !matches!(own, sql::Type::Struct | sql::Type::Array(Element::Struct))
+        {
+            types.push(Field {
+                fields: fields.unwrap_or_else(|| Arc::new([])),
+                ..Field::new(name, own)
+            });
         }
-        sql::Type::Array(Element::Struct) => {
-            format!("ARRAY<{}>", type_text(&sql::Type::Struct, fields))
-        }
-        other => kind_name(other),
     }
-}
-
-/// Returns a typed literal if the value's type cannot be inferred. Returns `None` if it can be
-/// inferred, or if the type is a STRUCT.
-fn typed_literal(value: &sql::Value, own: &sql::Type) -> Option<String> {
-    match value {
-        _ if matches!(own, sql::Type::Struct | sql::Type::Array(Element::Struct)) => None,
-        sql::Value::Null => Some(format!("CAST(NULL AS {})", kind_name(own))),
-        sql::Value::Array(all) if all.iter().all(sql::Value::is_null) => {
-            Some(format!("{}[{}]", kind_name(own), vec!["NULL"; all.len()].join(", ")))
-        }
-        _ => None,
-    }
-}
-
-/// Replaces a parameter in a statement: everywhere, or only in the clauses that produce the result.
-fn replaced(sql: &str, name: &str, literal: &str, is_everywhere: bool) -> String {
-    let (mut text, mut end) = (String::with_capacity(sql.len()), 0);
-    // `is_result` is whether the current clause produces the result. `outer` saves that flag for
-    // each enclosing parenthesis.
-    let (mut is_result, mut outer) = (false, Vec::new());
-    let (mut before, mut after_before) = ("", 0);
-    for part in sql::parts(sql) {
-        let word = &sql[part.range.clone()];
-        match (before, &word.to_ascii_uppercase()[..]) {
-            ("@", _)
-                if after_before == part.range.start
-                    && word.eq_ignore_ascii_case(name)
-                    && (is_everywhere || is_result) =>
-            {
-                text.push_str(&sql[end..after_before - 1]);
-                text.push_str(literal);
-                end = part.range.end;
-            }
-            ("@", _) | (".", "SELECT" | "GROUP" | "HAVING" | "ORDER" | "WHERE" | "LIMIT") => {}
-            (_, "(") => outer.push(is_result),
-            (_, ")") => is_result = outer.pop().unwrap_or(false),
-            // The last three clauses can repeat a `SELECT` expression, and the two must then match
-            // exactly.
-            (_, "SELECT" | "RETURN" | "GROUP" | "HAVING" | "ORDER") => is_result = true,
-            (_, "WHERE" | "LIMIT") => is_result = false,
-            _ => {}
-        }
-        (before, after_before) = (word, part.range.end);
-    }
-    text + &sql[end..]
+    Ok(types)
 }
 
 #[cfg(test)]
@@ -208,40 +121,5 @@ mod tests {
         let short = sql::Value::Array(vec![sql::Value::Array(vec![1.into()])]);
         let error = read(&write(&short), &of.data_type, &declared).expect_err("too short");
         assert_eq!(error.message(), "A STRUCT with 2 fields has 1 values");
-    }
-
-    #[test]
-    fn arrays_without_elements_are_written_with_their_type() {
-        let declared = [("Keys".to_owned(), type_message(&keys()))].into();
-        let text = "SELECT '@keys', @keysize FROM UNNEST(@KEYS) -- @keys";
-        let bound = |value: sql::Value| {
-            let params = [("keys".to_owned(), value)].into();
-            write_in(text, &params, &declared).expect("valid").into_owned()
-        };
-        let wanted = "SELECT '@keys', @keysize FROM \
-                      UNNEST(ARRAY<STRUCT<`id` INT64, `tags` ARRAY<STRING>>>[]) -- @keys";
-        assert_eq!(bound(sql::Value::Array(vec![])), wanted);
-        assert_eq!(bound(sql::Value::Array(vec![1.into()])), text);
-    }
-
-    #[test]
-    fn values_without_a_type_get_it_where_they_make_a_result() {
-        let bound = |text: &str, of: sql::Type, value: sql::Value| {
-            let declared = [("p".to_owned(), type_message(&Field::new("", of)))].into();
-            let params = [("p".to_owned(), value)].into();
-            write_in(text, &params, &declared).expect("valid").into_owned()
-        };
-        for (text, wanted) in [
-            ("SELECT @P FROM t WHERE a = @p", "SELECT CAST(NULL AS DATE) FROM t WHERE a = @p"),
-            (
-                "SELECT (SELECT 1 FROM t WHERE a = @p), @limit, @p",
-                "SELECT (SELECT 1 FROM t WHERE a = @p), @limit, CAST(NULL AS DATE)",
-            ),
-            ("UPDATE t SET a = @p WHERE true", "UPDATE t SET a = @p WHERE true"),
-        ] {
-            assert_eq!(bound(text, sql::Type::Date, sql::Value::Null), wanted);
-        }
-        let (dates, empty) = (sql::Type::Array(Element::Date), sql::Value::Array(vec![]));
-        assert_eq!(bound("SELECT @p", dates, empty), "SELECT ARRAY<DATE>[]");
     }
 }

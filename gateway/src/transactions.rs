@@ -23,7 +23,7 @@ use bytes::Bytes;
 use futures::future::join;
 use parking_lot::Mutex;
 use proto::request::{Age, Outcome};
-use sql::{Database, ErrorKind, SqlError, Transaction};
+use sql::{Database, Error, ErrorKind, SqlError, Transaction};
 use std::collections::BTreeMap;
 use std::future::Future;
 use std::pin::pin;
@@ -68,7 +68,7 @@ pub(crate) struct Transactions {
     next: AtomicU64,
     /// Whether new transactions are refused.
     is_stopping: AtomicBool,
-    known: Mutex<BTreeMap<u64, Arc<Open>>>,
+    known: Mutex<BTreeMap<u64, Arc<OpenTransaction>>>,
     /// The last transaction of each regular session.
     last: Mutex<BTreeMap<String, u64>>,
     commits: Arc<Commits>,
@@ -78,7 +78,7 @@ pub(crate) struct Transactions {
 type Commits = Mutex<BTreeMap<u64, (Instant, Prefix, Committed)>>;
 
 /// A client's read-write transaction.
-pub(crate) struct Open {
+pub(crate) struct OpenTransaction {
     /// The id that clients send.
     pub id: Bytes,
     pub database: Arc<Database>,
@@ -141,7 +141,7 @@ impl Transactions {
         database: &Arc<Database>,
         previous: &Bytes,
         session: Option<&str>,
-    ) -> Result<Arc<Open>, Status> {
+    ) -> Result<Arc<OpenTransaction>, Status> {
         if self.is_stopping.load(Ordering::Relaxed) {
             return Err(crate::stop::stopping());
         }
@@ -173,10 +173,15 @@ impl Transactions {
         Ok(open)
     }
 
-    fn open(&self, number: u64, database: &Arc<Database>, transaction: Transaction) -> Arc<Open> {
+    fn open(
+        &self,
+        number: u64,
+        database: &Arc<Database>,
+        transaction: Transaction,
+    ) -> Arc<OpenTransaction> {
         let (age, alive) = (transaction.age(), Mutex::new(Some(transaction.inner().clone())));
         let turn = Turn { state: State::Active(transaction.clone()), answers: Answers::default() };
-        let open = Arc::new(Open {
+        let open = Arc::new(OpenTransaction {
             id: self.id(number),
             database: database.clone(),
             age,
@@ -216,7 +221,7 @@ impl Transactions {
         {
             open.rollback().await;
             if open.has_begun_commit.load(Ordering::SeqCst) {
-                committed = open.turn().await.outcome().await?;
+                committed = open.lock().await.outcome().await?;
             }
         }
         let what = "Cannot roll back a transaction that has committed";
@@ -254,13 +259,13 @@ impl Transactions {
     }
 
     async fn end_idle(&self, database: &Arc<Database>, age: Option<Age>) {
-        let is_in_the_way = |open: &&Arc<Open>| {
+        let is_in_the_way = |open: &&Arc<OpenTransaction>| {
             open.alive.lock().is_some()
                 && open.database.is_same(database)
                 && age.is_none_or(|age| open.age < age)
                 && open.last_use.lock().elapsed() > IDLE_IN_THE_WAY
         };
-        let idle: Vec<Arc<Open>> =
+        let idle: Vec<Arc<OpenTransaction>> =
             self.known.lock().values().filter(is_in_the_way).cloned().collect();
         for open in idle {
             open.end_if_unused("The transaction was idle, and another one needed its locks").await;
@@ -292,7 +297,7 @@ impl Transactions {
     /// # Errors
     /// `ABORTED` if another process began the transaction, for example this server before a
     /// restart. `NOT_FOUND` if the database has no such transaction.
-    pub fn find(&self, database: Prefix, id: &Bytes) -> Result<Arc<Open>, Status> {
+    pub fn find(&self, database: Prefix, id: &Bytes) -> Result<Arc<OpenTransaction>, Status> {
         if self.is_foreign(id) {
             return Err(failure::aborted("The server that began the transaction has restarted"));
         }
@@ -314,12 +319,12 @@ pub(crate) fn is_read_write(id: &Bytes) -> bool {
     id.first() == Some(&READ_WRITE)
 }
 
-impl Open {
+impl OpenTransaction {
     /// Waits until no other request is using the transaction.
-    pub async fn turn(self: &Arc<Self>) -> Lease {
+    pub async fn lock(self: &Arc<Self>) -> TransactionGuard {
         let turn = self.turn.clone().lock_owned().await;
         *self.last_use.lock() = Instant::now();
-        Lease { turn, open: self.clone() }
+        TransactionGuard { turn, open: self.clone() }
     }
 
     /// Starts the transaction's keep-alive task, and stops the previous one.
@@ -366,7 +371,7 @@ impl Open {
     }
 }
 
-impl Drop for Open {
+impl Drop for OpenTransaction {
     fn drop(&mut self) {
         if let Some(task) = self.keep_alive.get_mut() {
             task.abort();
@@ -375,7 +380,7 @@ impl Drop for Open {
 }
 
 /// Sends keep-alives, and ends the transaction once it has been idle for too long.
-async fn keep_alive(open: Weak<Open>) {
+async fn keep_alive(open: Weak<OpenTransaction>) {
     loop {
         sleep(KEEP_ALIVE).await;
         let Some(open) = open.upgrade() else { return };
@@ -389,12 +394,12 @@ async fn keep_alive(open: Weak<Open>) {
 }
 
 /// A guard that gives one request exclusive use of a transaction.
-pub(crate) struct Lease {
+pub(crate) struct TransactionGuard {
     turn: OwnedMutexGuard<Turn>,
-    open: Arc<Open>,
+    open: Arc<OpenTransaction>,
 }
 
-impl Drop for Lease {
+impl Drop for TransactionGuard {
     fn drop(&mut self) {
         *self.open.last_use.lock() = Instant::now();
     }
@@ -403,11 +408,11 @@ impl Drop for Lease {
 /// Whether a transaction must be retried after an error. A transaction has no deadline of its own,
 /// so `DeadlineExceeded` means that a statement got no answer in time, for example because it was
 /// waiting for a lock. Nothing was written.
-pub(crate) fn must_run_again(error: &SqlError) -> bool {
-    matches!(error.kind, ErrorKind::Aborted | ErrorKind::DeadlineExceeded)
+pub(crate) fn must_run_again(error: &Error) -> bool {
+    matches!(error.kind(), ErrorKind::Aborted | ErrorKind::DeadlineExceeded)
 }
 
-impl Lease {
+impl TransactionGuard {
     /// Returns the transaction to run a statement in.
     ///
     /// # Errors
@@ -426,7 +431,8 @@ impl Lease {
     }
 
     /// Converts a statement error, and ends the transaction if it must be retried.
-    pub async fn failed(&mut self, error: SqlError, request: Request) -> Status {
+    pub async fn failed(&mut self, error: impl Into<Error>, request: Request) -> Status {
+        let error = error.into();
         if !must_run_again(&error) {
             return failure::status(&error, request);
         }
@@ -435,18 +441,14 @@ impl Lease {
             let age = transaction.age();
             // The client may have rolled back while the request ran.
             let is_wanted = self.open.alive.lock().is_some();
-            self.end(if is_wanted {
-                State::Aborted(age, error.message.clone())
-            } else {
-                State::Ended
-            });
+            self.end(if is_wanted { State::Aborted(age, error.to_string()) } else { State::Ended });
         }
-        failure::aborted(&error.message)
+        failure::aborted(error.message())
     }
 
     /// Like [`failed`](Self::failed), but the message also shows the position of the error in
     /// `sql`.
-    pub async fn failed_statement(&mut self, error: SqlError, sql: &str) -> Status {
+    pub async fn failed_statement(&mut self, error: Error, sql: &str) -> Status {
         if must_run_again(&error) {
             self.failed(error, Request::Sql).await
         } else {
@@ -519,7 +521,7 @@ impl Lease {
             Err(error) if since.elapsed() > OUTCOME_KNOWN_FOR => {
                 Err(Status::unknown(error.to_string()))
             }
-            Err(error) => Err(failure::status(&error.into(), Request::Rows)),
+            Err(error) => Err(failure::status(&error, Request::Rows)),
         }
     }
 
@@ -581,7 +583,7 @@ impl Lease {
     }
 
     /// Ends the transaction after its commit has failed.
-    pub async fn give_up(&mut self, error: SqlError) -> Status {
+    pub async fn give_up(&mut self, error: impl Into<Error>) -> Status {
         let status = self.failed(error, Request::Rows).await;
         if let State::Active(transaction) = &self.turn.state {
             transaction.rollback().await;

@@ -6,7 +6,7 @@
 //! statement parser, a single-row fast path, the GoogleSQL functions, and sessions.
 //!
 //! ```text
-//! text ─ parse ─> Statement ─ execute ─┬─ query   point, engine (DataFusion) ─ scan ─┐
+//! text ─ parser ─> Ast ────── execute ─┬─ query   point, engine (DataFusion) ─ scan ─┐
 //!                                      │                                             ├─> txn::client
 //!                                      └─ dml ─── tables::write ─────────────────────┘
 //! ```
@@ -22,8 +22,9 @@
 //!   [`keys::directory_of`] finds a key's directory without needing a schema.
 //! - A row is one versioned value ([`row`]). Catalog rows are versioned too, so a read at an old
 //!   timestamp uses the schema as of that timestamp (R6).
-//! - A [`ResultSet`] streams its rows in bounded memory. An [`SqlError`] has a kind, a position in
-//!   the statement and a hint.
+//! - A [`ResultSet`] streams its rows in bounded memory. [`Database::prepare`] checks a statement
+//!   and describes it. An [`Error`] has a code, a subject, a position in the statement and a hint;
+//!   an [`SqlError`] is its released form, without code and subject.
 //!
 //! ## Semantics
 //! - A read-only query reads at one timestamp. A query in a read-write transaction reads under its
@@ -52,8 +53,9 @@
 
 pub mod check;
 pub mod execute;
+mod frozen;
 pub mod functions;
-pub mod parse;
+mod parser;
 pub mod query;
 pub(crate) mod system;
 
@@ -61,16 +63,21 @@ pub(crate) mod system;
 #[doc(hidden)]
 pub mod internal {
     pub use crate::execute::databases::{finish_batch, run_batch_once};
+    pub use crate::execute::ddl::Ddl;
+    pub use crate::execute::manual_transaction::try_index_of;
+    pub use crate::execute::prepared::example_value;
+    pub use crate::query::parsed::Parsed;
 }
 
 pub use execute::{
     COMMIT_DELAY_MAX, Database, Databases, JobProgress, JobWatcher, MoveWatcher, Mutation,
-    MutationKind, Options, Params, ReadOnlyTransaction, ResultColumn, ResultSet, SCHEMA_LEASE,
-    Session, StatementKind, Tag, Transaction, TransactionBuilder, index_of, kind_of, params,
+    MutationKind, Options, Params, Prepared, ReadOnlyTransaction, ResultColumn, ResultSet,
+    SCHEMA_LEASE, Session, StatementKind, Tag, Transaction, TransactionBuilder, index_of, kind_of,
+    params,
 };
+pub use frozen::{parse, selected_parameters};
 pub use parse::{Literal, Part, PartKind, Scanner, StatementText, parts, quoted, split};
 pub use query::profile::{Profile, ProfileStep};
-pub use query::protos::selected_parameters;
 pub use query::scan;
 pub use tables::databases::{CopyProgress, MAIN, SavedDatabase};
 pub use tables::encoding::key::{CATALOG_PREFIX, directory_of};
@@ -78,6 +85,6 @@ pub use tables::encoding::{key as keys, row};
 pub use tables::jobs::Kind as JobKind;
 pub use tables::lease::Raise;
 pub use tables::{
-    Element, ErrorKind, Field, Position, Prefix, Result, Row, SqlError, Struct, Type, Value,
-    catalog, json, kind_name, numeric, timestamp_text,
+    Code, Element, Error, ErrorKind, Field, Position, Prefix, Result, Row, SqlError, Struct, Type,
+    Value, catalog, json, kind_name, numeric, timestamp_text,
 };

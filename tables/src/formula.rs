@@ -5,8 +5,8 @@
 //! simulation uses [`NoFormulas`].
 
 use crate::catalog::Column;
-use crate::error::{Result, SqlError};
 use crate::value::{Row, Type};
+use crate::{Error, Result, SqlError};
 use std::sync::Arc;
 
 /// Compiles expressions.
@@ -32,6 +32,21 @@ pub trait Formulas: Send + Sync {
         let what = format!("this program cannot evaluate expressions in the time zone `{zone}`");
         Err(SqlError::unsupported(what))
     }
+
+    /// Like [`compile_in`](Self::compile_in) or, without a zone, like [`compile`](Self::compile).
+    /// This crate calls only this function, because its errors keep their subject.
+    #[doc(hidden)]
+    fn try_compile(
+        &self,
+        zone: Option<&str>,
+        columns: &[Column],
+        texts: &[Text<'_>],
+    ) -> Result<Arc<dyn Compiled>, Error> {
+        Ok(match zone {
+            Some(zone) => self.compile_in(zone, columns, texts)?,
+            None => self.compile(columns, texts)?,
+        })
+    }
 }
 
 /// Compiles expressions for a database with a default time zone.
@@ -44,10 +59,16 @@ pub(crate) struct InZone<'f> {
 
 impl Formulas for InZone<'_> {
     fn compile(&self, columns: &[Column], texts: &[Text<'_>]) -> Result<Arc<dyn Compiled>> {
-        match self.zone {
-            Some(zone) => self.formulas.compile_in(zone, columns, texts),
-            None => self.formulas.compile(columns, texts),
-        }
+        Ok(self.try_compile(None, columns, texts)?)
+    }
+
+    fn try_compile(
+        &self,
+        zone: Option<&str>,
+        columns: &[Column],
+        texts: &[Text<'_>],
+    ) -> Result<Arc<dyn Compiled>, Error> {
+        self.formulas.try_compile(zone.or(self.zone), columns, texts)
     }
 }
 
@@ -76,6 +97,13 @@ pub trait Compiled: Send + Sync {
     /// # Errors
     /// An expression fails for a row, for example because of a division by zero.
     fn evaluate(&self, rows: &[Row]) -> Result<Vec<Row>>;
+
+    /// Like [`evaluate`](Self::evaluate). This crate calls only this function, because its errors
+    /// keep their subject.
+    #[doc(hidden)]
+    fn try_evaluate(&self, rows: &[Row]) -> Result<Vec<Row>, Error> {
+        Ok(self.evaluate(rows)?)
+    }
 }
 
 /// The implementation of [`Formulas`] for programs whose schemas have no expressions.

@@ -32,7 +32,6 @@
 //! This crate uses no clocks, threads, sockets or files, so the simulator runs it unchanged.
 
 #![deny(clippy::disallowed_types, clippy::disallowed_methods)]
-
 mod batch;
 pub mod catalog;
 pub mod change;
@@ -57,12 +56,14 @@ pub mod write;
 pub mod internal {
     pub use crate::batch::{RESULT_KEPT, is_idle, run, run_once};
     pub use crate::change::plan::Plan;
+    pub use crate::error::{GrpcCode, Request, Result};
     #[cfg(feature = "plants")]
     pub use crate::plant::{Fault, plant};
 }
 
 pub use encoding::Prefix;
-pub use error::{ErrorKind, Position, Result, SqlError, nearest};
+pub use error::{Code, Error, ErrorKind, Position, nearest};
+pub use frozen::{Result, SqlError};
 pub use value::{
     Element, Field, Row, Struct, Type, Value, json, kind_name, numeric, timestamp_from_text,
     timestamp_text, unbounded, unescape_bytes,

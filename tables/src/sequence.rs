@@ -9,8 +9,8 @@
 
 use crate::catalog::{Catalog, Object, Sequence};
 use crate::encoding::Prefix;
-use crate::error::{ErrorKind, Result, SqlError};
 use crate::lease::Schema;
+use crate::{ErrorKind, Result, SqlError};
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use proto::request::LockMode;

@@ -1,7 +1,7 @@
 //! Compares an index with its table at one timestamp (W2).
 
+use crate::Result;
 use crate::catalog::{Table, TableIndex};
-use crate::error::Result;
 use crate::jobs::pages;
 use crate::value::Row;
 use futures::future::BoxFuture;
@@ -77,7 +77,7 @@ async fn rows(
     for row in stored {
         let Some(values) = table.decode(&row.key, &row.value)? else { continue };
         verified.rows += 1;
-        if let Some((key, value)) = index.entry(table.columns(), &values)? {
+        if let Some((key, value)) = index.try_entry(table.columns(), &values)? {
             keys.push(key);
             wanted.push((table.key_values(&values), value));
         }
@@ -107,13 +107,13 @@ async fn entries(
         let decoded = index.path().decode(table.columns(), &entry.key, &entry.value)?;
         let Some(values) = decoded else { continue };
         verified.entries += 1;
-        keys.push(table.encode_key(&values)?);
+        keys.push(table.try_encode_key(&values)?);
         from.push((&entry.key, values));
     }
     let found = if keys.is_empty() { Vec::new() } else { snapshot.get_many(&keys).await? };
     for (((entry, values), key), found) in from.into_iter().zip(&keys).zip(found) {
         let row = found.map(|value| table.decode(key, &value)).transpose()?.flatten();
-        let computed = row.as_ref().map(|row| index.entry(table.columns(), row)).transpose()?;
+        let computed = row.as_ref().map(|row| index.try_entry(table.columns(), row)).transpose()?;
         let problem = match computed.flatten() {
             Some((computed, _)) if computed == *entry => continue,
             _ if row.is_none() => "does not exist",

@@ -66,7 +66,7 @@ pub(super) async fn create(gateway: &Gateway, request: CreateBackupRequest) -> R
         None => now,
         Some(at) => {
             let at = convert::read_timestamp(at)?;
-            let kept = source.client().retention().await.map_err(|e| schema_status(e.into()))?;
+            let kept = source.client().retention().await.map_err(schema_status)?;
             check_between(
                 "version_time",
                 at,

@@ -1,6 +1,6 @@
 //! Databases and their schemas.
 
-use super::ddl::{self, is_alone};
+use super::ddl;
 use super::operations::{self, ended};
 use super::{Reply, all_allowed, backups, is_there, no_policy, zones};
 use crate::convert;
@@ -19,7 +19,7 @@ use googleapis_tonic_google_longrunning::google::longrunning::Operation;
 use googleapis_tonic_google_spanner_admin_database_v1::google::spanner::admin::database::v1::database::State;
 use googleapis_tonic_google_spanner_admin_database_v1::google::spanner::admin::database::v1::*;
 use sql::catalog::{SYSTEM_ROLES, is_system};
-use sql::parse::{SetOptions, Statement, parse};
+use sql::internal::Ddl;
 use sql::{MutationKind, SqlError};
 use std::sync::Arc;
 use tonic::{Code, Request, Response, Status};
@@ -55,8 +55,9 @@ fn created_name(statement: &str) -> Result<String, Status> {
 /// Returns a database's `version_retention_period` option, for example `7d`.
 pub(super) async fn retention(database: &Arc<sql::Database>) -> Result<String, Status> {
     let mut session = database.session();
-    let shown =
-        async { session.execute("SHOW VARIABLE VERSION_RETENTION_PERIOD").await?.collect().await };
+    let shown = async {
+        session.execute("SHOW VARIABLE VERSION_RETENTION_PERIOD").await?.try_collect().await
+    };
     let rows: Vec<sql::Row> = shown.await.map_err(schema_status)?;
     match rows.into_iter().flatten().next() {
         Some(sql::Value::String(period)) => Ok(period),
@@ -86,21 +87,6 @@ pub(super) async fn check_free(gateway: &Gateway, name: &DatabaseName) -> Result
         Ok(_) => Err(Status::already_exists(format!("Database already exists: {name}"))),
         Err(status) if status.code() == Code::NotFound => Ok(()),
         Err(status) => Err(status),
-    }
-}
-
-/// Whether a statement is an `ALTER DATABASE` that must run after the database is created. The time
-/// zone is the only option that can be set during creation.
-fn is_after_creation(statement: &str) -> bool {
-    match parse(statement) {
-        Ok(Statement::SetOptions(SetOptions {
-            retention: None,
-            placement: None,
-            time_zone: Some(_),
-            ..
-        })) => false,
-        Ok(Statement::SetOptions(_)) => is_alone(statement),
-        _ => false,
     }
 }
 
@@ -138,7 +124,7 @@ impl Gateway {
         stored: Database,
     ) -> Result<Database, Status> {
         let kept = open.client().retention().await;
-        let kept_ms = kept.map_err(|error| schema_status(error.into()))?.period_ms;
+        let kept_ms = kept.map_err(schema_status)?.period_ms;
         let earliest = self.now().minus_micros(kept_ms.saturating_mul(1_000));
         let created = stored.create_time.as_ref().map(convert::read_timestamp).transpose()?;
         let earliest = created.map_or(earliest, |created| earliest.max(created));
@@ -201,9 +187,8 @@ impl DatabaseAdmin for Gateway {
         check_free(self, &name).await?;
         let gateway = self.clone();
         let operation = crate::data::to_the_end(async move {
-            let schema =
-                protos::with_descriptors(&request.extra_statements, &request.proto_descriptors)?;
-            let database = create_database(&gateway, &name, &schema).await?;
+            let (schema, descriptors) = (&request.extra_statements, &request.proto_descriptors);
+            let database = create_database(&gateway, &name, schema, descriptors).await?;
             let text = name.to_string();
             let metadata = CreateDatabaseMetadata { database: text.clone() };
             let kinds = kinds("CreateDatabaseMetadata", "Database");
@@ -381,10 +366,10 @@ pub(crate) async fn create_database(
     gateway: &Gateway,
     name: &DatabaseName,
     schema: &[String],
+    descriptors: &[u8],
 ) -> Result<Database, Status> {
-    let (options, statements): (Vec<String>, Vec<String>) =
-        schema.iter().cloned().partition(|statement| is_after_creation(statement));
-    let statements: Vec<&str> = statements.iter().map(String::as_str).collect();
+    let (options, statements): (Vec<Ddl>, Vec<Ddl>) =
+        ddl::parse(schema, descriptors)?.into_iter().partition(Ddl::runs_after_creation);
     let registry = &gateway.registry;
     let target = registry.create(name, &statements).await?;
     let claimed = async {

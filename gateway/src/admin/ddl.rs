@@ -7,21 +7,21 @@
 
 use super::databases::kinds;
 use super::operations::{self, Running, ended};
-use super::{Reply, any, zones};
+use super::{Reply, any};
 use crate::calls::call_id;
 use crate::convert;
 use crate::failure;
 use crate::gateway::Gateway;
 use crate::names::DatabaseName;
 use crate::protos;
-use crate::registry::{Resource, schema_status};
+use crate::registry::{Resource, TIME_ZONE, schema_status};
 use googleapis_tonic_google_longrunning::google::longrunning::Operation;
 use googleapis_tonic_google_spanner_admin_database_v1::google::spanner::admin::database::v1::{
     UpdateDatabaseDdlMetadata as Metadata, UpdateDatabaseDdlRequest,
 };
 use parking_lot::Mutex;
 use prost::Message;
-use sql::internal::{finish_batch, run_batch_once};
+use sql::internal::{Ddl, finish_batch, run_batch_once};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 use tables::internal::RESULT_KEPT;
@@ -47,7 +47,7 @@ pub(super) async fn update(
     if request.statements.is_empty() {
         return Err(failure::invalid("The request has no statements"));
     }
-    let statements = protos::with_descriptors(&request.statements, &request.proto_descriptors)?;
+    let statements = parse(&request.statements, &request.proto_descriptors)?;
     let operation = match find(gateway, &name.to_string(), &request, call).await? {
         Found::Free(operation) => operation,
         Found::Earlier(row) => return join(gateway, &row, database, statements).await,
@@ -128,7 +128,7 @@ async fn join(
     gateway: &Gateway,
     row: &Resource,
     database: Arc<sql::Database>,
-    statements: Vec<String>,
+    statements: Vec<Ddl>,
 ) -> Reply<Operation> {
     match decode(row).filter(|_| is_resumable(row)) {
         Some((operation, metadata)) => {
@@ -166,7 +166,7 @@ async fn follow(
     operation: Operation,
     mut metadata: Metadata,
     database: Arc<sql::Database>,
-    requested: Option<Vec<String>>,
+    requested: Option<Vec<Ddl>>,
 ) -> Reply<Operation> {
     let running = Arc::new(Mutex::new(operation));
     let reported = running.clone();
@@ -182,20 +182,20 @@ async fn follow(
 /// Runs statements, and adds their commit timestamps. Consecutive schema changes are one batch.
 async fn run(
     database: &Arc<sql::Database>,
-    requested: Option<Vec<String>>,
+    requested: Option<Vec<Ddl>>,
     metadata: &mut Metadata,
     running: &Running,
 ) -> Result<(), Status> {
     let may_begin = requested.is_some();
-    let statements = requested.unwrap_or_else(|| metadata.statements.clone());
+    let statements = requested.map_or_else(|| parse(&metadata.statements, &[]), Ok)?;
     loop {
         let done = metadata.commit_timestamps.len();
         let Some(rest @ [first, ..]) = statements.get(done..) else { return Ok(()) };
-        if is_alone(first) {
+        if first.runs_alone() {
             run_alone(database, first).await?;
             metadata.commit_timestamps.push(SystemTime::now().into());
         } else {
-            let count = rest.iter().take_while(|statement| !is_alone(statement)).count();
+            let count = rest.iter().take_while(|statement| !statement.runs_alone()).count();
             let name = format!("{}/{done}", running.lock().name);
             let (commits, result) = if may_begin {
                 run_batch_once(database, &name, &rest[..count]).await
@@ -209,13 +209,31 @@ async fn run(
     }
 }
 
+/// Parses the statements of a request, and adds its proto descriptors and the API's time zone.
+///
+/// # Errors
+/// Fails if a statement is invalid.
+pub(crate) fn parse(statements: &[String], descriptors: &[u8]) -> Result<Vec<Ddl>, Status> {
+    let parse = |sql: &String| match Ddl::parse(sql) {
+        Ok(statement) => Ok(statement.with_default_zone(TIME_ZONE)),
+        Err(error) => Err(failure::of_change(&error, sql)),
+    };
+    let mut statements = statements.iter().map(parse).collect::<Result<Vec<Ddl>, Status>>()?;
+    protos::add_descriptors(&mut statements, descriptors)?;
+    Ok(statements)
+}
+
 /// Runs a statement that cannot be part of a batch. Running it twice does no harm.
 pub(super) async fn run_alone(
     database: &Arc<sql::Database>,
-    statement: &str,
+    statement: &Ddl,
 ) -> Result<(), Status> {
-    let statement = zones::without_null(renamed(statement, database.name()));
-    database.session().execute(&statement).await.map(drop).map_err(schema_status)
+    run_in(&mut database.session(), statement).await
+}
+
+async fn run_in(session: &mut sql::Session, statement: &Ddl) -> Result<(), Status> {
+    let result = session.run_parsed(statement.parsed(), &sql::Params::new()).await;
+    result.map(drop).map_err(|error| failure::of_change(&error, statement.parsed().text()))
 }
 
 /// Checks that all statements are DDL, and validates each schema change against the schema produced
@@ -223,73 +241,51 @@ pub(super) async fn run_alone(
 ///
 /// # Errors
 /// Fails if a statement is invalid.
-async fn check(database: &Arc<sql::Database>, statements: &[String]) -> Result<(), Status> {
+async fn check(database: &Arc<sql::Database>, statements: &[Ddl]) -> Result<(), Status> {
     let mut session = database.session();
     session.execute("START BATCH DDL").await.map_err(schema_status)?;
     for statement in statements {
         check_ddl(statement)?;
-        if is_alone(statement) {
-            sql::parse::parse(&renamed(statement, database.name())).map_err(schema_status)?;
-        } else {
-            let checked = session.execute(statement).await;
-            checked.map_err(|error| failure::of_change(&error, statement))?;
+        if !statement.runs_alone() {
+            run_in(&mut session, statement).await?;
         }
     }
     Ok(())
 }
 
-/// The keywords that an `UpdateDatabaseDdl` statement can start with.
-const DDL: [&str; 7] = ["CREATE", "ALTER", "DROP", "RENAME", "ANALYZE", "GRANT", "REVOKE"];
-
 /// Rejects statements that are not DDL.
-fn check_ddl(statement: &str) -> Result<(), Status> {
-    let mut words = statement.split_whitespace().map(str::to_uppercase);
-    let (first, second) = (words.next().unwrap_or_default(), words.next().unwrap_or_default());
-    let is_about_databases = first != "ALTER" && second == "DATABASE";
-    if DDL.contains(&&first[..]) && !is_about_databases {
+fn check_ddl(statement: &Ddl) -> Result<(), Status> {
+    if statement.is_definition() {
         return Ok(());
     }
-    Err(failure::invalid(format!("Syntax error: {first} {second} is not a DDL statement")))
-}
-
-/// Whether a statement must run on its own rather than in a batch of schema changes.
-pub(super) fn is_alone(statement: &str) -> bool {
-    let mut words = statement.split_whitespace().map(str::to_uppercase);
-    match words.next().as_deref() {
-        Some("ANALYZE") => true,
-        Some("ALTER") => words.next().as_deref() == Some("DATABASE"),
-        _ => false,
-    }
-}
-
-/// Replaces the name in `ALTER DATABASE name …` with `target`, the database's name in the universe.
-fn renamed(statement: &str, target: &str) -> String {
-    let mut rest = statement;
-    let mut next = || {
-        let (word, after) = rest.trim_start().split_once(char::is_whitespace)?;
-        rest = after;
-        Some(word)
-    };
-    match (next(), next(), next()) {
-        (Some(alter), Some(database), Some(_)) if database.eq_ignore_ascii_case("DATABASE") => {
-            format!("{alter} {database} `{target}` {rest}")
-        }
-        _ => statement.to_owned(),
-    }
+    let words: Vec<&str> = statement.parsed().text().split_whitespace().take(2).collect();
+    let words = words.join(" ").to_uppercase();
+    Err(failure::invalid(format!("Syntax error: {words} is not a DDL statement")))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    fn checked(sql: &str) -> Result<Ddl, Status> {
+        let statement = parse(&[sql.to_owned()], &[])?.remove(0);
+        check_ddl(&statement).map(|()| statement)
+    }
+
     #[test]
-    fn only_ddl_is_accepted_and_names_the_own_database() {
-        assert!(check_ddl("create index i ON t (a)").is_ok());
+    fn only_ddl_is_accepted() {
+        assert!(checked("-- by name\ncreate index i ON t (a)").is_ok());
         for wrong in ["RUN BATCH", "DELETE FROM t WHERE TRUE", "DROP DATABASE x", ""] {
-            assert!(check_ddl(wrong).is_err(), "{wrong}");
+            assert!(checked(wrong).is_err(), "{wrong}");
         }
-        let altered = renamed("ALTER DATABASE `a-b` SET OPTIONS (x = 1)", "a-b-i");
-        assert_eq!(altered, "ALTER DATABASE `a-b-i` SET OPTIONS (x = 1)");
-        assert_eq!(renamed("ALTER  DATABASE\n  `a-b` SET OPTIONS (x = 1)", "a-b-i"), altered);
+    }
+
+    #[test]
+    fn options_apply_to_the_database_of_the_request_under_any_name() {
+        for name in ["`a-b`", "\n  a-b-1", "other", ""] {
+            let sql = format!("ALTER DATABASE {name} SET OPTIONS (default_time_zone = NULL)");
+            let statement = checked(&sql).expect(&sql);
+            assert!(statement.runs_alone() && !statement.runs_after_creation(), "{sql}");
+        }
     }
 }

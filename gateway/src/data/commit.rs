@@ -18,7 +18,7 @@ use googleapis_tonic_google_spanner_v1::google::spanner::v1::transaction_options
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::{
     BatchWriteRequest, BatchWriteResponse, CommitRequest, CommitResponse,
 };
-use sql::{COMMIT_DELAY_MAX, Mutation, MutationKind, Row, SqlError, Transaction};
+use sql::{COMMIT_DELAY_MAX, Error, Mutation, MutationKind, Row, SqlError, Transaction};
 use std::sync::Arc;
 use tables::catalog::{Catalog, Table};
 use tables::read::Span;
@@ -35,13 +35,19 @@ pub(crate) type Receiver =
 #[derive(Debug)]
 enum Refusal {
     /// A database error.
-    Sql(SqlError),
+    Sql(Error),
     /// The request is invalid.
     Invalid(Status),
 }
 
 impl From<SqlError> for Refusal {
     fn from(error: SqlError) -> Refusal {
+        Refusal::Sql(error.into())
+    }
+}
+
+impl From<Error> for Refusal {
+    fn from(error: Error) -> Refusal {
         Refusal::Sql(error)
     }
 }
@@ -67,7 +73,7 @@ impl Retryable for Refusal {
 impl Refusal {
     fn status(self) -> Status {
         match self {
-            Refusal::Sql(error) if must_run_again(&error) => failure::aborted(&error.message),
+            Refusal::Sql(error) if must_run_again(&error) => failure::aborted(error.message()),
             Refusal::Sql(error) => failure::status(&error, Request::Rows),
             Refusal::Invalid(status) => status,
         }
@@ -129,20 +135,20 @@ async fn commit_open(
     }
     check_can_end(session.database.prefix(), id)?;
     let open = transactions.find(session.database.prefix(), id)?;
-    let mut lease = open.turn().await;
-    if let Some(committed) = lease.settled().await? {
+    let mut guard = open.lock().await;
+    if let Some(committed) = guard.settled().await? {
         return Ok(committed);
     }
     let (database, age) = (&open.database, Some(open.age));
-    lease.transaction()?.inner().assume_new_keys();
+    guard.transaction()?.inner().assume_new_keys();
     loop {
-        let transaction = lease.transaction()?.clone();
+        let transaction = guard.transaction()?.clone();
         let applying = apply(&transaction, mutations);
         let committed = match transactions.free_locks_during(database, age, applying).await {
-            Ok(count) => transactions.free_locks_during(database, age, lease.commit(count)).await,
-            Err(Refusal::Sql(error)) => Err(lease.give_up(error).await),
+            Ok(count) => transactions.free_locks_during(database, age, guard.commit(count)).await,
+            Err(Refusal::Sql(error)) => Err(guard.give_up(error).await),
             Err(Refusal::Invalid(status)) => {
-                drop(lease);
+                drop(guard);
                 open.rollback().await;
                 return Err(status);
             }
@@ -150,7 +156,7 @@ async fn commit_open(
         // The first attempt assumes that the inserted keys are new, so its error may be wrong. The
         // second attempt reads these keys first.
         let may_repeat = committed.is_err() && transaction.inner().has_assumed();
-        if !may_repeat || !lease.begin_again().await? {
+        if !may_repeat || !guard.begin_again().await? {
             return committed;
         }
     }
@@ -218,7 +224,7 @@ fn apply<'a>(
         };
         let mut count = 0;
         for step in steps {
-            let table = catalog.table(step.table())?;
+            let table = catalog.try_table(step.table())?;
             count += match step {
                 Step::Write(write, kind) => batch.write(table, write, kind)?,
                 Step::Replace(write) => batch.replace(table, write).await?,
@@ -226,7 +232,7 @@ fn apply<'a>(
             };
         }
         batch.flush().await?;
-        batch.writer.finish().await?;
+        batch.writer.try_finish().await?;
         Ok(i64::try_from(count).unwrap_or(i64::MAX))
     })
 }
@@ -275,8 +281,8 @@ struct Batch<'t> {
 }
 
 impl Batch<'_> {
-    async fn flush(&mut self) -> Result<(), SqlError> {
-        self.writer.apply(&std::mem::take(&mut self.waiting)).await
+    async fn flush(&mut self) -> Result<(), Error> {
+        self.writer.try_apply(&std::mem::take(&mut self.waiting)).await
     }
 
     fn write(
@@ -351,7 +357,7 @@ fn cells(table: &Table, write: &Write) -> usize {
 fn places(table: &Table, write: &Write) -> Result<Vec<usize>, Refusal> {
     let mut places = Vec::with_capacity(write.columns.len());
     for name in &write.columns {
-        let place = table.column(name)?;
+        let place = table.try_column(name)?;
         if places.contains(&place) {
             return Err(failure::invalid(format!("Multiple values for column {name}")).into());
         }

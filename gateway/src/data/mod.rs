@@ -153,7 +153,7 @@ impl Spanner for Gateway {
         let begun = selector::begin(self, &session, &options).await?;
         if is_read_write(&begun.id) {
             let open = self.transactions.find(session.database.prefix(), &begun.id)?;
-            Tags::of(request.request_options.as_ref()).apply(open.turn().await.transaction()?);
+            Tags::of(request.request_options.as_ref()).apply(open.lock().await.transaction()?);
         }
         Ok(Response::new(begun))
     }

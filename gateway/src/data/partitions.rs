@@ -24,8 +24,10 @@ pub(super) async fn of_query(
     gateway: &Gateway,
     request: PartitionQueryRequest,
 ) -> Result<PartitionResponse, Status> {
-    let kind = sql::kind_of(&request.sql);
-    if kind.map_err(|error| failure::of_statement(&error, &request.sql))? != StatementKind::Query {
+    let parsed = gateway.session(&request.session).await?.database.parse(&request.sql);
+    if parsed.map_err(|error| failure::of_statement(&error, &request.sql))?.kind()
+        != StatementKind::Query
+    {
         return Err(failure::invalid("Only a query can be partitioned"));
     }
     let digest = query_digest(&request.sql, request.params.as_ref());

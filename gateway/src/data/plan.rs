@@ -12,7 +12,8 @@ use googleapis_tonic_google_spanner_v1::google::spanner::v1::{
 };
 use prost_types::value::Kind as ValueKind;
 use prost_types::{Struct, Value};
-use sql::{Params, ProfileStep, ReadOnlyTransaction, SqlError};
+use sql::internal::Parsed;
+use sql::{Params, ProfileStep, ReadOnlyTransaction};
 use std::time::{Duration, Instant};
 use tonic::Status;
 use txn::client::TimestampBound;
@@ -27,18 +28,19 @@ const SCAN: &str = "TabletScan";
 pub(super) async fn describe(
     session: &Session,
     chosen: &Chosen,
-    sql: &str,
+    parsed: &Parsed,
     params: &Params,
 ) -> Result<ResultSet, Status> {
-    let status = |error: SqlError| failure::status(&error, Request::Sql);
     let database = &session.database;
-    let columns = database.describe(sql, params).await.map_err(status)?;
+    let columns = database.result_columns(parsed, params).await;
+    let columns = columns.map_err(|error| failure::of_statement(&error, parsed.text()))?;
     let row_type = Some(convert::struct_message(&columns));
     let lines = match chosen {
-        Chosen::ReadOnly(transaction, _) => lines(transaction, sql, params).await,
+        Chosen::ReadOnly(transaction, _) => lines(transaction, parsed, params).await,
         _ => {
-            let transaction = database.read_only(TimestampBound::Strong).await.map_err(status)?;
-            lines(&transaction, sql, params).await
+            let transaction = database.read_only(TimestampBound::Strong).await;
+            let transaction = transaction.map_err(|error| failure::status(&error, Request::Sql))?;
+            lines(&transaction, parsed, params).await
         }
     };
     // `EXPLAIN` fails for DML statements, so they get a plan with a single step.
@@ -54,14 +56,12 @@ pub(super) async fn describe(
 /// Fails if the query is invalid.
 pub(super) async fn lines(
     transaction: &ReadOnlyTransaction,
-    sql: &str,
+    parsed: &Parsed,
     params: &Params,
 ) -> Result<Vec<String>, Status> {
-    let explained = async {
-        let text = format!("EXPLAIN {sql}");
-        transaction.query(&text, params).await?.collect().await
-    };
-    let rows = explained.await.map_err(|error| failure::status(&error, Request::Sql))?;
+    let explained =
+        async { transaction.run_parsed(&parsed.explained()?, params).await?.try_collect().await };
+    let rows = explained.await.map_err(|error| failure::of_statement(&error, parsed.text()))?;
     Ok(rows.iter().flatten().map(ToString::to_string).collect())
 }
 
@@ -175,25 +175,6 @@ impl Profile {
             None => self.lines.map(|lines| plan(&lines)),
         };
         ResultSetStats { query_plan, query_stats: Some(texts(fields)), row_count: None }
-    }
-}
-
-/// Returns a placeholder value for a parameter of a statement that is planned but not run.
-pub(super) fn sample(of: Option<sql::Type>) -> sql::Value {
-    match of.unwrap_or(sql::Type::Int64) {
-        sql::Type::Bool => sql::Value::Bool(false),
-        sql::Type::Int64 => sql::Value::Int64(1),
-        sql::Type::Float64 => sql::Value::Float64(1.0),
-        sql::Type::String(_) => sql::Value::String(String::new()),
-        sql::Type::Bytes(_) => sql::Value::Bytes(Vec::new()),
-        sql::Type::Date => sql::Value::Date(0),
-        sql::Type::Timestamp => sql::Value::Timestamp(0),
-        sql::Type::Float32 => sql::Value::Float32(1.0),
-        sql::Type::Numeric => sql::Value::Numeric(0),
-        sql::Type::Json => sql::Value::Json("null".into()),
-        sql::Type::Uuid => sql::Value::Uuid([0; 16]),
-        sql::Type::Array(_) => sql::Value::Array(Vec::new()),
-        sql::Type::Struct => sql::Value::Null,
     }
 }
 

@@ -11,7 +11,7 @@ use crate::protos;
 use crate::results::{self, Head, Pages, Resume, Sender, changed, row_type, weight};
 use crate::structs;
 use crate::tags::Tags;
-use crate::transactions::{Lease, Open};
+use crate::transactions::{OpenTransaction, TransactionGuard};
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::execute_sql_request::QueryMode;
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::result_set_stats::RowCount;
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::{
@@ -20,7 +20,8 @@ use googleapis_tonic_google_spanner_v1::google::spanner::v1::{
 };
 use prost::Message;
 use prost_types::Struct;
-use sql::{Field, Params, Row, SqlError, StatementKind, Tag};
+use sql::internal::{Parsed, example_value};
+use sql::{Error, Field, Params, Row, StatementKind, Tag};
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
@@ -34,7 +35,7 @@ const BYTES_AT_ONCE: usize = 16 << 20;
 
 /// A statement, ready to run.
 struct Statement {
-    sql: String,
+    parsed: Arc<Parsed>,
     params: Params,
     undeclared: Option<StructType>,
     /// See [`protos::selected`].
@@ -88,23 +89,22 @@ async fn run(
     let statement = Statement::read(&session, &request, call, output.resume()).await?;
     if statement.mode == QueryMode::Plan {
         let chosen = choose(gateway, &session, request.transaction, None).await?;
-        let result = plan::describe(&session, &chosen, &statement.sql, &statement.params).await;
+        let result = plan::describe(&session, &chosen, &statement.parsed, &statement.params).await;
         return output.send(statement.finish(result, &chosen).await?).await;
     }
     match choose(gateway, &session, request.transaction, resumed).await? {
         Chosen::ReadOnly(transaction, reply) => {
-            let (sql, params) = (&statement.sql, &statement.params);
+            let (parsed, params) = (&*statement.parsed, &statement.params);
             let transaction = transaction.with_request_tag(statement.tags.request.as_deref());
             let lines = match statement.mode {
-                QueryMode::WithPlanAndStats => Some(plan::lines(&transaction, sql, params).await?),
+                QueryMode::WithPlanAndStats => {
+                    Some(plan::lines(&transaction, parsed, params).await?)
+                }
                 _ => None,
             };
             let started = Instant::now();
-            let result = match statement.mode {
-                QueryMode::Profile => transaction.profile(sql, params).await,
-                _ => transaction.query(sql, params).await,
-            };
-            let mut result = result.map_err(|error| read_only(&error, sql))?;
+            let result = transaction.run_parsed(parsed, params).await;
+            let mut result = result.map_err(|error| read_only(&error, parsed))?;
             let head = statement.head(&result, reply.map(|reply| *reply));
             let start = Resume::start(session.database.prefix(), transaction.timestamp());
             let stats =
@@ -126,13 +126,13 @@ async fn run(
 }
 
 /// Converts a statement error in a read-only transaction.
-fn read_only(error: &SqlError, sql: &str) -> Status {
-    if matches!(sql::kind_of(sql), Ok(StatementKind::Change | StatementKind::RowChange)) {
+fn read_only(error: &Error, parsed: &Parsed) -> Status {
+    if parsed.is_dml() {
         return failure::invalid(
             "DML statements can only be performed in a read-write or partitioned-dml transaction",
         );
     }
-    failure::of_statement(error, sql)
+    failure::of_statement(error, parsed.text())
 }
 
 impl Statement {
@@ -147,19 +147,17 @@ impl Statement {
         let digest = digest([(&request.sql[..], request.params.as_ref())]);
         // Some clients give a request a new number when they resume its stream.
         let number = resume.map_or(request.seqno, |resume| resume.origin().cast_signed());
-        Ok(Statement {
-            mode,
-            change: Change::new(number, digest, call),
-            tags: Tags::of(request.request_options.as_ref()),
-            ..Statement::prepare(
-                session,
-                &request.sql,
-                request.params.as_ref(),
-                &request.param_types,
-                mode == QueryMode::Plan,
-            )
-            .await?
-        })
+        let ExecuteSqlRequest { sql, params, param_types, .. } = request;
+        let is_plan = mode == QueryMode::Plan;
+        let mut statement =
+            Statement::prepare(session, sql, params.as_ref(), param_types, is_plan).await?;
+        if mode == QueryMode::Profile && statement.parsed.kind() == StatementKind::Query {
+            let profiled = statement.parsed.profiled();
+            statement.parsed =
+                Arc::new(profiled.map_err(|error| failure::of_statement(&error, sql))?);
+        }
+        let tags = Tags::of(request.request_options.as_ref());
+        Ok(Statement { mode, change: Change::new(number, digest, call), tags, ..statement })
     }
 
     /// Prepares a statement, and parses its parameters. If `is_plan` is true, the statement is only
@@ -171,6 +169,8 @@ impl Statement {
         declared: &BTreeMap<String, Type>,
         is_plan: bool,
     ) -> Result<Statement, Status> {
+        let invalid = |error: Error| failure::of_statement(&error, sql);
+        let parsed = session.database.parse(sql).map_err(invalid)?;
         let mut is_declared = true;
         for name in values.iter().flat_map(|values| values.fields.keys()) {
             let of = declared.get(name).map(convert::read_type).transpose()?;
@@ -179,8 +179,7 @@ impl Statement {
         let mut known = BTreeMap::new();
         let mut undeclared = None;
         if (!is_declared || is_plan) && sql.contains('@') {
-            let found = session.database.parameters(sql).await;
-            known = found.map_err(|error| failure::of_statement(&error, sql))?;
+            known = session.database.infer_parameters(&parsed).await;
             let types =
                 known.iter().map(|(name, of)| Field::new(name, of.unwrap_or(sql::Type::Int64)));
             undeclared = Some(convert::struct_message(&types.collect::<Vec<Field>>()));
@@ -188,14 +187,16 @@ impl Statement {
         let mut params = convert::read_params(values, declared, &known)?;
         if is_plan {
             for (name, of) in &known {
-                params.entry(name.clone()).or_insert_with(|| plan::sample(*of));
+                params
+                    .entry(name.clone())
+                    .or_insert_with(|| example_value(of.unwrap_or(sql::Type::Int64)));
             }
         }
-        let protos = protos::selected(sql, declared)?;
-        let (mode, sql) = (QueryMode::Normal, structs::write_in(sql, &params, declared)?);
-        let sql = sql.into_owned();
+        let protos = protos::selected(&parsed, declared);
+        let parsed = parsed.typed(&structs::declared_types(declared)?, &params).map_err(invalid)?;
+        let mode = QueryMode::Normal;
         let change = Change::default();
-        Ok(Statement { sql, params, undeclared, protos, mode, change, tags: Tags::default() })
+        Ok(Statement { parsed, params, undeclared, protos, mode, change, tags: Tags::default() })
     }
 
     fn head(&self, result: &sql::ResultSet, transaction: Option<Transaction>) -> Head {
@@ -306,7 +307,7 @@ struct Plain<'r>(&'r mut sql::ResultSet);
 
 impl Pages for Plain<'_> {
     async fn next(&mut self) -> Result<Option<Vec<Row>>, Status> {
-        self.0.next_batch().await.map_err(|error| failure::status(&error, Request::Sql))
+        self.0.try_next_batch().await.map_err(|error| failure::status(&error, Request::Sql))
     }
 }
 
@@ -314,7 +315,7 @@ impl Pages for Plain<'_> {
 /// remaining pages.
 struct Locked<'q> {
     gateway: &'q Gateway,
-    open: &'q Arc<Open>,
+    open: &'q Arc<OpenTransaction>,
     ready: Vec<Row>,
     /// The rest of the result. Other requests can use the transaction between pages.
     rest: Option<sql::ResultSet>,
@@ -326,23 +327,23 @@ impl Pages for Locked<'_> {
             return Ok(Some(std::mem::take(&mut self.ready)));
         }
         let Some(result) = &mut self.rest else { return Ok(None) };
-        let mut lease = self.open.turn().await;
-        lease.transaction()?;
-        next_page(self.gateway, self.open, &mut lease, result).await
+        let mut guard = self.open.lock().await;
+        guard.transaction()?;
+        next_page(self.gateway, self.open, &mut guard, result).await
     }
 }
 
 /// Reads the next page of a locking query.
 async fn next_page(
     gateway: &Gateway,
-    open: &Open,
-    lease: &mut Lease,
+    open: &OpenTransaction,
+    guard: &mut TransactionGuard,
     result: &mut sql::ResultSet,
 ) -> Result<Option<Vec<Row>>, Status> {
-    let (transactions, page) = (&gateway.transactions, result.next_batch());
+    let (transactions, page) = (&gateway.transactions, result.try_next_batch());
     match transactions.free_locks_during(&open.database, Some(open.age), page).await {
         Ok(page) => Ok(page),
-        Err(error) => Err(lease.failed(error, Request::Sql).await),
+        Err(error) => Err(guard.failed(error, Request::Sql).await),
     }
 }
 
@@ -356,13 +357,13 @@ struct First {
 
 async fn first_rows(
     gateway: &Gateway,
-    open: &Open,
-    lease: &mut Lease,
+    open: &OpenTransaction,
+    guard: &mut TransactionGuard,
     result: &mut sql::ResultSet,
 ) -> Result<First, Status> {
     let (mut first, mut bytes) = (First::default(), 0);
     while bytes < BYTES_AT_ONCE && !first.is_all {
-        match next_page(gateway, open, lease, result).await? {
+        match next_page(gateway, open, guard, result).await? {
             Some(page) => {
                 bytes += page.iter().map(weight).sum::<usize>();
                 first.rows.extend(page);
@@ -376,20 +377,19 @@ async fn first_rows(
 /// Runs a statement in a read-write transaction, and sends its result.
 async fn in_transaction(
     gateway: &Gateway,
-    open: &Arc<Open>,
+    open: &Arc<OpenTransaction>,
     is_new: bool,
     statement: &Statement,
     output: Output<'_>,
 ) -> Result<(), Status> {
-    let mut lease = open.turn().await;
-    lease.transaction()?;
-    let kind = sql::kind_of(&statement.sql);
-    let kind = kind.map_err(|error| failure::of_statement(&error, &statement.sql))?;
+    let mut guard = open.lock().await;
+    guard.transaction()?;
+
     let reply = is_new.then(|| Transaction { id: open.id.clone(), ..Transaction::default() });
-    if kind == StatementKind::Query {
-        return query(gateway, open, lease, reply, statement, output).await;
+    if statement.parsed.kind() == StatementKind::Query {
+        return query(gateway, open, guard, reply, statement, output).await;
     }
-    let earlier = lease.look_up(&statement.change, output.resume().is_some()).await?;
+    let earlier = guard.look_up(&statement.change, output.resume().is_some()).await?;
     let answer = match earlier {
         Some(answer) => answer,
         None => {
@@ -397,17 +397,17 @@ async fn in_transaction(
             let is_whole = matches!(output, Output::Whole(_));
             let answer = loop {
                 let reply = reply.clone();
-                match change(gateway, open, &mut lease, statement, tags, reply, is_whole).await {
+                match change(gateway, open, &mut guard, statement, tags, reply, is_whole).await {
                     Ok(changed) => break Answer::One(Arc::new(changed)),
-                    Err(_) if is_new && lease.repeat_first(started.elapsed()).await? => {}
+                    Err(_) if is_new && guard.repeat_first(started.elapsed()).await? => {}
                     Err(status) => break Answer::Failed(status),
                 }
             };
-            lease.remember(statement.change.clone(), answer.clone());
+            guard.remember(statement.change.clone(), answer.clone());
             answer
         }
     };
-    drop(lease);
+    drop(guard);
     let start = Resume::start_from(open.database.prefix(), statement.change.number.cast_unsigned());
     match answer {
         Answer::One(one) => output.rows(one.head.clone(), &mut one.pages(), start, None).await,
@@ -425,34 +425,31 @@ fn other_call() -> Status {
 /// begun it.
 async fn query(
     gateway: &Gateway,
-    open: &Arc<Open>,
-    mut lease: Lease,
+    open: &Arc<OpenTransaction>,
+    mut guard: TransactionGuard,
     reply: Option<Transaction>,
     statement: &Statement,
     output: Output<'_>,
 ) -> Result<(), Status> {
     let (started, database) = (Instant::now(), open.database.prefix());
     let (result, first, start) = loop {
-        let transaction = statement.tags.apply(lease.transaction()?);
+        let transaction = statement.tags.apply(guard.transaction()?);
         let (transaction, start) = results::origin_of(&transaction, database, output.resume());
-        let running = match statement.mode {
-            QueryMode::Profile => transaction.profile(&statement.sql, &statement.params),
-            _ => transaction.run_statement(&statement.sql, &statement.params),
-        };
+        let running = transaction.run_parsed(&statement.parsed, &statement.params);
         let transactions = &gateway.transactions;
         let running = transactions.free_locks_during(&open.database, Some(open.age), running);
         let status = match running.await {
-            Ok(mut result) => match first_rows(gateway, open, &mut lease, &mut result).await {
+            Ok(mut result) => match first_rows(gateway, open, &mut guard, &mut result).await {
                 Ok(first) => break (result, first, start),
                 Err(status) => status,
             },
-            Err(error) => lease.failed_statement(error, &statement.sql).await,
+            Err(error) => guard.failed_statement(error, statement.parsed.text()).await,
         };
-        if reply.is_none() || !lease.repeat_first(started.elapsed()).await? {
+        if reply.is_none() || !guard.repeat_first(started.elapsed()).await? {
             return Err(status);
         }
     };
-    drop(lease);
+    drop(guard);
     let head = statement.head(&result, reply);
     let lines = statement.wants_plan().then(|| vec!["Statement under locks".to_owned()]);
     let profile = statement.wants_stats().then(|| plan::Profile::new(started, lines, &result));
@@ -471,15 +468,14 @@ async fn partitioned(
     session: &Session,
     statement: &Statement,
 ) -> Result<ResultSet, Status> {
-    let (sql, params) = (&statement.sql, &statement.params);
-    let kind = sql::kind_of(sql).map_err(|error| failure::of_statement(&error, sql))?;
-    if kind != StatementKind::RowChange {
+    let Statement { parsed, params, .. } = statement;
+    if parsed.kind() != StatementKind::RowChange {
         let what = "Partitioned DML accepts only UPDATE and DELETE, without THEN RETURN";
         return Err(failure::invalid(what));
     }
-    let run = session.database.execute_partitioned(sql, params);
+    let run = session.database.run_partitioned(parsed, params);
     let ran = gateway.transactions.free_locks_during(&session.database, None, run).await;
-    let count = ran.map_err(|error: SqlError| failure::of_statement(&error, sql))?;
+    let count = ran.map_err(|error| failure::of_statement(&error, parsed.text()))?;
     let count = RowCount::RowCountLowerBound(i64::try_from(count).unwrap_or(i64::MAX));
     let row_type = Some(StructType::default());
     let metadata = Some(ResultSetMetadata { row_type, ..ResultSetMetadata::default() });
@@ -503,18 +499,18 @@ pub(super) async fn batch(
     let Chosen::ReadWrite { open, is_new } = chosen else {
         return Err(failure::invalid("A batch of changes needs a read-write transaction"));
     };
-    let mut lease = open.turn().await;
-    match lease.look_up(&repeated, false).await? {
+    let mut guard = open.lock().await;
+    match guard.look_up(&repeated, false).await? {
         Some(Answer::Batch(answer)) => return Ok(answer),
         Some(Answer::One(_) | Answer::Failed(_)) => return Err(other_call()),
         None => {}
     }
     let (tags, started) = (Tags::of(request.request_options.as_ref()), Instant::now());
     let mut response = loop {
-        match changes(gateway, &session, &open, &mut lease, &request.statements, &tags).await {
+        match changes(gateway, &session, &open, &mut guard, &request.statements, &tags).await {
             Ok(response) => break response,
             Err(status) => {
-                if !is_new || !lease.repeat_first(started.elapsed()).await? {
+                if !is_new || !guard.repeat_first(started.elapsed()).await? {
                     return Err(status);
                 }
             }
@@ -522,7 +518,7 @@ pub(super) async fn batch(
     };
     if is_new {
         let Some(first) = response.result_sets.first_mut() else {
-            drop(lease);
+            drop(guard);
             open.rollback().await; // the client never learns the transaction id
             return Ok(response);
         };
@@ -530,7 +526,7 @@ pub(super) async fn batch(
         let metadata = first.metadata.get_or_insert_default();
         metadata.transaction = Some(Transaction { id, ..Transaction::default() });
     }
-    lease.remember(repeated, Answer::Batch(response.clone()));
+    guard.remember(repeated, Answer::Batch(response.clone()));
     Ok(response)
 }
 
@@ -542,8 +538,8 @@ pub(super) async fn batch(
 async fn changes(
     gateway: &Gateway,
     session: &Session,
-    open: &Open,
-    lease: &mut Lease,
+    open: &OpenTransaction,
+    guard: &mut TransactionGuard,
     statements: &[execute_batch_dml_request::Statement],
     tags: &Tags,
 ) -> Result<ExecuteBatchDmlResponse, Status> {
@@ -559,7 +555,7 @@ async fn changes(
                 false,
             );
             let statement = statement.await?;
-            let one = change(gateway, open, lease, &statement, tags, None, true).await?;
+            let one = change(gateway, open, guard, &statement, tags, None, true).await?;
             results::whole(one.head.clone(), &mut one.pages()).await
         };
         match done.await {
@@ -584,16 +580,16 @@ async fn changes(
 /// it. If the result must fit into one message (`is_whole`) and does not, the statement is undone.
 async fn change(
     gateway: &Gateway,
-    open: &Open,
-    lease: &mut Lease,
+    open: &OpenTransaction,
+    guard: &mut TransactionGuard,
     statement: &Statement,
     tags: &Tags,
     reply: Option<Transaction>,
     is_whole: bool,
 ) -> Result<Changed, Status> {
-    let transaction = tags.apply(lease.transaction()?);
+    let transaction = tags.apply(guard.transaction()?);
     let before = transaction.inner().savepoint();
-    let running = transaction.run_statement(&statement.sql, &statement.params);
+    let running = transaction.run_parsed(&statement.parsed, &statement.params);
     let transactions = &gateway.transactions;
     match transactions.free_locks_during(&open.database, Some(open.age), running).await {
         Ok(result) if result.tag == Tag::Select => {
@@ -602,7 +598,7 @@ async fn change(
         Ok(result) => {
             let head = Head { stats: result.affected.map(exact), ..statement.head(&result, reply) };
             let changed = async {
-                let rows = result.collect().await;
+                let rows = result.try_collect().await;
                 let rows = rows.map_err(|error| failure::status(&error, Request::Sql))?;
                 let changed = Changed { head, rows };
                 if is_whole && !changed.rows.is_empty() {
@@ -612,7 +608,7 @@ async fn change(
             };
             changed.await.inspect_err(|_| transaction.inner().rollback_to(before))
         }
-        Err(error) => Err(lease.failed_statement(error, &statement.sql).await),
+        Err(error) => Err(guard.failed_statement(error, statement.parsed.text()).await),
     }
 }
 

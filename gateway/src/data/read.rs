@@ -7,7 +7,7 @@ use crate::failure::{self, Request};
 use crate::gateway::Gateway;
 use crate::results::{self, Head, Pages, Resume, Sender};
 use crate::tags::Tags;
-use crate::transactions::Open;
+use crate::transactions::OpenTransaction;
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::key_range::{
     EndKeyType, StartKeyType,
 };
@@ -46,7 +46,7 @@ pub(super) async fn stream(
 
 /// Rolls back a transaction if the request that began it has failed. The client never learns the id
 /// of such a transaction, so it cannot roll it back.
-async fn end_if_failed<T>(result: &Result<T, Status>, open: Option<Arc<Open>>) {
+async fn end_if_failed<T>(result: &Result<T, Status>, open: Option<Arc<OpenTransaction>>) {
     if let (Err(_), Some(open)) = (result, open) {
         open.rollback().await;
     }
@@ -59,7 +59,7 @@ struct Begun {
     /// The position before the first row.
     start: Resume,
     /// The transaction that this request began, if any.
-    open: Option<Arc<Open>>,
+    open: Option<Arc<OpenTransaction>>,
 }
 
 /// The table, index, columns and keys that a request reads.
@@ -76,14 +76,14 @@ impl Wanted {
         let status = |error| failure::status(&error, Request::Rows);
         let index = match &request.index[..] {
             "" => None,
-            name => Some(sql::index_of(&table, name).map_err(status)?),
+            name => Some(sql::internal::try_index_of(&table, name).map_err(status)?),
         };
         if request.columns.is_empty() {
             return Err(failure::invalid("The request names no columns"));
         }
         let path = index.map_or(table.path(), |index| table.indexes()[index].path());
         let columns = request.columns.iter().map(|name| {
-            let place = table.column(name).map_err(status)?;
+            let place = table.try_column(name).map_err(status)?;
             if !path.covers(place) {
                 return Err(Status::not_found(format!(
                     "Reading non-indexed columns using an index is not supported. Consider adding {name} \
@@ -175,7 +175,7 @@ struct Rows {
     limit: usize,
     /// The read-write transaction that locks the rows. Other requests can use it between pages,
     /// because a client may run other statements before it reads the next page.
-    open: Option<Arc<Open>>,
+    open: Option<Arc<OpenTransaction>>,
 }
 
 impl Rows {
@@ -184,12 +184,12 @@ impl Rows {
             let page = self.rows.next_page().await;
             return page.map_err(|error| failure::status(&error, Request::Rows));
         };
-        let mut lease = open.turn().await;
-        lease.transaction()?;
+        let mut guard = open.lock().await;
+        guard.transaction()?;
         let (transactions, page) = (&self.gateway.transactions, self.rows.next_page());
         match transactions.free_locks_during(&open.database, Some(open.age), page).await {
             Ok(page) => Ok(page),
-            Err(error) => Err(lease.failed(error, Request::Rows).await),
+            Err(error) => Err(guard.failed(error, Request::Rows).await),
         }
     }
 }
@@ -235,10 +235,11 @@ async fn begin(
     let gateway = gateway.clone();
     match choose(&gateway, &session, request.transaction.clone(), resumed).await? {
         Chosen::ReadOnly(transaction, reply) => {
-            let table = transaction.table(&request.table).await.map_err(status)?;
+            let table = transaction.try_table(&request.table).await.map_err(status)?;
             let Wanted { table, index, columns, spans } = Wanted::new(table, &request)?;
             let head = head(&table, &columns, reply.map(|reply| *reply));
-            let rows = transaction.rows_within(&table, index, &spans, &columns).map_err(status)?;
+            let rows =
+                transaction.try_rows_within(&table, index, &spans, &columns).map_err(status)?;
             let rows = Rows { gateway, rows, columns, limit, open: None };
             let start = Resume::start(database, transaction.timestamp());
             Ok(Begun { head, rows, start, open: None })
@@ -258,21 +259,21 @@ async fn begin(
 }
 
 async fn under_locks(
-    open: &Arc<Open>,
+    open: &Arc<OpenTransaction>,
     is_new: bool,
     request: &ReadRequest,
     resume: Option<Resume>,
 ) -> Result<(Head, TableRows, Vec<usize>, Resume), Status> {
-    let mut lease = open.turn().await;
-    let transaction = Tags::of(request.request_options.as_ref()).apply(lease.transaction()?);
+    let mut guard = open.lock().await;
+    let transaction = Tags::of(request.request_options.as_ref()).apply(guard.transaction()?);
     let (transaction, start) = results::origin_of(&transaction, open.database.prefix(), resume);
-    let table = match transaction.table(&request.table).await {
+    let table = match transaction.try_table(&request.table).await {
         Ok(table) => table,
-        Err(error) => return Err(lease.failed(error, Request::Rows).await),
+        Err(error) => return Err(guard.failed(error, Request::Rows).await),
     };
     let Wanted { table, index, columns, spans } = Wanted::new(table, request)?;
     let access = Access::Select(&columns);
-    let rows = transaction.rows_within(&table, index, &spans, LockMode::Shared, access);
+    let rows = transaction.try_rows_within(&table, index, &spans, LockMode::Shared, access);
     let rows = rows.map_err(|error| failure::status(&error, Request::Rows))?;
     let reply = is_new.then(|| Transaction { id: open.id.clone(), ..Transaction::default() });
     Ok((head(&table, &columns, reply), rows, columns, start))

@@ -3,7 +3,7 @@
 use crate::convert;
 use crate::failure::{self, Request};
 use crate::gateway::{Gateway, Session};
-use crate::transactions::{Open, is_read_write};
+use crate::transactions::{OpenTransaction, is_read_write};
 use bytes::{Buf, BufMut, Bytes};
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::transaction_options::{
     IsolationLevel, Mode, ReadOnly, read_only::TimestampBound as Wanted,
@@ -33,7 +33,7 @@ pub(super) enum Chosen {
     /// A read-only transaction, and its description if the response must contain one.
     ReadOnly(Box<ReadOnlyTransaction>, Option<Box<Transaction>>),
     /// A read-write transaction. `is_new` is true if this request began it.
-    ReadWrite { open: Arc<Open>, is_new: bool },
+    ReadWrite { open: Arc<OpenTransaction>, is_new: bool },
     /// Partitioned DML: the statement runs in transactions of its own.
     Partitioned,
 }
@@ -148,7 +148,7 @@ async fn begin_read_write(
     gateway: &Gateway,
     session: &Session,
     options: &TransactionOptions,
-) -> Result<Arc<Open>, Status> {
+) -> Result<Arc<OpenTransaction>, Status> {
     if IsolationLevel::try_from(options.isolation_level).is_err() {
         return Err(failure::invalid("The isolation level does not exist"));
     }

@@ -87,12 +87,12 @@ impl FaultService {
         let Writes::In(id) = request.writes else { return Some(failure::aborted(reason)) };
         let database = self.0.database_of(request.resource).await?;
         let open = self.0.transactions.find(database, id).ok()?;
-        let mut lease = open.turn().await;
-        if lease.transaction().is_err() {
+        let mut guard = open.lock().await;
+        if guard.transaction().is_err() {
             return None;
         }
         let error = SqlError::new(ErrorKind::Aborted, reason);
-        Some(lease.failed(error, failure::Request::Sql).await)
+        Some(guard.failed(error, failure::Request::Sql).await)
     }
 }
 

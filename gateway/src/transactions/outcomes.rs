@@ -4,7 +4,7 @@
 //! has gone, another process cannot tell whether an earlier attempt has committed. So a process that
 //! stops in order stores what it knows in the registry, in the row `stopped/PROCESS`.
 
-use super::{Committed, Open, State, Transactions};
+use super::{Committed, OpenTransaction, State, Transactions};
 use crate::failure;
 use crate::registry::Registry;
 use bytes::{Buf, Bytes};
@@ -76,7 +76,7 @@ impl Transactions {
         join_all(self.all().iter().map(|open| open.end_if_unused(REASON))).await;
     }
 
-    fn all(&self) -> Vec<Arc<Open>> {
+    fn all(&self) -> Vec<Arc<OpenTransaction>> {
         self.known.lock().values().cloned().collect()
     }
 
@@ -119,18 +119,18 @@ impl Transactions {
 }
 
 /// Ends a transaction. Returns its number if it is certain that it never commits.
-async fn end(open: &Arc<Open>) -> Option<u64> {
+async fn end(open: &Arc<OpenTransaction>) -> Option<u64> {
     // A request that still uses the transaction may be a commit, so only the locks are released.
-    if timeout(END_WITHIN, open.turn()).await.is_err() {
+    if timeout(END_WITHIN, open.lock()).await.is_err() {
         let _ = timeout(END_WITHIN, open.rollback()).await;
         return None;
     }
     let settled = async {
         open.end_if_unused(REASON).await;
-        let mut lease = open.turn().await;
+        let mut guard = open.lock().await;
         // This asks for the outcome if the coordinator's answer was lost, and updates the state.
-        let _ = lease.settled().await;
-        matches!(lease.turn.state, State::Aborted(..))
+        let _ = guard.settled().await;
+        matches!(guard.turn.state, State::Aborted(..))
     };
     timeout(END_WITHIN, settled).await.ok()?.then_some(open.number)
 }

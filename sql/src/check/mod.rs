@@ -36,7 +36,7 @@ pub mod evaluate;
 pub mod examples;
 pub mod functions;
 pub mod generate;
-mod innards;
+mod leaked_internals;
 pub mod mutate;
 pub mod orders;
 pub mod random;

@@ -242,12 +242,14 @@ async fn paths(
     let Some(table) = tables.table(name) else { return Err(Verdict::Invalid) };
     let name = tables.coding.name(name);
     let indexes = table.schema.indexes.iter().map(|(index, _)| tables.coding.name(index));
+    let catalog = session.database().catalog().await;
+    let has_indexes = catalog.tables().any(|table| !table.indexes().is_empty());
     for index in indexes.chain(["_BASE_TABLE".to_owned()]) {
         let from = Source::Table(format!("{name}@{{FORCE_INDEX={index}}}"), alias.clone());
         let statement = Query { from, ..tables.coding.query(query) }.to_string();
         match rows(session, &statement).await {
             // The indexes were not created, so there is nothing to compare.
-            Err(error) if error.message.contains("has no index") => {}
+            Err(error) if error.kind == ErrorKind::Schema && !has_indexes => {}
             got => compare(statement, wanted.clone(), got)?,
         }
     }

@@ -3,7 +3,7 @@
 //! The database must answer or reject every statement in time, and its error messages must not
 //! contain internal names. The session must still work afterwards. Anything else is a [`Fault`].
 
-use super::{ATTEMPTS_MAX, Summary, innards, is_passing};
+use super::{ATTEMPTS_MAX, Summary, is_passing, leaked_internals};
 use crate::execute::{Database, Session, Tag};
 use crate::query::failures::{PANIC, text_of_panic};
 use crate::query::{NO_PARAMS, Params};
@@ -132,7 +132,7 @@ fn judge(sql: &str, answer: &Answer) -> Result<(), Fault> {
     let text = text.trim_end();
     let part = match kind {
         ErrorKind::Internal => Some("an internal error"),
-        _ => innards::find(text, sql),
+        _ => leaked_internals::find(text, sql),
     };
     part.map_or(Ok(()), |part| Err(Fault::Innards(part.to_owned(), text.to_owned())))
 }
@@ -198,7 +198,7 @@ mod tests {
         assert!(is_innards(fault(named, Ok(())).await));
 
         let panic = Some(Fault::Panic("out of bounds".to_owned()));
-        assert_eq!(fault(Err(from_panic(&"out of bounds")), Ok(())).await, panic);
+        assert_eq!(fault(Err(from_panic(&"out of bounds").into()), Ok(())).await, panic);
         assert_eq!(end(tokio::spawn(panics()), "SELECT 1", PATIENCE).await.err(), panic);
 
         let work = tokio::spawn(pending());

@@ -14,7 +14,7 @@ use tables::databases::{MAIN, Named};
 use tables::lease::{Schema, SchemaPin, SnapshotSchema};
 use tables::verify::{Verified, verify};
 use tables::write::Mutation;
-use tables::{Prefix, Result};
+use tables::{Error, Prefix, Result};
 use txn::client::{Client, ReadWrite, Snapshot, TimestampBound, TransactionOptions};
 
 /// The schema lease for universes that are shared by several processes. All processes must use the
@@ -166,17 +166,12 @@ impl Database {
         self.schema.newest().await
     }
 
-    /// Applies mutations in one transaction.
-    ///
-    /// # Errors
-    /// Fails with the same errors as the equivalent statements and the commit. After
-    /// `OutcomeUnknown`, either all of the mutations were applied or none were. After any other
-    /// error, none were.
-    pub async fn apply(&self, mutations: Vec<Mutation>) -> Result<Receipt> {
+    /// Like [`apply`](Self::apply), but an error has its code and its subject.
+    pub async fn try_apply(&self, mutations: Vec<Mutation>) -> Result<Receipt, Error> {
         let mutations = &mutations;
         let applied = self.run(|txn| async move {
             txn.inner().assume_new_keys();
-            txn.buffer_all(mutations).await
+            txn.try_buffer_all(mutations).await
         });
         let applied = applied.await;
         applied.map(|((), receipt)| receipt)

@@ -1,7 +1,7 @@
 //! The databases in a universe, which share one query engine.
 
 use super::database::{Database, Options};
-use crate::parse::{SetOptions, Statement, parse};
+use super::ddl::{self, Ddl};
 use crate::query::formula::SharedEngine;
 use crate::query::functions::zones::Zone;
 use futures::future::BoxFuture;
@@ -12,7 +12,7 @@ use std::time::Duration;
 use tables::change;
 use tables::databases::{self, CopyProgress, Named, SavedDatabase};
 use tables::lease::{FILL_ROWS, Raise, Schema, Settings};
-use tables::{Prefix, Result, SqlError};
+use tables::{Error, Prefix, Result, SqlError};
 use truetime::Timestamp;
 use txn::client::Client;
 
@@ -97,7 +97,7 @@ impl Databases {
         statements: &'a [&'a str],
     ) -> BoxFuture<'a, Result<Arc<Database>>> {
         Box::pin(async move {
-            let statements = schema_statements(statements)?;
+            let statements = ddl::changes(&ddl::parse_all(statements)?)?;
             let (named, schema) = self.known.create(name, &statements).await?;
             self.database(named, schema)
         })
@@ -116,15 +116,24 @@ impl Databases {
         statements: &'a [&'a str],
     ) -> BoxFuture<'a, Result<Arc<Database>>> {
         Box::pin(async move {
+            Ok(self.create_from(name, time_zone, &ddl::parse_all(statements)?).await?)
+        })
+    }
+
+    /// Like [`create_in`](Self::create_in), for parsed statements.
+    #[doc(hidden)]
+    pub fn create_from<'a>(
+        self: &'a Arc<Self>,
+        name: &'a str,
+        time_zone: &'a str,
+        statements: &'a [Ddl],
+    ) -> BoxFuture<'a, Result<Arc<Database>, Error>> {
+        Box::pin(async move {
             Zone::find(time_zone)?;
-            let mut statements = schema_statements(statements)?;
-            for statement in &mut statements {
-                if let change::Statement::SetTimeZone(zone) = statement {
-                    zone.get_or_insert_with(|| time_zone.to_owned());
-                }
-            }
-            let (named, schema) = self.known.create_in(name, Some(time_zone), &statements).await?;
-            self.database(named, schema)
+            let zoned = statements.iter().map(|ddl| ddl.clone().with_default_zone(time_zone));
+            let changes = ddl::changes(&zoned.collect::<Vec<Ddl>>())?;
+            let (named, schema) = self.known.try_create_in(name, Some(time_zone), &changes).await?;
+            Ok(self.database(named, schema)?)
         })
     }
 
@@ -265,10 +274,9 @@ impl Databases {
 pub async fn run_batch_once(
     database: &Database,
     name: &str,
-    statements: &[String],
-) -> (Vec<Timestamp>, Result<()>) {
-    let texts: Vec<&str> = statements.iter().map(String::as_str).collect();
-    match schema_statements(&texts) {
+    statements: &[Ddl],
+) -> (Vec<Timestamp>, Result<(), Error>) {
+    match ddl::changes(statements) {
         Ok(statements) => {
             tables::internal::run_once(&database.schema, name, Some(&statements)).await
         }
@@ -278,43 +286,6 @@ pub async fn run_batch_once(
 
 /// Like [`run_batch_once`], but fails if no batch has this name.
 #[doc(hidden)]
-pub async fn finish_batch(database: &Database, name: &str) -> (Vec<Timestamp>, Result<()>) {
+pub async fn finish_batch(database: &Database, name: &str) -> (Vec<Timestamp>, Result<(), Error>) {
     tables::internal::run_once(&database.schema, name, None).await
-}
-
-/// Parses statements that change the schema of one database.
-fn schema_statements(statements: &[&str]) -> Result<Vec<change::Statement>> {
-    let read = |sql: &&str| {
-        let mut statement = parse(sql)?;
-        if let Statement::SetOptions(set) = &mut statement {
-            set.database = None; // any name refers to that database
-        }
-        statement.into_schema_change().ok_or_else(|| {
-            SqlError::unsupported("a new database takes only statements that change the schema")
-        })
-    };
-    statements.iter().map(read).collect()
-}
-
-impl Statement {
-    /// Converts the statement to a schema change, or returns `None` if it is not one.
-    /// `ALTER DATABASE` counts as a schema change if it sets only `default_time_zone` and does not
-    /// name a database.
-    pub(crate) fn into_schema_change(self) -> Option<change::Statement> {
-        match self {
-            Statement::CreateTable(table) => Some(change::Statement::CreateTable(table)),
-            Statement::DropTable { name, if_exists } => {
-                Some(change::Statement::DropTable { name: name.text, if_exists })
-            }
-            Statement::ChangeSchema(change) => Some(change),
-            Statement::SetOptions(SetOptions {
-                database: None,
-                retention: None,
-                placement: None,
-                time_zone: Some(zone),
-                ..
-            }) => Some(change::Statement::SetTimeZone(zone.map(|zone| zone.text))),
-            _ => None,
-        }
-    }
 }

@@ -10,17 +10,18 @@ pub(super) mod subqueries;
 
 use super::locate::name_column;
 use super::returning::Returned;
-use crate::parse::assertion::ASSERT_ROWS;
-use crate::parse::conflict::OnConflict;
-use crate::parse::dml::{Returning, is_default};
-use crate::parse::{self, Delete, Insert, InsertSource, Name, Statement, Update};
+use crate::parser::Dml;
+use crate::parser::assertion::ASSERT_ROWS;
+use crate::parser::conflict::OnConflict;
+use crate::parser::dml::{Returning, is_default};
+use crate::parser::{self, Ast, Delete, Insert, InsertSource, Name, Update};
 use crate::query::Params;
 use crate::query::dialect::syntax::for_column;
 use crate::query::dialect::{sequences, views, zones};
 use crate::query::engine::Engine;
 use crate::query::functions::zones::{Zone, fit_rows};
+use crate::query::parsed::Parsed;
 use crate::query::point::{insert_columns, twice};
-use crate::query::prepared::Prepared;
 use crate::query::result::{ResultSet, Tag};
 use crate::query::scalar::Scalar;
 use crate::query::scan::Reader;
@@ -36,9 +37,10 @@ use std::borrow::Cow;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 use tables::catalog::{Access, Catalog, Column, Path, Table};
+use tables::internal::Result;
 use tables::lease::Schema;
 use tables::write::{InsertKind, Writer};
-use tables::{ErrorKind, Field, Result, SqlError};
+use tables::{Code, Error, ErrorKind, Field};
 use tables::{Row, Value};
 use txn::client::ReadWrite;
 
@@ -53,7 +55,7 @@ pub(crate) struct Change<'c> {
     pub(crate) txn: &'c ReadWrite,
     pub(crate) schema: &'c Arc<Schema>,
     pub(crate) params: &'c Params,
-    /// The primary key range that the statement is restricted to. See [`Prepared::within`].
+    /// The primary key range that the statement is restricted to. See [`Parsed::within`].
     pub(crate) within: Option<&'c KeyRange>,
 }
 
@@ -62,30 +64,30 @@ pub(crate) struct Change<'c> {
 fn find<'c>(catalog: &'c Catalog, name: &Name, access: Access<'_>) -> Result<&'c Arc<Table>> {
     if catalog.objects.view(&name.text).is_some() {
         let what = format!("`{}` is a view, so its rows cannot be changed", name.text);
-        return Err(SqlError::unsupported(what).at(name.position));
+        return Err(Error::new(Code::NotAllowed, what).with_table(&name.text).at(name.position));
     }
-    let found = catalog.table(&name.text);
-    let found = found.and_then(|table| catalog.check(table, access).map(|()| table));
+    let found = catalog.try_table(&name.text);
+    let found = found.and_then(|table| catalog.try_check(table, access).map(|()| table));
     found.map_err(|error| error.at(name.position))
 }
 
 impl Change<'_> {
     /// Runs an `INSERT`, `UPDATE` or `DELETE`. The result contains the affected row count and any
     /// `THEN RETURN` rows. Also runs queries that call `GET_NEXT_SEQUENCE_VALUE`.
-    pub(crate) async fn run(&self, prepared: &Prepared) -> Result<ResultSet> {
-        if let Statement::Query(query) = prepared.statement() {
+    pub(crate) async fn run(&self, parsed: &Parsed) -> Result<ResultSet> {
+        if let Ast::Query(query) = parsed.statement() {
             return Box::pin(self.numbered(query, LockMode::Shared, Written::default())).await;
         }
         let zone = Zone::of(self.catalog)?;
-        let statement = zones::in_zone(prepared.statement(), zone.as_ref())?;
+        let statement = zones::in_zone(parsed.statement(), zone.as_ref())?;
         let result = match &*statement {
-            Statement::Insert(insert) => self.insert(insert, prepared.conflict()).await,
-            Statement::Update(update) => self.update(update).await,
-            Statement::Delete(delete) => self.delete(delete).await,
-            _ => Err(SqlError::internal("the statement is not INSERT, UPDATE or DELETE")),
+            Ast::Dml(Dml::Insert(insert), _) => self.insert(insert, parsed.conflict()).await,
+            Ast::Dml(Dml::Update(update), _) => self.update(update).await,
+            Ast::Dml(Dml::Delete(delete), _) => self.delete(delete).await,
+            _ => Err(Error::internal("the statement is not INSERT, UPDATE or DELETE")),
         };
         let result = result.map_err(|error| name_column(error, &statement, self.catalog))?;
-        if let Some(count) = prepared.asserted() {
+        if let Some(count) = parsed.asserted() {
             self.check_count(count, result.affected.unwrap_or(0))?;
         }
         Ok(result)
@@ -95,7 +97,7 @@ impl Change<'_> {
     fn check_count(&self, count: &Expr, changed: u64) -> Result<()> {
         let wanted = Scalar::constant(count).map(|count| count.value(&[], self.params));
         let Some(Value::Int64(wanted)) = wanted.transpose()? else {
-            return Err(SqlError::type_error(format!(
+            return Err(Error::type_error(format!(
                 "{ASSERT_ROWS} needs an INT64 that is not NULL"
             )));
         };
@@ -103,27 +105,31 @@ impl Change<'_> {
             return Ok(());
         }
         let what = format!("{ASSERT_ROWS} expected {wanted} changed rows, but found {changed}");
-        Err(SqlError::new(ErrorKind::OutOfRange, what).with_hint("the statement has no effect"))
+        Err(Error::new(ErrorKind::OutOfRange, what).with_hint("the statement has no effect"))
     }
 
     /// Returns a statement's result columns without running it.
-    pub(super) async fn describe(&self, statement: &Statement) -> Result<Vec<Field>> {
+    pub(super) async fn describe(&self, statement: &Ast) -> Result<Vec<Field>> {
         let alias = match statement {
-            Statement::Update(update) => update.alias.as_deref(),
-            Statement::Delete(delete) => delete.alias.as_deref(),
+            Ast::Dml(Dml::Update(update), _) => update.alias.as_deref(),
+            Ast::Dml(Dml::Delete(delete), _) => delete.alias.as_deref(),
             _ => None,
         };
         let (table, clause, access) = match statement {
-            Statement::Insert(insert) => (&insert.table, &insert.returning, Access::Insert(&[])),
-            Statement::Update(update) => (&update.table, &update.returning, Access::Update(&[])),
-            Statement::Delete(delete) => (&delete.table, &delete.returning, Access::Delete),
-            Statement::Query(query) => {
+            Ast::Dml(Dml::Insert(insert), _) => {
+                (&insert.table, &insert.returning, Access::Insert(&[]))
+            }
+            Ast::Dml(Dml::Update(update), _) => {
+                (&update.table, &update.returning, Access::Update(&[]))
+            }
+            Ast::Dml(Dml::Delete(delete), _) => (&delete.table, &delete.returning, Access::Delete),
+            Ast::Query(query) => {
                 let reader = Reader::ReadWrite(self.txn.clone(), LockMode::Shared);
                 let query = &sequences::replace(query, &[]).query;
                 let planned = self.engine.plan(self.catalog, &reader, query, self.params).await?;
                 return Ok(planned.columns);
             }
-            _ => return Err(SqlError::unsupported("only queries and changes of rows have a plan")),
+            _ => return Err(Error::unsupported("only queries and changes of rows have a plan")),
         };
         let table = find(self.catalog, table, access)?;
         let returned = Returned::new(self, table, alias, clause.as_ref(), "").await?;
@@ -142,7 +148,7 @@ impl Change<'_> {
     /// Runs a query in the transaction and returns all its rows. `written` counts them.
     async fn query(&self, query: &Query, mode: LockMode, mut written: Written) -> Result<Vec<Row>> {
         if sequences::is_called_by(query) {
-            return Box::pin(self.numbered(query, mode, written)).await?.collect().await;
+            return Box::pin(self.numbered(query, mode, written)).await?.try_collect().await;
         }
         let reader = Reader::ReadWrite(self.txn.clone(), mode);
         let planned =
@@ -158,11 +164,8 @@ impl Change<'_> {
             Returned::new(self, table, None, insert.returning.as_ref(), "INSERT").await?;
         let resolution = conflict.map(|clause| Resolution::new(self, table, clause)).transpose()?;
         let wrong_count = |found: usize| {
-            SqlError::new(
-                ErrorKind::Type,
-                format!("expected {} values, found {found}", columns.len()),
-            )
-            .at(insert.table.position)
+            Error::new(ErrorKind::Type, format!("expected {} values, found {found}", columns.len()))
+                .at(insert.table.position)
         };
         let mut writer = self.writer();
         if returned.is_some() {
@@ -200,13 +203,13 @@ impl Change<'_> {
             None => {
                 let mut inserted = 0;
                 for rows in in_parts(rows) {
-                    inserted += writer.insert(table, &columns, rows, insert.kind).await?;
+                    inserted += writer.try_insert(table, &columns, rows, insert.kind).await?;
                 }
                 (inserted, 0)
             }
         };
         let (written, updates) = (writer.take_written(), writer.take_updates());
-        writer.finish().await?;
+        writer.try_finish().await?;
         match returned {
             Some(returned) => {
                 returned.with_updates(updates).result(self, Tag::Insert, written).await
@@ -250,7 +253,7 @@ impl Change<'_> {
                 }
             } else if !open.is_empty() {
                 let mut new = vec![vec![Value::Null; table.columns().len()]; open.len()];
-                writer.reset(table, &[column], &mut new).await?;
+                writer.try_reset(table, &[column], &mut new).await?;
                 for (row, mut new) in open.into_iter().zip(new) {
                     rows[row][place] = new.swap_remove(column);
                 }
@@ -270,7 +273,7 @@ impl Change<'_> {
         let values = expressions.iter().map(|expr| &**expr).enumerate();
         select_of(&mut query)?.projection = values.map(aliased).collect();
         let mut rows = self.query(&query, LockMode::Shared, Written::default()).await?;
-        rows.pop().ok_or_else(|| SqlError::internal("a row of values was not returned"))
+        rows.pop().ok_or_else(|| Error::internal("a row of values was not returned"))
     }
 
     async fn update(&self, update: &Update) -> Result<ResultSet> {
@@ -283,7 +286,7 @@ impl Change<'_> {
             Returned::new(self, table, alias, update.returning.as_ref(), "UPDATE").await?;
         let (mut places, mut reset) = (Vec::new(), Vec::new());
         for (name, value) in &update.set {
-            let place = table.column(&name.text).map_err(|error| error.at(name.position))?;
+            let place = table.try_column(&name.text).map_err(|error| error.at(name.position))?;
             if table.key_places()[place].is_some() {
                 return Err(key_is_fixed(name));
             }
@@ -312,7 +315,7 @@ impl Change<'_> {
             self.replace(&mut writer, table, &places, &reset, rows).await?;
         }
         let written = writer.take_written();
-        writer.finish().await?;
+        writer.try_finish().await?;
         match returned {
             Some(returned) => returned.result(self, Tag::Update, written).await,
             None => Ok(ResultSet::changed(Tag::Update, count)),
@@ -338,9 +341,9 @@ impl Change<'_> {
             }
         }
         if !reset.is_empty() {
-            writer.reset(table, reset, &mut new).await?;
+            writer.try_reset(table, reset, &mut new).await?;
         }
-        writer.replace(table, &[set, reset].concat(), old.into_iter().zip(new).collect())
+        writer.try_replace(table, &[set, reset].concat(), old.into_iter().zip(new).collect())
     }
 
     async fn delete(&self, delete: &Delete) -> Result<ResultSet> {
@@ -376,9 +379,9 @@ impl Change<'_> {
         let mut count = 0;
         for rows in in_parts(rows) {
             let rows = rows.into_iter().map(|values| widened(values, &needed, width)).collect();
-            count += writer.delete_found(table, rows).await?;
+            count += writer.try_delete_found(table, rows).await?;
         }
-        writer.finish().await?;
+        writer.try_finish().await?;
         Ok(result.unwrap_or_else(|| ResultSet::changed(Tag::Delete, count)))
     }
 
@@ -463,9 +466,9 @@ pub(super) fn keys_where(table: &Table, alias: Option<&str>, filter: &Expr) -> R
 }
 
 /// Returns the error for an attempt to update a primary key column.
-fn key_is_fixed(name: &Name) -> SqlError {
+fn key_is_fixed(name: &Name) -> Error {
     let what = format!("`{}` is part of the primary key and cannot be updated", name.text);
-    SqlError::new(ErrorKind::Schema, what)
+    Error::new(ErrorKind::Schema, what)
         .at(name.position)
         .with_hint("delete the row and insert it with the new key")
 }
@@ -492,16 +495,16 @@ fn short_name(table: &Table) -> &str {
 }
 
 fn template(sql: &str) -> Result<Query> {
-    match parse::parse(sql)? {
-        Statement::Query(query) => Ok(*query),
-        _ => Err(SqlError::internal("the template is a query")),
+    match parser::parse(sql)? {
+        Ast::Query(query) => Ok(*query),
+        _ => Err(Error::internal("the template is a query")),
     }
 }
 
 fn select_of(query: &mut Query) -> Result<&mut Select> {
     match &mut *query.body {
         SetExpr::Select(select) => Ok(select),
-        _ => Err(SqlError::internal("the template is a SELECT")),
+        _ => Err(Error::internal("the template is a SELECT")),
     }
 }
 

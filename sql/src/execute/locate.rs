@@ -1,72 +1,59 @@
 //! Adds a position or column name to errors raised by code that has no access to the statement
 //! text.
 
-use crate::parse::{InsertSource, Statement, places};
+use crate::parser::Dml;
+use crate::parser::positions::Role;
+use crate::parser::{Ast, InsertSource, positions};
 use crate::query::dialect::syntax::{for_column, typed_value};
+use crate::query::parsed::Parsed;
 use crate::query::point::insert_columns;
+use crate::query::stack;
 use sqlparser::ast::{Expr, visit_expressions};
 use std::ops::ControlFlow;
 use tables::catalog::{Catalog, Table};
-use tables::{ErrorKind, Position, SqlError};
+use tables::{Code, Error, ErrorKind};
 
-/// Phrases that identify error messages about a column declaration. The first quoted name in such a
-/// message is the column.
-const ABOUT_DECLARATION: [&str; 4] = [
-    "the default of column `",
-    "but its expression is",
-    "depend on each other in a circle",
-    "cannot drop or rename column `",
-];
-
-/// If an error has no position, adds the position of the name that the error message is about.
-pub(super) fn locate(error: SqlError, sql: &str) -> SqlError {
-    if error.position.is_some() {
+/// If an error has no position, adds the position of its subject.
+pub(super) fn locate(error: Error, parsed: &Parsed) -> Error {
+    if error.position().is_some() {
         return error;
     }
-    let message = &error.message;
-    let is_declaration = ABOUT_DECLARATION.iter().any(|words| message.contains(words));
-    let is_too_large = error.kind == ErrorKind::Limit && message.starts_with("column `");
-    let position = match error.kind {
-        // The unknown name is the last one quoted, as in: table `t` has no column `c`.
-        ErrorKind::UnknownTable | ErrorKind::UnknownColumn | ErrorKind::UnknownFunction => {
-            message.rsplit('`').nth(1).and_then(|name| first_word(sql, name))
-        }
-        _ if is_declaration || is_too_large => {
-            message.split('`').nth(1).and_then(|name| places::of_column(sql, name))
-        }
+    let sql = parsed.text();
+    let unknown = match (error.kind(), error.object(), error.column()) {
+        (ErrorKind::UnknownTable, ..) => error.table().map(|name| (Role::Table, name)),
+        (ErrorKind::UnknownFunction, Some((_, name)), _) => Some((Role::Function, name)),
+        // The object is the column's name with its qualifier.
+        (ErrorKind::UnknownColumn, Some((_, name)), _)
+        | (ErrorKind::UnknownColumn, _, Some(name)) => Some((Role::Column, name)),
         _ => None,
+    };
+    let is_declaration =
+        matches!(parsed.statement(), Ast::Schema(_)) && error.code() != Code::StoredValueMismatch;
+    let position = match (unknown, error.column()) {
+        (Some((role, name)), _) => {
+            stack::parsing(|| positions::of_name(parsed.statement(), sql, role, name))
+        }
+        (None, Some(column)) if is_declaration || error.kind() == ErrorKind::Limit => {
+            positions::of_column(sql, column)
+        }
+        (None, _) => None,
     };
     error.at(position)
 }
 
-/// Searches a statement for a name as a whole word.
-fn first_word(sql: &str, name: &str) -> Option<Position> {
-    let (lower, name) = (sql.to_lowercase(), name.to_lowercase());
-    let is_word = |c: char| c.is_alphanumeric() || c == '_';
-    let at = lower.match_indices(&name).map(|(at, _)| at).find(|at| {
-        let before = lower[..*at].chars().next_back();
-        let after = lower[at + name.len()..].chars().next();
-        !before.is_some_and(is_word) && !after.is_some_and(is_word)
-    })?;
-    let before = &lower[..at];
-    let line = before.matches('\n').count() + 1;
-    let column = before.rsplit('\n').next().unwrap_or_default().chars().count() + 1;
-    Some(Position { line: u32::try_from(line).ok()?, column: u32::try_from(column).ok()? })
-}
-
 /// If an `INSERT` or `UPDATE` failed because of an invalid literal, adds the target column's name
 /// to the error.
-pub(super) fn name_column(error: SqlError, statement: &Statement, catalog: &Catalog) -> SqlError {
-    if error.kind != ErrorKind::Type {
+pub(super) fn name_column(error: Error, statement: &Ast, catalog: &Catalog) -> Error {
+    if error.kind() != ErrorKind::Type {
         return error;
     }
     first_invalid(statement, catalog).unwrap_or(error)
 }
 
 /// Returns the error for the first invalid literal among a statement's new values.
-fn first_invalid(statement: &Statement, catalog: &Catalog) -> Option<SqlError> {
+fn first_invalid(statement: &Ast, catalog: &Catalog) -> Option<Error> {
     match statement {
-        Statement::Insert(insert) => {
+        Ast::Dml(Dml::Insert(insert), _) => {
             let InsertSource::Values(rows) = &insert.source else { return None };
             let table = catalog.find(&insert.table.text)?;
             let columns = insert_columns(insert, table).ok()?;
@@ -74,10 +61,10 @@ fn first_invalid(statement: &Statement, catalog: &Catalog) -> Option<SqlError> {
             let mut values = whole.flat_map(|row| row.iter().zip(&columns));
             values.find_map(|(value, place)| invalid_literal(table, *place, value))
         }
-        Statement::Update(update) => {
+        Ast::Dml(Dml::Update(update), _) => {
             let table = catalog.find(&update.table.text)?;
             update.set.iter().find_map(|(name, value)| {
-                invalid_literal(table, table.column(&name.text).ok()?, value)
+                invalid_literal(table, table.try_column(&name.text).ok()?, value)
             })
         }
         _ => None,
@@ -85,7 +72,7 @@ fn first_invalid(statement: &Statement, catalog: &Catalog) -> Option<SqlError> {
 }
 
 /// Returns the error for the first invalid literal in a column's value expression.
-fn invalid_literal(table: &Table, place: usize, value: &Expr) -> Option<SqlError> {
+fn invalid_literal(table: &Table, place: usize, value: &Expr) -> Option<Error> {
     let column = &table.columns()[place];
     let value = for_column(value, &column.data_type);
     let found = visit_expressions(&*value, |part: &Expr| {
@@ -97,7 +84,5 @@ fn invalid_literal(table: &Table, place: usize, value: &Expr) -> Option<SqlError
         ControlFlow::Continue(())
     });
     let error = found.break_value()?;
-    let message =
-        format!("column `{}` of table `{}`: {}", column.name, table.name(), error.message);
-    Some(SqlError { message, ..error })
+    Some(error.in_column(table.name(), &column.name))
 }

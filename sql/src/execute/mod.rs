@@ -9,11 +9,13 @@
 
 pub mod database;
 pub mod databases;
+pub(crate) mod ddl;
 pub(crate) mod dml;
-mod explicit;
 mod locate;
+pub(crate) mod manual_transaction;
 mod partitioned;
 pub(crate) mod placement;
+pub(crate) mod prepared;
 mod ranges;
 pub(crate) mod returning;
 mod run;
@@ -21,11 +23,13 @@ pub mod session;
 pub(crate) mod show;
 pub mod transaction;
 
+pub use crate::frozen::{index_of, kind_of};
+pub use crate::query::parsed::StatementKind;
 pub use crate::query::result::{self, ResultColumn, ResultSet, Tag};
 pub use crate::query::{Params, params};
 pub use database::{Database, Options, SCHEMA_LEASE};
 pub use databases::Databases;
-pub use explicit::{StatementKind, index_of, kind_of};
+pub use prepared::Prepared;
 pub use run::{COMMIT_DELAY_MAX, TransactionBuilder};
 pub use session::{JobProgress, JobWatcher, MoveWatcher, Session};
 pub use tables::write::{Mutation, MutationKind};

@@ -6,10 +6,11 @@
 
 use super::database::Database;
 use super::dml::keys_where;
-use crate::parse::{Name, Statement};
+use crate::parser::Dml;
+use crate::parser::{Ast, Name};
 use crate::query::Params;
 use crate::query::dialect::sequences;
-use crate::query::prepared::Prepared;
+use crate::query::parsed::Parsed;
 use crate::query::result::{ResultSet, Tag};
 use crate::query::scan::Reader;
 use futures::future::BoxFuture;
@@ -17,7 +18,8 @@ use proto::{Key, KeyRange};
 use sqlparser::ast::{Expr, visit_relations};
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
-use tables::{ErrorKind, Result, SqlError};
+use tables::internal::Result;
+use tables::{Error, ErrorKind};
 use txn::client::TimestampBound;
 
 /// The number of matching rows per range.
@@ -30,7 +32,7 @@ const PARTS: usize = 32;
 /// A statement that runs as one transaction per key range.
 struct Partitioned<'p> {
     database: &'p Database,
-    sql: &'p str,
+    parsed: &'p Parsed,
     params: &'p Params,
     table: &'p Name,
     alias: Option<&'p str>,
@@ -47,45 +49,37 @@ enum Outcome {
 }
 
 impl Database {
-    /// Runs an `UPDATE` or `DELETE` of any size, and returns the number of affected rows. The
-    /// statement is not atomic: ranges of about 1,000 matching rows are committed one after
-    /// another. However, if a subquery reads a table, the statement runs in a single transaction,
-    /// because it must not see its own writes.
-    ///
-    /// # Errors
-    /// Returns any error from the statement or a commit. Ranges that were already committed are not
-    /// rolled back. Returns `Unsupported` for other kinds of statements, and for those with
-    /// `THEN RETURN` or `ASSERT_ROWS_MODIFIED`.
-    pub fn execute_partitioned<'a>(
+    /// See [`execute_partitioned`](Self::execute_partitioned).
+    #[doc(hidden)]
+    pub fn run_partitioned<'a>(
         &'a self,
-        sql: &'a str,
+        parsed: &'a Parsed,
         params: &'a Params,
     ) -> BoxFuture<'a, Result<u64>> {
         Box::pin(async move {
-            let prepared = self.engine.prepare(sql)?;
-            if prepared.asserted().is_some() {
+            if parsed.asserted().is_some() {
                 let what = "partitioned DML cannot have ASSERT_ROWS_MODIFIED";
-                return Err(SqlError::unsupported(what).with_hint("run it in a transaction"));
+                return Err(Error::unsupported(what).with_hint("run it in a transaction"));
             }
-            let (table, alias, filter, has_subquery) = match prepared.statement() {
-                Statement::Update(of) if of.returning.is_none() => {
+            let (table, alias, filter, has_subquery) = match parsed.statement() {
+                Ast::Dml(Dml::Update(of), _) if of.returning.is_none() => {
                     let has_subquery = of.set.iter().any(|(_, value)| reads_tables(value));
                     (&of.table, of.alias.as_deref(), &of.filter, has_subquery)
                 }
-                Statement::Delete(of) if of.returning.is_none() => {
+                Ast::Dml(Dml::Delete(of), _) if of.returning.is_none() => {
                     (&of.table, of.alias.as_deref(), &of.filter, false)
                 }
                 _ => {
                     let what =
                         "partitioned DML accepts only UPDATE and DELETE, without THEN RETURN";
-                    return Err(SqlError::unsupported(what));
+                    return Err(Error::unsupported(what));
                 }
             };
             if has_subquery || reads_tables(filter) {
-                let run = self.run(|txn| async move { txn.execute(sql, params).await });
-                return run.await.map(|(count, _)| count);
+                let run = self.run(|txn| async move { txn.run_any(parsed, params).await });
+                return run.await.map(|(result, _)| result.affected.unwrap_or(0));
             }
-            Partitioned { database: self, sql, params, table, alias, filter }.run().await
+            Partitioned { database: self, parsed, params, table, alias, filter }.run().await
         })
     }
 }
@@ -109,7 +103,7 @@ impl Partitioned<'_> {
                     may_divide = parts.len() > 1;
                     open.extend(parts);
                 }
-                Err(error) if error.kind == ErrorKind::Limit && rows > 1 => {
+                Err(error) if error.kind() == ErrorKind::Limit && rows > 1 => {
                     open.extend(self.divide(range, rows.div_ceil(PARTS)).await?);
                 }
                 Err(error) => return Err(error),
@@ -120,15 +114,14 @@ impl Partitioned<'_> {
 
     /// Runs the statement on one range, in its own transaction.
     async fn change(&self, range: KeyRange, may_divide: bool) -> Result<Outcome> {
-        let mut prepared = Prepared::new(self.sql)?;
-        prepared.within = Some(range).filter(|range| *range != KeyRange::all());
-        let (prepared, params) = (&prepared, self.params);
+        let parsed = self.parsed.restricted(Some(range).filter(|range| *range != KeyRange::all()));
+        let (parsed, params) = (&parsed, self.params);
         let run = self.database.run(|txn| async move {
             let before = txn.inner().savepoint();
-            let rows = txn.run(prepared, params).await?.affected.unwrap_or(0);
+            let rows = txn.run_any(parsed, params).await?.affected.unwrap_or(0);
             let bytes = txn.inner().written_bytes();
             if !may_divide || rows <= 1 || bytes <= RANGE_BYTES_MAX {
-                return Ok::<Outcome, SqlError>(Outcome::Changed(rows));
+                return Ok::<Outcome, Error>(Outcome::Changed(rows));
             }
             txn.inner().rollback_to(before);
             Ok(Outcome::TooLarge((rows as usize / bytes.div_ceil(RANGE_BYTES_MAX)).max(1)))
@@ -141,7 +134,7 @@ impl Partitioned<'_> {
     async fn divide(&self, range: KeyRange, rows: usize) -> Result<Vec<(KeyRange, usize)>> {
         let snapshot = self.database.read_only(TimestampBound::Strong).await?;
         let catalog = snapshot.current_catalog().await?;
-        let table = catalog.table(&self.table.text)?;
+        let table = catalog.try_table(&self.table.text)?;
         let query = keys_where(table, self.alias, self.filter)?;
         if sequences::is_called_by(&query) {
             return Ok(vec![(range, rows)]); // a snapshot read cannot advance a sequence
@@ -153,7 +146,7 @@ impl Partitioned<'_> {
         let mut keys = ResultSet::of_query(Tag::Select, planned.columns.clone(), planned.stream()?);
         let mut starts: BTreeSet<Key> = BTreeSet::from([range.start.clone()]);
         let mut seen: usize = 0;
-        while let Some(page) = keys.next_batch().await? {
+        while let Some(page) = keys.try_next_batch().await? {
             for key in page {
                 if seen > 0 && seen.is_multiple_of(rows) {
                     starts.insert(table.layout().encode(&key)?);

@@ -6,8 +6,9 @@
 mod indexes;
 
 use super::{Database, show};
-use crate::parse::placement::retention_text;
-use crate::parse::{DefinePlacement, Keys, Move, Name, SetOptions, Statement, parse};
+use crate::parser::PlacementCommand;
+use crate::parser::placement::retention_text;
+use crate::parser::{Ast, DefinePlacement, Keys, Move, Name, SetOptions, parse};
 use crate::query::Params;
 use crate::query::dialect::{syntax::for_column, zones};
 use crate::query::functions::zones::{Zone, fit};
@@ -18,7 +19,8 @@ use proto::{GroupId, Key, KeyRange};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use tables::catalog::{Catalog, Table};
-use tables::{Position, Prefix, Result, SqlError};
+use tables::internal::Result;
+use tables::{Error, Position, Prefix, SqlError};
 use tables::{Type, Value};
 use truetime::Timestamp;
 use txn::client::{MovedRange, Retryable, TimestampBound, Watcher};
@@ -60,9 +62,11 @@ impl Database {
         directory: &str,
         to: GroupId,
         tell: Watcher<'_>,
-    ) -> Result<MovedRange> {
+    ) -> Result<MovedRange, SqlError> {
         match parse(&format!("MOVE DIRECTORY {directory} TO GROUP {}", to.0))? {
-            Statement::Move(wanted) => carry(self, &wanted, &Params::default(), tell).await,
+            Ast::Placement(PlacementCommand::Move(wanted)) => {
+                carry(self, &wanted, &Params::default(), tell).await.map_err(SqlError::from)
+            }
             _ => Err(SqlError::syntax(format!("invalid directory `{directory}`"))),
         }
     }
@@ -78,9 +82,9 @@ impl Database {
     ///
     /// # Errors
     /// The table does not exist, or a move fails.
-    pub async fn deal(&self, table: &str, cuts: &[Value]) -> Result<()> {
+    pub async fn deal(&self, table: &str, cuts: &[Value]) -> Result<(), SqlError> {
         let catalog = catalog_now(self).await?;
-        let table = catalog.table(table)?;
+        let table = catalog.try_table(table)?;
         let groups: Vec<GroupId> = self.client.groups_there().await?.into_iter().skip(2).collect();
         if groups.is_empty() {
             return Ok(()); // there is only one data group
@@ -125,11 +129,11 @@ async fn carry(
 ) -> Result<MovedRange> {
     let ranges = ranges_of(&*db.catalog().await, &wanted.keys, params)?;
     if wanted.to == GroupId::ROOT {
-        return Err(SqlError::schema("tables cannot be in the root group").at(wanted.position));
+        return Err(Error::schema("tables cannot be in the root group").at(wanted.position));
     }
     let groups = db.client.groups_there().await?;
     if !groups.contains(&wanted.to) {
-        return Err(SqlError::schema(format!("group {} does not exist", wanted.to))
+        return Err(Error::schema(format!("group {} does not exist", wanted.to))
             .at(wanted.position)
             .with_hint(format!("tables can be in {}", groups_text(&groups))));
     }
@@ -141,9 +145,13 @@ async fn carry(
         let before = whole;
         let moved = db.client.move_range(range, wanted.to, &|done| tell(sum(before, done))).await;
         let moved = moved.map_err(|error| {
-            let error = SqlError::from(error);
+            let error = Error::from(error);
             let hint = "no data is lost; run the same statement again to continue";
-            if error.hint.is_some() && !error.is_aborted() { error } else { error.with_hint(hint) }
+            if error.hint().is_some() && !error.is_aborted() {
+                error
+            } else {
+                error.with_hint(hint)
+            }
         });
         whole = sum(before, moved?);
     }
@@ -180,7 +188,7 @@ async fn is_in_place(db: &Database, range: &KeyRange, wanted: &Move) -> Result<(
         named(followed.as_deref())
     );
     let literal = followed.map_or("NULL".to_owned(), |name| format!("'{name}'"));
-    Err(SqlError::schema(what).at(wanted.position).with_hint(format!(
+    Err(Error::schema(what).at(wanted.position).with_hint(format!(
         "to move them, use ALTER … SET OPTIONS (placement = {literal}); \
          SHOW PLACEMENTS lists the assignments"
     )))
@@ -204,7 +212,7 @@ pub(crate) async fn set_options(
         // The time zone and the other options are set in separate transactions, so the second could
         // fail after the first has committed.
         let what = "default_time_zone must be set in a statement of its own";
-        return Err(SqlError::unsupported(what));
+        return Err(Error::unsupported(what));
     }
     if let Some(zone) = &set.time_zone {
         let name = zone.as_ref().map(|zone| zone.text.clone());
@@ -265,7 +273,7 @@ pub(crate) async fn drop(db: &Database, name: &Name, if_exists: bool) -> Result<
     let (was_there, receipt) =
         dropped.map_err(|error| refused(error, name.position, Some(hint)))?;
     if !was_there && !if_exists {
-        return Err(SqlError::schema(format!("placement `{}` does not exist", name.text))
+        return Err(Error::schema(format!("placement `{}` does not exist", name.text))
             .at(name.position)
             .with_hint("SHOW PLACEMENTS lists the placements"));
     }
@@ -273,13 +281,13 @@ pub(crate) async fn drop(db: &Database, name: &Name, if_exists: bool) -> Result<
 }
 
 /// Converts an error from a placement statement. A failed precondition becomes a schema error,
-/// because the `TransactionState` error that `SqlError::from` would return makes no sense without a
+/// because the `TransactionState` error that `Error::from` would return makes no sense without a
 /// transaction.
-fn refused(error: proto::Error, place: Option<Position>, hint: Option<&str>) -> SqlError {
+fn refused(error: proto::Error, place: Option<Position>, hint: Option<&str>) -> Error {
     match error {
         proto::Error::FailedPrecondition(what) => {
             let hint = hint.map(str::to_owned);
-            SqlError { hint, ..SqlError::schema(what).at(place) }
+            hint.into_iter().fold(Error::schema(what).at(place), Error::with_hint)
         }
         other => other.into(),
     }
@@ -343,7 +351,7 @@ pub(crate) async fn placements(db: &Database) -> Result<ResultSet> {
 
 /// Returns the current schema.
 async fn catalog_now(db: &Database) -> Result<Arc<Catalog>> {
-    db.schema.fresh_at(&db.client.snapshot(TimestampBound::Strong)?).await
+    db.schema.fresh_at(&db.client.snapshot(TimestampBound::Strong)?).await.map_err(Error::from)
 }
 
 /// Returns the key ranges that a statement refers to. A table's range is followed by its index
@@ -368,7 +376,7 @@ fn range_of(catalog: &Catalog, keys: &Keys, params: &Params) -> Result<KeyRange>
     for (place, (expr, position)) in values.iter().enumerate() {
         let Some(part) = table.key().get(place) else {
             let what = format!("too many values for the primary key of `{}`", table.name());
-            return Err(SqlError::type_error(what).at(*position));
+            return Err(Error::type_error(what).at(*position));
         };
         let column = &table.columns()[part.column];
         let mut expr = expr.clone();
@@ -376,12 +384,12 @@ fn range_of(catalog: &Catalog, keys: &Keys, params: &Params) -> Result<KeyRange>
         let expr = for_column(&expr, &column.data_type);
         let Some(scalar) = Scalar::constant(&expr) else {
             let what = "a key must consist of constants and parameters";
-            return Err(SqlError::unsupported(what).at(*position));
+            return Err(Error::unsupported(what).at(*position));
         };
         let value = scalar.value(&[], params);
         let value = value.and_then(|value| fit(zone.as_ref(), value, &column.data_type));
         let mut value = value.map_err(|error| error.at(*position))?;
-        table.check_value(column, &mut value).map_err(|error| error.at(*position))?;
+        table.try_check_value(column, &mut value).map_err(|error| error.at(*position))?;
         key.push(value);
     }
     Ok(KeyRange::prefix(&table.layout().encode_prefix(&key)))
@@ -401,7 +409,7 @@ fn all_keys(database: Prefix) -> KeyRange {
 /// Looks up a root table. Other tables have no range of their own, because their rows are
 /// interleaved with their parent's rows.
 fn root_table<'c>(catalog: &'c Catalog, name: &Name) -> Result<&'c Arc<Table>> {
-    let table = catalog.table(&name.text).map_err(|error| error.at(name.position))?;
+    let table = catalog.try_table(&name.text).map_err(|error| error.at(name.position))?;
     let mut root = table;
     while let Some(parent) = catalog.parent(root) {
         root = parent;
@@ -410,7 +418,7 @@ fn root_table<'c>(catalog: &'c Catalog, name: &Name) -> Result<&'c Arc<Table>> {
         return Ok(table);
     }
     let (table, root) = (table.name(), root.name());
-    Err(SqlError::schema(format!("table `{table}` is stored with its root table `{root}`"))
+    Err(Error::schema(format!("table `{table}` is stored with its root table `{root}`"))
         .at(name.position)
         .with_hint(format!("name `{root}`, which includes all tables interleaved in it")))
 }

@@ -84,10 +84,10 @@ fn typed_bound(table: &Table, bound: Bound<Row>) -> Result<(Row, bool)> {
     for (value, part) in values.iter_mut().zip(table.key()) {
         let Column { name, data_type, .. } = &table.columns()[part.column];
         // Maximum lengths do not matter in comparisons.
-        *value = value.clone().coerce(&unbounded(data_type)).map_err(|mut error| {
-            error.message = format!("column `{name}` of table `{}`: {error}", table.name());
-            error
-        })?;
+        *value = value
+            .clone()
+            .try_coerce(&unbounded(data_type))
+            .map_err(|error| error.in_column(table.name(), name))?;
     }
     Ok((values, is_included))
 }

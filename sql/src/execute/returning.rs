@@ -2,7 +2,7 @@
 
 use super::dml::Change;
 use super::dml::subqueries::Subqueries;
-use crate::parse::dml::Returning;
+use crate::parser::dml::Returning;
 use crate::query::dialect::names::{implicit, of_column};
 use crate::query::dialect::structs;
 use crate::query::formula::Expressions;
@@ -12,7 +12,8 @@ use sqlparser::ast::{Expr, Ident, SelectItem, WildcardAdditionalOptions};
 use std::iter::once;
 use tables::catalog::Table;
 use tables::formula::Compiled;
-use tables::{Field, Result, Row, Type, Value};
+use tables::internal::Result;
+use tables::{Field, Row, Type, Value};
 
 /// A compiled `THEN RETURN` clause.
 pub(crate) struct Returned {
@@ -112,7 +113,7 @@ impl Returned {
         rows: Vec<Row>,
     ) -> Result<ResultSet> {
         let affected = rows.len() as u64;
-        let mut values = self.expressions.evaluate(&rows)?;
+        let mut values = self.expressions.try_evaluate(&rows)?;
         if let Some(subqueries) = &self.subqueries {
             for (changed, returned) in rows.iter().zip(&mut values) {
                 Box::pin(subqueries.fill(change, changed, returned)).await?;
@@ -137,11 +138,11 @@ fn expand(options: &WildcardAdditionalOptions, table: &Table) -> Result<Vec<Sele
     let mut values: Vec<Option<Expr>> =
         columns.iter().map(|c| (!c.hidden && !c.filling).then(|| column(&c.name))).collect();
     for replaced in options.opt_replace.iter().flat_map(|replace| &replace.items) {
-        values[table.column(&replaced.column_name.value)?] = Some(replaced.expr.clone());
+        values[table.try_column(&replaced.column_name.value)?] = Some(replaced.expr.clone());
     }
     if let Some(except) = &options.opt_except {
         for name in once(&except.first_element).chain(&except.additional_elements) {
-            values[table.column(&name.value)?] = None;
+            values[table.try_column(&name.value)?] = None;
         }
     }
     let items = values.into_iter().zip(columns).filter_map(|(value, column)| {

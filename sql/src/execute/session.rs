@@ -21,9 +21,10 @@ use super::database::Database;
 use super::locate::locate;
 use super::transaction::{ReadOnlyTransaction, Transaction};
 use super::{placement, show};
-use crate::parse::session::staleness_text;
-use crate::parse::{Name, Statement, TransactionKind, Variable};
-use crate::query::prepared::Prepared;
+use crate::parser::session::staleness_text;
+use crate::parser::{Ast, Name, TransactionKind, Variable};
+use crate::parser::{DatabaseCommand, PlacementCommand, SchemaCommand, SessionCommand};
+use crate::query::parsed::Parsed;
 use crate::query::result::{Aborted, ResultSet, Tag};
 use crate::query::scan::Reader;
 use crate::query::{NO_PARAMS, Params};
@@ -35,8 +36,9 @@ use std::sync::Arc;
 use std::time::Duration;
 use tables::catalog::Catalog;
 use tables::change;
+use tables::internal::Result;
 use tables::lease::Made;
-use tables::{ErrorKind, Result, SqlError};
+use tables::{Code, Error, ErrorKind};
 use tables::{Value, timestamp_text};
 use tokio::task::AbortHandle;
 use truetime::Timestamp;
@@ -133,30 +135,15 @@ impl Session {
         self.watcher = watcher;
     }
 
-    /// Runs exactly one statement.
-    ///
-    /// # Errors
-    /// Returns an error if the statement is invalid or fails. [`SqlError::render`] shows the
-    /// error's position.
-    pub async fn execute(&mut self, sql: &str) -> Result<ResultSet> {
-        self.execute_with(sql, &NO_PARAMS).await
-    }
-
-    /// Runs exactly one statement with values for its parameters (see [`params`](crate::query::params)).
-    ///
-    /// # Errors
-    /// The same as for [`execute`](Self::execute).
-    pub fn execute_with<'a>(
+    /// Runs a statement of any kind.
+    #[doc(hidden)]
+    pub fn run_parsed<'a>(
         &'a mut self,
-        sql: &'a str,
+        parsed: &'a Parsed,
         params: &'a Params,
     ) -> BoxFuture<'a, Result<ResultSet>> {
         Box::pin(async move {
-            let result = match self.database.engine.prepare(sql) {
-                Ok(prepared) => self.run(&prepared, params).await,
-                Err(error) => self.timeout_statement(sql).unwrap_or(Err(error)),
-            };
-            result.map_err(|error| locate(error, sql))
+            self.dispatch(parsed, params).await.map_err(|error| locate(error, parsed))
         })
     }
 
@@ -234,50 +221,64 @@ impl Session {
 
     /// Runs a statement. The futures that this function awaits are boxed. In an unoptimised build,
     /// they would otherwise overflow the 2 MiB stack of a tokio thread.
-    async fn run(&mut self, prepared: &Prepared, params: &Params) -> Result<ResultSet> {
+    async fn dispatch(&mut self, parsed: &Parsed, params: &Params) -> Result<ResultSet> {
         self.notice_abort();
-        check_role(&self.database, prepared.statement())?;
-        if let Some(result) = self.batched(prepared.statement()).await {
-            return result;
-        }
-        match prepared.statement() {
-            Statement::Begin(kind) => self.begin(kind.unwrap_or(TransactionKind::ReadWrite)),
-            Statement::Commit => self.commit().await,
-            Statement::Rollback => self.rollback().await,
-            Statement::SetTransaction(kind) => self.set_transaction(*kind),
-            Statement::SetStaleness(bound) => self.set_staleness(*bound),
-            Statement::SetRole(role) => self.set_role(role.as_ref()).await,
-            Statement::ShowVariable(variable) => self.show(*variable).await,
-            Statement::ShowRanges(of) => placement::ranges(&self.database, of.as_ref()).await,
-            Statement::ShowPlacements => placement::placements(&self.database).await,
-            Statement::CreateTable(_)
-            | Statement::DropTable { .. }
-            | Statement::ChangeSchema(_) => self.change_schema(prepared.statement()).await,
-            Statement::ShowJobs => show::jobs(&self.database.schema).await,
-            Statement::CancelJob(job) => self.cancel_job(job).await,
-            Statement::Analyze => {
+        let ast = parsed.statement();
+        check_role(&self.database, ast)?;
+        match ast {
+            Ast::Batch(command) => self.batch_command(command).await,
+            // A batch leaves the time limit alone.
+            Ast::Session(
+                command @ (SessionCommand::SetTimeout(_) | SessionCommand::ShowTimeout),
+            ) => self.session_command(command).await,
+            _ if self.in_batch() => Box::pin(self.add_to_batch(ast)).await,
+            Ast::Session(command) => self.session_command(command).await,
+            Ast::Schema(SchemaCommand::ShowJobs) => show::jobs(&self.database.schema).await,
+            Ast::Schema(SchemaCommand::CancelJob(job)) => self.cancel_job(job).await,
+            Ast::Schema(SchemaCommand::Analyze) => {
                 self.database.engine.forget_estimates();
                 Ok(ResultSet::done(Tag::Analyze))
             }
-            Statement::CreateDatabase { .. }
-            | Statement::DropDatabase { .. }
-            | Statement::ShowDatabases
-            | Statement::Use(_) => self.choose_database(prepared.statement()).await,
-            Statement::Move(_)
-            | Statement::SetOptions(_)
-            | Statement::DefinePlacement(_)
-            | Statement::DropPlacement { .. } => self.place(prepared.statement(), params).await,
-            _ => match self.timeout {
-                Some(timeout) => Box::pin(self.data_within(timeout, prepared, params)).await,
-                None => Box::pin(self.data(prepared, params)).await,
+            Ast::Schema(_) => self.change_schema(ast).await,
+            Ast::Database(command) => self.database_command(command).await,
+            Ast::Placement(command) => self.placement_command(command, params).await,
+            Ast::Query(_) | Ast::Explain { .. } | Ast::Dml(..) | Ast::Show(_) => match self.timeout
+            {
+                Some(timeout) => Box::pin(self.data_within(timeout, parsed, params)).await,
+                None => Box::pin(self.data(parsed, params)).await,
             },
         }
     }
 
+    async fn session_command(&mut self, command: &SessionCommand) -> Result<ResultSet> {
+        match command {
+            SessionCommand::Begin(kind) => self.begin(kind.unwrap_or(TransactionKind::ReadWrite)),
+            SessionCommand::Commit => self.commit().await,
+            SessionCommand::Rollback => self.rollback().await,
+            SessionCommand::SetTransaction(kind) => self.set_transaction(*kind),
+            SessionCommand::SetStaleness(bound) => self.set_staleness(*bound),
+            SessionCommand::SetRole(role) => self.set_role(role.as_ref()).await,
+            SessionCommand::SetTimeout(limit) => {
+                self.timeout = *limit;
+                Ok(ResultSet::done(Tag::Set))
+            }
+            SessionCommand::ShowTimeout => Ok(self.show_timeout()),
+            SessionCommand::ShowVariable(variable) => self.show(*variable).await,
+        }
+    }
+
+    fn check_idle(&self) -> Result<()> {
+        if self.in_transaction() {
+            return Err(state_error("this statement cannot run inside a transaction")
+                .with_hint("run COMMIT or ROLLBACK first"));
+        }
+        Ok(())
+    }
+
     /// Runs a statement that reads or writes rows, or shows the schema.
-    async fn data(&mut self, prepared: &Prepared, params: &Params) -> Result<ResultSet> {
+    async fn data(&mut self, parsed: &Parsed, params: &Params) -> Result<ResultSet> {
         match &self.state {
-            State::Idle => return Box::pin(self.autocommit(prepared, params)).await,
+            State::Idle => return Box::pin(self.autocommit(parsed, params)).await,
             State::Begun(TransactionKind::ReadWrite) => {
                 let transaction = self.database.begin().await?;
                 let keep_alive = KeepAlive::start(transaction.txn.clone());
@@ -292,36 +293,33 @@ impl Session {
         }
         match &self.state {
             State::ReadWrite(transaction, _, aborted) => {
-                let result = transaction.run(prepared, params).await;
+                let result = transaction.run_any(parsed, params).await;
                 let result = result.map(|result| result.watched(aborted));
                 if let Err(error) = &result
                     && error.is_aborted()
                 {
                     transaction.txn.rollback().await;
-                    self.state = State::Failed(error.message.clone());
+                    self.state = State::Failed(error.message().to_owned());
                 }
                 result
             }
             State::ReadOnly(transaction) => {
-                let result = transaction.run(prepared, params).await;
+                let result = transaction.run_any(parsed, params).await;
                 if let Some(at) = transaction.snapshot.fixed() {
                     self.has_read(at);
                 }
                 result
             }
             State::Failed(reason) => Err(failed(reason)),
-            State::Idle | State::Begun(_) => Err(SqlError::internal("the transaction has begun")),
+            State::Idle | State::Begun(_) => Err(Error::internal("the transaction has begun")),
         }
     }
 
-    async fn autocommit(&mut self, prepared: &Prepared, params: &Params) -> Result<ResultSet> {
-        let changes = matches!(
-            prepared.statement(),
-            Statement::Insert(_) | Statement::Update(_) | Statement::Delete(_)
-        );
+    async fn autocommit(&mut self, parsed: &Parsed, params: &Params) -> Result<ResultSet> {
+        let changes = parsed.is_dml();
         if !changes {
             let transaction = self.database.begin_read_only(self.bound()).await?;
-            let result = transaction.run(prepared, params).await?;
+            let result = transaction.run_any(parsed, params).await?;
             if matches!(result.tag, Tag::Select | Tag::Explain) {
                 self.has_read(transaction.timestamp());
             }
@@ -330,7 +328,7 @@ impl Session {
         let run = self.database.run(|txn| {
             Box::pin(async move {
                 txn.inner().assume_new_keys(); // safe: the result is used only after the commit
-                txn.run(prepared, params).await
+                txn.run_any(parsed, params).await
             })
         });
         let (result, receipt) = run.await?;
@@ -376,7 +374,7 @@ impl Session {
     async fn set_role(&mut self, role: Option<&Name>) -> Result<ResultSet> {
         if let Some(own) = &self.role {
             let what = format!("the session began with role `{own}`, and cannot change it");
-            return Err(SqlError::new(ErrorKind::PermissionDenied, what));
+            return Err(Error::new(ErrorKind::PermissionDenied, what));
         }
         if self.in_transaction() {
             return Err(state_error("the role cannot change inside a transaction")
@@ -394,7 +392,7 @@ impl Session {
 
     async fn show(&self, variable: Variable) -> Result<ResultSet> {
         let none = |what: &str, when: &str| {
-            SqlError::new(ErrorKind::TransactionState, format!("this session has no {what} yet"))
+            Error::new(ErrorKind::TransactionState, format!("this session has no {what} yet"))
                 .with_hint(format!("it is set by {when}"))
         };
         let at = |at: Timestamp| Value::from(timestamp_text(at));
@@ -453,19 +451,19 @@ impl Session {
         }
     }
 
-    async fn change_schema(&mut self, statement: &Statement) -> Result<ResultSet> {
+    async fn change_schema(&mut self, statement: &Ast) -> Result<ResultSet> {
         if self.in_transaction() {
             return Err(state_error("the schema cannot change inside a transaction")
                 .with_hint("run COMMIT or ROLLBACK first"));
         }
-        let change = statement.clone().into_schema_change();
-        let change = change.ok_or_else(|| SqlError::internal("not a schema change"))?;
+        let change = statement.schema_change();
+        let change = change.ok_or_else(|| Error::internal("not a schema change"))?;
         if let Some(query) = view_query(&change) {
             self.check_view(query, None).await?;
         }
         let tag = tag_of(&change);
         let position = match statement {
-            Statement::DropTable { name, .. } => name.position,
+            Ast::Schema(SchemaCommand::DropTable { name, .. }) => name.position,
             _ => None,
         };
         let receipt = self.apply_changes(&[change]).await.map_err(|error| error.at(position))?;
@@ -488,10 +486,16 @@ impl Session {
             None => transaction.schema.fresh().await?,
         };
         // A position would refer to the view's stored query text rather than to the statement.
-        let unplaced = |error| SqlError { position: None, ..error };
-        let prepared = self.database.engine.prepare(query).map_err(unplaced)?;
-        let Statement::Query(query) = prepared.statement() else {
-            return Err(SqlError::internal("a view has a query"));
+        let unplaced = |error: Error| match error.code() {
+            Code::UnknownTable => error.with_code(Code::UnknownTableInView).without_position(),
+            Code::UnknownColumn | Code::AmbiguousColumn => {
+                error.with_code(Code::UnknownColumnInDefinition).without_position()
+            }
+            _ => error.without_position(),
+        };
+        let parsed = self.database.engine.parse(query).map_err(unplaced)?;
+        let Ast::Query(query) = parsed.statement() else {
+            return Err(Error::internal("a view has a query"));
         };
         let reader = Reader::Snapshot(transaction.snapshot.clone());
         let planned = self.database.engine.plan(&catalog, &reader, query, &NO_PARAMS).await;
@@ -499,17 +503,13 @@ impl Session {
     }
 
     /// Runs a database-level statement.
-    async fn choose_database(&mut self, statement: &Statement) -> Result<ResultSet> {
-        if let Statement::ShowDatabases = statement {
-            return show::databases(&self.database).await;
-        }
-        if self.in_transaction() {
-            return Err(state_error("this statement cannot run inside a transaction")
-                .with_hint("run COMMIT or ROLLBACK first"));
+    async fn database_command(&mut self, command: &DatabaseCommand) -> Result<ResultSet> {
+        if !matches!(command, DatabaseCommand::Show) {
+            self.check_idle()?;
         }
         let databases = self.database.databases.clone();
-        match statement {
-            Statement::CreateDatabase { name, like, if_not_exists } => {
+        match command {
+            DatabaseCommand::Create { name, like, if_not_exists } => {
                 let there = databases.list().await?;
                 let is_there = there.iter().any(|there| there.eq_ignore_ascii_case(&name.text));
                 if !(is_there && *if_not_exists) {
@@ -521,10 +521,10 @@ impl Session {
                 }
                 Ok(ResultSet::done(Tag::CreateDatabase))
             }
-            Statement::DropDatabase { name, if_exists } => {
+            DatabaseCommand::Drop { name, if_exists } => {
                 if self.database.name().eq_ignore_ascii_case(&name.text) {
                     let what = format!("this session uses database `{}`", self.database.name());
-                    return Err(SqlError::schema(what)
+                    return Err(Error::schema(what)
                         .at(name.position)
                         .with_hint("run USE main first"));
                 }
@@ -536,24 +536,27 @@ impl Session {
                 }
                 Ok(ResultSet::done(Tag::DropDatabase))
             }
-            Statement::Use(name) => {
+            DatabaseCommand::Use(name) => {
                 let opened = databases.open(&name.text).await;
                 self.database = opened.map_err(|error| error.at(name.position))?;
                 Ok(ResultSet::done(Tag::Use))
             }
-            _ => Err(SqlError::internal("the statement is not about databases")),
+            DatabaseCommand::Show => show::databases(&self.database).await,
         }
     }
 
     /// Runs a key placement statement.
-    async fn place(&mut self, statement: &Statement, params: &Params) -> Result<ResultSet> {
-        if self.in_transaction() {
-            return Err(state_error("this statement cannot run inside a transaction")
-                .with_hint("run COMMIT or ROLLBACK first"));
+    async fn placement_command(
+        &mut self,
+        command: &PlacementCommand,
+        params: &Params,
+    ) -> Result<ResultSet> {
+        if !matches!(command, PlacementCommand::ShowRanges(_) | PlacementCommand::ShowPlacements) {
+            self.check_idle()?;
         }
         let db = &*self.database;
-        let result = match statement {
-            Statement::Move(wanted) => {
+        let result = match command {
+            PlacementCommand::Move(wanted) => {
                 let tell = |done| {
                     if let Some(watcher) = &self.watcher {
                         watcher(done);
@@ -563,12 +566,13 @@ impl Session {
                 self.token.observe(at);
                 result
             }
-            Statement::SetOptions(set) => placement::set_options(db, set, params).await?,
-            Statement::DefinePlacement(define) => placement::define(db, define).await?,
-            Statement::DropPlacement { name, if_exists } => {
+            PlacementCommand::SetOptions(set) => placement::set_options(db, set, params).await?,
+            PlacementCommand::Define(define) => placement::define(db, define).await?,
+            PlacementCommand::Drop { name, if_exists } => {
                 placement::drop(db, name, *if_exists).await?
             }
-            _ => return Err(SqlError::internal("the statement does not place keys")),
+            PlacementCommand::ShowRanges(table) => placement::ranges(db, table.as_ref()).await?,
+            PlacementCommand::ShowPlacements => placement::placements(db).await?,
         };
         if let Some(receipt) = &result.receipt {
             self.has_committed(receipt.clone());
@@ -615,37 +619,24 @@ fn tag_of(change: &change::Statement) -> Tag {
 }
 
 /// Rejects statements that need full privileges if the session has a role.
-fn check_role(database: &Database, statement: &Statement) -> Result<()> {
-    let is_allowed = matches!(
-        statement,
-        Statement::Query(_)
-            | Statement::Explain { .. }
-            | Statement::Insert(_)
-            | Statement::Update(_)
-            | Statement::Delete(_)
-            | Statement::Begin(_)
-            | Statement::Commit
-            | Statement::Rollback
-            | Statement::SetTransaction(_)
-            | Statement::SetStaleness(_)
-            | Statement::SetRole(_)
-            | Statement::ShowVariable(_)
-    );
+fn check_role(database: &Database, statement: &Ast) -> Result<()> {
+    let is_allowed =
+        matches!(statement, Ast::Query(_) | Ast::Explain { .. } | Ast::Dml(..) | Ast::Session(_));
     match &database.role {
         Some(role) if !is_allowed => {
             let what = format!("role `{role}` can only run queries and changes of rows");
-            Err(SqlError::new(ErrorKind::PermissionDenied, what)
+            Err(Error::new(ErrorKind::PermissionDenied, what)
                 .with_hint("run other statements in a session without a role"))
         }
         _ => Ok(()),
     }
 }
 
-fn state_error(message: &str) -> SqlError {
-    SqlError::new(ErrorKind::TransactionState, message)
+fn state_error(message: &str) -> Error {
+    Error::new(ErrorKind::TransactionState, message)
 }
 
-fn failed(reason: &str) -> SqlError {
+fn failed(reason: &str) -> Error {
     state_error(&format!("the transaction was aborted: {reason}"))
         .with_hint("ROLLBACK, then run the whole transaction again")
 }

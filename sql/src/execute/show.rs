@@ -4,8 +4,9 @@ use super::database::Database;
 use crate::query::result::{ResultSet, Tag};
 use std::sync::Arc;
 use tables::catalog::{Catalog, Phase, Statements, Table, action};
+use tables::internal::Result;
 use tables::lease::Schema;
-use tables::{Result, Value, jobs, timestamp_text};
+use tables::{Value, jobs, timestamp_text};
 use truetime::Timestamp;
 
 pub(crate) fn tables(catalog: &Catalog) -> ResultSet {

@@ -1,14 +1,16 @@
 //! Transactions for Rust programs.
 
 use super::dml::Change;
+use super::locate::locate;
 use super::show;
-use crate::parse::{Name, Statement};
+use crate::parser::{Ast, Name};
+use crate::parser::{Dml, Show};
 use crate::query::Params;
 use crate::query::counters;
 use crate::query::dialect;
 use crate::query::engine::Engine;
 use crate::query::explain::explain;
-use crate::query::prepared::Prepared;
+use crate::query::parsed::Parsed;
 use crate::query::profile::Profile;
 use crate::query::result::{ResultSet, Tag};
 use crate::query::scan::Reader;
@@ -18,10 +20,11 @@ use futures::future::BoxFuture;
 use proto::request::LockMode;
 use std::sync::{Arc, OnceLock};
 use tables::catalog::{Access, Catalog, Statements, Table};
+use tables::internal::Result;
 use tables::lease::{SchemaPin, SnapshotSchema};
 use tables::read::TableRows;
 use tables::write::{Mutation, Writer};
-use tables::{ErrorKind, Result, SqlError};
+use tables::{Error, ErrorKind, SqlError};
 use tables::{Row, Value};
 use truetime::Timestamp;
 use txn::client::{ReadWrite, Savepoint, Snapshot};
@@ -60,49 +63,8 @@ pub struct ReadOnlyTransaction {
 }
 
 impl Transaction {
-    /// Runs an `INSERT`, `UPDATE` or `DELETE` and returns the number of affected rows. A statement
-    /// that fails changes nothing.
-    ///
-    /// # Errors
-    /// Returns the statement's error. If it is `Aborted`, propagate it out of the closure.
-    pub fn execute<'a>(&'a self, sql: &'a str, params: &'a Params) -> BoxFuture<'a, Result<u64>> {
-        Box::pin(async move {
-            let prepared = self.engine.prepare(sql)?;
-            let changes = matches!(
-                prepared.statement(),
-                Statement::Insert(_) | Statement::Update(_) | Statement::Delete(_)
-            );
-            if !changes {
-                return Err(SqlError::unsupported(
-                    "execute() accepts only INSERT, UPDATE and DELETE",
-                ));
-            }
-            Ok(self.run(&prepared, params).await?.affected.unwrap_or(0))
-        })
-    }
-
-    /// Runs a `SELECT`, which sees the transaction's earlier writes. Later writes do not change its
-    /// rows.
-    ///
-    /// # Errors
-    /// Returns the query's error. If it is `Aborted`, propagate it out of the closure.
-    pub fn query<'a>(
-        &'a self,
-        sql: &'a str,
-        params: &'a Params,
-    ) -> BoxFuture<'a, Result<ResultSet>> {
-        Box::pin(async move {
-            let prepared = self.engine.prepare(sql)?;
-            only_query(&prepared)?;
-            self.run(&prepared, params).await
-        })
-    }
-
-    /// Reads all columns of the row with this primary key, under a shared lock.
-    ///
-    /// # Errors
-    /// `UnknownTable`, `Type` or `Aborted`. Propagate `Aborted` out of the closure.
-    pub fn read<'a>(
+    /// Like [`read`](Self::read), but an error has its code and its subject.
+    pub fn try_read<'a>(
         &'a self,
         table: &'a str,
         key: &'a [Value],
@@ -112,19 +74,15 @@ impl Transaction {
             let mut catalog = self.pin().catalog().clone();
             loop {
                 match read(&catalog, &self.reader(LockMode::Shared), table, key).await {
-                    Err(error) => catalog = Box::pin(self.pin().newer(&catalog, error)).await?,
+                    Err(error) => catalog = Box::pin(self.pin().try_newer(&catalog, error)).await?,
                     found => return found,
                 }
             }
         })
     }
 
-    /// Reads the complete rows with the given primary keys, under exclusive locks. Use this when
-    /// the transaction is about to write those rows.
-    ///
-    /// # Errors
-    /// `UnknownTable`, `Type` or `Aborted`. Propagate `Aborted` out of the closure.
-    pub fn read_to_change<'a>(
+    /// Like [`read_to_change`](Self::read_to_change), but an error has its code and its subject.
+    pub fn try_read_to_change<'a>(
         &'a self,
         table: &'a str,
         keys: &'a [&'a [Value]],
@@ -135,7 +93,7 @@ impl Transaction {
             let mut catalog = self.pin().catalog().clone();
             loop {
                 match read_many(&catalog, &reader, table, keys).await {
-                    Err(error) => catalog = Box::pin(self.pin().newer(&catalog, error)).await?,
+                    Err(error) => catalog = Box::pin(self.pin().try_newer(&catalog, error)).await?,
                     found => return found,
                 }
             }
@@ -146,23 +104,20 @@ impl Transaction {
     ///
     /// # Errors
     /// Fails with the same errors as the equivalent statement.
-    pub async fn buffer(&self, mutation: Mutation) -> Result<()> {
-        self.buffer_all(&[mutation]).await
+    pub async fn buffer(&self, mutation: Mutation) -> Result<(), SqlError> {
+        self.try_buffer_all(&[mutation]).await.map_err(SqlError::from)
     }
 
-    /// Buffers mutations in order. Consecutive mutations of the same kind are checked together.
-    ///
-    /// # Errors
-    /// Fails with the same errors as the equivalent statements. On error, nothing is buffered.
-    pub fn buffer_all<'a>(&'a self, mutations: &'a [Mutation]) -> BoxFuture<'a, Result<()>> {
+    /// Like [`buffer_all`](Self::buffer_all), but an error has its code and its subject.
+    pub fn try_buffer_all<'a>(&'a self, mutations: &'a [Mutation]) -> BoxFuture<'a, Result<()>> {
         Box::pin(async move {
             self.enter().await?;
             let mut catalog = self.pin().catalog().clone();
             loop {
                 let undo = Undo::new(&self.txn);
                 let mut writer = Writer::new(&self.txn, &catalog).with(self.pin().schema());
-                let applied = match writer.apply(mutations).await {
-                    Ok(()) => writer.finish().await,
+                let applied = match writer.try_apply(mutations).await {
+                    Ok(()) => writer.try_finish().await,
                     Err(error) => Err(error),
                 };
                 let Err(error) = applied else {
@@ -170,8 +125,25 @@ impl Transaction {
                     return Ok(());
                 };
                 drop(undo);
-                catalog = Box::pin(self.pin().newer(&catalog, error)).await?;
+                catalog = Box::pin(self.pin().try_newer(&catalog, error)).await?;
             }
+        })
+    }
+
+    /// Runs a query or DML statement.
+    #[doc(hidden)]
+    pub fn run_parsed<'a>(
+        &'a self,
+        parsed: &'a Parsed,
+        params: &'a Params,
+    ) -> BoxFuture<'a, Result<ResultSet>> {
+        Box::pin(async move {
+            if !parsed.is_repeatable() {
+                return Err(
+                    parsed.refusal("a transaction accepts only SELECT, INSERT, UPDATE and DELETE")
+                );
+            }
+            self.run_any(parsed, params).await
         })
     }
 
@@ -193,7 +165,7 @@ impl Transaction {
 
     /// Like [`pin`](Self::pin), but a transaction that has done nothing gets the current schema.
     /// Any other transaction fails with `Aborted` if the schema has changed.
-    pub(super) async fn enter(&self) -> Result<&SchemaPin> {
+    pub(super) async fn enter(&self) -> Result<&SchemaPin, SqlError> {
         if let Some(used) = self.pins.used.get() {
             return used.check().await.map(|()| used);
         }
@@ -207,22 +179,22 @@ impl Transaction {
     }
 
     /// Runs a statement inside the transaction. If it fails, its writes are undone.
-    pub(crate) async fn run(&self, prepared: &Prepared, params: &Params) -> Result<ResultSet> {
+    pub(crate) async fn run_any(&self, parsed: &Parsed, params: &Params) -> Result<ResultSet> {
         let (activity, database) = (&self.engine.activity, self.pins.begun.schema().prefix());
-        let execution = Execution::begin(activity, database, &prepared.text, true);
-        execution.of(self.run_newest(prepared, params).await)
+        let execution = Execution::begin(activity, database, &parsed.text, true);
+        execution.of(as_written(self.run_newest(parsed, params).await, parsed))
     }
 
-    async fn run_newest(&self, prepared: &Prepared, params: &Params) -> Result<ResultSet> {
+    async fn run_newest(&self, parsed: &Parsed, params: &Params) -> Result<ResultSet> {
         self.enter().await?;
-        let mut catalog = if prepared.shows_schema {
+        let mut catalog = if parsed.shows_schema {
             self.pin().newest().await?
         } else {
             self.pin().catalog().clone()
         };
         loop {
-            match self.run_under(&catalog, prepared, params).await {
-                Err(error) => catalog = Box::pin(self.pin().newer(&catalog, error)).await?,
+            match self.run_under(&catalog, parsed, params).await {
+                Err(error) => catalog = Box::pin(self.pin().try_newer(&catalog, error)).await?,
                 result => return result,
             }
         }
@@ -231,21 +203,21 @@ impl Transaction {
     async fn run_under(
         &self,
         catalog: &Catalog,
-        prepared: &Prepared,
+        parsed: &Parsed,
         params: &Params,
     ) -> Result<ResultSet> {
         let (engine, tag) = (&*self.engine, &self.request_tag);
         let reader = self.reader(LockMode::Shared);
-        let read = read_statement(engine, catalog, reader, prepared, params, tag);
+        let read = read_statement(engine, catalog, reader, parsed, params, tag);
         if let Some(result) = read.await {
             return result;
         }
         let undo = Undo::new(&self.txn);
-        let result = match prepared.point(catalog) {
+        let result = match parsed.point(catalog) {
             Some(point) => {
-                let tag = match prepared.statement() {
-                    Statement::Insert(_) => Tag::Insert,
-                    Statement::Update(_) => Tag::Update,
+                let tag = match parsed.statement() {
+                    Ast::Dml(Dml::Insert(_), _) => Tag::Insert,
+                    Ast::Dml(Dml::Update(_), _) => Tag::Update,
                     _ => Tag::Delete,
                 };
                 let writer = Writer::new(&self.txn, catalog).with(self.pin().schema());
@@ -253,11 +225,11 @@ impl Transaction {
                 affected.map(|affected| ResultSet::changed(tag, affected))
             }
             None => {
-                let _active = begin(engine, catalog, prepared, true, tag);
+                let _active = begin(engine, catalog, parsed, true, tag);
                 let (txn, schema) = (&self.txn, self.pin().schema());
-                let within = prepared.within.as_ref();
+                let within = parsed.within.as_ref();
                 let change = Change { engine: &self.engine, catalog, txn, schema, params, within };
-                Box::pin(change.run(prepared)).await
+                Box::pin(change.run(parsed)).await
             }
         };
         if result.is_ok() {
@@ -291,28 +263,8 @@ impl Drop for Undo<'_> {
 }
 
 impl ReadOnlyTransaction {
-    /// Runs a `SELECT`.
-    ///
-    /// # Errors
-    /// Returns the query's error, or `SnapshotTooOld` if the transaction's timestamp is older than
-    /// the retention period allows.
-    pub fn query<'a>(
-        &'a self,
-        sql: &'a str,
-        params: &'a Params,
-    ) -> BoxFuture<'a, Result<ResultSet>> {
-        Box::pin(async move {
-            let prepared = self.engine.prepare(sql)?;
-            only_query(&prepared)?;
-            self.run(&prepared, params).await
-        })
-    }
-
-    /// Reads all columns of the row with this primary key.
-    ///
-    /// # Errors
-    /// `UnknownTable`, `Type`, `SnapshotTooOld`.
-    pub fn read<'a>(
+    /// Like [`read`](Self::read), but an error has its code and its subject.
+    pub fn try_read<'a>(
         &'a self,
         table: &'a str,
         key: &'a [Value],
@@ -321,18 +273,31 @@ impl ReadOnlyTransaction {
             let (schema, reader) = (&self.schema, &self.reader());
             if let Some(expected) = schema.expected()
                 && let Some(found) =
-                    Box::pin(schema.first_read(read(expected, reader, table, key))).await
+                    Box::pin(schema.try_first_read(read(expected, reader, table, key))).await
             {
                 return found;
             }
             let catalog = schema.settle().await?;
             match read(&catalog, reader, table, key).await {
                 Err(error) => {
-                    let newer = Box::pin(schema.newer(error)).await?;
+                    let newer = Box::pin(schema.try_newer(error)).await?;
                     read(&newer, reader, table, key).await
                 }
                 found => found,
             }
+        })
+    }
+
+    /// Runs `SELECT` or `EXPLAIN`.
+    #[doc(hidden)]
+    pub fn run_parsed<'a>(
+        &'a self,
+        parsed: &'a Parsed,
+        params: &'a Params,
+    ) -> BoxFuture<'a, Result<ResultSet>> {
+        Box::pin(async move {
+            parsed.check_query()?;
+            self.run_any(parsed, params).await
         })
     }
 
@@ -348,7 +313,7 @@ impl ReadOnlyTransaction {
     ///
     /// # Errors
     /// `Unavailable` if a group does not answer.
-    pub async fn settle(&self) -> Result<Timestamp> {
+    pub async fn settle(&self) -> Result<Timestamp, SqlError> {
         self.schema.settle().await?;
         Ok(self.snapshot.timestamp())
     }
@@ -364,7 +329,7 @@ impl ReadOnlyTransaction {
     ///
     /// # Errors
     /// The catalog cannot be read.
-    pub async fn current_catalog(&self) -> Result<Arc<Catalog>> {
+    pub async fn current_catalog(&self) -> Result<Arc<Catalog>, SqlError> {
         self.schema.fresh().await
     }
 
@@ -373,7 +338,7 @@ impl ReadOnlyTransaction {
     ///
     /// # Errors
     /// Fails if the sequence counters cannot be read.
-    pub async fn statements<'c>(&self, catalog: &'c Catalog) -> Result<Statements<'c>> {
+    pub async fn statements<'c>(&self, catalog: &'c Catalog) -> Result<Statements<'c>, SqlError> {
         let mut statements = Statements::new(catalog);
         statements.counters = tables::sequence::counters(&self.snapshot, catalog).await?;
         Ok(statements)
@@ -383,7 +348,7 @@ impl ReadOnlyTransaction {
     ///
     /// # Errors
     /// `PermissionDenied`.
-    pub fn rows(&self, table: &Arc<Table>) -> Result<TableRows> {
+    pub fn rows(&self, table: &Arc<Table>) -> Result<TableRows, SqlError> {
         check_whole_rows(self.schema.catalog(), table)?;
         Ok(TableRows::new(self.snapshot.clone(), table.clone()))
     }
@@ -392,30 +357,30 @@ impl ReadOnlyTransaction {
         Reader::Snapshot(self.snapshot.clone())
     }
 
-    pub(crate) async fn run(&self, prepared: &Prepared, params: &Params) -> Result<ResultSet> {
+    pub(crate) async fn run_any(&self, parsed: &Parsed, params: &Params) -> Result<ResultSet> {
         let (activity, database) = (&self.engine.activity, self.schema.catalog().prefix);
-        let execution = Execution::begin(activity, database, &prepared.text, false);
-        execution.of(self.run_newest(prepared, params).await)
+        let execution = Execution::begin(activity, database, &parsed.text, false);
+        execution.of(as_written(self.run_newest(parsed, params).await, parsed))
     }
 
-    async fn run_newest(&self, prepared: &Prepared, params: &Params) -> Result<ResultSet> {
+    async fn run_newest(&self, parsed: &Parsed, params: &Params) -> Result<ResultSet> {
         let schema = &self.schema;
         if let Some(expected) = schema.expected()
-            && prepared.point(expected).is_some()
+            && parsed.point(expected).is_some()
             && let Some(result) =
-                schema.first_read(self.run_under(expected, prepared, params)).await
+                schema.try_first_read(self.run_under(expected, parsed, params)).await
         {
             return result;
         }
-        let catalog = if prepared.shows_schema {
+        let catalog = if parsed.shows_schema {
             Box::pin(schema.fresh()).await?
         } else {
             schema.settle().await?
         };
-        match self.run_under(&catalog, prepared, params).await {
+        match self.run_under(&catalog, parsed, params).await {
             Err(error) => {
-                let newer = Box::pin(schema.newer(error)).await?;
-                self.run_under(&newer, prepared, params).await
+                let newer = Box::pin(schema.try_newer(error)).await?;
+                self.run_under(&newer, parsed, params).await
             }
             result => result,
         }
@@ -424,13 +389,13 @@ impl ReadOnlyTransaction {
     async fn run_under(
         &self,
         catalog: &Catalog,
-        prepared: &Prepared,
+        parsed: &Parsed,
         params: &Params,
     ) -> Result<ResultSet> {
         let (engine, tag) = (&*self.engine, &self.request_tag);
-        match read_statement(engine, catalog, self.reader(), prepared, params, tag).await {
+        match read_statement(engine, catalog, self.reader(), parsed, params, tag).await {
             Some(result) => result,
-            None => Err(SqlError::new(
+            None => Err(Error::new(
                 ErrorKind::TransactionState,
                 "cannot change data in a read-only transaction",
             )),
@@ -438,11 +403,11 @@ impl ReadOnlyTransaction {
     }
 }
 
-fn only_query(prepared: &Prepared) -> Result<()> {
-    match prepared.statement() {
-        Statement::Query(_) | Statement::Explain { .. } => Ok(()),
-        _ => Err(SqlError::unsupported("query() accepts only SELECT and EXPLAIN")),
-    }
+/// Makes a result or an error refer to the statement as the user wrote it.
+fn as_written(result: Result<ResultSet>, parsed: &Parsed) -> Result<ResultSet> {
+    let mut result = result.map_err(|error| locate(error, parsed))?;
+    result.columns.iter_mut().for_each(|column| parsed.restore_name(&mut column.name));
+    Ok(result)
 }
 
 /// Reads a whole row by its primary key.
@@ -452,11 +417,11 @@ pub(crate) async fn read(
     table: &str,
     key: &[Value],
 ) -> Result<Option<Row>> {
-    let table: &Table = catalog.table(table)?;
+    let table: &Table = catalog.try_table(table)?;
     check_whole_rows(catalog, table)?;
     let key = encode(table, key)?;
     match reader.get_many(std::slice::from_ref(&key)).await?.pop().flatten() {
-        Some(value) => table.decode(&key, &value),
+        Some(value) => table.decode(&key, &value).map_err(Error::from),
         None => Ok(None),
     }
 }
@@ -468,13 +433,13 @@ async fn read_many(
     table: &str,
     keys: &[&[Value]],
 ) -> Result<Vec<Option<Row>>> {
-    let table: &Table = catalog.table(table)?;
+    let table: &Table = catalog.try_table(table)?;
     check_whole_rows(catalog, table)?;
     let encoded = keys.iter().map(|key| encode(table, key));
     let encoded = encoded.collect::<Result<Vec<_>>>()?;
     let found = reader.get_many(&encoded).await?;
     let row = |(key, value): (&proto::Key, Option<proto::Value>)| match value {
-        Some(value) => table.decode(key, &value),
+        Some(value) => Ok(table.decode(key, &value)?),
         None => Ok(None),
     };
     encoded.iter().zip(found).map(row).collect()
@@ -486,12 +451,12 @@ fn check_whole_rows(catalog: &Catalog, table: &Table) -> Result<()> {
         return Ok(());
     }
     let all: Vec<usize> = (0..table.columns().len()).collect();
-    catalog.check(table, Access::Select(&all))
+    catalog.try_check(table, Access::Select(&all))
 }
 
 fn encode(table: &Table, key: &[Value]) -> Result<proto::Key> {
     if key.len() != table.key().len() {
-        return Err(SqlError::type_error(format!(
+        return Err(Error::type_error(format!(
             "the primary key of `{}` has {} columns, not {}",
             table.name(),
             table.key().len(),
@@ -499,20 +464,20 @@ fn encode(table: &Table, key: &[Value]) -> Result<proto::Key> {
         )));
     }
     let parts = table.key().iter().zip(key);
-    let values =
-        parts.map(|(part, value)| value.clone().coerce(&table.columns()[part.column].data_type));
-    table.layout().encode(&values.collect::<Result<Row>>()?)
+    let values = parts
+        .map(|(part, value)| value.clone().try_coerce(&table.columns()[part.column].data_type));
+    table.layout().encode(&values.collect::<Result<Row>>()?).map_err(Error::from)
 }
 
 /// Lists a statement in `SPANNER_SYS` until the returned [`Active`] is dropped.
 fn begin(
     engine: &Engine,
     catalog: &Catalog,
-    prepared: &Prepared,
+    parsed: &Parsed,
     is_read_write: bool,
     tag: &RequestTag,
 ) -> Active {
-    let work = Work::Query { text: prepared.text.clone(), is_read_write };
+    let work = Work::Query { text: parsed.text.clone(), is_read_write };
     engine.activity.begin(catalog.prefix, work, tag.clone())
 }
 
@@ -521,33 +486,34 @@ pub(crate) async fn read_statement(
     engine: &Engine,
     catalog: &Catalog,
     reader: Reader,
-    prepared: &Prepared,
+    parsed: &Parsed,
     params: &Params,
     tag: &RequestTag,
 ) -> Option<Result<ResultSet>> {
-    let table = |name: &Name| catalog.table(&name.text).map_err(|error| error.at(name.position));
-    Some(match prepared.statement() {
-        Statement::Query(_) if prepared.takes_numbers => match reader {
+    let table =
+        |name: &Name| catalog.try_table(&name.text).map_err(|error| error.at(name.position));
+    Some(match parsed.statement() {
+        Ast::Query(_) if parsed.takes_numbers => match reader {
             Reader::ReadWrite(..) => return None,
             Reader::Snapshot(_) => Err(dialect::sequences::read_only()),
         },
-        Statement::Query(query) if prepared.reads_counters => {
-            Box::pin(counters::run(engine, catalog, &reader, prepared, query, params)).await
+        Ast::Query(query) if parsed.reads_counters => {
+            Box::pin(counters::run(engine, catalog, &reader, parsed, query, params)).await
         }
-        Statement::Query(query) => match prepared.point(catalog) {
+        Ast::Query(query) => match parsed.point(catalog) {
             Some(point) => point.read(&reader, params).await,
             None => {
                 let is_read_write = matches!(reader, Reader::ReadWrite(..));
-                let active = begin(engine, catalog, prepared, is_read_write, tag);
-                if let Some(range) = prepared.range(catalog)
+                let active = begin(engine, catalog, parsed, is_read_write, tag);
+                if let Some(range) = parsed.range(catalog)
                     && let Some(result) = Box::pin(range.read(&reader, params)).await.transpose()
                 {
                     return Some(result);
                 }
-                let planned = engine.plan_kept(catalog, &reader, prepared, query, params).await;
+                let planned = engine.plan_kept(catalog, &reader, parsed, query, params).await;
                 planned.and_then(|planned| {
                     let columns = planned.columns.clone();
-                    let profile = prepared.is_profiled.then(|| Profile(planned.plan.clone()));
+                    let profile = parsed.is_profiled.then(|| Profile(planned.plan.clone()));
                     let rows = planned.stream()?.holding(active);
                     let unnamed = dialect::columns::unnamed(query, catalog, &columns);
                     let result = ResultSet::of_query(Tag::Select, columns, rows);
@@ -555,16 +521,16 @@ pub(crate) async fn read_statement(
                 })
             }
         },
-        Statement::Explain { analyze, query } => {
+        Ast::Explain { analyze, query } => {
             explain(engine, catalog, &reader, query, *analyze, params).await
         }
-        Statement::ShowTables => Ok(show::tables(catalog)),
-        Statement::ShowIndexes(None) => Ok(show::indexes(catalog.tables())),
-        Statement::ShowIndexes(Some(name)) => {
+        Ast::Show(Show::Tables) => Ok(show::tables(catalog)),
+        Ast::Show(Show::Indexes(None)) => Ok(show::indexes(catalog.tables())),
+        Ast::Show(Show::Indexes(Some(name))) => {
             table(name).map(|table| show::indexes(std::iter::once(table)))
         }
-        Statement::Describe(name) => table(name).map(|table| show::describe(table)),
-        Statement::ShowCreateTable(name) => {
+        Ast::Show(Show::Columns(name)) => table(name).map(|table| show::describe(table)),
+        Ast::Show(Show::CreateTable(name)) => {
             table(name).map(|table| show::create_statement(table, catalog))
         }
         _ => return None,

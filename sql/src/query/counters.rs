@@ -6,10 +6,10 @@ use super::Params;
 use super::dialect::columns::unnamed;
 use super::dialect::syntax::{cast, literal_of};
 use super::engine::Engine;
-use super::prepared::Prepared;
+use super::parsed::Parsed;
 use super::result::{ResultSet, Tag};
 use super::scan::Reader;
-use crate::parse::sequence::{SEQUENCE_STATE, argument_of};
+use crate::parser::sequence::{SEQUENCE_STATE, argument_of};
 use sqlparser::ast::{
     DataType, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments, Query, SelectItem,
     SetExpr, Value as Literal, visit_expressions, visit_expressions_mut,
@@ -17,7 +17,8 @@ use sqlparser::ast::{
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use tables::catalog::{Catalog, Sequence};
-use tables::{Field, Result, SqlError, Value};
+use tables::internal::Result;
+use tables::{Error, Field, Value};
 
 /// The function that reads the counter of an identity column.
 const IDENTITY_STATE: &str = "GET_TABLE_COLUMN_IDENTITY_STATE";
@@ -43,7 +44,7 @@ pub(crate) fn refuse(name: &str) -> Result<()> {
     if name != SEQUENCE_STATE && name != IDENTITY_STATE {
         return Ok(());
     }
-    Err(SqlError::unsupported(format!("{name} is not supported here"))
+    Err(Error::unsupported(format!("{name} is not supported here"))
         .with_hint("call it in a read-only query, with a name that is not computed"))
 }
 
@@ -52,18 +53,18 @@ pub(crate) async fn run(
     engine: &Engine,
     catalog: &Catalog,
     reader: &Reader,
-    prepared: &Prepared,
+    parsed: &Parsed,
     query: &Query,
     params: &Params,
 ) -> Result<ResultSet> {
     // A lock on a counter would block the transaction that reserves its next numbers.
     let (Reader::Snapshot(snapshot), None) = (reader, &catalog.rights) else {
         let what = "only a read-only query without a role can read the counter of a sequence";
-        return Err(SqlError::unsupported(what));
+        return Err(Error::unsupported(what));
     };
     let counters = tables::sequence::counters(snapshot, catalog).await?;
     let replaced = replace(query, catalog, &counters)?;
-    let within = prepared.within.as_ref();
+    let within = parsed.within.as_ref();
     let planned = engine.plan_within(catalog, reader, &replaced, params, within).await?;
     let mut columns = planned.columns.clone();
     let places = unnamed(query, catalog, &columns);
@@ -123,9 +124,9 @@ fn owner_of(expr: &Expr) -> Option<Owner> {
 /// Returns the id and the options of a sequence.
 fn find<'c>(owner: &Owner, catalog: &'c Catalog) -> Result<(u32, &'c Sequence)> {
     match owner {
-        Owner::Sequence(name) => catalog.objects.sequence(name),
+        Owner::Sequence(name) => catalog.objects.try_sequence(name),
         Owner::Column(name) => identity(name, catalog).ok_or_else(|| {
-            SqlError::schema(format!("`{name}` is not an identity column"))
+            Error::schema(format!("`{name}` is not an identity column"))
                 .with_hint("write its name as 'table.column'")
         }),
     }

@@ -15,14 +15,15 @@ use super::functions::expressions;
 use super::functions::expressions::GoogleOperators;
 use super::functions::zones::Zone;
 use super::functions::{casts, decimals, documents, forms, lists, pending, values};
-use super::prepared::Prepared;
+use super::parsed::Parsed;
 use super::result::RowStream;
 use super::rules::{conversions, unnest};
 use super::scan::estimates::Estimates;
 use super::scan::provider::TableScan;
 use super::scan::{Reader, batch, convert};
 use super::{functions, rules, stack};
-use crate::parse::hints;
+use crate::parser::hints;
+use crate::parser::is_system_schema;
 use crate::system::activity::Activity;
 use crate::system::{self, Loaded};
 use chrono::DateTime;
@@ -60,15 +61,16 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use stopping::Demand;
 use tables::catalog::{Access, Catalog, Table};
-use tables::{Field, Result, SqlError};
+use tables::internal::Result;
+use tables::{Error, Field};
 use txn::client::Client;
 
 /// The number of result batches that each partition of a plan computes in advance.
 const BATCHES_AHEAD: usize = 2;
 /// The maximum number of parsed statements to cache, and the maximum length of a cached statement
 /// in bytes.
-const PREPARED_MAX: usize = 1_024;
-const PREPARED_BYTES_MAX: usize = 4_096;
+const PARSED_MAX: usize = 1_024;
+const PARSED_BYTES_MAX: usize = 4_096;
 
 /// The functions that DataFusion cannot evaluate, because it expects its optimiser to replace them.
 const REPLACED: [&str; 7] =
@@ -95,7 +97,7 @@ pub(crate) struct Engine {
     pub(crate) memory: Arc<Memory>,
     types: Arc<dyn TypePlanner>,
     planners: Vec<Arc<dyn ExprPlanner>>,
-    prepared: Mutex<BTreeMap<String, Arc<Prepared>>>,
+    parsed: Mutex<BTreeMap<String, Arc<Parsed>>>,
     estimates: Arc<Estimates>,
     pub(crate) activity: Arc<Activity>,
     /// The number of rows that queries have read from tables.
@@ -154,7 +156,7 @@ impl Engine {
             state: Box::new(Arc::new(state)),
             types: Arc::new(GoogleTypes),
             planners,
-            prepared: Mutex::new(BTreeMap::new()),
+            parsed: Mutex::new(BTreeMap::new()),
             estimates: Arc::default(),
             activity: Arc::default(),
             rows_read: Arc::default(),
@@ -191,19 +193,19 @@ impl Engine {
     }
 
     /// Parses a statement, or returns it from the cache.
-    pub(crate) fn prepare(&self, sql: &str) -> Result<Arc<Prepared>> {
-        if let Some(known) = self.prepared.lock().get(sql) {
+    pub(crate) fn parse(&self, sql: &str) -> Result<Arc<Parsed>> {
+        if let Some(known) = self.parsed.lock().get(sql) {
             return Ok(known.clone());
         }
-        let prepared = Arc::new(Prepared::new(sql)?);
-        if sql.len() <= PREPARED_BYTES_MAX && prepared.is_repeatable() {
-            let mut all = self.prepared.lock();
-            if all.len() >= PREPARED_MAX {
+        let parsed = Arc::new(Parsed::new(sql)?);
+        if sql.len() <= PARSED_BYTES_MAX && parsed.is_repeatable() {
+            let mut all = self.parsed.lock();
+            if all.len() >= PARSED_MAX {
                 all.clear();
             }
-            all.insert(sql.to_owned(), prepared.clone());
+            all.insert(sql.to_owned(), parsed.clone());
         }
-        Ok(prepared)
+        Ok(parsed)
     }
 
     /// A table's estimated row count, if its rows have been counted before.
@@ -346,7 +348,7 @@ impl Planned {
             // The stream owns the demand, so the joins stop when the stream is dropped.
             let _owned = &demand;
             match batch {
-                Ok(Ok(batch)) => convert::rows(&batch),
+                Ok(Ok(batch)) => Ok(convert::rows(&batch)?),
                 Ok(Err(error)) => Err(failure(error)),
                 Err(panic) => Err(from_panic(&*panic)),
             }
@@ -399,21 +401,22 @@ impl ContextProvider for Tables<'_> {
     ) -> datafusion::error::Result<Arc<dyn TableSource>> {
         let forced = hints::split(name.table()).1;
         let external = |error| DataFusionError::External(Box::new(error));
-        if let Some(schema) = name.schema().filter(|schema| system::has_schema(schema)) {
+        if let Some(schema) = name.schema().filter(|schema| is_system_schema(schema)) {
             let wanted = system::find(schema, name.table()).map_err(external)?;
             let found = self.system.iter().find(|(table, _)| std::ptr::eq(*table, wanted));
-            let missing = || external(SqlError::internal("a system table was not read"));
+            let missing = || external(Error::internal("a system table was not read"));
             let (table, rows) = found.ok_or_else(missing)?;
-            let batch = batch::of_rows(table.columns(), rows).map_err(external)?;
+            let batch =
+                batch::of_rows(table.columns(), rows).map_err(|error| external(error.into()))?;
             let table = MemTable::try_new(batch.schema(), vec![vec![batch]])?;
             return Ok(provider_as_source(Arc::new(table)));
         }
-        let table = self.catalog.table(&name_of(&name)).map_err(external)?;
+        let table = self.catalog.try_table(&name_of(&name)).map_err(external)?;
         let rights = self.catalog.rights.as_ref().filter(|_| !hints::has_all_rights(name.table()));
         if let Some(rights) = rights {
             // If the role may not read the table, refuse it right away, because planner errors
             // would reveal its columns. The scan checks the rights on individual columns later.
-            rights.check(table, Access::Select(&[])).map_err(external)?;
+            rights.try_check(table, Access::Select(&[])).map_err(external)?;
         }
         self.named.lock().insert(table.id(), table.clone());
         let estimates = self.engine.estimates.clone();

@@ -9,9 +9,9 @@ use datafusion::physical_plan::display::DisplayableExecutionPlan;
 use proto::KeyRange;
 use proto::keys::key_after;
 use sqlparser::ast::Query;
-use tables::Result;
 use tables::Value;
 use tables::catalog::{Catalog, Path, Table, TableIndex};
+use tables::internal::Result;
 
 /// Returns a query's plan. If `analyze` is set, also runs the query and adds each step's row count
 /// and time.
@@ -24,7 +24,7 @@ pub(crate) async fn explain(
     params: &Params,
 ) -> Result<ResultSet> {
     let mut lines = Vec::new();
-    let statement = crate::parse::Statement::Query(Box::new(query.clone()));
+    let statement = crate::parser::Ast::Query(Box::new(query.clone()));
     let point = Point::compile(&statement, catalog).filter(|point| point.is_allowed(catalog));
     if !analyze && let Some(point) = point {
         lines.push(point_line(&point, reader, params)?);
@@ -34,7 +34,7 @@ pub(crate) async fn explain(
         let text = if analyze {
             let mut result =
                 ResultSet::of_query(Tag::Select, planned.columns.clone(), planned.stream()?);
-            while result.next_batch().await?.is_some() {}
+            while result.try_next_batch().await?.is_some() {}
             DisplayableExecutionPlan::with_metrics(&*plan).indent(false).to_string()
         } else {
             DisplayableExecutionPlan::new(&*plan).indent(false).to_string()

@@ -11,7 +11,7 @@ use super::scan::batch::{batch_of, schema_of_columns};
 use super::scan::convert;
 use super::structs;
 use super::{NO_PARAMS, Params};
-use crate::parse::{self, Statement};
+use crate::parser::{self, Ast};
 use datafusion::arrow::array::ArrayRef;
 use datafusion::arrow::datatypes::{DataType, Field as ArrowField};
 use datafusion::common::DFSchema;
@@ -23,7 +23,8 @@ use std::ops::ControlFlow;
 use std::sync::{Arc, OnceLock};
 use tables::catalog::Column;
 use tables::formula::{Compiled, Formulas, Text};
-use tables::{Field, Result, Row, SqlError, Type, Value};
+use tables::internal::Result;
+use tables::{Error, Field, Row, SqlError, Type, Value};
 use txn::client::Client;
 
 /// The query engine that all databases of a universe share. It is created on first use.
@@ -52,8 +53,12 @@ impl SharedEngine {
 }
 
 impl Formulas for SharedEngine {
-    fn compile(&self, columns: &[Column], texts: &[Text<'_>]) -> Result<Arc<dyn Compiled>> {
-        Ok(Arc::new(self.expressions(columns, texts, None)?))
+    fn compile(
+        &self,
+        columns: &[Column],
+        texts: &[Text<'_>],
+    ) -> Result<Arc<dyn Compiled>, SqlError> {
+        Ok(self.try_compile(None, columns, texts)?)
     }
 
     fn compile_in(
@@ -61,8 +66,17 @@ impl Formulas for SharedEngine {
         zone: &str,
         columns: &[Column],
         texts: &[Text<'_>],
+    ) -> Result<Arc<dyn Compiled>, SqlError> {
+        Ok(self.try_compile(Some(zone), columns, texts)?)
+    }
+
+    fn try_compile(
+        &self,
+        zone: Option<&str>,
+        columns: &[Column],
+        texts: &[Text<'_>],
     ) -> Result<Arc<dyn Compiled>> {
-        let zone = Zone::find(zone)?;
+        let zone = zone.map_or(Ok(None), Zone::find)?;
         let expressions = self.expressions(columns, texts, zone.as_ref())?;
         let Some(zone) = zone else { return Ok(Arc::new(expressions)) };
         let targets = texts.iter().map(|text| text.column).collect();
@@ -103,8 +117,12 @@ impl Compiled for Fitted {
         self.expressions.is_volatile()
     }
 
-    fn evaluate(&self, rows: &[Row]) -> Result<Vec<Row>> {
-        let mut found = self.expressions.evaluate(rows)?;
+    fn evaluate(&self, rows: &[Row]) -> Result<Vec<Row>, SqlError> {
+        Ok(self.try_evaluate(rows)?)
+    }
+
+    fn try_evaluate(&self, rows: &[Row]) -> Result<Vec<Row>> {
+        let mut found = self.expressions.try_evaluate(rows)?;
         for (value, target) in found.iter_mut().flat_map(|row| row.iter_mut().zip(&self.targets)) {
             if let Some(target) = target {
                 *value = fit(Some(&self.zone), std::mem::replace(value, Value::Null), target)?;
@@ -116,8 +134,8 @@ impl Compiled for Fitted {
 
 /// Parses the text of an expression.
 fn parse_item(Text { text, column }: &Text<'_>) -> Result<SelectItem> {
-    let damaged = || SqlError::internal(format!("the expression `{text}` cannot be read"));
-    let Statement::Query(query) = parse::parse(&format!("SELECT {text}"))? else {
+    let damaged = || Error::internal(format!("the expression `{text}` cannot be read"));
+    let Ast::Query(query) = parser::parse(&format!("SELECT {text}"))? else {
         return Err(damaged());
     };
     match *query.body {
@@ -240,7 +258,11 @@ impl Compiled for Expressions {
         self.volatility == Volatility::Volatile
     }
 
-    fn evaluate(&self, rows: &[Row]) -> Result<Vec<Row>> {
+    fn evaluate(&self, rows: &[Row]) -> Result<Vec<Row>, SqlError> {
+        Ok(self.try_evaluate(rows)?)
+    }
+
+    fn try_evaluate(&self, rows: &[Row]) -> Result<Vec<Row>> {
         let batch = batch_of(&self.columns, &self.used, rows)?;
         let error = |error| from_datafusion(error, &[]);
         let mut arrays: Vec<ArrayRef> = Vec::with_capacity(self.logical.len());
@@ -248,7 +270,7 @@ impl Compiled for Expressions {
             let value = expr.evaluate(&batch).map_err(error)?;
             arrays.push(value.into_array(rows.len()).map_err(error)?);
         }
-        convert::rows_of(&arrays, rows.len())
+        convert::rows_of(&arrays, rows.len()).map_err(Error::from)
     }
 }
 
@@ -270,8 +292,8 @@ fn volatility_of(expr: &Expr) -> Volatility {
 }
 
 fn template(items: Vec<SelectItem>) -> Result<ast::Query> {
-    let Statement::Query(mut query) = parse::parse("SELECT 1")? else {
-        return Err(SqlError::internal("the template is a query"));
+    let Ast::Query(mut query) = parser::parse("SELECT 1")? else {
+        return Err(Error::internal("the template is a query"));
     };
     if let SetExpr::Select(select) = &mut *query.body {
         select.projection = items;
@@ -301,11 +323,11 @@ fn unqualify(query: &mut ast::Query, columns: &[Column]) {
 
 fn projection(query: ast::Query) -> Result<Vec<ast::Expr>> {
     let SetExpr::Select(select) = *query.body else {
-        return Err(SqlError::internal("the template is a SELECT"));
+        return Err(Error::internal("the template is a SELECT"));
     };
     let expr = |item: SelectItem| match item {
         SelectItem::UnnamedExpr(expr) | SelectItem::ExprWithAlias { expr, .. } => Ok(expr),
-        _ => Err(SqlError::unsupported("`*` is not allowed here")),
+        _ => Err(Error::unsupported("`*` is not allowed here")),
     };
     select.projection.into_iter().map(expr).collect()
 }

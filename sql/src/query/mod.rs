@@ -1,7 +1,7 @@
 //! Finds rows and computes values. This is the only module that refers to DataFusion.
 //!
 //! ```text
-//! prepared      text → statement, cached by text
+//! parsed        text → statement, cached by text
 //!   ├─ parameters      the types of parameters without a declared type
 //!   ├─ point    whole key given: one read or write of single rows, without DataFusion
 //!   ├─ range    a short range of keys, without DataFusion
@@ -27,8 +27,8 @@ pub(crate) mod failures;
 pub(crate) mod formula;
 pub(crate) mod functions;
 pub(crate) mod parameters;
+pub(crate) mod parsed;
 pub(crate) mod point;
-pub(crate) mod prepared;
 pub(crate) mod profile;
 pub(crate) mod protos;
 pub(crate) mod range;
@@ -40,6 +40,7 @@ mod simple;
 pub(crate) mod stack;
 pub(crate) mod structs;
 pub(crate) mod template;
+mod typed_parameters;
 
 use std::collections::BTreeMap;
 use tables::Value;

@@ -10,11 +10,12 @@
 //! | `LIMIT`, `OFFSET`, `ASSERT_ROWS_MODIFIED` | INT64 |
 //! | elsewhere | unknown |
 
+use super::parsed::Parsed;
 use super::point::insert_columns;
-use super::prepared::Prepared;
 use super::scalar::param_name;
-use crate::parse::dml::Returning;
-use crate::parse::{InsertSource, Name, Statement, hints};
+use crate::parser::Dml;
+use crate::parser::dml::Returning;
+use crate::parser::{Ast, InsertSource, Name, hints};
 use sqlparser::ast::{
     Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments, LimitClause, Query,
     TableFactor, Value as Literal, Visit, Visitor,
@@ -26,11 +27,11 @@ use tables::catalog::{Catalog, Table};
 use tables::{Type, unbounded};
 
 /// Returns all parameters of a statement, each with its type if the statement determines it.
-pub(crate) fn of(prepared: &Prepared, catalog: &Catalog) -> BTreeMap<String, Option<Type>> {
+pub(crate) fn of(parsed: &Parsed, catalog: &Catalog) -> BTreeMap<String, Option<Type>> {
     let mut places = Places { catalog, tables: Vec::new(), found: BTreeMap::new() };
-    match prepared.statement() {
-        Statement::Query(query) | Statement::Explain { query, .. } => places.visit_all(&**query),
-        Statement::Insert(insert) => {
+    match parsed.statement() {
+        Ast::Query(query) | Ast::Explain { query, .. } => places.visit_all(&**query),
+        Ast::Dml(Dml::Insert(insert), _) => {
             let table = catalog.find(&insert.table.text);
             let columns = table.and_then(|table| insert_columns(insert, table).ok());
             let types: Vec<Option<Type>> = match (table, columns) {
@@ -52,27 +53,27 @@ pub(crate) fn of(prepared: &Prepared, catalog: &Catalog) -> BTreeMap<String, Opt
                 }
             }
             places.add_table(&insert.table.text, None);
-            if let Some(conflict) = prepared.conflict() {
+            if let Some(conflict) = parsed.conflict() {
                 places.add_table(&insert.table.text, Some("excluded"));
                 places.visit_set(&conflict.set);
                 places.visit_all(&conflict.filter);
             }
             places.visit_returning(insert.returning.as_ref());
         }
-        Statement::Update(update) => {
+        Ast::Dml(Dml::Update(update), _) => {
             places.add_table(&update.table.text, update.alias.as_deref());
             places.visit_set(&update.set);
             places.visit_all(&update.filter);
             places.visit_returning(update.returning.as_ref());
         }
-        Statement::Delete(delete) => {
+        Ast::Dml(Dml::Delete(delete), _) => {
             places.add_table(&delete.table.text, delete.alias.as_deref());
             places.visit_all(&delete.filter);
             places.visit_returning(delete.returning.as_ref());
         }
         _ => {}
     }
-    if let Some(count) = prepared.asserted() {
+    if let Some(count) = parsed.asserted() {
         places.note(count, Some(Type::Int64));
     }
     places.found
@@ -116,7 +117,7 @@ impl Places<'_> {
         let is_meant = |known: &str| table.is_none_or(|table| table.eq_ignore_ascii_case(known));
         let mut tables = self.tables.iter().filter(|(known, _)| is_meant(known));
         tables.find_map(|(_, table)| {
-            let place = table.column(name).ok()?;
+            let place = table.try_column(name).ok()?;
             Some(unbounded(&table.columns()[place].data_type))
         })
     }

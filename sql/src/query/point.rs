@@ -11,16 +11,18 @@ use super::result::{ResultColumn, ResultSet, RowStream, Tag};
 use super::scalar::Scalar;
 use super::scan::Reader;
 use super::simple::{Condition, Simple, conditions};
-use crate::parse::{Insert, InsertKind, InsertSource, Name, Statement};
+use crate::parser::Dml;
+use crate::parser::{Ast, Insert, InsertKind, InsertSource, Name};
 use proto::Key;
 use proto::request::LockMode;
 use sqlparser::ast::{Expr, LimitClause, Query, Value as Literal};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use tables::catalog::{Access, Catalog, Column, Path, Table, TableIndex};
+use tables::internal::Result;
 use tables::read::Comparison;
 use tables::write::Writer;
-use tables::{ErrorKind, Result, Row, SqlError, Type, Value, unbounded};
+use tables::{Code, Error, Row, Type, Value, unbounded};
 use txn::client::ReadWrite;
 
 /// A statement compiled for the fast path.
@@ -49,7 +51,7 @@ pub(crate) enum Action {
 impl Point {
     /// Compiles a statement. Returns `None` if the fast path does not support it. Also returns
     /// `None` if it is invalid, so that the ordinary path reports the error.
-    pub(crate) fn compile(statement: &Statement, catalog: &Catalog) -> Option<Point> {
+    pub(crate) fn compile(statement: &Ast, catalog: &Catalog) -> Option<Point> {
         let zone = Zone::of(catalog).ok()?;
         let statement = zones::in_zone(statement, zone.as_ref()).ok()?;
         let (table, action) = compiled(&statement, catalog)?;
@@ -69,8 +71,8 @@ impl Point {
             Action::Update { set, .. } => set.iter().map(|(place, _)| *place).collect(),
             _ => Vec::new(),
         };
-        catalog.check(&self.table, Access::Select(&all)).is_ok()
-            && (set.is_empty() || catalog.check(&self.table, Access::Update(&set)).is_ok())
+        catalog.try_check(&self.table, Access::Select(&all)).is_ok()
+            && (set.is_empty() || catalog.try_check(&self.table, Access::Update(&set)).is_ok())
     }
 
     /// Runs a `SELECT`.
@@ -87,7 +89,7 @@ impl Point {
         if let Some(entry) = &found
             && !columns.iter().all(|column| path.covers(*column))
         {
-            let key = self.table.encode_key(entry)?;
+            let key = self.table.try_encode_key(entry)?;
             found = self.read_key(self.table.path(), reader, key).await?;
         }
         let row = |row: Row| columns.iter().map(|place| row[*place].clone()).collect();
@@ -99,7 +101,7 @@ impl Point {
 
     async fn read_key(&self, path: &Path, reader: &Reader, key: Key) -> Result<Option<Row>> {
         match reader.get_many(std::slice::from_ref(&key)).await?.pop().flatten() {
-            Some(value) => path.decode(self.table.columns(), &key, &value),
+            Some(value) => path.decode(self.table.columns(), &key, &value).map_err(Error::from),
             None => Ok(None),
         }
     }
@@ -119,7 +121,7 @@ impl Point {
                     .map(|row| row.iter().map(|value| value.value(&[], params)).collect())
                     .collect::<Result<Vec<Row>>>()?;
                 let rows = fit_rows(self.zone.as_ref(), &self.table, columns, rows)?;
-                writer.insert(&self.table, columns, rows, *kind).await?
+                writer.try_insert(&self.table, columns, rows, *kind).await?
             }
             Action::Update { key, set } => {
                 let Some((key, _)) = self.key(key, params)? else { return Ok(0) };
@@ -133,15 +135,15 @@ impl Point {
                     new[*place] = fit(self.zone.as_ref(), value.value(&old, params)?, of)?;
                 }
                 let set: Vec<usize> = set.iter().map(|(place, _)| *place).collect();
-                writer.replace(&self.table, &set, vec![(old, new)])?;
+                writer.try_replace(&self.table, &set, vec![(old, new)])?;
                 1
             }
             Action::Delete { key } => match self.key(key, params)? {
-                Some((key, _)) => writer.delete(&self.table, vec![key]).await?,
+                Some((key, _)) => writer.try_delete(&self.table, vec![key]).await?,
                 None => 0,
             },
         };
-        writer.finish().await?;
+        writer.try_finish().await?;
         Ok(count)
     }
 
@@ -173,9 +175,8 @@ impl Point {
                     }
                 }
                 // Maximum lengths do not matter in comparisons.
-                value => value.coerce(&unbounded(&column.data_type)).map_err(|mut error| {
-                    error.message = format!("column `{}`: {}", column.name, error.message);
-                    error
+                value => value.try_coerce(&unbounded(&column.data_type)).map_err(|error| {
+                    error.within(format!("column `{}`", column.name)).with_column(&column.name)
                 })?,
             };
             values.push(value);
@@ -186,11 +187,11 @@ impl Point {
 
 /// Looks up a statement's table and compiles the rest. Returns `None` in the same cases as
 /// [`Point::compile`].
-fn compiled(statement: &Statement, catalog: &Catalog) -> Option<(Arc<Table>, Action)> {
+fn compiled(statement: &Ast, catalog: &Catalog) -> Option<(Arc<Table>, Action)> {
     match statement {
-        Statement::Query(query) => select(query, catalog),
-        Statement::Insert(statement) => insert(statement, catalog),
-        Statement::Update(update) if update.returning.is_none() => {
+        Ast::Query(query) => select(query, catalog),
+        Ast::Dml(Dml::Insert(statement), _) => insert(statement, catalog),
+        Ast::Dml(Dml::Update(update), _) if update.returning.is_none() => {
             let table = catalog.find(&update.table.text)?;
             let alias = update.alias.as_deref();
             let key = whole_key(&update.filter, table, alias)?;
@@ -198,7 +199,7 @@ fn compiled(statement: &Statement, catalog: &Catalog) -> Option<(Arc<Table>, Act
                 .set
                 .iter()
                 .map(|(name, expr)| {
-                    let place = table.column(&name.text).ok()?;
+                    let place = table.try_column(&name.text).ok()?;
                     let is_key = table.key_places()[place].is_some();
                     let expr = for_column(expr, &table.columns()[place].data_type);
                     let value = Scalar::over(&expr, table, alias)?;
@@ -211,7 +212,7 @@ fn compiled(statement: &Statement, catalog: &Catalog) -> Option<(Arc<Table>, Act
             }
             Some((table.clone(), Action::Update { key, set }))
         }
-        Statement::Delete(delete) if delete.returning.is_none() => {
+        Ast::Dml(Dml::Delete(delete), _) if delete.returning.is_none() => {
             let table = catalog.find(&delete.table.text)?;
             let key = whole_key(&delete.filter, table, delete.alias.as_deref())?;
             Some((table.clone(), Action::Delete { key }))
@@ -323,7 +324,7 @@ fn equalities(
         let wanted = unbounded(&table.columns()[column].data_type);
         let value = Scalar::constant(&for_column(value, &wanted))?;
         if let Scalar::Literal(literal) = &value {
-            literal.clone().coerce(&wanted).ok()?; // otherwise DataFusion must convert it
+            literal.clone().try_coerce(&wanted).ok()?; // otherwise DataFusion must convert it
         }
         if comparison != Comparison::Equal || known.insert(column, value).is_some() {
             return None;
@@ -347,7 +348,7 @@ pub(crate) fn insert_columns(insert: &Insert, table: &Table) -> Result<Vec<usize
     names
         .iter()
         .map(|name| {
-            let place = table.column(&name.text).map_err(|error| error.at(name.position))?;
+            let place = table.try_column(&name.text).map_err(|error| error.at(name.position))?;
             if !seen.insert(place) {
                 return Err(twice(name));
             }
@@ -357,7 +358,7 @@ pub(crate) fn insert_columns(insert: &Insert, table: &Table) -> Result<Vec<usize
 }
 
 /// The error for a column that a statement names twice.
-pub(crate) fn twice(name: &Name) -> SqlError {
+pub(crate) fn twice(name: &Name) -> Error {
     let message = format!("column `{}` is named twice", name.text);
-    SqlError::new(ErrorKind::UnknownColumn, message).at(name.position)
+    Error::new(Code::AmbiguousColumn, message).with_column(&name.text).at(name.position)
 }

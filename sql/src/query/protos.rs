@@ -3,35 +3,33 @@
 //! Inside a query, messages are plain `BYTES` and enums are plain `INT64`. A result column has a
 //! protocol buffer type only if it returns a table column or a parameter unchanged.
 
-use super::prepared::Prepared;
+use super::parsed::Parsed;
 use super::scalar::param_name;
-use crate::parse::Statement;
+use crate::parser::Ast;
 use datafusion::common::{Column, TableReference};
 use datafusion::logical_expr::{Distinct, Expr, LogicalPlan};
 use sqlparser::ast::{self, SelectItem, SetExpr};
-use tables::Result;
 
-/// Finds the items of a `SELECT` list that are just a parameter, and returns the index and
-/// lowercase parameter name of each. Ignores items after a star, and set operations.
-///
-/// # Errors
-/// The statement cannot be parsed.
-pub fn selected_parameters(sql: &str) -> Result<Vec<(usize, String)>> {
-    let prepared = Prepared::new(sql)?;
-    let Statement::Query(query) = prepared.statement() else { return Ok(Vec::new()) };
-    let SetExpr::Select(select) = &*query.body else { return Ok(Vec::new()) };
-    let mut found = Vec::new();
-    for (place, item) in select.projection.iter().enumerate() {
-        let (SelectItem::UnnamedExpr(expr) | SelectItem::ExprWithAlias { expr, .. }) = item else {
-            break;
-        };
-        if let ast::Expr::Value(literal) = expr
-            && let ast::Value::Placeholder(name) = &literal.value
-        {
-            found.extend(param_name(name).map(|name| (place, name)));
+impl Parsed {
+    /// Finds the items of a `SELECT` list that are just a parameter, and returns the index and
+    /// lowercase parameter name of each. Ignores items after a star, and set operations.
+    pub fn selected_parameters(&self) -> Vec<(usize, String)> {
+        let Ast::Query(query) = self.statement() else { return Vec::new() };
+        let SetExpr::Select(select) = &*query.body else { return Vec::new() };
+        let mut found = Vec::new();
+        for (index, item) in select.projection.iter().enumerate() {
+            let (SelectItem::UnnamedExpr(expr) | SelectItem::ExprWithAlias { expr, .. }) = item
+            else {
+                break;
+            };
+            if let ast::Expr::Value(literal) = expr
+                && let ast::Value::Placeholder(name) = &literal.value
+            {
+                found.extend(param_name(name).map(|name| (index, name)));
+            }
         }
+        found
     }
-    Ok(found)
 }
 
 /// A function that looks up the protocol buffer type of a column, by table name and column name.

@@ -17,12 +17,13 @@ use super::result::{ResultColumn, ResultSet, RowStream, Tag};
 use super::scalar::{Scalar, column};
 use super::scan::Reader;
 use super::simple::{Condition, Simple, conditions};
-use crate::parse::Statement;
+use crate::parser::Ast;
 use sqlparser::ast::{Expr, LimitClause, OrderBy, OrderByExpr, OrderByKind, Query};
 use std::sync::Arc;
 use tables::catalog::{Access, Catalog, Path, Table};
+use tables::internal::Result;
 use tables::read::{Comparison, Constraints, Span, TableRows, Way, choose};
-use tables::{Result, Row, Type, Value};
+use tables::{Row, Type, Value};
 
 /// The maximum number of rows in a short range.
 const ROWS_MAX: u32 = 1_000;
@@ -58,10 +59,10 @@ struct Bound {
 impl Range {
     /// Compiles a query. Returns `None` if the query is invalid, or does not read exactly one range
     /// of keys.
-    pub(crate) fn compile(statement: &Statement, catalog: &Catalog) -> Option<Range> {
+    pub(crate) fn compile(statement: &Ast, catalog: &Catalog) -> Option<Range> {
         let zone = Zone::of(catalog).ok()?;
         let statement = zones::in_zone(statement, zone.as_ref()).ok()?;
-        let Statement::Query(query) = &*statement else { return None };
+        let Ast::Query(query) = &*statement else { return None };
         let simple = Simple::of(query, catalog)?;
         // If a query selects `*` plus other columns, a name can be ambiguous. So leave the query
         // to DataFusion.
@@ -91,7 +92,7 @@ impl Range {
 
     /// Whether the session may read all columns that the query refers to.
     pub(crate) fn is_allowed(&self, catalog: &Catalog) -> bool {
-        catalog.check(&self.table, Access::Select(&self.needed)).is_ok()
+        catalog.try_check(&self.table, Access::Select(&self.needed)).is_ok()
     }
 
     /// Runs the query. Returns `None` if DataFusion must run it instead.

@@ -9,9 +9,10 @@ use proto::request::Receipt;
 use std::fmt;
 use std::sync::Arc;
 use std::task::Poll;
+use tables::Error;
 use tables::catalog::Table;
+use tables::internal::Result;
 use tables::{Field, Row, Type};
-use tables::{Result, SqlError};
 use txn::client::Retryable;
 
 /// A result column.
@@ -296,7 +297,7 @@ impl ResultSet {
                 if let Err(error) = page
                     && error.is_aborted()
                 {
-                    *aborted.lock() = Some(error.message.clone());
+                    *aborted.lock() = Some(error.message().to_owned());
                 }
             });
             self.rows = RowStream::Pages(pages.boxed());
@@ -308,7 +309,7 @@ impl ResultSet {
     /// returns.
     pub(crate) fn until(
         mut self,
-        mut late: impl Future<Output = SqlError> + Send + Unpin + 'static,
+        mut late: impl Future<Output = Error> + Send + Unpin + 'static,
     ) -> ResultSet {
         if let RowStream::Pages(mut pages) = self.rows {
             // `next_batch` drops the stream after an error, so `late` is not polled after it
@@ -358,11 +359,8 @@ impl ResultSet {
         ResultSet::rows(tag, columns, RowStream::Ready(rows))
     }
 
-    /// Returns the next batch of rows, which is never empty, or `None` after the last row.
-    ///
-    /// # Errors
-    /// The query has failed. No rows follow.
-    pub async fn next_batch(&mut self) -> Result<Option<Vec<Row>>> {
+    /// Like [`next_batch`](Self::next_batch), but an error has its code and its subject.
+    pub async fn try_next_batch(&mut self) -> Result<Option<Vec<Row>>> {
         loop {
             let batch = match &mut self.rows {
                 RowStream::Ready(rows) => {
@@ -386,13 +384,10 @@ impl ResultSet {
         }
     }
 
-    /// Returns all rows. Intended for small results.
-    ///
-    /// # Errors
-    /// The same as for [`next_batch`](Self::next_batch).
-    pub async fn collect(mut self) -> Result<Vec<Row>> {
+    /// Like [`collect`](Self::collect), but an error has its code and its subject.
+    pub async fn try_collect(mut self) -> Result<Vec<Row>> {
         let mut rows = Vec::new();
-        while let Some(batch) = self.next_batch().await? {
+        while let Some(batch) = self.try_next_batch().await? {
             rows.extend(batch);
         }
         Ok(rows)

@@ -6,11 +6,11 @@
 use super::Params;
 use super::dialect::syntax::typed_value;
 use super::functions::finite::{self, positive_nan, positive_nan_32};
-use super::functions::pending;
 use sqlparser::ast::{BinaryOperator, CastKind, DataType, Expr, UnaryOperator, Value as Literal};
 use tables::catalog::Table;
+use tables::internal::Result;
 use tables::numeric::{self, Digits};
-use tables::{ErrorKind, Result, SqlError};
+use tables::{Error, ErrorKind};
 use tables::{Value, kind_name};
 
 /// An expression over one row.
@@ -57,7 +57,7 @@ impl Scalar {
             Scalar::Number(text) => text
                 .parse()
                 .map(Value::Float64)
-                .map_err(|_| SqlError::internal(format!("the literal {text} is a number"))),
+                .map_err(|_| Error::internal(format!("the literal {text} is a number"))),
             Scalar::Array(elements) => {
                 let elements = elements.iter().map(|element| element.value(row, params));
                 elements.collect::<Result<Vec<Value>>>().map(Value::Array)
@@ -95,22 +95,22 @@ impl Scalar {
 
 /// Returns a parameter's value.
 pub(crate) fn param<'p>(name: &str, params: &'p Params) -> Result<&'p Value> {
-    params.get(name).ok_or_else(|| {
-        SqlError::new(ErrorKind::Parameter, format!("parameter @{name} has no value"))
-    })
+    params
+        .get(name)
+        .ok_or_else(|| Error::new(ErrorKind::Parameter, format!("parameter @{name} has no value")))
 }
 
-fn overflow() -> SqlError {
-    SqlError::new(ErrorKind::OutOfRange, "INT64 overflow")
+fn overflow() -> Error {
+    Error::new(ErrorKind::OutOfRange, "INT64 overflow")
 }
 
-fn division_by_zero() -> SqlError {
-    SqlError::new(ErrorKind::OutOfRange, "division by zero")
+fn division_by_zero() -> Error {
+    Error::new(ErrorKind::OutOfRange, "division by zero")
 }
 
-fn mismatch(verb: &str, left: &Value, right: &Value) -> SqlError {
+fn mismatch(verb: &str, left: &Value, right: &Value) -> Error {
     let name = |value: &Value| value.type_of().map_or("NULL".into(), |t| kind_name(&t));
-    SqlError::type_error(format!("cannot {verb} {} and {}", name(left), name(right)))
+    Error::type_error(format!("cannot {verb} {} and {}", name(left), name(right)))
 }
 
 impl Operation {
@@ -153,7 +153,7 @@ impl Operation {
                 Operation::Divide if b == 0 => return Err(division_by_zero()),
                 Operation::Divide => numeric::divide(a, b),
             };
-            return result.map(Value::Numeric).ok_or_else(numeric::overflow);
+            return result.map(Value::Numeric).ok_or_else(numeric::overflow).map_err(Error::from);
         }
         let float = |value: &Value| match value {
             Value::Int64(int) => Some(*int as f64),
@@ -200,14 +200,14 @@ fn compile(expr: &Expr, over: Option<(&Table, Option<&str>)>) -> Option<Scalar> 
             let elements = array.elem.iter().map(|element| compile(element, over));
             elements.collect::<Option<Vec<Scalar>>>().map(Scalar::Array)
         }
-        Expr::Function(_) if over.is_none() && pending::is_call(expr) => {
+        Expr::Function(_) if over.is_none() && crate::parser::pending::is_call(expr) => {
             Some(Scalar::Literal(Value::PENDING_COMMIT_TIMESTAMP))
         }
         // NaN and infinity have no literals. They are written as `CAST('NaN' AS FLOAT64)`.
         Expr::Cast { kind: CastKind::Cast, expr, data_type: DataType::Float64, .. } => {
             let Expr::Value(literal) = &**expr else { return None };
             let Literal::SingleQuotedString(text) = &literal.value else { return None };
-            Value::parse(text, &tables::Type::Float64).ok().map(Scalar::Literal)
+            Value::try_parse(text, &tables::Type::Float64).ok().map(Scalar::Literal)
         }
         Expr::Identifier(_) | Expr::CompoundIdentifier(_) => {
             let (table, alias) = over?;
@@ -253,7 +253,7 @@ pub(crate) fn column(expr: &Expr, table: &Table, alias: Option<&str>) -> Option<
         Expr::Nested(inner) => return column(inner, table, alias),
         _ => return None,
     };
-    table.column(&name.value).ok()
+    table.try_column(&name.value).ok()
 }
 
 /// Converts a placeholder to the name that [`Params`] uses.

@@ -11,7 +11,8 @@ use datafusion::arrow::compute::cast;
 use datafusion::arrow::datatypes::{DataType, Field as ArrowField, Fields};
 use datafusion::arrow::error::ArrowError;
 use std::sync::Arc;
-use tables::{Element, Field, Result, SqlError, Struct, Type, Value};
+use tables::internal::Result;
+use tables::{Element, Error, Field, Struct, Type, Value};
 
 /// Whether a type is a STRUCT or an array of STRUCTs.
 pub(crate) fn has_fields(data_type: &DataType) -> bool {
@@ -102,7 +103,7 @@ pub(crate) fn array(values: Vec<Value>, data_type: &DataType) -> Result<ArrayRef
             cast(&builder.finish(), other)
         }
     };
-    built.map_err(|error: ArrowError| SqlError::internal(error.to_string()))
+    built.map_err(|error: ArrowError| Error::internal(error.to_string()))
 }
 
 fn to_ref(array: impl Array + 'static) -> ArrayRef {
@@ -126,8 +127,8 @@ fn columns(values: Vec<Value>, fields: &Fields) -> Result<Vec<ArrayRef>> {
     columns.into_iter().zip(fields).map(column).collect()
 }
 
-fn wrong_type() -> SqlError {
-    SqlError::internal("a value does not have the STRUCT type of its column")
+fn wrong_type() -> Error {
+    Error::internal("a value does not have the STRUCT type of its column")
 }
 
 #[cfg(test)]

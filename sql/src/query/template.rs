@@ -26,7 +26,7 @@ use std::convert::Infallible;
 use std::ops::{ControlFlow, Deref};
 use std::sync::Arc;
 use tables::catalog::Table;
-use tables::{SqlError, Value};
+use tables::{Error, Value};
 
 /// A logical plan, behind a trait object to keep compile times short, like DataFusion's state in
 /// [`Engine`](super::engine::Engine).
@@ -59,7 +59,7 @@ impl Template {
         params: &Params,
         literal: &dyn Fn(ast::Expr) -> Result<Expr>,
     ) -> Result<LogicalPlan> {
-        let external = |error: SqlError| DataFusionError::External(Box::new(error));
+        let external = |error: Error| DataFusionError::External(Box::new(error));
         let with_value = |expr: Expr, written: fn(&Value) -> ast::Expr| {
             let Expr::Placeholder(placeholder) = &expr else { return Ok(Transformed::no(expr)) };
             let name = param_name(&placeholder.id).unwrap_or_default();
@@ -192,7 +192,7 @@ fn is_parameter(expr: &ast::Expr) -> bool {
 #[cfg(test)]
 mod tests {
     use crate::query::engine::Engine;
-    use crate::query::prepared::Prepared;
+    use crate::query::parsed::Parsed;
     use std::sync::Arc;
     use tables::catalog::Catalog;
 
@@ -211,8 +211,8 @@ mod tests {
             ("WHERE unknown = @x", false),
         ] {
             let sql = format!("SELECT a FROM (SELECT 1 AS a) AS t {rest}");
-            let prepared = Prepared::new(&sql).expect(&sql);
-            let [first, second] = [(); 2].map(|()| prepared.template(&engine, &catalog));
+            let parsed = Parsed::new(&sql).expect(&sql);
+            let [first, second] = [(); 2].map(|()| parsed.template(&engine, &catalog));
             let is_same = first.zip(second).is_some_and(|(one, other)| Arc::ptr_eq(&one, &other));
             assert_eq!(is_same, is_kept, "{sql}");
         }

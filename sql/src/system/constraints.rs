@@ -80,7 +80,7 @@ fn is_known(constraint: &Constraint<'_>, catalog: &Catalog) -> bool {
     let Some(rights) = limits else { return true };
     let table = constraint.table;
     let knows_column = |name: &&str| {
-        let place = table.column(name);
+        let place = table.try_column(name);
         place.is_ok_and(|place| rights.knows(table.id(), Some(table.columns()[place].id)))
     };
     rights.knows(table.id(), None) && constraint.columns.iter().all(knows_column)

@@ -1,11 +1,12 @@
 //! Tables that describe the database's options and sequences.
 
 use super::{Declaration, named, none};
-use crate::parse::placement::retention_text;
+use crate::parser::placement::retention_text;
 use tables::catalog::{Catalog, Object, Sequence};
 use tables::databases::Databases;
+use tables::internal::Result;
 use tables::lease::Schema;
-use tables::{Result, Row, Value};
+use tables::{Row, Value};
 
 pub(super) const TABLES: &[Declaration] = &[
     Declaration {

@@ -5,8 +5,9 @@ use super::intervals::int;
 use futures::future::BoxFuture;
 use std::sync::Arc;
 use tables::catalog::Catalog;
+use tables::internal::Result;
 use tables::lease::Schema;
-use tables::{Result, Row, jobs};
+use tables::{Row, jobs};
 
 pub(super) const TABLES: &[(&str, &str, Rows)] = &[(
     "JOBS",

@@ -12,8 +12,9 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use tables::catalog::Catalog;
+use tables::internal::Result;
 use tables::lease::Schema;
-use tables::{Result, Row, SqlError, Value};
+use tables::{Error, Row, Value};
 use truetime::Timestamp;
 
 const WAITS: &str =
@@ -42,7 +43,7 @@ async fn read(schema: &Schema) -> Result<Locks> {
     let mut all = Locks::default();
     for reply in try_join_all(asks).await? {
         let ReplyBody::Locks(locks) = reply.body else {
-            return Err(SqlError::internal(format!("unexpected answer: {:?}", reply.body)));
+            return Err(Error::internal(format!("unexpected answer: {:?}", reply.body)));
         };
         all.present.extend(locks.present);
         all.past.extend(locks.past);

@@ -27,19 +27,16 @@ mod relations;
 mod sizes;
 pub(crate) mod statements;
 
+use crate::parser::{INFORMATION_SCHEMA, SPANNER_SYS, is_system_schema};
 use activity::Activity;
 use futures::future::BoxFuture;
 use sqlparser::ast::{ObjectName, Query, visit_relations};
 use std::ops::ControlFlow;
 use std::sync::{Arc, LazyLock};
 use tables::catalog::{Catalog, Column, View};
+use tables::internal::Result;
 use tables::lease::Schema;
-use tables::{ErrorKind, Field, Prefix, Result, Row, SqlError, Type, nearest};
-
-/// The name of the system schema whose tables describe the database's schema.
-const INFORMATION_SCHEMA: &str = "INFORMATION_SCHEMA";
-/// The name of the system schema whose tables describe the database's activity.
-const SPANNER_SYS: &str = "SPANNER_SYS";
+use tables::{Error, ErrorKind, Field, Prefix, Row, Type, nearest};
 
 /// The declaration of an `INFORMATION_SCHEMA` table.
 struct Declaration {
@@ -107,15 +104,10 @@ static TABLES: LazyLock<Vec<SystemTable>> = LazyLock::new(|| {
     tables
 });
 
-/// Whether the named schema contains system tables.
-pub(crate) fn has_schema(name: &str) -> bool {
-    [INFORMATION_SCHEMA, SPANNER_SYS].iter().any(|schema| name.eq_ignore_ascii_case(schema))
-}
-
 /// Whether a query refers to a system table.
 pub(crate) fn is_read_by(query: &Query) -> bool {
     let names_one = |name: &ObjectName| match &name.0[..] {
-        [schema, _] if schema.as_ident().is_some_and(|schema| has_schema(&schema.value)) => {
+        [schema, _] if schema.as_ident().is_some_and(|schema| is_system_schema(&schema.value)) => {
             ControlFlow::Break(())
         }
         _ => ControlFlow::Continue(()),
@@ -152,7 +144,7 @@ pub(crate) async fn load(
 ) -> Result<Vec<Loaded>> {
     let named = named_by(query);
     let mut loaded = Vec::with_capacity(named.len());
-    let closed = || SqlError::internal("the database of this query is not open");
+    let closed = || Error::internal("the database of this query is not open");
     for table in named {
         privileges::check(table, catalog)?;
         let mut rows = match table.rows {
@@ -184,7 +176,8 @@ pub(crate) fn find(schema: &str, name: &str) -> Result<&'static SystemTable> {
     let found = tables().find(|table| table.name.eq_ignore_ascii_case(name));
     found.ok_or_else(|| {
         let what = format!("table `{schema}.{name}` does not exist");
-        let error = SqlError::new(ErrorKind::UnknownTable, what);
+        let error =
+            Error::new(ErrorKind::UnknownTable, what).with_table(&format!("{schema}.{name}"));
         match nearest(name, tables().map(|table| table.name)) {
             Some(meant) => error.with_hint(format!("did you mean `{schema}.{meant}`?")),
             None => error.with_hint("INFORMATION_SCHEMA.TABLES lists all tables"),

@@ -1,10 +1,11 @@
 //! Roles and their privileges, and the rows that a session with a role may see.
 
-use super::{Declaration, SPANNER_SYS, SystemTable, has_schema, named};
+use super::{Declaration, SPANNER_SYS, SystemTable, is_system_schema, named};
 use tables::catalog::{
     Catalog, Grant, INFO_READER, Privilege, Role, SYS_READER, SYSTEM_ROLES, Table, is_system,
 };
-use tables::{Result, Row, Value};
+use tables::internal::Result;
+use tables::{Row, Value};
 
 pub(super) const TABLES: &[Declaration] = &[
     Declaration { name: "ROLES", columns: "ROLE_NAME, IS_SYSTEM BOOL", rows: roles },
@@ -41,7 +42,7 @@ pub(super) fn check(table: &SystemTable, catalog: &Catalog) -> Result<()> {
     match &catalog.rights {
         Some(rights) if table.schema == SPANNER_SYS && !rights.includes(SYS_READER) => {
             let name = format!("{}.{}", table.schema, table.name);
-            Err(rights.refuse("table", &name, &format!("membership in {SYS_READER}")))
+            Err(rights.refuse("table", &name, &format!("membership in {SYS_READER}")).into())
         }
         _ => Ok(()),
     }
@@ -59,13 +60,13 @@ pub(super) fn visible(of: &SystemTable, mut rows: Vec<Row>, catalog: &Catalog) -
     let column = place("COLUMN_NAME");
     rows.retain(|row| {
         let (schema, table) = (text(&row[schema]), text(&row[table]));
-        if has_schema(schema) {
+        if is_system_schema(schema) {
             return true;
         }
         let name = if schema.is_empty() { table.to_owned() } else { format!("{schema}.{table}") };
         match catalog.find(&name) {
             Some(table) => {
-                let column = column.and_then(|place| table.column(text(&row[place])).ok());
+                let column = column.and_then(|place| table.try_column(text(&row[place])).ok());
                 rights.knows(table.id(), column.map(|place| table.columns()[place].id))
             }
             None => {

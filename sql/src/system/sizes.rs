@@ -5,8 +5,9 @@ use futures::future::BoxFuture;
 use proto::KeyRange;
 use std::sync::Arc;
 use tables::catalog::Catalog;
+use tables::internal::Result;
 use tables::lease::Schema;
-use tables::{Result, Row, Value};
+use tables::{Row, Value};
 use txn::client::TimestampBound;
 
 pub(super) const TABLES: &[(&str, &str, Rows)] = &[(

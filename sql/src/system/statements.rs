@@ -8,7 +8,8 @@ use std::collections::BTreeMap;
 use std::ops::AddAssign;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use tables::{Prefix, Result, Row};
+use tables::internal::Result;
+use tables::{Prefix, Row};
 use truetime::Timestamp;
 use txn::minutes::add_to_largest;
 

@@ -3,7 +3,7 @@
 use crate::fake_groups::{Groups, database, result_text, run_script};
 use sql::catalog::Record;
 use sql::check::schemas::{self, Wrap};
-use sql::internal::{finish_batch, run_batch_once};
+use sql::internal::{Ddl, finish_batch, run_batch_once};
 use sql::{Database, ErrorKind, Prefix, Session, SqlError};
 use std::ops::Range;
 use std::sync::Arc;
@@ -156,12 +156,13 @@ async fn a_batch_with_a_name_runs_once_and_is_forgotten_after_a_day() {
     ];
     let statements = statements.map(str::to_owned);
     assert!(finish_batch(&database, "m").await.1.is_err(), "no such batch has begun");
+    let statements = statements.map(|sql| Ddl::parse(&sql).expect("valid"));
     let (commits, first) = run_batch_once(&database, "m", &statements).await;
     assert!(matches!(commits[..], [column, index] if column < index), "{commits:?}");
     let (again, second) = run_batch_once(&database, "m", &statements).await;
     assert_eq!(again, commits);
     assert_eq!(finish_batch(&database, "m").await.0, commits);
-    assert_eq!(second.expect_err("it failed").message, first.expect_err("duplicates").message);
+    assert_eq!(second.expect_err("it failed").message(), first.expect_err("duplicates").message());
 
     let rows = groups.rows();
     groups.advance_clock(tables::internal::RESULT_KEPT + Duration::from_secs(1));
@@ -176,7 +177,7 @@ async fn a_batch_with_a_name_runs_once_and_is_forgotten_after_a_day() {
         () = deleted => {}
     }
     let (_, third) = run_batch_once(&database, "m", &statements).await;
-    assert!(third.expect_err("it runs anew").message.ends_with("already has a column `w`"));
+    assert!(third.expect_err("it runs anew").message().ends_with("already has a column `w`"));
 }
 
 #[tokio::test]

@@ -35,13 +35,13 @@ mod negative_zero;
 mod parameters;
 mod partitioned_dml;
 mod placement;
+mod prepared_statements;
 mod profiles;
 mod proto_bundles;
 mod random_queries;
 #[cfg(feature = "plants")]
 mod repairs;
 mod restored;
-mod robustness;
 mod roles;
 mod scan_pages;
 mod scans;

@@ -1,6 +1,6 @@
 //! The entry points that 5c79e31 has and 03f5a21d lacks work as they did in 5c79e31.
 
-use crate::double::groups;
+use crate::fake_groups::groups;
 use datafusion::prelude::{col, lit};
 use sql::catalog::store::{self, Locked};
 use sql::catalog::{Catalog, Descriptor, KeyPart, Record, TableState, create, v1};

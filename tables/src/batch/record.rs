@@ -8,7 +8,7 @@
 use crate::catalog::{Catalog, Phase, Unknown};
 use crate::change::Statement;
 use crate::encoding::Prefix;
-use crate::error::{Result, SqlError};
+use crate::error::{Error, Result};
 use crate::jobs::{Job, Kind};
 use crate::value::{Type, type_text};
 use futures::future::BoxFuture;
@@ -83,7 +83,7 @@ pub(crate) struct Unfinished {
 impl Record {
     pub fn decode(row: &Row) -> Result<Record> {
         let mut record: Record = serde_json::from_slice(&row.value).map_err(|error| {
-            SqlError::internal(format!("the record of a batch cannot be read: {error}"))
+            Error::internal(format!("the record of a batch cannot be read: {error}"))
         })?;
         record.commits.resize(record.applied, row.written);
         Ok(record)
@@ -199,7 +199,7 @@ pub(crate) fn expire<'a>(client: &'a Client, databases: &'a [Prefix]) -> BoxFutu
         for rows in rows.chunks(DELETED_MAX) {
             let delete = |txn: ReadWrite| async move {
                 rows.iter().for_each(|row| txn.delete(row.key.clone()));
-                Ok::<(), SqlError>(())
+                Ok::<(), Error>(())
             };
             client.run(delete).await?;
         }

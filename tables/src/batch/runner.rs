@@ -4,7 +4,7 @@ use super::record::{self, Record, Unfinished};
 use super::step::{Step, counted};
 use crate::catalog::store::Locked;
 use crate::change::{Draft, Statement, named};
-use crate::error::{ErrorKind, Result, SqlError};
+use crate::error::{Error, Result};
 use crate::jobs::{self, Current, Job, Kind, is_violation, persist};
 use crate::lease::{Made, Schema, dropped};
 use crate::plant::{Fault, planted};
@@ -23,8 +23,8 @@ pub(crate) struct Runner {
     is_named: bool,
     is_stored: bool,
     /// See [`Step`].
-    violation: Option<SqlError>,
-    refusal: Option<SqlError>,
+    violation: Option<Error>,
+    refusal: Option<Error>,
     /// The jobs that were needed before the batch began. It does not wait for them.
     foreign: Vec<Job>,
     /// The jobs that a watcher reports. `None` without a watcher.
@@ -118,12 +118,13 @@ impl Runner {
         Ok(made)
     }
 
-    /// The error that has stopped the batch. Only the process that got it knows its kind.
-    pub fn failure(&self) -> Option<SqlError> {
+    /// The error that has stopped the batch. Only the process that got it knows its code and its
+    /// subject.
+    pub fn failure(&self) -> Option<Error> {
         let failure = self.record.failure.clone()?;
         let own = self.refusal.as_ref().or(self.violation.as_ref());
-        let kind = own.map_or(ErrorKind::Schema, |error| error.kind);
-        Some(SqlError { hint: failure.hint, ..SqlError::new(kind, failure.message) })
+        let error = own.cloned().unwrap_or_else(|| Error::schema("")).without_position();
+        Some(failure.hint.into_iter().fold(error.with_message(failure.message), Error::with_hint))
     }
 
     /// Commits the next change.
@@ -148,7 +149,7 @@ impl Runner {
         let work = |locked: &Locked, from: &dyn Fn(bool) -> Timestamp| {
             let catalog = locked.timeline.last();
             if catalog.is_dropped {
-                return Err(dropped());
+                return Err(dropped().into());
             }
             let found = self.stored_record(locked)?;
             let mut record = found.as_ref().unwrap_or(&self.record).clone();
@@ -174,7 +175,7 @@ impl Runner {
         let found = locked.note.as_ref().map(Record::decode).transpose()?;
         match found.filter(|found| found.database == self.schema.name()) {
             None if self.is_stored => {
-                Err(SqlError::schema("the statements have not run, or their result has expired")
+                Err(Error::schema("the statements have not run, or their result has expired")
                     .with_hint("check the schema, and send them again"))
             }
             found => Ok(found),

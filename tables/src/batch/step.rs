@@ -3,7 +3,7 @@
 use super::record::{AwaitedJob, ColumnRule, Failure, Record};
 use crate::catalog::Catalog;
 use crate::change::{Draft, Plan, Statement, named};
-use crate::error::{Result, SqlError};
+use crate::error::{Error, Result};
 use crate::formula::Formulas;
 use crate::jobs::Kind;
 use crate::plant::{Fault, planted};
@@ -14,9 +14,9 @@ pub(super) struct Step<'a> {
     pub catalog: &'a Arc<Catalog>,
     pub formulas: &'a dyn Formulas,
     /// The error that this process got from the record's jobs.
-    pub violation: Option<&'a SqlError>,
+    pub violation: Option<&'a Error>,
     /// The error of this process's last attempt to apply the next statement. It ends the batch.
-    pub refusal: Option<&'a SqlError>,
+    pub refusal: Option<&'a Error>,
 }
 
 impl Step<'_> {
@@ -46,7 +46,7 @@ impl Step<'_> {
         if record.is_preparing {
             draft.release_abandoned_indexes();
         }
-        let undone = || SqlError::schema("the statement was undone before its job had succeeded");
+        let undone = || Error::schema("the statement was undone before its job had succeeded");
         let error = self.violation.cloned().unwrap_or_else(undone);
         let failed = record.waiting();
         stop(record, failed, named(error, &record.statements, failed));
@@ -64,7 +64,7 @@ impl Step<'_> {
         record.is_preparing = draft.only_prerequisites();
         if was_preparing && record.is_preparing {
             let what = "the statement still lacks an index after its indexes were filled";
-            let error = SqlError::schema(what).with_hint("run the statement again");
+            let error = Error::schema(what).with_hint("run the statement again");
             return Err(named(error, statements, next));
         }
         if !record.is_preparing {
@@ -83,22 +83,24 @@ impl Step<'_> {
 }
 
 /// Ends a batch at the statement with the index `failed`.
-fn stop(record: &mut Record, failed: usize, error: SqlError) {
-    let SqlError { message, hint, .. } = counted(error, failed, record.statements.len());
-    record.failure = Some(Failure { message, hint });
+fn stop(record: &mut Record, failed: usize, error: Error) {
+    let error = counted(error, failed, record.statements.len());
+    let hint = error.hint().map(str::to_owned);
+    record.failure = Some(Failure { message: error.message().to_owned(), hint });
     record.applied = failed;
     record.commits.truncate(failed);
 }
 
 /// Adds a hint that says how many of `total` statements are in effect.
-pub(super) fn counted(mut error: SqlError, in_effect: usize, total: usize) -> SqlError {
+pub(super) fn counted(mut error: Error, in_effect: usize, total: usize) -> Error {
     if total > 1 {
         let count = match in_effect {
             0 => format!("none of the {total} statements is in effect"),
             1 => format!("only the first of the {total} statements is in effect"),
             _ => format!("only the first {in_effect} of the {total} statements are in effect"),
         };
-        error.hint = Some(error.hint.map_or(count.clone(), |hint| format!("{hint}; {count}")));
+        let hint = error.hint().map_or(count.clone(), |hint| format!("{hint}; {count}"));
+        error = error.with_hint(hint);
     }
     error
 }

@@ -14,7 +14,7 @@ use super::path::{Path, is_ambiguous};
 use super::table::{levels, place_of};
 use crate::encoding::Prefix;
 use crate::encoding::key::{KeyLayout, Level};
-use crate::error::{Result, SqlError};
+use crate::error::{Error, Result};
 use crate::value::{Row, Value};
 use proto::Key;
 
@@ -47,7 +47,7 @@ impl TableIndex {
         if let Some(ancestor) = index.interleaved_in {
             let depth = tables.iter().position(|table| table.id == ancestor);
             let depth = depth.ok_or_else(|| {
-                SqlError::internal(format!("the parent of index `{}` is missing", index.name))
+                Error::internal(format!("the parent of index `{}` is missing", index.name))
             })?;
             above = levels(&tables[..=depth]);
         }
@@ -103,16 +103,21 @@ impl TableIndex {
     ///
     /// # Errors
     /// `Limit` if the key is too long.
-    pub fn entry(&self, columns: &[Column], row: &[Value]) -> Result<Option<(Key, proto::Value)>> {
+    #[doc(hidden)]
+    pub fn try_entry(
+        &self,
+        columns: &[Column],
+        row: &[Value],
+    ) -> Result<Option<(Key, proto::Value)>> {
         let has_null = || self.indexed.iter().any(|column| row[*column].is_null());
         if self.definition.null_filtered && has_null() {
             return Ok(None);
         }
-        let key = self.path.encode_key(row).map_err(|mut error| {
-            error.message = format!("index `{}`: {}", self.name(), error.message);
-            error
-        })?;
-        Ok(Some((key, self.path.encode_value(columns, row)?)))
+        let key = self
+            .path
+            .try_encode_key(row)
+            .map_err(|error| error.within(format!("index `{}`", self.name())))?;
+        Ok(Some((key, self.path.try_encode_value(columns, row)?)))
     }
 
     /// Returns the indexed values of a row.

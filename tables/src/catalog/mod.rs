@@ -46,8 +46,9 @@ pub(crate) use table::unknown_column;
 pub use table::{KeyPart, Table};
 pub use v1::{Descriptor, TableState};
 
+use crate::SqlError;
 use crate::encoding::Prefix;
-use crate::error::{ErrorKind, Result, SqlError, nearest};
+use crate::error::{Error, Result, nearest};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use truetime::Timestamp;
@@ -96,7 +97,7 @@ impl Catalog {
     /// # Errors
     /// `Internal` if a parent table or a column is missing, which means that the catalog is
     /// damaged.
-    pub fn new(prefix: Prefix, since: Timestamp, records: &[Record]) -> Result<Catalog> {
+    pub fn new(prefix: Prefix, since: Timestamp, records: &[Record]) -> Result<Catalog, SqlError> {
         Catalog::in_zone(prefix, since, records, None)
     }
 
@@ -109,7 +110,7 @@ impl Catalog {
         since: Timestamp,
         records: &[Record],
         time_zone: Option<Arc<str>>,
-    ) -> Result<Catalog> {
+    ) -> Result<Catalog, SqlError> {
         let newest = records.iter().filter_map(|record| {
             let definition = record.at(since).or(record.newest())?;
             Some((definition.id, definition))
@@ -192,7 +193,8 @@ impl Catalog {
     ///
     /// # Errors
     /// `UnknownTable`, with the closest matching name as a hint.
-    pub fn table(&self, name: &str) -> Result<&Arc<Table>> {
+    #[doc(hidden)]
+    pub fn try_table(&self, name: &str) -> Result<&Arc<Table>> {
         self.find(name).ok_or_else(|| unknown_table(name, self.tables().map(|table| table.name())))
     }
 
@@ -245,10 +247,10 @@ fn ancestors<'d>(
     let mut parent = table.parent;
     while let Some(interleave) = parent {
         let above = by_id.get(&interleave.parent).copied().ok_or_else(|| {
-            SqlError::internal(format!("the parent of table `{}` is missing", table.name))
+            Error::internal(format!("the parent of table `{}` is missing", table.name))
         })?;
         if ancestors.len() > by_id.len() {
-            return Err(SqlError::internal(format!("table `{}` is its own ancestor", table.name)));
+            return Err(Error::internal(format!("table `{}` is its own ancestor", table.name)));
         }
         ancestors.insert(0, above);
         parent = above.parent;
@@ -257,8 +259,8 @@ fn ancestors<'d>(
 }
 
 /// The error for a table that does not exist.
-pub(crate) fn unknown_table<'n>(name: &str, names: impl Iterator<Item = &'n str>) -> SqlError {
-    let error = SqlError::new(ErrorKind::UnknownTable, format!("table `{name}` does not exist"));
+pub(crate) fn unknown_table<'n>(name: &str, names: impl Iterator<Item = &'n str>) -> Error {
+    let error = Error::unknown_table(name);
     let mut names = names.peekable();
     let is_empty = names.peek().is_none();
     match nearest(name, names) {

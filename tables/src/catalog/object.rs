@@ -9,7 +9,7 @@ use super::bundle::Bundle;
 use super::definition::Unknown;
 use super::record::{LEVEL_3, LEVEL_4, Needs, unreadable};
 use super::role::Role;
-use crate::error::{Result, SqlError};
+use crate::error::{Error, Result};
 use proto::level;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -137,9 +137,9 @@ impl Object {
         let Header { needs } = serde_json::from_slice(bytes).map_err(damaged)?;
         if needs.read > level::NEWEST {
             let text = "written by a newer program: it needs level";
-            return Err(unreadable(format!("{text} {}", needs.read)));
+            return Err(unreadable(format!("{text} {}", needs.read)).into());
         }
-        serde_json::from_slice(bytes).map_err(damaged)
+        serde_json::from_slice(bytes).map_err(damaged).map_err(Error::from)
     }
 }
 
@@ -206,9 +206,10 @@ impl Objects {
     ///
     /// # Errors
     /// `Schema` if the sequence does not exist.
-    pub fn sequence(&self, name: &str) -> Result<(u32, &Sequence)> {
+    #[doc(hidden)]
+    pub fn try_sequence(&self, name: &str) -> Result<(u32, &Sequence)> {
         let found = self.find(name).and_then(|object| Some((object.id, object.sequence()?)));
-        found.ok_or_else(|| SqlError::schema(format!("sequence `{name}` does not exist")))
+        found.ok_or_else(|| Error::unknown_object("sequence", name))
     }
 }
 
@@ -223,7 +224,7 @@ mod tests {
         assert_eq!(object.view().map(|view| &view.uses[..]), Some(&[2][..]));
         assert_eq!(object.encode(), bytes);
         let objects: Objects = [object].into_iter().collect();
-        assert!(objects.view("POPULAR").is_some() && objects.sequence("popular").is_err());
+        assert!(objects.view("POPULAR").is_some() && objects.try_sequence("popular").is_err());
         let newer = String::from_utf8_lossy(bytes).replace("\"read\":3", "\"read\":99");
         assert!(Object::decode(newer.as_bytes()).is_err());
     }

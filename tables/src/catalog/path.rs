@@ -9,9 +9,10 @@
 
 use super::definition::Column;
 use super::table::missing_value;
+use crate::SqlError;
 use crate::encoding::key::KeyLayout;
 use crate::encoding::row::{self, Cells};
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::value::{Row, Type, Value};
 use proto::{Key, KeyRange};
 
@@ -98,15 +99,20 @@ impl Path {
     ///
     /// # Errors
     /// `Limit` if the key is too long.
-    pub fn encode_key(&self, row: &[Value]) -> Result<Key> {
-        self.layout.encode(&self.key_values(row))
+    #[doc(hidden)]
+    pub fn try_encode_key(&self, row: &[Value]) -> Result<Key> {
+        self.layout.encode(&self.key_values(row)).map_err(Error::from)
     }
 
     /// Encodes the value of a row.
     ///
     /// # Errors
     /// `Limit` if a column value is too large. The message names the column.
-    pub fn encode_value(&self, columns: &[Column], row: &[Value]) -> Result<proto::Value> {
+    pub(crate) fn try_encode_value(
+        &self,
+        columns: &[Column],
+        row: &[Value],
+    ) -> Result<proto::Value> {
         let needed = |place: &&usize| match &row[**place] {
             Value::Null => !self.missing(**place).is_null(),
             value => self.places[**place].is_none() || is_negative_zero(value),
@@ -118,9 +124,9 @@ impl Path {
             last = *place;
             (columns[*place].id, &row[*place])
         }));
-        encoded.map(proto::Value::from).map_err(|mut error| {
-            error.message = format!("column `{}`: {}", columns[last].name, error.message);
-            error
+        encoded.map(proto::Value::from).map_err(|error| {
+            let name = &columns[last].name;
+            Error::from(error).within(format!("column `{name}`")).with_column(name)
         })
     }
 
@@ -129,7 +135,12 @@ impl Path {
     ///
     /// # Errors
     /// `Internal` if the value is damaged.
-    pub fn decode(&self, columns: &[Column], key: &[u8], value: &[u8]) -> Result<Option<Row>> {
+    pub fn decode(
+        &self,
+        columns: &[Column],
+        key: &[u8],
+        value: &[u8],
+    ) -> Result<Option<Row>, SqlError> {
         let Some(key) = self.layout.decode(key) else { return Ok(None) };
         let mut row = vec![Value::Null; columns.len()];
         self.missing.iter().for_each(|(place, value)| row[*place] = value.clone());

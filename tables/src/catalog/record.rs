@@ -15,7 +15,7 @@
 
 use super::definition::{Definition, Unknown};
 use super::v1;
-use crate::error::{Result, SqlError};
+use crate::{Result, SqlError};
 use proto::{codec, level};
 use serde::{Deserialize, Serialize};
 use truetime::Timestamp;

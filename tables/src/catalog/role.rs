@@ -10,7 +10,8 @@
 
 use super::object::{Object, Objects};
 use super::{Catalog, Table};
-use crate::error::{ErrorKind, Result, SqlError};
+use crate::SqlError;
+use crate::error::{Error, ErrorKind, Result};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::sync::Arc;
@@ -142,7 +143,7 @@ impl Rights {
     ///
     /// # Errors
     /// `PermissionDenied` if the role does not exist.
-    pub fn of(role: &str, catalog: &Catalog) -> Result<Rights> {
+    pub fn of(role: &str, catalog: &Catalog) -> Result<Rights, SqlError> {
         let objects = &catalog.objects;
         let system = SYSTEM_ROLES.into_iter().find(|system| system.eq_ignore_ascii_case(role));
         let name = system.or_else(|| Some(&objects.role(role)?.0.name[..]));
@@ -192,7 +193,8 @@ impl Rights {
     ///
     /// # Errors
     /// `PermissionDenied`, which names the missing privilege.
-    pub fn check(&self, table: &Table, access: Access<'_>) -> Result<()> {
+    #[doc(hidden)]
+    pub fn try_check(&self, table: &Table, access: Access<'_>) -> Result<()> {
         self.check_schema(table.name())?;
         let (privilege, places) = match access {
             Access::Select(places) => (Privilege::Select, places),
@@ -201,14 +203,16 @@ impl Rights {
             Access::Delete => (Privilege::Delete, &[][..]),
         };
         if !self.has(privilege, table.id(), None) {
-            return Err(self.refuse("table", table.name(), &privilege.to_string()));
+            return Err(Error::from(self.refuse("table", table.name(), &privilege.to_string()))
+                .with_table(table.name()));
         }
         let columns = places.iter().map(|place| &table.columns()[*place]);
         let mut missing = columns.filter(|c| !self.has(privilege, table.id(), Some(c.id)));
         match missing.next() {
             Some(column) => {
                 let needed = format!("{privilege} on column `{}`", column.name);
-                Err(self.refuse("table", table.name(), &needed))
+                let error = Error::from(self.refuse("table", table.name(), &needed));
+                Err(error.with_table(table.name()).with_column(&column.name))
             }
             None => Ok(()),
         }
@@ -218,12 +222,13 @@ impl Rights {
     ///
     /// # Errors
     /// `PermissionDenied`.
-    pub fn check_view(&self, view: &Object) -> Result<()> {
+    #[doc(hidden)]
+    pub fn try_check_view(&self, view: &Object) -> Result<()> {
         self.check_schema(&view.name)?;
         if self.has(Privilege::Select, view.id, None) {
             Ok(())
         } else {
-            Err(self.refuse("view", &view.name, "SELECT"))
+            Err(self.refuse("view", &view.name, "SELECT").into())
         }
     }
 
@@ -231,7 +236,7 @@ impl Rights {
     fn check_schema(&self, name: &str) -> Result<()> {
         let schema = name.split_once('.').and_then(|(schema, _)| self.objects.find(schema));
         match schema.filter(|schema| !self.has(Privilege::Usage, schema.id, None)) {
-            Some(schema) => Err(self.refuse("schema", &schema.name, "USAGE")),
+            Some(schema) => Err(self.refuse("schema", &schema.name, "USAGE").into()),
             None => Ok(()),
         }
     }
@@ -256,8 +261,9 @@ impl Catalog {
     ///
     /// # Errors
     /// `PermissionDenied` if the session's role lacks a privilege.
-    pub fn check(&self, table: &Table, access: Access<'_>) -> Result<()> {
-        self.rights.as_ref().map_or(Ok(()), |rights| rights.check(table, access))
+    #[doc(hidden)]
+    pub fn try_check(&self, table: &Table, access: Access<'_>) -> Result<()> {
+        self.rights.as_ref().map_or(Ok(()), |rights| rights.try_check(table, access))
     }
 }
 
@@ -316,8 +322,12 @@ mod tests {
     fn refused(role: &str, access: Access<'_>) -> Option<String> {
         let catalog = catalog();
         let rights = Rights::of(role, &catalog).expect("the role exists");
-        let table = catalog.table("t").expect("it exists");
-        catalog.with_rights(Arc::new(rights)).check(table, access).err().map(|e| e.message)
+        let table = catalog.try_table("t").expect("it exists");
+        catalog
+            .with_rights(Arc::new(rights))
+            .try_check(table, access)
+            .err()
+            .map(|e| e.message().to_owned())
     }
 
     #[test]

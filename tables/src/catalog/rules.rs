@@ -6,7 +6,7 @@
 
 use super::definition::{Column, Definition, Formula};
 use super::table::place_of;
-use crate::error::{ErrorKind, Result, SqlError};
+use crate::error::{Error, ErrorKind, Result};
 use crate::formula::{Compiled, Formulas, Text};
 use crate::value::{Row, Type, Value, kind_name};
 use std::collections::BTreeSet;
@@ -52,14 +52,17 @@ impl Group {
             (place, Text { text: &formula.text, column })
         };
         let (places, texts): (Vec<usize>, Vec<Text<'_>>) = found.map(text).unzip();
-        let compiled =
-            if texts.is_empty() { None } else { Some(formulas.compile(columns, &texts)?) };
+        let compiled = if texts.is_empty() {
+            None
+        } else {
+            Some(formulas.try_compile(None, columns, &texts)?)
+        };
         Ok(Group { places, compiled })
     }
 
     fn evaluate(&self, rows: &[Row]) -> Result<Vec<Row>> {
         match &self.compiled {
-            Some(compiled) if !rows.is_empty() => compiled.evaluate(rows),
+            Some(compiled) if !rows.is_empty() => compiled.try_evaluate(rows),
             _ => Ok(vec![Row::new(); rows.len()]),
         }
     }
@@ -87,7 +90,8 @@ impl Rules {
     ///
     /// # Errors
     /// An expression is invalid, or generated columns depend on each other in a cycle.
-    pub fn new(formulas: &dyn Formulas, table: &Definition) -> Result<Rules> {
+    #[doc(hidden)]
+    pub fn try_new(formulas: &dyn Formulas, table: &Definition) -> Result<Rules> {
         let columns = &table.columns[..];
         let all = || columns.iter().enumerate();
         let defaults = all().filter_map(|(place, c)| Some((place, c.default.as_ref()?)));
@@ -122,7 +126,8 @@ impl Rules {
     ///
     /// # Errors
     /// `Type` on a mismatch. The message names the column or constraint.
-    pub fn check_types(&self, table: &Definition) -> Result<()> {
+    #[doc(hidden)]
+    pub fn try_check_types(&self, table: &Definition) -> Result<()> {
         let groups = [&self.defaults, &self.on_update].into_iter().chain(&self.generated);
         for group in groups {
             let types = group.compiled.iter().flat_map(|compiled| compiled.types());
@@ -136,7 +141,9 @@ impl Rules {
                         "column `{}` is {wanted}, but its expression is {found}",
                         column.name
                     );
-                    return Err(SqlError::type_error(what));
+                    return Err(Error::type_error(what)
+                        .with_table(&table.name)
+                        .with_column(&column.name));
                 }
             }
         }
@@ -145,7 +152,7 @@ impl Rules {
             if let Some(found) = found.filter(|found| *found != Type::Bool) {
                 let (name, found) = (&table.checks[*place].name, kind_name(&found));
                 let what = format!("the condition of constraint `{name}` is {found}, not BOOL");
-                return Err(SqlError::type_error(what));
+                return Err(Error::type_error(what).with_table(&table.name).with_constraint(name));
             }
         }
         Ok(())
@@ -161,7 +168,12 @@ impl Rules {
     ///
     /// # Errors
     /// An expression fails.
-    pub fn set_defaults(&self, rows: &mut [Row], is_missing: &dyn Fn(usize) -> bool) -> Result<()> {
+    #[doc(hidden)]
+    pub fn try_set_defaults(
+        &self,
+        rows: &mut [Row],
+        is_missing: &dyn Fn(usize) -> bool,
+    ) -> Result<()> {
         self.defaults.set(rows, is_missing)
     }
 
@@ -169,7 +181,8 @@ impl Rules {
     ///
     /// # Errors
     /// An expression fails.
-    pub fn set_on_update(
+    #[doc(hidden)]
+    pub fn try_set_on_update(
         &self,
         rows: &mut [Row],
         is_missing: &dyn Fn(usize) -> bool,
@@ -181,7 +194,8 @@ impl Rules {
     ///
     /// # Errors
     /// An expression fails.
-    pub fn generate(&self, rows: &mut [Row]) -> Result<()> {
+    #[doc(hidden)]
+    pub fn try_generate(&self, rows: &mut [Row]) -> Result<()> {
         self.generated.iter().try_for_each(|group| group.set(rows, &|_| true))
     }
 
@@ -209,7 +223,8 @@ impl Rules {
     ///
     /// # Errors
     /// `CheckFailed` if a condition is false. NULL counts as true.
-    pub fn check(&self, table: &super::Table, rows: &[Row]) -> Result<()> {
+    #[doc(hidden)]
+    pub fn try_check(&self, table: &super::Table, rows: &[Row]) -> Result<()> {
         if self.checks.places.is_empty() {
             return Ok(());
         }
@@ -221,7 +236,10 @@ impl Rules {
                 let what =
                     format!("row {key} of table `{}` breaks constraint `{name}`", table.name());
                 let hint = format!("the condition is {}", check.formula.text);
-                return Err(SqlError::new(ErrorKind::CheckFailed, what).with_hint(hint));
+                return Err(Error::new(ErrorKind::CheckFailed, what)
+                    .with_table(table.name())
+                    .with_constraint(name)
+                    .with_hint(hint));
             }
         }
         Ok(())
@@ -283,7 +301,7 @@ fn levels(table: &Definition) -> Result<Vec<Vec<usize>>> {
 /// Returns the error for generated columns that depend on each other in a cycle. `open` lists each
 /// column that could not be ordered, with the columns that it uses. The message omits columns that
 /// only depend on the cycle.
-fn circle(table: &Definition, mut open: Vec<(usize, Vec<usize>)>) -> SqlError {
+fn circle(table: &Definition, mut open: Vec<(usize, Vec<usize>)>) -> Error {
     while let Some(unused) =
         open.iter().position(|(place, _)| !open.iter().any(|(_, uses)| uses.contains(place)))
     {
@@ -291,5 +309,8 @@ fn circle(table: &Definition, mut open: Vec<(usize, Vec<usize>)>) -> SqlError {
     }
     let names = open.iter().map(|(place, _)| format!("`{}`", table.columns[*place].name));
     let names = names.collect::<Vec<String>>().join(", ");
-    SqlError::schema(format!("generated columns depend on each other in a circle: {names}"))
+    let error =
+        Error::schema(format!("generated columns depend on each other in a circle: {names}"));
+    let first = open.first().map(|(index, _)| &table.columns[*index].name[..]);
+    first.into_iter().fold(error.with_table(&table.name), Error::with_column)
 }

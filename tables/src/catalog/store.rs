@@ -18,10 +18,11 @@ use super::repair;
 use super::timeline::Timeline;
 use crate::change::Changes;
 use crate::encoding::Prefix;
-use crate::error::{Result, SqlError};
+
 pub use crate::frozen::restored::{finish_drop, start_drop};
 use crate::jobs::pages;
 use crate::sequence;
+use crate::{Result, SqlError};
 use proto::keys::{Row, prefix_end};
 use proto::request::LockMode;
 use proto::{Key, KeyRange, codec, level, root_rows};

@@ -7,9 +7,10 @@ use super::path::{Path, is_negative_zero};
 use super::rules::Rules;
 use super::statements::Statements;
 use super::{Catalog, TableState};
+use crate::SqlError;
 use crate::encoding::Prefix;
 use crate::encoding::key::{KeyLayout, Level};
-use crate::error::{ErrorKind, Result, SqlError, nearest};
+use crate::error::{Code, Error, ErrorKind, Result, nearest};
 use crate::formula::{Formulas, InZone};
 use crate::value::{Row, Value, unbounded};
 use proto::{Key, KeyRange};
@@ -58,7 +59,7 @@ impl fmt::Debug for Table {
 /// Returns a column's value for rows that were written before the column was added.
 pub(super) fn missing_value(column: &Column) -> Option<Value> {
     // Parsing cannot fail, because the string was formatted from a value of this type.
-    Value::parse(column.missing.as_ref()?, &unbounded(&column.data_type)).ok()
+    Value::try_parse(column.missing.as_ref()?, &unbounded(&column.data_type)).ok()
 }
 
 /// Returns the levels of a key layout, one for each of `tables`. The root table comes first.
@@ -75,7 +76,7 @@ pub(super) fn levels(tables: &[&Definition]) -> Vec<Level> {
 /// Returns the position of a column. `owner` is the table or index to name in error messages.
 pub(super) fn place_of(columns: &[Column], id: u32, owner: &str) -> Result<usize> {
     columns.iter().position(|column| column.id == id).ok_or_else(|| {
-        SqlError::internal(format!("the catalog is damaged: `{owner}` has no column {id}"))
+        Error::internal(format!("the catalog is damaged: `{owner}` has no column {id}"))
     })
 }
 
@@ -123,12 +124,13 @@ impl Table {
     ///
     /// # Errors
     /// `Unsupported`.
-    pub fn check_writable(&self) -> Result<()> {
+    #[doc(hidden)]
+    pub fn try_check_writable(&self) -> Result<()> {
         if self.needs <= proto::level::NEWEST {
             return Ok(());
         }
         let name = self.name();
-        Err(SqlError::unsupported(format!("table `{name}` has a feature of a newer program"))
+        Err(Error::unsupported(format!("table `{name}` has a feature of a newer program"))
             .with_hint("this program can only read it; upgrade it to write"))
     }
 
@@ -136,12 +138,13 @@ impl Table {
     ///
     /// # Errors
     /// An expression cannot be compiled.
-    pub fn rules(&self, formulas: &dyn Formulas) -> Result<Option<&Rules>> {
+    #[doc(hidden)]
+    pub fn try_rules(&self, formulas: &dyn Formulas) -> Result<Option<&Rules>> {
         if !self.definition.has_formulas() {
             return Ok(None);
         }
         let formulas = InZone { formulas, zone: self.time_zone.as_deref() };
-        let rules = self.rules.get_or_init(|| Rules::new(&formulas, &self.definition));
+        let rules = self.rules.get_or_init(|| Rules::try_new(&formulas, &self.definition));
         rules.as_ref().map(Some).map_err(Clone::clone)
     }
 
@@ -202,7 +205,8 @@ impl Table {
     ///
     /// # Errors
     /// `UnknownColumn`, with the closest matching name as a hint.
-    pub fn column(&self, name: &str) -> Result<usize> {
+    #[doc(hidden)]
+    pub fn try_column(&self, name: &str) -> Result<usize> {
         if let Some(place) = self.names.get(name) {
             return Ok(*place);
         }
@@ -244,23 +248,24 @@ impl Table {
     ///
     /// # Errors
     /// `Limit` if the key is too long.
-    pub fn encode_key(&self, row: &[Value]) -> Result<Key> {
-        self.path.encode_key(row)
+    #[doc(hidden)]
+    pub fn try_encode_key(&self, row: &[Value]) -> Result<Key> {
+        self.path.try_encode_key(row)
     }
 
     /// Encodes the columns outside the primary key.
     ///
     /// # Errors
     /// `Limit` if a value is too large.
-    pub fn encode_row(&self, row: &[Value]) -> Result<proto::Value> {
-        self.path.encode_value(self.columns(), row)
+    pub(crate) fn try_encode_row(&self, row: &[Value]) -> Result<proto::Value> {
+        self.path.try_encode_value(self.columns(), row)
     }
 
     /// Decodes a row. Returns `None` if the key belongs to another table.
     ///
     /// # Errors
     /// `Internal` if the row is damaged.
-    pub fn decode(&self, key: &[u8], value: &[u8]) -> Result<Option<Row>> {
+    pub fn decode(&self, key: &[u8], value: &[u8]) -> Result<Option<Row>, SqlError> {
         self.path.decode(self.columns(), key, value)
     }
 
@@ -269,9 +274,10 @@ impl Table {
     /// # Errors
     /// `Type`, `OutOfRange` or `NotNull`. `Unsupported` if the column does not accept the commit
     /// timestamp ([`Value::PENDING_COMMIT_TIMESTAMP`]). The message names the column.
-    pub fn check_row(&self, row: &mut Row) -> Result<()> {
+    #[doc(hidden)]
+    pub fn try_check_row(&self, row: &mut Row) -> Result<()> {
         for (column, value) in self.columns().iter().zip(row) {
-            self.check_value(column, value)?;
+            self.try_check_value(column, value)?;
         }
         Ok(())
     }
@@ -280,10 +286,11 @@ impl Table {
     ///
     /// # Errors
     /// The same as for [`check_row`](Self::check_row).
-    pub fn check_some(&self, row: &mut Row, is_wanted: &dyn Fn(usize) -> bool) -> Result<()> {
+    #[doc(hidden)]
+    pub fn try_check_some(&self, row: &mut Row, is_wanted: &dyn Fn(usize) -> bool) -> Result<()> {
         for (place, (column, value)) in self.columns().iter().zip(row).enumerate() {
             if is_wanted(place) {
-                self.check_value(column, value)?;
+                self.try_check_value(column, value)?;
             }
         }
         Ok(())
@@ -293,17 +300,20 @@ impl Table {
     ///
     /// # Errors
     /// The same as for [`check_row`](Self::check_row).
-    pub fn check_value(&self, column: &Column, value: &mut Value) -> Result<()> {
+    #[doc(hidden)]
+    pub fn try_check_value(&self, column: &Column, value: &mut Value) -> Result<()> {
         if value.is_null() {
             if column.not_null {
-                return Err(SqlError::new(
+                return Err(Error::new(
                     ErrorKind::NotNull,
                     format!(
                         "NULL is not allowed in column `{}` of table `{}`",
                         column.name,
                         self.name()
                     ),
-                ));
+                )
+                .with_table(self.name())
+                .with_column(&column.name));
             }
             return Ok(());
         }
@@ -311,11 +321,9 @@ impl Table {
             return self.check_stamp(column);
         }
         let taken = std::mem::replace(value, Value::Null);
-        *value = taken.coerce(&column.data_type).map_err(|mut error| {
-            error.message =
-                format!("column `{}` of table `{}`: {}", column.name, self.name(), error.message);
-            error
-        })?;
+        *value = taken
+            .try_coerce(&column.data_type)
+            .map_err(|error| error.in_column(self.name(), &column.name))?;
         self.check_vector(column, value)
     }
 
@@ -331,22 +339,24 @@ impl Table {
         } else {
             return Ok(());
         };
-        let what = format!("column `{}` of table `{}`: {why}", column.name, self.name());
-        Err(SqlError::new(ErrorKind::OutOfRange, what))
+        Err(Error::new(Code::InvalidArgument, why).in_column(self.name(), &column.name))
     }
 
     /// Checks that a column accepts the commit timestamp.
     fn check_stamp(&self, column: &Column) -> Result<()> {
-        let refused = |why: &str| {
+        let refused = |code: Code, why: &str| {
             let name = &column.name;
             let what = format!("column `{name}` cannot get the commit timestamp: {why}");
-            Err(SqlError::unsupported(what))
+            Err(Error::new(code, what).with_table(self.name()).with_column(name))
         };
         if !column.commit_timestamp {
-            return refused("it is declared without OPTIONS (allow_commit_timestamp = true)");
+            return refused(
+                Code::CommitTimestampNotAllowed,
+                "it is declared without OPTIONS (allow_commit_timestamp = true)",
+            );
         }
         if column.has_future() {
-            return refused("the values of older rows are still being checked");
+            return refused(Code::Unsupported, "the values of older rows are still being checked");
         }
         Ok(())
     }
@@ -404,9 +414,8 @@ pub(crate) fn unknown_column<'n>(
     table: &str,
     name: &str,
     names: impl Iterator<Item = &'n str>,
-) -> SqlError {
-    let what = format!("table `{table}` has no column `{name}`");
-    let error = SqlError::new(ErrorKind::UnknownColumn, what);
+) -> Error {
+    let error = Error::unknown_column(table, name);
     match nearest(name, names) {
         Some(meant) => error.with_hint(format!("did you mean `{meant}`?")),
         None => error,

@@ -19,7 +19,7 @@ use super::object::Objects;
 use super::repair::Repair;
 use super::{Catalog, Record, Table};
 use crate::encoding::Prefix;
-use crate::error::{Result, SqlError};
+use crate::{Result, SqlError};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use truetime::{Interval, Timestamp};

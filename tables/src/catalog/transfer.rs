@@ -11,8 +11,8 @@
 
 use super::store::{Head, Stored, head_key, object_key, record_key};
 use super::{Definition, Record};
+use crate::Result;
 use crate::encoding::Prefix;
-use crate::error::Result;
 use proto::Key;
 use proto::keys::{Row, Write};
 use truetime::Timestamp;

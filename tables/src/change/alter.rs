@@ -13,7 +13,7 @@ use super::index::check_schema_of_index;
 use super::statement::{ColumnDefinition, Expression, TableChange};
 use super::table::{COLUMNS_MAX, check_column, check_name, deletion, limit};
 use crate::catalog::{Column, Defaults, Definition, OnDelete, Rule, unknown_column};
-use crate::error::{Result, SqlError};
+use crate::error::{Code, Error, Result};
 use crate::value::{Element, Type, Value, unbounded};
 
 impl Draft<'_> {
@@ -64,7 +64,7 @@ impl Draft<'_> {
             TableChange::AlterIdentity { name, start, skip } => {
                 let found = self.identity_of(&table.columns[column(&table, name)?]);
                 let Some(sequence) = found.map(|object| object.name.clone()) else {
-                    return Err(SqlError::schema(format!(
+                    return Err(Error::schema(format!(
                         "column `{name}` is not an identity column"
                     )));
                 };
@@ -90,12 +90,12 @@ impl Draft<'_> {
                 table.synonyms.retain(|own| !own.eq_ignore_ascii_case(name));
                 if table.synonyms.len() == count {
                     let what = format!("table `{}` has no synonym `{name}`", table.name);
-                    return Err(SqlError::schema(what));
+                    return Err(Error::new(Code::InvalidDefinition, what).with_table(&table.name));
                 }
             }
             TableChange::SetDeletion(None) if table.deletion.is_none() => {
                 let what = format!("table `{}` has no row deletion policy", table.name);
-                return Err(SqlError::schema(what));
+                return Err(Error::new(Code::InvalidDefinition, what).with_table(&table.name));
             }
             TableChange::SetDeletion(policy) => {
                 table.deletion = deletion(&table, policy.as_ref())?;
@@ -128,7 +128,7 @@ impl Draft<'_> {
                 if let Some(user) = self.user_of(table.id) {
                     let what = format!("cannot rename table `{old}`: {user} uses it");
                     let hint = format!("add a synonym: RENAME TO {to}, ADD SYNONYM {old}");
-                    return Err(SqlError::schema(what).with_hint(hint));
+                    return Err(Error::schema(what).with_hint(hint));
                 }
             }
         }
@@ -167,7 +167,7 @@ impl Draft<'_> {
         match user {
             Some(user) => {
                 let what = format!("cannot drop or rename column `{name}`: {user} uses it");
-                Err(SqlError::schema(what))
+                Err(Error::schema(what).with_column(name))
             }
             None => Ok(()),
         }
@@ -182,13 +182,13 @@ impl Draft<'_> {
             && table.column_named(to).is_some()
         {
             let what = format!("table `{}` already has a column `{to}`", table.name);
-            return Err(SqlError::schema(what));
+            return Err(Error::schema(what));
         }
         if self.is_shared_key(table, column) {
             let what = format!(
                 "cannot rename column `{name}`: interleaved tables have it in their primary keys too"
             );
-            return Err(SqlError::schema(what));
+            return Err(Error::schema(what));
         }
         table.columns[column].name = to.to_owned();
         Ok(())
@@ -281,7 +281,7 @@ fn add_column(table: &mut Definition, added: &ColumnDefinition, is_new: bool) ->
     if table.column_named(name).is_some() {
         let what = format!("table `{}` already has a column `{name}`", table.name);
         return Err(
-            SqlError::schema(what).with_hint("ADD COLUMN IF NOT EXISTS keeps the existing column")
+            Error::schema(what).with_hint("ADD COLUMN IF NOT EXISTS keeps the existing column")
         );
     }
     if table.columns.len() >= COLUMNS_MAX {
@@ -293,11 +293,14 @@ fn add_column(table: &mut Definition, added: &ColumnDefinition, is_new: bool) ->
         || added.identity.is_some();
     if added.not_null && !is_new && !has_value {
         let what = format!("a new column cannot be NOT NULL: the rows of `{}` lack it", table.name);
-        return Err(SqlError::schema(what).with_hint(format!(
-            "give it a DEFAULT, or add it without NOT NULL, fill it, then run ALTER TABLE {} \
+        return Err(Error::new(Code::NewColumnNotNull, what)
+            .with_table(&table.name)
+            .with_column(name)
+            .with_hint(format!(
+                "give it a DEFAULT, or add it without NOT NULL, fill it, then run ALTER TABLE {} \
              ALTER COLUMN {name} {} NOT NULL",
-            table.name, added.data_type
-        )));
+                table.name, added.data_type
+            )));
     }
     let plain = Column::new(table.next_column, name, added.data_type, added.not_null);
     table.columns.push(Column { proto: added.proto.clone(), ..plain });
@@ -310,11 +313,13 @@ fn drop_column(table: &mut Definition, name: &str) -> Result<()> {
     let id = table.columns[place].id;
     if table.key.iter().any(|part| part.column == id) {
         let what = format!("cannot drop column `{name}`: it is part of the primary key");
-        return Err(SqlError::schema(what));
+        return Err(Error::new(Code::InvalidDefinition, what)
+            .with_table(&table.name)
+            .with_column(name));
     }
     if let Some(index) = index_with(table, id, true) {
         let what = format!("cannot drop column `{name}`: index `{index}` contains it");
-        return Err(SqlError::schema(what).with_hint(format!("drop index `{index}` first")));
+        return Err(Error::schema(what).with_hint(format!("drop index `{index}` first")));
     }
     // A dropped index may still have entries to delete. They can be found only while the index's
     // columns exist.
@@ -324,7 +329,7 @@ fn drop_column(table: &mut Definition, name: &str) -> Result<()> {
     if let Some(index) = table.indexes.iter().find(|index| leaving(index)) {
         let what =
             format!("cannot drop column `{name}` yet: index `{}` is being deleted", index.name);
-        return Err(SqlError::schema(what).with_hint("try again in a moment"));
+        return Err(Error::schema(what).with_hint("try again in a moment"));
     }
     table.columns.remove(place);
     Ok(())
@@ -362,14 +367,15 @@ fn alter_column(
     if is_recoded && let Some(index) = index_with(table, column.id, true) {
         let what =
             format!("cannot change the type of column `{name}`: index `{index}` contains it");
-        return Err(SqlError::schema(what));
+        return Err(Error::schema(what));
     }
     if !is_recoded && !column.data_type.same_kind(&wanted.data_type) {
         let what = format!(
             "cannot change column `{name}` from {} to {}",
             column.data_type, wanted.data_type
         );
-        return Err(SqlError::schema(what)
+        return Err(Error::new(Code::InvalidDefinition, what)
+            .with_column(&name)
             .with_hint("STRING can become BYTES and back; lengths and NOT NULL can change"));
     }
     let only_grows = !is_recoded
@@ -379,7 +385,7 @@ fn alter_column(
         let what = format!("cannot change column `{name}`: it is part of the primary key");
         let hint =
             "a key column can only become longer, and only if no interleaved table shares it";
-        return Err(SqlError::schema(what).with_hint(hint));
+        return Err(Error::new(Code::InvalidDefinition, what).with_column(&name).with_hint(hint));
     }
     check_settled(column)?;
     let stricter = is_recoded
@@ -404,7 +410,7 @@ fn set_proto(table: &mut Definition, wanted: &ColumnDefinition) -> Result<()> {
     table.columns[place].proto.clone_from(&wanted.proto);
     let changed = &table.columns[place];
     let refuse = |why: &str| {
-        SqlError::schema(format!("cannot change the type of column `{}`: {why}", changed.name))
+        Error::schema(format!("cannot change the type of column `{}`: {why}", changed.name))
     };
     if table.key.iter().any(|part| part.column == changed.id) {
         return Err(refuse("it is part of the primary key"));
@@ -428,17 +434,18 @@ fn check_settled(column: &Column) -> Result<()> {
         return Ok(());
     }
     let what = format!("cannot change column `{}`: the rows are still being checked", column.name);
-    Err(SqlError::schema(what).with_hint("SHOW JOBS shows the progress"))
+    Err(Error::schema(what).with_hint("SHOW JOBS shows the progress"))
 }
 
 /// Changes a column's type. Also converts `missing`, the value for rows that were written before
 /// the column was added.
 fn set_type(column: &mut Column, data_type: Type) {
     let text = column.missing.take();
-    column.missing = text.map(|text| match Value::parse(&text, &unbounded(&column.data_type)) {
-        Ok(value) => value.recoded(&data_type).to_string(),
-        Err(_) => text,
-    });
+    column.missing =
+        text.map(|text| match Value::try_parse(&text, &unbounded(&column.data_type)) {
+            Ok(value) => value.recoded(&data_type).to_string(),
+            Err(_) => text,
+        });
     column.data_type = data_type;
 }
 
@@ -446,11 +453,11 @@ fn set_default(table: &mut Definition, name: &str, default: Option<&Expression>)
     let place = column(table, name)?;
     if table.columns[place].generated.is_some() {
         let what = format!("column `{name}` is generated, so it cannot have a default");
-        return Err(SqlError::schema(what));
+        return Err(Error::schema(what));
     }
     if default.is_some() && table.columns[place].vector_length.is_some() {
         let what = format!("column `{name}` has a vector_length, so it cannot have a default");
-        return Err(SqlError::schema(what));
+        return Err(Error::schema(what));
     }
     let default = default.map(|text| constant(table, name, text)).transpose()?;
     let column = &mut table.columns[place];
@@ -473,7 +480,7 @@ pub(super) fn length(data_type: &Type) -> u32 {
 fn set_on_delete(table: &mut Definition, action: OnDelete) -> Result<()> {
     let Some(parent) = &mut table.parent else {
         let what = format!("table `{}` is not interleaved in another one", table.name);
-        return Err(SqlError::schema(what));
+        return Err(Error::new(Code::InvalidDefinition, what).with_table(&table.name));
     };
     parent.on_delete = action;
     Ok(())

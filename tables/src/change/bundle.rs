@@ -5,7 +5,7 @@ use super::statement::{BundleChange, ColumnDefinition};
 use super::table::{check_name, limit};
 use crate::catalog::descriptors::{Described, files, joined};
 use crate::catalog::{Bundle, Object, ObjectKind, ProtoKind};
-use crate::error::{Result, SqlError};
+use crate::error::{Error, Result};
 use crate::value::{Element, Type};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
@@ -25,7 +25,7 @@ impl Draft<'_> {
 
     pub(super) fn create_bundle(&mut self, change: &BundleChange) -> Result<()> {
         if self.bundle().is_some() {
-            return Err(SqlError::schema("the database already has a proto bundle")
+            return Err(Error::schema("the database already has a proto bundle")
                 .with_hint("ALTER PROTO BUNDLE changes it"));
         }
         let kind = ObjectKind::Bundle(self.changed_bundle(&Bundle::default(), change)?);
@@ -57,12 +57,12 @@ impl Draft<'_> {
             return Err(not_in_bundle(name));
         }
         if let Some(name) = change.insert.iter().find(|name| old.types.contains_key(*name)) {
-            return Err(SqlError::schema(format!("type `{name}` is already in the proto bundle")));
+            return Err(Error::schema(format!("type `{name}` is already in the proto bundle")));
         }
         change.delete.iter().try_for_each(|name| self.check_no_column("delete", name))?;
         let new = change.descriptors.as_deref().unwrap_or_default();
         if new.is_empty() && (old.descriptors.is_empty() || !change.update.is_empty()) {
-            return Err(SqlError::schema("the statement needs proto descriptors")
+            return Err(Error::schema("the statement needs proto descriptors")
                 .with_hint("send proto_descriptors, or add WITH DESCRIPTORS and their base64"));
         }
         let (descriptors, described) = merged(&old.descriptors, new)?;
@@ -72,7 +72,7 @@ impl Draft<'_> {
             name.split('.').try_for_each(|part| check_name("type", part))?;
             let Some(kind) = described.get(name) else {
                 let what = format!("the proto descriptors have no message or enum `{name}`");
-                return Err(SqlError::schema(what));
+                return Err(Error::schema(what));
             };
             if old.types.get(name).is_some_and(|before| before != kind) {
                 self.check_no_column("change the kind of", name)?;
@@ -90,7 +90,7 @@ impl Draft<'_> {
             if let Some(column) = found {
                 let user = format!("column `{}` of table `{}`", column.name, table.name);
                 let what = format!("cannot {verb} type `{name}`: {user} uses it");
-                return Err(SqlError::schema(what));
+                return Err(Error::schema(what));
             }
         }
         Ok(())
@@ -115,7 +115,7 @@ impl Draft<'_> {
 /// with. Returns the merged set and its types.
 fn merged(old: &str, new: &str) -> Result<(String, BTreeMap<String, ProtoKind>)> {
     let invalid = || {
-        SqlError::schema("the proto descriptors are not a serialised FileDescriptorSet")
+        Error::schema("the proto descriptors are not a serialised FileDescriptorSet")
             .with_hint("write one with protoc --include_imports --descriptor_set_out")
     };
     let old = BASE64_STANDARD.decode(old).map_err(|_| invalid())?;
@@ -141,11 +141,11 @@ fn check_size(set: &[u8]) -> Result<()> {
     )))
 }
 
-fn no_bundle() -> SqlError {
-    SqlError::schema("the database has no proto bundle").with_hint("CREATE PROTO BUNDLE adds one")
+fn no_bundle() -> Error {
+    Error::schema("the database has no proto bundle").with_hint("CREATE PROTO BUNDLE adds one")
 }
 
-fn not_in_bundle(name: &str) -> SqlError {
-    SqlError::schema(format!("type `{name}` is not in the proto bundle"))
+fn not_in_bundle(name: &str) -> Error {
+    Error::schema(format!("type `{name}` is not in the proto bundle"))
         .with_hint("add it with CREATE PROTO BUNDLE or ALTER PROTO BUNDLE INSERT")
 }

@@ -4,7 +4,7 @@ use super::constraint::formula;
 use super::draft::Draft;
 use super::statement::{ColumnDefinition, Expression};
 use crate::catalog::{Column, Definition, Formula, Object, ObjectKind, Sequence};
-use crate::error::{Result, SqlError};
+use crate::error::{Code, Error, Result};
 use crate::value::{Element, Type};
 
 impl Draft<'_> {
@@ -25,7 +25,7 @@ impl Draft<'_> {
         ];
         if sources.into_iter().filter(|source| *source).count() > 1 {
             let what = format!("column `{name}` can have one of DEFAULT, AS and IDENTITY only");
-            return Err(SqlError::schema(what));
+            return Err(Error::new(Code::InvalidDefinition, what).with_column(name));
         }
         let default =
             declared.default.as_ref().map(|text| constant(table, name, text)).transpose()?;
@@ -65,7 +65,7 @@ impl Draft<'_> {
 
     pub(super) fn named_sequence(&self, name: &str) -> Result<u32> {
         let found = self.object(name).filter(|object| object.sequence().is_some());
-        let missing = || SqlError::schema(format!("sequence `{name}` does not exist"));
+        let missing = || Error::unknown_object("sequence", name);
         found.map(|object| object.id).ok_or_else(missing)
     }
 
@@ -97,7 +97,10 @@ pub(super) fn constant(table: &Definition, name: &str, text: &Expression) -> Res
     if let Some(used) = text.columns.first() {
         let what =
             format!("the default of column `{name}` cannot use other columns, such as `{used}`");
-        return Err(SqlError::schema(what).with_hint("use a generated column: AS (…) STORED"));
+        return Err(Error::new(Code::InvalidDefinition, what)
+            .with_table(&table.name)
+            .with_column(name)
+            .with_hint("use a generated column: AS (…) STORED"));
     }
     formula(table, text)
 }
@@ -105,7 +108,7 @@ pub(super) fn constant(table: &Definition, name: &str, text: &Expression) -> Res
 pub(super) fn check_commit_timestamp(name: &str, of: &Type, is_allowed: bool) -> Result<()> {
     if is_allowed && *of != Type::Timestamp {
         let what = format!("allow_commit_timestamp needs a TIMESTAMP, but column `{name}` is {of}");
-        return Err(SqlError::schema(what));
+        return Err(Error::schema(what));
     }
     Ok(())
 }
@@ -122,14 +125,18 @@ fn check_vector(declared: &ColumnDefinition) -> Result<()> {
     } else {
         return Ok(());
     };
-    Err(SqlError::schema(format!("column `{}` cannot have a vector_length: {why}", declared.name)))
+    Err(Error::new(
+        Code::InvalidDefinition,
+        format!("column `{}` cannot have a vector_length: {why}", declared.name),
+    )
+    .with_column(&declared.name))
 }
 
 /// Checks that a column of this type can get the numbers of a sequence.
 pub(super) fn check_numbered(name: &str, of: &Type) -> Result<()> {
     if *of != Type::Int64 {
         let what = format!("column `{name}` must be INT64 to get numbers of a sequence");
-        return Err(SqlError::schema(what));
+        return Err(Error::schema(what));
     }
     Ok(())
 }
@@ -162,6 +169,8 @@ pub(super) fn check_kept(
     } else {
         return Ok(());
     };
-    let what = format!("ALTER COLUMN cannot change {what} of column `{}`", old.name);
-    Err(SqlError::schema(what).with_hint(hint))
+    let is_generation = before != after || old.is_stored != wanted.is_stored;
+    let code = if is_generation { Code::InvalidDefinition } else { Code::Schema };
+    let message = format!("ALTER COLUMN cannot change {what} of column `{}`", old.name);
+    Err(Error::new(code, message).with_column(&old.name).with_hint(hint))
 }

@@ -12,7 +12,7 @@ use crate::catalog::{
     Check, Definition, ForeignKey, Formula, Index, KeyColumn, Phase, Unknown, unknown_column,
     unknown_table,
 };
-use crate::error::{Result, SqlError};
+use crate::error::{Code, Error, Result};
 use crate::value::Type;
 
 /// The index that a constraint needs on a table.
@@ -48,11 +48,15 @@ impl Draft<'_> {
         let other = if is_self { Some(&*table) } else { self.find(&new.table) };
         let names = || self.tables().map(|table| &table.name[..]);
         let other = other.ok_or_else(|| unknown_table(&new.table, names()))?.clone();
-        let columns = ids(table, &new.columns)?;
+        let in_key = |error: Error| match error.code() {
+            Code::UnknownColumn => error.with_code(Code::UnknownKeyColumn),
+            _ => error,
+        };
+        let columns = ids(table, &new.columns).map_err(in_key)?;
         let referenced = if new.referenced.is_empty() {
             other.key.iter().map(|part| part.column).collect()
         } else {
-            ids(&other, &new.referenced)?
+            ids(&other, &new.referenced).map_err(in_key)?
         };
         check_types(&name, table, &columns, &other, &referenced)?;
         if new.is_enforced {
@@ -172,7 +176,9 @@ impl Draft<'_> {
         table.foreign_keys.retain(|key| !is_named(&key.name));
         if table.checks.len() + table.foreign_keys.len() == count {
             let what = format!("table `{}` has no constraint `{name}`", table.name);
-            return Err(SqlError::schema(what));
+            return Err(Error::new(Code::UnknownObject, what)
+                .with_table(&table.name)
+                .with_constraint(name));
         }
         self.release_indexes(table);
         Ok(())
@@ -191,7 +197,8 @@ impl Draft<'_> {
         for table in &mut all {
             // Only a newer program may change this table, so leave its unused indexes for that
             // program to drop (E7).
-            if self.catalog.by_id(table.id).is_some_and(|table| table.check_writable().is_err()) {
+            if self.catalog.by_id(table.id).is_some_and(|table| table.try_check_writable().is_err())
+            {
                 continue;
             }
             let is_needed = |index: &Index| {
@@ -329,7 +336,7 @@ pub(super) fn formula(table: &Definition, expression: &Expression) -> Result<For
         None => name.clone(),
     };
     let names: Vec<String> = expression.columns.iter().map(column).collect();
-    let mut uses = ids(table, &names)?;
+    let mut uses = ids(table, &names).map_err(super::table::in_definition)?;
     uses.sort_unstable();
     uses.dedup();
     Ok(Formula { text: expression.text.clone(), uses })
@@ -355,7 +362,7 @@ fn constraint_name(
     let mut names = checks.chain(table.foreign_keys.iter().map(|key| &key.name));
     if names.any(|known| known.eq_ignore_ascii_case(name)) {
         let what = format!("table `{}` already has a constraint `{name}`", table.name);
-        return Err(SqlError::schema(what));
+        return Err(Error::schema(what));
     }
     Ok(name.to_owned())
 }
@@ -370,7 +377,7 @@ fn check_types(
     if columns.len() != referenced.len() || columns.is_empty() {
         let (found, wanted) = (columns.len(), referenced.len());
         let what = format!("foreign key `{name}` has {found} columns, but refers to {wanted}");
-        return Err(SqlError::schema(what));
+        return Err(Error::schema(what));
     }
     for (own, wanted) in columns.iter().zip(referenced) {
         let (Some(own), Some(wanted)) = (table.column(*own), other.column(*wanted)) else {
@@ -381,7 +388,7 @@ fn check_types(
                 "column `{}` is {}, but refers to `{}` of table `{}`, which is {}",
                 own.name, own.data_type, wanted.name, other.name, wanted.data_type
             );
-            return Err(SqlError::schema(what));
+            return Err(Error::schema(what));
         }
     }
     Ok(())

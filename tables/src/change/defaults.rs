@@ -6,7 +6,7 @@
 use super::alter::{column, length};
 use super::draft::Draft;
 use crate::catalog::{Column, Defaults, Definition};
-use crate::error::{Result, SqlError};
+use crate::error::{Error, Result};
 
 impl Draft<'_> {
     /// Records which defaults the column `name` needs if its check fails. `table` is the changed
@@ -30,7 +30,7 @@ impl Draft<'_> {
             rule.data_type.same_kind(&data_type) && length(&rule.data_type) >= length(&data_type);
         if !fits && (now.default.is_some() || now.on_update.is_some()) {
             let what = format!("cannot change column `{name}`: the rows are still being checked");
-            return Err(SqlError::schema(what)
+            return Err(Error::schema(what)
                 .with_hint("write the DEFAULT in the statement that changes the type"));
         }
         let Some(former) = &mut rule.defaults else { return Ok(()) };

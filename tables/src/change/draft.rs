@@ -5,7 +5,7 @@ use super::statement::Statement;
 use crate::catalog::record::LEVEL_4;
 use crate::catalog::store::Stored;
 use crate::catalog::{Catalog, Definition, Index, Object, Record, unknown_table};
-use crate::error::{Result, SqlError};
+use crate::error::{Error, Result};
 use proto::keys::Write;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -123,8 +123,9 @@ impl<'c> Draft<'c> {
     ///
     /// # Errors
     /// The statement violates a schema rule. The message says which one.
-    pub fn apply(&mut self, statement: &Statement) -> Result<()> {
-        if self.catalog.tables().all(|table| table.check_writable().is_ok()) {
+    #[doc(hidden)]
+    pub fn try_apply(&mut self, statement: &Statement) -> Result<()> {
+        if self.catalog.tables().all(|table| table.try_check_writable().is_ok()) {
             return self.apply_unchecked(statement);
         }
         // A rejected statement must leave no changes, because the batch continues after it.
@@ -140,7 +141,8 @@ impl<'c> Draft<'c> {
     /// lose the level that protects the table from this program.
     pub(crate) fn check_writable(&self) -> Result<()> {
         let ids = self.changed.keys().chain(self.first.iter().map(|(table, _)| table));
-        ids.filter_map(|id| self.catalog.by_id(*id)).try_for_each(|table| table.check_writable())
+        ids.filter_map(|id| self.catalog.by_id(*id))
+            .try_for_each(|table| table.try_check_writable())
     }
 
     fn apply_unchecked(&mut self, statement: &Statement) -> Result<()> {
@@ -160,7 +162,9 @@ impl<'c> Draft<'c> {
             Statement::AlterSequence { name, start, skip, .. } => {
                 self.alter_sequence(name, *start, *skip)
             }
-            Statement::SetTimeZone(zone) => self.set_time_zone(zone.as_deref()),
+            Statement::SetTimeZone(zone) => {
+                self.set_time_zone(zone.as_deref()).map_err(Error::from)
+            }
             Statement::DropObject { what, name, if_exists } => {
                 self.drop_object(what, name, *if_exists)
             }
@@ -319,7 +323,7 @@ impl<'c> Draft<'c> {
             (None, None, Some(object)) => object.what(),
             (None, None, None) => return Ok(()),
         };
-        Err(SqlError::schema(format!("{what} `{name}` already exists")))
+        Err(Error::duplicate_name(what, name))
     }
 
     /// Returns the names of a table's direct children, in alphabetical order.
@@ -348,7 +352,7 @@ impl<'c> Draft<'c> {
 /// Rejects the names `information_schema` and `spanner_sys`, which belong to system schemas.
 pub(super) fn check_reserved(name: &str) -> Result<()> {
     if ["information_schema", "spanner_sys"].contains(&&name.to_lowercase()[..]) {
-        return Err(SqlError::schema(format!("the name `{name}` is reserved")));
+        return Err(Error::schema(format!("the name `{name}` is reserved")));
     }
     Ok(())
 }

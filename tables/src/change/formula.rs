@@ -7,8 +7,9 @@
 //! | generated, or with a different value per row | are written by a job ([`Column::filling`]) |
 
 use super::draft::Draft;
+use super::table::in_definition;
 use crate::catalog::{Column, Definition, Rules, repair};
-use crate::error::{Result, SqlError};
+use crate::error::{Error, Result};
 use crate::formula::{Formulas, InZone, Text};
 use crate::value::Value;
 
@@ -18,7 +19,8 @@ impl Draft<'_> {
     ///
     /// # Errors
     /// An expression is invalid, or does not fit its column.
-    pub fn check_formulas(&mut self, formulas: &dyn Formulas) -> Result<()> {
+    #[doc(hidden)]
+    pub fn try_check_formulas(&mut self, formulas: &dyn Formulas) -> Result<()> {
         self.touched().into_iter().try_for_each(|id| {
             let before = self.catalog.by_id(id).cloned();
             self.check_formulas_of(id, before.as_ref().map(|table| table.definition()), formulas)
@@ -40,8 +42,8 @@ impl Draft<'_> {
         }
         let formulas = &InZone { formulas, zone: self.time_zone() };
         let explain = |error| explained(error, formulas, table);
-        let rules = Rules::new(formulas, table).map_err(explain)?;
-        rules.check_types(table)?;
+        let rules = Rules::try_new(formulas, table).map_err(explain)?;
+        rules.try_check_types(table)?;
         let defaults = defaults(&rules, table).map_err(explain)?;
         let Some(before) = before.filter(|_| !self.is_new(id)) else { return Ok(()) };
         let mut table = table.clone();
@@ -109,17 +111,17 @@ fn uses(table: &Definition, column: u32) -> usize {
         .count()
 }
 
-fn not_computed(column: &Column) -> SqlError {
+fn not_computed(column: &Column) -> Error {
     let what = format!("cannot use column `{}` yet: its values are being computed", column.name);
-    SqlError::schema(what).with_hint("SHOW JOBS shows the progress")
+    Error::schema(what).with_hint("SHOW JOBS shows the progress")
 }
 
 /// Returns the default value of each column, and checks that it can be stored.
 fn defaults(rules: &Rules, table: &Definition) -> Result<Vec<Value>> {
     let mut row = vec![vec![Value::Null; table.columns.len()]];
-    rules.set_defaults(&mut row, &|_| true)?;
+    rules.try_set_defaults(&mut row, &|_| true)?;
     let check = |(value, column): (Value, &Column)| {
-        value.coerce(&column.data_type).map_err(|error| in_default(column, error))
+        value.try_coerce(&column.data_type).map_err(|error| in_default(column, error))
     };
     row.remove(0).into_iter().zip(&table.columns).map(check).collect()
 }
@@ -127,19 +129,19 @@ fn defaults(rules: &Rules, table: &Definition) -> Result<Vec<Value>> {
 /// Adds the column name to an error caused by a default. All defaults were evaluated together, so
 /// this function evaluates each one separately to find the column. It also removes the error
 /// position, which refers to the stored expression rather than the statement.
-fn explained(error: SqlError, formulas: &dyn Formulas, table: &Definition) -> SqlError {
+fn explained(error: Error, formulas: &dyn Formulas, table: &Definition) -> Error {
     let failure = |column: &Column| {
         let text = Text { text: &column.default.as_ref()?.text, column: Some(column.data_type) };
-        let compiled = formulas.compile(&[], &[text]);
-        let error = compiled.and_then(|compiled| compiled.evaluate(&[Vec::new()])).err()?;
+        let compiled = formulas.try_compile(None, &[], &[text]);
+        let error = compiled.and_then(|compiled| compiled.try_evaluate(&[Vec::new()])).err()?;
         Some(in_default(column, error))
     };
-    SqlError { position: None, ..table.columns.iter().find_map(failure).unwrap_or(error) }
+    let error = table.columns.iter().find_map(failure).unwrap_or(error);
+    in_definition(error).without_position()
 }
 
-fn in_default(column: &Column, error: SqlError) -> SqlError {
-    let message = format!("the default of column `{}`: {}", column.name, error.message);
-    SqlError { message, ..error }
+fn in_default(column: &Column, error: Error) -> Error {
+    error.within(format!("the default of column `{}`", column.name)).with_column(&column.name)
 }
 
 fn complete(column: &mut Column, default: Value, is_volatile: bool) {

@@ -5,7 +5,7 @@ use super::draft::Draft;
 use super::statement::{AlterIndex, CreateIndex};
 use super::table::{key_columns, limit};
 use crate::catalog::{Definition, Index, KeyColumn, Phase, Unknown, unknown_column};
-use crate::error::{ErrorKind, Result, SqlError, nearest};
+use crate::error::{Code, Error, ErrorKind, Result, nearest};
 
 /// The maximum number of indexes per table (as in Cloud Spanner).
 pub const INDEXES_MAX: usize = 128;
@@ -26,7 +26,10 @@ impl Draft<'_> {
             return Err(limit(format!("a table can have at most {INDEXES_MAX} indexes")));
         }
         if statement.columns.is_empty() {
-            return Err(SqlError::schema(format!("index `{name}` has no columns")));
+            return Err(Error::new(
+                Code::InvalidDefinition,
+                format!("index `{name}` has no columns"),
+            ));
         }
         let key = key_columns(&format!("index `{name}`"), &statement.columns, &table.columns)?;
         let storing = stored_columns(statement, &table)?;
@@ -62,11 +65,11 @@ impl Draft<'_> {
                 "index `{}` cannot be interleaved in `{}`, which is not `{}` or one of its ancestors",
                 index.name, ancestor.name, table.name
             );
-            return Err(SqlError::schema(what));
+            return Err(Error::schema(what));
         }
         // A table's key begins with its ancestors' keys.
         if !index.key.starts_with(&table.key[..ancestor.key.len()]) {
-            return Err(SqlError::schema(format!(
+            return Err(Error::schema(format!(
                 "index `{}` must begin with the primary key of `{}` to be interleaved in it",
                 index.name, ancestor.name
             )));
@@ -82,7 +85,7 @@ impl Draft<'_> {
         let is_named = |index: &&Index| index.is_written() && index.name.eq_ignore_ascii_case(name);
         let old: Vec<Index> = table.indexes.iter().filter(is_named).cloned().collect();
         let [old] = &old[..] else {
-            return Err(SqlError::schema(format!("index `{name}` is being changed"))
+            return Err(Error::schema(format!("index `{name}` is being changed"))
                 .with_hint("SHOW JOBS shows the progress"));
         };
         let names = table.columns.iter().map(|column| &column.name[..]);
@@ -93,14 +96,14 @@ impl Draft<'_> {
             storing.contains(&id) || old.key.iter().chain(&table.key).any(|part| part.column == id);
         if *is_added && is_contained {
             let what = format!("index `{name}` contains column `{column}` already");
-            return Err(SqlError::schema(what));
+            return Err(Error::schema(what));
         } else if *is_added {
             storing.push(id);
         } else if storing.contains(&id) {
             storing.retain(|stored| *stored != id);
         } else {
             let what = format!("index `{name}` does not store column `{column}`");
-            return Err(SqlError::schema(what));
+            return Err(Error::new(Code::UnknownObject, what).with_column(column));
         }
         let is_new = self.is_new(table.id);
         let successor = Index {
@@ -118,10 +121,10 @@ impl Draft<'_> {
         Ok(())
     }
 
-    fn no_index(&self, name: &str) -> SqlError {
+    fn no_index(&self, name: &str) -> Error {
         let all = self.tables().flat_map(|table| &table.indexes);
         let near = nearest(name, all.map(|index| &index.name[..]));
-        let error = SqlError::schema(format!("index `{name}` does not exist"));
+        let error = Error::unknown_object("index", name);
         match near {
             Some(meant) => error.with_hint(format!("did you mean `{meant}`?")),
             None => error,
@@ -142,7 +145,7 @@ impl Draft<'_> {
         }
         if let Some(key) = self.unsupported_key(&table) {
             let what = format!("cannot drop index `{name}`: foreign key `{key}` needs it");
-            return Err(SqlError::schema(what).with_hint("drop the foreign key first"));
+            return Err(Error::schema(what).with_hint("drop the foreign key first"));
         }
         self.set(table);
         Ok(())
@@ -180,7 +183,7 @@ pub(super) fn check_schema_of_index(index: &str, table: &str) -> Result<()> {
     if table.split_once('.').is_some_and(|(own, _)| own.eq_ignore_ascii_case(schema)) {
         return Ok(());
     }
-    Err(SqlError::schema(format!("index `{index}` must be in the schema of its table `{table}`")))
+    Err(Error::schema(format!("index `{index}` must be in the schema of its table `{table}`")))
 }
 
 /// Returns whether a new index is `NULL_FILTERED`. A `WHERE` clause is accepted only if it omits
@@ -209,7 +212,7 @@ fn is_null_filtered(
         let (index, name) = (&statement.name, &own.name);
         let what =
             format!("a WHERE clause that {why} `{name}` is not supported in index `{index}`");
-        return Err(SqlError::unsupported(what).with_hint(
+        return Err(Error::unsupported(what).with_hint(
             "name exactly the indexed columns; NOT NULL columns of the primary key are optional",
         ));
     }
@@ -220,15 +223,17 @@ fn stored_columns(statement: &CreateIndex, table: &Definition) -> Result<Vec<u32
     let mut stored = Vec::new();
     for name in &statement.storing {
         let names = table.columns.iter().map(|column| &column.name[..]);
-        let column =
-            table.column_named(name).ok_or_else(|| unknown_column(&table.name, name, names))?;
+        let column = table
+            .column_named(name)
+            .ok_or_else(|| super::table::in_definition(unknown_column(&table.name, name, names)))?;
         let is_indexed =
             statement.columns.iter().any(|(indexed, _)| indexed.eq_ignore_ascii_case(name));
         let is_key = table.key.iter().any(|part| part.column == column.id);
         if is_indexed || is_key || stored.contains(&column.id) {
             let what = format!("index `{}` contains column `{name}` anyway", statement.name);
-            return Err(SqlError::new(ErrorKind::Schema, what)
-                .with_hint("leave it out of the STORING clause"));
+            return Err(
+                Error::new(ErrorKind::Schema, what).with_hint("leave it out of the STORING clause")
+            );
         }
         stored.push(column.id);
     }

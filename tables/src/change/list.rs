@@ -3,7 +3,7 @@
 use super::draft::Draft;
 use super::statement::{NewObject, Statement};
 use crate::catalog::Catalog;
-use crate::error::{Result, SqlError};
+use crate::error::{Error, Result};
 use crate::formula::Formulas;
 use crate::jobs::{Kind, pending};
 use crate::plant::{Fault, planted};
@@ -34,9 +34,10 @@ impl Draft<'_> {
     /// # Errors
     /// A statement violates a schema rule. If the list has several statements, the message names
     /// the one that failed.
-    pub fn apply_all(&mut self, statements: &[Statement]) -> Result<()> {
+    #[doc(hidden)]
+    pub fn try_apply_all(&mut self, statements: &[Statement]) -> Result<()> {
         let apply = |(place, statement)| {
-            self.apply(statement).map_err(|error| named(error, statements, place))
+            self.try_apply(statement).map_err(|error| named(error, statements, place))
         };
         statements.iter().enumerate().try_for_each(apply)
     }
@@ -52,7 +53,7 @@ impl Draft<'_> {
         formulas: &dyn Formulas,
     ) -> Result<()> {
         self.replaced.clear();
-        self.apply(statement)?;
+        self.try_apply(statement)?;
         for (id, before) in std::mem::take(&mut self.replaced) {
             let before = before.or_else(|| Some(self.catalog.by_id(id)?.definition().clone()));
             if let Some(before) = &before {
@@ -89,7 +90,7 @@ impl Draft<'_> {
             }
         }
         if planted(Fault::LastDefaultWins) {
-            self.check_formulas(formulas)?;
+            self.try_check_formulas(formulas)?;
         }
         Ok(count)
     }
@@ -123,9 +124,9 @@ impl Draft<'_> {
 }
 
 /// If there are several statements, adds the failed statement's number and first words to an error.
-pub(crate) fn named(mut error: SqlError, statements: &[Statement], index: usize) -> SqlError {
+pub(crate) fn named(mut error: Error, statements: &[Statement], index: usize) -> Error {
     if let Some(failed) = statements.get(index).filter(|_| statements.len() > 1) {
-        error.message = format!("statement {}, {}: {}", index + 1, failed.title(), error.message);
+        error = error.within(format!("statement {}, {}", index + 1, failed.title()));
     }
     error
 }

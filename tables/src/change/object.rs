@@ -4,7 +4,7 @@ use super::draft::Draft;
 use super::statement::{CreateObject, NewObject, Skip};
 use super::table::check_name;
 use crate::catalog::{Column, Object, ObjectKind, Objects, Sequence, View, unknown_table};
-use crate::error::{Result, SqlError};
+use crate::error::{Code, Error, Result};
 
 impl Draft<'_> {
     /// Returns the current views, sequences, named schemas and roles.
@@ -43,7 +43,7 @@ impl Draft<'_> {
             Some((_, what)) if statement.if_not_exists && what == wanted.what() => return Ok(()),
             Some((id, what)) if statement.or_replace && what == wanted.what() => {
                 if self.reads(id, &wanted) {
-                    return Err(SqlError::schema(format!("view `{name}` would read itself")));
+                    return Err(Error::schema(format!("view `{name}` would read itself")));
                 }
                 id
             }
@@ -65,7 +65,8 @@ impl Draft<'_> {
     fn id_of_source(&self, name: &str) -> Result<u32> {
         let view = || self.object(name).filter(|object| object.view().is_some());
         let id = self.find(name).map(|table| table.id).or_else(|| Some(view()?.id));
-        id.ok_or_else(|| unknown_table(name, self.tables().map(|table| &table.name[..])))
+        let names = self.tables().map(|table| &table.name[..]);
+        id.ok_or_else(|| unknown_table(name, names).with_code(Code::UnknownTableInView))
     }
 
     /// Whether `view` reads the view with the id `other`, directly or through other views.
@@ -87,7 +88,7 @@ impl Draft<'_> {
         let Some((object, old)) = found else { return Err(missing("sequence", name)) };
         let sequence = Sequence {
             start: start.unwrap_or(old.start),
-            skip: skip.map_or(Ok(old.skip), |skip| skip.apply(old.skip))?,
+            skip: skip.map_or(Ok(old.skip), |skip| skip.try_apply(old.skip))?,
             identity_of: old.identity_of,
         };
         // Without a new start, the counter keeps its value, so that no number is handed out twice
@@ -103,14 +104,19 @@ impl Draft<'_> {
         Ok(())
     }
 
-    pub(super) fn drop_object(&mut self, what: &str, name: &str, if_exists: bool) -> Result<()> {
+    pub(super) fn drop_object(
+        &mut self,
+        what: &'static str,
+        name: &str,
+        if_exists: bool,
+    ) -> Result<()> {
         let Some(object) = self.object(name).filter(|object| object.what() == what) else {
             return if if_exists { Ok(()) } else { Err(missing(what, name)) };
         };
         let (id, is_schema) = (object.id, object.is_schema());
         if let Some(user) = self.user_of(id) {
             let what = format!("cannot drop {what} `{name}`: {user} uses it");
-            return Err(SqlError::schema(what));
+            return Err(Error::schema(what));
         }
         let prefix = format!("{}.", name.to_lowercase());
         let is_inside = |name: &str| is_schema && name.to_lowercase().starts_with(&prefix);
@@ -118,7 +124,7 @@ impl Draft<'_> {
         let mut names = tables.chain(self.all_objects().map(|object| &object.name));
         if let Some(inside) = names.find(|name| is_inside(name)) {
             let what = format!("cannot drop schema `{name}`: it contains `{inside}`");
-            return Err(SqlError::schema(what));
+            return Err(Error::schema(what));
         }
         drop(names);
         self.check_not_granted(what, name, id, None)?;
@@ -153,6 +159,6 @@ impl Draft<'_> {
     }
 }
 
-fn missing(what: &str, name: &str) -> SqlError {
-    SqlError::schema(format!("{what} `{name}` does not exist"))
+fn missing(what: &'static str, name: &str) -> Error {
+    Error::unknown_object(what, name)
 }

@@ -1,7 +1,8 @@
 //! Database options.
 
 use super::draft::Draft;
-use crate::error::{Result, SqlError};
+use crate::SqlError;
+use crate::error::Result;
 
 impl Draft<'_> {
     /// Returns the `default_time_zone` option, or `None` if it is not set.
@@ -17,7 +18,7 @@ impl Draft<'_> {
     /// # Errors
     /// `Schema` if the database has tables, because their expressions and stored values depend on
     /// the zone.
-    pub fn set_time_zone(&mut self, zone: Option<&str>) -> Result<()> {
+    pub fn set_time_zone(&mut self, zone: Option<&str>) -> Result<(), SqlError> {
         if self.time_zone() == zone {
             return Ok(());
         }

@@ -45,7 +45,7 @@ impl Plan {
             }
             Err(error) => {
                 self.draft = self.empty.clone();
-                self.draft.apply_all(&self.shared)?;
+                self.draft.try_apply_all(&self.shared)?;
                 Err(error)
             }
         }

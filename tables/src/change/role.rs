@@ -6,7 +6,7 @@ use super::table::{check_name, limit};
 use crate::catalog::{
     Grant, Object, ObjectKind, PUBLIC, Privilege, Role, SYSTEM_ROLES, is_system, unknown_column,
 };
-use crate::error::{Result, SqlError};
+use crate::error::{Error, Result};
 
 /// The maximum number of roles per database, excluding system roles (as in Cloud Spanner).
 pub const ROLES_MAX: usize = 100;
@@ -36,10 +36,10 @@ impl Draft<'_> {
         check_name("role", name)?;
         if is_system(name) || name.to_lowercase().starts_with(RESERVED) {
             let what = format!("the name `{name}` is reserved for system roles");
-            return Err(SqlError::schema(what));
+            return Err(Error::schema(what));
         }
         if self.role(name).is_some() {
-            return Err(SqlError::schema(format!("role `{name}` already exists")));
+            return Err(Error::duplicate_name("role", name));
         }
         if self.roles().filter(|(object, _)| !is_system(&object.name)).count() >= ROLES_MAX {
             return Err(limit(format!("a database can have at most {ROLES_MAX} roles")));
@@ -50,14 +50,14 @@ impl Draft<'_> {
 
     pub(super) fn drop_role(&mut self, name: &str, if_exists: bool) -> Result<()> {
         if is_system(name) {
-            return Err(SqlError::schema(format!("cannot drop system role `{name}`")));
+            return Err(Error::schema(format!("cannot drop system role `{name}`")));
         }
         let Some(object) = self.role(name) else {
             return if if_exists { Ok(()) } else { Err(missing(name)) };
         };
         if object.role().is_some_and(|role| !role.grants.is_empty()) {
             let what = format!("cannot drop role `{name}`: it has privileges");
-            return Err(SqlError::schema(what).with_hint("revoke its privileges first"));
+            return Err(Error::schema(what).with_hint("revoke its privileges first"));
         }
         let is_member = |(_, role): &(&Object, &Role)| role.member_of.contains(&object.name);
         let members = self.roles().filter(is_member);
@@ -106,10 +106,10 @@ impl Draft<'_> {
         let (member, role) = (self.role_name(member)?, self.role_name(role)?);
         if is_system(&member) {
             let what = format!("system role `{member}` cannot be a member of another role");
-            return Err(SqlError::schema(what));
+            return Err(Error::schema(what));
         }
         if role == PUBLIC {
-            return Err(SqlError::schema("every role is a member of `public`"));
+            return Err(Error::schema("every role is a member of `public`"));
         }
         let Some(object) = self.role(&member) else { return Err(missing(&member)) };
         let mut changed = object.role().cloned().unwrap_or_default();
@@ -117,7 +117,7 @@ impl Draft<'_> {
             changed.member_of.retain(|name| *name != role);
         } else if self.inherits(&role, &member) {
             let what = format!("role `{role}` cannot be granted to `{member}`");
-            return Err(SqlError::schema(format!("{what}: it would be a member of itself")));
+            return Err(Error::schema(format!("{what}: it would be a member of itself")));
         } else if !changed.member_of.contains(&role) {
             changed.member_of.push(role);
         }
@@ -137,7 +137,7 @@ impl Draft<'_> {
         let name = self.role_name(role)?;
         if is_system(&name) && name != PUBLIC {
             let what = format!("the privileges of system role `{name}` cannot change");
-            return Err(SqlError::schema(what));
+            return Err(Error::schema(what));
         }
         let new = || Object::new(0, &name, ObjectKind::Role(Role::default()));
         let object = self.role(&name).unwrap_or_else(new);
@@ -152,7 +152,7 @@ impl Draft<'_> {
     /// Converts a declared privilege to a grant, which uses ids instead of names.
     fn privilege(
         &self,
-        kind: &str,
+        kind: &'static str,
         name: &str,
         privilege: Privilege,
         columns: &[String],
@@ -164,15 +164,15 @@ impl Draft<'_> {
         };
         if !is_possible {
             let what = format!("{privilege} is not a privilege on a {kind}");
-            return Err(SqlError::schema(what));
+            return Err(Error::schema(what));
         }
         if !columns.is_empty() && (kind != "table" || privilege == Privilege::Delete) {
             let what = format!("{privilege} on a {kind} cannot be limited to columns");
-            return Err(SqlError::schema(what));
+            return Err(Error::schema(what));
         }
         if kind != "table" {
             let object = self.object(name).filter(|object| object.what() == kind);
-            let missing = || SqlError::schema(format!("{kind} `{name}` does not exist"));
+            let missing = || Error::unknown_object(kind, name);
             let on = object.ok_or_else(missing)?.id;
             return Ok(Grant { privilege, on, columns: Vec::new() });
         }
@@ -184,7 +184,7 @@ impl Draft<'_> {
                 table.column_named(name).ok_or_else(|| unknown_column(&table.name, name, names))?;
             if column.generated.is_some() && privilege != Privilege::Select {
                 let what = format!("{privilege} cannot be granted on generated column `{name}`");
-                return Err(SqlError::schema(what));
+                return Err(Error::schema(what));
             }
             ids.push(column.id);
         }
@@ -208,7 +208,7 @@ impl Draft<'_> {
         };
         let text =
             format!("cannot drop {what} `{name}`: role `{}` has privileges on it", role.name);
-        Err(SqlError::schema(text).with_hint("revoke them first"))
+        Err(Error::schema(text).with_hint("revoke them first"))
     }
 
     /// Replaces a role's contents. `object` has the id 0 if the role is new.
@@ -223,8 +223,8 @@ fn pairs<'a, A, B>(one: &'a [A], other: &'a [B]) -> impl Iterator<Item = (&'a A,
     one.iter().flat_map(move |one| other.iter().map(move |other| (one, other)))
 }
 
-fn missing(role: &str) -> SqlError {
-    SqlError::schema(format!("role `{role}` does not exist"))
+fn missing(role: &str) -> Error {
+    Error::unknown_object("role", role)
 }
 
 #[cfg(test)]
@@ -263,7 +263,7 @@ mod tests {
         let record = Record::new(None, Timestamp::MIN, Some(table(7, "t")));
         let catalog = Catalog::new(Prefix::MAIN, Timestamp::MIN, &[record])?;
         let mut draft = Draft::new(&catalog, 8);
-        statements.iter().try_for_each(|statement| draft.apply(statement))?;
+        statements.iter().try_for_each(|statement| draft.try_apply(statement))?;
         assert!(draft.is_empty() || !draft.counts_at_once());
         let changes = draft.finish(Timestamp::MIN);
         assert!(changes.objects.is_empty() || changes.level() == LEVEL_4);
@@ -311,7 +311,7 @@ mod tests {
         let grant = [create("a"), privileges(Privilege::Update, &["k"], false, "a")];
         let refused = |last: Statement| {
             let error = after(&[&grant[..], &[last]].concat()).expect_err("refused");
-            error.message
+            error.message().to_owned()
         };
         let drop = Statement::DropTable { name: "t".into(), if_exists: false };
         assert_eq!(refused(drop), "cannot drop table `t`: role `a` has privileges on it");
@@ -323,7 +323,7 @@ mod tests {
     fn system_roles_and_circles_are_refused() {
         let refused = |statements: &[Statement]| {
             let roles = [create("a"), create("b"), member("b", "a", false)];
-            after(&[&roles[..], statements].concat()).expect_err("refused").message
+            after(&[&roles[..], statements].concat()).expect_err("refused").message().to_owned()
         };
         for name in ["public", "spanner_admin"] {
             let text = format!("the name `{name}` is reserved for system roles");

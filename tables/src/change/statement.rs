@@ -3,9 +3,9 @@
 //! The record of an unfinished batch contains them as JSON, so their names are a stored format.
 
 use crate::catalog::{OnDelete, Privilege, Sequence};
-use crate::error::{Result, SqlError};
+use crate::error::{Error, Result};
 use crate::value::{Type, type_text};
-use serde::de::Error;
+use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize};
 
 /// The kind of a named element. With this alias, serde does not try to borrow it from its input.
@@ -108,20 +108,21 @@ impl Skip {
     ///
     /// # Errors
     /// `Schema` if the range would be empty, or would have only one end.
-    pub fn apply(self, old: Option<(i64, i64)>) -> Result<Option<(i64, i64)>> {
+    #[doc(hidden)]
+    pub fn try_apply(self, old: Option<(i64, i64)>) -> Result<Option<(i64, i64)>> {
         let (first, last) = match (self, old) {
             (Skip::Nothing, _) => return Ok(None),
             (Skip::Range(first, last), _)
             | (Skip::First(first), Some((_, last)))
             | (Skip::Last(last), Some((first, _))) => (first, last),
             (Skip::First(_) | Skip::Last(_), None) => {
-                return Err(SqlError::schema("a new skipped range needs both ends")
+                return Err(Error::schema("a new skipped range needs both ends")
                     .with_hint("set both skip_range_min and skip_range_max"));
             }
         };
         if first > last {
             let what = format!("the skipped range from {first} to {last} is empty");
-            return Err(SqlError::schema(what)
+            return Err(Error::schema(what)
                 .with_hint("make skip_range_max at least as large as skip_range_min"));
         }
         Ok(Some((first, last)))

@@ -4,7 +4,7 @@ use super::draft::{Draft, check_reserved};
 use super::statement::{ColumnDefinition, CreateTable};
 use crate::catalog::unknown_column;
 use crate::catalog::{Column, Definition, Deletion, Interleave, KeyColumn};
-use crate::error::{ErrorKind, Result, SqlError};
+use crate::error::{Code, Error, ErrorKind, Result};
 use crate::value::{Type, kind_name};
 use std::collections::BTreeSet;
 
@@ -75,7 +75,7 @@ impl Draft<'_> {
         let refuse = |why: &str, names: &[&str], hint: &str| {
             let what =
                 format!("cannot drop table `{}` while {why}: {}", table.name, names.join(", "));
-            Err(SqlError::schema(what).with_hint(hint))
+            Err(Error::schema(what).with_hint(hint))
         };
         let children = self.children_of(table.id);
         if !children.is_empty() {
@@ -97,7 +97,7 @@ impl Draft<'_> {
         }
         if let Some(user) = self.user_of(table.id) {
             let what = format!("cannot drop table `{}`: {user} uses it", table.name);
-            return Err(SqlError::schema(what));
+            return Err(Error::schema(what));
         }
         self.check_not_granted("table", &table.name, table.id, None)?;
         let (id, referenced) = (table.id, table.foreign_keys.clone());
@@ -145,20 +145,31 @@ pub(super) fn deletion(
 ) -> Result<Option<Deletion>> {
     let Some((name, days)) = declared else { return Ok(None) };
     let names = table.columns.iter().map(|column| &column.name[..]);
-    let column =
-        table.column_named(name).ok_or_else(|| unknown_column(&table.name, name, names))?;
+    let column = table
+        .column_named(name)
+        .ok_or_else(|| in_definition(unknown_column(&table.name, name, names)))?;
     if column.data_type != Type::Timestamp {
         let what = format!(
             "a row deletion policy needs a TIMESTAMP, but column `{name}` is {}",
             column.data_type
         );
-        return Err(SqlError::schema(what));
+        return Err(Error::new(Code::InvalidDefinition, what)
+            .with_table(&table.name)
+            .with_column(name));
     }
     Ok(Some(Deletion { column: column.id, days: *days }))
 }
 
-pub(super) fn limit(message: String) -> SqlError {
-    SqlError::new(ErrorKind::Limit, message)
+/// Gives the error for an unknown column the code that it has inside a definition.
+pub(super) fn in_definition(error: Error) -> Error {
+    match error.code() {
+        Code::UnknownColumn => error.with_code(Code::UnknownColumnInDefinition),
+        _ => error,
+    }
+}
+
+pub(super) fn limit(message: String) -> Error {
+    Error::new(ErrorKind::Limit, message)
 }
 
 pub(super) fn check_name(what: &str, name: &str) -> Result<()> {
@@ -168,7 +179,7 @@ pub(super) fn check_name(what: &str, name: &str) -> Result<()> {
     let mut chars = name.chars();
     let starts_well = chars.next().is_some_and(|c| c.is_ascii_alphabetic() || c == '_');
     if !starts_well || !chars.all(|c| c.is_ascii_alphanumeric() || c == '_') {
-        return Err(SqlError::schema(format!(
+        return Err(Error::schema(format!(
             "invalid {what} name `{name}`: use letters, digits and underscores, and no digit first"
         )));
     }
@@ -188,7 +199,7 @@ fn columns(statement: &CreateTable) -> Result<Vec<Column>> {
     for (column, id) in statement.columns.iter().zip(1..) {
         check_column(column)?;
         if !names.insert(column.name.to_lowercase()) {
-            return Err(SqlError::schema(format!("column `{}` is declared twice", column.name)));
+            return Err(Error::schema(format!("column `{}` is declared twice", column.name)));
         }
         let plain = Column::new(id, &column.name, column.data_type, column.not_null);
         columns.push(Column { proto: column.proto.clone(), ..plain });
@@ -208,7 +219,7 @@ pub(super) fn check_column(column: &ColumnDefinition) -> Result<()> {
         Type::Bytes(Some(length)) => (length, BYTES_MAX),
         Type::Struct => {
             let what = format!("column `{}` cannot have type {}", column.name, column.data_type);
-            return Err(SqlError::schema(what));
+            return Err(Error::schema(what));
         }
         _ => return Ok(()),
     };
@@ -223,8 +234,12 @@ pub(super) fn check_column(column: &ColumnDefinition) -> Result<()> {
 
 fn key(statement: &CreateTable, columns: &[Column]) -> Result<Vec<KeyColumn>> {
     let Some(declared) = &statement.primary_key else {
-        return Err(SqlError::schema(format!("table `{}` has no primary key", statement.name))
-            .with_hint("write PRIMARY KEY (column, …) after the closing parenthesis"));
+        return Err(Error::new(
+            Code::InvalidDefinition,
+            format!("table `{}` has no primary key", statement.name),
+        )
+        .with_table(&statement.name)
+        .with_hint("write PRIMARY KEY (column, …) after the closing parenthesis"));
     };
     key_columns("the primary key", declared, columns)
 }
@@ -243,14 +258,19 @@ pub(super) fn key_columns(
     for (name, desc) in declared {
         let found = columns.iter().find(|column| column.name.eq_ignore_ascii_case(name));
         let Some(column @ Column { id, .. }) = found else {
-            return Err(SqlError::new(
-                ErrorKind::UnknownColumn,
-                format!("column `{name}` of {of} does not exist"),
-            ));
+            let is_primary = of == "the primary key";
+            let code =
+                if is_primary { Code::UnknownKeyColumn } else { Code::UnknownColumnInDefinition };
+            let message = format!("column `{name}` of {of} does not exist");
+            return Err(Error::new(code, message).with_column(name));
         };
         check_ordered(of, name, column)?;
         if parts.iter().any(|part| part.column == *id) {
-            return Err(SqlError::schema(format!("column `{name}` appears twice in {of}")));
+            return Err(Error::new(
+                Code::InvalidDefinition,
+                format!("column `{name}` appears twice in {of}"),
+            )
+            .with_column(name));
         }
         parts.push(KeyColumn { column: *id, desc: *desc });
     }
@@ -266,7 +286,9 @@ pub(super) fn check_ordered(of: &str, name: &str, column: &Column) -> Result<()>
         Some(_) => column.described_type(),
         None => kind_name(&column.data_type),
     };
-    Err(SqlError::schema(format!("column `{name}` cannot be part of {of}: its type is {kind}")))
+    let code = if of == "the primary key" { Code::InvalidDefinition } else { Code::Schema };
+    Err(Error::new(code, format!("column `{name}` cannot be part of {of}: its type is {kind}"))
+        .with_column(name))
 }
 
 /// Checks that an interleaved table's primary key begins with its parent's primary key.
@@ -280,7 +302,7 @@ fn check_child_key(
         "the primary key of `{name}` must begin with the primary key of its parent `{}`",
         parent.name
     );
-    let refuse = |what: String| Err(SqlError::schema(format!("{rule}: {what}")));
+    let refuse = |what: String| Err(Error::schema(format!("{rule}: {what}")));
     for (place, part) in parent.key.iter().enumerate() {
         let Some(wanted) = parent.column(part.column) else { continue };
         let column = |own: &KeyColumn| columns.iter().find(|column| column.id == own.column);

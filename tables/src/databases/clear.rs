@@ -9,8 +9,8 @@
 use super::names::{Named, leaving_key};
 use crate::catalog::store::{Head, head_key};
 use crate::encoding::Prefix;
-use crate::error::{Result, SqlError};
 use crate::jobs::pages;
+use crate::{Result, SqlError};
 use futures::future::BoxFuture;
 use proto::keys::key_after;
 use proto::plant::{Plant, planted};

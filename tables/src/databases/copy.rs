@@ -21,11 +21,12 @@ use crate::catalog::record::LEVEL;
 use crate::catalog::store::{self, Head, Stored, head_key};
 use crate::catalog::transfer;
 use crate::encoding::Prefix;
-use crate::error::{ErrorKind, Result, SqlError};
 use crate::jobs::pace::Pace;
 use crate::jobs::pages;
 use crate::value::timestamp_text;
+use crate::{ErrorKind, Result, SqlError};
 use futures::StreamExt;
+use futures::TryFutureExt;
 use futures::future::BoxFuture;
 use futures::stream::FuturesOrdered;
 use proto::keys::{Row, Write, prefix_end};
@@ -218,7 +219,7 @@ impl Copy<'_> {
             {
                 pace.begin(self.client);
                 let range = &KeyRange { start, end: end.clone() };
-                let read = || pages::first(snapshot, range, PAGE_ROWS);
+                let read = || pages::first(snapshot, range, PAGE_ROWS).err_into();
                 let page = persist(self.client, until, read).await?;
                 next = page.next;
                 writing.push_back(self.write(self.moved(page.rows), until));

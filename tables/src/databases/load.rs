@@ -6,11 +6,11 @@
 
 use super::copy::{Copy, reserve};
 use super::{Databases, MAIN, check_name, exists, names};
+use crate::Result;
 use crate::catalog::record::LEVEL;
 use crate::catalog::store::{Head, Stored, head_key};
 use crate::catalog::transfer;
 use crate::encoding::Prefix;
-use crate::error::Result;
 use crate::jobs::pace::Pace;
 use futures::future::try_join_all;
 use proto::KeyRange;
@@ -79,7 +79,7 @@ impl Databases {
         let copy = Copy { client, source: saved.prefix, prefix, lease };
         let until = write_rows(&copy, rows, until, tell).await?;
         let catalog = transfer::restored(&stored, saved.at, prefix, name);
-        if copy.publish(name, &catalog, until).await? { Ok(()) } else { Err(exists(name)) }
+        if copy.publish(name, &catalog, until).await? { Ok(()) } else { Err(exists(name).into()) }
     }
 
     /// Rejects a name that is invalid or taken. If the name belongs to a database whose drop was
@@ -88,11 +88,11 @@ impl Databases {
         check_name(name)?;
         let taken = || exists(name).with_hint("restore it under another name");
         if name.eq_ignore_ascii_case(MAIN) {
-            return Err(taken());
+            return Err(taken().into());
         }
         let Some(named) = names::find(&self.client, name).await? else { return Ok(()) };
         if !names::is_dropped(&self.client, &named).await? {
-            return Err(taken());
+            return Err(taken().into());
         }
         names::forget(&self.client, &named).await
     }

@@ -28,13 +28,15 @@ pub use load::SavedDatabase;
 pub use names::{Named, check_name};
 pub use worker::Report;
 
+use crate::SqlError;
 use crate::batch;
 use crate::catalog::record::LEVEL;
 use crate::catalog::{Catalog, Definition, store};
 use crate::change::{Changes, Draft, Statement, named};
 use crate::encoding::Prefix;
-use crate::error::{Result, SqlError, nearest};
+use crate::error::{Error, Result, nearest};
 use crate::lease::{Schema, Settings, remembered};
+use futures::TryFutureExt;
 use futures::future::BoxFuture;
 use futures::lock::Mutex as AsyncMutex;
 use parking_lot::Mutex;
@@ -100,7 +102,7 @@ impl Databases {
     ///
     /// # Errors
     /// The names cannot be read.
-    pub async fn list(&self) -> Result<Vec<Named>> {
+    pub async fn list(&self) -> Result<Vec<Named>, SqlError> {
         let mut all = vec![Named::main()];
         all.extend(names::list(&self.client).await?);
         Ok(all)
@@ -110,7 +112,7 @@ impl Databases {
     ///
     /// # Errors
     /// The database does not exist.
-    pub async fn find(&self, name: &str) -> Result<Named> {
+    pub async fn find(&self, name: &str) -> Result<Named, SqlError> {
         if name.eq_ignore_ascii_case(MAIN) {
             return Ok(Named::main());
         }
@@ -118,7 +120,7 @@ impl Databases {
             return Ok(named);
         }
         let all = self.list().await?;
-        let error = unknown(name);
+        let error = SqlError::from(unknown(name));
         Err(match nearest(name, all.iter().map(|named| &named.name[..])) {
             Some(meant) => error.with_hint(format!("did you mean `{meant}`?")),
             None => error.with_hint("SHOW DATABASES lists the databases; CREATE DATABASE adds one"),
@@ -130,7 +132,10 @@ impl Databases {
     ///
     /// # Errors
     /// The database does not exist, or its catalog cannot be read.
-    pub fn open<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<(Named, Arc<Schema>)>> {
+    pub fn open<'a>(
+        &'a self,
+        name: &'a str,
+    ) -> BoxFuture<'a, Result<(Named, Arc<Schema>), SqlError>> {
         Box::pin(async move {
             let named = self.find(name).await?;
             let schema = self.schema(&named).await?;
@@ -199,8 +204,8 @@ impl Databases {
         &'a self,
         name: &'a str,
         statements: &'a [Statement],
-    ) -> BoxFuture<'a, Result<(Named, Arc<Schema>)>> {
-        self.create_in(name, None, statements)
+    ) -> BoxFuture<'a, Result<(Named, Arc<Schema>), SqlError>> {
+        Box::pin(self.try_create_in(name, None, statements).err_into())
     }
 
     /// Like [`create`](Self::create), but also sets the `default_time_zone` option. The statements
@@ -208,7 +213,8 @@ impl Databases {
     ///
     /// # Errors
     /// The same as for [`create`](Self::create).
-    pub fn create_in<'a>(
+    #[doc(hidden)]
+    pub fn try_create_in<'a>(
         &'a self,
         name: &'a str,
         time_zone: Option<&'a str>,
@@ -235,20 +241,20 @@ impl Databases {
         &'a self,
         name: &'a str,
         model: &'a str,
-    ) -> BoxFuture<'a, Result<(Named, Arc<Schema>)>> {
+    ) -> BoxFuture<'a, Result<(Named, Arc<Schema>), SqlError>> {
         Box::pin(async move {
             let (_, schema) = self.open(model).await?;
             let catalog = schema.newest().await;
             schema.check_valid()?;
             if catalog.is_dropped {
-                return Err(unknown(model));
+                return Err(unknown(model).into());
             }
             let empty = Catalog::default();
             let mut draft = Draft::new(&empty, next_id(&catalog));
             draft.set_time_zone(catalog.time_zone.as_deref())?;
             catalog.tables().for_each(|table| draft.set(table.definition().clone().at_rest()));
             draft.copy_objects(&catalog.objects);
-            self.create_with(name, draft.finish(Timestamp::MIN)).await
+            Ok(self.create_with(name, draft.finish(Timestamp::MIN)).await?)
         })
     }
 
@@ -283,7 +289,7 @@ impl Databases {
     ///
     /// # Errors
     /// A program that uses the universe is too old to read data at this level.
-    pub async fn raise(&self, level: u32) -> Result<()> {
+    pub async fn raise(&self, level: u32) -> Result<(), SqlError> {
         (self.settings.raise)(level).await
     }
 
@@ -291,7 +297,7 @@ impl Databases {
     ///
     /// # Errors
     /// A read or write failed. In that case, call this function again.
-    pub async fn adopt(&self, at: Timestamp) -> Result<()> {
+    pub async fn adopt(&self, at: Timestamp) -> Result<(), SqlError> {
         restored::name_all(&self.client, at).await
     }
 
@@ -299,7 +305,7 @@ impl Databases {
     ///
     /// # Errors
     /// The database does not exist, or is `main`.
-    pub fn drop_database<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<()>> {
+    pub fn drop_database<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<(), SqlError>> {
         Box::pin(async move {
             let named = self.find(name).await?;
             if named.prefix == Prefix::MAIN {
@@ -318,12 +324,12 @@ impl Databases {
     }
 }
 
-fn exists(name: &str) -> SqlError {
-    SqlError::schema(format!("database `{name}` already exists"))
+fn exists(name: &str) -> Error {
+    Error::duplicate_name("database", name)
 }
 
-fn unknown(name: &str) -> SqlError {
-    SqlError::schema(format!("database `{name}` does not exist"))
+fn unknown(name: &str) -> Error {
+    Error::schema(format!("database `{name}` does not exist"))
 }
 
 /// Returns one more than the highest id of any table, index, constraint or object in `catalog`.

@@ -5,7 +5,7 @@ use crate::catalog::Unknown;
 use crate::catalog::store::{self, Head, head_key};
 use crate::change::Changes;
 use crate::encoding::Prefix;
-use crate::error::{ErrorKind, Result, SqlError};
+use crate::{ErrorKind, Result, SqlError};
 use proto::plant::{Plant, planted};
 use proto::request::LockMode;
 use proto::{Key, KeyRange, root_rows};

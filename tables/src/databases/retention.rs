@@ -10,9 +10,9 @@
 //! ```
 
 use super::Databases;
+use crate::Result;
 use crate::catalog::Unknown;
 use crate::encoding::Prefix;
-use crate::error::Result;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use proto::request::LockMode;

@@ -7,8 +7,8 @@ use crate::batch;
 use crate::catalog::{Catalog, store};
 use crate::change::Draft;
 use crate::encoding::Prefix;
-use crate::error::{Result, SqlError};
 use crate::jobs::{self, Job, claim};
+use crate::{Result, SqlError};
 use futures::future::BoxFuture;
 use proto::Key;
 use std::collections::BTreeMap;
@@ -82,7 +82,7 @@ impl Databases {
                 failures.add("delete the rows of dropped databases", &error);
             }
             if let Err(error) = claim::expire(&self.client).await {
-                failures.add("delete the records of old jobs", &error);
+                failures.add("delete the records of old jobs", &error.into());
             }
             failures.end_search();
             if look == 0
@@ -117,7 +117,7 @@ impl Databases {
 
     async fn expire_batches(&self) -> Result<()> {
         let prefixes: Vec<Prefix> = self.list().await?.iter().map(|named| named.prefix).collect();
-        batch::expire(&self.client, &prefixes).await
+        batch::expire(&self.client, &prefixes).await.map_err(SqlError::from)
     }
 
     async fn expire_in(&self, named: &Named) -> Result<()> {
@@ -196,7 +196,7 @@ impl Databases {
                 draft.release_abandoned_indexes();
                 Ok(())
             };
-            self.schema(named).await?.change(&release).await?;
+            self.schema(named).await?.try_change(&release).await?;
         }
         let is_overdue = before.is_some_and(|seen| seen.jobs.iter().any(|id| jobs.contains(id)));
         if known.is_some() || is_overdue {

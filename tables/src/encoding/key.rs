@@ -29,8 +29,8 @@
 //! were encoded.
 
 use super::Prefix;
-use crate::error::{ErrorKind, Result, SqlError};
 use crate::value::{Type, Value};
+use crate::{ErrorKind, Result, SqlError};
 use proto::Key;
 pub use proto::directory::directory_of;
 use proto::directory::{

@@ -14,8 +14,8 @@
 //! reader skip values in dropped columns even if it does not know their type. An array is encoded
 //! as a varint count, followed by each element's tag and value.
 
-use crate::error::{ErrorKind, Result, SqlError};
 use crate::value::Value;
+use crate::{ErrorKind, Result, SqlError};
 
 const VERSION: u8 = 1;
 /// The maximum size of a column value, in bytes (as in Cloud Spanner).

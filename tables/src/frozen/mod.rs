@@ -1,3 +1,15 @@
-//! Released entry points that only convert to and from the current ones.
+//! Released entry points whose shape is final. Each converts at the edge, and holds no logic.
+//!
+//! Released functions fail with an [`SqlError`], which has no room for a code or a subject. Where
+//! an error has those, the work is done by a function of the same name with the prefix `try_`,
+//! which fails with an [`Error`](crate::Error). The crates of Meridian call only that function.
 
+mod catalog;
+mod change;
+mod error;
 pub(crate) mod restored;
+mod schema;
+mod value;
+mod write;
+
+pub use error::{Result, SqlError};

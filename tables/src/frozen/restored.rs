@@ -4,7 +4,7 @@
 use crate::catalog::store::Locked;
 use crate::catalog::{Catalog, Descriptor, Record, Table, TableState, v1};
 use crate::change::{CreateTable, Draft, Statement};
-use crate::error::{ErrorKind, Result, SqlError};
+use crate::{ErrorKind, Result, SqlError};
 use truetime::Timestamp;
 use txn::client::ReadWrite;
 

@@ -5,9 +5,11 @@
 //! therefore see the reason as soon as the job is no longer needed.
 
 use super::{Kind, claim, needed, settle};
+use crate::SqlError;
 use crate::change::Draft;
-use crate::error::{Result, SqlError};
+use crate::error::{Error, Result};
 use crate::lease::Schema;
+use futures::TryFutureExt;
 use futures::future::BoxFuture;
 use std::sync::Arc;
 
@@ -18,8 +20,8 @@ impl Schema {
     /// # Errors
     /// Fails if the job does not exist, or if it is clearing a dropped table or index. Also fails
     /// if the catalog cannot be read or written.
-    pub fn cancel<'a>(self: &'a Arc<Self>, id: &'a str) -> BoxFuture<'a, Result<()>> {
-        Box::pin(self.try_to_cancel(id))
+    pub fn cancel<'a>(self: &'a Arc<Self>, id: &'a str) -> BoxFuture<'a, Result<(), SqlError>> {
+        Box::pin(self.try_to_cancel(id).err_into())
     }
 
     async fn try_to_cancel(self: &Arc<Self>, id: &str) -> Result<()> {
@@ -29,7 +31,7 @@ impl Schema {
         let job = job.ok_or_else(|| unknown(id))?;
         if job.kind == Kind::Clear {
             let what = format!("job {} cannot be cancelled: `{}` is dropped", job.id(), job.name());
-            return Err(SqlError::schema(what).with_hint("its remaining rows are being deleted"));
+            return Err(Error::schema(what).with_hint("its remaining rows are being deleted"));
         }
         let record = claim::cancelled(self, &job).await?;
         let change = |draft: &mut Draft<'_>| {
@@ -38,7 +40,7 @@ impl Schema {
             }
             Ok(())
         };
-        if self.change(&change).await?.from.is_none() {
+        if self.try_change(&change).await?.from.is_none() {
             return Err(unknown(id)); // the job has just finished
         }
         // A cancelled fill leaves a job that deletes the index entries.
@@ -47,6 +49,6 @@ impl Schema {
     }
 }
 
-fn unknown(id: &str) -> SqlError {
-    SqlError::schema(format!("there is no job {id}")).with_hint("SHOW JOBS lists the jobs")
+fn unknown(id: &str) -> Error {
+    Error::schema(format!("there is no job {id}")).with_hint("SHOW JOBS lists the jobs")
 }

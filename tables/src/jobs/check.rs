@@ -2,7 +2,7 @@
 
 use super::claim::Claim;
 use super::{Job, pages};
-use crate::error::{Result, SqlError};
+use crate::error::{Code, Error, ErrorKind, Result};
 use crate::lease::Schema;
 use crate::write::past;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ pub(super) async fn run(schema: &Arc<Schema>, job: &Job, claim: &mut Claim) -> R
     let table = &job.table;
     let columns = table.columns();
     let place = columns.iter().position(|column| Some(column.id) == job.element);
-    let place = place.ok_or_else(|| SqlError::internal("the column to check does not exist"))?;
+    let place = place.ok_or_else(|| Error::internal("the column to check does not exist"))?;
     // Start at the first row, because an interrupted check of this column may have used a different
     // rule.
     let mut next = Some(table.range().start);
@@ -24,12 +24,14 @@ pub(super) async fn run(schema: &Arc<Schema>, job: &Job, claim: &mut Claim) -> R
         for row in &page.rows {
             let Some(mut values) = table.decode(&row.key, &row.value)? else { continue };
             let key = table.key_values(&values);
-            let checked = table.check_value(column, &mut values[place]);
+            let checked = table.try_check_value(column, &mut values[place]);
             let time =
                 checked.and_then(|()| past(schema.client().now()?, table, column, &values[place]));
-            newest = newest.max(time.map_err(|mut error| {
-                error.message = format!("row {}: {}", table.key_text(&key), error.message);
-                error
+            newest = newest.max(time.map_err(|error| {
+                let is_type = error.kind() == ErrorKind::Type;
+                let error =
+                    if is_type { error.with_code(Code::StoredValueMismatch) } else { error };
+                error.within(format!("row {}", table.key_text(&key)))
             })?);
         }
         next = page.next.clone();

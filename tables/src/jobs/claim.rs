@@ -12,7 +12,7 @@ use super::{Job, Kind};
 use crate::catalog::record::{LEVEL, Record};
 use crate::catalog::{Catalog, Unknown};
 use crate::encoding::Prefix;
-use crate::error::{ErrorKind, Result, SqlError};
+use crate::error::{Error, ErrorKind, Result};
 use crate::lease::Schema;
 use futures::future::BoxFuture;
 use proto::keys::Write;
@@ -106,7 +106,7 @@ pub(super) fn key(schema: &Schema, job: &Job) -> Key {
 
 pub(crate) fn decode(row: &[u8]) -> Result<Progress> {
     serde_json::from_slice(row)
-        .map_err(|error| SqlError::internal(format!("the record of a job is damaged: {error}")))
+        .map_err(|error| Error::internal(format!("the record of a job is damaged: {error}")))
 }
 
 fn encode(progress: &Progress) -> proto::Value {
@@ -146,7 +146,7 @@ pub(crate) fn expire(client: &Client) -> BoxFuture<'_, Result<()>> {
                 let key = &row.key;
                 let delete = |txn: ReadWrite| async move {
                     txn.delete(key.clone());
-                    Ok::<(), SqlError>(())
+                    Ok::<(), Error>(())
                 };
                 client.run(delete).await?;
             }
@@ -160,13 +160,13 @@ pub(crate) fn expire(client: &Client) -> BoxFuture<'_, Result<()>> {
 pub(super) async fn outcome(schema: &Schema, job: &Job) -> Result<()> {
     check_cancelled(schema, job).await?;
     match record(schema, &key(schema, job)).await? {
-        Some(Progress { error: Some(error), .. }) => Err(SqlError::schema(error)),
+        Some(Progress { error: Some(error), .. }) => Err(Error::schema(error)),
         _ if job.kind == Kind::Fill && !is_public(&schema.last(), job) => {
             let what = format!("index `{}` was dropped while it was being filled", job.name());
             let mut indexes = job.table.definition().indexes.iter();
             let is_managed = indexes.any(|index| Some(index.id) == job.element && index.is_managed);
             let hint = "the foreign key that needs it was not added; run the statement again";
-            let error = SqlError::schema(what);
+            let error = Error::schema(what);
             Err(if is_managed { error.with_hint(hint) } else { error })
         }
         _ => Ok(()),
@@ -192,7 +192,7 @@ pub(super) async fn check_cancelled(schema: &Schema, job: &Job) -> Result<()> {
         Kind::Validate => format!("constraint `{name}` is dropped again"),
         _ => format!("index `{name}` is dropped again"),
     };
-    Err(SqlError::schema(format!("job {id} was cancelled: {effect}")))
+    Err(Error::schema(format!("job {id} was cancelled: {effect}")))
 }
 
 /// Returns the write that records the cancellation of a job.
@@ -291,10 +291,10 @@ impl Claim {
 
     /// Returns the write that records the job's error. The change that undoes the job commits it,
     /// so no process sees one without the other.
-    pub fn failure(&self, error: &SqlError) -> Result<Write> {
+    pub fn failure(&self, error: &Error) -> Result<Write> {
         let until = after(self.schema.client().now()?.latest(), KEPT);
         let record =
-            Progress { until, error: Some(error.message.clone()), ..self.progress.clone() };
+            Progress { until, error: Some(error.message().to_owned()), ..self.progress.clone() };
         Ok(Write { key: self.key.clone(), value: Some(encode(&record)) })
     }
 
@@ -323,15 +323,12 @@ impl Claim {
                 Some(row) => txn.put(key.clone(), row.clone()),
                 None => txn.delete(key.clone()),
             }
-            Ok::<_, SqlError>(true)
+            Ok::<_, Error>(true)
         };
         if client.run(write).await?.0 {
             return Ok(());
         }
-        Err(SqlError::new(
-            ErrorKind::Aborted,
-            "the job was cancelled, or claimed by another worker",
-        ))
+        Err(Error::new(ErrorKind::Aborted, "the job was cancelled, or claimed by another worker"))
     }
 }
 

@@ -6,7 +6,7 @@
 use super::claim::Claim;
 use super::{Job, pages};
 use crate::catalog::Path;
-use crate::error::{Result, SqlError};
+use crate::error::{Error, Result};
 use crate::lease::Schema;
 use futures::future::BoxFuture;
 use proto::Key;
@@ -52,7 +52,7 @@ async fn clear_pages(schema: &Arc<Schema>, path: &Path, claim: &mut Claim) -> Re
             // A transaction that was open at the drop may hold locks, but it can no longer commit.
             let batch = schema.client().run_as_oldest(|txn| async move {
                 keys.iter().for_each(|key| txn.delete(key.clone()));
-                Ok::<(), SqlError>(())
+                Ok::<(), Error>(())
             });
             batch.await?;
         }

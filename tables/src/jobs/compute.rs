@@ -4,7 +4,7 @@ use super::claim::Claim;
 use super::pace::Pace;
 use super::{Job, pages};
 use crate::catalog::{Catalog, Table};
-use crate::error::{ErrorKind, Result, SqlError};
+use crate::error::{Error, ErrorKind, Result};
 use crate::lease::Schema;
 use crate::value::Row;
 use crate::write::Writer;
@@ -51,9 +51,9 @@ fn compute<'a>(
                 rows.extend(value.map(|value| table.decode(key, &value)).transpose()?.flatten());
             }
             let mut writer = Writer::new(&txn, pin.catalog()).with(schema);
-            writer.compute(table, column, rows).await?;
-            writer.finish().await?;
-            pin.bind(&txn).await
+            writer.try_compute(table, column, rows).await?;
+            writer.try_finish().await?;
+            Ok::<(), Error>(pin.bind(&txn).await?)
         };
         schema.client().run(write).await.map(drop)
     })
@@ -69,6 +69,6 @@ fn current<'c>(catalog: &'c Catalog, job: &Job) -> Result<(&'c Arc<Table>, usize
     });
     found.ok_or_else(|| {
         let what = "the column was dropped while its values were being computed";
-        SqlError::new(ErrorKind::TransactionState, what)
+        Error::new(ErrorKind::TransactionState, what)
     })
 }

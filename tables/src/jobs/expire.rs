@@ -1,8 +1,9 @@
 //! Deletes rows that have expired under their table's row deletion policy (C5).
 
 use super::pages;
+use crate::SqlError;
 use crate::catalog::{Deletion, Table};
-use crate::error::{ErrorKind, Result, SqlError};
+use crate::error::{Error, ErrorKind, Result};
 use crate::lease::Schema;
 use crate::value::{Row, Value};
 use crate::write::Writer;
@@ -25,7 +26,7 @@ impl Schema {
     ///
     /// # Errors
     /// A read or a write failed.
-    pub fn expire(self: &Arc<Self>) -> BoxFuture<'_, Result<u64>> {
+    pub fn expire(self: &Arc<Self>) -> BoxFuture<'_, Result<u64, SqlError>> {
         Box::pin(async move {
             let mut count = 0;
             let catalog = self.newest().await;
@@ -77,8 +78,8 @@ fn is_expired(table: &Table, row: &[Value], policy: Deletion, before: i64) -> bo
 }
 
 /// Whether the error means that other rows prevent a row from being deleted.
-fn is_in_use(error: &SqlError) -> bool {
-    matches!(error.kind, ErrorKind::ChildrenExist | ErrorKind::ForeignKey)
+fn is_in_use(error: &Error) -> bool {
+    matches!(error.kind(), ErrorKind::ChildrenExist | ErrorKind::ForeignKey)
 }
 
 /// Deletes the rows with these keys one by one. Keeps a row if child rows or referring rows prevent
@@ -110,7 +111,7 @@ async fn delete(
 ) -> Result<u64> {
     let write = |txn: ReadWrite| async move {
         let pin = schema.enter().await?;
-        let Some(table) = pin.catalog().by_id(table) else { return Ok::<u64, SqlError>(0) };
+        let Some(table) = pin.catalog().by_id(table) else { return Ok::<u64, Error>(0) };
         if table.definition().deletion != Some(policy) {
             return Ok(0);
         }
@@ -121,8 +122,8 @@ async fn delete(
         }
         rows.retain(|row| is_expired(table, row, policy, before));
         let mut writer = Writer::new(&txn, pin.catalog()).with(schema);
-        let count = writer.delete_found(table, rows).await?;
-        writer.finish().await?;
+        let count = writer.try_delete_found(table, rows).await?;
+        writer.try_finish().await?;
         pin.bind(&txn).await?;
         Ok(count)
     };

@@ -5,7 +5,7 @@ use super::claim::Claim;
 use super::pace::Pace;
 use super::pages::{self, Page};
 use crate::catalog::{Catalog, Phase, Table, TableIndex};
-use crate::error::{ErrorKind, Result, SqlError};
+use crate::error::{Error, ErrorKind, Result};
 use crate::lease::Schema;
 use crate::value::Row;
 use crate::write::Writer;
@@ -22,7 +22,7 @@ use txn::client::ReadWrite;
 pub(super) async fn run(schema: &Arc<Schema>, job: &Job, claim: &mut Claim) -> Result<()> {
     let (table, id) = (&job.table, job.element);
     let index = table.indexes().iter().position(|index| Some(index.definition().id) == id);
-    let index = index.ok_or_else(|| SqlError::internal("the index to fill does not exist"))?;
+    let index = index.ok_or_else(|| Error::internal("the index to fill does not exist"))?;
     let mut next = Some(claim.next().unwrap_or_else(|| table.range().start));
     let mut filling = FuturesOrdered::new();
     let mut pace = Pace::new();
@@ -61,7 +61,7 @@ fn fill<'a>(
         let write = |txn: ReadWrite| async move {
             let pin = schema.enter().await?;
             let (table, index) = current(pin.catalog(), table, index)?;
-            table.check_writable()?;
+            table.try_check_writable()?;
             let found = if planted(Plant::FillUnlocked) {
                 page.rows.iter().cloned().map(stored).collect()
             } else {
@@ -73,8 +73,8 @@ fn fill<'a>(
                 rows.extend(row.map(|row| (key, row)));
             }
             let mut writer = Writer::new(&txn, pin.catalog());
-            writer.fill(table, index, &rows)?;
-            writer.finish().await?;
+            writer.try_fill(table, index, &rows)?;
+            writer.try_finish().await?;
             // `bind` limits the commit timestamp. Otherwise, an entry could be written after the
             // index is dropped, and would never be deleted (J6).
             pin.bind(&txn).await
@@ -120,6 +120,6 @@ fn current<'c>(
     let found = table.and_then(|table| Some((table, table.indexes().iter().position(is_filled)?)));
     found.ok_or_else(|| {
         let what = "the index was dropped while it was being filled";
-        SqlError::new(ErrorKind::TransactionState, what)
+        Error::new(ErrorKind::TransactionState, what)
     })
 }

@@ -41,10 +41,11 @@ pub(crate) use running::Running;
 pub use wait::Watcher;
 pub(crate) use wait::{Current, is_temporary, persist};
 
+use crate::SqlError;
 use crate::batch::{self, Runner};
 use crate::catalog::{Catalog, Definition, Phase, Table};
 use crate::change::{Draft, Statement};
-use crate::error::{ErrorKind, Result, SqlError};
+use crate::error::{Error, ErrorKind, Result};
 use crate::lease::{Made, Schema};
 use claim::Claim;
 use futures::future::BoxFuture;
@@ -181,7 +182,7 @@ pub(crate) fn pending(table: &Definition) -> Vec<(Kind, u32)> {
 
 /// Returns the needed jobs, except those on tables that only a newer program may write (E7).
 pub(crate) fn possible(catalog: &Catalog) -> Vec<Job> {
-    needed(catalog).into_iter().filter(|job| job.table.check_writable().is_ok()).collect()
+    needed(catalog).into_iter().filter(|job| job.table.try_check_writable().is_ok()).collect()
 }
 
 /// Starts a worker in the background if there are jobs, and no other process uses the universe.
@@ -204,7 +205,8 @@ impl Schema {
     /// If a statement violates a schema rule, nothing is changed. If the stored rows violate a new
     /// rule, that statement is undone, and no later one runs. Also fails if the catalog cannot be
     /// read or written.
-    pub fn apply<'a>(
+    #[doc(hidden)]
+    pub fn try_apply<'a>(
         self: &'a Arc<Self>,
         statements: &'a [Statement],
     ) -> BoxFuture<'a, Result<Made>> {
@@ -216,7 +218,8 @@ impl Schema {
     ///
     /// # Errors
     /// The same as for [`apply`](Self::apply).
-    pub fn begin<'a>(
+    #[doc(hidden)]
+    pub fn try_begin<'a>(
         self: &'a Arc<Self>,
         statements: &'a [Statement],
     ) -> BoxFuture<'a, Result<(Made, Vec<Job>)>> {
@@ -232,7 +235,7 @@ impl Schema {
     pub(crate) async fn complete_all(self: &Arc<Self>, jobs: &[Job]) -> Result<()> {
         let mut broken = Ok(());
         for job in jobs {
-            match self.complete(job).await {
+            match self.try_complete(job).await {
                 // Ignore the error. The dropped table or index is no longer in use, and the next
                 // worker deletes its remaining rows.
                 Err(_) if job.kind == Kind::Clear => {}
@@ -247,18 +250,18 @@ impl Schema {
     ///
     /// # Errors
     /// A read or a write failed. The other jobs are still run.
-    pub async fn work(self: &Arc<Self>) -> Result<()> {
+    pub async fn work(self: &Arc<Self>) -> Result<(), SqlError> {
         self.newest().await;
         // This includes the jobs for a change that is not in effect yet. These jobs wait until the
         // change takes effect.
         let mut result = Ok(());
         for job in possible(&self.last()) {
-            match self.complete(&job).await {
+            match self.try_complete(&job).await {
                 Err(error) if !is_violation(&error) => result = result.and(Err(error)),
                 _ => {} // a violation is stored in the job record
             }
         }
-        result
+        result.map_err(SqlError::from)
     }
 
     /// Completes a job, or waits for the worker that is running it.
@@ -266,7 +269,8 @@ impl Schema {
     /// # Errors
     /// If a row violates the new rule, the schema is rolled back. Also fails if a read or write
     /// fails.
-    pub fn complete<'a>(self: &'a Arc<Self>, job: &'a Job) -> BoxFuture<'a, Result<()>> {
+    #[doc(hidden)]
+    pub fn try_complete<'a>(self: &'a Arc<Self>, job: &'a Job) -> BoxFuture<'a, Result<()>> {
         Box::pin(self.try_to_complete(job))
     }
 
@@ -277,13 +281,13 @@ impl Schema {
             // The definition may have changed since the job was created.
             let current = needed(&catalog).into_iter().find(|current| current.is_same(job));
             let Some(job) = current else { return claim::outcome(self, job).await };
-            job.table.check_writable()?;
+            job.table.try_check_writable()?;
             if let Some(claim) = Claim::take(self, &job).await? {
                 match self.do_job(&job, claim).await {
                     // Another worker has claimed the job, or the schema has changed again.
                     Err(error)
                         if matches!(
-                            error.kind,
+                            error.kind(),
                             ErrorKind::Aborted | ErrorKind::TransactionState
                         ) => {}
                     done => return done,
@@ -317,7 +321,7 @@ impl Schema {
                     // dropped while it has entries. After an error, the next worker deletes the
                     // remaining entries.
                     let clear = Job { kind: Kind::Clear, element: Some(replaced), ..job.clone() };
-                    let _ = self.complete(&clear).await;
+                    let _ = self.try_complete(&clear).await;
                 }
                 Ok(())
             }
@@ -329,7 +333,7 @@ impl Schema {
                 if job.kind == Kind::Fill {
                     // Delete the entries that the job has written.
                     let clear = Job { kind: Kind::Clear, ..job.clone() };
-                    self.complete(&clear).await?;
+                    self.try_complete(&clear).await?;
                 }
                 Err(error)
             }
@@ -341,7 +345,7 @@ impl Schema {
     /// so, or has cancelled the job. If the job has failed, `failure` is the write of its record.
     async fn advance(self: &Arc<Self>, job: &Job, failure: Option<Write>) -> Result<bool> {
         if job.element.is_none() {
-            return self.forget(job.table.id()).await.map(|()| true);
+            return self.forget(job.table.id()).await.map(|()| true).map_err(Error::from);
         }
         let change = |draft: &mut Draft<'_>| {
             if settle(draft, job, failure.is_none()) {
@@ -349,7 +353,7 @@ impl Schema {
             }
             Ok(())
         };
-        Ok(self.change(&change).await?.from.is_some())
+        Ok(self.try_change(&change).await?.from.is_some())
     }
 }
 
@@ -369,12 +373,12 @@ fn settle(draft: &mut Draft<'_>, job: &Job, satisfied: bool) -> bool {
 
 /// Whether the error means that a row violates the new schema, in which case retrying does not
 /// help.
-pub(crate) fn is_violation(error: &SqlError) -> bool {
+pub(crate) fn is_violation(error: &Error) -> bool {
     use ErrorKind::{
         AlreadyExists, CheckFailed, ForeignKey, Limit, NotNull, OutOfRange, Schema, Type,
     };
     matches!(
-        error.kind,
+        error.kind(),
         AlreadyExists | CheckFailed | ForeignKey | Limit | NotNull | OutOfRange | Schema | Type
     )
 }

@@ -1,7 +1,7 @@
 //! Reads a key range page by page.
 
 use crate::catalog::Path;
-use crate::error::{Result, SqlError};
+use crate::error::{Error, Result};
 use crate::lease::Schema;
 use crate::read::Pages;
 use futures::future::try_join_all;
@@ -57,7 +57,7 @@ pub(crate) async fn first(reader: &impl Pages, range: &KeyRange, rows: u32) -> R
     let read = |(group, piece): (_, KeyRange)| async move {
         let page = reader.page(group, &piece, rows).await?;
         let next = page.resume.or_else(|| (piece.end != range.end).then(|| piece.end.clone()));
-        Ok::<_, SqlError>((page.rows, next))
+        Ok::<_, Error>((page.rows, next))
     };
     let (rows, ends): (Vec<_>, Vec<_>) = try_join_all(here.map(read)).await?.into_iter().unzip();
     let next = ends.into_iter().flatten().min();

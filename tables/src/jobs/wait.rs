@@ -4,8 +4,9 @@
 //! abandoned or the watcher stops waiting.
 
 use super::{Job, LOOK_AGAIN, Progress, claim, needed};
+use crate::SqlError;
 use crate::change::{Statement, named};
-use crate::error::{ErrorKind, Result, SqlError};
+use crate::error::{Error, ErrorKind, Result};
 use crate::lease::Schema;
 use futures::FutureExt;
 use futures::channel::oneshot;
@@ -40,7 +41,7 @@ impl Schema {
         jobs: &'a [Job],
         statements: &'a [Statement],
         watcher: Option<Watcher<'a>>,
-    ) -> BoxFuture<'a, Result<()>> {
+    ) -> BoxFuture<'a, Result<(), SqlError>> {
         Box::pin(async move {
             let completed = match watcher {
                 Some(tell) if !jobs.is_empty() => {
@@ -53,7 +54,8 @@ impl Schema {
                 }
                 _ => self.complete_all(jobs).await,
             };
-            completed.map_err(|error| named(error, statements, statements.len().saturating_sub(1)))
+            let last = statements.len().saturating_sub(1);
+            Ok(completed.map_err(|error| named(error, statements, last))?)
         })
     }
 
@@ -102,7 +104,7 @@ impl Schema {
 pub(crate) struct Current {
     pub jobs: Vec<Job>,
     /// Adds the statement to the error of a job.
-    pub explain: Option<Arc<dyn Fn(SqlError) -> SqlError + Send + Sync>>,
+    pub explain: Option<Arc<dyn Fn(Error) -> Error + Send + Sync>>,
 }
 
 /// Repeats `attempt` after errors that may be transient. For example, a transaction may hold a row
@@ -121,11 +123,11 @@ pub(crate) async fn persist<'a, T>(
     attempt().await
 }
 
-pub(crate) fn is_temporary(error: &SqlError) -> bool {
-    error.is_retryable() || error.kind == ErrorKind::OutcomeUnknown
+pub(crate) fn is_temporary(error: &Error) -> bool {
+    error.is_retryable() || error.kind() == ErrorKind::OutcomeUnknown
 }
 
-fn interrupted() -> SqlError {
+fn interrupted() -> Error {
     let what = "the work on stored rows was interrupted";
-    SqlError::new(ErrorKind::Unavailable, what).with_hint("it continues later; see SHOW JOBS")
+    Error::new(ErrorKind::Unavailable, what).with_hint("it continues later; see SHOW JOBS")
 }

@@ -13,10 +13,11 @@
 
 use super::gate::Closed;
 use super::{Schema, dropped, plus};
+use crate::SqlError;
 use crate::catalog::repair::Repair;
 use crate::catalog::store::{self, Locked};
 use crate::change::{Changes, Draft};
-use crate::error::{Result, SqlError};
+use crate::error::{Error, Result};
 use futures::FutureExt;
 use futures::future::{BoxFuture, Either, select};
 use parking_lot::Mutex;
@@ -43,7 +44,7 @@ const OPEN_TIME: Duration = Duration::from_millis(20);
 
 /// A function that raises the universe to a given level, so that records at that level can be
 /// written (E2, E4).
-pub type Raise = Arc<dyn Fn(u32) -> BoxFuture<'static, Result<()>> + Send + Sync>;
+pub type Raise = Arc<dyn Fn(u32) -> BoxFuture<'static, Result<(), SqlError>> + Send + Sync>;
 
 /// Returns a function that calls `raise` only for levels above the highest one reached so far.
 pub(crate) fn remembered(raise: Raise) -> Raise {
@@ -96,7 +97,8 @@ impl Schema {
     ///
     /// # Errors
     /// `work` returned an error, or the catalog cannot be read or written.
-    pub async fn change(
+    #[doc(hidden)]
+    pub async fn try_change(
         self: &Arc<Self>,
         work: &(dyn Fn(&mut Draft<'_>) -> Result<()> + Sync),
     ) -> Result<Made> {
@@ -106,7 +108,7 @@ impl Schema {
             if draft.is_empty() {
                 return Ok(None);
             }
-            draft.check_formulas(self.formulas())?;
+            draft.try_check_formulas(self.formulas())?;
             self.changes(draft, from)
         })
         .await
@@ -150,20 +152,23 @@ impl Schema {
     ///
     /// # Errors
     /// The catalog cannot be read or written.
-    pub async fn forget(self: &Arc<Self>, table: u32) -> Result<()> {
-        self.write(None, &|locked, _| Ok(locked.stored.forget(table))).await.map(drop)
+    pub async fn forget(self: &Arc<Self>, table: u32) -> Result<(), SqlError> {
+        self.write(None, &|locked, _| Ok(locked.stored.forget(table)))
+            .await
+            .map(drop)
+            .map_err(SqlError::from)
     }
 
     /// Drops the whole database. By the time this returns, no client is using it.
     ///
     /// # Errors
     /// The catalog cannot be read or written.
-    pub async fn end(self: &Arc<Self>) -> Result<()> {
+    pub async fn end(self: &Arc<Self>) -> Result<(), SqlError> {
         let end = |locked: &Locked, from: &dyn Fn(bool) -> Timestamp| {
             let head = &locked.stored.head;
             Ok(head.dropped.is_none().then(|| Changes::drop(head.next_id, from(false))))
         };
-        Box::pin(self.write_unchecked(None, &end)).await.map(drop)
+        Box::pin(self.write_unchecked(None, &end)).await.map(drop).map_err(SqlError::from)
     }
 
     /// Commits a change, and waits until it takes effect. The transaction also locks the row `note`,
@@ -248,7 +253,7 @@ impl Schema {
         let change = |txn: ReadWrite| async move {
             let mut locked = store::lock_unchecked(&txn, self.prefix).await?;
             if locked.stored.head.name != self.name {
-                return Err(dropped()); // the rows are gone, or belong to another database
+                return Err(dropped().into()); // the rows are gone, or belong to another database
             }
             let now = self.client.now()?;
             if let Some(at) = locked.timeline.pending(now) {
@@ -275,7 +280,7 @@ impl Schema {
                 return Ok(Step::Raise(level));
             }
             locked.write(&txn, &changes);
-            Ok::<_, SqlError>(Step::Made(begins.into_inner()))
+            Ok::<_, Error>(Step::Made(begins.into_inner()))
         };
         self.client.run(change).await
     }

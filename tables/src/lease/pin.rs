@@ -1,8 +1,9 @@
 //! The schema that a statement or a transaction relies on.
 
 use super::{Era, READS_MAX, Schema, changed, plus, too_slow};
+use crate::SqlError;
 use crate::catalog::{Catalog, Rights, store};
-use crate::error::{ErrorKind, Result, SqlError};
+use crate::error::{Error, ErrorKind, Result};
 use proto::plant::{Plant, planted};
 use std::sync::Arc;
 use std::time::Duration;
@@ -36,7 +37,7 @@ impl SchemaPin {
     ///
     /// # Errors
     /// `PermissionDenied` if the role does not exist.
-    pub fn for_role(self, role: Option<&Arc<str>>) -> Result<SchemaPin> {
+    pub fn for_role(self, role: Option<&Arc<str>>) -> Result<SchemaPin, SqlError> {
         let pin = SchemaPin { role: role.cloned(), ..self };
         Ok(SchemaPin { catalog: pin.limited(pin.catalog.clone())?, ..pin })
     }
@@ -49,9 +50,9 @@ impl SchemaPin {
     pub async fn renewed(&self) -> Result<SchemaPin> {
         match self.check().await {
             Err(error) if error.kind == ErrorKind::Aborted => {
-                self.schema.enter().await?.for_role(self.role.as_ref())
+                Ok(self.schema.enter().await?.for_role(self.role.as_ref())?)
             }
-            checked => checked.map(|()| self.clone()),
+            checked => Ok(checked.map(|()| self.clone())?),
         }
     }
 
@@ -76,8 +77,8 @@ impl SchemaPin {
     ///
     /// # Errors
     /// `Aborted` if the schema has changed. Also fails if the catalog cannot be read.
-    pub async fn check(&self) -> Result<()> {
-        self.hold(Duration::ZERO).await
+    pub async fn check(&self) -> Result<(), SqlError> {
+        self.hold(Duration::ZERO).await.map_err(SqlError::from)
     }
 
     /// Limits a transaction's commit timestamp, so that the commit fails if the schema changes
@@ -85,13 +86,14 @@ impl SchemaPin {
     ///
     /// # Errors
     /// The same as for [`check`](Self::check).
-    pub async fn bind(&self, txn: &ReadWrite) -> Result<()> {
+    pub async fn bind(&self, txn: &ReadWrite) -> Result<(), SqlError> {
         let is_long = txn.written_bytes() > LONG_BYTES;
         let before = match self.schema.settings.lease {
             None => {
                 return self
                     .take_off(txn, if is_long { LONG_COMMIT_TIME } else { COMMIT_TIME })
-                    .await;
+                    .await
+                    .map_err(SqlError::from);
             }
             Some(_) if is_long => self.lock(txn).await?,
             Some(lease) => {
@@ -116,7 +118,7 @@ impl SchemaPin {
             // A schema change may have committed since the check above, so check the era again.
             if !Arc::ptr_eq(&schema.known.load().current_era(), &self.era) {
                 flight.land();
-                return Err(changed());
+                return Err(changed().into());
             }
             txn.commit_before(before);
             txn.when_settled(Box::new(|| flight.land()));
@@ -136,9 +138,9 @@ impl SchemaPin {
         self.hold(Duration::ZERO).await?;
         let known = schema.known.load();
         if known.timeline.since() == written {
-            known.end_of(&self.era).ok_or_else(changed)
+            known.end_of(&self.era).ok_or_else(changed).map_err(Error::from)
         } else {
-            Err(changed())
+            Err(changed().into())
         }
     }
 
@@ -147,7 +149,7 @@ impl SchemaPin {
         schema.settled().await?;
         if schema.settings.lease.is_none() {
             let is_current = Arc::ptr_eq(&schema.known.load().current_era(), &self.era);
-            return if is_current { Ok(()) } else { Err(changed()) };
+            return if is_current { Ok(()) } else { Err(changed().into()) };
         }
         for read in 0..READS_MAX {
             let latest = schema.client.now()?.latest();
@@ -160,12 +162,12 @@ impl SchemaPin {
             if latest < schema.before(known.read_at.get()) {
                 let (_, era) = known.current(known.timeline.place_at(latest))?;
                 if !Arc::ptr_eq(&era, &self.era) {
-                    return Err(changed());
+                    return Err(changed().into());
                 }
             }
             schema.renew().await?;
         }
-        Err(too_slow())
+        Err(too_slow().into())
     }
 
     /// Returns a newer catalog that the transaction may use, after a statement has failed because
@@ -174,9 +176,10 @@ impl SchemaPin {
     /// # Errors
     /// Returns `error` itself if there is no newer catalog, or `Aborted` if the newer catalog
     /// belongs to another era.
-    pub async fn newer(&self, catalog: &Catalog, error: SqlError) -> Result<Arc<Catalog>> {
+    #[doc(hidden)]
+    pub async fn try_newer(&self, catalog: &Catalog, error: Error) -> Result<Arc<Catalog>> {
         let schema = &self.schema;
-        if error.kind != ErrorKind::UnknownTable {
+        if error.kind() != ErrorKind::UnknownTable {
             return Err(error);
         }
         let (mut newest, mut era) = schema.current().await?;
@@ -186,7 +189,7 @@ impl SchemaPin {
         }
         match (newest.since > catalog.since, Arc::ptr_eq(&era, &self.era)) {
             (true, true) => self.limited(newest),
-            (true, false) => Err(changed()),
+            (true, false) => Err(changed().into()),
             (false, _) => Err(error),
         }
     }
@@ -195,11 +198,15 @@ impl SchemaPin {
     ///
     /// # Errors
     /// The same as for [`check`](Self::check).
-    pub async fn newest(&self) -> Result<Arc<Catalog>> {
+    pub async fn newest(&self) -> Result<Arc<Catalog>, SqlError> {
         if self.schema.settings.lease.is_some() {
             self.schema.renew().await?;
         }
         let (newest, era) = self.schema.current().await?;
-        if Arc::ptr_eq(&era, &self.era) { self.limited(newest) } else { Err(changed()) }
+        if Arc::ptr_eq(&era, &self.era) {
+            self.limited(newest).map_err(SqlError::from)
+        } else {
+            Err(changed())
+        }
     }
 }

@@ -21,8 +21,9 @@
 //! that has since been revoked.
 
 use super::Schema;
+use crate::SqlError;
 use crate::catalog::{Catalog, Rights};
-use crate::error::{ErrorKind, Result, SqlError};
+use crate::error::{Error, ErrorKind, Result};
 use crate::value::timestamp_text;
 use std::future::Future;
 use std::sync::{Arc, OnceLock};
@@ -53,7 +54,7 @@ impl SnapshotSchema {
         schema: Arc<Schema>,
         snapshot: Snapshot,
         role: Option<&str>,
-    ) -> Result<SnapshotSchema> {
+    ) -> Result<SnapshotSchema, SqlError> {
         let rights = match role {
             Some(role) => Some(Box::pin(schema.rights(role)).await?),
             None => None,
@@ -87,10 +88,14 @@ impl SnapshotSchema {
     /// fixes the timestamp. Returns `None` if the read may have used the wrong schema for that
     /// timestamp. The caller must then run the statement again with the [settled](Self::settle)
     /// schema.
-    pub async fn first_read<T>(&self, read: impl Future<Output = Result<T>>) -> Option<Result<T>> {
+    #[doc(hidden)]
+    pub async fn try_first_read<T>(
+        &self,
+        read: impl Future<Output = Result<T>>,
+    ) -> Option<Result<T>> {
         let outcome = read.await;
         match (&outcome, self.snapshot.fixed()) {
-            (Err(error), _) if error.kind == ErrorKind::UnknownTable => return None,
+            (Err(error), _) if error.kind() == ErrorKind::UnknownTable => return None,
             (Err(_), None) => return Some(outcome),
             (Ok(_), None) => return None, // a key part is NULL, so nothing was read
             (_, Some(_)) => {}
@@ -103,7 +108,7 @@ impl SnapshotSchema {
                 self.settled.get_or_init(|| limited(catalog, self.rights.as_ref()));
                 counts.then_some(outcome)
             }
-            Err(error) => Some(Err(error)),
+            Err(error) => Some(Err(error.into())),
         }
     }
 
@@ -111,7 +116,7 @@ impl SnapshotSchema {
     ///
     /// # Errors
     /// The timestamp cannot be fixed, or the catalog cannot be read.
-    pub async fn settle(&self) -> Result<Arc<Catalog>> {
+    pub async fn settle(&self) -> Result<Arc<Catalog>, SqlError> {
         if let Some(catalog) = self.settled.get() {
             return Ok(catalog.clone());
         }
@@ -125,7 +130,7 @@ impl SnapshotSchema {
     ///
     /// # Errors
     /// The same as for [`settle`](Self::settle).
-    pub async fn fresh(&self) -> Result<Arc<Catalog>> {
+    pub async fn fresh(&self) -> Result<Arc<Catalog>, SqlError> {
         self.settle().await?;
         let catalog = self.schema.fresh_at(&self.snapshot).await?;
         Ok(limited(catalog, self.rights.as_ref()))
@@ -137,8 +142,9 @@ impl SnapshotSchema {
     /// # Errors
     /// Returns `error`, possibly with a hint, if the statement already used the correct schema for
     /// the timestamp. Otherwise, the same as for [`settle`](Self::settle).
-    pub async fn newer(&self, error: SqlError) -> Result<Arc<Catalog>> {
-        if error.kind != ErrorKind::UnknownTable {
+    #[doc(hidden)]
+    pub async fn try_newer(&self, error: Error) -> Result<Arc<Catalog>> {
+        if error.kind() != ErrorKind::UnknownTable {
             return Err(error);
         }
         let catalog = self.fresh().await?;
@@ -149,8 +155,8 @@ impl SnapshotSchema {
     }
 
     /// Adds a hint to the error if the table was missing at the read timestamp but exists now.
-    async fn not_then(&self, error: SqlError) -> SqlError {
-        let name = error.message.rsplit('`').nth(1);
+    async fn not_then(&self, error: Error) -> Error {
+        let name = error.table();
         let newest = self.schema.current().await;
         let is_there = |name: &str| newest.as_ref().is_ok_and(|(now, _)| now.find(name).is_some());
         if !name.is_some_and(is_there) {

@@ -13,7 +13,7 @@
 
 use super::constraint::{Constraint, Constraints};
 use crate::catalog::{Path, Table, TableIndex};
-use crate::error::{Result, SqlError, nearest};
+use crate::{Result, SqlError, nearest};
 
 /// The name of the primary key in `FORCE_INDEX`.
 pub const BASE_TABLE: &str = "_BASE_TABLE";

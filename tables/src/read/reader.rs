@@ -1,6 +1,6 @@
 //! The source that rows are read from, which is either a snapshot or a read-write transaction.
 
-use crate::error::Result;
+use crate::Result;
 use proto::request::LockMode;
 use proto::{GroupId, Key, KeyRange, Page, Value};
 use std::future::Future;

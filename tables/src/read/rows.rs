@@ -2,9 +2,9 @@
 
 use super::reader::Reader;
 use crate::catalog::{Path, Table};
-use crate::error::{Result, SqlError};
 use crate::jobs::pages;
 use crate::value::{Row, Value};
+use crate::{Result, SqlError};
 use proto::keys::prefix_end;
 use proto::{Key, KeyRange};
 use std::collections::{BTreeSet, VecDeque};

@@ -3,7 +3,8 @@
 //! A value is stored as an integer count of 10⁻⁹ units, with at most 38 digits. Results are rounded
 //! half away from zero. `None` means that a result is out of range, or that the divisor is zero.
 
-use crate::error::{ErrorKind, SqlError};
+use crate::SqlError;
+use crate::error::ErrorKind;
 
 /// The number of digits after the decimal point.
 pub const SCALE: i64 = 9;

@@ -281,7 +281,7 @@ pub(super) fn parse_array(text: &str, element: &Type) -> Option<Result<Vec<Value
 fn parse_element(json: Json, wanted: &Type) -> Result<Value> {
     let is_bare = match (&json, wanted) {
         (Json::Null, _) => return Ok(Value::Null),
-        (Json::String(text), _) => return Value::parse(text, wanted),
+        (Json::String(text), _) => return Value::try_parse(text, wanted),
         (_, Type::Json) => true,
         (Json::Bool(_), wanted) => *wanted == Type::Bool,
         (Json::Number(_), wanted) => {
@@ -291,7 +291,7 @@ fn parse_element(json: Json, wanted: &Type) -> Result<Value> {
     };
     let text = json.to_string();
     if is_bare {
-        Value::parse(&text, wanted)
+        Value::try_parse(&text, wanted)
     } else {
         Err(super::values::unreadable(&text, wanted))
     }

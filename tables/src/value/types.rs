@@ -1,6 +1,6 @@
 //! Column types and their names.
 
-use crate::error::{Result, SqlError};
+use crate::{Result, SqlError};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::mem::discriminant;

@@ -5,7 +5,7 @@ use super::numeric::{self, Digits};
 use super::structs::Struct;
 use super::text::{parse_array, parse_bytes, parse_date, parse_float, parse_timestamp, parse_uuid};
 use super::types::{Element, Type, kind_name};
-use crate::error::{ErrorKind, Result, SqlError};
+use crate::error::{Code, Error, Result};
 use serde::{Deserialize, Serialize};
 
 /// A column value.
@@ -114,7 +114,8 @@ impl Value {
     /// # Errors
     /// `Type` if the string is not a valid value of the type, or `OutOfRange` if the value is too
     /// long.
-    pub fn parse(text: &str, wanted: &Type) -> Result<Value> {
+    #[doc(hidden)]
+    pub fn try_parse(text: &str, wanted: &Type) -> Result<Value> {
         let refuse = || unreadable(text, wanted);
         let value = match wanted {
             Type::Bool if text.eq_ignore_ascii_case("true") => Value::Bool(true),
@@ -163,7 +164,8 @@ impl Value {
     ///
     /// # Errors
     /// `Type`, `OutOfRange`.
-    pub fn coerce(self, wanted: &Type) -> Result<Value> {
+    #[doc(hidden)]
+    pub fn try_coerce(self, wanted: &Type) -> Result<Value> {
         let value = match (self, wanted) {
             (Value::Null, _) => return Ok(Value::Null),
             (Value::Int64(int), Type::Float64) => Value::Float64(int as f64),
@@ -172,11 +174,11 @@ impl Value {
             (Value::Float32(float), Type::Float64) => Value::Float64(float.into()),
             (Value::Numeric(units), Type::Float64) => Value::Float64(numeric::to_float(units)),
             (Value::String(text), Type::Date | Type::Timestamp | Type::Uuid) => {
-                Value::parse(&text, wanted)?
+                Value::try_parse(&text, wanted)?
             }
             (Value::Array(elements), Type::Array(element)) => {
                 let element = Type::from(*element);
-                let elements = elements.into_iter().map(|value| value.coerce(&element));
+                let elements = elements.into_iter().map(|value| value.try_coerce(&element));
                 return elements.collect::<Result<Vec<Value>>>().map(Value::Array);
             }
             (value, _) => value,
@@ -184,7 +186,7 @@ impl Value {
         match value.type_of() {
             Some(found) if found.same_kind(wanted) => {}
             Some(found) => {
-                return Err(SqlError::type_error(format!(
+                return Err(Error::type_error(format!(
                     "a value of type {} cannot be stored as {}",
                     kind_name(&found),
                     kind_name(wanted)
@@ -221,8 +223,8 @@ impl Value {
             _ => return Ok(()),
         };
         if length > max as usize {
-            return Err(SqlError::new(
-                ErrorKind::OutOfRange,
+            return Err(Error::new(
+                Code::ValueTooLong,
                 format!("a value of {length} {unit} is too long for {wanted}"),
             ));
         }
@@ -231,12 +233,12 @@ impl Value {
 }
 
 /// The error for a string that cannot be parsed as the given type.
-pub(super) fn unreadable(text: &str, wanted: &Type) -> SqlError {
+pub(super) fn unreadable(text: &str, wanted: &Type) -> Error {
     let mut shown: String = text.chars().take(40).collect();
     if shown.len() < text.len() {
         shown.push('…');
     }
-    SqlError::type_error(format!("cannot read '{shown}' as {}", kind_name(wanted)))
+    Error::new(Code::InvalidLiteral, format!("cannot read '{shown}' as {}", kind_name(wanted)))
 }
 
 macro_rules! value_from {

@@ -1,7 +1,7 @@
 //! Finds the rows interleaved in a row that is being deleted.
 
 use crate::catalog::{Catalog, OnDelete, Table};
-use crate::error::{ErrorKind, Result, SqlError};
+use crate::error::{Error, ErrorKind, Result};
 use crate::value::Row;
 use proto::request::LockMode;
 use proto::{Key, KeyRange};
@@ -43,7 +43,7 @@ pub(super) async fn below(
                 // Any other keys are index entries, or rows of dropped tables.
                 if let Some(owner) = tables.iter().find(|t| t.layout().decode(&row.key).is_some()) {
                     check(table, key, owner)?;
-                    owner.check_writable()?;
+                    owner.try_check_writable()?;
                     let has_relations =
                         !owner.indexes().is_empty() || !catalog.referring(owner.id()).is_empty();
                     if has_relations && let Some(values) = owner.decode(&row.key, &row.value)? {
@@ -63,7 +63,7 @@ fn check(table: &Table, key: &Key, child: &Table) -> Result<()> {
         return Ok(());
     }
     let parent_key = table.layout().decode(key).unwrap_or_default();
-    let error = SqlError::new(
+    let error = Error::new(
         ErrorKind::ChildrenExist,
         format!(
             "row {} of table `{}` has child rows in table `{}`",
@@ -71,7 +71,8 @@ fn check(table: &Table, key: &Key, child: &Table) -> Result<()> {
             table.name(),
             child.name()
         ),
-    );
+    )
+    .with_table(table.name());
     let hint = "delete the child rows first, or create their table with ON DELETE CASCADE";
     Err(error.with_hint(hint))
 }

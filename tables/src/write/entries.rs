@@ -12,7 +12,7 @@
 
 use super::stamped;
 use crate::catalog::{Phase, Table, TableIndex};
-use crate::error::{ErrorKind, Result, SqlError};
+use crate::error::{Code, Error, Result};
 use crate::value::Value;
 use futures::future::try_join;
 use proto::Key;
@@ -70,12 +70,12 @@ impl Entries {
         old: Option<&[Value]>,
         new: Option<&[Value]>,
     ) -> Result<()> {
-        table.check_writable()?;
+        table.try_check_writable()?;
         for (place, index) in table.indexes().iter().enumerate() {
             if !index.definition().is_written() {
                 continue;
             }
-            let entry = |row: &[Value]| index.entry(table.columns(), &table.as_stored(row));
+            let entry = |row: &[Value]| index.try_entry(table.columns(), &table.as_stored(row));
             let old = old.map(entry).transpose()?.flatten();
             let new = new.map(entry).transpose()?.flatten();
             if old == new {
@@ -105,7 +105,7 @@ impl Entries {
         row: &Key,
         values: &[Value],
     ) -> Result<()> {
-        if let Some((key, value)) = table.indexes()[index].entry(table.columns(), values)? {
+        if let Some((key, value)) = table.indexes()[index].try_entry(table.columns(), values)? {
             self.entry(table, index, key).holders.push(Holder { row: row.clone(), value });
         }
         Ok(())
@@ -175,11 +175,11 @@ impl Entries {
 fn owner(entry: &Entry, key: &[u8], value: &[u8]) -> Result<Option<Key>> {
     let (table, index) = (&entry.table, entry.index());
     let row = index.path().decode(table.columns(), key, value)?;
-    row.map(|row| table.encode_key(&row)).transpose()
+    row.map(|row| table.try_encode_key(&row)).transpose()
 }
 
 /// The error for two rows, given by their keys, that need the same entry.
-fn duplicate(entry: &Entry, key: &[u8], mut rows: [&Key; 2]) -> SqlError {
+fn duplicate(entry: &Entry, key: &[u8], mut rows: [&Key; 2]) -> Error {
     let (table, index) = (&entry.table, entry.index());
     rows.sort_unstable();
     let [first, second] =
@@ -187,13 +187,12 @@ fn duplicate(entry: &Entry, key: &[u8], mut rows: [&Key; 2]) -> SqlError {
     let values = index.path().layout().decode(key).unwrap_or_default();
     let columns = index.indexed().iter().map(|column| &table.columns()[*column].name[..]);
     let columns = columns.collect::<Vec<&str>>().join(", ");
-    SqlError::new(
-        ErrorKind::AlreadyExists,
+    Error::new(Code::UniqueViolation,
         format!(
             "table `{}` has two rows with ({columns}) = {}, but index `{}` is UNIQUE; their keys are {first} and {second}",
             table.name(),
             table.key_text(&values),
             index.name()
         ),
-    )
+    ).with_table(table.name()).with_constraint(index.name())
 }

@@ -2,7 +2,7 @@
 
 use super::writer::{InsertKind, Writer};
 use crate::catalog::{OnDelete, Table};
-use crate::error::{ErrorKind, Result, SqlError};
+use crate::error::{Code, Error, ErrorKind, Result};
 use crate::value::{Row, Value};
 
 /// The kind of a mutation.
@@ -54,14 +54,15 @@ impl Writer<'_> {
     ///
     /// # Errors
     /// The same as for the corresponding statements.
-    pub async fn apply(&mut self, mutations: &[Mutation]) -> Result<()> {
+    #[doc(hidden)]
+    pub async fn try_apply(&mut self, mutations: &[Mutation]) -> Result<()> {
         self.defer_checks();
         let same = |a: &Mutation, b: &Mutation| {
             a.kind == b.kind && a.table == b.table && a.columns == b.columns
         };
         for run in mutations.chunk_by(same) {
             let first = &run[0];
-            let table = self.catalog().table(&first.table)?;
+            let table = self.catalog().try_table(&first.table)?;
             let columns = places(table, &first.columns)?;
             let rows = run.iter().map(|mutation| values(mutation, columns.len()));
             let rows = rows.collect::<Result<Vec<Row>>>()?;
@@ -74,18 +75,18 @@ impl Writer<'_> {
             }
             match first.kind {
                 MutationKind::Insert => {
-                    self.insert(table, &columns, rows, InsertKind::Insert).await?;
+                    self.try_insert(table, &columns, rows, InsertKind::Insert).await?;
                 }
                 MutationKind::InsertOrUpdate => {
-                    self.insert(table, &columns, rows, InsertKind::OrUpdate).await?;
+                    self.try_insert(table, &columns, rows, InsertKind::OrUpdate).await?;
                 }
                 MutationKind::Update => {
-                    self.update_existing(table, &columns, rows).await?;
+                    self.try_update_existing(table, &columns, rows).await?;
                 }
                 MutationKind::Delete => {
                     let keys = rows.into_iter().map(|row| key(table, &columns, row));
                     let keys = keys.collect::<Result<Vec<_>>>()?;
-                    self.delete(table, keys).await?;
+                    self.try_delete(table, keys).await?;
                 }
             }
         }
@@ -108,12 +109,14 @@ fn keeps_cascading_references(table: &Table, columns: &[usize]) -> bool {
 fn places(table: &Table, names: &[String]) -> Result<Vec<usize>> {
     let mut places = Vec::with_capacity(names.len());
     for name in names {
-        let place = table.column(name)?;
+        let place = table.try_column(name)?;
         if places.contains(&place) {
-            return Err(SqlError::new(
-                ErrorKind::UnknownColumn,
+            return Err(Error::new(
+                Code::AmbiguousColumn,
                 format!("column `{name}` is named twice"),
-            ));
+            )
+            .with_table(table.name())
+            .with_column(name));
         }
         places.push(place);
     }
@@ -122,7 +125,7 @@ fn places(table: &Table, names: &[String]) -> Result<Vec<usize>> {
 
 fn values(mutation: &Mutation, columns: usize) -> Result<Row> {
     if mutation.values.len() != columns {
-        return Err(SqlError::type_error(format!(
+        return Err(Error::type_error(format!(
             "expected {columns} values, found {}",
             mutation.values.len()
         )));
@@ -134,17 +137,18 @@ fn values(mutation: &Mutation, columns: usize) -> Result<Row> {
 fn key(table: &Table, columns: &[usize], values: Row) -> Result<proto::Key> {
     let key_columns = columns.iter().all(|place| table.key_places()[*place].is_some());
     if !key_columns || columns.len() != table.key().len() {
-        return Err(SqlError::new(
+        return Err(Error::new(
             ErrorKind::UnknownColumn,
             format!(
                 "a deletion must give the primary key columns of `{}` and no others",
                 table.name()
             ),
-        ));
+        )
+        .with_table(table.name()));
     }
     let mut row = vec![Value::Null; table.columns().len()];
     for (place, value) in columns.iter().zip(values) {
-        row[*place] = value.coerce(&table.columns()[*place].data_type)?;
+        row[*place] = value.try_coerce(&table.columns()[*place].data_type)?;
     }
-    table.encode_key(&row)
+    table.try_encode_key(&row)
 }

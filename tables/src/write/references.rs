@@ -9,7 +9,7 @@
 //! row (W8).
 
 use crate::catalog::{Catalog, ForeignKey, OnDelete, Path, Table};
-use crate::error::{ErrorKind, Result, SqlError};
+use crate::error::{Error, ErrorKind, Result};
 use crate::lease::Schema;
 use crate::value::{Row, Value};
 use proto::plant::{Plant, planted};
@@ -202,7 +202,7 @@ pub(super) async fn referring(txn: &ReadWrite, gone: &Released) -> Result<Vec<Ro
                 if !is_followed {
                     return Err(in_use(gone, &row));
                 }
-                keys.push(from.encode_key(&row)?);
+                keys.push(from.try_encode_key(&row)?);
             }
             rest = page.resume.map(|start| KeyRange { start, end: piece.end.clone() });
         }
@@ -210,7 +210,7 @@ pub(super) async fn referring(txn: &ReadWrite, gone: &Released) -> Result<Vec<Ro
     let found = txn.get_many(&keys, LockMode::Exclusive).await?;
     let rows = keys.iter().zip(found).filter_map(|(key, value)| Some((key, value?)));
     let rows = rows.map(|(key, value)| from.decode(key, &value));
-    Ok(rows.collect::<Result<Vec<Option<Row>>>>()?.into_iter().flatten().collect())
+    Ok(rows.collect::<Result<Vec<Option<Row>>, _>>()?.into_iter().flatten().collect())
 }
 
 /// Checks that stored rows satisfy a foreign key.
@@ -247,7 +247,7 @@ pub(crate) async fn missing_references(
 
 fn target<'c>(catalog: &'c Catalog, constraint: &ForeignKey) -> Result<&'c Arc<Table>> {
     catalog.by_id(constraint.table).ok_or_else(|| {
-        SqlError::internal(format!("the table of foreign key `{}` is missing", constraint.name))
+        Error::internal(format!("the table of foreign key `{}` is missing", constraint.name))
     })
 }
 
@@ -279,7 +279,7 @@ fn referenced_key(table: &Table, constraint: &ForeignKey, values: &[Value]) -> R
     let unique = table.indexes().iter().filter(|index| index.definition().serves_foreign_key(true));
     let mut paths = [table.path()].into_iter().chain(unique.map(|index| index.path()));
     let path = paths.find(|path| is_whole(path)).ok_or_else(|| no_index(constraint))?;
-    path.layout().encode(&in_order(table, path, ids, values))
+    path.layout().encode(&in_order(table, path, ids, values)).map_err(Error::from)
 }
 
 fn referring_path<'t>(table: &'t Table, constraint: &ForeignKey) -> Result<&'t Path> {
@@ -290,36 +290,36 @@ fn referring_path<'t>(table: &'t Table, constraint: &ForeignKey) -> Result<&'t P
     found.ok_or_else(|| no_index(constraint))
 }
 
-fn no_index(constraint: &ForeignKey) -> SqlError {
-    SqlError::internal(format!("foreign key `{}` lacks an index", constraint.name))
+fn no_index(constraint: &ForeignKey) -> Error {
+    Error::internal(format!("foreign key `{}` lacks an index", constraint.name))
 }
 
 /// The error for a row whose `values` refer to a row that does not exist. `key` is the referring
 /// row's primary key.
-fn unknown(from: &Table, constraint: usize, key: &[Value], values: &[Value]) -> SqlError {
+fn unknown(from: &Table, constraint: usize, key: &[Value], values: &[Value]) -> Error {
     let constraint = &from.definition().foreign_keys[constraint];
     let columns = from.column_names(&constraint.columns);
     let (key, values) = (from.key_text(key), from.key_text(values));
-    SqlError::new(
+    Error::new(
         ErrorKind::ForeignKey,
         format!(
             "row {key} of table `{}` has ({columns}) = {values}, but the row to which foreign key `{}` refers does not exist",
             from.name(),
             constraint.name
         ),
-    )
+    ).with_table(from.name()).with_constraint(&constraint.name)
 }
 
-fn in_use(gone: &Released, row: &[Value]) -> SqlError {
+fn in_use(gone: &Released, row: &[Value]) -> Error {
     let (from, constraint) = (&gone.from, gone.foreign_key());
     let (key, referring) = (from.key_text(&gone.values), from.key_text(&from.key_values(row)));
     let verb = if gone.is_deleted { "deleted" } else { "changed" };
-    SqlError::new(
+    Error::new(
         ErrorKind::ForeignKey,
         format!(
             "the row with key {key} cannot be {verb}: row {referring} of table `{}` refers to it (foreign key `{}`)",
             from.name(),
             constraint.name
         ),
-    )
+    ).with_table(from.name()).with_constraint(&constraint.name)
 }

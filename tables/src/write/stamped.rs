@@ -9,7 +9,7 @@
 use crate::catalog::record::LEVEL_4;
 use crate::catalog::{Column, Path, Table};
 use crate::encoding::row;
-use crate::error::{ErrorKind, Result, SqlError};
+use crate::error::{Code, Error, Result};
 use crate::lease::Schema;
 use crate::value::Value;
 use proto::Key;
@@ -124,7 +124,9 @@ pub(crate) fn past(
     }
     let (column, table) = (&column.name, table.name());
     let what = format!("column `{column}` of table `{table}` cannot have the future value {value}");
-    Err(SqlError::new(ErrorKind::OutOfRange, what)
+    Err(Error::new(Code::FutureCommitTimestamp, what)
+        .with_table(table)
+        .with_column(column)
         .with_hint("a column with allow_commit_timestamp has timestamps of the past only"))
 }
 

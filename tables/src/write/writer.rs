@@ -9,7 +9,7 @@ use super::entries::Entries;
 use super::references::{References, referring};
 use super::stamped;
 use crate::catalog::{Access, Catalog, Rules, Table};
-use crate::error::{ErrorKind, Result, SqlError};
+use crate::error::{Error, ErrorKind, Result};
 use crate::formula::NoFormulas;
 use crate::lease::Schema;
 use crate::value::{Row, Value};
@@ -108,8 +108,8 @@ impl<'t> Writer<'t> {
 
     fn rules<'r>(&self, table: &'r Table) -> Result<Option<&'r Rules>> {
         match self.schema {
-            Some(schema) => table.rules(schema.formulas()),
-            None => table.rules(&NoFormulas),
+            Some(schema) => table.try_rules(schema.formulas()),
+            None => table.try_rules(&NoFormulas),
         }
     }
 
@@ -124,7 +124,8 @@ impl<'t> Writer<'t> {
     /// `AlreadyExists` if two rows have the same values in a UNIQUE index. `ForeignKey` if a row
     /// would refer to a row that does not exist. `CheckFailed` if mutations leave a row that breaks
     /// a `CHECK` constraint. Also fails if a read fails.
-    pub async fn finish(mut self) -> Result<()> {
+    #[doc(hidden)]
+    pub async fn try_finish(mut self) -> Result<()> {
         self.check_suspects()?;
         self.cascade().await?;
         self.txn.check_size()?;
@@ -170,13 +171,13 @@ impl<'t> Writer<'t> {
         is_missing: &(dyn Fn(usize) -> bool + Sync),
     ) -> Result<()> {
         for (place, sequence) in rules.sequences().iter().filter(|(place, _)| is_missing(*place)) {
-            let schema = self.schema.ok_or_else(|| SqlError::internal("no schema is given"))?;
+            let schema = self.schema.ok_or_else(|| Error::internal("no schema is given"))?;
             let numbers = schema.numbers(self.catalog, *sequence, rows.len()).await?;
             for (row, number) in rows.iter_mut().zip(numbers) {
                 row[*place] = Value::Int64(number);
             }
         }
-        rules.set_defaults(rows, &is_missing)
+        rules.try_set_defaults(rows, &is_missing)
     }
 
     /// Inserts rows with values for `columns`, which are given by position. All other columns get
@@ -185,7 +186,8 @@ impl<'t> Writer<'t> {
     /// # Errors
     /// A value does not fit its column, or a row violates a constraint. Can also return
     /// `AlreadyExists`, `ParentMissing` or `PermissionDenied`.
-    pub async fn insert(
+    #[doc(hidden)]
+    pub async fn try_insert(
         &mut self,
         table: &Arc<Table>,
         columns: &[usize],
@@ -212,7 +214,7 @@ impl<'t> Writer<'t> {
         rows: Vec<Row>,
         kind: InsertKind,
     ) -> Result<(Vec<Keyed>, bool)> {
-        self.catalog.check(table, Access::Insert(columns))?;
+        self.catalog.try_check(table, Access::Insert(columns))?;
         if kind == InsertKind::OrUpdate {
             self.check_update(table, columns)?;
         }
@@ -242,19 +244,19 @@ impl<'t> Writer<'t> {
         }
         let is_checked = |place: usize| !is_missing(place) || is_needed(place);
         for row in &mut full {
-            table.check_some(row, &|place| is_checked(place) && !is_generated(place))?;
+            table.try_check_some(row, &|place| is_checked(place) && !is_generated(place))?;
         }
         if let Some(rules) = rules {
             if is_partial {
                 rules.generate_key(&mut full)?;
             } else {
-                rules.generate(&mut full)?;
+                rules.try_generate(&mut full)?;
             }
             for row in &mut full {
-                table.check_some(row, &|place| is_generated(place) && is_needed(place))?;
+                table.try_check_some(row, &|place| is_generated(place) && is_needed(place))?;
             }
         }
-        let keyed = full.into_iter().map(|row| Ok((table.encode_key(&row)?, row)));
+        let keyed = full.into_iter().map(|row| Ok((table.try_encode_key(&row)?, row)));
         Ok((keyed.collect::<Result<Vec<Keyed>>>()?, whole))
     }
 
@@ -320,7 +322,7 @@ impl<'t> Writer<'t> {
                         before[*place] = row[*place].clone();
                     }
                     if let Some(rules) = rules {
-                        rules.set_on_update(std::slice::from_mut(&mut before), &is_open)?;
+                        rules.try_set_on_update(std::slice::from_mut(&mut before), &is_open)?;
                     }
                     before
                 }
@@ -360,7 +362,7 @@ impl<'t> Writer<'t> {
     fn check_update(&self, table: &Table, columns: &[usize]) -> Result<()> {
         let is_set = |place: &usize| table.key_places()[*place].is_none();
         let set: Vec<usize> = columns.iter().copied().filter(is_set).collect();
-        self.catalog.check(table, Access::Update(&set))
+        self.catalog.try_check(table, Access::Update(&set))
     }
 
     /// Updates columns in rows that must already exist.
@@ -368,7 +370,8 @@ impl<'t> Writer<'t> {
     /// # Errors
     /// A value does not fit its column, or a row violates a constraint. Can also return `NotFound`
     /// or `PermissionDenied`.
-    pub async fn update_existing(
+    #[doc(hidden)]
+    pub async fn try_update_existing(
         &mut self,
         table: &Arc<Table>,
         columns: &[usize],
@@ -379,14 +382,15 @@ impl<'t> Writer<'t> {
         let found = stamped::get_many(self.txn, table, &keys_of(&keyed)).await?;
         if let Some(place) = found.iter().position(Option::is_none) {
             let row = &keyed[place].1;
-            return Err(SqlError::new(
+            return Err(Error::new(
                 ErrorKind::NotFound,
                 format!(
                     "row {} does not exist in table `{}`",
                     table.key_text(&table.key_values(row)),
                     table.name()
                 ),
-            ));
+            )
+            .with_table(table.name()));
         }
         self.merge(table, columns, keyed).await
     }
@@ -395,7 +399,13 @@ impl<'t> Writer<'t> {
     ///
     /// # Errors
     /// An expression fails.
-    pub async fn reset(&self, table: &Table, columns: &[usize], rows: &mut [Row]) -> Result<()> {
+    #[doc(hidden)]
+    pub async fn try_reset(
+        &self,
+        table: &Table,
+        columns: &[usize],
+        rows: &mut [Row],
+    ) -> Result<()> {
         rows.iter_mut().for_each(|row| columns.iter().for_each(|place| row[*place] = Value::Null));
         match self.rules(table)? {
             Some(rules) => self.complete(rules, rows, &|place| columns.contains(&place)).await,
@@ -409,7 +419,8 @@ impl<'t> Writer<'t> {
     /// # Errors
     /// A value does not fit its column, or a row violates a constraint. Can also return
     /// `PermissionDenied`.
-    pub fn replace(
+    #[doc(hidden)]
+    pub fn try_replace(
         &mut self,
         table: &Arc<Table>,
         set: &[usize],
@@ -420,13 +431,13 @@ impl<'t> Writer<'t> {
         let rules = self.rules(table)?;
         let (old, mut new): (Vec<Row>, Vec<Row>) = rows.into_iter().unzip();
         if let Some(rules) = rules {
-            rules.set_on_update(&mut new, &|place| !set.contains(&place))?;
+            rules.try_set_on_update(&mut new, &|place| !set.contains(&place))?;
         }
         new.iter_mut().try_for_each(|row| check_ungenerated(table, row))?;
         generate(table, rules, &mut new)?;
         self.check_rows(table, &new)?;
         for (old, new) in old.iter().zip(&new) {
-            let key = table.encode_key(old)?;
+            let key = table.try_encode_key(old)?;
             check_kept(table, rules, &key, new)?;
             self.put(table, key, Some(old), new)?;
         }
@@ -438,7 +449,8 @@ impl<'t> Writer<'t> {
     ///
     /// # Errors
     /// An expression fails, or its value does not fit the column.
-    pub async fn compute(
+    #[doc(hidden)]
+    pub async fn try_compute(
         &mut self,
         table: &Arc<Table>,
         column: usize,
@@ -451,10 +463,10 @@ impl<'t> Writer<'t> {
         for row in new.iter_mut().filter(|row| row[column].is_null()) {
             self.complete(rules, std::slice::from_mut(row), &is_column).await?;
         }
-        rules.generate(&mut new)?;
+        rules.try_generate(&mut new)?;
         for (old, mut new) in rows.iter().zip(new) {
-            table.check_some(&mut new, &is_column)?;
-            self.put(table, table.encode_key(&new)?, Some(old), &new)?;
+            table.try_check_some(&mut new, &is_column)?;
+            self.put(table, table.try_encode_key(&new)?, Some(old), &new)?;
         }
         Ok(())
     }
@@ -489,7 +501,7 @@ impl<'t> Writer<'t> {
         if let Some(updates) = &mut self.updates {
             updates.push(old.is_some());
         }
-        stamped::put(self.txn, table, table.path(), key, table.encode_row(new)?);
+        stamped::put(self.txn, table, table.path(), key, table.try_encode_row(new)?);
         Ok(self.txn.check_size()?)
     }
 
@@ -501,7 +513,7 @@ impl<'t> Writer<'t> {
             let above = table
                 .layout()
                 .parent_key(key)
-                .ok_or_else(|| SqlError::internal("an interleaved key has a parent's prefix"))?;
+                .ok_or_else(|| Error::internal("an interleaved key has a parent's prefix"))?;
             parents.entry(above).or_insert(row);
         }
         let keys: Vec<Key> = parents.keys().map(|key| Key::copy_from_slice(key)).collect();
@@ -509,7 +521,7 @@ impl<'t> Writer<'t> {
         let missing = parents.values().zip(found).find(|(_, found)| found.is_none());
         let Some((row, _)) = missing else { return Ok(()) };
         let key = table.key_values(row);
-        Err(SqlError::new(
+        Err(Error::new(
             ErrorKind::ParentMissing,
             format!(
                 "row {} of table `{}` has no parent row {} in table `{}`",
@@ -518,7 +530,8 @@ impl<'t> Writer<'t> {
                 table.key_text(&key[..parent.key().len()]),
                 parent.name()
             ),
-        ))
+        )
+        .with_table(table.name()))
     }
 
     /// Deletes the rows with these keys, and all rows interleaved in them. Returns the number of
@@ -526,8 +539,9 @@ impl<'t> Writer<'t> {
     ///
     /// # Errors
     /// `ChildrenExist`, `PermissionDenied`, or an error from a read.
-    pub async fn delete(&mut self, table: &Arc<Table>, keys: Vec<Key>) -> Result<u64> {
-        self.catalog.check(table, Access::Delete)?;
+    #[doc(hidden)]
+    pub async fn try_delete(&mut self, table: &Arc<Table>, keys: Vec<Key>) -> Result<u64> {
+        self.catalog.try_check(table, Access::Delete)?;
         let keys: Vec<Key> = keys.into_iter().collect::<BTreeSet<Key>>().into_iter().collect();
         let found = self.txn.get_many(&keys, LockMode::Exclusive).await?;
         let mut rows = Vec::new();
@@ -545,14 +559,15 @@ impl<'t> Writer<'t> {
     ///
     /// # Errors
     /// `ChildrenExist`, `PermissionDenied`, or an error from a read.
-    pub async fn delete_found(&mut self, table: &Arc<Table>, rows: Vec<Row>) -> Result<u64> {
-        self.catalog.check(table, Access::Delete)?;
+    #[doc(hidden)]
+    pub async fn try_delete_found(&mut self, table: &Arc<Table>, rows: Vec<Row>) -> Result<u64> {
+        self.catalog.try_check(table, Access::Delete)?;
         self.remove(table, rows).await
     }
 
     /// Deletes rows without checking privileges, because `ON DELETE CASCADE` does not require any.
     async fn remove(&mut self, table: &Arc<Table>, rows: Vec<Row>) -> Result<u64> {
-        let keyed = rows.into_iter().map(|row| Ok((table.encode_key(&row)?, row)));
+        let keyed = rows.into_iter().map(|row| Ok((table.try_encode_key(&row)?, row)));
         let keyed = keyed.collect::<Result<BTreeMap<Key, Row>>>()?;
         let keys: Vec<&Key> = keyed.keys().collect();
         if self.catalog.children(table.id()).next().is_some() {
@@ -582,7 +597,8 @@ impl<'t> Writer<'t> {
     ///
     /// # Errors
     /// `Limit` if an entry's key is too long.
-    pub fn fill(&mut self, table: &Arc<Table>, index: usize, rows: &[Keyed]) -> Result<()> {
+    #[doc(hidden)]
+    pub fn try_fill(&mut self, table: &Arc<Table>, index: usize, rows: &[Keyed]) -> Result<()> {
         rows.iter().try_for_each(|(key, row)| self.entries.fill(table, index, key, row))
     }
 }
@@ -610,26 +626,26 @@ fn check_given(table: &Table, columns: &[usize]) -> Result<()> {
     let Some(place) = generated else { return Ok(()) };
     let (column, table) = (&table.columns()[*place].name, table.name());
     let what = format!("column `{column}` of table `{table}` is generated and cannot be written");
-    Err(SqlError::new(ErrorKind::Schema, what).with_hint("leave the column out"))
+    Err(Error::new(ErrorKind::Schema, what).with_hint("leave the column out"))
 }
 
 /// Checks the values of a row's non-generated columns.
 fn check_ungenerated(table: &Table, row: &mut Row) -> Result<()> {
-    table.check_some(row, &|place| table.columns()[place].generated.is_none())
+    table.try_check_some(row, &|place| table.columns()[place].generated.is_none())
 }
 
 /// Computes and checks each row's generated columns.
 fn generate(table: &Table, rules: Option<&Rules>, rows: &mut [Row]) -> Result<()> {
     let Some(rules) = rules else { return Ok(()) };
-    rules.generate(rows)?;
+    rules.try_generate(rows)?;
     for row in rows.iter_mut() {
-        table.check_some(row, &|place| table.columns()[place].generated.is_some())?;
+        table.try_check_some(row, &|place| table.columns()[place].generated.is_some())?;
     }
     Ok(())
 }
 
-fn exists(table: &Table, row: &Row) -> SqlError {
-    SqlError::new(
+fn exists(table: &Table, row: &Row) -> Error {
+    Error::new(
         ErrorKind::AlreadyExists,
         format!(
             "row {} already exists in table `{}`",
@@ -637,4 +653,5 @@ fn exists(table: &Table, row: &Row) -> SqlError {
             table.name()
         ),
     )
+    .with_table(table.name())
 }

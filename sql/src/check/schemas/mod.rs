@@ -20,6 +20,7 @@ pub use process::{Connect, Wrap};
 
 use super::Summary;
 use crate::execute::databases::run_batch_once;
+use crate::execute::ddl::Ddl;
 use crate::execute::{Database, Databases};
 use generate::Generator;
 use process::Process;
@@ -212,8 +213,14 @@ impl Case<'_> {
     async fn submit(&self, database: &Arc<Database>) -> (Option<usize>, Option<SqlError>) {
         let has_view = self.batch.iter().any(|statement| statement.contains(" VIEW v "));
         if self.seed % 2 == 1 && !(has_view && self.invalid.is_some()) {
-            let (commits, result) = run_batch_once(database, "checked", &self.batch).await;
-            return (Some(commits.len()), result.err());
+            let batch =
+                match self.batch.iter().map(|sql| Ddl::parse(sql)).collect::<Result<Vec<Ddl>, _>>()
+                {
+                    Ok(batch) => batch,
+                    Err(error) => return (Some(0), Some(error.into())),
+                };
+            let (commits, result) = run_batch_once(database, "checked", &batch).await;
+            return (Some(commits.len()), result.err().map(SqlError::from));
         }
         let mut session = database.session();
         let statements = self.batch.iter().map(String::as_str);

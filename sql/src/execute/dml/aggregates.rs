@@ -1,10 +1,11 @@
 //! Refuses aggregate and window functions in the values of `SET`, which see one row each.
 
-use crate::parse::Name;
+use crate::parser::Name;
 use crate::query::dialect::aggregates::is_aggregate;
 use sqlparser::ast::{Expr, Query, Visit, Visitor};
 use std::ops::ControlFlow;
-use tables::{Result, SqlError};
+use tables::Error;
+use tables::internal::Result;
 
 /// Checks the new value of `column`. Its subqueries can aggregate.
 pub(super) fn refuse(column: &Name, value: &Expr) -> Result<()> {
@@ -12,7 +13,7 @@ pub(super) fn refuse(column: &Name, value: &Expr) -> Result<()> {
         return Ok(());
     };
     let what = format!("aggregate or window function {function} is not allowed in SET");
-    Err(SqlError::syntax(what)
+    Err(Error::syntax(what)
         .at(column.position)
         .with_hint("use a subquery: SET x = (SELECT MAX(x) FROM t)"))
 }

@@ -5,9 +5,9 @@
 //! `excluded.units`.
 
 use super::{Change, key_is_fixed, short_name};
-use crate::parse::Name;
-use crate::parse::conflict::OnConflict;
-use crate::parse::dml::is_default;
+use crate::parser::Name;
+use crate::parser::conflict::OnConflict;
+use crate::parser::dml::is_default;
 use crate::query::dialect::syntax::for_column;
 use crate::query::formula::Expressions;
 use crate::query::functions::zones::{Zone, fit};
@@ -19,8 +19,9 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 use tables::catalog::{Access, Column, Table};
 use tables::formula::Compiled;
+use tables::internal::Result;
 use tables::write::Writer;
-use tables::{ErrorKind, Result, Row, SqlError, Type, Value};
+use tables::{Error, ErrorKind, Row, Type, Value};
 
 /// The name of the row that was not inserted.
 const EXCLUDED: &str = "excluded";
@@ -54,7 +55,7 @@ impl Resolution {
         }
         if !keys.contains(&None) {
             let what = "ON CONFLICT DO UPDATE is not supported for the columns of a UNIQUE index";
-            return Err(SqlError::unsupported(what).with_hint("name those of the primary key"));
+            return Err(Error::unsupported(what).with_hint("name those of the primary key"));
         }
         let (mut set, mut seen) = (Vec::new(), BTreeSet::new());
         for (name, value) in &clause.set {
@@ -78,7 +79,7 @@ impl Resolution {
         }
         let filter = clause.filter.as_ref().map(|of| compile(change, table, of)).transpose()?;
         if filter.as_ref().is_some_and(|of| !matches!(of.types(), [None | Some(Type::Bool)])) {
-            return Err(SqlError::type_error("the condition of DO UPDATE must have type BOOL"));
+            return Err(Error::type_error("the condition of DO UPDATE must have type BOOL"));
         }
         Ok(Resolution::Update { set, filter })
     }
@@ -95,11 +96,11 @@ impl Resolution {
     ) -> Result<(u64, usize)> {
         let (set, filter) = match self {
             Resolution::Skip(keys) => {
-                return Ok((writer.insert_or_skip(table, columns, rows, keys).await?, 0));
+                return Ok((writer.try_insert_or_skip(table, columns, rows, keys).await?, 0));
             }
             Resolution::Update { set, filter } => (set, filter.as_deref()),
         };
-        let (inserted, conflicts) = writer.insert_or_find(table, columns, rows).await?;
+        let (inserted, conflicts) = writer.try_insert_or_find(table, columns, rows).await?;
         let mut pairs: Vec<Row> =
             conflicts.into_iter().map(|(stored, excluded)| [stored, excluded].concat()).collect();
         if let Some(filter) = filter {
@@ -112,7 +113,7 @@ impl Resolution {
         for (place, source) in set {
             let values: Vec<Value> = match source {
                 Source::Default => {
-                    writer.reset(table, &[*place], &mut new).await?;
+                    writer.try_reset(table, &[*place], &mut new).await?;
                     continue;
                 }
                 Source::Excluded(from) => {
@@ -125,13 +126,13 @@ impl Resolution {
             }
         }
         let places: Vec<usize> = set.iter().map(|(place, _)| *place).collect();
-        writer.replace(table, &places, old.into_iter().zip(new).collect())?;
+        writer.try_replace(table, &places, old.into_iter().zip(new).collect())?;
         Ok((inserted, pairs.len()))
     }
 }
 
 fn place_of(table: &Table, name: &Name) -> Result<usize> {
-    table.column(&name.text).map_err(|error| error.at(name.position))
+    table.try_column(&name.text).map_err(|error| error.at(name.position))
 }
 
 /// Returns the unique keys that consist of the `target` columns, in any order. If `target` is
@@ -154,7 +155,7 @@ fn unique_keys(table: &Table, target: &[Name]) -> Result<Vec<Option<usize>>> {
     if keys.is_empty() {
         let what =
             format!("the columns of ON CONFLICT do not match a unique key of `{}`", table.name());
-        return Err(SqlError::schema(what)
+        return Err(Error::schema(what)
             .at(target.first().and_then(|name| name.position))
             .with_hint("name all columns of the primary key or of a UNIQUE index"));
     }
@@ -165,7 +166,7 @@ fn unique_keys(table: &Table, target: &[Name]) -> Result<Vec<Option<usize>>> {
 fn excluded_column(table: &Table, expr: &Expr) -> Option<usize> {
     let Expr::CompoundIdentifier(names) = expr else { return None };
     let [row, column] = &names[..] else { return None };
-    table.column(&column.value).ok().filter(|_| row.value.eq_ignore_ascii_case(EXCLUDED))
+    table.try_column(&column.value).ok().filter(|_| row.value.eq_ignore_ascii_case(EXCLUDED))
 }
 
 /// Compiles an expression over a pair: the stored row and the row that was not inserted.
@@ -190,7 +191,7 @@ fn compile(change: &Change<'_>, table: &Table, expr: &Expr) -> Result<Box<Expres
     let is_stored = |place: &usize| *place < table.columns().len();
     let read: Vec<usize> = compiled.used().iter().copied().filter(is_stored).collect();
     if !read.is_empty() {
-        change.catalog.check(table, Access::Select(&read))?;
+        change.catalog.try_check(table, Access::Select(&read))?;
     }
     Ok(Box::new(compiled))
 }
@@ -231,14 +232,16 @@ fn name_in_pair(table: &Table, row: &Ident, column: &Ident) -> Result<Option<Ide
         format!("{EXCLUDED}.")
     } else if row.value.eq_ignore_ascii_case(short_name(table)) {
         String::new()
-    } else if table.column(&row.value).is_ok_and(is_document) {
+    } else if table.try_column(&row.value).is_ok_and(is_document) {
         return Ok(None);
     } else {
         let what = format!("DO UPDATE has no table `{}`", row.value);
         let hint = format!("write EXCLUDED or {} before a column", short_name(table));
-        return Err(SqlError::new(ErrorKind::UnknownTable, what).with_hint(hint));
+        return Err(Error::new(ErrorKind::UnknownTable, what)
+            .with_table(&row.value)
+            .with_hint(hint));
     };
-    let column = &table.columns()[table.column(&column.value)?];
+    let column = &table.columns()[table.try_column(&column.value)?];
     Ok(Some(Ident::with_quote('`', prefix + &name_in_queries(column))))
 }
 

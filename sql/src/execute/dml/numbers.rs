@@ -2,13 +2,14 @@
 
 use super::Change;
 use super::size::Written;
-use crate::parse::sequence::NEXT_VALUE;
+use crate::parser::sequence::NEXT_VALUE;
 use crate::query::dialect::{columns::unnamed, sequences};
 use crate::query::result::{ResultSet, RowStream, Tag};
 use crate::query::scan::Reader;
 use proto::request::LockMode;
 use sqlparser::ast::Query;
-use tables::{Result, SqlError, Value};
+use tables::internal::Result;
+use tables::{Error, Value};
 
 impl Change<'_> {
     /// Runs a query. Each call to `GET_NEXT_SEQUENCE_VALUE` returns a new number for each row.
@@ -20,7 +21,7 @@ impl Change<'_> {
     ) -> Result<ResultSet> {
         if self.catalog.rights.is_some() {
             let what = format!("{NEXT_VALUE} is not supported in a session with a role");
-            return Err(SqlError::unsupported(what).with_hint("use it as the DEFAULT of a column"));
+            return Err(Error::unsupported(what).with_hint("use it as the DEFAULT of a column"));
         }
         let (names, mut literals) = (sequences::replace(query, &[]).literals, Vec::new());
         for sequence in &names {
@@ -46,7 +47,7 @@ impl Change<'_> {
     }
 
     async fn numbers(&self, sequence: &str, count: usize) -> Result<Vec<i64>> {
-        let (id, _) = self.catalog.objects.sequence(sequence)?;
-        self.schema.numbers(self.catalog, id, count).await
+        let (id, _) = self.catalog.objects.try_sequence(sequence)?;
+        self.schema.numbers(self.catalog, id, count).await.map_err(Error::from)
     }
 }

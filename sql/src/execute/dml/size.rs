@@ -4,7 +4,8 @@
 //! but by then they could have filled the memory. This module adds up a lower bound instead.
 
 use tables::catalog::Table;
-use tables::{ErrorKind, Result, Row, SqlError, Type, Value};
+use tables::internal::Result;
+use tables::{Error, ErrorKind, Row, Type, Value};
 use txn::client::COMMIT_BYTES_MAX;
 
 /// The size of the table id, which every key contains.
@@ -45,7 +46,7 @@ impl Written {
         let what = format!(
             "the statement writes more than {COMMIT_BYTES_MAX} bytes, the limit of one commit"
         );
-        Err(SqlError::new(ErrorKind::Limit, what).with_hint("change fewer rows in one transaction"))
+        Err(Error::new(ErrorKind::Limit, what).with_hint("change fewer rows in one transaction"))
     }
 }
 

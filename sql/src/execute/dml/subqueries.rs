@@ -7,7 +7,7 @@
 //! ```
 
 use super::{Change, aliased, select_of, short_name, template};
-use crate::parse::expression::name_of;
+use crate::parser::expression::name_of;
 use crate::query::Params;
 use crate::query::dialect::syntax::number;
 use crate::query::dialect::views;
@@ -22,7 +22,8 @@ use sqlparser::ast::{
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use tables::catalog::{Catalog, Table};
-use tables::{Field, Result, SqlError, Value, kind_name};
+use tables::internal::Result;
+use tables::{Error, Field, Value, kind_name};
 
 /// The items in a `THEN RETURN` clause that contain subqueries.
 pub(crate) struct Subqueries {
@@ -62,7 +63,7 @@ impl Subqueries {
         let used = columns_named_by(&taken, table);
         let mut query = Box::new(of_row(table, alias, &used)?);
         select_of(&mut query)?.projection = taken.iter().enumerate().map(aliased).collect();
-        pending::refuse_in(&*query)?;
+        crate::parser::pending::refuse_in(&*query)?;
         let mut found = Subqueries { query, places, used, fields: Vec::new() };
         let nulls = vec![Value::Null; table.columns().len()];
         let fields = found.plan(change, &nulls).await?.columns;
@@ -88,7 +89,7 @@ impl Subqueries {
         }
         let what =
             format!("a subquery in THEN RETURN cannot read the changed table `{}`", table.name());
-        Err(SqlError::unsupported(what).with_hint("read it in another statement"))
+        Err(Error::unsupported(what).with_hint("read it in another statement"))
     }
 
     /// The type of the item at position `place` in the clause, or `None` if that item has no
@@ -109,8 +110,8 @@ impl Subqueries {
     ) -> Result<()> {
         let planned = self.plan(change, changed).await?;
         let result = ResultSet::of_query(Tag::Select, planned.columns.clone(), planned.stream()?);
-        let values = result.collect().await?.pop();
-        let values = values.ok_or_else(|| SqlError::internal("THEN RETURN has lost a row"))?;
+        let values = result.try_collect().await?.pop();
+        let values = values.ok_or_else(|| Error::internal("THEN RETURN has lost a row"))?;
         for (place, value) in self.places.iter().zip(values) {
             returned[*place] = value;
         }
@@ -155,7 +156,7 @@ fn columns_named_by(expressions: &[Expr], table: &Table) -> Vec<usize> {
                 Expr::CompoundIdentifier(names) => &names[..],
                 _ => return ControlFlow::Continue(()),
             };
-            found.extend(names.iter().filter_map(|name| table.column(&name.value).ok()));
+            found.extend(names.iter().filter_map(|name| table.try_column(&name.value).ok()));
             ControlFlow::Continue(())
         });
     }

@@ -1,12 +1,13 @@
 //! Index key ranges. Index entries are stored separately from the table's rows, unless the index is
 //! interleaved. `MOVE TABLE` and a table's placement also apply to its indexes.
 
-use crate::parse::Name;
+use crate::parser::Name;
 use crate::query::explain::key_text;
 use proto::{GroupId, Key, KeyRange};
 use std::sync::Arc;
 use tables::catalog::{Catalog, Table, TableIndex};
-use tables::{Result, Row, SqlError, Value};
+use tables::internal::Result;
+use tables::{Error, Row, Value};
 
 /// The ranges of all indexes on a root table and on the tables interleaved in it. An interleaved
 /// index has no range of its own.
@@ -34,7 +35,7 @@ pub(super) fn rows(
 ) -> Result<Vec<Row>> {
     let Some(index) = table.index(&name.text).filter(|index| has_range(index)) else {
         let what = format!("index `{}` is stored with the rows of a table", name.text);
-        return Err(SqlError::schema(what)
+        return Err(Error::schema(what)
             .at(name.position)
             .with_hint("SHOW CREATE TABLE shows the table in which it is interleaved"));
     };

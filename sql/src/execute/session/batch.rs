@@ -5,11 +5,13 @@
 //! another (J8).
 
 use super::{Session, state_error, view_query};
-use crate::parse::Statement;
+use crate::parser::Ast;
+use crate::parser::BatchCommand;
 use crate::query::result::{ResultSet, Tag};
+use tables::ErrorKind;
 use tables::change;
 use tables::internal::Plan;
-use tables::{ErrorKind, Result};
+use tables::internal::Result;
 
 /// The schema changes between `START BATCH DDL` and `RUN BATCH`.
 pub(super) struct Batch {
@@ -23,24 +25,20 @@ impl Session {
         self.batch.is_some()
     }
 
-    /// Runs a batch control statement, or adds any other statement to the open batch. Returns
-    /// `None` if the statement is not a batch control statement and no batch is open.
-    pub(super) async fn batched(&mut self, statement: &Statement) -> Option<Result<ResultSet>> {
-        match statement {
-            Statement::StartBatch => Some(self.start_batch().await),
-            Statement::RunBatch => Some(self.run_batch().await),
-            Statement::AbortBatch => Some(match self.batch.take() {
+    pub(super) async fn batch_command(&mut self, command: &BatchCommand) -> Result<ResultSet> {
+        match command {
+            BatchCommand::Start => self.start_batch().await,
+            BatchCommand::Run => self.run_batch().await,
+            BatchCommand::Abort => match self.batch.take() {
                 Some(_) => Ok(ResultSet::done(Tag::AbortBatch)),
                 None => Err(state_error("there is no batch to discard")),
-            }),
-            _ if self.in_batch() => Some(Box::pin(self.add_to_batch(statement)).await),
-            _ => None,
+            },
         }
     }
 
     /// Adds a statement to the open batch. If it is invalid, the batch is left unchanged.
-    async fn add_to_batch(&mut self, statement: &Statement) -> Result<ResultSet> {
-        let Some(change) = statement.clone().into_schema_change() else {
+    pub(super) async fn add_to_batch(&mut self, statement: &Ast) -> Result<ResultSet> {
+        let Some(change) = statement.schema_change() else {
             let what =
                 "a batch consists of CREATE, ALTER and DROP statements for tables and indexes";
             return Err(state_error(what).with_hint(END));
@@ -50,7 +48,7 @@ impl Session {
             // does not support.
             let checked = self.check_view(query, Some(batch.plan.catalog()?)).await;
             if let Err(error) = checked
-                && error.kind != ErrorKind::Unsupported
+                && error.kind() != ErrorKind::Unsupported
             {
                 return Err(error);
             }

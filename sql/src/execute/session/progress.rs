@@ -1,12 +1,12 @@
 //! Progress reporting for schema changes that process stored rows, and `CANCEL JOB`.
 
 use super::{Session, state_error};
-use crate::parse::Name;
+use crate::parser::Name;
 use crate::query::result::{ResultSet, Tag};
 use std::ops::ControlFlow;
 use std::sync::Arc;
-use tables::Result;
 use tables::change;
+use tables::internal::Result;
 use tables::jobs::{Kind, Progress};
 use tables::lease::Made;
 
@@ -49,7 +49,7 @@ impl Session {
     /// Runs schema statements and their jobs, and returns the last change.
     pub(super) async fn run_changes(&self, changes: &[change::Statement]) -> Result<Made> {
         let (schema, engine) = (&self.database.schema, &self.database.engine);
-        let Some(watcher) = &self.job_watcher else { return schema.apply(changes).await };
+        let Some(watcher) = &self.job_watcher else { return schema.try_apply(changes).await };
         let tell = |progress: &Progress| {
             let catalog = schema.last();
             let table = catalog.by_id(progress.table);

@@ -6,54 +6,42 @@
 
 use super::Session;
 use crate::execute::show;
-use crate::parse::Statement;
-use crate::parse::session::duration_text;
-use crate::parse::timeout::{self, NAME, TimeoutStatement};
+use crate::parser::session::duration_text;
+use crate::parser::timeout::NAME;
 use crate::query::Params;
-use crate::query::prepared::Prepared;
-use crate::query::result::{ResultSet, Tag};
+use crate::query::parsed::Parsed;
+use crate::query::result::ResultSet;
 use futures::FutureExt;
 use futures::future::{BoxFuture, Either, Shared, select};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use tables::{ErrorKind, Result, SqlError, Value};
+use tables::internal::Result;
+use tables::{Error, ErrorKind, Value};
 use txn::client::Client;
 
 /// A future that resolves to the timeout error when the statement's timeout expires. The timer
 /// starts when it is first polled.
-type Timer = Shared<BoxFuture<'static, SqlError>>;
+type Timer = Shared<BoxFuture<'static, Error>>;
 
 impl Session {
-    /// Runs `SET` or `SHOW` for `STATEMENT_TIMEOUT`. Returns `None` for any other statement.
-    pub(super) fn timeout_statement(&mut self, sql: &str) -> Option<Result<ResultSet>> {
-        Some(timeout::parse(sql)?.map(|statement| match statement {
-            TimeoutStatement::Set(timeout) => {
-                self.timeout = timeout;
-                ResultSet::done(Tag::Set)
-            }
-            TimeoutStatement::Show => {
-                let text = self.timeout.map(duration_text);
-                show::variable(NAME, text.map_or(Value::Null, Value::from))
-            }
-        }))
+    /// Runs `SHOW VARIABLE STATEMENT_TIMEOUT`.
+    pub(super) fn show_timeout(&self) -> ResultSet {
+        show::variable(NAME, self.timeout.map(duration_text).map_or(Value::Null, Value::from))
     }
 
     /// Runs a statement that reads or writes rows, with a time limit.
     pub(super) async fn data_within(
         &mut self,
         timeout: Duration,
-        prepared: &Prepared,
+        parsed: &Parsed,
         params: &Params,
     ) -> Result<ResultSet> {
         let timer = timer(self.database.client.clone(), timeout);
-        let changes = matches!(
-            prepared.statement(),
-            Statement::Insert(_) | Statement::Update(_) | Statement::Delete(_)
-        );
+        let changes = parsed.is_dml();
         if changes && !self.in_transaction() {
-            return self.commit_within(&timer, prepared, params).await;
+            return self.commit_within(&timer, parsed, params).await;
         }
-        let result = within(&timer, self.data(prepared, params).boxed()).await?;
+        let result = within(&timer, self.data(parsed, params).boxed()).await?;
         Ok(result.until(timer))
     }
 
@@ -65,13 +53,13 @@ impl Session {
     async fn commit_within(
         &mut self,
         timer: &Timer,
-        prepared: &Prepared,
+        parsed: &Parsed,
         params: &Params,
     ) -> Result<ResultSet> {
         let may_commit = &AtomicBool::new(false);
         let run = self.database.run(|txn| {
             Box::pin(async move {
-                let result = within(timer, txn.run(prepared, params).boxed()).await;
+                let result = within(timer, txn.run_any(parsed, params).boxed()).await;
                 may_commit.store(result.is_ok(), Ordering::Relaxed);
                 result
             })
@@ -92,7 +80,7 @@ fn timer(client: Client, timeout: Duration) -> Timer {
     let late = async move {
         client.pause(timeout).await;
         let what = format!("the statement took longer than {}", duration_text(timeout));
-        SqlError::new(ErrorKind::DeadlineExceeded, what)
+        Error::new(ErrorKind::DeadlineExceeded, what)
             .with_hint("it had no effect; SET STATEMENT_TIMEOUT changes the limit")
     };
     late.boxed().shared()

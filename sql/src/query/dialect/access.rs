@@ -16,7 +16,8 @@ use sqlparser::ast::{
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::sync::Arc;
-use tables::{Result, SqlError};
+use tables::Error;
+use tables::internal::Result;
 
 /// Rewrites `value.member` and `value[n]` as function calls.
 ///
@@ -44,7 +45,7 @@ pub(crate) fn rewrite(root: &Expr, chain: &[AccessExpr]) -> Result<Expr> {
                 None => call(SUBSCRIPT, vec![value, index.clone()]),
             },
             other => {
-                return Err(SqlError::unsupported(format!("`{root}{other}` is not supported")));
+                return Err(Error::unsupported(format!("`{root}{other}` is not supported")));
             }
         };
     }

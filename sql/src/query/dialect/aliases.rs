@@ -13,7 +13,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 use std::mem::discriminant;
 use std::ops::ControlFlow;
-use tables::{Result, SqlError};
+use tables::Error;
+use tables::internal::Result;
 
 /// Adds an alias to each expression that ORDER BY refers to by position. In a grouped query,
 /// DataFusion can find such an expression only by its alias.
@@ -137,7 +138,7 @@ pub(super) fn check_sorted_subqueries(query: &Query) -> Result<()> {
     };
     if sorted.iter().any(is_confused) {
         let what = "different subqueries in GROUP BY and ORDER BY are not supported";
-        return Err(SqlError::unsupported(what).with_hint("compute one of them in FROM"));
+        return Err(Error::unsupported(what).with_hint("compute one of them in FROM"));
     }
     Ok(())
 }

@@ -4,7 +4,7 @@ use super::aggregates::aggregates;
 use super::structs;
 use super::syntax::{self, call, number};
 use super::templates;
-use crate::parse::{self, Statement};
+use crate::parser::{self, Ast};
 use crate::query::functions::casts;
 use crate::query::rules::operands::ARRAY;
 use sqlparser::ast::{
@@ -13,7 +13,8 @@ use sqlparser::ast::{
     Select, SelectItem, SetExpr, TableAlias, TableAliasColumnDef, TableFactor, UnaryOperator,
     Value as Literal,
 };
-use tables::{Result, SqlError, Type};
+use tables::internal::Result;
+use tables::{Error, Type};
 
 /// The functions behind `array[OFFSET(n)]`, `array[ORDINAL(n)]` and their `SAFE_` forms.
 pub(crate) const OFFSET: &str = "$offset";
@@ -139,7 +140,7 @@ fn column(select: &Select) -> Result<(Expr, Option<Ident>)> {
     match &select.projection[..] {
         [SelectItem::UnnamedExpr(expr)] => Ok((expr.clone(), None)),
         [SelectItem::ExprWithAlias { expr, alias }] => Ok((expr.clone(), Some(alias.clone()))),
-        _ => Err(SqlError::unsupported("ARRAY(SELECT …) needs exactly one named column")),
+        _ => Err(Error::unsupported("ARRAY(SELECT …) needs exactly one named column")),
     }
 }
 
@@ -197,9 +198,7 @@ fn nested(mut query: Query, keys: Vec<OrderByExpr>, is_limited: bool) -> Result<
             for key in &keys {
                 if key.expr != value {
                     let error = format!("ORDER BY {} is not supported here", key.expr);
-                    return Err(
-                        SqlError::unsupported(error).with_hint("order by the column itself")
-                    );
+                    return Err(Error::unsupported(error).with_hint("order by the column itself"));
                 }
                 outer.push(OrderByExpr { expr: Expr::Identifier(place(0)), ..key.clone() });
             }
@@ -213,9 +212,8 @@ fn nested(mut query: Query, keys: Vec<OrderByExpr>, is_limited: bool) -> Result<
         let kind = OrderByKind::Expressions(keys.into_iter().map(by).collect());
         query.order_by = Some(sqlparser::ast::OrderBy { kind, interpolate: None });
     }
-    let Statement::Query(mut template) = parse::parse("SELECT 1 FROM (SELECT 1) AS `$list`")?
-    else {
-        return Err(SqlError::internal("the template is a query"));
+    let Ast::Query(mut template) = parser::parse("SELECT 1 FROM (SELECT 1) AS `$list`")? else {
+        return Err(Error::internal("the template is a query"));
     };
     if let SetExpr::Select(select) = &mut *template.body {
         select.projection =
@@ -236,6 +234,6 @@ fn first_select(body: &SetExpr) -> Result<&Select> {
         SetExpr::Select(select) => Ok(select),
         SetExpr::SetOperation { left, .. } => first_select(left),
         SetExpr::Query(query) => first_select(&query.body),
-        _ => Err(SqlError::unsupported("ARRAY(…) needs a SELECT")),
+        _ => Err(Error::unsupported("ARRAY(…) needs a SELECT")),
     }
 }

@@ -2,7 +2,7 @@
 
 use super::syntax::{arguments, binary, call, case, cast, number, renamed, text};
 use super::{arrays, composed, extremes, prefixes, sequences, types};
-use crate::parse::sequence::NEXT_VALUE;
+use crate::parser::sequence::NEXT_VALUE;
 use crate::query::functions::pending::PENDING;
 use crate::query::{counters, functions};
 use sqlparser::ast::{
@@ -10,7 +10,8 @@ use sqlparser::ast::{
     Ident, ObjectNamePart, TimezoneInfo, Value as Literal,
 };
 use std::iter::once;
-use tables::{Result, SqlError, Type};
+use tables::internal::Result;
+use tables::{Error, Type};
 
 /// The characters that `TRIM` removes.
 pub(super) const WHITESPACE: &str = "\t\n\u{b}\u{c}\r \u{85}\u{a0}\u{1680}\u{2000}\u{2001}\u{2002}\u{2003}\u{2004}\u{2005}\u{2006}\
@@ -114,7 +115,7 @@ pub(super) fn translated(function: &Function) -> Result<Option<Expr>> {
             Some(timestamp_diff(left, right, unit)?)
         }
         ("TIMESTAMP_DIFF", _) => {
-            let error = SqlError::type_error("TIMESTAMP_DIFF does not accept these arguments");
+            let error = Error::type_error("TIMESTAMP_DIFF does not accept these arguments");
             return Err(error.with_hint("write TIMESTAMP_DIFF(later, earlier, SECOND)"));
         }
         ("FORMAT_DATE", [format, of]) => {
@@ -189,7 +190,7 @@ fn timestamp_diff(left: &Expr, right: &Expr, unit: &Ident) -> Result<Expr> {
         "HOUR" => "3600000000",
         "DAY" => "86400000000",
         other => {
-            let error = SqlError::type_error(format!("TIMESTAMP_DIFF does not accept {other}"));
+            let error = Error::type_error(format!("TIMESTAMP_DIFF does not accept {other}"));
             return Err(error.with_hint("use DAY or a smaller unit, or DATE_DIFF for dates"));
         }
     };

@@ -4,7 +4,7 @@
 
 use super::joins::{constraint_of, name_of as alias_of, names_of, tables_of};
 use super::names::implicit;
-use crate::parse::expression::name_of;
+use crate::parser::expression::name_of;
 use sqlparser::ast::{
     Ident, JoinConstraint, ObjectName, Query, Select, SelectItem, SelectItemQualifiedWildcardKind,
     SetExpr, TableAlias, TableFactor, TableWithJoins, ValueTableMode, WildcardAdditionalOptions,

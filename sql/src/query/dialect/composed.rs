@@ -11,7 +11,8 @@ use crate::query::functions::structs::STRUCT;
 use sqlparser::ast::{
     DuplicateTreatment, Expr, Function, FunctionArgumentClause, FunctionArguments,
 };
-use tables::{Result, SqlError};
+use tables::Error;
+use tables::internal::Result;
 
 /// Rewrites a call. `name` is in upper case. Returns `None` if the call needs no rewriting.
 ///
@@ -30,7 +31,7 @@ pub(super) fn rewrite(name: &str, function: &Function, args: &[Expr]) -> Result<
             };
             if is_distinct || function.over.is_some() || !list.clauses.iter().all(is_order) {
                 let error = "ARRAY_CONCAT_AGG supports no clause other than ORDER BY";
-                return Err(SqlError::unsupported(error));
+                return Err(Error::unsupported(error));
             }
             let row = call(STRUCT, vec![text("part"), of.clone()]);
             let rows = renamed(function, "array_agg", vec![row]);

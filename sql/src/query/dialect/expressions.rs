@@ -16,7 +16,8 @@ use sqlparser::ast::{
     BinaryOperator, CastKind, DataType, DateTimeField, Expr, ExtractSyntax, Function,
     FunctionArguments, UnaryOperator, Value as Literal,
 };
-use tables::{Result, SqlError};
+use tables::Error;
+use tables::internal::Result;
 
 /// Rewrites a node. Without `params`, a parameter remains a placeholder.
 pub(super) fn rewrite(expr: &mut Expr, params: Option<&Params>) -> Result<()> {
@@ -24,7 +25,7 @@ pub(super) fn rewrite(expr: &mut Expr, params: Option<&Params>) -> Result<()> {
         Expr::Value(literal) => {
             if let (Literal::Placeholder(name), Some(params)) = (&literal.value, params) {
                 let name = param_name(name).ok_or_else(|| {
-                    SqlError::unsupported(format!("invalid parameter `{name}`; write @name"))
+                    Error::unsupported(format!("invalid parameter `{name}`; write @name"))
                 })?;
                 *expr = syntax::parameter_of(param(&name, params)?);
             } else if let Literal::Number(digits, _) = &literal.value
@@ -119,14 +120,14 @@ pub(super) fn rewrite(expr: &mut Expr, params: Option<&Params>) -> Result<()> {
 fn check_supported(expr: &Expr) -> Result<()> {
     Err(match expr {
         // The parser reads the arrow of `e -> e + 1` as an operator.
-        Expr::BinaryOp { op: BinaryOperator::Arrow, .. } => SqlError::unsupported(
+        Expr::BinaryOp { op: BinaryOperator::Arrow, .. } => Error::unsupported(
             "lambdas and the operator -> are not supported",
         )
         .with_hint("write ARRAY(SELECT … FROM UNNEST(array) AS e WHERE …), or doc.name for JSON"),
-        Expr::Like { any: true, .. } => SqlError::unsupported("LIKE ANY is not supported")
+        Expr::Like { any: true, .. } => Error::unsupported("LIKE ANY is not supported")
             .with_hint("write one LIKE for each pattern, and join them with OR"),
-        Expr::Collate { .. } => SqlError::unsupported("COLLATE is not supported"),
-        Expr::GroupingSets(_) | Expr::Cube(_) | Expr::Rollup(_) => SqlError::unsupported(
+        Expr::Collate { .. } => Error::unsupported("COLLATE is not supported"),
+        Expr::GroupingSets(_) | Expr::Cube(_) | Expr::Rollup(_) => Error::unsupported(
             "ROLLUP, CUBE and GROUPING SETS are not supported",
         )
         .with_hint("write one GROUP BY query for each grouping, and join them with UNION ALL"),
@@ -159,7 +160,7 @@ fn date_part(field: &DateTimeField, of: &Expr) -> Result<Option<Expr>> {
 /// day are in week 0.
 fn week(first: &str, of: &Expr) -> Result<Expr> {
     let first = functions::calendar::weekday(first)
-        .ok_or_else(|| SqlError::type_error(format!("`{first}` is not a day of the week")))?;
+        .ok_or_else(|| Error::type_error(format!("`{first}` is not a day of the week")))?;
     let shift = (7 - first.num_days_from_sunday()).to_string();
     let shifted = binary(extract(DateTimeField::Dow, of), BinaryOperator::Plus, number(&shift));
     let rest = binary(shifted, BinaryOperator::Modulo, number("7"));

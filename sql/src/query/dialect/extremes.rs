@@ -15,7 +15,8 @@ use sqlparser::ast::{
     BinaryOperator, Expr, Function, FunctionArgumentClause, FunctionArguments, HavingBound,
     HavingBoundKind, OrderByExpr, OrderByOptions,
 };
-use tables::{Result, SqlError};
+use tables::Error;
+use tables::internal::Result;
 
 /// Rewrites a call with `HAVING`. `name` is in upper case. Returns `None` if the call has no such
 /// clause.
@@ -31,18 +32,18 @@ pub(super) fn rewrite(name: &str, function: &Function) -> Result<Option<Expr>> {
     });
     let Some(HavingBound(kind, by)) = bound else { return Ok(None) };
     if !matches!(name, "ANY_VALUE" | "MIN" | "MAX") {
-        return Err(SqlError::unsupported(format!("HAVING {kind} is not supported in {name}"))
+        return Err(Error::unsupported(format!("HAVING {kind} is not supported in {name}"))
             .with_hint(
                 "only ANY_VALUE, MIN and MAX accept it; select the rows with WHERE and a subquery",
             ));
     }
     if function.over.is_some() || function.null_treatment.is_some() || list.clauses.len() > 1 {
         let what = format!("{name} with HAVING {kind} accepts no OVER and no other clause");
-        return Err(SqlError::unsupported(what));
+        return Err(Error::unsupported(what));
     }
     let arguments = arguments(function).unwrap_or_default();
     let [value] = &arguments[..] else {
-        return Err(SqlError::type_error(format!("{name} takes one argument")));
+        return Err(Error::type_error(format!("{name} takes one argument")));
     };
     // Without parentheses, `ORDER BY` would read a number as a column position.
     let by = Expr::Nested(Box::new(by.clone()));

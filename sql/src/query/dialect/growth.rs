@@ -31,7 +31,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 use std::ops::ControlFlow;
 use std::ptr;
-use tables::{ErrorKind, Result, SqlError};
+use tables::internal::Result;
+use tables::{Error, ErrorKind};
 
 /// The maximum nesting depth of subqueries in expressions.
 const DEPTH_MAX: usize = 16;
@@ -52,7 +53,7 @@ pub(super) fn check(query: &Query) -> Result<()> {
     let _ = query.visit(&mut growth);
     if growth.largest.depth > DEPTH_MAX {
         let what = format!("subqueries in expressions are nested more than {DEPTH_MAX} deep");
-        return Err(SqlError::new(ErrorKind::Limit, what)
+        return Err(Error::new(ErrorKind::Limit, what)
             .with_hint("move some subqueries to FROM, and join with them"));
     }
     let most = PARTS_MAX.max(growth.written.saturating_mul(FACTOR_MAX));
@@ -63,9 +64,9 @@ pub(super) fn check(query: &Query) -> Result<()> {
 }
 
 /// The error for a query that has more than `most` parts.
-pub(crate) fn too_large(most: usize) -> SqlError {
+pub(crate) fn too_large(most: usize) -> Error {
     let what = format!("the query expands to more than {most} parts");
-    SqlError::new(ErrorKind::Limit, what).with_hint(
+    Error::new(ErrorKind::Limit, what).with_hint(
         "each use of a WITH query is a copy, and COALESCE, IFNULL, BETWEEN and IN copy their \
          operands; nest fewer of them",
     )

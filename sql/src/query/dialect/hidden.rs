@@ -18,7 +18,7 @@ mod using;
 
 use super::columns::{Defined, Tables};
 use super::joins::{constraint_of, join_commas};
-use crate::parse::expression::name_of;
+use crate::parser::expression::name_of;
 use crate::query::scan::batch::name_in_queries;
 use sqlparser::ast::{
     ExceptSelectItem, Expr, Ident, JoinConstraint, ObjectName, OrderBy, Query, Select, SelectItem,
@@ -28,8 +28,9 @@ use sqlparser::ast::{
 use std::collections::{BTreeSet, VecDeque};
 use std::iter::once;
 use std::ops::ControlFlow;
+use tables::Error;
 use tables::catalog::{Catalog, Column};
-use tables::{Result, SqlError};
+use tables::internal::Result;
 
 /// Rewrites each `*` in a query to omit hidden columns. Also merges `USING` keys, and replaces
 /// table names that are used as values.
@@ -220,9 +221,9 @@ impl Stars<'_> {
 }
 
 impl VisitorMut for Stars<'_> {
-    type Break = SqlError;
+    type Break = Error;
 
-    fn pre_visit_query(&mut self, query: &mut Query) -> ControlFlow<SqlError> {
+    fn pre_visit_query(&mut self, query: &mut Query) -> ControlFlow<Error> {
         let start = self.tables.with.len();
         self.tables.define(query);
         if let Err(error) = self.rewrite_body(query) {
@@ -234,7 +235,7 @@ impl VisitorMut for Stars<'_> {
         ControlFlow::Continue(())
     }
 
-    fn post_visit_query(&mut self, _: &mut Query) -> ControlFlow<SqlError> {
+    fn post_visit_query(&mut self, _: &mut Query) -> ControlFlow<Error> {
         if let Some(scope) = self.scopes.pop() {
             self.tables.with.truncate(scope.start);
         }
@@ -244,7 +245,7 @@ impl VisitorMut for Stars<'_> {
         ControlFlow::Continue(())
     }
 
-    fn pre_visit_table_factor(&mut self, table: &mut TableFactor) -> ControlFlow<SqlError> {
+    fn pre_visit_table_factor(&mut self, table: &mut TableFactor) -> ControlFlow<Error> {
         rows::name_value(table);
         ControlFlow::Continue(())
     }

@@ -4,7 +4,8 @@
 use super::arrays;
 use super::syntax::text;
 use sqlparser::ast::{DataType, Expr, Interval};
-use tables::{Result, SqlError};
+use tables::Error;
+use tables::internal::Result;
 
 /// The units from largest to smallest, each with its separator. Units with the same separator form
 /// a group, such as `1-2` for years and months. Spaces separate the groups.
@@ -17,7 +18,7 @@ const UNITS: [(&str, char); 6] =
 /// # Errors
 /// `Syntax` if the text does not match the units.
 pub(super) fn range(interval: &Interval) -> Result<Expr> {
-    let invalid = || SqlError::syntax(format!("invalid interval: {interval}"));
+    let invalid = || Error::syntax(format!("invalid interval: {interval}"));
     let value = Box::new(text(&spelled(interval).ok_or_else(invalid)?));
     let plain = Interval { value, leading_field: None, last_field: None, ..interval.clone() };
     // Without parentheses, DataFusion would apply a minus sign to the first number only.

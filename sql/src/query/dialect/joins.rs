@@ -10,7 +10,7 @@ use sqlparser::ast::{
 };
 use std::iter::once;
 use std::ops::ControlFlow;
-use tables::SqlError;
+use tables::Error;
 
 /// Rewrites the commas in `FROM t, UNNEST(t.list) AS x JOIN u …` as `CROSS JOIN`. Otherwise the
 /// parser would join the array with `u` first, without the rows of `t`.
@@ -78,7 +78,7 @@ pub(super) fn constraint_of(join: &JoinOperator) -> Option<&JoinConstraint> {
 /// DataFusion returns the left table's column or, for `*`, the column of the table that comes first
 /// alphabetically. In an outer join, that table may have no matching row. `named_in` is the part of
 /// the query that may refer to the key.
-pub(crate) fn joins_keep_keys(select: &Select, named_in: &impl Visit) -> ControlFlow<SqlError> {
+pub(crate) fn joins_keep_keys(select: &Select, named_in: &impl Visit) -> ControlFlow<Error> {
     let has_star = select.projection.iter().any(|item| matches!(item, SelectItem::Wildcard(_)));
     let is_named = |keys: &[ObjectName]| {
         let found = visit_expressions(named_in, |expr| match expr {
@@ -89,7 +89,7 @@ pub(crate) fn joins_keep_keys(select: &Select, named_in: &impl Visit) -> Control
     };
     if select.from.iter().any(|from| loses_key(from, has_star, &is_named)) {
         ControlFlow::Break(
-            SqlError::unsupported(
+            Error::unsupported(
                 "USING is not supported here: the outer join would return NULL for the key",
             )
             .with_hint("use ON a.k = b.k, and list the columns instead of *"),

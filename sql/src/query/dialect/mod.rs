@@ -40,7 +40,8 @@ use sqlparser::ast::{
     Expr, Ident, Query, Select, SetExpr, TableAlias, TableFactor, VisitMut, VisitorMut,
 };
 use std::ops::ControlFlow;
-use tables::{Result, SqlError};
+use tables::Error;
+use tables::internal::Result;
 
 /// Rewrites a query for DataFusion. Without `params`, parameters remain placeholders.
 pub(crate) fn rewrite<'p>(query: &mut Query, params: impl Into<Option<&'p Params>>) -> Result<()> {
@@ -64,15 +65,15 @@ struct Rewriter<'p> {
 }
 
 impl VisitorMut for Rewriter<'_> {
-    type Break = SqlError;
+    type Break = Error;
 
-    fn pre_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<SqlError> {
+    fn pre_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<Error> {
         self.depth += 1;
         counts::of_expr(expr, self.params.unwrap_or(&NO_PARAMS));
         ControlFlow::Continue(())
     }
 
-    fn post_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<SqlError> {
+    fn post_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<Error> {
         self.depth -= 1;
         if let Err(error) = expressions::rewrite(expr, self.params) {
             return ControlFlow::Break(error);
@@ -81,7 +82,7 @@ impl VisitorMut for Rewriter<'_> {
         ControlFlow::Continue(())
     }
 
-    fn pre_visit_select(&mut self, select: &mut Select) -> ControlFlow<SqlError> {
+    fn pre_visit_select(&mut self, select: &mut Select) -> ControlFlow<Error> {
         let mut joins = select.from.iter_mut().flat_map(|from| &mut from.joins);
         let completed = joins.try_for_each(arrays::complete);
         if let Err(error) = completed.and_then(|()| structs::expand(select)) {
@@ -95,7 +96,7 @@ impl VisitorMut for Rewriter<'_> {
     }
 
     /// Rewrites or refuses clauses that DataFusion would ignore or misinterpret.
-    fn pre_visit_query(&mut self, query: &mut Query) -> ControlFlow<SqlError> {
+    fn pre_visit_query(&mut self, query: &mut Query) -> ControlFlow<Error> {
         if let Err(error) =
             check_sorted_subqueries(query).and_then(|()| multisets::rewrite(&mut query.body))
         {
@@ -111,12 +112,12 @@ impl VisitorMut for Rewriter<'_> {
             return ControlFlow::Continue(());
         }
         ControlFlow::Break(
-            SqlError::unsupported("FOR UPDATE is not supported")
+            Error::unsupported("FOR UPDATE is not supported")
                 .with_hint("reads in a read-write transaction take locks anyway"),
         )
     }
 
-    fn post_visit_query(&mut self, query: &mut Query) -> ControlFlow<SqlError> {
+    fn post_visit_query(&mut self, query: &mut Query) -> ControlFlow<Error> {
         if self.depth > 0 {
             let defined = query.with.iter_mut().flat_map(|with| &mut with.cte_tables);
             defined.for_each(|table| outer::name_columns(&mut table.query));
@@ -127,7 +128,7 @@ impl VisitorMut for Rewriter<'_> {
         ControlFlow::Continue(())
     }
 
-    fn post_visit_table_factor(&mut self, table: &mut TableFactor) -> ControlFlow<SqlError> {
+    fn post_visit_table_factor(&mut self, table: &mut TableFactor) -> ControlFlow<Error> {
         if let TableFactor::Derived { subquery, .. } = table
             && self.depth > 0
         {
@@ -136,13 +137,13 @@ impl VisitorMut for Rewriter<'_> {
         ControlFlow::Continue(())
     }
 
-    fn pre_visit_table_factor(&mut self, table: &mut TableFactor) -> ControlFlow<SqlError> {
+    fn pre_visit_table_factor(&mut self, table: &mut TableFactor) -> ControlFlow<Error> {
         if let Err(error) = samples::rewrite(table, self.params.unwrap_or(&NO_PARAMS)) {
             return ControlFlow::Break(error);
         }
         match table {
             TableFactor::Table { version: Some(_), .. } => ControlFlow::Break(
-                SqlError::unsupported("FOR SYSTEM_TIME is not supported").with_hint(
+                Error::unsupported("FOR SYSTEM_TIME is not supported").with_hint(
                     "to read old versions, use SET READ_ONLY_STALENESS = 'READ_TIMESTAMP …'",
                 ),
             ),

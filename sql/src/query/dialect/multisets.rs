@@ -13,7 +13,7 @@
 use super::templates;
 use crate::query::rules::multisets::{EXCEPT_ALL, INTERSECT_ALL};
 use sqlparser::ast::{Expr, Ident, SelectItem, SetExpr, SetOperator, SetQuantifier};
-use tables::Result;
+use tables::internal::Result;
 
 /// Rewrites each `INTERSECT ALL` and `EXCEPT ALL` in the body of a query.
 ///

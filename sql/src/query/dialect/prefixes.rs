@@ -9,14 +9,15 @@ use super::arrays;
 use super::calls::{WHITESPACE, translated};
 use super::syntax::{arguments, call, is_literal, text};
 use crate::query::functions::safe::{ARGUMENT, SAFE};
-use crate::query::functions::{SUBSTR, decimals, pending};
+use crate::query::functions::{SUBSTR, decimals};
 use sqlparser::ast::{
     Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments, Ident, ObjectName,
     ObjectNamePart, VisitMut, VisitorMut,
 };
 use std::convert::Infallible;
 use std::ops::ControlFlow;
-use tables::{Result, SqlError};
+use tables::Error;
+use tables::internal::Result;
 
 /// Functions that return one of their arguments and cannot fail themselves. They are not wrapped in
 /// `$safe`, so that they evaluate only the arguments that they need.
@@ -40,8 +41,8 @@ pub(super) fn rewrite(function: &Function) -> Result<Option<Expr>> {
     let function = renamed(name.to_vec());
     let name = function.name.to_string().to_uppercase();
     let plain = Expr::Function(function.clone());
-    if is_aggregate(&plain) || pending::is_call(&plain) {
-        return Err(SqlError::unsupported(format!("SAFE. does not accept {name}")));
+    if is_aggregate(&plain) || crate::parser::pending::is_call(&plain) {
+        return Err(Error::unsupported(format!("SAFE. does not accept {name}")));
     }
     let mut rewritten = without_prefix(&name, &function)?;
     let given = given(&function);

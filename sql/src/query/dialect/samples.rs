@@ -5,7 +5,7 @@
 //! computed as a column, because DataFusion may evaluate `WHERE RAND() < 0.1` once for many rows.
 
 use super::templates;
-use crate::parse::expression::name_of;
+use crate::parser::expression::name_of;
 use crate::query::Params;
 use crate::query::functions::casts;
 use crate::query::scalar::Scalar;
@@ -13,7 +13,8 @@ use sqlparser::ast::{
     Expr, Ident, TableAlias, TableFactor, TableSample, TableSampleKind, TableSampleMethod,
     TableSampleQuantity, TableSampleUnit,
 };
-use tables::{ErrorKind, Result, SqlError, Type, Value};
+use tables::internal::Result;
+use tables::{Code, Error, ErrorKind, Type, Value};
 
 /// Replaces a source that has `TABLESAMPLE` with a subquery. Leaves other sources unchanged.
 ///
@@ -53,9 +54,9 @@ pub(super) fn rewrite(table: &mut TableFactor, params: &Params) -> Result<()> {
 fn chosen(of: &TableSample, params: &Params) -> Result<String> {
     const HINT: &str =
         "write TABLESAMPLE BERNOULLI (10 PERCENT) or TABLESAMPLE RESERVOIR (100 ROWS)";
-    let refusal = |what: &str| SqlError::new(ErrorKind::OutOfRange, what).with_hint(HINT);
+    let refusal = |what: &str| Error::new(ErrorKind::OutOfRange, what).with_hint(HINT);
     let TableSample { name, quantity: Some(quantity), seed: None, .. } = of else {
-        return Err(SqlError::unsupported(format!("{of} is not supported")).with_hint(HINT));
+        return Err(Error::unsupported(format!("{of} is not supported")).with_hint(HINT));
     };
     let TableSampleQuantity { value, unit, .. } = quantity;
     match (name, unit) {
@@ -64,7 +65,8 @@ fn chosen(of: &TableSample, params: &Params) -> Result<String> {
                 Value::Float64(percent) if (0.0..=100.0).contains(&percent) => {
                     Ok(format!("WHERE `$random` * 100 < {percent:?}"))
                 }
-                _ => Err(refusal("the percentage of TABLESAMPLE must be from 0 to 100")),
+                _ => Err(refusal("the percentage of TABLESAMPLE must be from 0 to 100")
+                    .with_code(Code::InvalidArgument)),
             }
         }
         // The parser does not recognise RESERVOIR, so `parse::spelling` removes it.
@@ -72,12 +74,12 @@ fn chosen(of: &TableSample, params: &Params) -> Result<String> {
             Value::Int64(rows) if rows >= 0 => Ok(format!("ORDER BY `$random` LIMIT {rows}")),
             _ => Err(refusal("the number of rows of TABLESAMPLE must be an INT64 of 0 or more")),
         },
-        _ => Err(SqlError::unsupported(format!("{of} is not supported")).with_hint(HINT)),
+        _ => Err(Error::unsupported(format!("{of} is not supported")).with_hint(HINT)),
     }
 }
 
 /// Returns the sample size, which is a literal or a parameter.
 fn size(value: &Expr, params: &Params) -> Result<Value> {
-    let refusal = || SqlError::unsupported(format!("{value} is not the size of a sample"));
+    let refusal = || Error::unsupported(format!("{value} is not the size of a sample"));
     Scalar::constant(value).ok_or_else(refusal)?.value(&[], params)
 }

@@ -10,13 +10,13 @@
 
 use super::names::output_names;
 use super::syntax::literal_of;
-use crate::parse::sequence::{NEXT_VALUE, sequence_of};
+use crate::parser::sequence::{NEXT_VALUE, sequence_of};
 use sqlparser::ast::{
     Expr, GroupByExpr, Ident, Query, SelectItem, SetExpr, VisitMut, VisitorMut, visit_expressions,
 };
 use std::convert::Infallible;
 use std::ops::ControlFlow;
-use tables::{ErrorKind, SqlError, Value};
+use tables::{Error, ErrorKind, Value};
 
 /// A query in which the calls to `GET_NEXT_SEQUENCE_VALUE` have been replaced.
 pub(crate) struct Numbered {
@@ -115,15 +115,15 @@ impl VisitorMut for Calls<'_> {
 }
 
 /// The error for a `GET_NEXT_SEQUENCE_VALUE` call that [`replace`] could not remove from a query.
-pub(super) fn misplaced() -> SqlError {
-    SqlError::unsupported(format!("{NEXT_VALUE} is not supported here")).with_hint(
+pub(super) fn misplaced() -> Error {
+    Error::unsupported(format!("{NEXT_VALUE} is not supported here")).with_hint(
         "write it in VALUES, or as a whole column of the outermost SELECT, \
          without *, DISTINCT, GROUP BY and ORDER BY",
     )
 }
 
 /// The error for a call in a read-only transaction.
-pub(crate) fn read_only() -> SqlError {
+pub(crate) fn read_only() -> Error {
     let what = format!("{NEXT_VALUE} needs a read-write transaction");
-    SqlError::new(ErrorKind::TransactionState, what)
+    Error::new(ErrorKind::TransactionState, what)
 }

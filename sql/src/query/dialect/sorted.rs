@@ -18,7 +18,8 @@ use sqlparser::ast::{
     Expr, Ident, Query, SelectItem, SetExpr, TableAlias, TableFactor, VisitMut, VisitorMut,
 };
 use std::ops::ControlFlow;
-use tables::{Result, SqlError};
+use tables::Error;
+use tables::internal::Result;
 
 /// Rewrites all such subqueries. Returns whether the query has any.
 ///
@@ -37,9 +38,9 @@ struct Renamer {
 }
 
 impl VisitorMut for Renamer {
-    type Break = SqlError;
+    type Break = Error;
 
-    fn post_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<SqlError> {
+    fn post_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<Error> {
         if let Expr::Subquery(subquery)
         | Expr::Exists { subquery, .. }
         | Expr::InSubquery { subquery, .. } = expr
@@ -51,14 +52,14 @@ impl VisitorMut for Renamer {
         ControlFlow::Continue(())
     }
 
-    fn post_visit_table_factor(&mut self, table: &mut TableFactor) -> ControlFlow<SqlError> {
+    fn post_visit_table_factor(&mut self, table: &mut TableFactor) -> ControlFlow<Error> {
         match table {
             TableFactor::Derived { subquery, .. } => self.wrap(subquery),
             _ => ControlFlow::Continue(()),
         }
     }
 
-    fn post_visit_query(&mut self, query: &mut Query) -> ControlFlow<SqlError> {
+    fn post_visit_query(&mut self, query: &mut Query) -> ControlFlow<Error> {
         for table in query.with.iter_mut().flat_map(|with| &mut with.cte_tables) {
             self.wrap(&mut table.query)?;
         }
@@ -81,7 +82,7 @@ impl VisitorMut for Renamer {
 }
 
 impl Renamer {
-    fn wrap(&mut self, query: &mut Query) -> ControlFlow<SqlError> {
+    fn wrap(&mut self, query: &mut Query) -> ControlFlow<Error> {
         if has_conflict(query) {
             match wrapped(query.clone()) {
                 Ok(outer) => *query = outer,

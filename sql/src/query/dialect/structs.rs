@@ -18,7 +18,8 @@ use sqlparser::ast::{
 };
 use std::collections::BTreeSet;
 use std::iter::once;
-use tables::{Element, Field, Result, SqlError, Type, Value as Given};
+use tables::internal::Result;
+use tables::{Element, Error, Field, Type, Value as Given};
 
 /// Builds the function call for a STRUCT with these fields.
 pub(super) fn build(fields: Vec<(String, Expr)>) -> Expr {
@@ -56,12 +57,12 @@ pub(super) fn constructor(of: &Expr) -> Result<Expr> {
         other => return Ok(other.clone()),
     };
     if values.is_empty() {
-        return Err(SqlError::unsupported("a STRUCT without fields is not supported"));
+        return Err(Error::unsupported("a STRUCT without fields is not supported"));
     }
     if !types.is_empty() && types.len() != values.len() {
         let (types, values) = (types.len(), values.len());
         let error = format!("a STRUCT with {types} types has {values} values");
-        return Err(SqlError::type_error(error));
+        return Err(Error::type_error(error));
     }
     let is_tuple = matches!(of, Expr::Tuple(_));
     let field = |(place, value): (usize, &Expr)| match (value, types.get(place)) {
@@ -122,7 +123,7 @@ pub(super) fn cast(of: &Expr, to: &DataType, is_safe: bool) -> Result<Expr> {
             if types.len() != values.len() {
                 let count = values.len();
                 let error = format!("a STRUCT with {count} fields cannot be cast to {to}");
-                return Err(SqlError::type_error(error));
+                return Err(Error::type_error(error));
             }
             let field = |(of, (_, value)): (&StructField, (String, Expr))| {
                 Ok((name_of_type(of), cast(&value, &of.field_type, is_safe)?))
@@ -145,8 +146,8 @@ pub(super) fn cast(of: &Expr, to: &DataType, is_safe: bool) -> Result<Expr> {
     }
 }
 
-fn impossible(to: &DataType) -> SqlError {
-    let error = SqlError::unsupported(format!("this value cannot be cast to {to}"));
+fn impossible(to: &DataType) -> Error {
+    let error = Error::unsupported(format!("this value cannot be cast to {to}"));
     error.with_hint("build the STRUCT with values of the wanted types: STRUCT(CAST(… AS …) AS a)")
 }
 
@@ -210,8 +211,8 @@ pub(super) fn keep_distinct(select: &mut Select) {
 }
 
 /// The error for a query that tries to return a STRUCT as a column.
-pub(crate) fn no_column() -> SqlError {
-    let error = SqlError::unsupported("a STRUCT cannot be returned as a column value");
+pub(crate) fn no_column() -> Error {
+    let error = Error::unsupported("a STRUCT cannot be returned as a column value");
     error.with_hint("return its fields as columns, or an array of STRUCTs: [value]")
 }
 
@@ -226,7 +227,7 @@ pub(super) fn pack(query: &mut Query, keys: &mut [OrderByExpr]) -> Result<()> {
         return Ok(());
     }
     let SetExpr::Select(select) = &mut *query.body else {
-        let error = SqlError::unsupported("a set operation with SELECT AS STRUCT is not supported");
+        let error = Error::unsupported("a set operation with SELECT AS STRUCT is not supported");
         return Err(error.with_hint("use SELECT AS STRUCT * FROM (… UNION ALL …)"));
     };
     let own = match &mut query.order_by {
@@ -243,7 +244,7 @@ pub(super) fn pack(query: &mut Query, keys: &mut [OrderByExpr]) -> Result<()> {
     if select.distinct.is_some()
         && !keys.iter().all(|key| is_selected(&key.expr, &select.projection))
     {
-        let error = SqlError::unsupported("ORDER BY is not supported here");
+        let error = Error::unsupported("ORDER BY is not supported here");
         return Err(error.with_hint("order by a column of the SELECT DISTINCT"));
     }
     if let Some(row) = row(select) {
@@ -309,9 +310,7 @@ fn resolve(key: &mut Expr, items: &[SelectItem]) -> Result<()> {
                 let found = place.and_then(|place| items.get(place));
                 if items.iter().any(is_star) || found.is_none() {
                     let error = format!("ORDER BY {digits} is not supported here");
-                    return Err(
-                        SqlError::unsupported(error).with_hint("order by the column itself")
-                    );
+                    return Err(Error::unsupported(error).with_hint("order by the column itself"));
                 }
                 found
             }
@@ -380,7 +379,7 @@ pub(super) fn expand(select: &mut Select) -> Result<()> {
             continue;
         };
         let Some(fields) = fields(&self::constructor(constructor)?) else {
-            let error = SqlError::unsupported(format!("`{item}` is not supported"));
+            let error = Error::unsupported(format!("`{item}` is not supported"));
             return Err(error.with_hint("name the fields: value.a, value.b"));
         };
         for (place, (name, _)) in fields.into_iter().enumerate() {

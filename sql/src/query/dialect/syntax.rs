@@ -2,7 +2,7 @@
 
 use super::structs::without_elements;
 use super::types::{name_of, named};
-use crate::parse::position;
+use crate::parser::position;
 use crate::query::functions::casts;
 use crate::query::functions::structs::STRUCT;
 use crate::query::rules::operands::ARRAY;
@@ -13,7 +13,7 @@ use sqlparser::ast::{
     Spanned, TypedString, UnaryOperator, Value as Literal,
 };
 use std::borrow::Cow;
-use tables::Result;
+use tables::internal::Result;
 use tables::numeric::{self, Digits, Unreadable};
 use tables::{Field, Type, Value};
 
@@ -79,7 +79,9 @@ pub(crate) fn typed_value(typed: &TypedString) -> Result<Option<Value>> {
     let data_type = named(&typed.data_type)?;
     let value = match data_type {
         Type::Date | Type::Timestamp => casts::cast(Value::from(&text[..]), &data_type),
-        Type::Numeric | Type::Json | Type::Uuid | Type::Float32 => Value::parse(text, &data_type),
+        Type::Numeric | Type::Json | Type::Uuid | Type::Float32 => {
+            Value::try_parse(text, &data_type)
+        }
         _ => return Ok(None),
     };
     value.map(Some).map_err(|error| error.at(position(typed.value.span)))

@@ -1,12 +1,13 @@
 //! Query templates that the dialect wraps around the tables and subqueries of a statement.
 
-use crate::parse::expression::name_of;
-use crate::parse::{self, Statement};
+use crate::parser::expression::name_of;
+use crate::parser::{self, Ast};
 use sqlparser::ast::{Query, SetExpr, TableFactor, VisitMut, VisitorMut};
 use std::convert::Infallible;
 use std::ops::ControlFlow;
 use std::vec::IntoIter;
-use tables::{Result, SqlError};
+use tables::Error;
+use tables::internal::Result;
 
 /// The placeholder table name in a template. It is replaced with a table or subquery of the
 /// statement.
@@ -14,8 +15,8 @@ const TABLE: &str = "$table";
 
 /// Parses a query and replaces each occurrence of `$table` with the next of `sources`.
 pub(super) fn query(text: &str, sources: Vec<TableFactor>) -> Result<Box<Query>> {
-    let Statement::Query(mut query) = parse::parse(text)? else {
-        return Err(SqlError::internal("the template is a query"));
+    let Ast::Query(mut query) = parser::parse(text)? else {
+        return Err(Error::internal("the template is a query"));
     };
     // This visitor never stops early.
     let _ = query.visit(&mut Sources(sources.into_iter()));

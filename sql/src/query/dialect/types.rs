@@ -9,8 +9,9 @@ use sqlparser::ast::{
     TimezoneInfo, Value as Literal,
 };
 use std::sync::Arc;
-use tables::Type;
-use tables::{Result, SqlError};
+use tables::Error;
+use tables::internal::Result;
+use tables::{Code, Type};
 
 /// The type name for a TIMESTAMP with a time zone. Only the `dialect` module generates it.
 const ZONED: &str = "$zoned";
@@ -41,15 +42,15 @@ pub(crate) fn named(sql_type: &DataType) -> Result<Type> {
             Type::Array(element.ok_or_else(|| unknown(sql_type))?)
         }
         DataType::String(Some(_)) | DataType::Bytes(Some(_)) | DataType::Numeric(_) => {
-            return Err(SqlError::unsupported(format!("{sql_type} is not supported in a query"))
+            return Err(Error::unsupported(format!("{sql_type} is not supported in a query"))
                 .with_hint("write the type without a length"));
         }
         other => return Err(unknown(other)),
     })
 }
 
-fn unknown(sql_type: &DataType) -> SqlError {
-    SqlError::unsupported(format!("type {sql_type} does not exist")).with_hint(
+fn unknown(sql_type: &DataType) -> Error {
+    Error::new(Code::NotAllowed, format!("type {sql_type} does not exist")).with_hint(
         "types are BOOL, INT64, FLOAT32, FLOAT64, NUMERIC, STRING, BYTES, JSON, UUID, DATE, \
          TIMESTAMP and ARRAY<…>",
     )
@@ -113,6 +114,6 @@ pub(crate) fn zoned(zone: &Expr) -> Result<DataType> {
         let name = stamps::offset(name).unwrap_or_else(|| name.to_owned());
         return Ok(DataType::Custom(zoned, vec![name]));
     }
-    let error = SqlError::unsupported(format!("AT TIME ZONE {zone} is not supported"));
+    let error = Error::unsupported(format!("AT TIME ZONE {zone} is not supported"));
     Err(error.with_hint("write the zone as a string: AT TIME ZONE 'Europe/Berlin'"))
 }

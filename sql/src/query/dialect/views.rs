@@ -5,8 +5,8 @@
 //! the table: all rights inside a view with `SQL SECURITY DEFINER`, and otherwise the session's
 //! rights.
 
-use crate::parse::expression::{name_of, with_names};
-use crate::parse::{Statement, hints, parse};
+use crate::parser::expression::{name_of, with_names};
+use crate::parser::{Ast, hints, parse};
 use sqlparser::ast::{
     Ident, ObjectName, ObjectNamePart, Query, TableAlias, TableFactor, VisitMut, VisitorMut,
 };
@@ -14,7 +14,8 @@ use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use tables::catalog::{Catalog, Object, View};
-use tables::{ErrorKind, Result, SqlError};
+use tables::internal::Result;
+use tables::{Error, ErrorKind};
 
 /// The maximum nesting depth of views.
 const DEPTH_MAX: usize = 20;
@@ -40,7 +41,7 @@ fn expand_within(
     uses: &Cell<usize>,
 ) -> Result<()> {
     if depth > DEPTH_MAX {
-        return Err(SqlError::unsupported("views are nested too deeply"));
+        return Err(Error::unsupported("views are nested too deeply"));
     }
     match query.visit(&mut Expansion { catalog, depth, has_all_rights, uses, with: Vec::new() }) {
         ControlFlow::Continue(()) => Ok(()),
@@ -65,16 +66,16 @@ impl Expansion<'_> {
     /// Returns a view's query with all nested views expanded.
     fn query_of(&self, object: &Object, view: &View) -> Result<Box<Query>> {
         if let Some(rights) = self.catalog.rights.as_ref().filter(|_| !self.has_all_rights) {
-            rights.check_view(object)?;
+            rights.try_check_view(object)?;
         }
         self.uses.set(self.uses.get() + 1);
         if self.uses.get() > USES_MAX {
             let what = format!("the query uses views more than {USES_MAX} times");
-            return Err(SqlError::new(ErrorKind::Limit, what)
+            return Err(Error::new(ErrorKind::Limit, what)
                 .with_hint("the views that a view reads count again for each of its uses"));
         }
-        let Statement::Query(mut query) = parse(&view.query)? else {
-            return Err(SqlError::internal("the query of a view cannot be read"));
+        let Ast::Query(mut query) = parse(&view.query)? else {
+            return Err(Error::internal("the query of a view cannot be read"));
         };
         let has_all_rights = self.has_all_rights || view.is_definer;
         expand_within(&mut query, self.catalog, self.depth + 1, has_all_rights, self.uses)?;
@@ -83,21 +84,21 @@ impl Expansion<'_> {
 }
 
 impl VisitorMut for Expansion<'_> {
-    type Break = SqlError;
+    type Break = Error;
 
-    fn pre_visit_query(&mut self, query: &mut Query) -> ControlFlow<SqlError> {
+    fn pre_visit_query(&mut self, query: &mut Query) -> ControlFlow<Error> {
         self.with.push(with_names(query));
         ControlFlow::Continue(())
     }
 
-    fn post_visit_query(&mut self, _: &mut Query) -> ControlFlow<SqlError> {
+    fn post_visit_query(&mut self, _: &mut Query) -> ControlFlow<Error> {
         self.with.pop();
         ControlFlow::Continue(())
     }
 
     /// Replaces a view with its query. This happens after the name has been visited, so that the
     /// visitor does not enter the query.
-    fn post_visit_table_factor(&mut self, table: &mut TableFactor) -> ControlFlow<SqlError> {
+    fn post_visit_table_factor(&mut self, table: &mut TableFactor) -> ControlFlow<Error> {
         // The dialect refuses tables and views with a version (`FOR SYSTEM_TIME`).
         let TableFactor::Table { name, alias, args: None, version: None, sample, .. } = table
         else {

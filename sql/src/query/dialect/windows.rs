@@ -13,13 +13,13 @@ use sqlparser::ast::{
     VisitMut, VisitorMut, WindowSpec, WindowType, visit_expressions_mut,
 };
 use std::ops::ControlFlow;
-use tables::SqlError;
+use tables::Error;
 
 /// Resolves all names of windows in a query.
 ///
 /// # Errors
 /// `Syntax` if a window is unknown, is defined twice, or is extended with a clause that it has.
-pub(super) fn resolve(query: &mut Query) -> tables::Result<()> {
+pub(super) fn resolve(query: &mut Query) -> tables::internal::Result<()> {
     match query.visit(&mut Resolver) {
         ControlFlow::Continue(()) => Ok(()),
         ControlFlow::Break(error) => Err(error),
@@ -30,9 +30,9 @@ pub(super) fn resolve(query: &mut Query) -> tables::Result<()> {
 struct Resolver;
 
 impl VisitorMut for Resolver {
-    type Break = SqlError;
+    type Break = Error;
 
-    fn post_visit_select(&mut self, select: &mut Select) -> ControlFlow<SqlError> {
+    fn post_visit_select(&mut self, select: &mut Select) -> ControlFlow<Error> {
         // A definition cannot contain window functions.
         replace(&mut select.named_window, &[])?;
         for place in 0..select.named_window.len() {
@@ -50,7 +50,7 @@ impl VisitorMut for Resolver {
         replace(&mut select.qualify, &select.named_window)
     }
 
-    fn post_visit_query(&mut self, query: &mut Query) -> ControlFlow<SqlError> {
+    fn post_visit_query(&mut self, query: &mut Query) -> ControlFlow<Error> {
         let windows = match &*query.body {
             SetExpr::Select(select) => &select.named_window[..],
             _ => &[],
@@ -60,7 +60,7 @@ impl VisitorMut for Resolver {
     }
 }
 
-fn replace(part: &mut impl VisitMut, windows: &[NamedWindowDefinition]) -> ControlFlow<SqlError> {
+fn replace(part: &mut impl VisitMut, windows: &[NamedWindowDefinition]) -> ControlFlow<Error> {
     visit_expressions_mut(part, |expr| {
         if let Expr::Function(Function { over: Some(window), .. }) = expr {
             *window = WindowType::WindowSpec(match &*window {
@@ -77,7 +77,7 @@ fn find<'w>(name: &Ident, windows: &'w [NamedWindowDefinition]) -> Option<&'w Na
     windows.iter().find(|window| window.0.value.to_lowercase() == name).map(|window| &window.1)
 }
 
-fn defined(name: &Ident, windows: &[NamedWindowDefinition]) -> ControlFlow<SqlError, WindowSpec> {
+fn defined(name: &Ident, windows: &[NamedWindowDefinition]) -> ControlFlow<Error, WindowSpec> {
     match find(name, windows) {
         Some(NamedWindowExpr::WindowSpec(window)) => ControlFlow::Continue(window.clone()),
         _ => refuse(format!("window `{}` is not defined", name.value)),
@@ -85,10 +85,7 @@ fn defined(name: &Ident, windows: &[NamedWindowDefinition]) -> ControlFlow<SqlEr
 }
 
 /// Adds the clauses of the window that `own` builds on, if there is one.
-fn extended(
-    own: &WindowSpec,
-    windows: &[NamedWindowDefinition],
-) -> ControlFlow<SqlError, WindowSpec> {
+fn extended(own: &WindowSpec, windows: &[NamedWindowDefinition]) -> ControlFlow<Error, WindowSpec> {
     let Some(name) = &own.window_name else { return ControlFlow::Continue(own.clone()) };
     let mut window = defined(name, windows)?;
     let has_frame = window.window_frame.is_some();
@@ -106,6 +103,6 @@ fn extended(
     refuse(format!("{clause} cannot be added to window `{}`", name.value))
 }
 
-fn refuse<T>(message: String) -> ControlFlow<SqlError, T> {
-    ControlFlow::Break(SqlError::syntax(message))
+fn refuse<T>(message: String) -> ControlFlow<Error, T> {
+    ControlFlow::Break(Error::syntax(message))
 }

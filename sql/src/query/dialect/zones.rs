@@ -11,7 +11,8 @@
 //! are known ([`rules::zones`](crate::query::rules::zones)).
 
 use super::syntax::{literal_of, text};
-use crate::parse::{InsertSource, Statement, position};
+use crate::parser::Dml;
+use crate::parser::{Ast, InsertSource, position};
 use crate::query::functions::zones::Zone;
 use sqlparser::ast::{
     DataType, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArgumentList,
@@ -19,7 +20,8 @@ use sqlparser::ast::{
 };
 use std::borrow::Cow;
 use std::ops::ControlFlow;
-use tables::{Result, SqlError};
+use tables::Error;
+use tables::internal::Result;
 
 /// Makes the zone explicit in part of a statement.
 ///
@@ -37,25 +39,22 @@ pub(crate) fn write(part: &mut impl VisitMut, zone: Option<&Zone>) -> Result<()>
 ///
 /// # Errors
 /// As [`write`].
-pub(crate) fn in_zone<'s>(
-    statement: &'s Statement,
-    zone: Option<&Zone>,
-) -> Result<Cow<'s, Statement>> {
+pub(crate) fn in_zone<'s>(statement: &'s Ast, zone: Option<&Zone>) -> Result<Cow<'s, Ast>> {
     if zone.is_none() {
         return Ok(Cow::Borrowed(statement));
     }
     let mut statement = statement.clone();
     match &mut statement {
-        Statement::Query(query) | Statement::Explain { query, .. } => write(query, zone)?,
-        Statement::Insert(insert) => match &mut insert.source {
+        Ast::Query(query) | Ast::Explain { query, .. } => write(query, zone)?,
+        Ast::Dml(Dml::Insert(insert), _) => match &mut insert.source {
             InsertSource::Values(rows) => write(rows, zone)?,
             InsertSource::Query(query) => write(query, zone)?,
         },
-        Statement::Update(update) => {
+        Ast::Dml(Dml::Update(update), _) => {
             update.set.iter_mut().try_for_each(|(_, value)| write(value, zone))?;
             write(&mut update.filter, zone)?;
         }
-        Statement::Delete(delete) => write(&mut delete.filter, zone)?,
+        Ast::Dml(Dml::Delete(delete), _) => write(&mut delete.filter, zone)?,
         _ => {}
     }
     Ok(Cow::Owned(statement))
@@ -66,9 +65,9 @@ struct Writer<'z> {
 }
 
 impl VisitorMut for Writer<'_> {
-    type Break = SqlError;
+    type Break = Error;
 
-    fn post_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<SqlError> {
+    fn post_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<Error> {
         match expr {
             Expr::TypedString(typed) if matches!(typed.data_type, DataType::Timestamp(None, _)) => {
                 if let Literal::SingleQuotedString(text) = &typed.value.value {

@@ -42,8 +42,8 @@ impl Planned {
     /// queries.
     pub(crate) async fn collect(
         mut self,
-        mut admit: impl FnMut(&Row) -> tables::Result<()>,
-    ) -> tables::Result<Vec<Row>> {
+        mut admit: impl FnMut(&Row) -> tables::internal::Result<()>,
+    ) -> tables::internal::Result<Vec<Row>> {
         if self.plan.schema().fields().iter().any(can_be_long) {
             self.use_small_batches().map_err(|error| from_datafusion(error, &[]))?;
         }
@@ -51,7 +51,7 @@ impl Planned {
         let held = MemoryConsumer::new("change").register(self.context.memory_pool());
         let mut result = ResultSet::of_query(Tag::Select, Vec::new(), self.stream()?);
         let mut rows = Vec::new();
-        while let Some(batch) = result.next_batch().await? {
+        while let Some(batch) = result.try_next_batch().await? {
             batch.iter().try_for_each(&mut admit)?;
             if held.try_grow(batch.iter().map(bytes_of).sum()).is_err() {
                 return Err(memory.exceeded().with_hint("change fewer rows in one statement"));

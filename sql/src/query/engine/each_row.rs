@@ -91,7 +91,7 @@ impl Subquery {
             Err(error) => {
                 let error = Arc::new(error);
                 match from_datafusion(DataFusionError::Shared(error.clone()), &[]) {
-                    own if own.kind == DEFERRED => Err(own),
+                    own if own.kind() == DEFERRED => Err(own),
                     _ => return Err(DataFusionError::Shared(error)),
                 }
             }

@@ -9,7 +9,7 @@ use datafusion::execution::memory_pool::{MemoryPool, MemoryReservation};
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
-use tables::{ErrorKind, SqlError};
+use tables::{Error, ErrorKind};
 
 /// The default memory limit, in bytes.
 const DEFAULT_LIMIT: usize = 1 << 30;
@@ -46,13 +46,13 @@ impl Memory {
     }
 
     /// The error for a query whose memory request was denied.
-    pub(super) fn exceeded(&self) -> SqlError {
+    pub(super) fn exceeded(&self) -> Error {
         let limit = match self.limit.load(Relaxed) {
             bytes if bytes.is_multiple_of(1 << 20) => format!("{} MiB", bytes >> 20),
             bytes => format!("{bytes} bytes"),
         };
         let what = format!("the query exceeds the memory limit of {limit} for all running queries");
-        SqlError::new(ErrorKind::Limit, what).with_hint("sort, join or group fewer rows")
+        Error::new(ErrorKind::Limit, what).with_hint("sort, join or group fewer rows")
     }
 }
 

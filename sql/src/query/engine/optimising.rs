@@ -15,7 +15,8 @@ use datafusion::logical_expr::LogicalPlan;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_planner::{DefaultPhysicalPlanner, PhysicalPlanner};
 use std::sync::Arc;
-use tables::{ErrorKind, Result, SqlError};
+use tables::internal::Result;
+use tables::{Error, ErrorKind};
 
 /// Plans a query whose operands are already converted. `planner` has the query's start time.
 pub(super) async fn physical(
@@ -27,7 +28,7 @@ pub(super) async fn physical(
     }
     let mut planned = with_joins(planner, logical.clone()).await;
     for scope in [Scope::Correlated, Scope::All] {
-        if !planned.as_ref().is_err_and(|error| error.kind == ErrorKind::Unsupported) {
+        if !planned.as_ref().is_err_and(|error| error.kind() == ErrorKind::Unsupported) {
             break;
         }
         let rewritten = each_row::rewrite(logical.clone(), scope).map_err(failure)?;
@@ -54,7 +55,7 @@ async fn with_joins(
     physical.create_physical_plan(&logical, &**planner).await.map_err(failure)
 }
 
-fn failure(error: DataFusionError) -> SqlError {
+fn failure(error: DataFusionError) -> Error {
     match error.find_root() {
         // The logical plan was valid, so all columns exist. A rule has moved an expression to a
         // place where its columns are not available.

@@ -5,11 +5,12 @@
 //! ```
 
 use super::{Demand, Engine, Planned, Tables, name_of, optimising, parser_options};
-use crate::parse::{Statement, parse};
+use crate::parser::is_system_schema;
+use crate::parser::{Ast, parse};
 use crate::query::dialect::{self, access, columns, folding, hidden, sorted, views, zones};
-use crate::query::failures::{from_datafusion, from_panic};
+use crate::query::failures::{from_datafusion, from_panic, repeats_name};
 use crate::query::functions::zones::Zone;
-use crate::query::prepared::Prepared;
+use crate::query::parsed::Parsed;
 use crate::query::rules::repairs::{Repair, is_on};
 use crate::query::rules::{captures, conversions, repeats, unnest};
 use crate::query::scan::Reader;
@@ -17,8 +18,7 @@ use crate::query::template::{self, Template};
 use crate::query::{NO_PARAMS, Params, protos, stack, structs};
 use crate::system::{self, Loaded, SystemTable};
 use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
-use datafusion::common::{DFSchema, SchemaError, TableReference};
-use datafusion::error::DataFusionError;
+use datafusion::common::{DFSchema, TableReference};
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::sql::planner::{PlannerContext, SqlToRel};
 use futures::FutureExt;
@@ -29,7 +29,8 @@ use std::future::Future;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use tables::catalog::{Catalog, Column, Table, View};
-use tables::{Field, Result, SqlError, Type};
+use tables::internal::Result;
+use tables::{Error, Field, Type};
 
 /// A query in DataFusion's dialect.
 struct Rewritten {
@@ -71,7 +72,7 @@ impl Engine {
         &self,
         catalog: &Catalog,
         reader: &Reader,
-        prepared: &Prepared,
+        parsed: &Parsed,
         query: &ast::Query,
         params: &Params,
     ) -> Result<Planned> {
@@ -79,7 +80,7 @@ impl Engine {
             // `Repair::Values` is applied when a template is built. So a test that switches this
             // repair off must not use a cached template.
             let is_kept = template::accepts(params) && is_on(Repair::Values);
-            let kept = is_kept.then(|| prepared.template(self, catalog));
+            let kept = is_kept.then(|| parsed.template(self, catalog));
             let Some(template) = kept.flatten() else {
                 return self.plan_anew(catalog, reader, query, params, None).await;
             };
@@ -123,8 +124,8 @@ impl Engine {
 
     /// Returns the columns of a view. They do not depend on the session's rights.
     fn columns_of(&self, view: &View, catalog: &Catalog) -> Result<Vec<Field>> {
-        let Statement::Query(query) = parse(&view.query)? else {
-            return Err(SqlError::internal("the query of a view cannot be read"));
+        let Ast::Query(query) = parse(&view.query)? else {
+            return Err(Error::internal("the query of a view cannot be read"));
         };
         let mut catalog = catalog.clone();
         catalog.rights = None;
@@ -232,18 +233,6 @@ async fn guarded(planning: impl Future<Output = Result<Planned>>) -> Result<Plan
     planned.unwrap_or_else(|panic| Err(from_panic(&*panic)))
 }
 
-/// Whether an error may be caused by two result columns with the same name.
-fn repeats_name(error: &DataFusionError) -> bool {
-    match error.find_root() {
-        DataFusionError::Plan(text) => text.contains("unique expression names"),
-        // `SELECT a AS k, t.k` is reported with the qualified name.
-        DataFusionError::SchemaError(error, _) => {
-            matches!(&**error, SchemaError::AmbiguousReference { field } if field.relation.is_some())
-        }
-        _ => false,
-    }
-}
-
 /// Translates a query. Without `params`, its parameters remain placeholders.
 fn rewritten(query: &ast::Query, catalog: &Catalog, params: Option<&Params>) -> Result<Rewritten> {
     let (names, mut query) = (dialect::names::output_names(query), query.clone());
@@ -326,7 +315,7 @@ enum Source {
 
 impl Source {
     fn find(name: &TableReference, catalog: &Catalog) -> Option<Source> {
-        match name.schema().filter(|schema| system::has_schema(schema)) {
+        match name.schema().filter(|schema| is_system_schema(schema)) {
             Some(schema) => system::find(schema, name.table()).ok().map(Source::System),
             None => catalog.find(&name_of(name)).cloned().map(Source::Own),
         }
@@ -338,7 +327,7 @@ impl Source {
 
     fn column(&self, name: &str) -> Option<&Column> {
         match self {
-            Source::Own(table) => table.column(name).ok().map(|place| &table.columns()[place]),
+            Source::Own(table) => table.try_column(name).ok().map(|place| &table.columns()[place]),
             Source::System(table) => table.column(name),
         }
     }

@@ -19,7 +19,8 @@ use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 use tables::encoding::row::CELL_BYTES_MAX;
-use tables::{ErrorKind, Result, SqlError, Type, Value, kind_name};
+use tables::internal::Result;
+use tables::{Code, Error, ErrorKind, Type, Value, kind_name};
 
 /// The maximum total size of a function's results for one batch of rows. An Arrow array cannot hold
 /// 2 GiB of string data.
@@ -72,11 +73,20 @@ pub(crate) fn is_by_value(function: &ScalarUDF) -> bool {
     function.inner().downcast_ref::<ByValue>().is_some()
 }
 
+/// Text that a function cannot read while the statement runs is a value, not a literal.
+fn of_value(error: Error) -> Error {
+    match error.code() {
+        Code::InvalidLiteral => error.with_code(Code::InvalidValue),
+        _ => error,
+    }
+}
+
 /// The error for arguments of the wrong type or number.
-pub(crate) fn misuse(name: &str, of: &[Option<Type>]) -> SqlError {
+pub(crate) fn misuse(name: &str, of: &[Option<Type>]) -> Error {
     let kinds: Vec<String> =
         of.iter().map(|of| of.as_ref().map_or("NULL".to_owned(), kind_name)).collect();
-    SqlError::type_error(format!("{name} does not accept ({})", kinds.join(", ")))
+    Error::type_error(format!("{name} does not accept ({})", kinds.join(", ")))
+        .with_object("function", name)
 }
 
 struct ByValue {
@@ -143,7 +153,7 @@ impl ByValue {
             columns.push(match of {
                 ColumnarValue::Array(array) => Column::many(array),
                 ColumnarValue::Scalar(scalar) => {
-                    let array = scalar.to_array().map_err(|e| SqlError::internal(e.to_string()))?;
+                    let array = scalar.to_array().map_err(|e| Error::internal(e.to_string()))?;
                     Column::One(values(&array)?.pop().unwrap_or(Value::Null))
                 }
             });
@@ -152,7 +162,7 @@ impl ByValue {
         let mut next = || -> Result<Value> {
             let row = columns.iter_mut().map(Column::next).collect::<Result<Vec<Value>>>()?;
             let is_null = self.function.is_strict() && row.iter().any(Value::is_null);
-            let value = if is_null { Value::Null } else { self.value(row)? };
+            let value = if is_null { Value::Null } else { self.value(row).map_err(of_value)? };
             bytes = self.add_size(bytes, &value)?;
             Ok(value)
         };
@@ -195,7 +205,7 @@ impl ByValue {
         }
         let name = self.shown_name();
         let error = format!("the results of {name} for one batch of rows are larger than 1 GiB");
-        Err(SqlError::new(ErrorKind::Limit, error)
+        Err(Error::new(ErrorKind::Limit, error)
             .with_hint("compute shorter values, or select fewer rows"))
     }
 }
@@ -252,8 +262,8 @@ pub(crate) fn known_type(data_type: &DataType) -> Option<Type> {
 }
 
 /// Wraps one of this crate's errors so that it can pass through DataFusion.
-pub(crate) fn external(error: SqlError) -> DataFusionError {
-    DataFusionError::External(Box::new(error))
+pub(crate) fn external(error: impl Into<Error>) -> DataFusionError {
+    DataFusionError::External(Box::new(error.into()))
 }
 
 /// Converts a value to a literal with the Arrow type that corresponds to `data_type`.
@@ -263,7 +273,7 @@ pub(crate) fn external(error: SqlError) -> DataFusionError {
 pub(crate) fn literal(value: &Value, data_type: &Type) -> Result<ScalarValue> {
     let mut built = Builder::new(data_type, 1);
     built.append_value(value)?;
-    ScalarValue::try_from_array(&built.finish(), 0).map_err(|e| SqlError::internal(e.to_string()))
+    ScalarValue::try_from_array(&built.finish(), 0).map_err(|e| Error::internal(e.to_string()))
 }
 
 #[cfg(test)]
@@ -291,8 +301,8 @@ mod tests {
             let most = BATCH_BYTES_MAX - size;
             assert_eq!(same.add_size(most, &value).ok(), Some(BATCH_BYTES_MAX));
             let error = same.add_size(most + 1, &value).expect_err("too large");
-            assert_eq!(error.kind, ErrorKind::Limit);
-            assert!(error.message.starts_with("the results of SAME"), "{}", error.message);
+            assert_eq!(error.kind(), ErrorKind::Limit);
+            assert!(error.message().starts_with("the results of SAME"), "{}", error.message());
         }
     }
 }

@@ -10,7 +10,8 @@ use md5::Md5;
 use sha1::Sha1;
 use sha2::{Digest, Sha256, Sha512};
 use std::sync::Arc;
-use tables::{Result, Type, Value};
+use tables::internal::Result;
+use tables::{Type, Value};
 
 /// Decodes Base64 with or without trailing `=` padding.
 const OPTIONAL_PADDING: GeneralPurpose = GeneralPurpose::new(

@@ -14,7 +14,8 @@ use datafusion::arrow::array::timezone::Tz;
 use datafusion::logical_expr::ScalarUDF;
 use sqlparser::ast::{Expr, Interval, Value as Literal};
 use std::sync::Arc;
-use tables::{Element, Result, SqlError, Type, Value};
+use tables::internal::Result;
+use tables::{Element, Error, Type, Value};
 
 /// The maximum number of elements that `GENERATE_DATE_ARRAY` returns.
 const GENERATED_MAX: usize = 1_000_000;
@@ -136,7 +137,7 @@ pub(crate) fn rewrite(name: &str, args: &[Expr]) -> Result<Option<Expr>> {
                 Operation::Truncate => "MONTH",
                 _ => "INTERVAL 1 DAY",
             };
-            let error = SqlError::type_error(format!("{name} does not accept these arguments"));
+            let error = Error::type_error(format!("{name} does not accept these arguments"));
             return Err(error.with_hint(format!("write {name}(…, {last})")));
         }
     };
@@ -171,7 +172,7 @@ impl Calendar {
     fn find(name: &str, unit: &str) -> Result<Calendar> {
         let found = FUNCTIONS.into_iter().find(|(known, ..)| *known == name);
         let (name, of, operation) =
-            found.ok_or_else(|| SqlError::internal(format!("{name} has no unit")))?;
+            found.ok_or_else(|| Error::internal(format!("{name} has no unit")))?;
         let is_accepted = |unit: &Unit| match (of, operation) {
             (Type::Date, Operation::Truncate) => !matches!(unit, Unit::Nanos(_)),
             (_, Operation::Truncate) => true,
@@ -184,7 +185,7 @@ impl Calendar {
             Some(unit) => Ok(Calendar { name, of, operation, unit }),
             None => {
                 let unit = unit.to_uppercase();
-                let error = SqlError::type_error(format!("{name} does not accept {unit}"));
+                let error = Error::type_error(format!("{name} does not accept {unit}"));
                 Err(error.with_hint(match of {
                     Type::Date => "use DAY, WEEK, MONTH, QUARTER or YEAR",
                     _ => "use MICROSECOND, MILLISECOND, SECOND, MINUTE, HOUR or DAY",

@@ -17,8 +17,9 @@ use super::{hex_floats, stamps};
 use datafusion::arrow::array::{Array, ArrayRef, StringArray};
 use datafusion::logical_expr::ScalarUDF;
 use std::sync::Arc;
+use tables::internal::Result;
 use tables::numeric::{self, Digits};
-use tables::{ErrorKind, Result, SqlError, Type, Value, kind_name, unbounded};
+use tables::{Code, Error, ErrorKind, Type, Value, kind_name, unbounded};
 
 const CAST: &str = "$cast_";
 const SAFE_CAST: &str = "$safe_cast_";
@@ -57,7 +58,7 @@ impl Function for Cast {
             [Some(from)] if is_possible(from, &self.to) => Ok(self.to),
             [Some(from)] => {
                 let (from, to) = (kind_name(from), kind_name(&self.to));
-                let error = SqlError::type_error(format!("{from} cannot be cast to {to}"));
+                let error = Error::type_error(format!("{from} cannot be cast to {to}"));
                 Err(match (&from[..], &to[..]) {
                     ("JSON", "STRING") => error.with_hint("use TO_JSON_STRING(x) or STRING(x)"),
                     ("JSON", _) => error.with_hint(format!("use {to}(x)")),
@@ -125,7 +126,7 @@ pub(crate) fn is_native(from: &Type, to: &Type) -> bool {
 pub(crate) fn cast(value: Value, to: &Type) -> Result<Value> {
     let out_of_range = |of: &Value| {
         let message = format!("{of} is out of range for {}", kind_name(to));
-        SqlError::new(ErrorKind::OutOfRange, message)
+        Error::new(ErrorKind::OutOfRange, message)
     };
     if value.type_of().is_none_or(|from| from.same_kind(to) && !matches!(to, Type::Array(_))) {
         return Ok(value);
@@ -160,7 +161,7 @@ pub(crate) fn cast(value: Value, to: &Type) -> Result<Value> {
         (Value::Uuid(bytes), Type::Bytes(_)) => Some(Value::Bytes(bytes.to_vec())),
         (Value::Bytes(bytes), Type::Uuid) => {
             let bytes = <[u8; 16]>::try_from(&bytes[..]);
-            return bytes.map(Value::Uuid).map_err(|_| SqlError::type_error("a UUID has 16 bytes"));
+            return bytes.map(Value::Uuid).map_err(|_| Error::type_error("a UUID has 16 bytes"));
         }
         (Value::Array(_), Type::Array(element)) => {
             let Value::Array(elements) = value else { return Ok(value) };
@@ -203,13 +204,13 @@ fn read(text: &str, to: &Type) -> Result<Value> {
         Type::Bytes(_) => Some(Value::Bytes(text.into())),
         Type::Timestamp if text.contains('/') => stamps::read(text).or_else(|| zoned(text)),
         Type::Timestamp => {
-            return Value::parse(text, to).or_else(|error| stamps::read(text).ok_or(error));
+            return Value::try_parse(text, to).or_else(|error| stamps::read(text).ok_or(error));
         }
         _ => None,
     };
     let is_number = matches!(to, Type::Int64 | Type::Float64 | Type::Float32 | Type::Numeric);
     let text = if is_number { trimmed } else { text };
-    read.map_or_else(|| Value::parse(text, to), Ok)
+    read.map_or_else(|| Value::try_parse(text, to), Ok)
 }
 
 /// Parses an integer such as `-0x1f`.
@@ -236,7 +237,7 @@ fn zoned(text: &str) -> Option<Value> {
     let read = read.ok().filter(|read| read.is_valid(0))?;
     let value = crate::query::scan::convert::values(&read).ok()?.pop()?;
     // `Value::parse` refuses a timestamp that is out of range.
-    Value::parse(&value.to_string(), &Type::Timestamp).ok()
+    Value::try_parse(&value.to_string(), &Type::Timestamp).ok()
 }
 
 /// Returns the result of GoogleSQL's `CAST(value AS STRING)`. For some types, it differs from how
@@ -247,7 +248,7 @@ fn text(value: Value) -> Result<String> {
         Value::Float32(float) => float_text(float.into(), 6, 9),
         Value::Timestamp(_) => time_text(&value),
         Value::Bytes(bytes) => String::from_utf8(bytes)
-            .map_err(|_| SqlError::type_error("the BYTES are not a text in UTF-8"))?,
+            .map_err(|_| Error::new(Code::InvalidValue, "the BYTES are not a text in UTF-8"))?,
         other => other.to_string(),
     })
 }
@@ -313,7 +314,7 @@ mod tests {
     fn converted(value: Value, to: &str) -> String {
         match cast(value, &to.parse().expect(to)) {
             Ok(value) => value.to_string(),
-            Err(error) => error.message,
+            Err(error) => error.to_string(),
         }
     }
 

@@ -3,8 +3,9 @@
 use super::by_value::{Function, misuse, udf};
 use datafusion::logical_expr::ScalarUDF;
 use std::sync::Arc;
+use tables::internal::Result;
 use tables::numeric::{self, ONE};
-use tables::{Result, SqlError, Type, Value};
+use tables::{Error, Type, Value};
 
 /// The function behind a number literal with many digits. It returns a FLOAT64. Its argument is the
 /// text of the literal, so that a conversion to NUMERIC can read all digits.
@@ -24,7 +25,7 @@ impl Function for Literal {
 
     fn value(&self, of: Vec<Value>) -> Result<Value> {
         let float = of.first().and_then(|text| text.to_string().parse().ok());
-        float.map(Value::Float64).ok_or_else(|| SqlError::internal("the literal is a number"))
+        float.map(Value::Float64).ok_or_else(|| Error::internal("the literal is a number"))
     }
 }
 
@@ -58,7 +59,7 @@ impl Function for Rounding {
 
     fn value(&self, of: Vec<Value>) -> Result<Value> {
         let [Value::Numeric(units)] = of[..] else {
-            return Err(SqlError::internal("the arguments were checked before"));
+            return Err(Error::internal("the arguments were checked before"));
         };
         let result = match self {
             Rounding::Ceil => numeric::ceil(units),
@@ -66,6 +67,6 @@ impl Function for Rounding {
             Rounding::Absolute => Some(units.abs()),
             Rounding::Sign => Some(units.signum() * ONE),
         };
-        result.map(Value::Numeric).ok_or_else(numeric::overflow)
+        result.map(Value::Numeric).ok_or_else(numeric::overflow).map_err(Error::from)
     }
 }

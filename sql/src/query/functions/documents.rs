@@ -14,8 +14,9 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 use datafusion::logical_expr::ScalarUDF;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use tables::internal::Result;
 use tables::json::{Json, Numbers};
-use tables::{Element, ErrorKind, Result, SqlError, Type, Value, numeric};
+use tables::{Code, Element, Error, ErrorKind, Type, Value, numeric};
 
 /// The function behind `json.member`.
 pub(crate) const MEMBER: &str = "$json_member";
@@ -88,7 +89,7 @@ impl Function for Named {
         let from_json = matches!(of.first(), Some(Some(Type::Json)));
         let found = match (self.function, of) {
             (Document::Subscript, [Some(Type::Array(_)), _]) => {
-                let error = SqlError::type_error("array[position] is not supported");
+                let error = Error::type_error("array[position] is not supported");
                 return Err(error.with_hint(
                     "use array[OFFSET(n)], which counts from 0, or array[ORDINAL(n)] from 1",
                 ));
@@ -249,7 +250,7 @@ impl Function for Named {
 /// Converts a new document to a value.
 pub(super) fn document(json: &Json) -> Result<Value> {
     // Parse the text again, to refuse a new document that is nested too deeply.
-    Value::parse(&json.to_string(), &Type::Json)
+    Value::try_parse(&json.to_string(), &Type::Json)
 }
 
 fn parse(text: &str, mode: Option<&Value>) -> Result<Value> {
@@ -259,11 +260,11 @@ fn parse(text: &str, mode: Option<&Value>) -> Result<Value> {
         Some(Value::String(mode)) if mode == "round" => Numbers::Rounded,
         Some(other) => {
             let error = format!("wide_number_mode is 'exact' or 'round', not '{other}'");
-            return Err(SqlError::type_error(error));
+            return Err(Error::new(Code::InvalidValue, error));
         }
     };
     let json = Json::parse(text, numbers)
-        .map_err(|why| SqlError::type_error(format!("PARSE_JSON: {why}")));
+        .map_err(|why| Error::new(Code::InvalidValue, format!("PARSE_JSON: {why}")));
     Ok(Value::Json(json?.to_string()))
 }
 
@@ -272,7 +273,10 @@ fn object(pairs: &[Value]) -> Result<Value> {
     let mut members = BTreeMap::new();
     for pair in pairs.chunks(2) {
         let [Value::String(name), value] = pair else {
-            return Err(SqlError::type_error("JSON_OBJECT does not accept NULL as a name"));
+            return Err(Error::new(
+                Code::InvalidValue,
+                "JSON_OBJECT does not accept NULL as a name",
+            ));
         };
         let value = json_of(value, false)?;
         members.entry(name.clone()).or_insert(value);
@@ -295,7 +299,7 @@ pub(super) fn json_of(value: &Value, wide_as_text: bool) -> Result<Json> {
             match Json::parse(&text, Numbers::Exact) {
                 Ok(json) => json,
                 Err(_) if wide_as_text => Json::String(text),
-                Err(why) => return Err(SqlError::new(ErrorKind::OutOfRange, why)),
+                Err(why) => return Err(Error::new(ErrorKind::OutOfRange, why)),
             }
         }
         Value::Float64(float) => float_of(*float),
@@ -307,7 +311,7 @@ pub(super) fn json_of(value: &Value, wide_as_text: bool) -> Result<Json> {
             let text = text.trim_end_matches('Z').trim_end_matches("000").trim_end_matches('.');
             Json::String(format!("{text}Z"))
         }
-        Value::Json(text) => Json::parse(text, Numbers::AsWritten).map_err(SqlError::internal)?,
+        Value::Json(text) => Json::parse(text, Numbers::AsWritten).map_err(Error::internal)?,
         Value::Array(elements) => {
             let elements = elements.iter().map(|value| json_of(value, wide_as_text));
             Json::Array(elements.collect::<Result<Vec<Json>>>()?)
@@ -341,7 +345,8 @@ pub(super) enum Step {
 /// Parses a path.
 pub(super) fn steps(path: &str) -> Result<Vec<Step>> {
     let invalid = || {
-        let error = SqlError::type_error(format!("invalid path '{path}' in a JSON document"));
+        let error =
+            Error::new(Code::InvalidValue, format!("invalid path '{path}' in a JSON document"));
         error.with_hint("a path looks like $.name.\"quoted name\"[0]")
     };
     let mut rest = path.strip_prefix('$').ok_or_else(invalid)?;
@@ -473,7 +478,7 @@ impl<'t> Part<'t> {
         let refuse = || {
             let shown: String = self.0.chars().take(40).collect();
             let to = tables::kind_name(to);
-            SqlError::type_error(format!("the JSON value {shown} is not of type {to}"))
+            Error::new(Code::InvalidValue, format!("the JSON value {shown} is not of type {to}"))
         };
         let text = self.scalar().filter(|_| self.kind() == wanted).ok_or_else(refuse)?;
         let float = || text.parse::<f64>().map_err(|_| refuse());
@@ -506,7 +511,7 @@ impl<'t> Part<'t> {
             (Type::Bool, "number") => {
                 return Value::Bool(text.parse::<f64>().is_ok_and(|number| number != 0.0));
             }
-            (Type::Bool, _) => Value::parse(&text, to),
+            (Type::Bool, _) => Value::try_parse(&text, to),
             (Type::Int64, "boolean") => return Value::Int64((text == "true").into()),
             (Type::String(_), "number") => match text.parse::<i64>() {
                 Ok(_) => return Value::String(text),
@@ -558,7 +563,9 @@ mod tests {
             _ => unreachable!("{name}"),
         };
         let function = Named { name: name.into(), function };
-        function.value(of.to_vec()).map_or_else(|error| error.message, |value| value.to_string())
+        function
+            .value(of.to_vec())
+            .map_or_else(|error| error.to_string(), |value| value.to_string())
     }
 
     #[test]

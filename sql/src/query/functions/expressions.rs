@@ -32,7 +32,7 @@ use datafusion::logical_expr::{
 use datafusion::physical_expr_common::datum::apply;
 use sqlparser::ast::BinaryOperator;
 use std::sync::{Arc, LazyLock};
-use tables::{ErrorKind, SqlError, numeric};
+use tables::{Error, ErrorKind, numeric};
 
 /// Plans `+ - * /` on numbers as calls to the functions below. Also plans `||` on arrays, and the
 /// comparisons and aggregates that DataFusion would plan differently or not at all.
@@ -270,10 +270,10 @@ impl Kind {
     }
 
     /// Applies the operation to two NUMERIC values. Returns `None` if the result is NULL.
-    fn units(self, a: i128, b: i128) -> std::result::Result<Option<i128>, SqlError> {
+    fn units(self, a: i128, b: i128) -> std::result::Result<Option<i128>, Error> {
         let divides = !matches!(self, Kind::Add | Kind::Subtract | Kind::Multiply);
         if divides && b == 0 && self != Kind::SafeDivide {
-            return Err(SqlError::new(ErrorKind::OutOfRange, "division by zero"));
+            return Err(Error::new(ErrorKind::OutOfRange, "division by zero"));
         }
         let result = match self {
             Kind::Add => numeric::add(a, b),
@@ -284,7 +284,7 @@ impl Kind {
             Kind::IntegerDivide => numeric::divide_whole(a, b),
             Kind::Modulo => numeric::remainder(a, b),
         };
-        result.map(Some).ok_or_else(numeric::overflow)
+        result.map(Some).ok_or_else(numeric::overflow).map_err(Error::from)
     }
 
     fn numerics(self, left: &dyn Datum, right: &dyn Datum) -> Divided {
@@ -376,7 +376,7 @@ fn divide(left: &dyn Datum, right: &dyn Datum) -> Divided {
             .any(|(row, zero)| zero && dividend.is_valid(if dividend.len() == 1 { 0 } else { row }))
     };
     if wrong {
-        let error = SqlError::new(ErrorKind::OutOfRange, "division by zero");
+        let error = Error::new(ErrorKind::OutOfRange, "division by zero");
         return Err(ArrowError::ExternalError(Box::new(error)));
     }
     kernels::div(left, right)

@@ -6,7 +6,8 @@ use datafusion::arrow::compute::nullif;
 use datafusion::arrow::datatypes::Float64Type;
 use datafusion::arrow::error::ArrowError;
 use std::sync::Arc;
-use tables::{Result, SqlError, Value};
+use tables::internal::Result;
+use tables::{Error, Value};
 
 /// An arithmetic operation on two columns or numbers.
 pub(super) type Kernel = fn(&dyn Datum, &dyn Datum) -> Result<ArrayRef, ArrowError>;
@@ -50,7 +51,7 @@ pub(crate) fn positive_nan_32(number: f32) -> f32 {
 }
 
 /// The error for an infinite result computed from finite operands.
-pub(crate) fn overflow(left: f64, operator: &str, right: f64) -> SqlError {
+pub(crate) fn overflow(left: f64, operator: &str, right: f64) -> Error {
     let (left, right) = (Value::Float64(left), Value::Float64(right));
     out_of_range(format!("FLOAT64 overflow: {left} {operator} {right}"))
 }
@@ -112,7 +113,7 @@ pub(super) fn binary(name: &str, of: &[Value], apply: fn(f64, f64) -> f64) -> Re
 }
 
 /// The error for a call whose arguments give no finite result.
-pub(super) fn no_result(name: &str, of: &[Value]) -> SqlError {
+pub(super) fn no_result(name: &str, of: &[Value]) -> Error {
     let of: Vec<String> = of.iter().map(Value::to_string).collect();
     out_of_range(format!("{name}({}) has no finite result", of.join(", ")))
 }

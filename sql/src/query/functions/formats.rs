@@ -7,7 +7,8 @@ use super::forms::{text, unchecked};
 use super::offsets;
 use super::times::{date_of, outside, zone};
 use chrono::{DateTime, Datelike, FixedOffset, NaiveTime};
-use tables::{Result, Value};
+use tables::Value;
+use tables::internal::Result;
 
 /// The elements that chrono formats the same way as GoogleSQL: `%A`, `%a` and so on.
 const OF_DATES: &[u8] = b"AaBbDdeghjmnUuVWwxyt%";

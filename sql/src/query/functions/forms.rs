@@ -6,7 +6,8 @@ use super::{bytes, network, numbers, operators, texts, times};
 use datafusion::logical_expr::ScalarUDF;
 use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
-use tables::{Element, ErrorKind, Result, SqlError, Type, Value, numeric};
+use tables::internal::Result;
+use tables::{Element, Error, ErrorKind, Type, Value, numeric};
 
 /// One form of a function. If an argument is NULL, the result is NULL, and `value` is not called.
 pub(super) struct Form {
@@ -105,7 +106,7 @@ fn widened(of: Value, to: &Type) -> Result<Value> {
             let all = all.into_iter().map(|value| widened(value, &element));
             all.collect::<Result<Vec<Value>>>().map(Value::Array)
         }
-        (of, to) => of.coerce(to),
+        (of, to) => of.try_coerce(to),
     }
 }
 
@@ -121,7 +122,7 @@ impl Function for Forms {
 
     fn value(&self, of: Vec<Value>) -> Result<Value> {
         let types: Vec<Option<Type>> = of.iter().map(Value::type_of).collect();
-        let missing = || SqlError::internal("the arguments were checked before");
+        let missing = || Error::internal("the arguments were checked before");
         let form = self.find(&types).ok_or_else(missing)?;
         let of = of.into_iter().zip(form.of).map(|(of, wanted)| widened(of, wanted));
         (form.value)(&of.collect::<Result<Vec<Value>>>()?)
@@ -129,11 +130,11 @@ impl Function for Forms {
 }
 
 /// The error for a value that a function does not accept.
-pub(super) fn out_of_range(message: impl Into<String>) -> SqlError {
-    SqlError::new(ErrorKind::OutOfRange, message)
+pub(super) fn out_of_range(message: impl Into<String>) -> Error {
+    Error::new(ErrorKind::OutOfRange, message)
 }
 
 /// The internal error for arguments of the wrong type, which [`Forms::find`] should have refused.
-pub(super) fn unchecked() -> SqlError {
-    SqlError::internal("a function got other arguments than its form names")
+pub(super) fn unchecked() -> Error {
+    Error::internal("a function got other arguments than its form names")
 }

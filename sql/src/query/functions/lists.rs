@@ -7,7 +7,8 @@ use crate::query::rules::operands;
 use datafusion::logical_expr::{Expr, ScalarUDF};
 use std::cmp::Ordering;
 use std::sync::Arc;
-use tables::{Element, ErrorKind, Result, SqlError, Type, Value, numeric};
+use tables::internal::Result;
+use tables::{Code, Element, Error, ErrorKind, Type, Value, numeric};
 
 /// The maximum number of elements that `GENERATE_ARRAY` returns.
 pub(super) const GENERATED_MAX: usize = 1_000_000;
@@ -66,9 +67,9 @@ pub(crate) fn only(array: Expr) -> Expr {
 }
 
 /// The error for a scalar subquery that returns more than one row.
-pub(crate) fn several_rows() -> SqlError {
+pub(crate) fn several_rows() -> Error {
     let error = "a subquery that stands for one value returned several rows";
-    SqlError::new(ErrorKind::OutOfRange, error).with_hint("add LIMIT 1, or use ARRAY(SELECT …)")
+    Error::new(ErrorKind::OutOfRange, error).with_hint("add LIMIT 1, or use ARRAY(SELECT …)")
 }
 
 /// Returns the byte length of the `ARRAY_TO_STRING` result. `rest` holds the separator and,
@@ -176,7 +177,7 @@ impl Function for Named {
             return element
                 .filter(|_| !of.iter().flatten().any(|of| matches!(of, Type::Array(_))))
                 .map(Type::Array)
-                .ok_or_else(|| SqlError::unsupported("arrays of arrays are not supported"));
+                .ok_or_else(|| Error::new(Code::NotAllowed, "arrays of arrays are not supported"));
         }
         if self.function == List::Generate {
             let is_number = |of: &Type| matches!(of, Type::Int64 | Type::Float64 | Type::Numeric);
@@ -295,7 +296,7 @@ impl Function for Named {
                         let count = elements.len();
                         let error =
                             format!("the array has {count} elements, and none at {position}");
-                        let error = SqlError::new(ErrorKind::OutOfRange, error);
+                        let error = Error::new(ErrorKind::OutOfRange, error);
                         return Err(error.with_hint("SAFE_OFFSET and SAFE_ORDINAL return NULL"));
                     }
                 }
@@ -308,10 +309,7 @@ impl Function for Named {
                 let is_last = self.function == List::Last;
                 let found = if is_last { elements.pop() } else { elements.drain(..).next() };
                 found.ok_or_else(|| {
-                    SqlError::new(
-                        ErrorKind::OutOfRange,
-                        format!("{}: the array is empty", self.name),
-                    )
+                    Error::new(ErrorKind::OutOfRange, format!("{}: the array is empty", self.name))
                 })?
             }
             (List::ToText, [Value::String(between), rest @ ..]) => {
@@ -379,8 +377,8 @@ impl Function for Named {
     }
 }
 
-fn unchecked() -> SqlError {
-    SqlError::internal("the arguments of an array function were not checked")
+fn unchecked() -> Error {
+    Error::internal("the arguments of an array function were not checked")
 }
 
 fn is_nan(value: &Value) -> bool {
@@ -452,10 +450,7 @@ fn generate(of: &[Value]) -> Result<Value> {
         _ => None,
     };
     let Some(direction @ (Ordering::Less | Ordering::Greater)) = direction else {
-        return Err(SqlError::new(
-            ErrorKind::OutOfRange,
-            "GENERATE_ARRAY needs a step other than 0",
-        ));
+        return Err(Error::new(ErrorKind::OutOfRange, "GENERATE_ARRAY needs a step other than 0"));
     };
     let mut elements = Vec::new();
     for count in 0_i64.. {
@@ -481,7 +476,7 @@ fn generate(of: &[Value]) -> Result<Value> {
         }
         if elements.len() == GENERATED_MAX {
             let error = format!("GENERATE_ARRAY returns at most {GENERATED_MAX} elements");
-            return Err(SqlError::new(ErrorKind::OutOfRange, error));
+            return Err(Error::new(ErrorKind::OutOfRange, error));
         }
         elements.push(next);
     }
@@ -494,7 +489,9 @@ mod tests {
 
     fn call(function: List, of: &[Value]) -> String {
         let function = Named { name: "F".into(), function };
-        function.value(of.to_vec()).map_or_else(|error| error.message, |value| value.to_string())
+        function
+            .value(of.to_vec())
+            .map_or_else(|error| error.to_string(), |value| value.to_string())
     }
 
     fn ints(of: &[i64]) -> Value {

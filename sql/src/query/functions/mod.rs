@@ -48,7 +48,7 @@ use datafusion::logical_expr::{
     Volatility,
 };
 use std::sync::{Arc, LazyLock};
-use tables::{ErrorKind, SqlError};
+use tables::{Error, ErrorKind};
 
 /// The name of the function that evaluates `SUBSTR`.
 pub(crate) const SUBSTR: &str = "$substr";
@@ -197,7 +197,7 @@ fn part(text: &str, position: i64, length: Option<i64>) -> Result<String> {
     let length = length.map_or(Ok(usize::MAX), |length| {
         usize::try_from(length).map_err(|_| {
             let error =
-                SqlError::new(ErrorKind::OutOfRange, "SUBSTR does not accept a negative length");
+                Error::new(ErrorKind::OutOfRange, "SUBSTR does not accept a negative length");
             DataFusionError::External(Box::new(error))
         })
     })?;

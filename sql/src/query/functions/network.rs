@@ -3,7 +3,8 @@
 
 use super::forms::{BYTES, Form, STRING, form, int, out_of_range, text, unchecked};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
-use tables::{Result, SqlError, Type, Value};
+use tables::internal::Result;
+use tables::{Error, Type, Value};
 
 const INT: Type = Type::Int64;
 /// The maximum number of labels in an ICANN rule in the Public Suffix List.
@@ -117,7 +118,7 @@ fn address(of: &Value) -> Result<IpAddr> {
 }
 
 /// The error for an address that is not 4 or 16 bytes long.
-fn length_error(length: i64) -> SqlError {
+fn length_error(length: i64) -> Error {
     out_of_range(format!("an IP address has 4 or 16 bytes, not {length}"))
 }
 

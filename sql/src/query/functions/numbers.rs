@@ -3,7 +3,9 @@
 use super::finite::{self, no_result, positive_nan, positive_nan_32};
 use super::forms::{FLOATS, Form, INTS, form, int, out_of_range, unchecked};
 use super::{casts, powers};
-use tables::{Result, Type, Value, numeric};
+use tables::Error;
+use tables::internal::Result;
+use tables::{Type, Value, numeric};
 
 const INT: Type = Type::Int64;
 const FLOAT: Type = Type::Float64;
@@ -209,7 +211,7 @@ fn rounded_numeric(of: &[Value], round: fn(i128, i64) -> Option<i128>) -> Result
         [Value::Numeric(units), Value::Int64(digits)] => (*units, *digits),
         _ => return Err(unchecked()),
     };
-    round(units, digits).map(Value::Numeric).ok_or_else(numeric::overflow)
+    round(units, digits).map(Value::Numeric).ok_or_else(numeric::overflow).map_err(Error::from)
 }
 
 fn truncated(units: i128, digits: i64) -> Option<i128> {

@@ -7,7 +7,8 @@
 use super::by_value::{Function, misuse, udf};
 use super::forms::{BYTES, Form, form, int, out_of_range, unchecked};
 use datafusion::logical_expr::{Expr, not};
-use tables::{Result, Type, Value};
+use tables::internal::Result;
+use tables::{Type, Value};
 
 /// The functions behind `<<` and `>>`.
 pub(crate) const SHIFT_LEFT: &str = "$<<";

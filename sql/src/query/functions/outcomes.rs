@@ -16,7 +16,7 @@ use datafusion::logical_expr::{
     Volatility,
 };
 use std::sync::Arc;
-use tables::{ErrorKind, SqlError};
+use tables::{Error, ErrorKind};
 
 /// The only kind of error that waits. It means that a value is wrong, and not the query.
 pub(crate) const DEFERRED: ErrorKind = ErrorKind::OutOfRange;
@@ -29,13 +29,17 @@ pub(crate) fn fields(value: &Field) -> Fields {
 }
 
 /// Returns an array with one outcome. A value is given as an array with one element.
-pub(crate) fn pack(fields: &Fields, result: Result<ArrayRef, SqlError>) -> Result<ArrayRef> {
+pub(crate) fn pack(fields: &Fields, result: Result<ArrayRef, Error>) -> Result<ArrayRef> {
     let text = |text: Option<String>| Arc::new(StringArray::from(vec![text])) as ArrayRef;
     let columns = match result {
         Ok(value) => vec![value, text(None), text(None)],
         Err(error) => {
             let value = new_null_array(fields[0].data_type(), 1);
-            vec![value, text(Some(error.message)), text(error.hint)]
+            vec![
+                value,
+                text(Some(error.message().to_owned())),
+                text(error.hint().map(str::to_owned)),
+            ]
         }
     };
     Ok(Arc::new(StructArray::try_new(fields.clone(), columns, None)?))
@@ -84,6 +88,8 @@ impl ScalarUDFImpl for ValueOf {
             return Ok(ColumnarValue::Array(outcomes.column(0).clone()));
         };
         let hint = hints.is_valid(row).then(|| hints.value(row).to_owned());
-        Err(external(SqlError { hint, ..SqlError::new(DEFERRED, messages.value(row)) }))
+        Err(external(
+            hint.into_iter().fold(Error::new(DEFERRED, messages.value(row)), Error::with_hint),
+        ))
     }
 }

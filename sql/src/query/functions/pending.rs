@@ -8,15 +8,12 @@ use datafusion::common::ScalarValue;
 use datafusion::logical_expr::{
     ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
 };
-use sqlparser::ast::{Expr, Visit, visit_expressions};
-use std::ops::ControlFlow;
 use std::sync::{Arc, LazyLock};
-use tables::{Result, SqlError, Type, Value};
+use tables::internal::Result;
+use tables::{Code, Error, Type, Value};
 
 use crate::query::scan::convert::arrow_type;
 
-/// The name of the function in GoogleSQL.
-const NAME: &str = "PENDING_COMMIT_TIMESTAMP";
 /// The name of the function that returns the marker.
 pub(crate) const PENDING: &str = "$pending_commit_timestamp";
 
@@ -29,29 +26,6 @@ pub(crate) fn function(name: &str) -> Option<Arc<ScalarUDF>> {
     (name == PENDING).then(|| FUNCTION.clone())
 }
 
-/// Whether the whole expression is a call to `PENDING_COMMIT_TIMESTAMP()`.
-pub(crate) fn is_call(expr: &Expr) -> bool {
-    matches!(expr, Expr::Function(function) if function.name.to_string().eq_ignore_ascii_case(NAME))
-}
-
-/// Refuses `PENDING_COMMIT_TIMESTAMP()` in a query or a condition.
-///
-/// # Errors
-/// `Unsupported`.
-pub(crate) fn refuse_in(part: &impl Visit) -> Result<()> {
-    let of = |expr: &Expr| {
-        if is_call(expr) { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
-    };
-    match visit_expressions(part, of) {
-        ControlFlow::Continue(()) => Ok(()),
-        ControlFlow::Break(()) => {
-            let what = format!("{NAME}() can only be the new value of a column");
-            Err(SqlError::unsupported(what)
-                .with_hint("write it in INSERT, UPDATE, DEFAULT or ON UPDATE"))
-        }
-    }
-}
-
 /// Refuses to read a pending commit timestamp. This transaction has written the value, and its
 /// commit timestamp is not known yet.
 ///
@@ -59,7 +33,8 @@ pub(crate) fn refuse_in(part: &impl Visit) -> Result<()> {
 /// `Unsupported`.
 pub(crate) fn refuse_to_read(value: &Value) -> Result<()> {
     if *value == Value::PENDING_COMMIT_TIMESTAMP {
-        Err(SqlError::unsupported(
+        Err(Error::new(
+            Code::NotAllowed,
             "the commit timestamp of this transaction cannot be read before the commit",
         ))
     } else {

@@ -8,8 +8,9 @@
 use super::finite::no_result;
 use super::forms::unchecked;
 use datafusion::arrow::datatypes::i256;
+use tables::Value;
+use tables::internal::Result;
 use tables::numeric::{MAX, ONE, SCALE};
-use tables::{Result, Value};
 
 /// The number of decimal places in a long number.
 const LONG_SCALE: u32 = 37;

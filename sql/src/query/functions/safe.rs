@@ -134,7 +134,7 @@ impl Protected {
             }
             Err(error) => from_datafusion(error, &[]),
         };
-        if !matches!(error.kind, ErrorKind::OutOfRange | ErrorKind::Type) {
+        if !matches!(error.kind(), ErrorKind::OutOfRange | ErrorKind::Type) {
             return Err(external(error));
         }
         if rows < 2 {

@@ -53,7 +53,9 @@ pub(super) fn read(text: &str) -> Option<Value> {
         }
         _ => (local.to_owned(), 0),
     };
-    let Ok(Value::Timestamp(micros)) = Value::parse(&local, &Type::Timestamp) else { return None };
+    let Ok(Value::Timestamp(micros)) = Value::try_parse(&local, &Type::Timestamp) else {
+        return None;
+    };
     let Ok(Value::Timestamp(micros)) = from_local(micros, clocks) else { return None };
     timestamp(micros + leap, 1).ok()
 }

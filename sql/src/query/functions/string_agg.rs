@@ -9,7 +9,8 @@ use super::strings::check_size;
 use datafusion::functions_aggregate::array_agg::array_agg_udaf;
 use datafusion::logical_expr::{AggregateUDF, Expr};
 use std::sync::Arc;
-use tables::{Element, Result, Type, Value};
+use tables::internal::Result;
+use tables::{Element, Type, Value};
 
 /// Wraps a `string_agg` call in the function that produces the final STRING or BYTES. `separator`
 /// is the second argument of the call.

@@ -13,7 +13,7 @@ use datafusion::logical_expr::{
     TypeSignature, Volatility, lit,
 };
 use std::sync::{Arc, LazyLock};
-use tables::{SqlError, kind_name};
+use tables::{Error, kind_name};
 
 /// The function behind `STRUCT(…)`. Its arguments are the name and the value of each field.
 pub(crate) const STRUCT: &str = "$struct";
@@ -121,7 +121,7 @@ struct Member {
 pub(crate) fn position(fields: &Fields, wanted: Option<&ScalarValue>) -> Result<usize> {
     let refuse = |what: String| {
         let names: Vec<&str> = fields.iter().map(|field| &field.name()[..]).collect();
-        let error = SqlError::type_error(what);
+        let error = Error::type_error(what);
         external(error.with_hint(format!("its fields are {}", names.join(", "))))
     };
     match wanted {
@@ -175,12 +175,12 @@ impl ScalarUDFImpl for Member {
             Some(DataType::Binary) => {
                 let what = "fields of protocol buffer messages and of BYTES cannot be read in SQL";
                 let hint = "select the whole value, and decode it in the program";
-                return Err(external(SqlError::unsupported(what).with_hint(hint)));
+                return Err(external(Error::unsupported(what).with_hint(hint)));
             }
             Some(other) => {
                 let what =
                     format!("a value of type {} has no fields", kind_name(&result_type(other)));
-                return Err(external(SqlError::type_error(what)));
+                return Err(external(Error::type_error(what)));
             }
         };
         Ok(Arc::new(Field::new(MEMBER, found, true)))

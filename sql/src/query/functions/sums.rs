@@ -27,7 +27,7 @@ use datafusion::logical_expr::{
     ColumnarValue, Expr, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
 };
 use std::sync::{Arc, LazyLock};
-use tables::{ErrorKind, SqlError};
+use tables::{Error, ErrorKind};
 
 /// The types of intermediate sums, for INT64 and NUMERIC respectively.
 const WIDE: DataType = DataType::Decimal128(38, 0);
@@ -184,7 +184,7 @@ fn widened(numbers: &ArrayRef, to: &DataType) -> Result<ArrayRef> {
     let strict = CastOptions { safe: false, ..CastOptions::default() };
     cast_with_options(numbers, to, &strict).map_err(|_| {
         let name = if *to == NUMERIC { "NUMERIC" } else { "INT64" };
-        let error = SqlError::new(ErrorKind::OutOfRange, format!("{name} overflow in SUM"));
+        let error = Error::new(ErrorKind::OutOfRange, format!("{name} overflow in SUM"));
         DataFusionError::External(Box::new(error))
     })
 }

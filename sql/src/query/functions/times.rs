@@ -7,7 +7,8 @@ use super::{offsets, stamps};
 use chrono::format::{ParseResult, Parsed, StrftimeItems, parse_and_remainder};
 use chrono::{DateTime, Datelike, FixedOffset, NaiveDate, NaiveDateTime, Weekday};
 use datafusion::arrow::array::timezone::Tz;
-use tables::{Result, SqlError, Type, Value};
+use tables::internal::Result;
+use tables::{Code, Error, Type, Value};
 
 const INT: Type = Type::Int64;
 const DATE: Type = Type::Date;
@@ -93,14 +94,14 @@ fn without_zone(text: &str) -> Result<Value> {
     let (local, rest) = stamps::split(text);
     if !rest.trim().is_empty() {
         let error = format!("cannot read '{text}' as a TIMESTAMP without a time zone");
-        return Err(SqlError::type_error(error)
+        return Err(Error::new(Code::InvalidValue, error)
             .with_hint("name the zone either in the text or in the second argument"));
     }
-    Value::parse(local, &TIMESTAMP).or_else(|error| stamps::read(local).ok_or(error))
+    Value::try_parse(local, &TIMESTAMP).or_else(|error| stamps::read(local).ok_or(error))
 }
 
 /// The error for a result outside the years 1 to 9999. `kind` is `DATE` or `TIMESTAMP`.
-pub(super) fn outside(kind: &str) -> SqlError {
+pub(super) fn outside(kind: &str) -> Error {
     out_of_range(format!("the result is not a {kind} of the years 1 to 9999"))
 }
 

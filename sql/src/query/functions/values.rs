@@ -11,7 +11,8 @@ use datafusion::logical_expr::{
 };
 use sqlparser::ast::{Expr, SelectItem, SetExpr};
 use std::sync::{Arc, LazyLock};
-use tables::{Result, SqlError};
+use tables::Error;
+use tables::internal::Result;
 
 /// The name of an identity function that is declared as nullable.
 pub(crate) const OPTIONAL: &str = "$optional";
@@ -40,7 +41,7 @@ pub(crate) fn make_optional(body: &mut SetExpr, call: &dyn Fn(Expr) -> Expr) -> 
                     _ => {
                         let error =
                             "SELECT * is not supported in a subquery that returns one value";
-                        return Err(SqlError::unsupported(error).with_hint("name the column"));
+                        return Err(Error::unsupported(error).with_hint("name the column"));
                     }
                 }
             }

@@ -18,7 +18,8 @@ use datafusion::arrow::array::timezone::Tz;
 use datafusion::logical_expr::ScalarUDF;
 use std::sync::Arc;
 use tables::catalog::{Catalog, Table};
-use tables::{Element, Result, Row, SqlError, Type, Value, unbounded};
+use tables::internal::Result;
+use tables::{Element, Error, Row, Type, Value, unbounded};
 
 const DAY_MICROS: i64 = 86_400_000_000;
 
@@ -45,7 +46,7 @@ impl Zone {
     pub(crate) fn find(name: &str) -> Result<Option<Zone>> {
         let clocks: Tz = name.parse().map_err(|_| {
             let hint = "use a name such as 'UTC' or 'America/Los_Angeles'";
-            SqlError::schema(format!("unknown time zone `{name}`")).with_hint(hint)
+            Error::schema(format!("unknown time zone `{name}`")).with_hint(hint)
         })?;
         Ok((name != "UTC").then(|| Zone { name: name.into(), clocks }))
     }
@@ -144,7 +145,7 @@ pub(crate) fn names_zone(text: &str) -> bool {
 pub(crate) fn fit(zone: Option<&Zone>, value: Value, column: &Type) -> Result<Value> {
     let Some(zone) = zone else { return Ok(value) };
     match (value, column) {
-        (Value::String(text), Type::Timestamp) if Value::parse(&text, column).is_ok() => {
+        (Value::String(text), Type::Timestamp) if Value::try_parse(&text, column).is_ok() => {
             zone.read(&text)
         }
         (Value::Array(elements), Type::Array(Element::Timestamp)) => {

@@ -17,7 +17,7 @@ use sqlparser::ast::{ObjectName, Query, Select, SetExpr, Visit, Visitor};
 use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::ops::ControlFlow;
-use tables::SqlError;
+use tables::Error;
 
 /// Refuses the plan of `query` if a table hides an outer column of a `WITH` query.
 ///
@@ -46,9 +46,9 @@ pub(crate) fn check(plan: &LogicalPlan, query: &Query) -> Result<()> {
     plan.apply_with_subqueries(of_node).map(|_| ())
 }
 
-fn hidden(with: &str, table: &str) -> SqlError {
+fn hidden(with: &str, table: &str) -> Error {
     let what = format!("WITH query `{with}` reads an outer `{table}`, and is used beside another");
-    SqlError::unsupported(what).with_hint("give one of the two tables another alias")
+    Error::unsupported(what).with_hint("give one of the two tables another alias")
 }
 
 /// Returns the columns that a plan takes from enclosing queries.

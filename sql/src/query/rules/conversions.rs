@@ -34,7 +34,7 @@ use datafusion::logical_expr::{
 };
 use std::slice::from_ref;
 use std::sync::Arc;
-use tables::{SqlError, Type, kind_name};
+use tables::{Error, Type, kind_name};
 
 /// Converts the operands of every expression in a plan. `zone` is the database's default time zone,
 /// or `None` for UTC.
@@ -214,7 +214,7 @@ fn ordered(by: &Expr, schema: &DFSchema, what: &str) -> Result<()> {
 }
 
 fn refusal(message: String) -> datafusion::error::DataFusionError {
-    external(SqlError::type_error(message))
+    external(Error::type_error(message))
 }
 
 /// Whether DataFusion's conversion rules for a type differ from GoogleSQL's. This applies to
@@ -382,7 +382,7 @@ impl Operands<'_> {
                 let known = self.known_all(&operands);
                 if !known.iter().filter_map(Known::own_type).all(is_text) {
                     let error = format!("|| does not accept {}", self.names(&operands));
-                    let error = SqlError::type_error(error);
+                    let error = Error::type_error(error);
                     return Err(external(error.with_hint("convert them with CAST(… AS STRING)")));
                 }
                 // Unlike DataFusion's operator, `CONCAT` limits the size of its result.
@@ -424,7 +424,7 @@ impl Operands<'_> {
         let known = self.known_all(operands);
         let common = common_type(&known).map_err(|(one, other)| {
             let (one, other) = (kind_name(&one), kind_name(&other));
-            let error = SqlError::type_error(format!("{what} does not accept {one} and {other}"));
+            let error = Error::type_error(format!("{what} does not accept {one} and {other}"));
             external(error.with_hint("convert one of them with CAST(… AS …)"))
         })?;
         let Some(common) = common else { return Ok(false) };
@@ -558,6 +558,6 @@ fn incomparable(
     });
     let (first, second) = (kind_name(&first), kind_name(&second));
     let column = column.unwrap_or_default();
-    let error = SqlError::type_error(format!("{first} cannot be compared with {second}{column}"));
+    let error = Error::type_error(format!("{first} cannot be compared with {second}{column}"));
     external(error.with_hint("convert one of them with CAST(… AS …)"))
 }

@@ -7,7 +7,7 @@ use datafusion::error::Result;
 use datafusion::logical_expr::simplify::SimplifyContext;
 use datafusion::logical_expr::{Expr, LogicalPlan};
 use datafusion::optimizer::simplify_expressions::ExprSimplifier;
-use tables::{ErrorKind, SqlError};
+use tables::{Error, ErrorKind};
 
 /// Checks the counts in a plan and its subqueries. Must run before the optimiser, which removes
 /// such a clause.
@@ -20,7 +20,7 @@ pub(crate) fn check(plan: &LogicalPlan) -> Result<()> {
             for (clause, count) in [("LIMIT", &limit.fetch), ("OFFSET", &limit.skip)] {
                 if count.as_deref().is_some_and(is_null) {
                     let what = format!("{clause} must not be NULL");
-                    return Err(external(SqlError::new(ErrorKind::OutOfRange, what)));
+                    return Err(external(Error::new(ErrorKind::OutOfRange, what)));
                 }
             }
         }

@@ -6,7 +6,7 @@ use datafusion::common::{DFSchema, ScalarValue};
 use datafusion::error::Result;
 use datafusion::logical_expr::expr::WindowFunctionParams;
 use datafusion::logical_expr::{Expr, WindowFrameBound, WindowFrameUnits};
-use tables::{ErrorKind, SqlError, Type, kind_name};
+use tables::{Error, ErrorKind, Type, kind_name};
 
 /// Changes a `RANGE` frame over BYTES or UUID to a `GROUPS` frame. Returns whether the frame was
 /// changed. `RANGE` is the default, but DataFusion does not support it for these types. Without
@@ -26,7 +26,7 @@ pub(super) fn by_groups(window: &mut WindowFunctionParams, schema: &DFSchema) ->
         |bound: &WindowFrameBound| !bound.is_unbounded() && *bound != WindowFrameBound::CurrentRow;
     if has_offset(&frame.start_bound) || has_offset(&frame.end_bound) {
         let what = format!("RANGE with an offset does not accept {}", kind_name(own));
-        return Err(external(SqlError::type_error(what).with_hint("use ROWS instead")));
+        return Err(external(Error::type_error(what).with_hint("use ROWS instead")));
     }
     frame.units = WindowFrameUnits::Groups;
     Ok(true)
@@ -45,12 +45,12 @@ pub(super) fn check_arguments(function: &str, arguments: &[Expr]) -> Result<()> 
     };
     let name = function.to_uppercase();
     if arguments.len() < needed {
-        return Err(external(SqlError::type_error(format!("{name} has too few arguments"))));
+        return Err(external(Error::type_error(format!("{name} has too few arguments"))));
     }
     match arguments.get(1).and_then(integer) {
         Some(offset) if offset < smallest => {
             let what = format!("the offset of {name} must be at least {smallest}, not {offset}");
-            Err(external(SqlError::new(ErrorKind::OutOfRange, what)))
+            Err(external(Error::new(ErrorKind::OutOfRange, what)))
         }
         _ => Ok(()),
     }

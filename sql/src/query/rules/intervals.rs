@@ -20,7 +20,7 @@ use datafusion::logical_expr::{
     self, ColumnarValue, Expr, ExprSchemable, Union, Volatility, create_udf,
 };
 use std::sync::Arc;
-use tables::SqlError;
+use tables::Error;
 
 const INTERVAL: DataType = DataType::Interval(IntervalUnit::MonthDayNano);
 const DAY_NS: i128 = 86_400_000_000_000;
@@ -121,7 +121,7 @@ fn has_days(expr: &Expr, schema: &DFSchema) -> bool {
 }
 
 fn refusal(what: &str) -> DataFusionError {
-    let error = SqlError::unsupported(format!("{what} does not accept INTERVAL"));
+    let error = Error::unsupported(format!("{what} does not accept INTERVAL"));
     external(error.with_hint("use a number of units instead, for example from TIMESTAMP_DIFF"))
 }
 

@@ -39,7 +39,7 @@ use datafusion::logical_expr::{
     Expr, ExprFunctionExt, FetchType, LogicalPlan, LogicalPlanBuilder, Operator, Subquery, when,
 };
 use std::sync::Arc;
-use tables::{ErrorKind, SqlError};
+use tables::{Error, ErrorKind};
 
 /// Rewrites each scalar subquery that DataFusion cannot convert.
 ///
@@ -333,8 +333,8 @@ impl Outer {
 
 fn is_unsupported(error: &DataFusionError) -> bool {
     match error.find_root() {
-        DataFusionError::External(inner) => match inner.downcast_ref::<SqlError>() {
-            Some(own) => own.kind == ErrorKind::Unsupported,
+        DataFusionError::External(inner) => match inner.downcast_ref::<Error>() {
+            Some(own) => own.kind() == ErrorKind::Unsupported,
             None => false,
         },
         _ => false,

@@ -26,7 +26,7 @@ use datafusion::logical_expr::{
 };
 use sqlparser::ast::TableFactor;
 use std::sync::Arc;
-use tables::{Element, SqlError, Type, kind_name};
+use tables::{Element, Error, Type, kind_name};
 
 /// The names of the subqueries that this module plans.
 pub(crate) const INTERSECT_ALL: &str = "$intersect_all";
@@ -97,7 +97,7 @@ impl Copies {
             if !own.has_order() {
                 let name = self.name.trim_start_matches('$').replace('_', " ").to_uppercase();
                 let error = format!("{name} does not accept {}", kind_name(&own));
-                return Err(external(SqlError::type_error(error)));
+                return Err(external(Error::type_error(error)));
             }
         }
         let columns: Vec<Expr> = columns.into_iter().map(Expr::Column).collect();

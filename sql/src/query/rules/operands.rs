@@ -85,7 +85,7 @@ impl Known {
 
     /// Returns a literal's value converted to another type. A timestamp without a time zone is
     /// interpreted in `zone`.
-    fn read(&self, to: &Type, zone: Option<&Zone>) -> Option<tables::Result<Value>> {
+    fn read(&self, to: &Type, zone: Option<&Zone>) -> Option<tables::internal::Result<Value>> {
         let Known::Literal(own, text) = self else { return None };
         let is_number = matches!(own, Type::Int64 | Type::Float64);
         Some(match to {

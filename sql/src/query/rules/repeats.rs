@@ -21,7 +21,7 @@ use sqlparser::tokenizer::Span;
 use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::ops::ControlFlow;
-use tables::{ErrorKind, SqlError};
+use tables::{Code, Error};
 
 /// The column aliases that end in a colon and a number as the statement writes them.
 pub(crate) struct Written(BTreeSet<String>);
@@ -105,7 +105,7 @@ fn check_input(node: &LogicalPlan, input: &LogicalPlan, written: &Written) -> Re
         let is_key = used.contains(first) && label(first) == label(later);
         if used.contains(first) != used.contains(later) && schema.has_column(first) && !is_key {
             let what = format!("column `{}` is ambiguous: a subquery returns it twice", first.name);
-            let error = SqlError::new(ErrorKind::UnknownColumn, what);
+            let error = Error::new(Code::AmbiguousColumn, what).with_column(&first.name);
             return Err(external(error.with_hint("give one of them another name with AS")));
         }
     }

@@ -25,7 +25,7 @@ use datafusion::logical_expr::{
 };
 use sqlparser::ast::TableFactor;
 use std::collections::BTreeMap;
-use tables::{SqlError, Value};
+use tables::{Error, Value};
 
 /// The name of a subquery whose rows become STRUCTs in the column [`VALUE`].
 pub(crate) const PACKED: &str = "$structs";
@@ -132,7 +132,7 @@ fn are_alike(one: &Fields, other: &Fields) -> bool {
 }
 
 fn refusal(message: &str) -> datafusion::error::DataFusionError {
-    external(SqlError::type_error(message))
+    external(Error::type_error(message))
 }
 
 impl Operands<'_> {
@@ -185,7 +185,7 @@ impl Operands<'_> {
         match (element(self.type_of(one)), element(self.type_of(other))) {
             (DataType::Struct(one), DataType::Struct(other)) if are_alike(&one, &other) => Ok(true),
             (DataType::Struct(_), DataType::Struct(_)) => {
-                let error = SqlError::type_error("IN compares STRUCTs with fields of other types");
+                let error = Error::type_error("IN compares STRUCTs with fields of other types");
                 Err(external(error.with_hint("convert the fields with CAST(… AS …)")))
             }
             _ => Ok(false),

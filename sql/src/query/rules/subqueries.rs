@@ -11,7 +11,7 @@ use datafusion::logical_expr::{
     BinaryExpr, Expr, FetchType, JoinType, LogicalPlan, Operator, SkipType, Subquery,
 };
 use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
-use tables::SqlError;
+use tables::Error;
 
 /// Whether a plan has a subquery in an expression.
 pub(crate) fn are_in(plan: &LogicalPlan) -> bool {
@@ -76,8 +76,8 @@ fn is_joined(expr: &Expr) -> Result<TreeNodeRecursion> {
 }
 
 /// The error for an outer query column that no join can provide.
-pub(crate) fn too_far() -> SqlError {
-    SqlError::unsupported("a subquery that names a column of the outer query is not supported here")
+pub(crate) fn too_far() -> Error {
+    Error::unsupported("a subquery that names a column of the outer query is not supported here")
         .with_hint("join with the subquery, and compare the columns in ON")
 }
 

@@ -23,7 +23,7 @@ use datafusion::logical_expr::{
 };
 use sqlparser::ast::{Ident, TableFactor};
 use std::sync::{Arc, LazyLock};
-use tables::SqlError;
+use tables::Error;
 
 /// Temporary names for the unnested columns, used until the statement's own names are applied.
 const ELEMENT: &str = "$element";
@@ -57,7 +57,7 @@ impl RelationPlanner for Unnest {
             return Ok(RelationPlanning::Original(Box::new(relation)));
         };
         let [array] = <[_; 1]>::try_from(array_exprs).map_err(|_| {
-            external(SqlError::unsupported("UNNEST of several arrays is not supported"))
+            external(Error::unsupported("UNNEST of several arrays is not supported"))
         })?;
         let array = context.sql_expr_to_logical_expr(array, &DFSchema::empty())?;
         let name = |name: &Ident| context.normalize_ident(name.clone());
@@ -199,7 +199,7 @@ fn joined(join: Join, inside: Vec<Expr>, outside: Vec<Expr>) -> Result<LogicalPl
         JoinType::Left => NullHandling::PreserveAndExpandEmpty,
         _ => {
             let error = "this join with UNNEST is not supported";
-            let error = SqlError::unsupported(error);
+            let error = Error::unsupported(error);
             return Err(external(error.with_hint("use JOIN, CROSS JOIN or LEFT JOIN")));
         }
     };

@@ -21,8 +21,8 @@ use proto::Key;
 use std::collections::BTreeMap;
 use std::pin::pin;
 use std::sync::Arc;
-use tables::Result;
 use tables::catalog::Table;
+use tables::internal::Result;
 use tables::read::Way;
 
 /// The maximum number of tables to keep an estimate for.

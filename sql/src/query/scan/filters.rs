@@ -142,7 +142,7 @@ fn alternatives(table: &Table, filter: &Expr) -> Option<(usize, Vec<Value>)> {
 /// If the expression is a column, returns its position in the table.
 fn position(table: &Table, expr: &Expr) -> Option<usize> {
     match expr {
-        Expr::Column(column) => table.column(&column.name).ok(),
+        Expr::Column(column) => table.try_column(&column.name).ok(),
         Expr::Alias(alias) => position(table, &alias.expr),
         _ => None,
     }
@@ -177,7 +177,7 @@ fn literal_value(literal: &ScalarValue, data_type: &Type) -> Option<Value> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::parse::{Statement, parse};
+    use crate::parser::{Ast, SchemaCommand, parse};
     use datafusion::logical_expr::{col, lit};
     use proto::{Key, KeyRange};
     use std::sync::Arc;
@@ -190,7 +190,9 @@ mod tests {
     fn table() -> Arc<Table> {
         let sql =
             "CREATE TABLE t (a STRING(MAX), b INT64, c INT64, x INT64) PRIMARY KEY (a, b DESC, c)";
-        let Ok(Statement::CreateTable(statement)) = parse(sql) else { unreachable!() };
+        let Ok(Ast::Schema(SchemaCommand::CreateTable(statement))) = parse(sql) else {
+            unreachable!()
+        };
         let none = Catalog::default();
         let mut draft = Draft::new(&none, 1);
         draft.apply(&change::Statement::CreateTable(statement)).expect("valid");

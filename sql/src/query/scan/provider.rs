@@ -6,7 +6,7 @@ use super::estimates::{Count, Estimates};
 use super::filters::{constraints, is_useful};
 use super::parts::{Part, divide};
 use super::stream::{PAGE_ROWS, batches};
-use crate::parse::hints;
+use crate::parser::hints;
 use async_trait::async_trait;
 use datafusion::arrow::compute::SortOptions;
 use datafusion::arrow::datatypes::SchemaRef;
@@ -35,7 +35,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tables::catalog::{Access, Rights, Table};
 use tables::read::{BASE_TABLE, KeySet, Way, keys};
-use tables::{SqlError, Type};
+use tables::{Error, Type};
 
 /// If a table is estimated to have at least this many rows, a scan splits each group's rows into
 /// several partitions.
@@ -170,13 +170,13 @@ impl TableProvider for TableScan {
         filters: &[Expr],
         limit: Option<usize>,
     ) -> Result<Arc<dyn ExecutionPlan>> {
-        let no_reader = || external(SqlError::internal("a scan has no reader"));
+        let no_reader = || external(Error::internal("a scan has no reader"));
         let reader = self.reader.as_ref().ok_or_else(no_reader)?;
         let all: Vec<usize> = (0..self.table.columns().len()).collect();
         let columns = projection.unwrap_or(&all);
         if let Some(rights) = &self.rights {
             // Filters are `Inexact`, so their columns are in the projection too.
-            rights.check(&self.table, Access::Select(columns)).map_err(external)?;
+            rights.try_check(&self.table, Access::Select(columns)).map_err(external)?;
         }
         let schema = Arc::new(self.schema.project(columns)?);
         let known = constraints(&self.table, filters);
@@ -240,8 +240,8 @@ fn key_order(
     if order.is_empty() { Vec::new() } else { vec![order] }
 }
 
-fn external(error: SqlError) -> DataFusionError {
-    DataFusionError::External(Box::new(error))
+fn external(error: impl Into<Error>) -> DataFusionError {
+    DataFusionError::External(Box::new(error.into()))
 }
 
 /// Scans the tablets of a table. A range scan has at least one partition per group.

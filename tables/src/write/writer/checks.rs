@@ -23,9 +23,9 @@ impl Writer<'_> {
     /// Checks rows that are about to be written.
     pub(super) fn check_rows(&mut self, table: &Arc<Table>, rows: &[Row]) -> Result<()> {
         let Some(rules) = self.rules(table)? else { return Ok(()) };
-        match (rules.check(table, rows), &mut self.suspects) {
-            (Err(error), Some(suspects)) if error.kind == ErrorKind::CheckFailed => {
-                let keys = rows.iter().map(|row| table.encode_key(row));
+        match (rules.try_check(table, rows), &mut self.suspects) {
+            (Err(error), Some(suspects)) if error.kind() == ErrorKind::CheckFailed => {
+                let keys = rows.iter().map(|row| table.try_encode_key(row));
                 let keys = keys.collect::<Result<Vec<Key>>>()?;
                 suspects.push(Suspects { table: table.clone(), keys });
                 Ok(())

@@ -19,7 +19,8 @@ impl Writer<'_> {
     /// # Errors
     /// The same as for [`insert`](Self::insert). `AlreadyExists` if a row conflicts on a key that
     /// is not in `unique`.
-    pub async fn insert_or_skip(
+    #[doc(hidden)]
+    pub async fn try_insert_or_skip(
         &mut self,
         table: &Arc<Table>,
         columns: &[usize],
@@ -64,7 +65,8 @@ impl Writer<'_> {
     /// # Errors
     /// The same as for [`insert`](Self::insert). `AlreadyExists` if two rows in `rows` have the
     /// same primary key.
-    pub async fn insert_or_find(
+    #[doc(hidden)]
+    pub async fn try_insert_or_find(
         &mut self,
         table: &Arc<Table>,
         columns: &[usize],
@@ -96,7 +98,7 @@ fn unique_keys<'t>(
     for place in unique {
         match place.map(|place| &table.indexes()[place]) {
             Some(index) => {
-                let entry = index.entry(table.columns(), &table.as_stored(row))?;
+                let entry = index.try_entry(table.columns(), &table.as_stored(row))?;
                 keys.extend(entry.map(|(key, _)| (index.path(), key)));
             }
             None => keys.push((table.path(), key.clone())),

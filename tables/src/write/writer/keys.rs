@@ -2,7 +2,7 @@
 
 use super::{InsertKind, Keyed, Writer, check_given};
 use crate::catalog::{Column, Rules, Table};
-use crate::error::{ErrorKind, Result, SqlError};
+use crate::error::{Error, ErrorKind, Result};
 use crate::value::{Row, Value};
 use proto::Key;
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,7 +24,7 @@ impl Writer<'_> {
         self.defer_checks();
         let (rows, _) = self.proposed(table, columns, rows, InsertKind::Insert).await?;
         let rows: BTreeMap<Key, Row> = rows.into_iter().collect();
-        self.delete(table, rows.keys().cloned().collect()).await?;
+        self.try_delete(table, rows.keys().cloned().collect()).await?;
         let rows: Vec<Keyed> = rows.into_iter().collect();
         self.check_parents(table, &rows).await?;
         self.put_new(table, rows)
@@ -63,7 +63,7 @@ impl Writer<'_> {
             }
             let is_key = |place: usize| table.key_places()[place].is_some();
             let is_written = |place: usize| table.columns()[place].generated.is_none();
-            table.check_some(&mut row, &|place| {
+            table.try_check_some(&mut row, &|place| {
                 columns.contains(&place) || (is_key(place) && is_written(place))
             })?;
             full.push(row);
@@ -71,7 +71,7 @@ impl Writer<'_> {
         if let Some(rules) = self.rules(table)? {
             compute_keys(table, rules, columns, &mut full)?;
         }
-        full.into_iter().map(|row| Ok((table.encode_key(&row)?, row))).collect()
+        full.into_iter().map(|row| Ok((table.try_encode_key(&row)?, row))).collect()
     }
 }
 
@@ -84,7 +84,7 @@ fn check_update_columns(table: &Table, columns: &[usize]) -> Result<()> {
     let Some(column) = left_out.find(|column| has_default(column)) else { return Ok(()) };
     let (column, table) = (&column.name, table.name());
     let what = format!("column `{column}` of table `{table}` is part of the key, but has no value");
-    Err(SqlError::schema(what).with_hint("an update does not use the default of a key column"))
+    Err(Error::schema(what).with_hint("an update does not use the default of a key column"))
 }
 
 /// Fills in the generated key columns whose inputs are all in `columns`.
@@ -104,7 +104,7 @@ fn compute_keys(table: &Table, rules: &Rules, columns: &[usize], rows: &mut [Row
     let mut computed = rows.to_vec();
     rules.generate_key(&mut computed)?;
     for (row, mut computed) in rows.iter_mut().zip(computed) {
-        table.check_some(&mut computed, &|place| computable.contains(&place))?;
+        table.try_check_some(&mut computed, &|place| computable.contains(&place))?;
         for place in computable.iter().copied() {
             if is_given(place) && row[place] != computed[place] {
                 return Err(key_changes(table, row));
@@ -123,7 +123,7 @@ pub(super) fn decides_key(table: &Table, rules: Option<&Rules>, place: usize) ->
 
 /// Checks that the generated key of a changed row is still `key`.
 pub(super) fn check_kept(table: &Table, rules: Option<&Rules>, key: &Key, new: &Row) -> Result<()> {
-    if key_inputs(rules).is_empty() || table.encode_key(new)? == *key {
+    if key_inputs(rules).is_empty() || table.try_encode_key(new)? == *key {
         return Ok(());
     }
     let mut old = new.clone();
@@ -152,20 +152,23 @@ fn first_missing(
     inputs.iter().copied().find(is_missing)
 }
 
-fn lacks_input(table: &Table, column: usize, input: usize) -> SqlError {
+fn lacks_input(table: &Table, column: usize, input: usize) -> Error {
     let (column, input) = (&table.columns()[column].name, &table.columns()[input].name);
-    SqlError::schema(format!(
+    Error::schema(format!(
         "column `{input}` of table `{}` has no value, but the key column `{column}` depends on it",
         table.name()
     ))
+    .with_table(table.name())
+    .with_column(input)
 }
 
-fn key_changes(table: &Table, row: &Row) -> SqlError {
+fn key_changes(table: &Table, row: &Row) -> Error {
     let what = format!(
         "the new values of row {} of table `{}` would change its generated primary key",
         table.key_text(&table.key_values(row)),
         table.name()
     );
-    SqlError::new(ErrorKind::OutOfRange, what)
+    Error::new(ErrorKind::OutOfRange, what)
+        .with_table(table.name())
         .with_hint("delete the row and insert it with the new values")
 }

@@ -7,7 +7,7 @@
 //! ```
 
 use super::exclude;
-use crate::parse::expression::name_of;
+use crate::parser::expression::name_of;
 use crate::query::dialect::arrays::quoted;
 use crate::query::dialect::columns::{Tables, excepted, has_values, kept};
 use crate::query::dialect::joins::{

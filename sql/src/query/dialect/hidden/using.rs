@@ -27,7 +27,8 @@ use sqlparser::ast::{
     Select, SelectItem, TableFactor, TableWithJoins, WildcardAdditionalOptions,
 };
 use std::iter::once;
-use tables::{ErrorKind, Result, SqlError};
+use tables::internal::Result;
+use tables::{Code, Error};
 
 /// Whether a `SELECT` has a join with `USING`, and needs [`rewrite`].
 pub(super) fn is_needed(select: &Select) -> bool {
@@ -82,11 +83,9 @@ fn needs_on(select: &Select) -> bool {
         || tables_of(&select.from).into_iter().any(is_array)
 }
 
-fn unknown_source() -> SqlError {
-    SqlError::unsupported(
-        "`*` with USING is not supported here: the table of a column is not known",
-    )
-    .with_hint("list the columns instead of *")
+fn unknown_source() -> Error {
+    Error::unsupported("`*` with USING is not supported here: the table of a column is not known")
+        .with_hint("list the columns instead of *")
 }
 
 /// Some of a join's output columns.
@@ -252,7 +251,7 @@ fn expand(
             Err(unknown_source())
         } else {
             let error = format!("`*` has no column `{}`", name.value);
-            Err(SqlError::new(ErrorKind::UnknownColumn, error))
+            Err(Error::new(Code::AmbiguousColumn, error).with_column(&name.value))
         }
     };
     for new in options.opt_replace.iter().flat_map(|list| &list.items) {

@@ -11,8 +11,9 @@ use crate::query::functions::forms::out_of_range;
 use datafusion::logical_expr::ScalarUDF;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use tables::internal::Result;
 use tables::json::{DEPTH_MAX, Json, Numbers};
-use tables::{Result, SqlError, Type, Value};
+use tables::{Error, Type, Value};
 
 /// The maximum number of `null` elements that one call adds to arrays, to reach a position such as
 /// `$[1000]`.
@@ -75,7 +76,7 @@ impl Function for Named {
             return Ok(Value::Json(text.clone()));
         }
         let is_on = |place: usize| options.get(place) == Some(&Value::Bool(true));
-        let mut json = Json::parse(text, Numbers::AsWritten).map_err(SqlError::internal)?;
+        let mut json = Json::parse(text, Numbers::AsWritten).map_err(Error::internal)?;
         match self.change {
             Change::Remove => {
                 for path in others {
@@ -227,7 +228,7 @@ fn pad(elements: &mut Vec<Json>, length: usize, padding: &mut usize) -> Result<(
 
 fn remove(json: &mut Json, path: &[Step]) -> Result<()> {
     let Some((last, parents)) = path.split_last() else {
-        return Err(SqlError::type_error("JSON_REMOVE does not accept the path '$'"));
+        return Err(Error::type_error("JSON_REMOVE does not accept the path '$'"));
     };
     match (last, find(json, parents)) {
         (Step::Member(name), Some(Json::Object(members))) => {

@@ -6,8 +6,9 @@ use crate::query::functions::forms::{out_of_range, unchecked};
 use datafusion::logical_expr::ScalarUDF;
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use tables::internal::Result;
 use tables::json::{Json, Numbers};
-use tables::{Element, Result, SqlError, Type, Value};
+use tables::{Element, Error, Type, Value};
 
 /// Looks up one of this module's functions by name.
 pub(super) fn function(name: &str) -> Option<Arc<ScalarUDF>> {
@@ -19,7 +20,7 @@ pub(super) fn function(name: &str) -> Option<Arc<ScalarUDF>> {
 }
 
 fn read(text: &str) -> Result<Json> {
-    Json::parse(text, Numbers::AsWritten).map_err(SqlError::internal)
+    Json::parse(text, Numbers::AsWritten).map_err(Error::internal)
 }
 
 /// `JSON_KEYS(document [, max_depth] [, mode => …])`
@@ -53,7 +54,7 @@ impl Function for Keys {
             "lax recursive" => usize::MAX,
             _ => {
                 let error = format!("mode is 'strict', 'lax' or 'lax recursive', not '{mode}'");
-                return Err(SqlError::type_error(error));
+                return Err(Error::type_error(error));
             }
         };
         let mut search = Search { depth_max, arrays_max, found: BTreeSet::new() };

@@ -7,8 +7,9 @@ use crate::query::functions::documents::{Part, document, json_of};
 use crate::query::functions::forms::{out_of_range, unchecked};
 use datafusion::logical_expr::ScalarUDF;
 use std::sync::Arc;
+use tables::internal::Result;
 use tables::json::{Json, Numbers};
-use tables::{Element, Result, SqlError, Type, Value, kind_name};
+use tables::{Code, Element, Error, Type, Value, kind_name};
 
 /// Looks up one of this module's functions by name.
 pub(super) fn function(name: &str) -> Option<Arc<ScalarUDF>> {
@@ -91,22 +92,25 @@ impl Function for ToArray {
             [Value::String(mode)] if mode == "exact" => true,
             [Value::String(mode)] if mode != "round" => {
                 let error = format!("wide_number_mode is 'exact' or 'round', not '{mode}'");
-                return Err(SqlError::type_error(error));
+                return Err(Error::new(Code::InvalidValue, error));
             }
             _ => false,
         };
         let to = Type::from(self.element);
-        let json = Json::parse(text, Numbers::AsWritten).map_err(SqlError::internal)?;
+        let json = Json::parse(text, Numbers::AsWritten).map_err(Error::internal)?;
         let Json::Array(elements) = json else {
             let shown: String = text.chars().take(40).collect();
-            return Err(SqlError::type_error(format!("the JSON value {shown} is not an array")));
+            return Err(Error::new(
+                Code::InvalidValue,
+                format!("the JSON value {shown} is not an array"),
+            ));
         };
         let convert = |element: Json| {
             let text = element.to_string();
             let value = Part::of(&text).exactly(&to, false)?;
             if is_exact && !contains(&element, &json_of(&value, false)?) {
                 let error = format!("{} cannot express the number {text}", kind_name(&to));
-                return Err(SqlError::type_error(error));
+                return Err(Error::type_error(error));
             }
             Ok(value)
         };

@@ -9,7 +9,8 @@ use sqlparser::ast::{
     Expr, Function, FunctionArg, FunctionArgExpr, FunctionArgumentList, FunctionArguments, Ident,
     ObjectName,
 };
-use tables::{Result, SqlError, Type, Value, kind_name};
+use tables::internal::Result;
+use tables::{Error, Type, Value, kind_name};
 
 /// Returns a function's options in order, with their default values. The result is empty if the
 /// function has no options.
@@ -47,16 +48,16 @@ pub(crate) fn rewrite(name: &str, function: &Function) -> Result<Option<Expr>> {
                 let place = known.iter().position(is_it).ok_or_else(|| {
                     let names: Vec<&str> = known.iter().map(|(known, _)| *known).collect();
                     let error = format!("{name} has no optional argument `{option}`");
-                    SqlError::type_error(error).with_hint(format!("it has {}", names.join(", ")))
+                    Error::type_error(error).with_hint(format!("it has {}", names.join(", ")))
                 })?;
                 if values[place].replace(value.clone()).is_some() {
                     let error = format!("{name} has two arguments `{option}`");
-                    return Err(SqlError::type_error(error));
+                    return Err(Error::type_error(error));
                 }
             }
             _ if values.iter().any(Option::is_some) => {
                 let error = format!("the named arguments of {name} must be the last ones");
-                return Err(SqlError::type_error(error));
+                return Err(Error::type_error(error));
             }
             other => others.push(other.clone()),
         }
@@ -89,7 +90,7 @@ pub(super) fn check<'a>(function: &str, of: &'a [Option<Type>]) -> Result<&'a [O
         {
             let (given, wanted) = (kind_name(given), kind_name(&wanted));
             let error = format!("`{option}` of {function} must be a {wanted}, not {given}");
-            return Err(SqlError::type_error(error));
+            return Err(Error::type_error(error));
         }
     }
     Ok(of.get(known.len()..).unwrap_or_default())

@@ -10,7 +10,8 @@ use datafusion::arrow::compute::SortOptions;
 use datafusion::arrow::datatypes::{DataType, Float64Type, Int64Type};
 use datafusion::common::ScalarValue;
 use regex::Regex;
-use tables::{ErrorKind, Result, SqlError};
+use tables::internal::Result;
+use tables::{Error, ErrorKind};
 
 const HOUR_NANOS: i128 = 3_600_000_000_000;
 const DAY_NANOS: i128 = 24 * HOUR_NANOS;
@@ -89,7 +90,7 @@ impl Growth {
                 let count = series(row, includes_end).unwrap_or(0);
                 if count > GENERATED_MAX {
                     let error = format!("{name} returns at most {GENERATED_MAX} elements");
-                    return Err(SqlError::new(ErrorKind::OutOfRange, error));
+                    return Err(Error::new(ErrorKind::OutOfRange, error));
                 }
                 Some(count * WORD)
             }

@@ -23,7 +23,7 @@ use datafusion::logical_expr::{
 };
 use growth::Growth;
 use std::sync::Arc;
-use tables::{ErrorKind, SqlError};
+use tables::{Error, ErrorKind};
 
 /// The maximum size of a fixed-size type in `ARROW_CAST`. A NULL of such a type takes the full
 /// size, and implicit casts create such NULLs for whole arrays, so the limit is low.
@@ -110,7 +110,7 @@ impl Checked {
         }
         let name = self.name().to_uppercase();
         let error = format!("{name} accepts fixed-size types of at most {FIXED_BYTES_MAX} bytes");
-        Err(external(SqlError::new(ErrorKind::Limit, error).with_hint("use List or Binary")))
+        Err(external(Error::new(ErrorKind::Limit, error).with_hint("use List or Binary")))
     }
 }
 

@@ -5,7 +5,8 @@ use crate::query::functions::forms::{out_of_range, unchecked};
 use data_encoding::{BASE32, BASE32_NOPAD, Encoding};
 use datafusion::logical_expr::ScalarUDF;
 use std::sync::{Arc, LazyLock};
-use tables::{Result, Type, Value};
+use tables::internal::Result;
+use tables::{Type, Value};
 
 /// Decodes digits without padding, and ignores the unused bits of the last digit.
 static DIGITS: LazyLock<Encoding> = LazyLock::new(|| {

@@ -12,7 +12,8 @@ use crate::query::functions::json::indented::indented;
 use datafusion::logical_expr::ScalarUDF;
 use std::slice::Iter;
 use std::sync::Arc;
-use tables::{Result, SqlError, Type, Value, kind_name};
+use tables::internal::Result;
+use tables::{Code, Error, Type, Value, kind_name};
 
 /// Looks up `FORMAT` by name.
 pub(super) fn function(name: &str) -> Option<Arc<ScalarUDF>> {
@@ -59,13 +60,15 @@ fn formatted(format: &str, mut of: Iter<'_, Value>) -> Result<Option<String>> {
         rest = after;
     }
     if of.next().is_some() {
-        return Err(out_of_range("FORMAT has more arguments than specifiers"));
+        return Err(Error::new(Code::InvalidArgument, "FORMAT has more arguments than specifiers"));
     }
     Ok((!has_null).then(|| written + rest))
 }
 
 fn next<'v>(of: &mut Iter<'v, Value>) -> Result<&'v Value> {
-    of.next().ok_or_else(|| out_of_range("FORMAT has fewer arguments than specifiers"))
+    of.next().ok_or_else(|| {
+        Error::new(Code::InvalidArgument, "FORMAT has fewer arguments than specifiers")
+    })
 }
 
 struct Specifier {
@@ -138,7 +141,7 @@ impl Specifier {
         }))
     }
 
-    fn refuse(&self, of: &Value) -> SqlError {
+    fn refuse(&self, of: &Value) -> Error {
         let kind = of.type_of().map(|own| kind_name(&own)).unwrap_or_default();
         let error = format!("%{} of FORMAT does not accept {kind}", self.letter);
         out_of_range(error).with_hint("%t accepts values of all types")
@@ -274,7 +277,7 @@ mod tests {
     fn format(format: &str, of: &[Value]) -> String {
         match formatted(format, of.iter()) {
             Ok(text) => text.unwrap_or_else(|| "NULL".into()),
-            Err(error) => error.message,
+            Err(error) => error.to_string(),
         }
     }
 

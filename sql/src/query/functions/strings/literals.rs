@@ -1,7 +1,8 @@
 //! Formats values for the `%t` and `%T` specifiers of `FORMAT`.
 
 use crate::query::functions::casts;
-use tables::{Result, Type, Value, kind_name};
+use tables::internal::Result;
+use tables::{Type, Value, kind_name};
 
 /// Formats a value for `%t`. The result is the same as `CAST(value AS STRING)`, except that a float
 /// that looks like an integer gets `.0`, and BYTES are escaped. Timestamps are in UTC.

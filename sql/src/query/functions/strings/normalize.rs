@@ -7,7 +7,8 @@ use datafusion::logical_expr::ScalarUDF;
 use icu_normalizer::{ComposingNormalizerBorrowed, DecomposingNormalizerBorrowed};
 use std::borrow::Cow;
 use std::sync::Arc;
-use tables::{Result, Type, Value};
+use tables::internal::Result;
+use tables::{Type, Value};
 
 /// Looks up one of this module's functions by name.
 pub(super) fn function(name: &str) -> Option<Arc<ScalarUDF>> {

@@ -13,7 +13,8 @@ use datafusion::logical_expr::{
     Volatility,
 };
 use std::sync::Arc;
-use tables::{Result, Type, Value};
+use tables::internal::Result;
+use tables::{Type, Value};
 
 /// Looks up one of this module's functions by name.
 pub(super) fn function(name: &str) -> Option<Arc<ScalarUDF>> {

@@ -5,7 +5,8 @@ use crate::query::functions::by_value::{Function, misuse, udf};
 use crate::query::functions::forms::{out_of_range, text, unchecked};
 use datafusion::logical_expr::ScalarUDF;
 use std::sync::Arc;
-use tables::{Result, Type, Value};
+use tables::internal::Result;
+use tables::{Type, Value};
 
 /// Looks up one of this module's functions by name.
 pub(super) fn function(name: &str) -> Option<Arc<ScalarUDF>> {
@@ -148,7 +149,7 @@ mod tests {
     use super::*;
 
     fn call(part: Part, of: &[Value]) -> String {
-        part.value(of.to_vec()).map_or_else(|error| error.message, |value| value.to_string())
+        part.value(of.to_vec()).map_or_else(|error| error.to_string(), |value| value.to_string())
     }
 
     #[test]

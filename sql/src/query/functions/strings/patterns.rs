@@ -9,7 +9,8 @@ use regex::bytes::{Captures, Regex, RegexBuilder};
 use std::cell::RefCell;
 use std::rc::Rc;
 use std::sync::Arc;
-use tables::{Element, Result, Type, Value};
+use tables::internal::Result;
+use tables::{Element, Type, Value};
 
 /// Looks up one of this module's functions by name.
 pub(super) fn function(name: &str) -> Option<Arc<ScalarUDF>> {
@@ -230,7 +231,7 @@ mod tests {
     use super::*;
 
     fn call(pattern: Pattern, of: &[Value]) -> String {
-        pattern.value(of.to_vec()).map_or_else(|error| error.message, |value| value.to_string())
+        pattern.value(of.to_vec()).map_or_else(|error| error.to_string(), |value| value.to_string())
     }
 
     #[test]

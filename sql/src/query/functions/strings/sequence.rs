@@ -3,7 +3,8 @@
 
 use crate::query::functions::forms::{out_of_range, unchecked};
 use tables::encoding::row::CELL_BYTES_MAX;
-use tables::{Result, Type, Value};
+use tables::internal::Result;
+use tables::{Type, Value};
 
 /// A STRING or BYTES value. Its elements are characters or bytes.
 #[derive(Clone, Copy)]

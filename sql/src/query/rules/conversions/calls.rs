@@ -13,7 +13,7 @@ use datafusion::error::Result;
 use datafusion::logical_expr::expr::ScalarFunction;
 use datafusion::logical_expr::{AggregateUDF, Expr, ExprSchemable, cast};
 use std::sync::Arc;
-use tables::{Element, SqlError, Type, kind_name};
+use tables::{Code, Element, Error, Type, kind_name};
 
 /// The DataFusion functions that treat a NUMERIC argument as a FLOAT64.
 const OF_FLOATS: [&str; 8] = ["ASINH", "ATAN", "ATAN2", "CBRT", "COS", "SIN", "TAN", "TANH"];
@@ -200,7 +200,7 @@ impl Operands<'_> {
                 Ok(false)
             }
             "array_agg" if args.iter().any(is_array) => {
-                Err(external(SqlError::unsupported("arrays of arrays are not supported")))
+                Err(external(Error::new(Code::NotAllowed, "arrays of arrays are not supported")))
             }
             "sum" | "avg" | "count" | "array_agg" | "first_value" | "last_value" | "any_value"
             | "nth_value" => Ok(false),
@@ -232,7 +232,7 @@ impl Operands<'_> {
                 }
                 Some(own) => {
                     let error = format!("{name} does not accept {}", kind_name(own));
-                    let error = SqlError::type_error(error);
+                    let error = Error::type_error(error);
                     return Err(external(match own {
                         Type::Numeric => error.with_hint("convert it with CAST(… AS FLOAT64)"),
                         Type::Uuid => error.with_hint("convert it with CAST(… AS STRING)"),

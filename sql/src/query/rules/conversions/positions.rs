@@ -156,23 +156,28 @@ impl ScalarUDFImpl for ByPosition {
         let given = values(&args.args[0].to_array(args.number_rows)?).map_err(external)?;
         let zone = self.zone.as_deref().map_or(Ok(None), Zone::find).map_err(external)?;
         let all = given.into_iter().map(|value| convert(value, &self.to, zone.as_ref()));
-        let built = all.collect::<tables::Result<_>>().and_then(|all| array(all, &self.to));
+        let built =
+            all.collect::<tables::internal::Result<_>>().and_then(|all| array(all, &self.to));
         built.map(ColumnarValue::Array).map_err(external)
     }
 }
 
 /// Converts the values in the fields. [`array`] then gives the fields their names.
-fn convert(value: Value, to: &DataType, zone: Option<&Zone>) -> tables::Result<Value> {
+fn convert(value: Value, to: &DataType, zone: Option<&Zone>) -> tables::internal::Result<Value> {
     match (value, to) {
         (Value::Null, _) => Ok(Value::Null),
         (Value::Struct(of), DataType::Struct(wanted)) => {
             let pairs = of.values.into_iter().zip(wanted);
             let values = pairs.map(|(value, field)| convert(value, field.data_type(), zone));
-            Ok(Struct { fields: of.fields, values: values.collect::<tables::Result<_>>()? }.into())
+            Ok(Struct {
+                fields: of.fields,
+                values: values.collect::<tables::internal::Result<_>>()?,
+            }
+            .into())
         }
         (Value::Array(elements), DataType::List(of)) => {
             let elements = elements.into_iter().map(|value| convert(value, of.data_type(), zone));
-            elements.collect::<tables::Result<_>>().map(Value::Array)
+            elements.collect::<tables::internal::Result<_>>().map(Value::Array)
         }
         (value, _) => match zone {
             Some(zone) => zone.cast(value, &result_type(to)),

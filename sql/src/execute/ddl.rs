@@ -1,0 +1,108 @@
+//! The statements of a request that creates or changes one database. They are parsed once. What the
+//! request adds to them is set in their syntax trees.
+
+use crate::parser::{Ast, Keys, Name, PlacementCommand, SchemaCommand};
+use crate::query::parsed::Parsed;
+use std::sync::Arc;
+use tables::Error;
+use tables::change::{self, Statement::AlterBundle, Statement::CreateBundle};
+use tables::internal::Result;
+
+/// A statement of such a request.
+#[derive(Clone)]
+pub struct Ddl(Arc<Parsed>);
+
+impl Ddl {
+    /// Parses a statement. `ALTER DATABASE` refers to the request's database, whatever its name.
+    pub fn parse(sql: &str) -> Result<Ddl> {
+        let ddl = Ddl(Arc::new(Parsed::new(sql)?));
+        let Ast::Placement(PlacementCommand::SetOptions(set)) = ddl.0.statement() else {
+            return Ok(ddl);
+        };
+        let mut set = set.clone();
+        set.database = None;
+        Ok(ddl.with(Ast::Placement(PlacementCommand::SetOptions(set))))
+    }
+
+    fn with(&self, ast: Ast) -> Ddl {
+        Ddl(Arc::new(Parsed::of(ast, self.0.text.clone())))
+    }
+
+    /// The statement, for a session.
+    pub fn parsed(&self) -> &Parsed {
+        &self.0
+    }
+
+    /// Whether the statement defines something in a database. Queries and `COMMIT` do not.
+    pub fn is_definition(&self) -> bool {
+        match self.0.statement() {
+            Ast::Schema(command) => {
+                !matches!(command, SchemaCommand::ShowJobs | SchemaCommand::CancelJob(_))
+            }
+            Ast::Placement(command) => matches!(
+                command,
+                PlacementCommand::SetOptions(_)
+                    | PlacementCommand::Define(_)
+                    | PlacementCommand::Drop { .. }
+            ),
+            _ => false,
+        }
+    }
+
+    /// Whether the statement is `ALTER DATABASE` or `ANALYZE`, which a batch cannot contain.
+    pub fn runs_alone(&self) -> bool {
+        match self.0.statement() {
+            Ast::Placement(PlacementCommand::SetOptions(set)) => set.keys == Keys::Database,
+            ast => matches!(ast, Ast::Schema(SchemaCommand::Analyze)),
+        }
+    }
+
+    /// Whether the statement is an `ALTER DATABASE` that needs an existing database. Only the time
+    /// zone can be set during creation.
+    pub fn runs_after_creation(&self) -> bool {
+        let ast = self.0.statement();
+        matches!(ast, Ast::Placement(_)) && self.runs_alone() && ast.schema_change().is_none()
+    }
+
+    /// If the statement is about the proto bundle and has no descriptors, returns it with these,
+    /// which are in Base64.
+    pub fn with_descriptors(&self, descriptors: &str) -> Option<Ddl> {
+        let Ast::Schema(SchemaCommand::Change(change @ (CreateBundle(_) | AlterBundle(_)))) =
+            self.0.statement()
+        else {
+            return None;
+        };
+        let mut change = change.clone();
+        if let CreateBundle(bundle) | AlterBundle(bundle) = &mut change
+            && bundle.descriptors.replace(descriptors.to_owned()).is_some()
+        {
+            return None;
+        }
+        Some(self.with(Ast::Schema(SchemaCommand::Change(change))))
+    }
+
+    /// Makes `default_time_zone = NULL` stand for `zone`.
+    #[must_use]
+    pub fn with_default_zone(self, zone: &str) -> Ddl {
+        match self.0.statement() {
+            Ast::Placement(PlacementCommand::SetOptions(set)) if set.time_zone == Some(None) => {
+                let mut set = set.clone();
+                set.time_zone = Some(Some(Name { text: zone.to_owned(), position: None }));
+                self.with(Ast::Placement(PlacementCommand::SetOptions(set)))
+            }
+            _ => self,
+        }
+    }
+}
+
+/// Parses statements.
+pub(super) fn parse_all(statements: &[&str]) -> Result<Vec<Ddl>> {
+    statements.iter().map(|sql| Ddl::parse(sql)).collect()
+}
+
+/// Returns the schema changes that statements make.
+pub(super) fn changes(statements: &[Ddl]) -> Result<Vec<change::Statement>> {
+    let other =
+        || Error::unsupported("a new database takes only statements that change the schema");
+    statements.iter().map(|ddl| ddl.0.statement().schema_change().ok_or_else(other)).collect()
+}

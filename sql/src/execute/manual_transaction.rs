@@ -1,0 +1,229 @@
+//! Transactions with an explicit commit or rollback, and row lookups by key. Servers that implement
+//! other databases' protocols need both.
+
+use super::database::Database;
+use super::transaction::{ReadOnlyTransaction, Transaction};
+use crate::system::attempts::Commit;
+use futures::future::BoxFuture;
+use proto::request::{Age, LockMode, Receipt};
+use std::sync::Arc;
+use std::time::Duration;
+use tables::catalog::{Access, Catalog, Table};
+use tables::internal::Result;
+use tables::read::{Reader, Span, TableRows};
+use tables::write::Writer;
+use tables::{Code, Error, ErrorKind, SqlError};
+
+/// How often an open transaction checks whether the schema has changed.
+const SCHEMA_CHECK_EVERY: Duration = Duration::from_millis(100);
+/// How often a transaction gives up its locks again, because the message may be lost.
+const GIVE_UP_AGAIN: Duration = Duration::from_secs(2);
+
+impl Database {
+    /// Begins a read-write transaction, which the caller ends with [`commit`](Transaction::commit)
+    /// or [`rollback`](Transaction::rollback). Its groups abort it after ten seconds without a
+    /// request. Use `transaction.inner().keep_alive_every(…)` to prevent that.
+    ///
+    /// When retrying an aborted attempt, pass that attempt's [`Transaction::age`] as `age`.
+    /// Otherwise, frequent conflicts can abort every attempt (X2).
+    ///
+    /// # Errors
+    /// The schema cannot be read.
+    pub fn begin_transaction(
+        &self,
+        age: Option<Age>,
+    ) -> BoxFuture<'_, Result<Transaction, SqlError>> {
+        Box::pin(async move {
+            let pin = self.enter().await?;
+            let txn = match age {
+                Some(age) => self.client.begin_again(age),
+                None => self.client.begin()?,
+            };
+            Ok(self.wrap(txn, pin))
+        })
+    }
+
+    /// Whether the database was dropped, as far as this process knows.
+    pub fn is_dropped(&self) -> bool {
+        self.schema.last().is_dropped
+    }
+}
+
+impl ReadOnlyTransaction {
+    /// Returns a tagged handle to the same transaction. `SPANNER_SYS.OLDEST_ACTIVE_QUERIES` shows
+    /// the tag for each query that runs through this handle.
+    #[must_use]
+    pub fn with_request_tag(&self, tag: Option<&str>) -> ReadOnlyTransaction {
+        ReadOnlyTransaction { request_tag: tag.map(Arc::from), ..self.clone() }
+    }
+}
+
+impl Transaction {
+    /// Sets the tag that `SPANNER_SYS.ACTIVE_TRANSACTIONS` shows for the transaction.
+    pub fn set_tag(&self, tag: &str) {
+        self.active.set_tag(tag);
+    }
+
+    /// Returns a tagged handle to the same transaction. `SPANNER_SYS.OLDEST_ACTIVE_QUERIES` shows
+    /// the tag for each statement that runs through this handle.
+    #[must_use]
+    pub fn with_request_tag(&self, tag: Option<&str>) -> Transaction {
+        Transaction { request_tag: tag.map(Arc::from), ..self.clone() }
+    }
+
+    /// Commits a transaction from [`Database::begin_transaction`].
+    ///
+    /// # Errors
+    /// `Aborted` means that no write took effect, so retry the transaction. `OutcomeUnknown` means
+    /// that the coordinator did not respond in time. Call `inner().outcome()` to ask it again.
+    pub fn commit(&self) -> BoxFuture<'_, Result<Receipt, SqlError>> {
+        Box::pin(async move {
+            self.enter().await?.bind(&self.txn).await?;
+            let commit = Commit::begin(self.active.clone(), self.txn.written_bytes());
+            let committed = self.txn.commit().await;
+            commit.end(committed.as_ref().is_err_and(|error| error.is_aborted()));
+            Ok(committed?)
+        })
+    }
+
+    /// Rolls back a transaction from [`Database::begin_transaction`].
+    pub async fn rollback(&self) {
+        self.txn.rollback().await;
+    }
+
+    /// The transaction's age, which carries over to the next attempt (X2).
+    pub fn age(&self) -> Age {
+        self.txn.age()
+    }
+
+    /// Like [`table`](Self::table), but an error has its code and its subject.
+    #[doc(hidden)]
+    pub async fn try_table(&self, name: &str) -> Result<Arc<Table>> {
+        self.catalog_with(&[name]).await?.try_table(name).cloned()
+    }
+
+    /// Returns a catalog that the transaction may use, and that has these tables.
+    ///
+    /// # Errors
+    /// `UnknownTable`.
+    #[doc(hidden)]
+    pub async fn catalog_with(&self, tables: &[&str]) -> Result<Arc<Catalog>> {
+        let pin = self.enter().await?;
+        let mut catalog = pin.catalog().clone();
+        for name in tables {
+            while let Some(error) = catalog.try_table(name).err() {
+                catalog = Box::pin(pin.try_newer(&catalog, error)).await?;
+            }
+        }
+        Ok(catalog)
+    }
+
+    /// Begins a batch of changes under a catalog from [`catalog_with`](Self::catalog_with). After
+    /// an error, the caller must roll the transaction back.
+    #[doc(hidden)]
+    pub fn writer<'t>(&'t self, catalog: &'t Catalog) -> Writer<'t> {
+        Writer::new(&self.txn, catalog).with(self.pin().schema())
+    }
+
+    /// Returns a handle for queries that see only the first `count` writes of the transaction.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn as_of(&self, count: usize) -> Transaction {
+        Transaction { txn: self.txn.as_of(count), ..self.clone() }
+    }
+
+    /// Returns a task that runs until the transaction ends. Once a schema change has made the
+    /// commit impossible, the task gives up the locks, so that they delay no job of the change.
+    #[doc(hidden)]
+    pub fn yield_to_schema_changes(&self) -> BoxFuture<'static, ()> {
+        let (txn, pins) = (self.txn.clone(), self.pins.clone());
+        Box::pin(async move {
+            let mut pause = SCHEMA_CHECK_EVERY;
+            while !txn.has_ended() {
+                if let Some(pin) = pins.used.get()
+                    && pin.check().await.is_err_and(|error| error.kind == ErrorKind::Aborted)
+                {
+                    txn.give_up_locks();
+                    pause = GIVE_UP_AGAIN;
+                }
+                pins.begun.schema().client().pause(pause).await;
+            }
+        })
+    }
+
+    /// Like [`rows_within`](Self::rows_within), but an error has its code and its subject.
+    #[doc(hidden)]
+    pub fn try_rows_within(
+        &self,
+        table: &Arc<Table>,
+        index: Option<usize>,
+        spans: &[Span],
+        mode: LockMode,
+        access: Access<'_>,
+    ) -> Result<TableRows> {
+        check_span_access(self.catalog(), table, index, spans, access)?;
+        TableRows::within(self.reader(mode), table.clone(), index, spans).map_err(Error::from)
+    }
+}
+
+impl ReadOnlyTransaction {
+    /// Like [`table`](Self::table), but an error has its code and its subject.
+    #[doc(hidden)]
+    pub async fn try_table(&self, name: &str) -> Result<Arc<Table>> {
+        let known: Arc<Catalog> = self.schema.settle().await?;
+        match known.try_table(name) {
+            Ok(table) => Ok(table.clone()),
+            Err(error) => self.schema.try_newer(error).await?.try_table(name).cloned(),
+        }
+    }
+
+    /// Like [`rows_within`](Self::rows_within), but an error has its code and its subject.
+    #[doc(hidden)]
+    pub fn try_rows_within(
+        &self,
+        table: &Arc<Table>,
+        index: Option<usize>,
+        spans: &[Span],
+        columns: &[usize],
+    ) -> Result<TableRows> {
+        check_span_access(self.schema.catalog(), table, index, spans, Access::Select(columns))?;
+        let reader = Reader::Snapshot(self.snapshot.clone());
+        TableRows::within(reader, table.clone(), index, spans).map_err(Error::from)
+    }
+}
+
+/// Checks that the session has the privileges for `access` on these spans. Reading by key or
+/// through an index also requires read access to the key columns, because it reveals their values
+/// just as `WHERE` and `ORDER BY` do.
+fn check_span_access(
+    catalog: &Catalog,
+    table: &Table,
+    index: Option<usize>,
+    spans: &[Span],
+    access: Access<'_>,
+) -> Result<()> {
+    catalog.try_check(table, access)?;
+    if catalog.rights.is_none() || !matches!(access, Access::Select(_)) {
+        return Ok(());
+    }
+    let key: Vec<usize> = match index {
+        Some(index) => table.indexes()[index].indexed().to_vec(),
+        None if *spans == [Span::all()] => return Ok(()),
+        None => table.key().iter().map(|part| part.column).collect(),
+    };
+    catalog.try_check(table, Access::Select(&key))
+}
+
+/// Looks up an index by name, and returns its position among the table's indexes.
+///
+/// # Errors
+/// `UnknownTable` if the table has no such index, or if the index is being built or dropped.
+pub fn try_index_of(table: &Table, name: &str) -> Result<usize> {
+    let is_meant = |index: &tables::catalog::TableIndex| {
+        index.is_public() && index.name().eq_ignore_ascii_case(name)
+    };
+    table.indexes().iter().position(is_meant).ok_or_else(|| {
+        let what = format!("table `{}` has no index `{name}`", table.name());
+        Error::new(Code::UnknownIndex, what).with_table(table.name()).with_object("index", name)
+    })
+}

@@ -1,0 +1,233 @@
+//! Prepared statements: parsed once, checked against the schema, and described.
+
+use super::database::Database;
+use super::dml::Change;
+use super::locate::locate;
+use super::session::Session;
+use super::transaction::{ReadOnlyTransaction, Transaction};
+use crate::query::parsed::{Parsed, StatementKind};
+use crate::query::result::ResultSet;
+use crate::query::{Params, parameters};
+use futures::future::BoxFuture;
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::Arc;
+use tables::internal::Result;
+use tables::{Code, ErrorKind, Field, Type, Value};
+
+/// A statement from [`Database::prepare`]. Sessions and transactions [`run`](Session::run) it any
+/// number of times. Each run uses the schema of its transaction.
+#[derive(Clone)]
+pub struct Prepared {
+    parsed: Arc<Parsed>,
+    declared: Vec<Field>,
+    parameters: Vec<Field>,
+    columns: Vec<Field>,
+}
+
+impl Prepared {
+    /// What the statement does with rows.
+    pub fn kind(&self) -> StatementKind {
+        self.parsed.kind()
+    }
+
+    /// The parameters of a query or DML statement, sorted by their lowercase names. Each has its
+    /// declared type, or else the type that its place implies, or else INT64.
+    pub fn parameters(&self) -> &[Field] {
+        &self.parameters
+    }
+
+    /// The result columns of a query or of `THEN RETURN`, under the schema at the time of
+    /// [`prepare`](Database::prepare). Empty for other statements.
+    pub fn columns(&self) -> &[Field] {
+        &self.columns
+    }
+
+    /// Converts values to their declared types, and returns them with the statement to run.
+    fn bind(&self, params: &Params) -> Result<(Arc<Parsed>, Params)> {
+        let mut params = params.clone();
+        for Field { name, data_type, .. } in &self.declared {
+            if let Some(value) = params.get_mut(name) {
+                let converted = std::mem::replace(value, Value::Null).try_coerce(data_type);
+                *value = converted.map_err(|error| error.within(format!("parameter `@{name}`")))?;
+            }
+        }
+        Ok((self.parsed.typed(&self.declared, &params)?, params))
+    }
+}
+
+impl fmt::Debug for Prepared {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Prepared").field(&self.parsed.text()).finish()
+    }
+}
+
+impl Database {
+    /// Parses a statement and describes it, without running it. `types` declares parameters by
+    /// name. A declared parameter keeps its type when its value is NULL or an empty array.
+    ///
+    /// # Errors
+    /// The text is not a statement, a query is invalid, or the table or the `THEN RETURN` clause of
+    /// a DML statement is. Other faults show when the statement runs.
+    pub fn prepare<'a>(
+        &'a self,
+        sql: &'a str,
+        types: &'a [Field],
+    ) -> BoxFuture<'a, Result<Prepared>> {
+        Box::pin(async move {
+            let parsed = self.parse(sql)?;
+            let lowercase =
+                |field: &Field| Field { name: field.name.to_lowercase(), ..field.clone() };
+            let declared: Vec<Field> = types.iter().map(lowercase).collect();
+            let typed = |(name, inferred): (String, Option<Type>)| {
+                let found = declared.iter().find(|field| field.name == name).cloned();
+                found.unwrap_or_else(|| Field::new(&name, inferred.unwrap_or(Type::Int64)))
+            };
+            let parameters: Vec<Field> =
+                self.infer_parameters(&parsed).await.into_iter().map(typed).collect();
+            let columns = match parsed.kind() {
+                StatementKind::Other => Vec::new(),
+                _ => self.columns_without_values(&parsed, &parameters).await?,
+            };
+            Ok(Prepared { parsed, declared, parameters, columns })
+        })
+    }
+
+    /// Plans a statement with example values. The planner computes constant expressions, so an
+    /// example can be rejected for its value. The statement is then planned with NULLs.
+    async fn columns_without_values(
+        &self,
+        parsed: &Arc<Parsed>,
+        parameters: &[Field],
+    ) -> Result<Vec<Field>> {
+        let describe = |example: fn(Type) -> Value| async move {
+            let value = |field: &Field| (field.name.clone(), example(field.data_type));
+            let params: Params = parameters.iter().map(value).collect();
+            self.result_columns(&*parsed.typed(parameters, &params)?, &params).await
+        };
+        match describe(example_value).await {
+            Err(error)
+                if error.kind() == ErrorKind::OutOfRange
+                    || matches!(error.code(), Code::InvalidLiteral | Code::InvalidValue) =>
+            {
+                // `LIMIT` does not accept NULL.
+                describe(|of| if of == Type::Int64 { Value::Int64(1) } else { Value::Null }).await
+            }
+            columns => columns,
+        }
+    }
+
+    /// Parses a statement, or returns it from the cache.
+    #[doc(hidden)]
+    pub fn parse(&self, sql: &str) -> Result<Arc<Parsed>> {
+        self.engine.parse(sql)
+    }
+
+    /// Returns a statement's parameters, with the types that their places imply.
+    #[doc(hidden)]
+    pub fn infer_parameters<'a>(
+        &'a self,
+        parsed: &'a Parsed,
+    ) -> BoxFuture<'a, BTreeMap<String, Option<Type>>> {
+        Box::pin(async move { parameters::of(parsed, &*self.schema.newest().await) })
+    }
+
+    /// Returns the result columns of a query or DML statement for these values.
+    #[doc(hidden)]
+    pub fn result_columns<'a>(
+        &'a self,
+        parsed: &'a Parsed,
+        params: &'a Params,
+    ) -> BoxFuture<'a, Result<Vec<Field>>> {
+        Box::pin(async move {
+            let catalog = self.schema.newest().await;
+            let catalog = match &self.role {
+                Some(role) => catalog.with_rights(self.schema.rights(role).await?),
+                None => catalog,
+            };
+            let txn = self.client.begin()?;
+            let change = Change {
+                engine: &self.engine,
+                catalog: &catalog,
+                txn: &txn,
+                schema: &self.schema,
+                params,
+                within: None,
+            };
+            let mut columns =
+                change.describe(parsed.statement()).await.map_err(|error| locate(error, parsed))?;
+            columns.iter_mut().for_each(|column| parsed.restore_name(&mut column.name));
+            Ok(columns)
+        })
+    }
+}
+
+impl Session {
+    /// Runs a prepared statement of any kind.
+    ///
+    /// # Errors
+    /// A value does not have its declared type, or the statement fails.
+    pub fn run<'a>(
+        &'a mut self,
+        statement: &'a Prepared,
+        params: &'a Params,
+    ) -> BoxFuture<'a, Result<ResultSet>> {
+        Box::pin(async move {
+            let (parsed, params) = statement.bind(params)?;
+            self.run_parsed(&parsed, &params).await
+        })
+    }
+}
+
+impl Transaction {
+    /// Runs a prepared query or DML statement. If it fails, its writes are undone.
+    ///
+    /// # Errors
+    /// A value does not have its declared type, or the statement fails.
+    pub fn run<'a>(
+        &'a self,
+        statement: &'a Prepared,
+        params: &'a Params,
+    ) -> BoxFuture<'a, Result<ResultSet>> {
+        Box::pin(async move {
+            let (parsed, params) = statement.bind(params)?;
+            self.run_parsed(&parsed, &params).await
+        })
+    }
+}
+
+impl ReadOnlyTransaction {
+    /// Runs a prepared query.
+    ///
+    /// # Errors
+    /// A value does not have its declared type, or the statement fails.
+    pub fn run<'a>(
+        &'a self,
+        statement: &'a Prepared,
+        params: &'a Params,
+    ) -> BoxFuture<'a, Result<ResultSet>> {
+        Box::pin(async move {
+            let (parsed, params) = statement.bind(params)?;
+            self.run_parsed(&parsed, &params).await
+        })
+    }
+}
+
+/// Returns a value for a parameter of a statement that is planned but not run.
+pub fn example_value(of: Type) -> Value {
+    match of {
+        Type::Bool => Value::Bool(false),
+        Type::Int64 => Value::Int64(1),
+        Type::Float64 => Value::Float64(1.0),
+        Type::String(_) => Value::String(String::new()),
+        Type::Bytes(_) => Value::Bytes(Vec::new()),
+        Type::Date => Value::Date(0),
+        Type::Timestamp => Value::Timestamp(0),
+        Type::Float32 => Value::Float32(1.0),
+        Type::Numeric => Value::Numeric(0),
+        Type::Json => Value::Json("null".into()),
+        Type::Uuid => Value::Uuid([0; 16]),
+        Type::Array(_) => Value::Array(Vec::new()),
+        Type::Struct => Value::Null,
+    }
+}

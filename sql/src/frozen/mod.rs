@@ -1,0 +1,11 @@
+//! Released entry points whose shape is final. Each converts at the edge, and holds no logic.
+//!
+//! They take text or return the released [`Statement`](parse::Statement), and fail with an
+//! [`SqlError`](tables::SqlError). The rest of the crate runs a private syntax tree, and fails with
+//! an [`Error`](tables::Error).
+
+pub mod parse;
+mod rows;
+mod statements;
+
+pub use statements::{index_of, kind_of, selected_parameters};

@@ -1,0 +1,189 @@
+//! Parses statements. [`split()`] splits a script without parsing it, and [`Literal`] formats values.
+//!
+//! A [`Statement`] is a view of the tree that sessions run. It never gets new variants.
+
+pub use crate::parser::{
+    ColumnDefinition, CreateTable, DefinePlacement, Delete, Insert, InsertKind, InsertSource, Keys,
+    Literal, Move, Name, Part, PartKind, Scanner, SetOptions, StatementText, TransactionKind,
+    Update, Variable, parts, quoted,
+};
+pub use crate::parser::{database, ddl, dml, placement, schema, session, split};
+
+use crate::parser::assertion::ASSERT_ROWS;
+use crate::parser::{
+    self, Ast, BatchCommand, DatabaseCommand, Dml, PlacementCommand, SchemaCommand, SessionCommand,
+    Show,
+};
+use crate::query::parsed::check_time_zone;
+use sqlparser::ast::Query;
+use tables::{Result, SqlError, change};
+use txn::client::TimestampBound;
+
+/// A parsed statement. Its names are not resolved yet.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Statement {
+    /// `CREATE TABLE`.
+    CreateTable(CreateTable),
+    /// `DROP TABLE`.
+    DropTable {
+        /// The table.
+        name: Name,
+        /// Whether the statement has `IF EXISTS`.
+        if_exists: bool,
+    },
+    /// `ALTER TABLE`, and statements about indexes, views, sequences, named schemas and roles.
+    ChangeSchema(change::Statement),
+    /// `INSERT`, `INSERT OR UPDATE`, `INSERT OR IGNORE`.
+    Insert(Insert),
+    /// `UPDATE`.
+    Update(Update),
+    /// `DELETE`.
+    Delete(Delete),
+    /// `SELECT`, `WITH`.
+    Query(Box<Query>),
+    /// `EXPLAIN` followed by a query.
+    Explain {
+        /// Whether to run the query and measure its row counts and time.
+        analyze: bool,
+        /// The query.
+        query: Box<Query>,
+    },
+    /// `BEGIN`. `None` means read-write.
+    Begin(Option<TransactionKind>),
+    /// `COMMIT`.
+    Commit,
+    /// `ROLLBACK`.
+    Rollback,
+    /// `SET TRANSACTION`.
+    SetTransaction(TransactionKind),
+    /// `SET READ_ONLY_STALENESS`.
+    SetStaleness(TimestampBound),
+    /// `SET ROLE`, or `RESET ROLE` if the name is `None`.
+    SetRole(Option<Name>),
+    /// `SHOW VARIABLE`.
+    ShowVariable(Variable),
+    /// `SHOW TABLES`.
+    ShowTables,
+    /// `DESCRIBE t`.
+    Describe(Name),
+    /// `SHOW CREATE TABLE t`.
+    ShowCreateTable(Name),
+    /// `SHOW INDEXES [FROM t]`. `None` means all tables.
+    ShowIndexes(Option<Name>),
+    /// `SHOW JOBS`.
+    ShowJobs,
+    /// `CANCEL JOB`, with the job id.
+    CancelJob(Name),
+    /// `ANALYZE`.
+    Analyze,
+    /// `START BATCH DDL`.
+    StartBatch,
+    /// `RUN BATCH`.
+    RunBatch,
+    /// `ABORT BATCH`.
+    AbortBatch,
+    /// `CREATE DATABASE`.
+    CreateDatabase {
+        /// The new database.
+        name: Name,
+        /// The database to copy the schema from, as named by `LIKE`.
+        like: Option<Name>,
+        /// Whether the statement has `IF NOT EXISTS`.
+        if_not_exists: bool,
+    },
+    /// `DROP DATABASE`.
+    DropDatabase {
+        /// The database.
+        name: Name,
+        /// Whether the statement has `IF EXISTS`.
+        if_exists: bool,
+    },
+    /// `SHOW DATABASES`.
+    ShowDatabases,
+    /// `USE name`, which selects the database for subsequent statements.
+    Use(Name),
+    /// `MOVE DIRECTORY`, `MOVE TABLE`.
+    Move(Move),
+    /// `ALTER … SET OPTIONS`.
+    SetOptions(SetOptions),
+    /// `CREATE PLACEMENT`, `ALTER PLACEMENT`.
+    DefinePlacement(DefinePlacement),
+    /// `DROP PLACEMENT`.
+    DropPlacement {
+        /// The placement.
+        name: Name,
+        /// Whether the statement has `IF EXISTS`.
+        if_exists: bool,
+    },
+    /// `SHOW RANGES [FROM t]`. `None` means all tables.
+    ShowRanges(Option<Name>),
+    /// `SHOW PLACEMENTS`.
+    ShowPlacements,
+}
+
+/// Parses exactly one statement, which may end with a semicolon.
+///
+/// # Errors
+/// `Syntax`, `Unsupported` or `Limit`, with the position if it is known. [`Statement`] cannot
+/// represent `INSERT … ON CONFLICT`, `ASSERT_ROWS_MODIFIED` or the `STATEMENT_TIMEOUT` statements,
+/// so this function returns `Unsupported` for them. Use a session to run them.
+pub fn parse(sql: &str) -> Result<Statement> {
+    let ast = parser::parse(sql)?;
+    check_time_zone(&ast)?;
+    let needs_session =
+        |clause| SqlError::unsupported(format!("{clause} needs a session or a transaction"));
+    Ok(match ast {
+        Ast::Dml(_, clauses) if clauses.conflict.is_some() => {
+            return Err(needs_session("ON CONFLICT"));
+        }
+        Ast::Dml(_, clauses) if clauses.asserted.is_some() => {
+            return Err(needs_session(ASSERT_ROWS));
+        }
+        Ast::Session(SessionCommand::SetTimeout(_) | SessionCommand::ShowTimeout) => {
+            return Err(session::needs_session().into());
+        }
+        Ast::Query(query) => Statement::Query(query),
+        Ast::Explain { analyze, query } => Statement::Explain { analyze, query },
+        Ast::Dml(Dml::Insert(statement), _) => Statement::Insert(statement),
+        Ast::Dml(Dml::Update(statement), _) => Statement::Update(statement),
+        Ast::Dml(Dml::Delete(statement), _) => Statement::Delete(statement),
+        Ast::Show(Show::Tables) => Statement::ShowTables,
+        Ast::Show(Show::Indexes(operand)) => Statement::ShowIndexes(operand),
+        Ast::Show(Show::Columns(operand)) => Statement::Describe(operand),
+        Ast::Show(Show::CreateTable(operand)) => Statement::ShowCreateTable(operand),
+        Ast::Session(SessionCommand::Begin(operand)) => Statement::Begin(operand),
+        Ast::Session(SessionCommand::Commit) => Statement::Commit,
+        Ast::Session(SessionCommand::Rollback) => Statement::Rollback,
+        Ast::Session(SessionCommand::SetTransaction(operand)) => Statement::SetTransaction(operand),
+        Ast::Session(SessionCommand::SetStaleness(operand)) => Statement::SetStaleness(operand),
+        Ast::Session(SessionCommand::SetRole(operand)) => Statement::SetRole(operand),
+        Ast::Session(SessionCommand::ShowVariable(operand)) => Statement::ShowVariable(operand),
+        Ast::Schema(SchemaCommand::CreateTable(operand)) => Statement::CreateTable(operand),
+        Ast::Schema(SchemaCommand::DropTable { name, if_exists }) => {
+            Statement::DropTable { name, if_exists }
+        }
+        Ast::Schema(SchemaCommand::Change(operand)) => Statement::ChangeSchema(operand),
+        Ast::Schema(SchemaCommand::ShowJobs) => Statement::ShowJobs,
+        Ast::Schema(SchemaCommand::CancelJob(operand)) => Statement::CancelJob(operand),
+        Ast::Schema(SchemaCommand::Analyze) => Statement::Analyze,
+        Ast::Batch(BatchCommand::Start) => Statement::StartBatch,
+        Ast::Batch(BatchCommand::Run) => Statement::RunBatch,
+        Ast::Batch(BatchCommand::Abort) => Statement::AbortBatch,
+        Ast::Database(DatabaseCommand::Create { name, like, if_not_exists }) => {
+            Statement::CreateDatabase { name, like, if_not_exists }
+        }
+        Ast::Database(DatabaseCommand::Drop { name, if_exists }) => {
+            Statement::DropDatabase { name, if_exists }
+        }
+        Ast::Database(DatabaseCommand::Show) => Statement::ShowDatabases,
+        Ast::Database(DatabaseCommand::Use(operand)) => Statement::Use(operand),
+        Ast::Placement(PlacementCommand::Move(operand)) => Statement::Move(operand),
+        Ast::Placement(PlacementCommand::SetOptions(operand)) => Statement::SetOptions(operand),
+        Ast::Placement(PlacementCommand::Define(operand)) => Statement::DefinePlacement(operand),
+        Ast::Placement(PlacementCommand::Drop { name, if_exists }) => {
+            Statement::DropPlacement { name, if_exists }
+        }
+        Ast::Placement(PlacementCommand::ShowRanges(operand)) => Statement::ShowRanges(operand),
+        Ast::Placement(PlacementCommand::ShowPlacements) => Statement::ShowPlacements,
+    })
+}

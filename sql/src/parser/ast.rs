@@ -1,0 +1,141 @@
+//! The syntax tree of a statement, grouped by the part that runs it. It is private, so it can grow.
+
+use super::conflict::OnConflict;
+use super::dml::{Delete, Insert, Name, Update};
+use super::placement::{DefinePlacement, Move, SetOptions};
+use super::session::{TransactionKind, Variable};
+use sqlparser::ast::{Expr, Query};
+use std::time::Duration;
+use tables::change::{self, CreateTable};
+use txn::client::TimestampBound;
+
+/// A parsed statement. Its names are not resolved yet.
+#[derive(Clone)]
+pub(crate) enum Ast {
+    /// `SELECT` and `WITH`, for the query engine.
+    Query(Box<Query>),
+    /// `EXPLAIN`. With `analyze`, the query runs and is measured.
+    Explain {
+        analyze: bool,
+        query: Box<Query>,
+    },
+    Dml(Dml, Box<Clauses>),
+    Show(Show),
+    Session(SessionCommand),
+    Schema(SchemaCommand),
+    Batch(BatchCommand),
+    Database(DatabaseCommand),
+    Placement(PlacementCommand),
+}
+
+/// A change of rows, which a read-write transaction runs.
+#[derive(Clone)]
+pub(crate) enum Dml {
+    Insert(Insert),
+    Update(Update),
+    Delete(Delete),
+}
+
+/// The clauses of a [`Dml`] statement for which its released struct has no field.
+#[derive(Clone, Default)]
+pub(crate) struct Clauses {
+    /// `ON CONFLICT`.
+    pub(crate) conflict: Option<OnConflict>,
+    /// The `ASSERT_ROWS_MODIFIED` count.
+    pub(crate) asserted: Option<Expr>,
+}
+
+/// A statement that any transaction answers from its catalog.
+#[derive(Clone)]
+pub(crate) enum Show {
+    Tables,
+    /// `None` means all tables.
+    Indexes(Option<Name>),
+    /// `DESCRIBE`.
+    Columns(Name),
+    CreateTable(Name),
+}
+
+/// A statement about a session's transaction or variables.
+#[derive(Clone)]
+pub(crate) enum SessionCommand {
+    /// `None` means read-write.
+    Begin(Option<TransactionKind>),
+    Commit,
+    Rollback,
+    SetTransaction(TransactionKind),
+    SetStaleness(TimestampBound),
+    /// `None` is `RESET ROLE`.
+    SetRole(Option<Name>),
+    /// `None` removes the limit.
+    SetTimeout(Option<Duration>),
+    ShowTimeout,
+    ShowVariable(Variable),
+}
+
+/// A schema change, or a statement about its jobs or about statistics.
+#[derive(Clone)]
+pub(crate) enum SchemaCommand {
+    CreateTable(CreateTable),
+    DropTable { name: Name, if_exists: bool },
+    Change(change::Statement),
+    ShowJobs,
+    CancelJob(Name),
+    Analyze,
+}
+
+/// A statement that begins or ends a batch of schema changes.
+#[derive(Clone)]
+pub(crate) enum BatchCommand {
+    Start,
+    Run,
+    Abort,
+}
+
+/// A statement about the databases of a universe.
+#[derive(Clone)]
+pub(crate) enum DatabaseCommand {
+    Create { name: Name, like: Option<Name>, if_not_exists: bool },
+    Drop { name: Name, if_exists: bool },
+    Show,
+    Use(Name),
+}
+
+/// A statement about where keys are stored, or about options.
+#[derive(Clone)]
+pub(crate) enum PlacementCommand {
+    Move(Move),
+    SetOptions(SetOptions),
+    Define(DefinePlacement),
+    Drop {
+        name: Name,
+        if_exists: bool,
+    },
+    /// `None` means all tables.
+    ShowRanges(Option<Name>),
+    ShowPlacements,
+}
+
+impl Ast {
+    /// Returns the schema change that the statement makes, if it is one. `ALTER DATABASE` is one if
+    /// it sets only `default_time_zone` and names no database.
+    pub(crate) fn schema_change(&self) -> Option<change::Statement> {
+        Some(match self {
+            Ast::Schema(SchemaCommand::CreateTable(table)) => {
+                change::Statement::CreateTable(table.clone())
+            }
+            Ast::Schema(SchemaCommand::DropTable { name, if_exists }) => {
+                change::Statement::DropTable { name: name.text.clone(), if_exists: *if_exists }
+            }
+            Ast::Schema(SchemaCommand::Change(change)) => change.clone(),
+            Ast::Placement(PlacementCommand::SetOptions(SetOptions {
+                database: None,
+                retention: None,
+                placement: None,
+                time_zone: Some(zone),
+                ..
+            })) => change::Statement::SetTimeZone(zone.as_ref().map(|zone| zone.text.clone())),
+            _ => return None,
+        })
+    }
+}

@@ -1,0 +1,81 @@
+//! The `ON CONFLICT` clause of `INSERT`.
+
+use super::ddl::eat;
+use super::dml::{self, InsertKind, Name};
+use super::{expected, from_parser, position, rewrite};
+use sqlparser::ast::{Expr, Query, VisitMut, VisitorMut};
+use sqlparser::keywords::Keyword;
+use sqlparser::parser::Parser;
+use sqlparser::tokenizer::Token;
+use std::ops::ControlFlow;
+use tables::Error;
+use tables::internal::Result;
+
+/// `ON CONFLICT [(columns)] DO …`.
+#[derive(Clone, Debug)]
+pub(crate) struct OnConflict {
+    /// The columns of a unique key. An empty list matches all unique keys.
+    pub target: Vec<Name>,
+    /// The `DO UPDATE SET` columns and their new values. Empty for `DO NOTHING`.
+    pub set: Vec<(Name, Expr)>,
+    /// The `DO UPDATE … WHERE` condition.
+    pub filter: Option<Expr>,
+}
+
+/// Parses the clause, if present.
+pub(super) fn clause(parser: &mut Parser<'_>, kind: InsertKind) -> Result<Option<OnConflict>> {
+    let place = position(parser.peek_token().span);
+    if !parser.parse_keywords(&[Keyword::ON, Keyword::CONFLICT]) {
+        return Ok(None);
+    }
+    if kind != InsertKind::Insert {
+        let what = "ON CONFLICT cannot follow INSERT OR UPDATE or INSERT OR IGNORE";
+        return Err(Error::syntax(what).at(place));
+    }
+    if parser.parse_keywords(&[Keyword::ON, Keyword::UNIQUE, Keyword::CONSTRAINT]) {
+        let error = Error::unsupported("ON CONFLICT ON UNIQUE CONSTRAINT is not supported");
+        return Err(error.at(place).with_hint("name the columns: ON CONFLICT (a, b)"));
+    }
+    let mut conflict = OnConflict { target: Vec::new(), set: Vec::new(), filter: None };
+    if parser.peek_token().token == Token::LParen {
+        if parser.peek_nth_token(1).token == Token::RParen {
+            return Err(Error::syntax("ON CONFLICT () names no column").at(place));
+        }
+        conflict.target = dml::columns(parser)?;
+    }
+    if !eat(parser, "DO") {
+        return Err(expected(parser, "DO NOTHING or DO UPDATE"));
+    }
+    if eat(parser, "NOTHING") {
+        return Ok(Some(conflict));
+    }
+    if !parser.parse_keyword(Keyword::UPDATE) {
+        return Err(expected(parser, "NOTHING or UPDATE"));
+    }
+    if conflict.target.is_empty() {
+        let error = Error::syntax("DO UPDATE needs the columns of the primary key");
+        return Err(error.at(place).with_hint("write them as in ON CONFLICT (id) DO UPDATE"));
+    }
+    conflict.set = dml::assignments(parser)?;
+    if parser.parse_keyword(Keyword::WHERE) {
+        conflict.filter = Some(parser.parse_expr().map_err(from_parser)?);
+    }
+    for expr in conflict.set.iter_mut().map(|(_, value)| value).chain(&mut conflict.filter) {
+        rewrite(expr)?;
+        if expr.visit(&mut Subqueries).is_break() {
+            return Err(Error::unsupported("subqueries are not supported in DO UPDATE").at(place));
+        }
+    }
+    Ok(Some(conflict))
+}
+
+/// A visitor that stops at the first subquery.
+struct Subqueries;
+
+impl VisitorMut for Subqueries {
+    type Break = ();
+
+    fn pre_visit_query(&mut self, _: &mut Query) -> ControlFlow<()> {
+        ControlFlow::Break(())
+    }
+}

@@ -1,0 +1,232 @@
+//! Constraints, and the clauses that follow a column's type.
+
+use super::ddl::{eat, names, on_delete};
+use super::dml::Name;
+use super::expression::{declared, deterministic, in_parentheses, of_one_row};
+use super::object::sequence;
+use super::placement::{Setting, settings};
+use super::sequence::{NEXT_VALUE, sequence_of};
+use super::{expected, from_parser, position};
+use sqlparser::ast::{Expr, visit_expressions};
+use sqlparser::keywords::Keyword;
+use sqlparser::parser::Parser;
+use sqlparser::tokenizer::{Token, Word};
+use std::ops::ControlFlow;
+use tables::Error;
+use tables::catalog::{OnDelete, Sequence};
+use tables::change::{ColumnDefinition, NewCheck, NewForeignKey};
+use tables::internal::Result;
+
+/// A table constraint.
+pub(super) enum Constraint {
+    Check(NewCheck),
+    ForeignKey(NewForeignKey),
+}
+
+fn keyword_at(parser: &Parser<'_>, place: usize) -> Keyword {
+    match parser.peek_nth_token(place).token {
+        Token::Word(Word { keyword, quote_style: None, .. }) => keyword,
+        _ => Keyword::NoKeyword,
+    }
+}
+
+/// Parses `[CONSTRAINT name] CHECK (…)` or `[CONSTRAINT name] FOREIGN KEY …`. Returns `None` for
+/// anything else, such as a column named `check`.
+pub(super) fn constraint(parser: &mut Parser<'_>) -> Result<Option<Constraint>> {
+    let is_named = keyword_at(parser, 0) == Keyword::CONSTRAINT
+        && matches!(keyword_at(parser, 2), Keyword::CHECK | Keyword::FOREIGN);
+    let mut name = None;
+    if is_named {
+        parser.next_token();
+        name = Some(Name::parse(parser)?.text);
+    }
+    if keyword_at(parser, 0) == Keyword::CHECK && parser.peek_nth_token(1).token == Token::LParen {
+        parser.next_token();
+        let condition = deterministic(parser, "a CHECK constraint")?;
+        return Ok(Some(Constraint::Check(NewCheck { name, condition })));
+    }
+    if parser.parse_keywords(&[Keyword::FOREIGN, Keyword::KEY]) {
+        return foreign_key(parser, name).map(|key| Some(Constraint::ForeignKey(key)));
+    }
+    Ok(None)
+}
+
+fn foreign_key(parser: &mut Parser<'_>, name: Option<String>) -> Result<NewForeignKey> {
+    let columns = names(parser)?;
+    if !parser.parse_keyword(Keyword::REFERENCES) {
+        return Err(expected(parser, "REFERENCES and a table"));
+    }
+    let table = Name::parse(parser)?.text;
+    let referenced = match parser.peek_token().token {
+        Token::LParen => names(parser)?,
+        _ => Vec::new(),
+    };
+    let mut key = NewForeignKey {
+        name,
+        columns,
+        table,
+        referenced,
+        on_delete: OnDelete::NoAction,
+        is_enforced: true,
+    };
+    if parser.parse_keyword(Keyword::ON) {
+        key.on_delete = on_delete(parser)?;
+    }
+    if parser.parse_keyword(Keyword::NOT) {
+        key.is_enforced = false;
+        if !eat(parser, "ENFORCED") {
+            return Err(expected(parser, "ENFORCED"));
+        }
+    } else {
+        let _ = eat(parser, "ENFORCED");
+    }
+    Ok(key)
+}
+
+/// Parses the clauses that follow a column's type. Returns whether the column is declared as the
+/// primary key. `is_new` is false for `ALTER COLUMN`, which must be able to repeat any stored `AS`.
+pub(super) fn clauses(
+    parser: &mut Parser<'_>,
+    column: &mut ColumnDefinition,
+    is_new: bool,
+) -> Result<bool> {
+    let mut is_key = false;
+    loop {
+        if parser.parse_keywords(&[Keyword::NOT, Keyword::NULL]) {
+            column.not_null = true;
+        } else if parser.parse_keywords(&[Keyword::PRIMARY, Keyword::KEY]) {
+            is_key = true;
+        } else if parser.parse_keyword(Keyword::DEFAULT) {
+            default(parser, column)?;
+        } else if parser.parse_keywords(&[Keyword::ON, Keyword::UPDATE]) {
+            column.on_update = Some(in_parentheses(parser)?);
+        } else if parser.parse_keyword(Keyword::AS) {
+            let expression = if is_new {
+                deterministic(parser, "a generated column")
+            } else {
+                in_parentheses(parser)
+            };
+            column.generated = Some(expression?);
+            column.is_stored = eat(parser, "STORED");
+        } else if eat(parser, "GENERATED") {
+            let words = [Keyword::BY, Keyword::DEFAULT, Keyword::AS];
+            if !parser.parse_keywords(&words) || !eat(parser, "IDENTITY") {
+                let hint = "write a generated column as: name type AS (expression) STORED";
+                return Err(expected(parser, "BY DEFAULT AS IDENTITY").with_hint(hint));
+            }
+            column.identity = Some(identity(parser)?);
+        } else if eat(parser, "AUTO_INCREMENT") {
+            column.identity = Some(Sequence { start: 1, ..Sequence::default() });
+        } else if eat(parser, "HIDDEN") {
+            column.hidden = true;
+        } else if keyword_at(parser, 0) == Keyword::OPTIONS {
+            let place = position(parser.peek_token().span);
+            column.commit_timestamp = commit_timestamp(parser)?;
+            // A definition cannot distinguish `false` from an omitted option, which keeps the
+            // column's current setting.
+            if !is_new && !column.commit_timestamp {
+                let what = "ALTER COLUMN with a type cannot turn off allow_commit_timestamp";
+                let error = Error::unsupported(what).at(place);
+                return Err(error.with_hint("use ALTER COLUMN … SET OPTIONS"));
+            }
+        } else {
+            return refuse(parser).map(|()| is_key);
+        }
+    }
+}
+
+/// Rejects column clauses from other dialects, such as `UNIQUE`. The hint gives the GoogleSQL
+/// equivalent.
+fn refuse(parser: &Parser<'_>) -> Result<()> {
+    let hint = match keyword_at(parser, 0) {
+        Keyword::UNIQUE => "use CREATE UNIQUE INDEX",
+        Keyword::REFERENCES => {
+            "write FOREIGN KEY (column) REFERENCES table (column) after the columns"
+        }
+        Keyword::CHECK => "write CHECK (condition) after the columns, with a comma before it",
+        _ => return Ok(()),
+    };
+    let token = parser.peek_token();
+    let what = format!("{} is not allowed within a column", token.token);
+    Err(Error::syntax(what).at(position(token.span)).with_hint(hint))
+}
+
+/// Parses `(expression)` or `(GET_NEXT_SEQUENCE_VALUE(SEQUENCE name))`.
+pub(super) fn default(parser: &mut Parser<'_>, column: &mut ColumnDefinition) -> Result<()> {
+    let place = position(parser.peek_token().span);
+    let expr = of_one_row(parser)?;
+    let mut whole = &expr;
+    while let Expr::Nested(inner) = whole {
+        whole = &**inner;
+    }
+    if let Some(sequence) = sequence_of(whole) {
+        column.sequence = Some(sequence);
+        return Ok(());
+    }
+    let found = visit_expressions(&expr, |part: &Expr| match sequence_of(part) {
+        Some(_) => ControlFlow::Break(()),
+        None => ControlFlow::Continue(()),
+    });
+    if found.is_break() {
+        let what = format!("{NEXT_VALUE} is not supported as part of a larger DEFAULT");
+        let hint = "make the call the whole DEFAULT of an INT64 column";
+        return Err(Error::unsupported(what).at(place).with_hint(hint));
+    }
+    column.default = Some(declared(expr));
+    Ok(())
+}
+
+fn identity(parser: &mut Parser<'_>) -> Result<Sequence> {
+    if !parser.consume_token(&Token::LParen) {
+        return Ok(Sequence { start: 1, ..Sequence::default() });
+    }
+    let sequence = sequence(parser)?;
+    parser.expect_token(&Token::RParen).map_err(from_parser)?;
+    Ok(sequence)
+}
+
+/// Parses `OPTIONS (allow_commit_timestamp = true)`.
+pub(super) fn commit_timestamp(parser: &mut Parser<'_>) -> Result<bool> {
+    let mut is_allowed = false;
+    for Setting { name, value, position } in settings(parser)? {
+        if !name.text.eq_ignore_ascii_case("allow_commit_timestamp") {
+            let what = format!("unknown option {}", name.text);
+            return Err(Error::unsupported(what)
+                .at(name.position)
+                .with_hint("the option of a column is allow_commit_timestamp"));
+        }
+        is_allowed = match value.as_deref() {
+            Some("true") => true,
+            Some("false") | None => false,
+            Some(_) => return Err(Error::syntax("expected true, false or NULL").at(position)),
+        };
+    }
+    Ok(is_allowed)
+}
+
+/// Parses `ROW DELETION POLICY (OLDER_THAN(column, INTERVAL n DAY))` after `ROW`.
+pub(super) fn deletion(parser: &mut Parser<'_>) -> Result<(String, u32)> {
+    let begins = eat(parser, "DELETION")
+        && eat(parser, "POLICY")
+        && parser.consume_token(&Token::LParen)
+        && eat(parser, "OLDER_THAN")
+        && parser.consume_token(&Token::LParen);
+    if !begins {
+        return Err(expected(parser, "DELETION POLICY (OLDER_THAN(column, INTERVAL n DAY))"));
+    }
+    let column = Name::parse(parser)?.text;
+    let continues = parser.consume_token(&Token::Comma) && parser.parse_keyword(Keyword::INTERVAL);
+    let days = match &parser.peek_token().token {
+        Token::Number(digits, _) if continues => digits.parse().ok(),
+        _ => None,
+    };
+    let Some(days) = days else { return Err(expected(parser, "INTERVAL and a number of days")) };
+    parser.next_token();
+    if !eat(parser, "DAY")
+        || !parser.consume_token(&Token::RParen)
+        || !parser.consume_token(&Token::RParen)
+    {
+        return Err(expected(parser, "DAY))"));
+    }
+    Ok((column, days))
+}

@@ -1,0 +1,321 @@
+//! `CREATE TABLE` and `DROP TABLE`.
+
+use super::SchemaCommand;
+use super::constraint::{Constraint, clauses, constraint, deletion};
+use super::dml::Name;
+use super::{
+    Ast, bundle, database, expected, from_parser, object, placement, position, role, schema,
+    unsupported_kind,
+};
+use sqlparser::keywords::Keyword;
+use sqlparser::parser::Parser;
+use sqlparser::tokenizer::Token;
+use tables::Error;
+use tables::catalog::OnDelete;
+pub use tables::change::{ColumnDefinition, CreateTable};
+use tables::internal::Result;
+use tables::{Code, Type};
+
+pub(super) fn create(parser: &mut Parser<'_>) -> Result<Ast> {
+    parser.next_token();
+    if eat(parser, "PLACEMENT") {
+        return placement::create(parser);
+    }
+    if parser.parse_keyword(Keyword::DATABASE) {
+        return database::create(parser);
+    }
+    if eat(parser, "PROTO") {
+        return bundle::create(parser);
+    }
+    if let Some(index) = schema::create_index(parser)? {
+        return Ok(index);
+    }
+    if let Some(role) = role::create_or_drop(parser, true)? {
+        return Ok(role);
+    }
+    if let Some(object) = object::create(parser)? {
+        return Ok(object);
+    }
+    if !parser.parse_keyword(Keyword::TABLE) {
+        return Err(unsupported_kind(parser, "CREATE"));
+    }
+    let if_not_exists = parser.parse_keywords(&[Keyword::IF, Keyword::NOT, Keyword::EXISTS]);
+    let name = Name::parse(parser)?.text;
+    let mut table = CreateTable { name, if_not_exists, ..CreateTable::default() };
+    if !parser.consume_token(&Token::LParen) {
+        return Err(expected(parser, "`(` and the columns"));
+    }
+    while !parser.consume_token(&Token::RParen) {
+        item(parser, &mut table)?;
+        if !parser.consume_token(&Token::Comma) && parser.peek_token().token != Token::RParen {
+            return Err(expected(parser, "`,` or `)` after a column"));
+        }
+    }
+    if parser.parse_keywords(&[Keyword::PRIMARY, Keyword::KEY]) {
+        primary_key(parser, &mut table)?;
+    }
+    while parser.consume_token(&Token::Comma) {
+        if parser.parse_keyword(Keyword::ROW) {
+            table.deletion = Some(deletion(parser)?);
+        } else if eat(parser, "INTERLEAVE") {
+            table.interleave = Some(interleave(parser)?);
+        } else {
+            return Err(expected(parser, "INTERLEAVE IN PARENT or ROW DELETION POLICY"));
+        }
+    }
+    Ok(Ast::Schema(SchemaCommand::CreateTable(table)))
+}
+
+/// Parses one item inside the parentheses of `CREATE TABLE`: a column, the primary key, a
+/// constraint or a list of synonyms.
+fn item(parser: &mut Parser<'_>, table: &mut CreateTable) -> Result<()> {
+    if parser.parse_keywords(&[Keyword::PRIMARY, Keyword::KEY]) {
+        return primary_key(parser, table);
+    }
+    match constraint(parser)? {
+        Some(Constraint::Check(check)) => {
+            table.checks.push(check);
+            return Ok(());
+        }
+        Some(Constraint::ForeignKey(key)) => {
+            table.foreign_keys.push(key);
+            return Ok(());
+        }
+        None => {}
+    }
+    if next_is(parser, "SYNONYM") && parser.peek_nth_token(1).token == Token::LParen {
+        parser.next_token();
+        table.synonyms.extend(names(parser)?);
+        return Ok(());
+    }
+    let (column, is_key) = column(parser, true)?;
+    if is_key {
+        set_key(parser, table, vec![(column.name.clone(), false)])?;
+    }
+    table.columns.push(column);
+    Ok(())
+}
+
+/// Parses a column, and returns whether it is declared as the primary key. `is_new` is false for
+/// `ALTER COLUMN`.
+pub(super) fn column(parser: &mut Parser<'_>, is_new: bool) -> Result<(ColumnDefinition, bool)> {
+    let name = Name::parse(parser)?.text;
+    let mut proto = None;
+    let data_type = column_type(parser, &mut proto)?;
+    let mut column = ColumnDefinition { proto, ..ColumnDefinition::new(&name, data_type, false) };
+    if matches!(data_type, Type::Array(_)) && parser.consume_token(&Token::LParen) {
+        column.vector_length = Some(vector_length(parser)?);
+    }
+    let is_key = clauses(parser, &mut column, is_new)?;
+    Ok((column, is_key))
+}
+
+/// Parses a type. For a protocol buffer type, stores its name in `proto` and returns `BYTES`.
+fn column_type(parser: &mut Parser<'_>, proto: &mut Option<String>) -> Result<Type> {
+    let token = parser.peek_token();
+    let Token::Word(word) = &token.token else { return Err(expected(parser, "a type")) };
+    if parser.peek_nth_token(1).token == Token::Period {
+        *proto = Some(bundle::type_name(parser)?);
+        return Ok(Type::Bytes(None));
+    }
+    let name = word.value.to_uppercase();
+    parser.next_token();
+    let refuse = |message: String| Error::unsupported(message).at(position(token.span));
+    Ok(match &name[..] {
+        "BOOL" => Type::Bool,
+        "INT64" => Type::Int64,
+        "FLOAT32" => Type::Float32,
+        "FLOAT64" => Type::Float64,
+        "NUMERIC" if parser.peek_token().token == Token::LParen => {
+            return Err(refuse("NUMERIC cannot have a precision or a scale".into())
+                .with_hint("write NUMERIC; it has 29 digits before the point and 9 after it"));
+        }
+        "NUMERIC" => Type::Numeric,
+        "JSON" => Type::Json,
+        "UUID" => Type::Uuid,
+        "DATE" => Type::Date,
+        "TIMESTAMP" => Type::Timestamp,
+        "STRING" => Type::String(length(parser)?),
+        "BYTES" => Type::Bytes(length(parser)?),
+        "ARRAY" => {
+            if !parser.consume_token(&Token::Lt) {
+                return Err(expected(parser, "`<` and the type of the elements"));
+            }
+            if next_is(parser, "ARRAY") {
+                return Err(refuse("a column cannot have arrays inside an array".into())
+                    .with_code(Code::NotAllowed)
+                    .with_hint("use a table for the inner arrays, or JSON"));
+            }
+            let element = column_type(parser, proto)?;
+            if !parser.consume_token(&Token::Gt) {
+                return Err(expected(parser, "`>` after the type of the elements"));
+            }
+            Type::Array(element.as_element().ok_or_else(|| refuse(format!("invalid type {name}")))?)
+        }
+        "STRUCT" => {
+            return Err(refuse("a column cannot have type STRUCT".into())
+                .with_hint("use one column for each field, or JSON"));
+        }
+        _ if word.quote_style.is_some() => {
+            *proto = Some(word.value.clone());
+            Type::Bytes(None)
+        }
+        "TOKENLIST" | "INTERVAL" => {
+            return Err(refuse(format!("columns of type {name} are not supported")));
+        }
+        _ => {
+            let instead = match &name[..] {
+                "VARCHAR" | "CHAR" | "TEXT" => "use STRING(n) or STRING(MAX)",
+                "INT" | "INTEGER" | "BIGINT" | "SMALLINT" => "use INT64",
+                "DOUBLE" | "FLOAT" | "REAL" => "use FLOAT64 or FLOAT32",
+                "DECIMAL" | "BIGNUMERIC" => "use NUMERIC",
+                "DATETIME" => "use TIMESTAMP",
+                "PROTO" | "ENUM" => "write the full name of a type of the proto bundle",
+                _ => {
+                    "types are BOOL, INT64, FLOAT32, FLOAT64, NUMERIC, STRING(n|MAX), \
+                     BYTES(n|MAX), JSON, UUID, DATE, TIMESTAMP and ARRAY<…>"
+                }
+            };
+            return Err(refuse(format!("type {name} does not exist"))
+                .with_code(Code::NotAllowed)
+                .with_hint(instead));
+        }
+    })
+}
+
+/// Parses `vector_length => 4)`.
+fn vector_length(parser: &mut Parser<'_>) -> Result<u32> {
+    let is_named = eat(parser, "vector_length") && parser.consume_token(&Token::RArrow);
+    let length = match &parser.peek_token().token {
+        Token::Number(digits, _) if is_named => digits.parse().ok(),
+        _ => None,
+    };
+    let Some(length) = length else {
+        return Err(expected(parser, "vector_length => and a number"));
+    };
+    parser.next_token();
+    parser.expect_token(&Token::RParen).map_err(from_parser)?;
+    Ok(length)
+}
+
+fn length(parser: &mut Parser<'_>) -> Result<Option<u32>> {
+    if !parser.consume_token(&Token::LParen) {
+        return Err(expected(parser, "a length: (n) or (MAX)"));
+    }
+    let token = parser.peek_token();
+    let length = match &token.token {
+        Token::Word(word) if word.value.eq_ignore_ascii_case("MAX") => None,
+        Token::Number(digits, _) => match digits.parse() {
+            Ok(length) => Some(length),
+            Err(_) => return Err(expected(parser, "a length: (n) or (MAX)")),
+        },
+        _ => return Err(expected(parser, "a length: (n) or (MAX)")),
+    };
+    parser.next_token();
+    parser.expect_token(&Token::RParen).map_err(from_parser)?;
+    Ok(length)
+}
+
+fn primary_key(parser: &mut Parser<'_>, table: &mut CreateTable) -> Result<()> {
+    let parts = key_columns(parser)?;
+    set_key(parser, table, parts)
+}
+
+/// Parses `(a, b)`.
+pub(super) fn names(parser: &mut Parser<'_>) -> Result<Vec<String>> {
+    Ok(key_columns(parser)?.into_iter().map(|(name, _)| name).collect())
+}
+
+/// Parses `(a, b DESC)`.
+pub(super) fn key_columns(parser: &mut Parser<'_>) -> Result<Vec<(String, bool)>> {
+    if !parser.consume_token(&Token::LParen) {
+        return Err(expected(parser, "`(` and the key's columns"));
+    }
+    let mut parts = Vec::new();
+    while !parser.consume_token(&Token::RParen) {
+        let name = Name::parse(parser)?.text;
+        let desc = parser.parse_keyword(Keyword::DESC);
+        if !desc {
+            let _ = parser.parse_keyword(Keyword::ASC);
+        }
+        parts.push((name, desc));
+        if !parser.consume_token(&Token::Comma) && parser.peek_token().token != Token::RParen {
+            return Err(expected(parser, "`,` or `)` after a key column"));
+        }
+    }
+    Ok(parts)
+}
+
+fn set_key(parser: &Parser<'_>, table: &mut CreateTable, parts: Vec<(String, bool)>) -> Result<()> {
+    if table.primary_key.is_some() {
+        return Err(Error::syntax("the primary key is declared twice")
+            .at(position(parser.peek_token().span)));
+    }
+    table.primary_key = Some(parts);
+    Ok(())
+}
+
+fn interleave(parser: &mut Parser<'_>) -> Result<(String, OnDelete)> {
+    parser.expect_keyword_is(Keyword::IN).map_err(from_parser)?;
+    if !eat(parser, "PARENT") {
+        let hint = "INTERLEAVE IN without PARENT is not supported";
+        return Err(expected(parser, "PARENT").with_hint(hint));
+    }
+    let parent = Name::parse(parser)?.text;
+    let on_delete =
+        if parser.parse_keyword(Keyword::ON) { on_delete(parser)? } else { OnDelete::NoAction };
+    Ok((parent, on_delete))
+}
+
+/// Parses `DELETE CASCADE` or `DELETE NO ACTION`.
+pub(super) fn on_delete(parser: &mut Parser<'_>) -> Result<OnDelete> {
+    parser.expect_keyword_is(Keyword::DELETE).map_err(from_parser)?;
+    if parser.parse_keyword(Keyword::CASCADE) {
+        return Ok(OnDelete::Cascade);
+    }
+    if parser.parse_keywords(&[Keyword::NO, Keyword::ACTION]) {
+        Ok(OnDelete::NoAction)
+    } else {
+        Err(expected(parser, "CASCADE or NO ACTION"))
+    }
+}
+
+fn next_is(parser: &Parser<'_>, word: &str) -> bool {
+    matches!(parser.peek_token().token, Token::Word(found) if found.value.eq_ignore_ascii_case(word))
+}
+
+/// Consumes the next token if it is `word`, and returns whether it matched.
+pub(super) fn eat(parser: &mut Parser<'_>, word: &str) -> bool {
+    let is_next = next_is(parser, word);
+    if is_next {
+        parser.next_token();
+    }
+    is_next
+}
+
+pub(super) fn drop(parser: &mut Parser<'_>) -> Result<Ast> {
+    parser.next_token();
+    if eat(parser, "PLACEMENT") {
+        return placement::drop(parser);
+    }
+    if parser.parse_keyword(Keyword::DATABASE) {
+        return database::drop(parser);
+    }
+    if eat(parser, "PROTO") {
+        return bundle::drop(parser);
+    }
+    if parser.parse_keyword(Keyword::INDEX) {
+        return schema::drop_index(parser);
+    }
+    if let Some(role) = role::create_or_drop(parser, false)? {
+        return Ok(role);
+    }
+    if let Some(object) = object::drop(parser)? {
+        return Ok(object);
+    }
+    if !parser.parse_keyword(Keyword::TABLE) {
+        return Err(unsupported_kind(parser, "DROP"));
+    }
+    let if_exists = parser.parse_keywords(&[Keyword::IF, Keyword::EXISTS]);
+    Ok(Ast::Schema(SchemaCommand::DropTable { name: Name::parse(parser)?, if_exists }))
+}

@@ -1,0 +1,287 @@
+//! `INSERT`, `UPDATE`, `DELETE`.
+
+use super::conflict::{self, OnConflict};
+use super::ddl::eat;
+use super::{expected, from_parser, position, query, rewrite};
+
+use sqlparser::ast::{Expr, Query, SelectItem};
+use sqlparser::keywords::Keyword;
+use sqlparser::parser::Parser;
+use sqlparser::tokenizer::Token;
+use tables::internal::Result;
+use tables::{Error, Position};
+
+/// A name in a statement, with its position. A table name may be schema-qualified, as in
+/// `sales.leads`.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Name {
+    /// The name without quotes. Its case may differ from the spelling in the statement, because
+    /// names are case-insensitive.
+    pub text: String,
+    /// The position in the statement.
+    pub position: Option<Position>,
+}
+
+impl Name {
+    pub(super) fn parse(parser: &mut Parser<'_>) -> Result<Name> {
+        let place = position(parser.peek_token().span);
+        let word = |parser: &mut Parser<'_>| match parser.peek_token().token {
+            Token::Word(_) => parser.parse_identifier().map_err(from_parser),
+            _ => Err(expected(parser, "a name")),
+        };
+        let ident = word(parser)?;
+        let mut text = super::hints::split(&ident.value).0.to_owned();
+        if parser.peek_token().token == Token::Period && super::is_system_schema(&text) {
+            let what = format!("only queries can use the system tables of {}", text.to_uppercase());
+            return Err(Error::unsupported(what).at(position(parser.peek_token().span)));
+        }
+        if parser.consume_token(&Token::Period) {
+            let ident = word(parser)?;
+            text = format!("{text}.{}", super::hints::split(&ident.value).0);
+        }
+        Ok(Name { text, position: place })
+    }
+}
+
+pub use tables::write::InsertKind;
+
+/// Where an `INSERT` gets its rows from.
+#[derive(Clone, Debug, PartialEq)]
+pub enum InsertSource {
+    /// `VALUES`.
+    Values(Vec<Vec<Expr>>),
+    /// A query.
+    Query(Box<Query>),
+}
+
+/// An `INSERT` statement.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Insert {
+    /// How to handle rows that already exist.
+    pub kind: InsertKind,
+    /// The table.
+    pub table: Name,
+    /// The listed columns. `None` means all columns that `SELECT *` returns, except generated
+    /// columns.
+    pub columns: Option<Vec<Name>>,
+    /// The rows.
+    pub source: InsertSource,
+    /// `THEN RETURN`.
+    pub returning: Option<Returning>,
+}
+
+/// `THEN RETURN`: what a statement returns for each changed row.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Returning {
+    /// The name of the `WITH ACTION` result column, which contains `INSERT`, `UPDATE` or `DELETE`.
+    pub action: Option<String>,
+    /// The expressions.
+    pub items: Vec<SelectItem>,
+}
+
+/// An `UPDATE` statement.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Update {
+    /// The table.
+    pub table: Name,
+    /// The table alias.
+    pub alias: Option<String>,
+    /// The columns and their new values.
+    pub set: Vec<(Name, Expr)>,
+    /// The `WHERE` condition.
+    pub filter: Expr,
+    /// `THEN RETURN`.
+    pub returning: Option<Returning>,
+}
+
+/// A `DELETE` statement.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Delete {
+    /// The table.
+    pub table: Name,
+    /// The table alias.
+    pub alias: Option<String>,
+    /// The `WHERE` condition.
+    pub filter: Expr,
+    /// `THEN RETURN`.
+    pub returning: Option<Returning>,
+}
+
+pub(super) fn insert(parser: &mut Parser<'_>) -> Result<(Insert, Option<OnConflict>)> {
+    parser.next_token();
+    let mut kind = InsertKind::Insert;
+    if parser.parse_keyword(Keyword::OR) {
+        kind = match parser.parse_one_of_keywords(&[Keyword::UPDATE, Keyword::IGNORE]) {
+            Some(Keyword::UPDATE) => InsertKind::OrUpdate,
+            Some(_) => InsertKind::OrIgnore,
+            None => return Err(expected(parser, "UPDATE or IGNORE")),
+        };
+    } else if parser.parse_keyword(Keyword::IGNORE) {
+        kind = InsertKind::OrIgnore;
+    } else if is_table_next(&parser.peek_nth_token(1).token)
+        && parser.parse_keyword(Keyword::UPDATE)
+    {
+        kind = InsertKind::OrUpdate;
+    }
+    let _ = parser.parse_keyword(Keyword::INTO);
+    let table = Name::parse(parser)?;
+    let columns = match parser.peek_token().token {
+        Token::LParen if !is_query(&parser.peek_nth_token(1).token) => Some(columns(parser)?),
+        _ => None,
+    };
+    let source = if parser.parse_keyword(Keyword::VALUES) {
+        InsertSource::Values(rows(parser)?)
+    } else if is_query(&parser.peek_token().token) || parser.peek_token().token == Token::LParen {
+        InsertSource::Query(query(parser)?)
+    } else {
+        return Err(expected(parser, "VALUES or SELECT"));
+    };
+    let conflict = conflict::clause(parser, kind)?;
+    Ok((Insert { kind, table, columns, source, returning: returning(parser)? }, conflict))
+}
+
+/// Whether the token after `INSERT UPDATE` starts a table name. Otherwise the table is named
+/// `update`, which is not a reserved word.
+fn is_table_next(token: &Token) -> bool {
+    matches!(token, Token::Word(word) if word.keyword != Keyword::VALUES) && !is_query(token)
+}
+
+/// Parses `THEN RETURN [WITH ACTION [AS name]] expression, …`, if present.
+fn returning(parser: &mut Parser<'_>) -> Result<Option<Returning>> {
+    if !parser.parse_keyword(Keyword::THEN) {
+        return Ok(None);
+    }
+    if !parser.parse_keyword(Keyword::RETURN) {
+        return Err(expected(parser, "RETURN"));
+    }
+    let mut action = None;
+    if parser.parse_keyword(Keyword::WITH) {
+        if !eat(parser, "ACTION") {
+            return Err(expected(parser, "ACTION"));
+        }
+        let alias = parser.parse_keyword(Keyword::AS).then(|| Name::parse(parser)).transpose()?;
+        action = Some(alias.map_or_else(|| "ACTION".to_owned(), |name| name.text));
+    }
+    let items = parser.parse_comma_separated(Parser::parse_select_item);
+    let mut items = items.map_err(from_parser)?;
+    rewrite(&mut items)?;
+    Ok(Some(Returning { action, items }))
+}
+
+/// Whether an expression is the keyword `DEFAULT`, which stands for the column's default value.
+pub(crate) fn is_default(expr: &Expr) -> bool {
+    matches!(expr, Expr::Identifier(name)
+        if name.quote_style.is_none() && name.value.eq_ignore_ascii_case("DEFAULT"))
+}
+
+fn is_query(token: &Token) -> bool {
+    matches!(token, Token::Word(word)
+        if word.quote_style.is_none() && matches!(word.keyword, Keyword::SELECT | Keyword::WITH))
+}
+
+pub(super) fn columns(parser: &mut Parser<'_>) -> Result<Vec<Name>> {
+    parser.next_token();
+    let mut names = Vec::new();
+    while !parser.consume_token(&Token::RParen) {
+        names.push(Name::parse(parser)?);
+        if !parser.consume_token(&Token::Comma) && parser.peek_token().token != Token::RParen {
+            return Err(expected(parser, "`,` or `)` after a column"));
+        }
+    }
+    Ok(names)
+}
+
+fn rows(parser: &mut Parser<'_>) -> Result<Vec<Vec<Expr>>> {
+    let mut rows = Vec::new();
+    loop {
+        if !parser.consume_token(&Token::LParen) {
+            return Err(expected(parser, "`(` and a row"));
+        }
+        let row = parser.parse_comma_separated(Parser::parse_expr).map_err(from_parser)?;
+        if !parser.consume_token(&Token::RParen) {
+            return Err(expected(parser, "`,` or `)` after a value"));
+        }
+        rows.push(row);
+        if !parser.consume_token(&Token::Comma) {
+            return Ok(rows);
+        }
+    }
+}
+
+pub(super) fn update(parser: &mut Parser<'_>) -> Result<Update> {
+    parser.next_token();
+    let table = Name::parse(parser)?;
+    let alias = alias(parser)?;
+    let set = assignments(parser)?;
+    let filter = filter(parser, "UPDATE")?;
+    Ok(Update { table, alias, set, filter, returning: returning(parser)? })
+}
+
+/// Parses `SET column = value, …`.
+pub(super) fn assignments(parser: &mut Parser<'_>) -> Result<Vec<(Name, Expr)>> {
+    parser.expect_keyword_is(Keyword::SET).map_err(from_parser)?;
+    let mut set = Vec::new();
+    loop {
+        if parser.peek_token().token == Token::LParen {
+            return Err(Error::unsupported("nested statements in SET are not supported")
+                .at(position(parser.peek_token().span))
+                .with_hint("assign a whole array: SET a = ARRAY(SELECT … FROM UNNEST(a))"));
+        }
+        let mut column = Name::parse_column(parser)?;
+        if parser.consume_token(&Token::Period) {
+            column = Name::parse_column(parser)?;
+        }
+        if !parser.consume_token(&Token::Eq) {
+            return Err(expected(parser, "`=` and a value"));
+        }
+        set.push((column, parser.parse_expr().map_err(from_parser)?));
+        if !parser.consume_token(&Token::Comma) {
+            return Ok(set);
+        }
+    }
+}
+
+impl Name {
+    /// Parses a single identifier, such as either half of `t.column`. Unlike `parse`, this does not
+    /// consume a following period and name.
+    fn parse_column(parser: &mut Parser<'_>) -> Result<Name> {
+        let place = position(parser.peek_token().span);
+        match parser.peek_token().token {
+            Token::Word(_) => {
+                let ident = parser.parse_identifier().map_err(from_parser)?;
+                Ok(Name { text: ident.value, position: place })
+            }
+            _ => Err(expected(parser, "a column")),
+        }
+    }
+}
+
+pub(super) fn delete(parser: &mut Parser<'_>) -> Result<Delete> {
+    parser.next_token();
+    let _ = parser.parse_keyword(Keyword::FROM);
+    let table = Name::parse(parser)?;
+    let alias = alias(parser)?;
+    let filter = filter(parser, "DELETE")?;
+    Ok(Delete { table, alias, filter, returning: returning(parser)? })
+}
+
+fn alias(parser: &mut Parser<'_>) -> Result<Option<String>> {
+    let said = parser.parse_keyword(Keyword::AS);
+    match parser.peek_token().token {
+        Token::Word(word)
+            if said || !matches!(word.keyword, Keyword::SET | Keyword::WHERE | Keyword::THEN) =>
+        {
+            Ok(Some(parser.parse_identifier().map_err(from_parser)?.value.to_lowercase()))
+        }
+        _ if said => Err(expected(parser, "an alias")),
+        _ => Ok(None),
+    }
+}
+
+fn filter(parser: &mut Parser<'_>, statement: &str) -> Result<Expr> {
+    if !parser.parse_keyword(Keyword::WHERE) {
+        return Err(expected(parser, "WHERE")
+            .with_hint(format!("{statement} needs a WHERE clause; WHERE true means every row")));
+    }
+    parser.parse_expr().map_err(from_parser)
+}

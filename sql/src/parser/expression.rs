@@ -1,0 +1,257 @@
+//! Schema expressions, which are stored as text: defaults, generated columns, `CHECK` constraints
+//! and views.
+
+use super::aggregates::is_aggregate;
+use super::{expected, from_parser, paths, position};
+use sqlparser::ast::{
+    AccessExpr, Expr, FunctionArg, FunctionArgExpr, FunctionArguments, ObjectName, Query,
+    TableFactor, Value as Literal, Visit, VisitMut, Visitor, visit_expressions,
+    visit_expressions_mut,
+};
+use sqlparser::parser::Parser;
+use sqlparser::tokenizer::Token;
+use std::collections::BTreeSet;
+use std::ops::ControlFlow;
+use tables::change::Expression;
+use tables::internal::Result;
+use tables::{Code, Error};
+
+/// Functions that can return different results for the same arguments.
+const VOLATILE: [&str; 8] = [
+    "CURRENT_DATE",
+    "CURRENT_TIME",
+    "CURRENT_TIMESTAMP",
+    "GENERATE_UUID",
+    "GET_NEXT_SEQUENCE_VALUE",
+    "NEW_UUID",
+    "PENDING_COMMIT_TIMESTAMP",
+    "RAND",
+];
+
+/// Parses a parenthesised expression over the columns of one row.
+pub(super) fn in_parentheses(parser: &mut Parser<'_>) -> Result<Expression> {
+    of_one_row(parser).map(declared)
+}
+
+/// Converts an expression to the form in which a schema stores it.
+pub(super) fn declared(expr: Expr) -> Expression {
+    Expression { columns: columns_of(&expr), text: text(expr) }
+}
+
+/// Like [`in_parentheses`], but the expression must always give the same value for the same row.
+/// Error messages use `owner` to say what the expression belongs to.
+pub(super) fn deterministic(parser: &mut Parser<'_>, owner: &str) -> Result<Expression> {
+    let place = position(parser.peek_token().span);
+    let expr = of_one_row(parser)?;
+    let found = visit_expressions(&expr, |part| {
+        let Expr::Function(function) = part else { return ControlFlow::Continue(()) };
+        let name = function.name.to_string().to_uppercase();
+        if VOLATILE.contains(&name.trim_start_matches("SAFE.")) {
+            ControlFlow::Break(name)
+        } else {
+            ControlFlow::Continue(())
+        }
+    });
+    if let ControlFlow::Break(name) = found {
+        let what = format!("{owner} cannot use {name}, because its result changes between calls");
+        return Err(Error::new(Code::InvalidDefinition, what)
+            .at(place)
+            .with_hint("use it in the DEFAULT of a column"));
+    }
+    Ok(declared(expr))
+}
+
+/// Like [`in_parentheses`], but returns the syntax tree.
+pub(super) fn of_one_row(parser: &mut Parser<'_>) -> Result<Expr> {
+    if !parser.consume_token(&Token::LParen) {
+        return Err(expected(parser, "`(` and an expression"));
+    }
+    let place = position(parser.peek_token().span);
+    let mut expr = parser.parse_expr().map_err(from_parser)?;
+    super::chains::shorten(&mut expr)?;
+    paths::resolve(&mut expr);
+    if !parser.consume_token(&Token::RParen) {
+        return Err(expected(parser, "`)` after the expression"));
+    }
+    check(&expr).map_err(|error| error.at(place))?;
+    Ok(expr)
+}
+
+/// Refuses subqueries, aggregate and window functions, and parameters, because the expression must
+/// depend on one row only.
+fn check(expr: &Expr) -> Result<()> {
+    let refused = visit_expressions(expr, |part| match part {
+        Expr::Subquery(_) | Expr::Exists { .. } | Expr::InSubquery { .. } => {
+            ControlFlow::Break("a subquery")
+        }
+        Expr::Function(function) if matches!(function.args, FunctionArguments::Subquery(_)) => {
+            ControlFlow::Break("a subquery")
+        }
+        Expr::Function(function) if function.over.is_some() => {
+            ControlFlow::Break("a window function")
+        }
+        Expr::Function(_) if is_aggregate(part) => ControlFlow::Break("an aggregate function"),
+        Expr::Value(value) if matches!(value.value, Literal::Placeholder(_)) => {
+            ControlFlow::Break("a parameter")
+        }
+        _ => ControlFlow::Continue(()),
+    });
+    match refused {
+        ControlFlow::Break(what) => {
+            let message = format!("{what} is not allowed in an expression of the schema");
+            Err(Error::new(Code::NotAllowed, message))
+        }
+        ControlFlow::Continue(()) => Ok(()),
+    }
+}
+
+/// Returns the names of the columns in an expression. A dotted name keeps its first two parts.
+fn columns_of(expr: &Expr) -> Vec<String> {
+    let mut names: Vec<String> = Vec::new();
+    // Units and JSON members, which the parser reads as column names.
+    let mut words: Vec<String> = Vec::new();
+    let _: ControlFlow<()> = visit_expressions(expr, |part| {
+        match part {
+            Expr::Identifier(name) => names.push(name.value.clone()),
+            Expr::CompoundIdentifier(parts) => {
+                let first: Vec<&str> = parts.iter().take(2).map(|part| &part.value[..]).collect();
+                names.push(first.join("."));
+            }
+            Expr::CompoundFieldAccess { access_chain, .. } => {
+                for step in access_chain {
+                    if let AccessExpr::Dot(Expr::Identifier(member)) = step {
+                        words.push(member.value.clone());
+                    }
+                }
+            }
+            Expr::Function(function) => words.extend(unit_of(&function.name, &function.args)),
+            _ => {}
+        }
+        ControlFlow::Continue(())
+    });
+    for word in words {
+        if let Some(place) = names.iter().position(|name| *name == word) {
+            names.remove(place);
+        }
+    }
+    names
+}
+
+/// Returns the argument of a call that is a time unit, such as `DAY` in `DATE_TRUNC(d, DAY)` or
+/// `MONDAY` in `WEEK(MONDAY)`, or a normal form such as `NFKC`. The parser reads such an argument
+/// as a column name.
+pub(super) fn unit_of(name: &ObjectName, args: &FunctionArguments) -> Option<String> {
+    let FunctionArguments::List(list) = args else { return None };
+    let name = name.to_string().to_lowercase();
+    let place = match name.trim_start_matches("safe.") {
+        "date_diff" | "timestamp_diff" => 2,
+        "date_trunc" | "timestamp_trunc" | "last_day" => 1,
+        "normalize" | "normalize_and_casefold" => 1,
+        "week" => 0,
+        _ => return None,
+    };
+    match list.args.get(place)? {
+        FunctionArg::Unnamed(FunctionArgExpr::Expr(Expr::Identifier(unit))) => {
+            Some(unit.value.clone())
+        }
+        _ => None,
+    }
+}
+
+/// Formats an expression so that it can be parsed again.
+fn text(mut expr: Expr) -> String {
+    escape(&mut expr);
+    expr.to_string()
+}
+
+/// Doubles the backslashes in string literals. The parser has resolved all escapes, so a single
+/// backslash would be misread when the text is parsed again.
+fn escape(part: &mut impl VisitMut) {
+    let _: ControlFlow<()> = visit_expressions_mut(part, |part| {
+        let literal = match part {
+            Expr::Value(value) => &mut value.value,
+            Expr::TypedString(typed) => &mut typed.value.value,
+            _ => return ControlFlow::Continue(()),
+        };
+        if let Literal::SingleQuotedString(text) = literal {
+            *text = text.replace('\\', "\\\\");
+        }
+        ControlFlow::Continue(())
+    });
+}
+
+/// A view's query text, with the names that it uses.
+pub(super) struct StoredQuery {
+    pub text: String,
+    /// The tables and views that the query reads.
+    pub tables: Vec<String>,
+    /// The names used in the query's expressions, such as column names, in lower case.
+    pub names: Vec<String>,
+}
+
+/// Converts a view's query to text, and collects the names that it uses.
+pub(super) fn stored(mut query: Box<Query>) -> StoredQuery {
+    let mut sources = Sources::default();
+    let _ = query.visit(&mut sources);
+    escape(&mut *query);
+    let Sources { tables, names, .. } = sources;
+    let (tables, names) = (tables.into_iter().collect(), names.into_iter().collect());
+    StoredQuery { text: query.to_string(), tables, names }
+}
+
+/// Collects the tables and names that a query uses.
+#[derive(Default)]
+struct Sources {
+    tables: BTreeSet<String>,
+    names: BTreeSet<String>,
+    /// The names that the enclosing `WITH` clauses define.
+    with: Vec<BTreeSet<String>>,
+}
+
+impl Visitor for Sources {
+    type Break = ();
+
+    fn pre_visit_query(&mut self, query: &Query) -> ControlFlow<()> {
+        self.with.push(with_names(query));
+        ControlFlow::Continue(())
+    }
+
+    fn post_visit_query(&mut self, _: &Query) -> ControlFlow<()> {
+        self.with.pop();
+        ControlFlow::Continue(())
+    }
+
+    fn pre_visit_table_factor(&mut self, table: &TableFactor) -> ControlFlow<()> {
+        if let TableFactor::Table { name, args: None, .. } = table {
+            let name = name_of(name);
+            if !self.with.iter().any(|with| with.contains(&name.to_lowercase())) {
+                self.tables.insert(name);
+            }
+        }
+        ControlFlow::Continue(())
+    }
+
+    fn pre_visit_expr(&mut self, expr: &Expr) -> ControlFlow<()> {
+        match expr {
+            Expr::Identifier(name) => drop(self.names.insert(name.value.to_lowercase())),
+            Expr::CompoundIdentifier(parts) => {
+                self.names.extend(parts.iter().map(|part| part.value.to_lowercase()));
+            }
+            _ => {}
+        }
+        ControlFlow::Continue(())
+    }
+}
+
+/// The names that a query defines with `WITH`, in lower case.
+pub(crate) fn with_names(query: &Query) -> BTreeSet<String> {
+    let all = query.with.iter().flat_map(|with| &with.cte_tables);
+    all.map(|table| table.alias.name.value.to_lowercase()).collect()
+}
+
+/// A table's name, qualified with its schema if it has one, as in `sales.leads`.
+pub(crate) fn name_of(name: &ObjectName) -> String {
+    let parts = name.0.iter().filter_map(|part| part.as_ident());
+    let parts = parts.map(|part| super::hints::split(&part.value).0);
+    parts.collect::<Vec<&str>>().join(".")
+}

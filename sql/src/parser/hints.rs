@@ -1,0 +1,290 @@
+//! Query hints: `@{FORCE_INDEX=i}`, and others that only affect performance.
+//!
+//! The `FORCE_INDEX` index is appended to the table name, separated by a [character](MARK) that
+//! never occurs in names. A table without an alias is aliased to its original name, so that the
+//! rest of the query can still refer to its columns.
+
+use super::position;
+use sqlparser::ast::{ObjectName, VisitMut, visit_relations_mut};
+use sqlparser::keywords::{Keyword, RESERVED_FOR_TABLE_ALIAS};
+use sqlparser::tokenizer::{Token, TokenWithSpan, Whitespace, Word};
+use std::ops::ControlFlow;
+use tables::catalog::Table;
+use tables::internal::Result;
+use tables::read::{BASE_TABLE, Constraints, Way, choose};
+use tables::{Code, Error};
+
+/// Hints that are ignored, because Meridian makes these choices itself or lacks the feature.
+const IGNORED: [&str; 29] = [
+    "allow_distributed_merge",
+    "allow_search_indexes_in_transaction",
+    "allow_timestamp_predicate_pushdown",
+    "batch_mode",
+    "constant_folding",
+    "disable_inline",
+    "enable_adaptive_plans",
+    "enhance_query_timeout_ms",
+    "execution_method",
+    "factorized_mode",
+    "force_join_order",
+    "group_method",
+    "group_type",
+    "groupby_scan_optimization",
+    "hash_join_build_side",
+    "hash_join_execution",
+    "index_strategy",
+    "join_method",
+    "join_type",
+    "lock_scanned_ranges",
+    "optimizer_statistics_package",
+    "optimizer_version",
+    "parameter_sensitive",
+    "pdml_max_parallelism",
+    "require_enhance_query",
+    "scan_method",
+    "seekable_key_size",
+    "use_additional_parallelism",
+    "use_unenforced_foreign_key",
+];
+
+/// The hint that lets a query name a `NULL_FILTERED` index, although its conditions do not visibly
+/// exclude NULL. Google's emulator asks for it.
+const UNCHECKED_HINT: &str = "disable_query_null_filtered_index_check";
+
+/// The suffix of a forced index for which [`UNCHECKED_HINT`] applies.
+const UNCHECKED: char = '?';
+
+/// The separator between a table name and the name of its forced index.
+const MARK: char = '\u{2}';
+
+/// The suffix that marks a table as being read with full privileges, as in a view with
+/// `SQL SECURITY DEFINER`. Such a name also contains `MARK`. Names in user statements cannot
+/// contain this character.
+const DEFINER: char = '\u{5}';
+
+/// Splits a name into the table name and the `FORCE_INDEX` index name, if any.
+pub(crate) fn split(name: &str) -> (&str, Option<&str>) {
+    match name.split_once(MARK) {
+        Some((table, index)) => {
+            let index = index.trim_end_matches(DEFINER);
+            (table, (!index.is_empty()).then_some(index))
+        }
+        None => (name, None),
+    }
+}
+
+/// Chooses how a scan reads a table. `forced` is an index name from [`split`]. An unchecked index
+/// that may lack rows is passed over, so the result is right in either case.
+pub(crate) fn way(
+    table: &Table,
+    known: &Constraints,
+    columns: &[usize],
+    forced: Option<&str>,
+) -> Result<Way> {
+    let Some(name) = forced.and_then(|name| name.strip_suffix(UNCHECKED)) else {
+        return choose(table, known, columns, forced).map_err(Error::from);
+    };
+    let is_filtered = table.indexes().iter().any(|index| {
+        let short = index.name().rsplit('.').next().unwrap_or_default();
+        index.is_public() && index.definition().null_filtered && short.eq_ignore_ascii_case(name)
+    });
+    match choose(table, known, columns, Some(name)) {
+        Err(_) if is_filtered => Ok(choose(table, known, columns, None)?),
+        chosen => Ok(chosen?),
+    }
+}
+
+/// Like [`plain`], but for a table that is read with full privileges.
+pub(crate) fn with_all_rights(name: &str) -> String {
+    format!("{}{DEFINER}", plain(name))
+}
+
+/// Whether a table is read with full privileges rather than the session's.
+pub(crate) fn has_all_rights(name: &str) -> bool {
+    name.ends_with(DEFINER)
+}
+
+/// Appends [`MARK`] to a table name, unless the name already contains it. A marked name always
+/// refers to the real table, even if a `WITH` clause defines the same name.
+pub(crate) fn plain(name: &str) -> String {
+    if name.contains(MARK) { name.to_owned() } else { format!("{name}{MARK}") }
+}
+
+/// Rejects table names that contain [`DEFINER`], because such a table would be read with full
+/// privileges. The parser accepts strings as names, so a name can contain any character.
+pub(super) fn refuse_marks(part: &mut impl VisitMut) -> Result<()> {
+    let refused = visit_relations_mut(part, |name: &mut ObjectName| {
+        let mut parts = name.0.iter().filter_map(|part| part.as_ident());
+        if parts.any(|part| part.value.contains(DEFINER)) {
+            ControlFlow::Break(())
+        } else {
+            ControlFlow::Continue(())
+        }
+    });
+    match refused {
+        ControlFlow::Break(()) => {
+            Err(Error::syntax("the name of a table cannot contain control characters"))
+        }
+        ControlFlow::Continue(()) => Ok(()),
+    }
+}
+
+/// Removes the hints from a statement.
+pub(super) fn take(mut tokens: Vec<TokenWithSpan>) -> Result<Vec<TokenWithSpan>> {
+    join_starts(&mut tokens);
+    if !tokens.iter().any(|token| begins(&token.token).is_some()) {
+        return Ok(tokens);
+    }
+    let mut kept: Vec<TokenWithSpan> = Vec::with_capacity(tokens.len());
+    let mut rest = tokens.into_iter().peekable();
+    let mut of_statement = Hints::default();
+    while let Some(token) = rest.next() {
+        let Some(first) = begins(&token.token) else {
+            kept.push(token);
+            continue;
+        };
+        let first = first.map(|first| TokenWithSpan { token: first, span: token.span });
+        let inside = rest.by_ref().take_while(|token| token.token != Token::RBrace);
+        let inside = first.into_iter().chain(inside);
+        let inside: Vec<TokenWithSpan> =
+            inside.filter(|token| !matches!(token.token, Token::Whitespace(_))).collect();
+        let hints = Hints::read(&inside)?;
+        let place = kept.iter().rposition(|token| matches!(token.token, Token::Word(_)));
+        // A statement may ask for the primary keys of all its tables. That concerns only speed.
+        let is_base = |index: &String| index.eq_ignore_ascii_case(BASE_TABLE);
+        if place.is_none() && hints.index.as_ref().is_none_or(is_base) {
+            of_statement = hints;
+            continue;
+        }
+        let Some(mut index) = hints.index else { continue };
+        if hints.is_unchecked || of_statement.is_unchecked {
+            index.push(UNCHECKED);
+        }
+        let Some(TokenWithSpan { token: Token::Word(word), span }) =
+            place.and_then(|place| kept.get_mut(place))
+        else {
+            let error = Error::syntax("FORCE_INDEX must follow the name of a table");
+            return Err(error.at(position(token.span)));
+        };
+        let (name, span) = (word.value.to_lowercase(), *span);
+        *word = quoted(format!("{name}{MARK}{index}"));
+        let blank = rest.next_if(|token| matches!(token.token, Token::Whitespace(_)));
+        if !rest.peek().is_some_and(|next| is_alias(&next.token)) {
+            let space = Token::Whitespace(Whitespace::Space);
+            let alias =
+                [space.clone(), Token::Word(keyword_as()), space, Token::Word(quoted(name))];
+            kept.extend(alias.map(|token| TokenWithSpan { token, span }));
+        }
+        kept.extend(blank);
+    }
+    Ok(kept)
+}
+
+/// Rewrites `@ {`, with white space between the signs, as `@{`.
+fn join_starts(tokens: &mut [TokenWithSpan]) {
+    let mut sign: Option<usize> = None;
+    for place in 0..tokens.len() {
+        sign = match &tokens[place].token {
+            Token::Whitespace(_) => sign,
+            Token::AtSign => Some(place),
+            Token::Placeholder(text) if text == "@" => Some(place),
+            Token::LBrace => {
+                if let Some(sign) = sign {
+                    tokens[sign].token = Token::Placeholder("@{".to_owned());
+                    tokens[place].token = Token::Whitespace(Whitespace::Space);
+                }
+                None
+            }
+            _ => None,
+        };
+    }
+}
+
+/// Returns `None` unless `token` starts a hint list. The tokenizer reads `@{name` as a single
+/// token; in that case the inner `Option` holds `name` as a separate token.
+fn begins(token: &Token) -> Option<Option<Token>> {
+    let Token::Placeholder(text) = token else { return None };
+    let name = text.strip_prefix("@{")?;
+    let word = || Word { value: name.into(), quote_style: None, keyword: Keyword::NoKeyword };
+    Some((!name.is_empty()).then(|| Token::Word(word())))
+}
+
+/// The hints in one list that have an effect.
+#[derive(Default)]
+struct Hints {
+    /// The index that `FORCE_INDEX` names.
+    index: Option<String>,
+    /// Whether [`UNCHECKED_HINT`] is true.
+    is_unchecked: bool,
+}
+
+impl Hints {
+    /// Reads the tokens between the braces. A hint has the form `[engine.]name = value`. Hints of
+    /// engines other than `spanner` are accepted, whatever their names.
+    fn read(inside: &[TokenWithSpan]) -> Result<Hints> {
+        let text = |token: &TokenWithSpan| match &token.token {
+            Token::Word(word) => word.value.to_lowercase(),
+            Token::SingleQuotedString(text) | Token::DoubleQuotedString(text) => {
+                text.to_lowercase()
+            }
+            other => other.to_string().to_lowercase(),
+        };
+        let mut hints = Hints::default();
+        for hint in separated(inside) {
+            let (engine, rest) = match hint {
+                [engine, dot, rest @ ..] if dot.token == Token::Period => (text(engine), rest),
+                _ => ("spanner".to_owned(), hint),
+            };
+            let [name, equal, .., value] = rest else {
+                let place = hint.first().and_then(|token| position(token.span));
+                return Err(Error::syntax("expected a hint: @{name = value}").at(place));
+            };
+            if equal.token != Token::Eq {
+                return Err(Error::syntax("expected `=` in the hint").at(position(equal.span)));
+            }
+            match (&engine[..], &text(name)[..]) {
+                // The schema of an index is that of its table.
+                ("spanner", "force_index") => {
+                    hints.index = text(value).rsplit('.').next().map(str::to_owned);
+                }
+                ("spanner", known) if !IGNORED.contains(&known) => {
+                    let error =
+                        Error::new(Code::NotAllowed, format!("unknown hint `{}`", name.token));
+                    return Err(error.at(position(name.span)));
+                }
+                ("spanner_emulator", UNCHECKED_HINT) => hints.is_unchecked = text(value) == "true",
+                _ => {}
+            }
+        }
+        Ok(hints)
+    }
+}
+
+/// Splits a list at the commas that are outside of brackets.
+fn separated(list: &[TokenWithSpan]) -> Vec<&[TokenWithSpan]> {
+    let mut depth = 0;
+    let is_separator = |token: &TokenWithSpan| {
+        match token.token {
+            Token::LParen | Token::LBracket => depth += 1,
+            Token::RParen | Token::RBracket => depth -= 1,
+            _ => {}
+        }
+        depth == 0 && token.token == Token::Comma
+    };
+    list.split(is_separator).collect()
+}
+
+fn is_alias(token: &Token) -> bool {
+    matches!(token, Token::Word(word)
+        if word.quote_style.is_some()
+            || word.keyword == Keyword::AS
+            || (word.keyword != Keyword::THEN && !RESERVED_FOR_TABLE_ALIAS.contains(&word.keyword)))
+}
+
+fn keyword_as() -> Word {
+    Word { value: "AS".into(), quote_style: None, keyword: Keyword::AS }
+}
+
+fn quoted(value: String) -> Word {
+    Word { value, quote_style: Some('`'), keyword: Keyword::NoKeyword }
+}

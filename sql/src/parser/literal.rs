@@ -1,0 +1,149 @@
+//! Formats values as literals that parse back to the same values. A FLOAT32 or UUID value may be
+//! parsed as a different type, but regains its original type when it is stored in a column of that
+//! type.
+
+use std::fmt::{self, Write};
+use tables::Value;
+use tables::catalog::quoted_name;
+
+/// Displays a value as a GoogleSQL literal.
+///
+/// ```
+/// let literal = |value: sql::Value| sql::Literal(&value).to_string();
+/// assert_eq!(literal("it's\n".into()), r"'it\'s\n'");
+/// assert_eq!(literal(f64::NAN.into()), "CAST('NaN' AS FLOAT64)");
+/// ```
+#[derive(Clone, Copy, Debug)]
+pub struct Literal<'v>(pub &'v Value);
+
+impl fmt::Display for Literal<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.0 {
+            Value::Null | Value::Bool(_) | Value::Int64(_) => write!(f, "{}", self.0),
+            // This format always includes a decimal point or an exponent, so the parser does not
+            // read it as an INT64.
+            Value::Float64(float) if float.is_finite() => write!(f, "{float:?}"),
+            Value::Float64(_) => write!(f, "CAST('{}' AS FLOAT64)", self.0),
+            Value::String(text) => {
+                f.write_str("'")?;
+                escape(f, text.chars(), |char| !char.is_control())?;
+                f.write_str("'")
+            }
+            Value::Bytes(bytes) => {
+                f.write_str("b'")?;
+                let is_plain = |char: char| matches!(char, ' '..='~');
+                escape(f, bytes.iter().map(|byte| char::from(*byte)), is_plain)?;
+                f.write_str("'")
+            }
+            Value::Float32(float) if float.is_finite() => write!(f, "{float:?}"),
+            Value::Float32(_) => write!(f, "CAST('{}' AS FLOAT32)", self.0),
+            Value::Numeric(_) => write!(f, "NUMERIC '{}'", self.0),
+            Value::Uuid(_) => write!(f, "'{}'", self.0),
+            Value::Json(text) => {
+                f.write_str("JSON '")?;
+                escape(f, text.chars(), |char| !char.is_control())?;
+                f.write_str("'")
+            }
+            Value::Array(elements) => {
+                f.write_str("[")?;
+                for (place, element) in elements.iter().enumerate() {
+                    let before = if place == 0 { "" } else { ", " };
+                    write!(f, "{before}{}", Literal(element))?;
+                }
+                f.write_str("]")
+            }
+            Value::Struct(of) => {
+                f.write_str("STRUCT(")?;
+                for (place, (name, value)) in of.iter().enumerate() {
+                    let before = if place == 0 { "" } else { ", " };
+                    write!(f, "{before}{}", Literal(value))?;
+                    if !name.is_empty() {
+                        f.write_str(" AS ")?;
+                        write_field(f, name)?;
+                    }
+                }
+                f.write_str(")")
+            }
+            Value::Date(_) => write!(f, "DATE '{}'", self.0),
+            Value::Timestamp(_) => write!(f, "TIMESTAMP '{}'", self.0),
+        }
+    }
+}
+
+/// Writes a field name, which may contain any characters.
+fn write_field(f: &mut fmt::Formatter<'_>, name: &str) -> fmt::Result {
+    let is_word = |char: char| char.is_ascii_alphanumeric() || char == '_';
+    if name.chars().all(is_word) && !name.starts_with(|char: char| char.is_ascii_digit()) {
+        return f.write_str(&quoted_name(name));
+    }
+    write!(f, "`{}`", name.replace('`', "``"))
+}
+
+/// Writes the body of a literal, with escapes such as `\n`. Other characters for which `is_plain`
+/// is false are written as `\xNN`.
+fn escape(
+    f: &mut fmt::Formatter<'_>,
+    chars: impl Iterator<Item = char>,
+    is_plain: impl Fn(char) -> bool,
+) -> fmt::Result {
+    let mut before = ' ';
+    for char in chars {
+        match char {
+            '\\' | '\'' => write!(f, "\\{char}")?,
+            '\n' => f.write_str("\\n")?,
+            '\r' => f.write_str("\\r")?,
+            '\t' => f.write_str("\\t")?,
+            // Escape the brace, because scripts would read `:{name}` as a variable.
+            '{' if before == ':' => f.write_str("\\x7b")?,
+            char if is_plain(char) => f.write_char(char)?,
+            char => write!(f, "\\x{:02x}", u32::from(char))?,
+        }
+        before = char;
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::parser::{Ast, Dml, InsertSource, parse};
+    use crate::query::NO_PARAMS;
+    use crate::query::scalar::Scalar;
+    use proptest::prelude::*;
+
+    /// Parses a literal the same way a multi-row `INSERT` does.
+    fn read(literal: &str) -> Value {
+        let statement = parse(&format!("INSERT INTO t VALUES ({literal})")).expect(literal);
+        let Ast::Dml(Dml::Insert(insert), _) = statement else { unreachable!("{literal}") };
+        let InsertSource::Values(rows) = insert.source else { unreachable!("{literal}") };
+        let scalar = Scalar::constant(&rows[0][0]).expect("no query is needed");
+        scalar.value(&[], &NO_PARAMS).expect(literal)
+    }
+
+    fn values() -> impl Strategy<Value = Value> {
+        let float = prop_oneof![any::<f64>(), any::<i64>().prop_map(|int| int as f64)];
+        let edges = [f64::NAN, f64::INFINITY, f64::NEG_INFINITY, -0.0, f64::MAX, 5e-324, 1e16];
+        let marks = r#"[a'"`\\:{}%;#\-/*\r\n\t\x00\x7f\u{85}é\u{feff}\u{2028}😀 ]{0,12}"#;
+        prop_oneof![
+            Just(Value::Null),
+            any::<bool>().prop_map(Value::Bool),
+            prop_oneof![any::<i64>(), Just(i64::MIN), Just(i64::MAX)].prop_map(Value::Int64),
+            prop_oneof![float, proptest::sample::select(edges.to_vec())].prop_map(Value::Float64),
+            prop_oneof![any::<String>(), marks].prop_map(Value::String),
+            any::<Vec<u8>>().prop_map(Value::Bytes),
+            marks.prop_map(|text| Value::Bytes(text.into())),
+            (-719_162..2_932_896).prop_map(Value::Date),
+            (-62_135_596_800_000_000_i64..253_402_300_800_000_000).prop_map(Value::Timestamp),
+        ]
+    }
+
+    proptest! {
+        #[test]
+        fn literals_read_back(value in values()) {
+            let literal = Literal(&value).to_string();
+            prop_assert!(!literal.contains(char::is_control), "{literal:?}");
+            prop_assert!(!literal.contains(":{"), "{literal}");
+            prop_assert_eq!(read(&literal), value);
+        }
+    }
+}

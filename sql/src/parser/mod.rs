@@ -1,0 +1,308 @@
+//! Parses statements. The parser imports nothing from the rest of this crate.
+//!
+//! `sqlparser` parses expressions and queries using its BigQuery dialect, which is GoogleSQL
+//! without the Spanner-specific statements. This module parses those statements:
+//!
+//! - [`ddl`]: tables with `PRIMARY KEY` and `INTERLEAVE`
+//! - [`schema`]: indexes and `ALTER TABLE`
+//! - `object`: views, sequences and named schemas
+//! - `bundle`: protocol buffer types
+//! - [`database`]: statements about databases
+//! - [`dml`]: `INSERT OR UPDATE` and similar statements
+//! - [`placement`]: placements and moves
+//! - `role`: roles, `GRANT` and `REVOKE`
+//! - [`session`]: transactions and staleness
+//!
+//! [`split()`] splits a script into statements without parsing them, and [`Literal`] formats
+//! values.
+
+pub(crate) mod aggregates;
+mod arrays;
+pub(crate) mod assertion;
+mod ast;
+mod batch;
+mod bundle;
+mod chains;
+pub(crate) mod conflict;
+mod constraint;
+pub mod database;
+pub mod ddl;
+mod dialect;
+pub mod dml;
+pub(crate) mod expression;
+pub(crate) mod hints;
+mod literal;
+mod object;
+mod paths;
+pub(crate) mod pending;
+pub mod placement;
+pub(crate) mod positions;
+mod role;
+pub mod schema;
+pub(crate) mod sequence;
+pub mod session;
+mod spelling;
+pub mod split;
+pub(crate) mod timeout;
+mod tokens;
+mod variables;
+
+pub(crate) use ast::{
+    Ast, BatchCommand, Clauses, DatabaseCommand, Dml, PlacementCommand, SchemaCommand,
+    SessionCommand, Show,
+};
+pub use dml::{Delete, Insert, InsertKind, InsertSource, Name, Update};
+pub use literal::Literal;
+pub use placement::{DefinePlacement, Keys, Move, SetOptions};
+pub use session::{TransactionKind, Variable};
+pub use split::{Part, PartKind, Scanner, StatementText, parts, quoted, split};
+
+pub use tables::change::{ColumnDefinition, CreateTable};
+use tables::internal::Result;
+use tables::{Code, Error, Position};
+
+use assertion::ASSERT_ROWS;
+use dialect::GoogleSql;
+use sqlparser::ast::{Expr, Query, VisitMut};
+use sqlparser::keywords::Keyword;
+use sqlparser::parser::{Parser, ParserError};
+use sqlparser::tokenizer::{Span, Token, TokenWithSpan};
+
+/// The schemas of the system tables.
+pub(crate) const INFORMATION_SCHEMA: &str = "INFORMATION_SCHEMA";
+pub(crate) const SPANNER_SYS: &str = "SPANNER_SYS";
+
+/// Whether a schema consists of system tables.
+pub(crate) fn is_system_schema(name: &str) -> bool {
+    [INFORMATION_SCHEMA, SPANNER_SYS].iter().any(|schema| name.eq_ignore_ascii_case(schema))
+}
+
+/// The hint for an unsupported statement.
+const SUPPORTED: &str = "statements are SELECT, WITH, INSERT, UPDATE, DELETE, CREATE TABLE, \
+    ALTER TABLE, DROP TABLE, CREATE INDEX, DROP INDEX, CREATE VIEW, CREATE SEQUENCE, CREATE SCHEMA, \
+    CREATE ROLE, DROP ROLE, GRANT, REVOKE, CREATE DATABASE, DROP DATABASE, USE, BEGIN, \
+    COMMIT, ROLLBACK, SET TRANSACTION, SET READ_ONLY_STALENESS, SET ROLE, RESET ROLE, \
+    SHOW VARIABLE, SHOW DATABASES, \
+    SHOW TABLES, SHOW INDEXES, SHOW JOBS, CANCEL JOB, SHOW CREATE TABLE, DESCRIBE, EXPLAIN and ANALYZE; \
+    for several schema changes as one: START BATCH DDL, RUN BATCH and ABORT BATCH; to place data: \
+    MOVE DIRECTORY, MOVE TABLE, \
+    ALTER … SET OPTIONS, CREATE PLACEMENT, DROP PLACEMENT, SHOW RANGES and SHOW PLACEMENTS";
+
+/// Unsupported kinds of schema objects that have two-word names.
+const KINDS_OF_TWO_WORDS: [&str; 5] =
+    ["CHANGE STREAM", "LOCALITY GROUP", "PROPERTY GRAPH", "SEARCH INDEX", "VECTOR INDEX"];
+
+/// Parses exactly one statement, which may end with a semicolon.
+///
+/// # Errors
+/// `Syntax`, `Unsupported` or `Limit`, with the position if it is known.
+pub(crate) fn parse(sql: &str) -> Result<Ast> {
+    let mut tokens = tokens_of(sql)?;
+    let asserted = assertion::take(&mut tokens);
+    let mut parser = parser_for(tokens);
+    let mut statement = statement(&mut parser)?;
+    expect_end(&parser)?;
+    complete(&mut statement)?;
+    if let Ast::Dml(_, clauses) = &mut statement {
+        clauses.asserted = asserted;
+    }
+    Ok(statement)
+}
+
+/// Parses an expression that is not part of the user's text, and therefore has no positions.
+pub(crate) fn generated(text: &str) -> Result<Expr> {
+    let mut tokens = tokens_of(text)?;
+    tokens.iter_mut().for_each(|token| token.span = Span::empty());
+    parser_for(tokens).parse_expr().map_err(from_parser)
+}
+
+fn tokens_of(sql: &str) -> Result<Vec<TokenWithSpan>> {
+    let mut tokens = hints::take(tokens::tokenize(&GoogleSql, sql)?)?;
+    while tokens.last().is_some_and(|t| matches!(t.token, Token::SemiColon | Token::Whitespace(_)))
+    {
+        tokens.pop();
+    }
+    if tokens.iter().all(|t| matches!(t.token, Token::Whitespace(_))) {
+        return Err(Error::syntax("the statement is empty"));
+    }
+    Ok(tokens)
+}
+
+fn parser_for(tokens: Vec<TokenWithSpan>) -> Parser<'static> {
+    dialect::limit_work(tokens.len());
+    Parser::new(&GoogleSql).with_tokens_with_locations(tokens)
+}
+
+/// Rejects trailing tokens after the statement.
+fn expect_end(parser: &Parser<'_>) -> Result<()> {
+    let rest = parser.peek_token();
+    match rest.token {
+        Token::EOF => Ok(()),
+        Token::SemiColon => Err(Error::syntax("expected one statement, found several")
+            .at(position(rest.span))
+            .with_hint("send the statements one at a time")),
+        Token::Word(word) if word.value.eq_ignore_ascii_case(ASSERT_ROWS) => {
+            Err(Error::syntax(format!("{ASSERT_ROWS} needs one number or parameter"))
+                .at(position(rest.span))
+                .with_hint("write it at the end of INSERT, UPDATE or DELETE, before THEN RETURN"))
+        }
+        Token::Word(word) if word.value.eq_ignore_ascii_case("RETURNING") => {
+            Err(Error::syntax("GoogleSQL has no RETURNING")
+                .at(position(rest.span))
+                .with_hint("write THEN RETURN"))
+        }
+        token => Err(Error::syntax(format!("unexpected `{token}` after the statement"))
+            .at(position(rest.span))),
+    }
+}
+
+/// Rewrites the expressions and queries in a statement.
+fn complete(statement: &mut Ast) -> Result<()> {
+    match statement {
+        Ast::Query(query) | Ast::Explain { query, .. } => rewrite(&mut **query),
+        Ast::Dml(Dml::Insert(insert), _) => match &mut insert.source {
+            InsertSource::Values(rows) => rewrite(rows),
+            InsertSource::Query(query) => rewrite(&mut **query),
+        },
+        Ast::Dml(Dml::Update(Update { table, alias, set, filter, .. }), _) => {
+            let mut parts = set.iter_mut().map(|(_, value)| value).chain([filter]);
+            parts.try_for_each(|part| rewrite_below(table, alias.as_deref(), part))
+        }
+        Ast::Dml(Dml::Delete(Delete { table, alias, filter, .. }), _) => {
+            rewrite_below(table, alias.as_deref(), filter)
+        }
+        _ => Ok(()),
+    }
+}
+
+/// As [`rewrite`], for an expression over one row of the table of an `UPDATE` or a `DELETE`.
+fn rewrite_below(table: &Name, alias: Option<&str>, part: &mut Expr) -> Result<()> {
+    rewrite(part)?;
+    paths::resolve_below(&table.text, alias, part);
+    Ok(())
+}
+
+/// Rebalances long operator chains, and fixes names that the parser misreads. Rejects table names
+/// that contain the internal marker for reading with full privileges.
+fn rewrite(part: &mut impl VisitMut) -> Result<()> {
+    hints::refuse_marks(part)?;
+    chains::shorten(part)?;
+    paths::resolve(part);
+    Ok(())
+}
+
+fn statement(parser: &mut Parser<'_>) -> Result<Ast> {
+    let first = parser.peek_token();
+    let keyword = match &first.token {
+        Token::Word(word) if word.quote_style.is_none() => word.keyword,
+        Token::LParen => Keyword::SELECT,
+        _ => Keyword::NoKeyword,
+    };
+    match keyword {
+        Keyword::SELECT | Keyword::WITH | Keyword::FROM | Keyword::VALUES => {
+            Ok(Ast::Query(query(parser)?))
+        }
+        Keyword::EXPLAIN => {
+            parser.next_token();
+            let analyze = parser.parse_keyword(Keyword::ANALYZE);
+            Ok(Ast::Explain { analyze, query: query(parser)? })
+        }
+        Keyword::ANALYZE => {
+            parser.next_token();
+            Ok(Ast::Schema(SchemaCommand::Analyze))
+        }
+        Keyword::CREATE => ddl::create(parser),
+        Keyword::DROP => ddl::drop(parser),
+        Keyword::ALTER => placement::alter(parser),
+        Keyword::INSERT => {
+            let (insert, conflict) = dml::insert(parser)?;
+            Ok(Ast::Dml(Dml::Insert(insert), Box::new(Clauses { conflict, asserted: None })))
+        }
+        Keyword::UPDATE => Ok(Ast::Dml(Dml::Update(dml::update(parser)?), Box::default())),
+        Keyword::DELETE => Ok(Ast::Dml(Dml::Delete(dml::delete(parser)?), Box::default())),
+        Keyword::BEGIN | Keyword::START => session::begin(parser),
+        Keyword::COMMIT | Keyword::END | Keyword::ROLLBACK | Keyword::ABORT => session::end(parser),
+        Keyword::SET => session::set(parser),
+        Keyword::USE => database::choose(parser),
+        Keyword::SHOW | Keyword::DESCRIBE | Keyword::DESC => session::show(parser),
+        Keyword::GRANT | Keyword::REVOKE => role::grant(parser),
+        _ if first.token.to_string().eq_ignore_ascii_case("MOVE") => placement::move_keys(parser),
+        _ if first.token.to_string().eq_ignore_ascii_case("RESET") => session::reset(parser),
+        _ if first.token.to_string().eq_ignore_ascii_case("RUN") => batch::run(parser),
+        _ if first.token.to_string().eq_ignore_ascii_case("CANCEL") => batch::cancel(parser),
+        // If the first word is not an SQL keyword, it is a typo. If it is a keyword, it may start a
+        // statement that is not supported.
+        keyword => {
+            let text = format!("unknown statement `{}`", first.token);
+            let error = match keyword {
+                Keyword::NoKeyword => Error::syntax(text),
+                // Cloud Spanner has these two statements.
+                Keyword::RENAME | Keyword::CALL => Error::unsupported(text),
+                _ => Error::new(Code::NotAllowed, text),
+            };
+            Err(error.at(position(first.span)).with_hint(SUPPORTED))
+        }
+    }
+}
+
+fn query(parser: &mut Parser<'_>) -> Result<Box<Query>> {
+    parser.parse_query().map_err(from_parser)
+}
+
+/// The error for an unsupported feature, positioned at the next token.
+fn unsupported(parser: &Parser<'_>, what: &str) -> Error {
+    Error::unsupported(format!("{what} is not supported")).at(position(parser.peek_token().span))
+}
+
+/// The error for an unsupported kind of schema object after `verb`, which is `CREATE`, `ALTER` or
+/// `DROP`.
+fn unsupported_kind(parser: &Parser<'_>, verb: &str) -> Error {
+    let first = parser.peek_token().token;
+    let both = format!("{first} {}", parser.peek_nth_token(1).token).to_uppercase();
+    let kind = if KINDS_OF_TWO_WORDS.contains(&both.as_str()) { both } else { first.to_string() };
+    unsupported(parser, &format!("{verb} {kind}")).with_hint(SUPPORTED)
+}
+
+/// The error for an unexpected token, with its position.
+fn expected(parser: &Parser<'_>, wanted: &str) -> Error {
+    let found = parser.peek_token();
+    let found_text = match &found.token {
+        Token::EOF => "the end of the statement".to_owned(),
+        token => format!("`{token}`"),
+    };
+    Error::syntax(format!("expected {wanted}, found {found_text}")).at(position(found.span))
+}
+
+/// Returns the start of a span, or `None` at the end of the input.
+pub(crate) fn position(span: Span) -> Option<Position> {
+    let line = u32::try_from(span.start.line).ok().filter(|line| *line > 0)?;
+    Some(Position { line, column: u32::try_from(span.start.column).ok()? })
+}
+
+/// Converts a `sqlparser` error, moving the position out of its message and into the `position`
+/// field.
+fn from_parser(error: ParserError) -> Error {
+    let message = match error {
+        ParserError::TokenizerError(message) | ParserError::ParserError(message) => message,
+        ParserError::RecursionLimitExceeded => "the statement is nested too deeply".into(),
+    };
+    let (text, place) = match message.rfind(" at Line: ") {
+        Some(at) => (&message[..at], &message[at + " at Line: ".len()..]),
+        None => (&message[..], ""),
+    };
+    let position = place.split_once(", Column: ").and_then(|(line, column)| {
+        Some(Position { line: line.parse().ok()?, column: column.parse().ok()? })
+    });
+    let text = text.replace("Expected: ", "expected ").replace("found: EOF", "found the end");
+    let mut text = text.replace("Expected an ", "expected an ").replace("found: ", "found ");
+    // Example: "No infix parser for token Word(Word { value: "DIV", quote_style: None, keyword: DIV
+    // })"
+    if text.starts_with("No infix parser") {
+        let word = text.split('"').nth(1).unwrap_or("operator");
+        text = format!("unexpected `{word}`");
+    }
+    Error::syntax(text).at(position.filter(|p| p.line > 0))
+}
+
+#[cfg(test)]
+mod tests;

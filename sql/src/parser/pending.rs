@@ -1,0 +1,31 @@
+//! Calls of `PENDING_COMMIT_TIMESTAMP()`, which is valid only as the new value of a column (C3).
+
+use sqlparser::ast::{Expr, Visit, visit_expressions};
+use std::ops::ControlFlow;
+use tables::internal::Result;
+use tables::{Code, Error};
+
+const NAME: &str = "PENDING_COMMIT_TIMESTAMP";
+
+/// Whether the whole expression is a call to `PENDING_COMMIT_TIMESTAMP()`.
+pub(crate) fn is_call(expr: &Expr) -> bool {
+    matches!(expr, Expr::Function(function) if function.name.to_string().eq_ignore_ascii_case(NAME))
+}
+
+/// Refuses `PENDING_COMMIT_TIMESTAMP()` in a query or a condition.
+///
+/// # Errors
+/// `Unsupported`.
+pub(crate) fn refuse_in(part: &impl Visit) -> Result<()> {
+    let of = |expr: &Expr| {
+        if is_call(expr) { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+    };
+    match visit_expressions(part, of) {
+        ControlFlow::Continue(()) => Ok(()),
+        ControlFlow::Break(()) => {
+            let what = format!("{NAME}() can only be the new value of a column");
+            Err(Error::new(Code::NotAllowed, what)
+                .with_hint("write it in INSERT, UPDATE, DEFAULT or ON UPDATE"))
+        }
+    }
+}

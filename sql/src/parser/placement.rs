@@ -1,0 +1,399 @@
+//! Parses `MOVE`, `ALTER … SET OPTIONS`, and the placement statements.
+
+use super::PlacementCommand;
+use super::ddl::eat;
+use super::dml::Name;
+use super::{Ast, expected, from_parser, object, position, schema, unsupported_kind};
+
+use proto::GroupId;
+use proto::universe::{PlacementOptions, Replicas};
+use sqlparser::ast::Expr;
+use sqlparser::keywords::Keyword;
+use sqlparser::parser::Parser;
+use sqlparser::tokenizer::Token;
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tables::internal::Result;
+use tables::{Error, Position, SqlError};
+use truetime::internal::parse_nanoseconds;
+
+/// The valid range for the retention period, in seconds.
+const RETENTION_S: std::ops::RangeInclusive<u64> = 1..=7 * 86_400;
+
+/// The keys that a statement applies to.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Keys {
+    /// `DATABASE`: all keys.
+    Database,
+    /// `TABLE t`: all keys in a root table, its interleaved tables, and their indexes.
+    Table(Name),
+    /// `DIRECTORY t (…)`: the keys that begin with these values. Each value is paired with its
+    /// position in the statement.
+    Directory(Name, Vec<(Expr, Option<Position>)>),
+}
+
+/// `MOVE DIRECTORY t (…) TO GROUP n`, `MOVE TABLE t TO GROUP n`.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Move {
+    /// The keys to move.
+    pub keys: Keys,
+    /// The target group.
+    pub to: GroupId,
+    /// The position of the target in the statement.
+    pub position: Option<Position>,
+}
+
+/// `ALTER DATABASE | TABLE | DIRECTORY … SET OPTIONS (…)`.
+#[derive(Clone, Debug, PartialEq)]
+pub struct SetOptions {
+    /// The keys that the options apply to.
+    pub keys: Keys,
+    /// The database name, for [`Keys::Database`]. `None` means the session's database.
+    pub database: Option<Name>,
+    /// The retention period. `None` leaves it unchanged. With `Some(None)`, the database inherits
+    /// the period from `main`, and `main` reverts to the universe's initial period.
+    pub retention: Option<Option<Duration>>,
+    /// The placement for the keys. `Some(None)` removes the assignment, and `None` leaves it
+    /// unchanged.
+    pub placement: Option<Option<Name>>,
+    /// The default time zone, for [`Keys::Database`]. `Some(None)` means UTC, and `None` leaves it
+    /// unchanged.
+    pub time_zone: Option<Option<Name>>,
+}
+
+/// `CREATE PLACEMENT`, `ALTER PLACEMENT`.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct DefinePlacement {
+    /// The placement name.
+    pub name: String,
+    /// The position of the name.
+    pub position: Option<Position>,
+    /// Whether the statement is `CREATE`.
+    pub create: bool,
+    /// Whether the statement has `IF NOT EXISTS`.
+    pub if_not_exists: bool,
+    /// The number of replicas of each kind (`read_write`, `read_only`, `witness`) in each zone.
+    pub replicas: BTreeMap<Kind, BTreeMap<String, u32>>,
+    /// The zone for leaders. `Some(None)` means any zone, and `None` leaves it unchanged.
+    pub leader_zone: Option<Option<String>>,
+}
+
+/// A kind of replica.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Kind {
+    /// A voter that can become the leader.
+    ReadWrite,
+    /// A replica that serves reads and does not vote.
+    ReadOnly,
+    /// A voter that stores no rows.
+    Witness,
+}
+
+impl DefinePlacement {
+    /// Applies this statement to a placement's options. Options that the statement does not mention
+    /// are left unchanged.
+    pub fn apply(&self, mut options: PlacementOptions) -> PlacementOptions {
+        for (kind, zones) in &self.replicas {
+            let count = |of: &mut Replicas, count| match kind {
+                Kind::ReadWrite => of.read_write = count,
+                Kind::ReadOnly => of.read_only = count,
+                Kind::Witness => of.witnesses = count,
+            };
+            options.zones.values_mut().for_each(|of| count(of, 0));
+            for (zone, wanted) in zones {
+                count(options.zones.entry(zone.clone()).or_default(), *wanted);
+            }
+        }
+        options.zones.retain(|_, replicas| *replicas != Replicas::default());
+        if let Some(zone) = &self.leader_zone {
+            options.leader_zone = zone.clone();
+        }
+        options
+    }
+}
+
+pub(super) fn move_keys(parser: &mut Parser<'_>) -> Result<Ast> {
+    parser.next_token();
+    let keys = match keys(parser)? {
+        Some(keys) => keys,
+        None => return Err(expected(parser, "DIRECTORY or TABLE")),
+    };
+    if !parser.parse_keyword(Keyword::TO) || !parser.parse_keyword(Keyword::GROUP) {
+        return Err(expected(parser, "TO GROUP and a group number"));
+    }
+    let token = parser.peek_token();
+    let number = match &token.token {
+        Token::Number(digits, _) => digits.parse().ok(),
+        // A group id as it is displayed, for example g3.
+        Token::Word(word) => word.value.strip_prefix(['g', 'G']).and_then(|n| n.parse().ok()),
+        _ => None,
+    };
+    let Some(number) = number else { return Err(expected(parser, "a group number")) };
+    parser.next_token();
+    Ok(Ast::Placement(PlacementCommand::Move(Move {
+        keys,
+        to: GroupId(number),
+        position: position(token.span),
+    })))
+}
+
+/// Parses `TABLE t` or `DIRECTORY t (…)`. Returns `None` for anything else.
+fn keys(parser: &mut Parser<'_>) -> Result<Option<Keys>> {
+    if parser.parse_keyword(Keyword::TABLE) {
+        return Ok(Some(Keys::Table(Name::parse(parser)?)));
+    }
+    if !eat(parser, "DIRECTORY") {
+        return Ok(None);
+    }
+    let table = Name::parse(parser)?;
+    if !parser.consume_token(&Token::LParen) {
+        let hint = format!(
+            "give the first values of the primary key, or write TABLE {} for all keys",
+            table.text
+        );
+        return Err(expected(parser, "`(` and the key").with_hint(hint));
+    }
+    let mut values = Vec::new();
+    loop {
+        let place = position(parser.peek_token().span);
+        let mut value = parser.parse_expr().map_err(from_parser)?;
+        super::chains::shorten(&mut value)?;
+        values.push((value, place));
+        if parser.consume_token(&Token::RParen) {
+            return Ok(Some(Keys::Directory(table, values)));
+        }
+        if !parser.consume_token(&Token::Comma) {
+            return Err(expected(parser, "`,` or `)` after a value"));
+        }
+    }
+}
+
+pub(super) fn alter(parser: &mut Parser<'_>) -> Result<Ast> {
+    parser.next_token();
+    if eat(parser, "PLACEMENT") {
+        let name = Name::parse(parser)?;
+        if !parser.parse_keyword(Keyword::SET) {
+            return Err(expected(parser, "SET OPTIONS"));
+        }
+        return define(parser, DefinePlacement::new(name));
+    }
+    if parser.parse_keyword(Keyword::INDEX) {
+        return schema::alter_index(parser);
+    }
+    if eat(parser, "PROTO") {
+        return super::bundle::alter(parser);
+    }
+    if eat(parser, "SEQUENCE") {
+        return object::alter_sequence(parser);
+    }
+    let mut database = None;
+    let keys = if parser.parse_keyword(Keyword::DATABASE) {
+        if !matches!(parser.peek_token().token, Token::Word(word) if word.keyword == Keyword::SET) {
+            database = Some(super::database::altered_name(parser)?);
+        }
+        Keys::Database
+    } else {
+        match keys(parser)? {
+            Some(keys) => keys,
+            None => return Err(unsupported_kind(parser, "ALTER")),
+        }
+    };
+    if let Keys::Table(table) = &keys
+        && let Some(change) = schema::alter_table(parser, table)?
+    {
+        return Ok(change);
+    }
+    if !parser.parse_keyword(Keyword::SET) {
+        let hint = "ALTER TABLE can ADD, DROP, ALTER and RENAME columns, RENAME TO another name, \
+                    SET ON DELETE and SET OPTIONS";
+        return Err(expected(parser, "SET OPTIONS").with_hint(hint));
+    }
+    let mut set = SetOptions { keys, database, retention: None, placement: None, time_zone: None };
+    for Setting { name, value, position } in settings(parser)? {
+        match &name.text.to_lowercase()[..] {
+            "placement" => {
+                let name = |text: String| Name { text: text.to_lowercase(), position };
+                set.placement = Some(value.map(name));
+            }
+            // All Meridian sequences are bit-reversed, so this option has no effect.
+            "default_sequence_kind"
+                if set.keys == Keys::Database
+                    && value.as_deref().is_none_or(|kind| kind == "bit_reversed_positive") => {}
+            "default_leader" => {
+                return Err(Error::unsupported("unknown option default_leader")
+                    .at(name.position)
+                    .with_hint("a placement names the zone of the leaders: see CREATE PLACEMENT"));
+            }
+            "default_time_zone" if set.keys == Keys::Database => {
+                set.time_zone = Some(value.map(|text| Name { text, position }));
+            }
+            "version_retention_period" if set.keys == Keys::Database => {
+                let period = value.as_deref().map(retention).transpose();
+                set.retention = Some(period.map_err(|error| error.at(position))?);
+            }
+            "default_time_zone" => {
+                return Err(Error::unsupported("default_time_zone applies to the whole database")
+                    .at(name.position)
+                    .with_hint("use ALTER DATABASE SET OPTIONS (default_time_zone = 'UTC')"));
+            }
+            "version_retention_period" => {
+                return Err(Error::unsupported(
+                    "version_retention_period applies to the whole database",
+                )
+                .at(name.position)
+                .with_hint("use ALTER DATABASE SET OPTIONS (version_retention_period = '7d')"));
+            }
+            _ => {
+                return Err(no_option(
+                    &name,
+                    "placement and, for a database, default_time_zone and version_retention_period",
+                ));
+            }
+        }
+    }
+    Ok(Ast::Placement(PlacementCommand::SetOptions(set)))
+}
+
+pub(super) fn create(parser: &mut Parser<'_>) -> Result<Ast> {
+    let if_not_exists = parser.parse_keywords(&[Keyword::IF, Keyword::NOT, Keyword::EXISTS]);
+    let named = DefinePlacement::new(Name::parse(parser)?);
+    define(parser, DefinePlacement { create: true, if_not_exists, ..named })
+}
+
+pub(super) fn drop(parser: &mut Parser<'_>) -> Result<Ast> {
+    let if_exists = parser.parse_keywords(&[Keyword::IF, Keyword::EXISTS]);
+    let Name { text, position } = Name::parse(parser)?;
+    Ok(Ast::Placement(PlacementCommand::Drop {
+        name: Name { text: text.to_lowercase(), position },
+        if_exists,
+    }))
+}
+
+impl DefinePlacement {
+    fn new(name: Name) -> DefinePlacement {
+        let Name { text, position } = name;
+        DefinePlacement { name: text.to_lowercase(), position, ..DefinePlacement::default() }
+    }
+}
+
+fn define(parser: &mut Parser<'_>, mut define: DefinePlacement) -> Result<Ast> {
+    for Setting { name, value, position } in settings(parser)? {
+        let kind = match &name.text.to_lowercase()[..] {
+            "read_write" => Kind::ReadWrite,
+            "read_only" => Kind::ReadOnly,
+            "witness" => Kind::Witness,
+            "leader_zone" => {
+                define.leader_zone = Some(value);
+                continue;
+            }
+            _ => return Err(no_option(&name, "read_write, read_only, witness and leader_zone")),
+        };
+        let zones = zones(value.as_deref().unwrap_or_default()).map_err(|error| error.at(position));
+        define.replicas.insert(kind, zones?);
+    }
+    Ok(Ast::Placement(PlacementCommand::Define(define)))
+}
+
+/// Parses a zone list. For example, `'a, b:2'` means one replica in zone a and two in zone b.
+fn zones(text: &str) -> Result<BTreeMap<String, u32>> {
+    let mut zones = BTreeMap::new();
+    for part in text.split(',').map(str::trim).filter(|_| !text.trim().is_empty()) {
+        let (zone, count) = part.split_once(':').unwrap_or((part, "1"));
+        let count = count.trim().parse().ok().filter(|count| (1..=100).contains(count));
+        let (zone, Some(count)) = (zone.trim(), count) else {
+            return Err(Error::syntax(format!("cannot read '{part}' as a zone and a number"))
+                .with_hint("write zones, with a number for several replicas: 'east, west:2'"));
+        };
+        if zone.is_empty() || zones.insert(zone.to_owned(), count).is_some() {
+            return Err(Error::syntax(format!("a zone is missing or listed twice in '{text}'"))
+                .with_hint("for several replicas in a zone, write 'west:2'"));
+        }
+    }
+    Ok(zones)
+}
+
+/// An option: `name = 'text'`, `name = 5`, `name = true` or `name = NULL`.
+pub(super) struct Setting {
+    pub name: Name,
+    pub value: Option<String>,
+    /// The position of the value.
+    pub position: Option<Position>,
+}
+
+pub(super) fn settings(parser: &mut Parser<'_>) -> Result<Vec<Setting>> {
+    if !parser.parse_keyword(Keyword::OPTIONS) {
+        return Err(expected(parser, "OPTIONS"));
+    }
+    if !parser.consume_token(&Token::LParen) {
+        return Err(expected(parser, "`(` and the options"));
+    }
+    let mut settings: Vec<Setting> = Vec::new();
+    loop {
+        let name = Name::parse(parser)?;
+        if settings.iter().any(|known| known.name.text.eq_ignore_ascii_case(&name.text)) {
+            return Err(
+                Error::syntax(format!("option {} is set twice", name.text)).at(name.position)
+            );
+        }
+        if !parser.consume_token(&Token::Eq) {
+            return Err(expected(parser, "`=` and a value"));
+        }
+        let token = parser.peek_token();
+        let value = match token.token {
+            Token::SingleQuotedString(text) | Token::Number(text, _) => Some(text),
+            Token::Word(word) if word.keyword == Keyword::NULL => None,
+            Token::Word(word) if matches!(word.keyword, Keyword::TRUE | Keyword::FALSE) => {
+                Some(word.value.to_lowercase())
+            }
+            _ => return Err(expected(parser, "a string, a number, true, false or NULL")),
+        };
+        parser.next_token();
+        settings.push(Setting { name, value, position: position(token.span) });
+        if parser.consume_token(&Token::RParen) {
+            return Ok(settings);
+        }
+        if !parser.consume_token(&Token::Comma) {
+            return Err(expected(parser, "`,` or `)` after an option"));
+        }
+    }
+}
+
+fn no_option(name: &Name, known: &str) -> Error {
+    Error::unsupported(format!("unknown option {}", name.text))
+        .at(name.position)
+        .with_hint(format!("options are {known}"))
+}
+
+/// Parses a retention period: `7d`, `12h`, `30m`, `3600s`. A fraction of a second is dropped, as
+/// it is for a server's `--retention`.
+///
+/// # Errors
+/// `Syntax`, or `Limit` if the period is too short or too long.
+pub fn retention(text: &str) -> Result<Duration, SqlError> {
+    let Some(nanos) = parse_nanoseconds(text, None) else {
+        return Err(SqlError::syntax(format!("cannot read '{text}' as a retention period"))
+            .with_hint("write a number and a unit (d, h, m or s): '7d'"));
+    };
+    let seconds =
+        u64::try_from(nanos / 1_000_000_000).ok().filter(|seconds| RETENTION_S.contains(seconds));
+    let outside = || {
+        SqlError::new(
+            tables::ErrorKind::Limit,
+            format!("the retention period {text} is out of range"),
+        )
+        .with_hint("choose from 1s to 7d")
+    };
+    seconds.map(Duration::from_secs).ok_or_else(outside)
+}
+
+const UNITS: [(&str, u64); 4] = [("d", 86_400), ("h", 3_600), ("m", 60), ("s", 1)];
+
+/// Formats a period so that [`retention`] can parse it.
+pub fn retention_text(period: Duration) -> String {
+    let seconds = period.as_secs();
+    let fits = UNITS.iter().find(|(_, unit_s)| seconds > 0 && seconds.is_multiple_of(*unit_s));
+    fits.map_or_else(
+        || format!("{seconds}s"),
+        |(unit, unit_s)| format!("{}{unit}", seconds / unit_s),
+    )
+}

@@ -1,0 +1,98 @@
+//! `CREATE ROLE`, `DROP ROLE`, `GRANT` and `REVOKE`.
+//!
+//! ```text
+//! GRANT SELECT(a, b), INSERT ON TABLE t, u TO ROLE r, s
+//! REVOKE ROLE r FROM ROLE s
+//! ```
+
+use super::SchemaCommand;
+use super::ddl::eat;
+use super::dml::Name;
+use super::{Ast, expected, unsupported};
+use sqlparser::keywords::Keyword;
+use sqlparser::parser::Parser;
+use sqlparser::tokenizer::Token;
+use tables::catalog::Privilege;
+use tables::change::{self, GrantOrRevoke, Granted};
+use tables::internal::Result;
+
+/// Parses what follows `CREATE` or `DROP`. Returns `None` for other statements.
+pub(super) fn create_or_drop(parser: &mut Parser<'_>, is_new: bool) -> Result<Option<Ast>> {
+    if !eat(parser, "ROLE") {
+        return Ok(None);
+    }
+    let if_exists = !is_new && parser.parse_keywords(&[Keyword::IF, Keyword::EXISTS]);
+    let name = Name::parse(parser)?.text;
+    Ok(Some(Ast::Schema(SchemaCommand::Change(if is_new {
+        change::Statement::CreateRole(name)
+    } else if if_exists {
+        change::Statement::DropRoleIfExists(name)
+    } else {
+        change::Statement::DropRole(name)
+    }))))
+}
+
+pub(super) fn grant(parser: &mut Parser<'_>) -> Result<Ast> {
+    let is_revoked = parser.parse_keyword(Keyword::REVOKE);
+    if !is_revoked {
+        parser.next_token();
+    }
+    let what =
+        if eat(parser, "ROLE") { Granted::Membership(list(parser)?) } else { privileges(parser)? };
+    let preposition = if is_revoked { "FROM" } else { "TO" };
+    if !eat(parser, preposition) || !eat(parser, "ROLE") {
+        return Err(expected(parser, &format!("{preposition} ROLE and a role")));
+    }
+    let roles = list(parser)?;
+    let statement = GrantOrRevoke { is_revoked, what, roles };
+    Ok(Ast::Schema(SchemaCommand::Change(change::Statement::Grant(statement))))
+}
+
+fn privileges(parser: &mut Parser<'_>) -> Result<Granted> {
+    let mut privileges = vec![privilege(parser)?];
+    while parser.consume_token(&Token::Comma) {
+        privileges.push(privilege(parser)?);
+    }
+    if !parser.parse_keyword(Keyword::ON) {
+        return Err(expected(parser, "ON and a table"));
+    }
+    let kinds = [("TABLE", "table"), ("VIEW", "view"), ("SCHEMA", "schema")];
+    let Some((_, kind)) = kinds.into_iter().find(|(word, _)| eat(parser, word)) else {
+        let what = format!("a privilege on {}", parser.peek_token().token);
+        return Err(unsupported(parser, &what)
+            .with_hint("roles have privileges on a TABLE, a VIEW or a SCHEMA"));
+    };
+    Ok(Granted::Privileges { privileges, kind, names: list(parser)? })
+}
+
+/// Parses a privilege and its columns, if it has any: `SELECT(a, b)`.
+fn privilege(parser: &mut Parser<'_>) -> Result<(Privilege, Vec<String>)> {
+    let all = [
+        Privilege::Select,
+        Privilege::Insert,
+        Privilege::Update,
+        Privilege::Delete,
+        Privilege::Usage,
+    ];
+    let Some(privilege) = all.into_iter().find(|known| eat(parser, &known.to_string())) else {
+        return Err(expected(parser, "SELECT, INSERT, UPDATE, DELETE, USAGE or ROLE"));
+    };
+    if !parser.consume_token(&Token::LParen) {
+        return Ok((privilege, Vec::new()));
+    }
+    let columns = list(parser)?;
+    if parser.consume_token(&Token::RParen) {
+        Ok((privilege, columns))
+    } else {
+        Err(expected(parser, "`,` or `)` after a column"))
+    }
+}
+
+/// Parses a comma-separated list of names.
+fn list(parser: &mut Parser<'_>) -> Result<Vec<String>> {
+    let mut all = vec![Name::parse(parser)?.text];
+    while parser.consume_token(&Token::Comma) {
+        all.push(Name::parse(parser)?.text);
+    }
+    Ok(all)
+}
