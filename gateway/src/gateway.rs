@@ -1,13 +1,13 @@
 //! The state that all services share.
 
 use crate::admin;
-use crate::failure::{self, Request};
+use crate::convert::failure::{self, Request};
 use crate::faults::Faults;
 use crate::names::DatabaseName;
 use crate::registry::Registry;
-use crate::sessions::{Named, Sessions};
+use crate::session::transactions::Transactions;
+use crate::session::{Named, Sessions};
 use crate::stop::Stop;
-use crate::transactions::Transactions;
 use crate::web_pages::WebPages;
 use sql::{Database, Databases};
 use std::sync::Arc;

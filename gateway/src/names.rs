@@ -1,6 +1,6 @@
 //! Resource names: `projects/P/instances/I/databases/D/sessions/S`.
 
-use crate::failure;
+use crate::convert::failure;
 use std::fmt;
 use tonic::Status;
 

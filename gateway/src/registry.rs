@@ -16,7 +16,7 @@
 //! the API, for example with `CREATE DATABASE`, belongs to the [`DEFAULT_INSTANCE`] instance in
 //! every project.
 
-use crate::failure::{self, Request};
+use crate::convert::failure::{self, Request};
 use crate::names::{DatabaseName, InstanceName};
 use parking_lot::Mutex;
 use prost::Message;

@@ -1,8 +1,8 @@
 //! Serves all services, as gRPC and as JSON, over network connections.
 
 use crate::Gateway;
+use crate::convert::failure;
 use crate::deadline;
-use crate::failure;
 use crate::faults::FaultService;
 use crate::kinds::CallKind;
 use crate::refused;

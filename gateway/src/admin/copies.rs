@@ -10,7 +10,7 @@
 use super::Reply;
 use super::operations::{self, Running};
 use crate::convert;
-use crate::failure;
+use crate::convert::failure;
 use crate::gateway::Gateway;
 use crate::names::instance_of_backup;
 use crate::registry::{Resource, schema_status};

@@ -4,11 +4,11 @@ use super::ddl;
 use super::operations::{self, ended};
 use super::{Reply, all_allowed, backups, is_there, no_policy, zones};
 use crate::convert;
-use crate::failure;
+use crate::convert::failure;
 use crate::gateway::Gateway;
 use crate::names::{DatabaseName, InstanceName, check_id};
-use crate::pages::page;
-use crate::protos;
+use crate::admin::pages::page;
+use crate::convert::protos;
 use crate::registry::{DEFAULT_INSTANCE, Resource, is_internal, schema_status};
 use crate::services::database_admin_server::DatabaseAdmin;
 use googleapis_tonic_google_iam_v1::google::iam::v1::{

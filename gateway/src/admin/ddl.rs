@@ -8,13 +8,13 @@
 use super::databases::kinds;
 use super::operations::{self, Running, ended};
 use super::{Reply, any};
-use crate::calls::call_id;
 use crate::convert;
-use crate::failure;
+use crate::convert::failure;
+use crate::convert::protos;
 use crate::gateway::Gateway;
 use crate::names::DatabaseName;
-use crate::protos;
 use crate::registry::{Resource, TIME_ZONE, schema_status};
+use crate::session::calls::call_id;
 use googleapis_tonic_google_longrunning::google::longrunning::Operation;
 use googleapis_tonic_google_spanner_admin_database_v1::google::spanner::admin::database::v1::{
     UpdateDatabaseDdlMetadata as Metadata, UpdateDatabaseDdlRequest,

@@ -4,10 +4,10 @@
 use super::operations::{ended, name as operation_name};
 use super::{Reply, all_allowed, backups, no_policy};
 use crate::convert;
-use crate::failure;
+use crate::convert::failure;
 use crate::gateway::Gateway;
 use crate::names::{DatabaseName, InstanceName};
-use crate::pages::{fits, page};
+use crate::admin::pages::{fits, page};
 use crate::registry::DEFAULT_INSTANCE;
 use crate::services::instance_admin_server::InstanceAdmin;
 use googleapis_tonic_google_iam_v1::google::iam::v1::{

@@ -4,8 +4,10 @@ mod backups;
 mod copies;
 mod databases;
 mod ddl;
+pub(crate) mod filter;
 mod instances;
 mod operations;
+pub(crate) mod pages;
 mod zones;
 
 use googleapis_tonic_google_iam_v1::google::iam::v1::{Policy, TestIamPermissionsResponse};

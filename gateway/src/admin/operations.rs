@@ -1,10 +1,10 @@
 //! Long-running operations. Most of them finish before the call that starts them returns.
 
 use super::{Reply, any, ddl};
-use crate::failure;
-use crate::filter::Filter;
+use crate::admin::filter::Filter;
+use crate::admin::pages::page;
+use crate::convert::failure;
 use crate::gateway::Gateway;
-use crate::pages::page;
 use crate::registry::Resource;
 use crate::services::operations_server::Operations;
 use googleapis_tonic_google_longrunning::google::longrunning::operation::Result as Outcome;

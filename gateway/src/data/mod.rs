@@ -1,22 +1,24 @@
 //! `google.spanner.v1`: sessions, transactions, queries, reads and writes.
 
 mod cascades;
+pub(crate) mod chunks;
 mod commit;
 mod partitions;
 pub(crate) mod plan;
 mod query;
 mod read;
+pub(crate) mod results;
 mod selector;
 
-use crate::calls::call_id;
-use crate::failure;
+use crate::convert::failure;
 use crate::gateway::{Gateway, as_role};
 use crate::names::DatabaseName;
-use crate::results::{self, Receiver};
 use crate::services::spanner_server::Spanner;
-use crate::tags::Tags;
-use crate::transactions::is_read_write;
+use crate::session::calls::call_id;
+use crate::session::tags::Tags;
+use crate::session::transactions::is_read_write;
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::*;
+use results::Receiver;
 use std::future::Future;
 use tonic::{Code, Request, Response, Status};
 
@@ -102,7 +104,7 @@ impl Spanner for Gateway {
         let all = self.sessions.list(&name, &request.filter)?;
         let of = |session: &Session| session.name.clone();
         let (sessions, next_page_token) =
-            crate::pages::page(all, request.page_size, &request.page_token, of);
+            crate::admin::pages::page(all, request.page_size, &request.page_token, of);
         Ok(Response::new(ListSessionsResponse { sessions, next_page_token }))
     }
 

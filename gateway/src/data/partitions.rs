@@ -6,7 +6,7 @@
 //! The client sends it back with the same query or read and the transaction id.
 
 use super::selector::{Chosen, choose};
-use crate::failure;
+use crate::convert::failure;
 use crate::gateway::{Gateway, Session};
 use bytes::Bytes;
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::{

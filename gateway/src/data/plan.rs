@@ -2,7 +2,7 @@
 
 use super::selector::Chosen;
 use crate::convert;
-use crate::failure::{self, Request};
+use crate::convert::failure::{self, Request};
 use crate::gateway::Session;
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::plan_node::{
     ChildLink, Kind, ShortRepresentation,

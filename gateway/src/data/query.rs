@@ -3,15 +3,15 @@
 use super::partitions;
 use super::plan;
 use super::selector::{Chosen, check_directed, choose};
-use crate::answers::{Answer, Change, Changed};
 use crate::convert;
-use crate::failure::{self, Request};
+use crate::convert::failure::{self, Request};
+use crate::convert::protos;
+use crate::convert::structs;
+use crate::data::results::{self, Head, Pages, Resume, Sender, changed, row_type, weight};
 use crate::gateway::{Gateway, Session};
-use crate::protos;
-use crate::results::{self, Head, Pages, Resume, Sender, changed, row_type, weight};
-use crate::structs;
-use crate::tags::Tags;
-use crate::transactions::{OpenTransaction, TransactionGuard};
+use crate::session::answers::{Answer, Change, Changed};
+use crate::session::tags::Tags;
+use crate::session::transactions::{OpenTransaction, TransactionGuard};
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::execute_sql_request::QueryMode;
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::result_set_stats::RowCount;
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::{
@@ -184,7 +184,7 @@ impl Statement {
                 known.iter().map(|(name, of)| Field::new(name, of.unwrap_or(sql::Type::Int64)));
             undeclared = Some(convert::struct_message(&types.collect::<Vec<Field>>()));
         }
-        let mut params = convert::read_params(values, declared, &known)?;
+        let mut params = structs::read_params(values, declared, &known)?;
         if is_plan {
             for (name, of) in &known {
                 params

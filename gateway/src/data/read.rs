@@ -3,11 +3,11 @@
 use super::partitions;
 use super::selector::{Chosen, check_directed, choose};
 use crate::convert;
-use crate::failure::{self, Request};
+use crate::convert::failure::{self, Request};
+use crate::data::results::{self, Head, Pages, Resume, Sender};
 use crate::gateway::Gateway;
-use crate::results::{self, Head, Pages, Resume, Sender};
-use crate::tags::Tags;
-use crate::transactions::OpenTransaction;
+use crate::session::tags::Tags;
+use crate::session::transactions::OpenTransaction;
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::key_range::{
     EndKeyType, StartKeyType,
 };

@@ -1,9 +1,9 @@
 //! Finds or begins a request's transaction.
 
 use crate::convert;
-use crate::failure::{self, Request};
+use crate::convert::failure::{self, Request};
 use crate::gateway::{Gateway, Session};
-use crate::transactions::{OpenTransaction, is_read_write};
+use crate::session::transactions::{OpenTransaction, is_read_write};
 use bytes::{Buf, BufMut, Bytes};
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::transaction_options::{
     IsolationLevel, Mode, ReadOnly, read_only::TimestampBound as Wanted,

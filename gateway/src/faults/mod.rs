@@ -18,8 +18,8 @@ mod file;
 mod rules;
 mod service;
 
-use crate::calls::call_id;
-use crate::failure;
+use crate::convert::failure;
+use crate::session::calls::call_id;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use rules::{Action, Rule};

@@ -3,10 +3,10 @@
 use super::rules::Action;
 use super::{Fault, Subject, Writes};
 use crate::Gateway;
-use crate::failure;
-use crate::results::Receiver;
+use crate::convert::failure;
+use crate::data::results::Receiver;
 use crate::services::spanner_server::Spanner;
-use crate::transactions::is_read_write;
+use crate::session::transactions::is_read_write;
 use futures::StreamExt;
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::transaction_options::Mode;
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::transaction_selector::Selector;

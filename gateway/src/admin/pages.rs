@@ -1,7 +1,7 @@
 //! Pagination for long lists. A page token is the sort key of the page's first item, which for most
 //! lists is its name.
 
-use crate::failure;
+use crate::convert::failure;
 use std::collections::BTreeMap;
 use tonic::Status;
 

@@ -10,16 +10,17 @@
 //! | ARRAY | list |
 //! | STRUCT | list with the value of each field |
 
-use crate::failure;
-use crate::structs;
+pub(crate) mod failure;
+pub(crate) mod protos;
+pub(crate) mod structs;
+
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 pub(crate) use googleapis_tonic_google_spanner_v1::google::spanner::v1::struct_type::Field as FieldMessage;
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::{StructType, Type, TypeCode};
 use prost_types::value::Kind;
-use prost_types::{ListValue, Struct, Timestamp};
-use sql::{Element, Field, Params, Value};
-use std::collections::BTreeMap;
+use prost_types::{ListValue, Timestamp};
+use sql::{Element, Field, Value};
 use tonic::Status;
 
 /// The placeholder string for the commit timestamp in mutations.
@@ -225,35 +226,6 @@ pub(crate) fn read_written(message: &prost_types::Value, of: &sql::Type) -> Resu
     }
 }
 
-/// Parses a statement's parameters. `known` holds the types inferred from the statement itself.
-///
-/// # Errors
-/// `INVALID_ARGUMENT` if a value does not match its type. For declared types, see [`read_type`].
-pub(crate) fn read_params(
-    values: Option<&Struct>,
-    declared: &BTreeMap<String, Type>,
-    known: &BTreeMap<String, Option<sql::Type>>,
-) -> Result<Params, Status> {
-    let mut params = Params::new();
-    for (name, value) in values.iter().flat_map(|values| &values.fields) {
-        let lower = name.to_lowercase();
-        let declared = declared.get(name);
-        let own = declared.map(read_type).transpose()?.flatten();
-        let value = match (declared, own) {
-            (Some(declared), Some(own)) => structs::read(value, &own, declared),
-            _ => {
-                let known = known.get(&lower).copied().flatten();
-                read(value, &known.unwrap_or_else(|| guessed(value)))
-            }
-        };
-        let value = value.map_err(|error| {
-            failure::invalid(format!("Invalid value for parameter {name}: {}", error.message()))
-        })?;
-        params.insert(lower, value);
-    }
-    Ok(params)
-}
-
 /// Guesses a parameter's type from its value alone.
 fn guessed(value: &prost_types::Value) -> sql::Type {
     match &value.kind {
@@ -348,7 +320,8 @@ mod tests {
         let fields = [("N".to_owned(), text("5")), ("other".to_owned(), text("x"))].into();
         let known = [("n".to_owned(), Some(sql::Type::Int64))].into();
         let undeclared = [("N".to_owned(), Type::default())].into();
-        let params = read_params(Some(&Struct { fields }), &undeclared, &known).expect("valid");
+        let params =
+            structs::read_params(Some(&Struct { fields }), &undeclared, &known).expect("valid");
         assert_eq!(params["n"], Value::Int64(5));
         assert_eq!(params["other"], Value::from("x"));
     }

@@ -1,14 +1,43 @@
 //! Parameters of type STRUCT and ARRAY of STRUCT.
 
+use crate::convert::failure;
 use crate::convert::{self, read_type};
-use crate::failure;
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::{StructType, Type};
 use prost_types::value::Kind;
 use prost_types::{ListValue, Value};
-use sql::{Element, Field, Struct};
+use sql::{Element, Field, Params, Struct};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tonic::Status;
+
+/// Parses a statement's parameters. `known` holds the types inferred from the statement itself.
+///
+/// # Errors
+/// `INVALID_ARGUMENT` if a value does not match its type. For declared types, see [`read_type`].
+pub(crate) fn read_params(
+    values: Option<&prost_types::Struct>,
+    declared: &BTreeMap<String, Type>,
+    known: &BTreeMap<String, Option<sql::Type>>,
+) -> Result<Params, Status> {
+    let mut params = Params::new();
+    for (name, value) in values.iter().flat_map(|values| &values.fields) {
+        let lower = name.to_lowercase();
+        let declared = declared.get(name);
+        let own = declared.map(read_type).transpose()?.flatten();
+        let value = match (declared, own) {
+            (Some(declared), Some(own)) => read(value, &own, declared),
+            _ => {
+                let known = known.get(&lower).copied().flatten();
+                convert::read(value, &known.unwrap_or_else(|| convert::guessed(value)))
+            }
+        };
+        let value = value.map_err(|error| {
+            failure::invalid(format!("Invalid value for parameter {name}: {}", error.message()))
+        })?;
+        params.insert(lower, value);
+    }
+    Ok(params)
+}
 
 /// Parses a value of the declared type. `own` is that type as a SQL type, which does not include
 /// the fields of a STRUCT.

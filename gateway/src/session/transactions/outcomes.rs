@@ -5,7 +5,7 @@
 //! stops in order stores what it knows in the registry, in the row `stopped/PROCESS`.
 
 use super::{Committed, OpenTransaction, State, Transactions};
-use crate::failure;
+use crate::convert::failure;
 use crate::registry::Registry;
 use bytes::{Buf, Bytes};
 use futures::future::join_all;

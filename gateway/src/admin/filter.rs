@@ -5,8 +5,8 @@
 //! parentheses. `OR` binds more tightly than `AND`, and adjacent terms are implicitly combined with
 //! `AND`.
 
-use crate::failure;
-use crate::json;
+use crate::convert::failure;
+use crate::rest::json;
 use prost::Message;
 use serde_json::Value;
 use std::cmp::Ordering;

@@ -8,10 +8,10 @@
 //! A read-write transaction has no read timestamp. Its tokens have an [origin](Resume::origin)
 //! instead.
 
-use crate::chunks::{cut, size};
 use crate::convert;
+use crate::convert::failure;
+use crate::data::chunks::{cut, size};
 use crate::data::plan::Profile;
-use crate::failure;
 use bytes::{Buf, BufMut, Bytes};
 use futures::FutureExt;
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::result_set_stats::RowCount;
@@ -384,7 +384,7 @@ fn digest(value: &Value, into: &mut DefaultHasher) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::chunks::join;
+    use crate::data::chunks::join;
 
     fn head() -> Head {
         let stats = Some(changed(RowCount::RowCountExact(0)));

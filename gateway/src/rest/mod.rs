@@ -5,10 +5,11 @@
 //! fields come from the path, the query string and the body. The table in [`Call::answer_whole`]
 //! maps each path to its method. Paths with a streamed reply are handled in [`Call::answer`].
 
+pub(crate) mod body;
+pub(crate) mod json;
+
 use crate::Gateway;
-use crate::body;
-use crate::failure;
-use crate::json;
+use crate::convert::failure;
 use crate::services::database_admin_server::DatabaseAdmin;
 use crate::services::instance_admin_server::InstanceAdmin;
 use crate::services::operations_server::Operations;

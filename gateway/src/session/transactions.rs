@@ -16,9 +16,9 @@
 
 pub(crate) mod outcomes;
 
-use crate::answers::{Answer, Answers, Change};
-use crate::failure::{self, Request};
+use crate::convert::failure::{self, Request};
 use crate::registry::Registry;
+use crate::session::answers::{Answer, Answers, Change};
 use bytes::Bytes;
 use futures::future::join;
 use parking_lot::Mutex;

@@ -4,10 +4,15 @@
 //! A process keeps only two lists in memory: the regular sessions that it has created, with their
 //! labels, and the sessions that it has deleted.
 
+pub(crate) mod answers;
+pub(crate) mod calls;
+pub(crate) mod tags;
+pub(crate) mod transactions;
+
+use crate::admin::pages::fits;
 use crate::convert;
-use crate::failure;
+use crate::convert::failure;
 use crate::names::DatabaseName;
-use crate::pages::fits;
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::Session;
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};

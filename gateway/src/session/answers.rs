@@ -6,8 +6,8 @@
 //! statements. New requests run in order of arrival, because concurrent requests can overtake each
 //! other.
 
-use crate::failure;
-use crate::results::{Head, Pages, weight};
+use crate::convert::failure;
+use crate::data::results::{Head, Pages, weight};
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::ExecuteBatchDmlResponse;
 use prost::Message;
 use sql::Row;

@@ -1,6 +1,6 @@
 //! Protocol buffer types: schema descriptors, and parameters that a query returns.
 
-use crate::failure;
+use crate::convert::failure;
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::Type;

@@ -1,7 +1,7 @@
 //! Converts messages to and from JSON using the Protocol Buffers mapping: 64-bit integers are
 //! strings, and bytes are base64.
 
-use crate::failure;
+use crate::convert::failure;
 use prost::Message;
 use prost_reflect::{
     DescriptorPool, DeserializeOptions, DynamicMessage, Kind, MessageDescriptor, SerializeOptions,

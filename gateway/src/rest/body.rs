@@ -1,6 +1,6 @@
 //! Reads a JSON request body, limiting its size and how long the client may stall.
 
-use crate::failure;
+use crate::convert::failure;
 use axum::body::{Body, Bytes};
 use futures::StreamExt;
 use std::time::Duration;
