@@ -2,7 +2,7 @@
 
 use crate::Result;
 use crate::catalog::{Table, TableIndex};
-use crate::jobs::pages;
+use crate::read::pages;
 use crate::value::Row;
 use futures::future::BoxFuture;
 use proto::Key;

@@ -5,7 +5,7 @@
 //! backup does not protect against the loss of the universe; use `meridian backup` for that.
 
 use super::copies::{self, CopyPlan};
-use super::databases::{self, KINDS};
+use super::{KINDS, databases};
 use super::operations::{self, is_under_way};
 use super::{Reply, any, is_there};
 use crate::convert;

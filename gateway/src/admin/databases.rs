@@ -1,44 +1,24 @@
 //! Databases and their schemas.
 
 use super::ddl;
-use super::operations::{self, ended};
-use super::{Reply, all_allowed, backups, is_there, no_policy, zones};
+use super::operations::{self};
 use crate::convert;
 use crate::convert::failure;
 use crate::gateway::Gateway;
-use crate::names::{DatabaseName, InstanceName, check_id};
-use crate::admin::pages::page;
-use crate::convert::protos;
-use crate::registry::{DEFAULT_INSTANCE, Resource, is_internal, schema_status};
+use crate::names::{DatabaseName, check_id};
+use crate::registry::schema_status;
 use crate::services::database_admin_server::DatabaseAdmin;
-use googleapis_tonic_google_iam_v1::google::iam::v1::{
-    GetIamPolicyRequest, Policy, SetIamPolicyRequest, TestIamPermissionsRequest,
-    TestIamPermissionsResponse,
-};
-use googleapis_tonic_google_longrunning::google::longrunning::Operation;
 use googleapis_tonic_google_spanner_admin_database_v1::google::spanner::admin::database::v1::database::State;
 use googleapis_tonic_google_spanner_admin_database_v1::google::spanner::admin::database::v1::*;
-use sql::catalog::{SYSTEM_ROLES, is_system};
 use sql::internal::Ddl;
-use sql::{MutationKind, SqlError};
 use std::sync::Arc;
-use tonic::{Code, Request, Response, Status};
-use txn::client::TimestampBound;
+use tonic::{Code, Status};
 
-pub(super) const KINDS: &str = "google.spanner.admin.database.v1";
 /// Maximum length of a database id, in characters.
 pub(super) const ID_MAX: usize = 30;
 
-pub(super) fn kinds(metadata: &str, response: &str) -> [String; 2] {
-    let response = match response {
-        "Empty" => "google.protobuf.Empty".to_owned(),
-        response => format!("{KINDS}.{response}"),
-    };
-    [format!("{KINDS}.{metadata}"), response]
-}
-
 /// Extracts the name from `CREATE DATABASE name`.
-fn created_name(statement: &str) -> Result<String, Status> {
+pub(super) fn created_name(statement: &str) -> Result<String, Status> {
     let words = statement.trim().trim_end_matches(';').trim_end();
     let mut parts = words.splitn(3, char::is_whitespace);
     let is =
@@ -96,7 +76,7 @@ impl Gateway {
     ///
     /// # Errors
     /// `NOT_FOUND`.
-    async fn database(&self, name: &DatabaseName) -> Result<Database, Status> {
+    pub(super) async fn database(&self, name: &DatabaseName) -> Result<Database, Status> {
         let text = name.to_string();
         loop {
             let Some(row) = self.registry.get(&text).await? else {
@@ -135,229 +115,6 @@ impl Gateway {
             database_dialect: DatabaseDialect::GoogleStandardSql as i32,
             ..stored
         })
-    }
-}
-
-#[tonic::async_trait]
-impl DatabaseAdmin for Gateway {
-    async fn list_databases(
-        &self,
-        request: Request<ListDatabasesRequest>,
-    ) -> Reply<ListDatabasesResponse> {
-        let request = request.into_inner();
-        let instance = InstanceName::parse(&request.parent)?;
-        is_there(self, &instance).await?;
-        let stored = self.registry.list(&format!("{instance}/databases/")).await?;
-        let is_database = |found: &&Resource| DatabaseName::parse(&found.name).is_ok();
-        let mut names: Vec<String> =
-            stored.iter().filter(is_database).map(|found| found.name.clone()).collect();
-        if instance.instance == DEFAULT_INSTANCE {
-            // Add the databases that were not created through the API.
-            let owned = self.registry.owned().await?;
-            let others = self.registry.databases().list().await.map_err(schema_status)?;
-            let others =
-                others.into_iter().filter(|name| !is_internal(name) && !owned.contains(name));
-            names.extend(others.map(|name| format!("{instance}/databases/{name}")));
-            names.sort();
-            names.dedup();
-        }
-        let (names, next_page_token) =
-            page(names, request.page_size, &request.page_token, String::clone);
-        let mut databases = Vec::with_capacity(names.len());
-        for name in names {
-            match self.database(&DatabaseName::parse(&name)?).await {
-                Err(status) if status.code() == Code::NotFound => {} // dropped in the meantime
-                database => databases.push(database?),
-            }
-        }
-        Ok(Response::new(ListDatabasesResponse { databases, next_page_token }))
-    }
-
-    async fn create_database(&self, request: Request<CreateDatabaseRequest>) -> Reply<Operation> {
-        let request = request.into_inner();
-        let instance = InstanceName::parse(&request.parent)?;
-        is_there(self, &instance).await?;
-        if request.database_dialect == DatabaseDialect::Postgresql as i32 {
-            return Err(Status::unimplemented("The PostgreSQL dialect is not supported"));
-        }
-        if request.encryption_config.as_ref().is_some_and(|keys| *keys != Default::default()) {
-            return Err(backups::no_client_keys());
-        }
-        let name = DatabaseName { instance, database: created_name(&request.create_statement)? };
-        check_free(self, &name).await?;
-        let gateway = self.clone();
-        let operation = crate::data::to_the_end(async move {
-            let (schema, descriptors) = (&request.extra_statements, &request.proto_descriptors);
-            let database = create_database(&gateway, &name, schema, descriptors).await?;
-            let text = name.to_string();
-            let metadata = CreateDatabaseMetadata { database: text.clone() };
-            let kinds = kinds("CreateDatabaseMetadata", "Database");
-            let kinds = [&kinds[0][..], &kinds[1]];
-            let operation = ended(operations::name(&text, ""), kinds, &metadata, &Ok(database));
-            let registry = &gateway.registry;
-            registry.put(MutationKind::Insert, &operation.name, None, &operation).await?;
-            Ok(operation)
-        });
-        operation.await
-    }
-
-    async fn get_database(&self, request: Request<GetDatabaseRequest>) -> Reply<Database> {
-        let name = DatabaseName::parse(&request.into_inner().name)?;
-        self.database(&name).await.map(Response::new)
-    }
-
-    async fn update_database(&self, request: Request<UpdateDatabaseRequest>) -> Reply<Operation> {
-        let request = request.into_inner();
-        let wanted = request.database.clone();
-        let wanted = wanted.ok_or_else(|| failure::invalid("The request has no database"))?;
-        let name = DatabaseName::parse(&wanted.name)?;
-        let mut known = self.database(&name).await?;
-        if request.update_mask.as_ref().is_none_or(|mask| mask.paths.is_empty()) {
-            return Err(failure::invalid("The update_mask must be enable_drop_protection"));
-        }
-        for path in request.update_mask.iter().flat_map(|mask| &mask.paths) {
-            match &path[..] {
-                "enable_drop_protection" => {
-                    known.enable_drop_protection = wanted.enable_drop_protection;
-                }
-                other => {
-                    return Err(failure::invalid(format!("Field {other} cannot be updated")));
-                }
-            }
-        }
-        let text = name.to_string();
-        let target = self.registry.target(&name).await?.ok_or_else(|| {
-            Status::failed_precondition(format!("Database {text} is being restored"))
-        })?;
-        self.registry.put(MutationKind::InsertOrUpdate, &text, Some(&target), &known).await?;
-        let metadata = UpdateDatabaseMetadata { request: Some(request), ..Default::default() };
-        let kinds = kinds("UpdateDatabaseMetadata", "Database");
-        let kinds = [&kinds[0][..], &kinds[1]];
-        let operation = ended(operations::name(&text, ""), kinds, &metadata, &Ok(known));
-        self.registry.put(MutationKind::Insert, &operation.name, None, &operation).await?;
-        Ok(Response::new(operation))
-    }
-
-    async fn update_database_ddl(
-        &self,
-        request: Request<UpdateDatabaseDdlRequest>,
-    ) -> Reply<Operation> {
-        ddl::update(self, request).await
-    }
-
-    async fn drop_database(&self, request: Request<DropDatabaseRequest>) -> Reply<()> {
-        let name = DatabaseName::parse(&request.into_inner().database)?;
-        if let Some(found) = self.registry.get(&name.to_string()).await?
-            && found.decode::<Database>()?.enable_drop_protection
-        {
-            let what = format!("Database {name} has drop protection. Disable it first.");
-            return Err(Status::failed_precondition(what));
-        }
-        self.registry.drop_database(&name).await.map(Response::new)
-    }
-
-    async fn get_database_ddl(
-        &self,
-        request: Request<GetDatabaseDdlRequest>,
-    ) -> Reply<GetDatabaseDdlResponse> {
-        let name = DatabaseName::parse(&request.into_inner().database)?;
-        let database = self.registry.open(&name).await?;
-        let transaction =
-            database.read_only(TimestampBound::Strong).await.map_err(schema_status)?;
-        let catalog = transaction.current_catalog().await.map_err(schema_status)?;
-        let statements = zones::schema(&catalog, &name.database);
-        let proto_descriptors = protos::descriptors(&catalog)?.into();
-        Ok(Response::new(GetDatabaseDdlResponse { statements, proto_descriptors }))
-    }
-
-    async fn list_database_operations(
-        &self,
-        request: Request<ListDatabaseOperationsRequest>,
-    ) -> Reply<ListDatabaseOperationsResponse> {
-        let request = request.into_inner();
-        let prefix = format!("{}/databases/", request.parent);
-        let all = operations::list(self, &prefix, &request.filter).await?;
-        let name = |operation: &Operation| operation.name.clone();
-        let (operations, next_page_token) = page(all, request.page_size, &request.page_token, name);
-        Ok(Response::new(ListDatabaseOperationsResponse { operations, next_page_token }))
-    }
-
-    async fn list_database_roles(
-        &self,
-        request: Request<ListDatabaseRolesRequest>,
-    ) -> Reply<ListDatabaseRolesResponse> {
-        let request = request.into_inner();
-        let parent = request.parent;
-        let database = self.registry.open(&DatabaseName::parse(&parent)?).await?;
-        let names = async {
-            let transaction = database.read_only(TimestampBound::Strong).await?;
-            let catalog = transaction.current_catalog().await?;
-            let roles = catalog.objects.iter().filter(|object| object.role().is_some());
-            let declared = roles.map(|object| object.name.clone()).filter(|name| !is_system(name));
-            let system = SYSTEM_ROLES.into_iter().map(str::to_owned);
-            let mut names: Vec<String> = system.chain(declared).collect();
-            names.sort_unstable();
-            Ok::<Vec<String>, SqlError>(names)
-        };
-        let role = |name| DatabaseRole { name: format!("{parent}/databaseRoles/{name}") };
-        let all = names.await.map_err(schema_status)?.into_iter().map(role).collect();
-        let name = |role: &DatabaseRole| role.name.clone();
-        let (database_roles, next_page_token) =
-            page(all, request.page_size, &request.page_token, name);
-        Ok(Response::new(ListDatabaseRolesResponse { database_roles, next_page_token }))
-    }
-
-    async fn restore_database(&self, request: Request<RestoreDatabaseRequest>) -> Reply<Operation> {
-        backups::restore(self, request.into_inner()).await
-    }
-
-    async fn create_backup(&self, request: Request<CreateBackupRequest>) -> Reply<Operation> {
-        backups::create(self, request.into_inner()).await
-    }
-
-    async fn copy_backup(&self, request: Request<CopyBackupRequest>) -> Reply<Operation> {
-        backups::copy(self, request.into_inner()).await
-    }
-
-    async fn get_backup(&self, request: Request<GetBackupRequest>) -> Reply<Backup> {
-        backups::get(self, &request.into_inner().name).await
-    }
-
-    async fn update_backup(&self, request: Request<UpdateBackupRequest>) -> Reply<Backup> {
-        backups::update(self, request.into_inner()).await
-    }
-
-    async fn delete_backup(&self, request: Request<DeleteBackupRequest>) -> Reply<()> {
-        backups::delete(self, &request.into_inner().name).await
-    }
-
-    async fn list_backups(
-        &self,
-        request: Request<ListBackupsRequest>,
-    ) -> Reply<ListBackupsResponse> {
-        backups::list(self, request.into_inner()).await
-    }
-
-    async fn list_backup_operations(
-        &self,
-        request: Request<ListBackupOperationsRequest>,
-    ) -> Reply<ListBackupOperationsResponse> {
-        backups::list_operations(self, request.into_inner()).await
-    }
-
-    async fn set_iam_policy(&self, _: Request<SetIamPolicyRequest>) -> Reply<Policy> {
-        no_policy()
-    }
-
-    async fn get_iam_policy(&self, _: Request<GetIamPolicyRequest>) -> Reply<Policy> {
-        no_policy()
-    }
-
-    async fn test_iam_permissions(
-        &self,
-        request: Request<TestIamPermissionsRequest>,
-    ) -> Reply<TestIamPermissionsResponse> {
-        all_allowed(request.into_inner().permissions)
     }
 }
 

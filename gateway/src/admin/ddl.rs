@@ -5,7 +5,7 @@
 //! runs the operation again, and gets the true result. Only a request begins a batch. A server that is
 //! merely asked about the operation must not, because the schema and the rows may have changed since.
 
-use super::databases::kinds;
+use super::kinds;
 use super::operations::{self, Running, ended};
 use super::{Reply, any};
 use crate::convert;

@@ -2,6 +2,7 @@
 
 mod backups;
 mod copies;
+mod database_service;
 mod databases;
 mod ddl;
 pub(crate) mod filter;
@@ -33,4 +34,14 @@ fn no_policy() -> Reply<Policy> {
 
 fn all_allowed(permissions: Vec<String>) -> Reply<TestIamPermissionsResponse> {
     Ok(Response::new(TestIamPermissionsResponse { permissions }))
+}
+
+const KINDS: &str = "google.spanner.admin.database.v1";
+
+fn kinds(metadata: &str, response: &str) -> [String; 2] {
+    let response = match response {
+        "Empty" => "google.protobuf.Empty".to_owned(),
+        response => format!("{KINDS}.{response}"),
+    };
+    [format!("{KINDS}.{metadata}"), response]
 }

@@ -8,6 +8,7 @@
 //! to another universe. [`v1`] defines the row format that the first release reads.
 
 mod bundle;
+pub(crate) mod changes;
 pub mod create;
 mod definition;
 pub(crate) mod descriptors;

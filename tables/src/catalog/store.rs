@@ -12,15 +12,15 @@
 //! `00000000`, but none of them sorts between the catalog rows. In every other database, all keys
 //! begin with the database's [`Prefix`].
 
+use super::changes::Changes;
 use super::object::{Object, Objects};
 use super::record::{LEVEL_4, Needs, Record, unreadable};
 use super::repair;
 use super::timeline::Timeline;
-use crate::change::Changes;
 use crate::encoding::Prefix;
 
 pub use crate::frozen::restored::{finish_drop, start_drop};
-use crate::jobs::pages;
+use crate::read::pages;
 use crate::sequence;
 use crate::{Result, SqlError};
 use proto::keys::{Row, prefix_end};

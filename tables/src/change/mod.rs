@@ -26,7 +26,8 @@ mod role;
 mod statement;
 mod table;
 
-pub use draft::{Changes, Draft};
+pub use crate::catalog::changes::Changes;
+pub use draft::Draft;
 pub use index::INDEXES_MAX;
 pub(crate) use list::named;
 pub(crate) use plan::Plan;

@@ -9,7 +9,7 @@
 use super::names::{Named, leaving_key};
 use crate::catalog::store::{Head, head_key};
 use crate::encoding::Prefix;
-use crate::jobs::pages;
+use crate::read::pages;
 use crate::{Result, SqlError};
 use futures::future::BoxFuture;
 use proto::keys::key_after;

@@ -22,7 +22,7 @@ use crate::catalog::store::{self, Head, Stored, head_key};
 use crate::catalog::transfer;
 use crate::encoding::Prefix;
 use crate::jobs::pace::Pace;
-use crate::jobs::pages;
+use crate::read::pages;
 use crate::value::timestamp_text;
 use crate::{ErrorKind, Result, SqlError};
 use futures::StreamExt;

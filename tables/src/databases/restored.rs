@@ -7,7 +7,7 @@ use super::names::{Named, leaving_key, name_key};
 use crate::catalog::store::{self, head_key};
 use crate::catalog::transfer;
 use crate::encoding::Prefix;
-use crate::jobs::pages;
+use crate::read::pages;
 use crate::{Result, SqlError};
 use futures::future::BoxFuture;
 use proto::request::LockMode;

@@ -1,9 +1,10 @@
 //! Checks a column's stored values against a stricter rule. Writers already enforce the rule.
 
+use super::Job;
 use super::claim::Claim;
-use super::{Job, pages};
 use crate::error::{Code, Error, ErrorKind, Result};
 use crate::lease::Schema;
+use crate::read::pages;
 use crate::write::past;
 use std::sync::Arc;
 use truetime::Timestamp;
@@ -20,7 +21,7 @@ pub(super) async fn run(schema: &Arc<Schema>, job: &Job, claim: &mut Claim) -> R
     let mut next = Some(table.range().start);
     let (column, mut newest) = (&columns[place], Timestamp::MIN);
     while let Some(from) = next.take() {
-        let page = pages::next(schema, table.path(), &from, PAGE_ROWS).await?;
+        let page = pages::next(schema.client(), table.path(), &from, PAGE_ROWS).await?;
         for row in &page.rows {
             let Some(mut values) = table.decode(&row.key, &row.value)? else { continue };
             let key = table.key_values(&values);

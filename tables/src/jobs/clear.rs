@@ -3,11 +3,12 @@
 //! Every commit that can write to the table or index has a timestamp earlier than the drop. This
 //! job reads at later timestamps, so it finds all rows, and no row can appear later (J7).
 
+use super::Job;
 use super::claim::Claim;
-use super::{Job, pages};
 use crate::catalog::Path;
 use crate::error::{Error, Result};
 use crate::lease::Schema;
+use crate::read::pages;
 use futures::future::BoxFuture;
 use proto::Key;
 use std::sync::Arc;
@@ -46,7 +47,7 @@ fn clear<'a>(
 async fn clear_pages(schema: &Arc<Schema>, path: &Path, claim: &mut Claim) -> Result<()> {
     let mut next = Some(path.range().start);
     while let Some(from) = next.take() {
-        let page = pages::next(schema, path, &from, PAGE_ROWS).await?;
+        let page = pages::next(schema.client(), path, &from, PAGE_ROWS).await?;
         let keys: &Vec<Key> = &page.rows.iter().map(|row| row.key.clone()).collect();
         if !keys.is_empty() {
             // A transaction that was open at the drop may hold locks, but it can no longer commit.

@@ -1,11 +1,12 @@
 //! Computes the values of a new column for existing rows.
 
+use super::Job;
 use super::claim::Claim;
 use super::pace::Pace;
-use super::{Job, pages};
 use crate::catalog::{Catalog, Table};
 use crate::error::{Error, ErrorKind, Result};
 use crate::lease::Schema;
+use crate::read::pages;
 use crate::value::Row;
 use crate::write::Writer;
 use futures::future::BoxFuture;
@@ -20,7 +21,7 @@ pub(super) async fn run(schema: &Arc<Schema>, job: &Job, claim: &mut Claim) -> R
     let mut pace = Pace::new();
     while let Some(from) = next.take() {
         pace.begin(schema.client());
-        let page = pages::next(schema, table.path(), &from, schema.fill_rows()).await?;
+        let page = pages::next(schema.client(), table.path(), &from, schema.fill_rows()).await?;
         let keys: Vec<Key> = page.rows.into_iter().map(|row| row.key).collect();
         if !keys.is_empty() {
             compute(schema, job, &keys).await?;

@@ -3,10 +3,10 @@
 use super::Job;
 use super::claim::Claim;
 use super::pace::Pace;
-use super::pages::{self, Page};
 use crate::catalog::{Catalog, Phase, Table, TableIndex};
 use crate::error::{Error, ErrorKind, Result};
 use crate::lease::Schema;
+use crate::read::pages::{self, Page};
 use crate::value::Row;
 use crate::write::Writer;
 use futures::StreamExt;
@@ -31,7 +31,8 @@ pub(super) async fn run(schema: &Arc<Schema>, job: &Job, claim: &mut Claim) -> R
             && let Some(from) = next.take()
         {
             pace.begin(schema.client());
-            let page = pages::next(schema, table.path(), &from, schema.fill_rows()).await?;
+            let page =
+                pages::next(schema.client(), table.path(), &from, schema.fill_rows()).await?;
             next.clone_from(&page.next);
             filling.push_back(fill(schema, table, index, page));
         }

@@ -28,7 +28,6 @@ mod expire;
 mod fill;
 mod list;
 pub(crate) mod pace;
-pub(crate) mod pages;
 mod place;
 mod running;
 mod validate;

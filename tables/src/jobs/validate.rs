@@ -1,9 +1,10 @@
 //! Checks the stored rows against a new constraint. Writers already enforce the constraint.
 
+use super::Job;
 use super::claim::Claim;
-use super::{Job, pages};
 use crate::error::Result;
 use crate::lease::Schema;
+use crate::read::pages;
 use crate::value::Row;
 use crate::write::missing_references;
 use std::sync::Arc;

@@ -10,6 +10,7 @@
 mod choose;
 mod constraint;
 mod keys;
+pub(crate) mod pages;
 mod reader;
 mod rows;
 

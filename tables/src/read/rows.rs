@@ -2,7 +2,7 @@
 
 use super::reader::Reader;
 use crate::catalog::{Path, Table};
-use crate::jobs::pages;
+use crate::read::pages;
 use crate::value::{Row, Value};
 use crate::{Result, SqlError};
 use proto::keys::prefix_end;

@@ -2,12 +2,12 @@
 
 use crate::catalog::Path;
 use crate::error::{Error, Result};
-use crate::lease::Schema;
+
 use crate::read::Pages;
 use futures::future::try_join_all;
 use proto::keys::Row;
 use proto::{Key, KeyRange};
-use txn::client::{Snapshot, TimestampBound};
+use txn::client::{Client, Snapshot, TimestampBound};
 
 /// Rows in key order.
 pub(crate) struct Page {
@@ -20,8 +20,8 @@ pub(crate) struct Page {
 
 /// Reads the next page of a path's rows, starting at `from`. Each page uses its own snapshot, so a
 /// long job does not depend on how long old versions are kept.
-pub(super) async fn next(schema: &Schema, path: &Path, from: &Key, rows: u32) -> Result<Page> {
-    at(&schema.client().snapshot(TimestampBound::Strong)?, path, from, rows).await
+pub(crate) async fn next(client: &Client, path: &Path, from: &Key, rows: u32) -> Result<Page> {
+    at(&client.snapshot(TimestampBound::Strong)?, path, from, rows).await
 }
 
 /// Reads the next page of a path's rows, starting at `from`.
