@@ -250,5 +250,5 @@ fn evaluate(expression: &Expressions, pairs: &[Row]) -> Result<Vec<Value>> {
     if pairs.is_empty() {
         return Ok(Vec::new());
     }
-    Ok(expression.evaluate(pairs)?.into_iter().flatten().collect())
+    Ok(expression.try_evaluate(pairs)?.into_iter().flatten().collect())
 }
