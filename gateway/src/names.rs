@@ -25,8 +25,8 @@ impl InstanceName {
     /// `INVALID_ARGUMENT`.
     pub fn split(name: &str) -> Result<(InstanceName, &str), Status> {
         let invalid = || {
-            let wanted = "expected projects/PROJECT/instances/INSTANCE";
-            failure::invalid(format!("Invalid resource name \"{name}\": {wanted}"))
+            let requested = "expected projects/PROJECT/instances/INSTANCE";
+            failure::invalid(format!("Invalid resource name \"{name}\": {requested}"))
         };
         let (project, rest) = part(name, "projects").ok_or_else(invalid)?;
         let (instance, rest) = part(rest, "instances").ok_or_else(invalid)?;

@@ -336,7 +336,8 @@ fn resource(row: sql::Row) -> Resource {
         Value::String(text) => Some(text),
         _ => None,
     };
-    let (name, target) = (text(next()).unwrap_or_default(), text(next()));
+    let name = text(next()).unwrap_or_default();
+    let target = text(next());
     let record = match next() {
         Value::Bytes(bytes) => bytes,
         _ => Vec::new(),
@@ -346,7 +347,8 @@ fn resource(row: sql::Row) -> Resource {
 
 impl Resource {
     pub fn new(name: &str, target: Option<&str>, record: &impl Message) -> Resource {
-        let (name, target) = (name.to_owned(), target.map(str::to_owned));
+        let name = name.to_owned();
+        let target = target.map(str::to_owned);
         Resource { name, target, record: record.encode_to_vec() }
     }
 

@@ -129,7 +129,8 @@ impl Stop {
 
 /// Admits, refuses or cuts off a call; see the [module documentation](self).
 pub(crate) async fn guard(State(stop): State<Arc<Stop>>, request: Request, next: Next) -> Response {
-    let (kind, is_grpc) = (CallKind::of(&request), is_grpc(request.headers()));
+    let kind = CallKind::of(&request);
+    let is_grpc = is_grpc(request.headers());
     let commits = matches!(kind, CallKind::End | CallKind::BatchWrite);
     // Count the call before reading the phase, so that a stop either waits for it or refuses it.
     let early = stop.early.subscribe();

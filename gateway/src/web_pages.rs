@@ -43,11 +43,11 @@ impl FromStr for Origin {
             )
         };
         let lower = given.to_ascii_lowercase();
-        let (scheme, place) = lower.trim_end_matches('/').split_once("://").ok_or_else(invalid)?;
-        let authority: Authority = place.parse().map_err(|_| invalid())?;
+        let (scheme, index) = lower.trim_end_matches('/').split_once("://").ok_or_else(invalid)?;
+        let authority: Authority = index.parse().map_err(|_| invalid())?;
         let host = authority.host().to_owned();
-        let has_bad_port = place != host && authority.port_u16().is_none();
-        if scheme.is_empty() || host.is_empty() || has_bad_port || place.contains(['*', '@']) {
+        let has_bad_port = index != host && authority.port_u16().is_none();
+        if scheme.is_empty() || host.is_empty() || has_bad_port || index.contains(['*', '@']) {
             return Err(invalid());
         }
         // Browsers omit the default port.
@@ -77,9 +77,9 @@ impl WebPages {
             let value = request.headers().get(name)?;
             Some(String::from_utf8_lossy(value.as_bytes()).to_ascii_lowercase())
         };
-        let refused = |what: String| {
+        let refused = |message: String| {
             let hint = "To allow a page, start the server with --allow-origin SCHEME://HOST:PORT";
-            Err(Status::permission_denied(format!("{what}. {hint}")))
+            Err(Status::permission_denied(format!("{message}. {hint}")))
         };
         if let Some(origin) = text("origin") {
             if self.allowed.iter().any(|allowed| allowed.text == origin) {

@@ -29,8 +29,8 @@ pub trait Formulas: Send + Sync {
         _columns: &[Column],
         _texts: &[Text<'_>],
     ) -> Result<Arc<dyn Compiled>> {
-        let what = format!("this program cannot evaluate expressions in the time zone `{zone}`");
-        Err(SqlError::unsupported(what))
+        let message = format!("this program cannot evaluate expressions in the time zone `{zone}`");
+        Err(SqlError::unsupported(message))
     }
 
     /// Like [`compile_in`](Self::compile_in) or, without a zone, like [`compile`](Self::compile).

@@ -102,19 +102,20 @@ impl Schema {
             let mut skipped = 0;
             while numbers.len() < count {
                 if skipped > SKIPPED_MAX {
-                    let what = "the SKIP RANGE of the sequence leaves too few numbers";
-                    return Err(SqlError::new(ErrorKind::Limit, what)
+                    let message = "the SKIP RANGE of the sequence leaves too few numbers";
+                    return Err(SqlError::new(ErrorKind::Limit, message)
                         .with_hint("make the range smaller with ALTER SEQUENCE"));
                 }
-                let wanted = (count - numbers.len()) as u64;
-                let values = match self.blocks().take(id, wanted) {
+                let expected = (count - numbers.len()) as u64;
+                let values = match self.blocks().take(id, expected) {
                     Some(values) => values,
                     None => {
-                        self.blocks().add(id, self.take_block(id, wanted.max(BLOCK)).await?);
+                        self.blocks().add(id, self.take_block(id, expected.max(BLOCK)).await?);
                         continue;
                     }
                 };
-                let (before, tried) = (numbers.len(), values.end - values.start);
+                let before = numbers.len();
+                let tried = values.end - values.start;
                 numbers.extend(values.filter_map(|value| number(sequence, value)));
                 skipped = if numbers.len() == before { skipped + tried } else { 0 };
             }
@@ -143,12 +144,12 @@ impl Schema {
 }
 
 impl Blocks {
-    /// Takes up to `wanted` values from the block for sequence `id`. Returns `None` if the process
+    /// Takes up to `expected` values from the block for sequence `id`. Returns `None` if the process
     /// has no values left for that sequence.
-    fn take(&self, id: u32, wanted: u64) -> Option<Range<u64>> {
+    fn take(&self, id: u32, expected: u64) -> Option<Range<u64>> {
         let mut all = self.0.lock();
         let block = all.get_mut(&id).filter(|block| !block.is_empty())?;
-        let taken = block.start..block.end.min(block.start.saturating_add(wanted));
+        let taken = block.start..block.end.min(block.start.saturating_add(expected));
         block.start = taken.end;
         Some(taken)
     }

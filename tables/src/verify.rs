@@ -73,17 +73,17 @@ async fn rows(
     stored: &[proto::keys::Row],
     verified: &mut Verified,
 ) -> Result<()> {
-    let (mut keys, mut wanted): (Vec<Key>, Vec<(Row, proto::Value)>) = (Vec::new(), Vec::new());
+    let (mut keys, mut expected): (Vec<Key>, Vec<(Row, proto::Value)>) = (Vec::new(), Vec::new());
     for row in stored {
         let Some(values) = table.decode(&row.key, &row.value)? else { continue };
         verified.rows += 1;
         if let Some((key, value)) = index.try_entry(table.columns(), &values)? {
             keys.push(key);
-            wanted.push((table.key_values(&values), value));
+            expected.push((table.key_values(&values), value));
         }
     }
     let found = if keys.is_empty() { Vec::new() } else { snapshot.get_many(&keys).await? };
-    for ((row, value), found) in wanted.into_iter().zip(found) {
+    for ((row, value), found) in expected.into_iter().zip(found) {
         let problem = match found {
             Some(found) if found == value => continue,
             Some(_) => "has an entry with other values",
@@ -120,8 +120,10 @@ async fn entries(
             _ => "has other values",
         };
         verified.tell(|| {
-            let (entry, row) = (index.values(&values), table.key_values(&values));
-            let (entry, row) = (table.key_text(&entry), table.key_text(&row));
+            let entry = index.values(&values);
+            let row = table.key_values(&values);
+            let entry = table.key_text(&entry);
+            let row = table.key_text(&row);
             format!("entry {entry} names row {row}, which {problem}")
         });
     }

@@ -53,16 +53,16 @@ struct Stored {
 
 /// Handles `CreateBackup`.
 pub(super) async fn create(gateway: &Gateway, request: CreateBackupRequest) -> Reply<Operation> {
-    let wanted = request.backup.unwrap_or_default();
+    let requested = request.backup.unwrap_or_default();
     let name = new_name(gateway, &request.parent, &request.backup_id).await?;
     check_encryption(request.encryption_config.map(|config| config.encryption_type))?;
-    let database = DatabaseName::parse(&wanted.database)?;
+    let database = DatabaseName::parse(&requested.database)?;
     if database.instance.to_string() != request.parent {
         return Err(failure::invalid("A backup belongs to the instance of its database"));
     }
     let source = gateway.registry.open(&database).await?;
     let now = gateway.registry.now().await?;
-    let at = match &wanted.version_time {
+    let at = match &requested.version_time {
         None => now,
         Some(at) => {
             let at = convert::read_timestamp(at)?;
@@ -77,10 +77,11 @@ pub(super) async fn create(gateway: &Gateway, request: CreateBackupRequest) -> R
         }
     };
     let latest = now.plus_micros(micros(KEPT_MAX));
-    let expires = expiry(wanted.expire_time.as_ref(), now.plus_micros(micros(KEPT_MIN)), latest)?;
+    let expires =
+        expiry(requested.expire_time.as_ref(), now.plus_micros(micros(KEPT_MIN)), latest)?;
     let backup = Backup {
         name: name.clone(),
-        database: wanted.database.clone(),
+        database: requested.database.clone(),
         version_time: Some(convert::write_timestamp(at)),
         oldest_version_time: Some(convert::write_timestamp(at)),
         create_time: Some(convert::write_timestamp(now)),
@@ -93,7 +94,8 @@ pub(super) async fn create(gateway: &Gateway, request: CreateBackupRequest) -> R
     };
     let stored = Stored { backup, retention: databases::retention(&source).await? };
     let describe = move |progress| {
-        let (name, database) = (name.clone(), wanted.database.clone());
+        let name = name.clone();
+        let database = requested.database.clone();
         let progress = Some(progress);
         let metadata = CreateBackupMetadata { name, database, progress, cancel_time: None };
         any(&format!("{KINDS}.CreateBackupMetadata"), &metadata)
@@ -120,7 +122,8 @@ pub(super) async fn copy(gateway: &Gateway, request: CopyBackupRequest) -> Reply
         ..original.backup
     };
     let describe = move |progress| {
-        let (name, source_backup) = (name.clone(), request.source_backup.clone());
+        let name = name.clone();
+        let source_backup = request.source_backup.clone();
         let progress = Some(progress);
         let metadata = CopyBackupMetadata { name, source_backup, progress, cancel_time: None };
         any(&format!("{KINDS}.CopyBackupMetadata"), &metadata)
@@ -151,7 +154,8 @@ async fn begin(
         let row = Resource::new(&name, Some(&target), &Stored { backup, ..stored });
         async move { Ok::<_, Status>((row, response)) }.boxed()
     };
-    let (describe, complete) = (Box::new(describe), Box::new(complete));
+    let describe = Box::new(describe);
+    let complete = Box::new(complete);
     copies::run(gateway, CopyPlan { source, at, targets: vec![target], row, describe, complete })
         .await
 }
@@ -191,7 +195,8 @@ pub(super) async fn restore(
         ..Database::default()
     };
     let row = Resource::new(&record.name, None, &record);
-    let (targets, text) = (registry::targets(&name), name.to_string());
+    let targets = registry::targets(&name);
+    let text = name.to_string();
     let describe = move |progress| {
         let metadata = RestoreDatabaseMetadata {
             name: text.clone(),
@@ -214,7 +219,8 @@ pub(super) async fn restore(
         }
         .boxed()
     };
-    let (describe, complete) = (Box::new(describe), Box::new(complete));
+    let describe = Box::new(describe);
+    let complete = Box::new(complete);
     copies::run(gateway, CopyPlan { source, at, targets, row, describe, complete }).await
 }
 
@@ -225,20 +231,21 @@ pub(super) async fn get(gateway: &Gateway, name: &str) -> Reply<Backup> {
 
 /// Handles `UpdateBackup`.
 pub(super) async fn update(gateway: &Gateway, request: UpdateBackupRequest) -> Reply<Backup> {
-    let wanted = request.backup.unwrap_or_default();
+    let requested = request.backup.unwrap_or_default();
     let paths = request.update_mask.unwrap_or_default().paths;
     if paths != ["expire_time"] {
         return Err(failure::invalid("The update_mask must be expire_time"));
     }
     loop {
-        let (row, mut stored) = find(gateway, &wanted.name).await?;
+        let (row, mut stored) = find(gateway, &requested.name).await?;
         if stored.backup.state != State::Ready as i32 {
             // Do not change an incomplete backup's registry row, because the task that creates the
             // backup can complete it only if the row is unchanged.
             return Err(unfinished(&row.name));
         }
-        let (now, latest) = (gateway.registry.now().await?, latest_expiry(&stored.backup)?);
-        let expires = expiry(wanted.expire_time.as_ref(), now, latest)?;
+        let now = gateway.registry.now().await?;
+        let latest = latest_expiry(&stored.backup)?;
+        let expires = expiry(requested.expire_time.as_ref(), now, latest)?;
         stored.backup.expire_time = Some(convert::write_timestamp(expires));
         let after = Resource::new(&row.name, row.target.as_deref(), &stored);
         if gateway.registry.replace(&row, Some(&after)).await? {
@@ -308,8 +315,8 @@ pub(super) async fn check_none(gateway: &Gateway, instance: &InstanceName) -> Re
     match rows(gateway, instance).await?.first() {
         None => Ok(()),
         Some(row) => {
-            let what = format!("Instance {instance} has backups, such as {}", row.name);
-            Err(Status::failed_precondition(format!("{what}. Delete them first.")))
+            let message = format!("Instance {instance} has backups, such as {}", row.name);
+            Err(Status::failed_precondition(format!("{message}. Delete them first.")))
         }
     }
 }
@@ -374,12 +381,12 @@ pub(super) fn no_client_keys() -> Status {
 
 /// Parses a backup's expiry time.
 fn expiry(
-    wanted: Option<&prost_types::Timestamp>,
+    requested: Option<&prost_types::Timestamp>,
     earliest: Timestamp,
     latest: Timestamp,
 ) -> Result<Timestamp, Status> {
-    let wanted = wanted.ok_or_else(|| failure::invalid("The request has no expire_time"))?;
-    let at = convert::read_timestamp(wanted)?;
+    let requested = requested.ok_or_else(|| failure::invalid("The request has no expire_time"))?;
+    let at = convert::read_timestamp(requested)?;
     check_between("expire_time", at, earliest, latest)?;
     Ok(at)
 }
@@ -469,7 +476,8 @@ impl Gateway {
         if !databases.iter().any(|name| name == REGISTRY) {
             return Ok(()); // this task does not create the registry
         }
-        let (now, rows) = (self.registry.now().await?, self.registry.list("projects/").await?);
+        let now = self.registry.now().await?;
+        let rows = self.registry.list("projects/").await?;
         let (backups, others): (Vec<Resource>, Vec<Resource>) =
             rows.into_iter().partition(|row| instance_of_backup(&row.name).is_ok());
         for row in &backups {

@@ -87,13 +87,13 @@ async fn work(
 ) -> Operation {
     let CopyPlan { source, at, targets, row, describe, complete } = plan;
     let last = Mutex::new(CopyProgress::default());
-    let tell = |progress: CopyProgress| {
+    let on_progress = |progress: CopyProgress| {
         *last.lock() = progress;
         let progress_percent = i32::try_from(progress.percent).unwrap_or(0);
         running.lock().metadata = Some(describe(OperationProgress { progress_percent, ..started }));
     };
     let copied = tokio::select! {
-        copied = gateway.registry.databases().copy(&source, at, &targets, &tell) => {
+        copied = gateway.registry.databases().copy(&source, at, &targets, &on_progress) => {
             copied.map_err(schema_status)
         }
         () = deletion(&gateway, &row, &last) => Err(deleted(&row)),

@@ -72,7 +72,8 @@ impl DatabaseAdmin for Gateway {
         check_free(self, &name).await?;
         let gateway = self.clone();
         let operation = crate::data::to_the_end(async move {
-            let (schema, descriptors) = (&request.extra_statements, &request.proto_descriptors);
+            let schema = &request.extra_statements;
+            let descriptors = &request.proto_descriptors;
             let database = create_database(&gateway, &name, schema, descriptors).await?;
             let text = name.to_string();
             let metadata = CreateDatabaseMetadata { database: text.clone() };
@@ -93,9 +94,9 @@ impl DatabaseAdmin for Gateway {
 
     async fn update_database(&self, request: Request<UpdateDatabaseRequest>) -> Reply<Operation> {
         let request = request.into_inner();
-        let wanted = request.database.clone();
-        let wanted = wanted.ok_or_else(|| failure::invalid("The request has no database"))?;
-        let name = DatabaseName::parse(&wanted.name)?;
+        let requested = request.database.clone();
+        let requested = requested.ok_or_else(|| failure::invalid("The request has no database"))?;
+        let name = DatabaseName::parse(&requested.name)?;
         let mut known = self.database(&name).await?;
         if request.update_mask.as_ref().is_none_or(|mask| mask.paths.is_empty()) {
             return Err(failure::invalid("The update_mask must be enable_drop_protection"));
@@ -103,7 +104,7 @@ impl DatabaseAdmin for Gateway {
         for path in request.update_mask.iter().flat_map(|mask| &mask.paths) {
             match &path[..] {
                 "enable_drop_protection" => {
-                    known.enable_drop_protection = wanted.enable_drop_protection;
+                    known.enable_drop_protection = requested.enable_drop_protection;
                 }
                 other => {
                     return Err(failure::invalid(format!("Field {other} cannot be updated")));
@@ -135,8 +136,8 @@ impl DatabaseAdmin for Gateway {
         if let Some(found) = self.registry.get(&name.to_string()).await?
             && found.decode::<Database>()?.enable_drop_protection
         {
-            let what = format!("Database {name} has drop protection. Disable it first.");
-            return Err(Status::failed_precondition(what));
+            let message = format!("Database {name} has drop protection. Disable it first.");
+            return Err(Status::failed_precondition(message));
         }
         self.registry.drop_database(&name).await.map(Response::new)
     }

@@ -153,7 +153,8 @@ pub(super) async fn take_over(
     };
     // The new heartbeat keeps other servers from taking it over too.
     if gateway.registry.replace(row, Some(&operations::row(&operation))).await? {
-        let (gateway, running) = (gateway.clone(), operation.clone());
+        let gateway = gateway.clone();
+        let running = operation.clone();
         tokio::spawn(async move { follow(&gateway, running, metadata, database, None).await });
     }
     Ok(Some(operation))

@@ -219,7 +219,8 @@ impl<'t> Parser<'t> {
             self.rest = after;
             return Ok(value.to_owned());
         };
-        let (mut value, mut letters) = (String::new(), rest.char_indices().skip(1));
+        let mut value = String::new();
+        let mut letters = rest.char_indices().skip(1);
         while let Some((at, letter)) = letters.next() {
             match letter {
                 '\\' => value.extend(letters.next().map(|(_, escaped)| escaped)),

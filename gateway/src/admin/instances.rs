@@ -126,13 +126,13 @@ impl InstanceAdmin for Gateway {
             all.push(default_instance(&default));
             all.sort_by(|one, other| one.name.cmp(&other.name));
         }
-        let mut wanted = Vec::with_capacity(all.len());
+        let mut requested = Vec::with_capacity(all.len());
         for instance in all {
             if fits(&request.filter, &instance.labels)? {
-                wanted.push(instance);
+                requested.push(instance);
             }
         }
-        let all = wanted;
+        let all = requested;
         let name = |instance: &Instance| instance.name.clone();
         let (instances, next_page_token) = page(all, request.page_size, &request.page_token, name);
         Ok(Response::new(ListInstancesResponse {
@@ -175,22 +175,22 @@ impl InstanceAdmin for Gateway {
 
     async fn update_instance(&self, request: Request<UpdateInstanceRequest>) -> Reply<Operation> {
         let UpdateInstanceRequest { instance, field_mask } = request.into_inner();
-        let wanted = instance.ok_or_else(|| failure::invalid("The request has no instance"))?;
-        let name = InstanceName::parse(&wanted.name)?;
+        let requested = instance.ok_or_else(|| failure::invalid("The request has no instance"))?;
+        let name = InstanceName::parse(&requested.name)?;
         let mut known = find(self, &name).await?;
         for path in field_mask.iter().flat_map(|mask| &mask.paths) {
             match &path[..] {
                 // The Python client always lists `config` in the mask, even if it is unchanged.
-                "config" if wanted.config == known.config => {}
-                "display_name" => known.display_name.clone_from(&wanted.display_name),
+                "config" if requested.config == known.config => {}
+                "display_name" => known.display_name.clone_from(&requested.display_name),
                 "node_count" => {
-                    (known.node_count, known.processing_units) = (wanted.node_count, 0);
+                    (known.node_count, known.processing_units) = (requested.node_count, 0);
                 }
-                "processing_units" => known.processing_units = wanted.processing_units,
-                "labels" => known.labels.clone_from(&wanted.labels),
-                "edition" => known.edition = wanted.edition,
+                "processing_units" => known.processing_units = requested.processing_units,
+                "labels" => known.labels.clone_from(&requested.labels),
+                "edition" => known.edition = requested.edition,
                 "autoscaling_config" => {
-                    known.autoscaling_config.clone_from(&wanted.autoscaling_config);
+                    known.autoscaling_config.clone_from(&requested.autoscaling_config);
                 }
                 other => {
                     return Err(failure::invalid(format!("Field {other} cannot be updated")));
@@ -217,8 +217,8 @@ impl InstanceAdmin for Gateway {
             if DatabaseName::parse(&resource.name).is_ok()
                 && resource.decode::<Database>()?.enable_drop_protection
             {
-                let what = format!("{} has drop protection. Disable it first.", resource.name);
-                return Err(Status::failed_precondition(what));
+                let message = format!("{} has drop protection. Disable it first.", resource.name);
+                return Err(Status::failed_precondition(message));
             }
         }
         for resource in resources {

@@ -72,7 +72,8 @@ pub(super) async fn follow(
     running: Running,
     work: impl Future<Output = Operation> + Send + 'static,
 ) -> Reply<Operation> {
-    let (registry, reported) = (gateway.registry.clone(), running.clone());
+    let registry = gateway.registry.clone();
+    let reported = running.clone();
     let mut ending = tokio::spawn(async move {
         let kind = MutationKind::InsertOrUpdate;
         let mut work = pin!(work);

@@ -30,9 +30,9 @@ pub(crate) fn fits(filter: &str, labels: &BTreeMap<String, String>) -> Result<bo
     if filter.trim().is_empty() {
         return Ok(true);
     }
-    let wanted = filter.trim().strip_prefix("labels.").and_then(|label| label.split_once(':'));
+    let requested = filter.trim().strip_prefix("labels.").and_then(|label| label.split_once(':'));
     let (key, value) =
-        wanted.ok_or_else(|| failure::invalid("Filters have the form labels.KEY:VALUE"))?;
+        requested.ok_or_else(|| failure::invalid("Filters have the form labels.KEY:VALUE"))?;
     let value = value.trim_matches('"');
     Ok(labels.get(key).is_some_and(|known| value == "*" || known == value))
 }

@@ -132,7 +132,8 @@ pub(crate) fn aborted(text: &str) -> Status {
 /// retry delay, because some clients retry a stream only if they get one.
 pub(crate) fn overloaded(text: &str) -> Status {
     let retry = rpc::RetryInfo { retry_delay: Some(Duration { seconds: 1, nanos: 0 }) };
-    let (detail, trailer) = ("google.rpc.RetryInfo", "google.rpc.retryinfo-bin");
+    let detail = "google.rpc.RetryInfo";
+    let trailer = "google.rpc.retryinfo-bin";
     detailed(Code::ResourceExhausted, &capitalised(text), detail, trailer, &retry)
 }
 
@@ -166,7 +167,8 @@ fn missing(kind: &str, name: &str, text: &str) -> Status {
         owner: String::new(),
         description: "the resource does not exist".into(),
     };
-    let (detail, trailer) = ("google.rpc.ResourceInfo", "google.rpc.resourceinfo-bin");
+    let detail = "google.rpc.ResourceInfo";
+    let trailer = "google.rpc.resourceinfo-bin";
     detailed(Code::NotFound, text, detail, trailer, &info)
 }
 

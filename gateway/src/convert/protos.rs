@@ -57,9 +57,9 @@ pub(crate) fn selected(parsed: &Parsed, declared: &BTreeMap<String, Type>) -> Ve
         return Vec::new();
     }
 
-    let typed = |(place, name): (usize, String)| {
+    let typed = |(index, name): (usize, String)| {
         let (_, of) = declared.iter().find(|(own, _)| own.to_lowercase() == name)?;
-        is_proto(of).then(|| (place, of.clone()))
+        is_proto(of).then(|| (index, of.clone()))
     };
     parsed.selected_parameters().into_iter().filter_map(typed).collect()
 }

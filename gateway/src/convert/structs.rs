@@ -82,9 +82,10 @@ fn read_row(
     names: &Arc<[Field]>,
 ) -> Result<sql::Value, Status> {
     if list.values.len() != names.len() {
-        let (found, wanted) = (list.values.len(), names.len());
-        let what = format!("A STRUCT with {wanted} fields has {found} values");
-        return Err(failure::invalid(what));
+        let found = list.values.len();
+        let requested = names.len();
+        let message = format!("A STRUCT with {requested} fields has {found} values");
+        return Err(failure::invalid(message));
     }
     let types = fields.fields.iter().filter_map(|field| field.r#type.as_ref());
     let values = list.values.iter().zip(names.iter()).zip(types);

@@ -32,15 +32,15 @@ impl Cascades {
         }
         let value = |id: u32| {
             let name = &table.columns().iter().find(|column| column.id == id)?.name;
-            let place =
+            let index =
                 mutation.columns.iter().position(|given| given.eq_ignore_ascii_case(name))?;
-            mutation.values.get(place).cloned()
+            mutation.values.get(index).cloned()
         };
         let Some(row) = key_of(table, value) else { return };
         for constraint in cascading(table) {
             let referenced = |id: u32| {
-                let place = constraint.referenced.iter().position(|other| *other == id)?;
-                value(constraint.columns[place]).filter(|value| !value.is_null())
+                let index = constraint.referenced.iter().position(|other| *other == id)?;
+                value(constraint.columns[index]).filter(|value| !value.is_null())
             };
             if constraint.columns.iter().any(|id| value(*id).is_some()) {
                 let key = catalog.by_id(constraint.table).and_then(|to| key_of(to, referenced));

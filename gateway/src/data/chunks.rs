@@ -44,7 +44,8 @@ pub(crate) fn cut(value: Value, bytes: usize) -> (Value, Option<Value>) {
 }
 
 fn cut_list(values: Vec<Value>, bytes: usize) -> (Vec<Value>, Option<Vec<Value>>) {
-    let (mut first, mut used) = (Vec::new(), 0);
+    let mut first = Vec::new();
+    let mut used = 0;
     let mut values = values.into_iter();
     while let Some(value) = values.next() {
         let needed = size(&value);

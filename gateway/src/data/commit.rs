@@ -139,7 +139,8 @@ async fn commit_open(
     if let Some(committed) = guard.settled().await? {
         return Ok(committed);
     }
-    let (database, age) = (&open.database, Some(open.age));
+    let database = &open.database;
+    let age = Some(open.age);
     guard.transaction()?.inner().assume_new_keys();
     loop {
         let transaction = guard.transaction()?.clone();
@@ -186,10 +187,10 @@ pub(super) async fn batch_write(
     let (sender, receiver) = mpsc::channel(16);
     let gateway = gateway.clone();
     tokio::spawn(async move {
-        for (place, group) in request.mutation_groups.iter().enumerate() {
+        for (position, group) in request.mutation_groups.iter().enumerate() {
             let written = write(&gateway, &session, &group.mutations).await;
             let response = BatchWriteResponse {
-                indexes: vec![i32::try_from(place).unwrap_or(i32::MAX)],
+                indexes: vec![i32::try_from(position).unwrap_or(i32::MAX)],
                 commit_timestamp: written
                     .as_ref()
                     .ok()
@@ -339,7 +340,8 @@ impl Batch<'_> {
         }
         let mut mutations = Vec::with_capacity(write.values.len());
         for values in rows(table, &places, write)? {
-            let (name, columns) = (write.table.clone(), write.columns.clone());
+            let name = write.table.clone();
+            let columns = write.columns.clone();
             let mutation = Mutation { kind, table: name, columns, values };
             self.cascades.write(self.catalog, table, &mutation);
             mutations.push(mutation);
@@ -357,11 +359,11 @@ fn cells(table: &Table, write: &Write) -> usize {
 fn places(table: &Table, write: &Write) -> Result<Vec<usize>, Refusal> {
     let mut places = Vec::with_capacity(write.columns.len());
     for name in &write.columns {
-        let place = table.try_column(name)?;
-        if places.contains(&place) {
+        let index = table.try_column(name)?;
+        if places.contains(&index) {
             return Err(failure::invalid(format!("Multiple values for column {name}")).into());
         }
-        places.push(place);
+        places.push(index);
     }
     Ok(places)
 }
@@ -378,8 +380,8 @@ fn rows(table: &Table, places: &[usize], write: &Write) -> Result<Vec<Row>, Stat
             )));
         }
         let values = row.values.iter().zip(places);
-        let value = |(value, place): (&prost_types::Value, &usize)| {
-            let column = &table.columns()[*place];
+        let value = |(value, index): (&prost_types::Value, &usize)| {
+            let column = &table.columns()[*index];
             convert::read_written(value, &tables::unbounded(&column.data_type)).map_err(|status| {
                 Status::failed_precondition(format!(
                     "Invalid value for column {} in table {}: {}",

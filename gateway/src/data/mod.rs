@@ -116,12 +116,14 @@ impl Spanner for Gateway {
     }
 
     async fn execute_sql(&self, request: Request<ExecuteSqlRequest>) -> Reply<ResultSet> {
-        let (gateway, call) = (self.clone(), call_id(request.metadata()));
+        let gateway = self.clone();
+        let call = call_id(request.metadata());
         to_the_end(async move { query::whole(&gateway, request.into_inner(), call).await }).await
     }
 
     async fn execute_streaming_sql(&self, request: Request<ExecuteSqlRequest>) -> Reply<Receiver> {
-        let (gateway, call) = (self.clone(), call_id(request.metadata()));
+        let gateway = self.clone();
+        let call = call_id(request.metadata());
         let request = request.into_inner();
         let work = |sender| async move { query::stream(&gateway, request, call, &sender).await };
         Ok(Response::new(results::spawn(work)))
@@ -131,7 +133,8 @@ impl Spanner for Gateway {
         &self,
         request: Request<ExecuteBatchDmlRequest>,
     ) -> Reply<ExecuteBatchDmlResponse> {
-        let (gateway, call) = (self.clone(), call_id(request.metadata()));
+        let gateway = self.clone();
+        let call = call_id(request.metadata());
         to_the_end(async move { query::batch(&gateway, request.into_inner(), call).await }).await
     }
 
@@ -140,7 +143,8 @@ impl Spanner for Gateway {
     }
 
     async fn streaming_read(&self, request: Request<ReadRequest>) -> Reply<Receiver> {
-        let (gateway, request) = (self.clone(), request.into_inner());
+        let gateway = self.clone();
+        let request = request.into_inner();
         let work = |sender| async move { read::stream(&gateway, request, &sender).await };
         Ok(Response::new(results::spawn(work)))
     }

@@ -70,21 +70,21 @@ pub(super) async fn lines(
 fn plan(lines: &[String]) -> QueryPlan {
     let mut nodes: Vec<PlanNode> = Vec::new();
     let mut above: Vec<(usize, usize)> = Vec::new();
-    for (place, line) in lines.iter().enumerate() {
+    for (position, line) in lines.iter().enumerate() {
         let text = line.trim_start();
         let indent = line.len() - text.len();
         while above.last().is_some_and(|(before, _)| *before >= indent) {
             above.pop();
         }
-        let index = i32::try_from(place).unwrap_or(i32::MAX);
+        let index = i32::try_from(position).unwrap_or(i32::MAX);
         // Any other lines without a parent become children of the first line, which clients treat
         // as the root.
-        let parent = above.last().map(|(_, parent)| *parent).or((place > 0).then_some(0));
+        let parent = above.last().map(|(_, parent)| *parent).or((position > 0).then_some(0));
         if let Some(parent) = parent {
             let link = ChildLink { child_index: index, ..ChildLink::default() };
             nodes[parent].child_links.push(link);
         }
-        above.push((indent, place));
+        above.push((indent, position));
         let short = ShortRepresentation { description: text.into(), ..Default::default() };
         nodes.push(PlanNode {
             index,

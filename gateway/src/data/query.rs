@@ -94,7 +94,8 @@ async fn run(
     }
     match choose(gateway, &session, request.transaction, resumed).await? {
         Chosen::ReadOnly(transaction, reply) => {
-            let (parsed, params) = (&*statement.parsed, &statement.params);
+            let parsed = &*statement.parsed;
+            let params = &statement.params;
             let transaction = transaction.with_request_tag(statement.tags.request.as_deref());
             let lines = match statement.mode {
                 QueryMode::WithPlanAndStats => {
@@ -201,8 +202,8 @@ impl Statement {
 
     fn head(&self, result: &sql::ResultSet, transaction: Option<Transaction>) -> Head {
         let mut columns = row_type(result);
-        for (place, of) in &self.protos {
-            if let Some(column) = columns.fields.get_mut(*place) {
+        for (index, of) in &self.protos {
+            if let Some(column) = columns.fields.get_mut(*index) {
                 column.r#type = Some(of.clone());
             }
         }
@@ -340,7 +341,8 @@ async fn next_page(
     guard: &mut TransactionGuard,
     result: &mut sql::ResultSet,
 ) -> Result<Option<Vec<Row>>, Status> {
-    let (transactions, page) = (&gateway.transactions, result.try_next_batch());
+    let transactions = &gateway.transactions;
+    let page = result.try_next_batch();
     match transactions.free_locks_during(&open.database, Some(open.age), page).await {
         Ok(page) => Ok(page),
         Err(error) => Err(guard.failed(error, Request::Sql).await),
@@ -361,7 +363,8 @@ async fn first_rows(
     guard: &mut TransactionGuard,
     result: &mut sql::ResultSet,
 ) -> Result<First, Status> {
-    let (mut first, mut bytes) = (First::default(), 0);
+    let mut first = First::default();
+    let mut bytes = 0;
     while bytes < BYTES_AT_ONCE && !first.is_all {
         match next_page(gateway, open, guard, result).await? {
             Some(page) => {
@@ -393,7 +396,8 @@ async fn in_transaction(
     let answer = match earlier {
         Some(answer) => answer,
         None => {
-            let (started, tags) = (Instant::now(), &statement.tags);
+            let started = Instant::now();
+            let tags = &statement.tags;
             let is_whole = matches!(output, Output::Whole(_));
             let answer = loop {
                 let reply = reply.clone();
@@ -431,7 +435,8 @@ async fn query(
     statement: &Statement,
     output: Output<'_>,
 ) -> Result<(), Status> {
-    let (started, database) = (Instant::now(), open.database.prefix());
+    let started = Instant::now();
+    let database = open.database.prefix();
     let (result, first, start) = loop {
         let transaction = statement.tags.apply(guard.transaction()?);
         let (transaction, start) = results::origin_of(&transaction, database, output.resume());
@@ -470,8 +475,8 @@ async fn partitioned(
 ) -> Result<ResultSet, Status> {
     let Statement { parsed, params, .. } = statement;
     if parsed.kind() != StatementKind::RowChange {
-        let what = "Partitioned DML accepts only UPDATE and DELETE, without THEN RETURN";
-        return Err(failure::invalid(what));
+        let message = "Partitioned DML accepts only UPDATE and DELETE, without THEN RETURN";
+        return Err(failure::invalid(message));
     }
     let run = session.database.run_partitioned(parsed, params);
     let ran = gateway.transactions.free_locks_during(&session.database, None, run).await;
@@ -505,7 +510,8 @@ pub(super) async fn batch(
         Some(Answer::One(_) | Answer::Failed(_)) => return Err(other_call()),
         None => {}
     }
-    let (tags, started) = (Tags::of(request.request_options.as_ref()), Instant::now());
+    let tags = Tags::of(request.request_options.as_ref());
+    let started = Instant::now();
     let mut response = loop {
         match changes(gateway, &session, &open, &mut guard, &request.statements, &tags).await {
             Ok(response) => break response,
@@ -545,7 +551,7 @@ async fn changes(
 ) -> Result<ExecuteBatchDmlResponse, Status> {
     let mut response = ExecuteBatchDmlResponse::default();
     let mut failed = None;
-    for (place, statement) in statements.iter().enumerate() {
+    for (index, statement) in statements.iter().enumerate() {
         let done = async {
             let statement = Statement::prepare(
                 session,
@@ -560,7 +566,7 @@ async fn changes(
         };
         match done.await {
             Ok(mut result) => {
-                if place > 0 {
+                if index > 0 {
                     result.metadata = None;
                 }
                 response.result_sets.push(result);

@@ -83,14 +83,14 @@ impl Wanted {
         }
         let path = index.map_or(table.path(), |index| table.indexes()[index].path());
         let columns = request.columns.iter().map(|name| {
-            let place = table.try_column(name).map_err(status)?;
-            if !path.covers(place) {
+            let position = table.try_column(name).map_err(status)?;
+            if !path.covers(position) {
                 return Err(Status::not_found(format!(
                     "Reading non-indexed columns using an index is not supported. Consider adding {name} \
                      to the index using a STORING clause."
                 )));
             }
-            Ok(place)
+            Ok(position)
         });
         let columns = columns.collect::<Result<Vec<usize>, Status>>()?;
         let spans = spans(&table, index, request.key_set.as_ref())?;
@@ -115,28 +115,28 @@ pub(super) fn spans(
     // A client gives only the indexed columns. In an index that is not UNIQUE, the entry key also
     // contains the remaining primary key columns.
     let index = index.map(|index| &table.indexes()[index]);
-    let (path, wanted) = match index {
+    let (path, requested) = match index {
         Some(index) => (index.path(), index.indexed().len()),
         None => (table.path(), table.key().len()),
     };
     let wrong = |found: usize| {
         Status::failed_precondition(format!(
-            "Wrong number of key parts for {}. Expected: {wanted}. Got: {found}",
+            "Wrong number of key parts for {}. Expected: {requested}. Got: {found}",
             index.map_or(table.name(), |index| index.name())
         ))
     };
     let key = |key: &ListValue| -> Result<Row, Status> {
-        if key.values.len() > wanted {
+        if key.values.len() > requested {
             return Err(wrong(key.values.len()));
         }
-        let types = path.parts().iter().map(|place| &table.columns()[*place].data_type);
+        let types = path.parts().iter().map(|position| &table.columns()[*position].data_type);
         let values = key.values.iter().zip(types);
         let values = values.map(|(value, of)| convert::read(value, &tables::unbounded(of)));
         let values = values.collect::<Result<Row, Status>>();
         values.map_err(|status| Status::failed_precondition(status.message()))
     };
     let single = keys.keys.iter().map(|values| {
-        if values.values.len() < wanted {
+        if values.values.len() < requested {
             return Err(wrong(values.values.len()));
         }
         let values = key(values)?;
@@ -186,7 +186,8 @@ impl Rows {
         };
         let mut guard = open.lock().await;
         guard.transaction()?;
-        let (transactions, page) = (&self.gateway.transactions, self.rows.next_page());
+        let transactions = &self.gateway.transactions;
+        let page = self.rows.next_page();
         match transactions.free_locks_during(&open.database, Some(open.age), page).await {
             Ok(page) => Ok(page),
             Err(error) => Err(guard.failed(error, Request::Rows).await),
@@ -202,11 +203,11 @@ impl Pages for Rows {
         let Some(mut page) = self.page().await? else { return Ok(None) };
         page.truncate(self.limit);
         self.limit -= page.len();
-        let row = |row: Row| self.columns.iter().map(|place| row[*place].clone()).collect();
+        let row = |row: Row| self.columns.iter().map(|index| row[*index].clone()).collect();
         let page: Vec<Row> = page.into_iter().map(row).collect();
         if page.iter().flatten().any(|value| *value == sql::Value::PENDING_COMMIT_TIMESTAMP) {
-            let what = "A column has the timestamp of the commit, which is not known yet";
-            return Err(failure::invalid(what));
+            let message = "A column has the timestamp of the commit, which is not known yet";
+            return Err(failure::invalid(message));
         }
         Ok(Some(page))
     }
@@ -280,7 +281,7 @@ async fn under_locks(
 }
 
 fn head(table: &Table, columns: &[usize], transaction: Option<Transaction>) -> Head {
-    let columns = columns.iter().map(|place| &table.columns()[*place]);
+    let columns = columns.iter().map(|index| &table.columns()[*index]);
     let columns = columns.map(|column| Field {
         proto: column.proto.clone(),
         ..Field::new(&column.name, column.data_type)

@@ -105,7 +105,9 @@ impl Resume {
             0 => Ok(None),
             // The prefix of the `main` database is empty.
             24 | 28 => {
-                let (at, rows, digest) = (token.get_u64(), token.get_u64(), token.get_u64());
+                let at = token.get_u64();
+                let rows = token.get_u64();
+                let digest = token.get_u64();
                 let database = Prefix::of(&token);
                 Ok(Some(Resume { at: Timestamp::from_micros(at), rows, digest, database }))
             }
@@ -206,14 +208,15 @@ pub(crate) async fn whole(head: Head, rows: &mut impl Pages) -> Result<ResultSet
             let values: Vec<Value> = row.iter().map(convert::write).collect();
             bytes += values.iter().map(size).sum::<usize>();
             if bytes > WHOLE_BYTES_MAX {
-                let what = "Result set too large. Result sets larger than 10.00M can only be \
+                let message = "Result set too large. Result sets larger than 10.00M can only be \
                             yielded through the streaming API.";
-                return Err(Status::failed_precondition(what));
+                return Err(Status::failed_precondition(message));
             }
             all.push(ListValue { values });
         }
     }
-    let (metadata, stats) = (Some(head.metadata), head.stats);
+    let metadata = Some(head.metadata);
+    let stats = head.stats;
     Ok(ResultSet { metadata, rows: all, stats, ..ResultSet::default() })
 }
 
@@ -249,13 +252,13 @@ pub(crate) fn changed(count: RowCount) -> ResultSetStats {
 
 /// The columns of a result.
 pub(crate) fn row_type(result: &sql::ResultSet) -> StructType {
-    let name = |place: usize| {
-        if result.is_named(place) { result.columns[place].name.clone() } else { String::new() }
+    let name = |index: usize| {
+        if result.is_named(index) { result.columns[index].name.clone() } else { String::new() }
     };
-    let column = |(place, column): (usize, &sql::ResultColumn)| {
-        let fields = result.fields(place).into();
-        let proto = result.proto(place).map(str::to_owned);
-        Field { name: name(place), data_type: column.data_type, fields, proto }
+    let column = |(index, column): (usize, &sql::ResultColumn)| {
+        let fields = result.fields(index).into();
+        let proto = result.proto(index).map(str::to_owned);
+        Field { name: name(index), data_type: column.data_type, fields, proto }
     };
     let columns: Vec<Field> = result.columns.iter().enumerate().map(column).collect();
     convert::struct_message(&columns)
@@ -421,18 +424,18 @@ mod tests {
         let rows = rows(12);
         let messages = pack(&rows, None).expect("packed");
         let expected: Vec<Value> = rows.iter().flatten().map(convert::write).collect();
-        for (place, message) in messages.iter().enumerate() {
+        for (index, message) in messages.iter().enumerate() {
             let Some(resume) = Resume::read(&message.resume_token).expect("valid") else {
                 continue;
             };
             assert_eq!(resume.at, Timestamp::from_micros(7));
             assert!(resume.check(Prefix::from_bits(1)).is_ok());
             assert!(resume.check(Prefix::MAIN).is_err());
-            let mut all = messages[..=place].to_vec();
+            let mut all = messages[..=index].to_vec();
             let rest = pack(&rows, Some(resume)).expect("packed");
             assert!(rest.iter().all(|message| message.metadata.is_none()));
             all.extend(rest);
-            assert!(join(&all) == expected, "after message {place}");
+            assert!(join(&all) == expected, "after message {index}");
         }
     }
 

@@ -97,8 +97,8 @@ pub(super) fn check_directed(
         Some(Selector::SingleUse(_)) | None => false,
     };
     if writes && directed.is_some() {
-        let what = "Directed reads can only be performed in a read-only transaction";
-        return Err(failure::invalid(what));
+        let message = "Directed reads can only be performed in a read-only transaction";
+        return Err(failure::invalid(message));
     }
     Ok(())
 }
@@ -109,8 +109,8 @@ pub(super) fn check_directed(
 /// `FAILED_PRECONDITION`.
 pub(super) fn check_can_end(database: Prefix, id: &Bytes) -> Result<(), Status> {
     if timestamp_of(database, id).is_some() || *id == partitioned_id(database) {
-        let what = "A read-only or partitioned DML transaction has no commit and no rollback";
-        return Err(Status::failed_precondition(what));
+        let message = "A read-only or partitioned DML transaction has no commit and no rollback";
+        return Err(Status::failed_precondition(message));
     }
     Ok(())
 }
@@ -217,8 +217,8 @@ async fn at_bound(
             let client = database.client();
             let now = client.now().map_err(|error| status(error.into()))?.latest();
             if at.since(now) > AHEAD_MAX {
-                let what = "The read timestamp is more than an hour in the future";
-                return Err(Status::deadline_exceeded(what));
+                let message = "The read timestamp is more than an hour in the future";
+                return Err(Status::deadline_exceeded(message));
             }
             client.passed(at).await.map_err(|error| status(error.into()))?;
             database.begin_read_only(bound).await.map_err(status)

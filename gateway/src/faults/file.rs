@@ -69,18 +69,18 @@ fn rule(entry: Entry, at: usize, line: usize) -> Result<Rule, Wrong> {
     let name: &str = entry.call.get_ref();
     let call = CALLS.iter().copied().find(|known| *known == name);
     if call.is_none() && name != "any" {
-        let what = format!("unknown call `{name}`; the calls are any, {}", CALLS.join(", "));
-        return Err((entry.call.span().start, what));
+        let message = format!("unknown call `{name}`; the calls are any, {}", CALLS.join(", "));
+        return Err((entry.call.span().start, message));
     }
-    let (action, place) = match (&entry.action, &entry.delay) {
+    let (action, index) = match (&entry.action, &entry.delay) {
         (Some(name), None) => (Action::parse(name.get_ref()), name.span().start),
         (None, Some(time)) => (Action::delay(time.get_ref()), time.span().start),
         _ => return Err((at, "a fault needs either action or delay".to_owned())),
     };
-    let action = action.map_err(|what| (place, what))?;
+    let action = action.map_err(|message| (index, message))?;
     if let Some(call) = call.filter(|call| !action.calls().contains(call)) {
         let calls = action.calls().join(", ");
-        return Err((place, format!("{call} cannot have the fault {action}; it is for {calls}")));
+        return Err((index, format!("{call} cannot have the fault {action}; it is for {calls}")));
     }
     let which = match (entry.nth, entry.every, entry.probability) {
         (Some(Numbers::One(number)), None, None) => Which::Nth(vec![number]),
@@ -98,7 +98,8 @@ fn rule(entry: Entry, at: usize, line: usize) -> Result<Rule, Wrong> {
         let known = DatabaseName::parse(name.get_ref()).map(|name| name.to_string());
         known.map_err(|status| (name.span().start, status.message().to_owned()))
     });
-    let (database, counter) = (database.transpose()?, Mutex::new(Counter::new(which)));
+    let database = database.transpose()?;
+    let counter = Mutex::new(Counter::new(which));
     Ok(Rule { line, call, database, action, counter })
 }
 

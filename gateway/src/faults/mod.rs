@@ -105,9 +105,9 @@ impl Faults {
         let mut calls = self.calls.lock();
         request.is_repeated |= id.as_ref().is_some_and(|id| calls.contains(id));
         let call = request.call;
-        let wanted = header(metadata)?;
-        let wanted = wanted.filter(|action| !request.is_repeated && action.fits(&request));
-        let mut fault = wanted.map(|action| Fault { action, call, source: HEADER.to_owned() });
+        let requested = header(metadata)?;
+        let requested = requested.filter(|action| !request.is_repeated && action.fits(&request));
+        let mut fault = requested.map(|action| Fault { action, call, source: HEADER.to_owned() });
         for rule in self.rules.iter().filter(|rule| rule.fits(&request)) {
             // Each rule counts the request, even if the request already has a fault.
             let number = rule.counter.lock().count();
@@ -119,7 +119,7 @@ impl Faults {
             }
         }
         if let (Some(id), Some(fault)) = (id, &fault)
-            && (wanted.is_some() || fault.action.loses_answer())
+            && (requested.is_some() || fault.action.loses_answer())
         {
             if calls.len() >= CALLS_KEPT {
                 calls.pop_front();
@@ -187,7 +187,8 @@ mod tests {
             "[[fault]]\ncall = 'Commit'\nnth = [1, 4]\naction = 'abort'\n\
              [[fault]]\ncall = 'any'\nevery = 2\naction = 'unavailable'",
         );
-        let (abort, unavailable) = (Some(Action::Abort), Some(Action::Unavailable));
+        let abort = Some(Action::Abort);
+        let unavailable = Some(Action::Unavailable);
         let expected = [abort, unavailable, None, abort, None, unavailable];
         assert_eq!(actions(&faults, commit(SHOP), 6), expected);
     }
@@ -209,7 +210,8 @@ mod tests {
     fn a_rule_counts_only_requests_that_can_have_its_fault() {
         let rule = "call = 'any'\nnth = 1\naction = 'abort'";
         let faults = faults(&format!("[[fault]]\n{rule}\ndatabase = '{SHOP}'"));
-        let (session, other) = (format!("{SHOP}/sessions/s"), format!("{SHOP}2/sessions/s"));
+        let session = format!("{SHOP}/sessions/s");
+        let other = format!("{SHOP}2/sessions/s");
         let read_only = Subject { writes: Writes::Nothing, ..commit(&session) };
         for request in [read_only, commit(&other)] {
             assert!(actions(&faults, request, 2).iter().all(Option::is_none), "{request:?}");

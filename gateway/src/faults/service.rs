@@ -189,7 +189,8 @@ impl Spanner for FaultService {
         request: Request<ExecuteBatchDmlRequest>,
     ) -> Reply<ExecuteBatchDmlResponse> {
         let ExecuteBatchDmlRequest { session, transaction, .. } = request.get_ref();
-        let (call, writes) = ("ExecuteBatchDml", Writes::of(transaction));
+        let call = "ExecuteBatchDml";
+        let writes = Writes::of(transaction);
         let subject = Subject { call, resource: session, writes, is_repeated: false };
         self.before(subject, request.metadata()).await?;
         self.0.execute_batch_dml(request).await

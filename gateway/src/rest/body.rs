@@ -20,17 +20,18 @@ pub(crate) const PAUSE_MAX: Duration = Duration::from_secs(30);
 /// Fails if the body is too large or incomplete, or if the client stalls.
 pub(crate) async fn read(body: Body, pause_max: Duration) -> Result<Bytes, Status> {
     let stopped = |_| {
-        let what = format!("No part of the request body arrived for {pause_max:?}.");
-        Status::deadline_exceeded(what)
+        let message = format!("No part of the request body arrived for {pause_max:?}.");
+        Status::deadline_exceeded(message)
     };
-    let (mut parts, mut whole) = (body.into_data_stream(), Vec::new());
+    let mut parts = body.into_data_stream();
+    let mut whole = Vec::new();
     while let Some(part) = timeout(pause_max, parts.next()).await.map_err(stopped)? {
         let part = part.map_err(|error| {
             failure::invalid(format!("Failed to buffer the request body: {error}"))
         })?;
         if whole.len() + part.len() > BYTES_MAX {
-            let what = format!("Request payload size exceeds the limit: {BYTES_MAX} bytes.");
-            return Err(failure::invalid(what));
+            let message = format!("Request payload size exceeds the limit: {BYTES_MAX} bytes.");
+            return Err(failure::invalid(message));
         }
         whole.extend_from_slice(&part);
     }

@@ -318,7 +318,7 @@ fn written<M: Message>(
     kind: &'static str,
     is_array: bool,
 ) -> Response {
-    let texts = messages.enumerate().map(move |(place, message)| {
+    let texts = messages.enumerate().map(move |(index, message)| {
         let object = match message.and_then(|message| json::write(kind, &message)) {
             Ok(message) if is_array => message,
             Ok(result) => json!({ "result": result }),
@@ -327,7 +327,7 @@ fn written<M: Message>(
                 json!({ "error": error.unwrap_or(Value::Null) })
             }
         };
-        match (is_array, place) {
+        match (is_array, index) {
             (true, 0) => object.to_string(),
             (true, _) => format!(",\n{object}"),
             (false, _) => format!("{object}\n"),
@@ -345,7 +345,8 @@ mod tests {
 
     #[test]
     fn a_path_has_a_form_and_a_resource() {
-        let (instance, get) = ("projects/p/instances/i", Method::GET);
+        let instance = "projects/p/instances/i";
+        let get = Method::GET;
         let database = format!("{instance}/databases/d");
         let database = &database[..];
         for (method, path, form, resource) in [

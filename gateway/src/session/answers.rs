@@ -112,8 +112,9 @@ impl Answers {
         let from = self.kept.range(Change { number, ..Change::default() }..);
         let mut same = from.take_while(|(known, _)| number != 0 && known.number == number);
         if same.any(|(_, answer)| !matches!(answer, Answer::Failed(_))) {
-            let what = format!("Sequence number {number} was already used by a different request");
-            return Err(failure::invalid(what));
+            let message =
+                format!("Sequence number {number} was already used by a different request");
+            return Err(failure::invalid(message));
         }
         Ok(None)
     }

@@ -40,7 +40,8 @@ mod tests {
 
     #[test]
     fn long_tags_are_cut() {
-        let (request_tag, transaction_tag) = ("__a_b".into(), "x".repeat(60));
+        let request_tag = "__a_b".into();
+        let transaction_tag = "x".repeat(60);
         let options = RequestOptions { request_tag, transaction_tag, ..RequestOptions::default() };
         let tags = Tags::of(Some(&options));
         assert_eq!(tags.request.as_deref(), Some("a_b"));

@@ -179,7 +179,8 @@ impl Transactions {
         database: &Arc<Database>,
         transaction: Transaction,
     ) -> Arc<OpenTransaction> {
-        let (age, alive) = (transaction.age(), Mutex::new(Some(transaction.inner().clone())));
+        let age = transaction.age();
+        let alive = Mutex::new(Some(transaction.inner().clone()));
         let turn = Turn { state: State::Active(transaction.clone()), answers: Answers::default() };
         let open = Arc::new(OpenTransaction {
             id: self.id(number),
@@ -224,8 +225,8 @@ impl Transactions {
                 committed = open.lock().await.outcome().await?;
             }
         }
-        let what = "Cannot roll back a transaction that has committed";
-        committed.map_or(Ok(()), |_| Err(Status::failed_precondition(what)))
+        let message = "Cannot roll back a transaction that has committed";
+        committed.map_or(Ok(()), |_| Err(Status::failed_precondition(message)))
     }
 
     /// Ends the transaction of a regular session that was deleted.
@@ -617,7 +618,8 @@ mod tests {
 
     #[test]
     fn ids_of_other_processes_are_recognised() {
-        let (here, there) = (Transactions::new(), Transactions::new());
+        let here = Transactions::new();
+        let there = Transactions::new();
         assert!(here.is_foreign(&there.id(1)) && !here.is_foreign(&here.id(1)));
         assert!(!here.is_foreign(&Bytes::from_static(b"w1")));
         let code = |id: Bytes| here.find(Prefix::MAIN, &id).err().expect("not known").code();

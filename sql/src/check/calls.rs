@@ -14,7 +14,8 @@ pub fn call(random: &mut Random) -> Text {
     let function = random.pick(FUNCTIONS);
     let has_rows = matches!(function.group, "aggregates" | "windows");
     let by_column = !has_rows && random.percent(50);
-    let (mut text, mut columns) = (vec!["SELECT ".to_owned()], Vec::new());
+    let mut text = vec!["SELECT ".to_owned()];
+    let mut columns = Vec::new();
     for part in split(function.example) {
         match part {
             Part::Literal(old, of) if random.percent(85) => {
@@ -37,9 +38,9 @@ pub fn call(random: &mut Random) -> Text {
     if !columns.is_empty() {
         text.push(" FROM UNNEST([".to_owned());
         for row in 0..3 {
-            let literals = columns.iter().enumerate().map(|(place, of)| {
+            let literals = columns.iter().enumerate().map(|(index, of)| {
                 // Only the first row names the columns.
-                let name = if row == 0 { format!(" AS c{place}") } else { String::new() };
+                let name = if row == 0 { format!(" AS c{index}") } else { String::new() };
                 format!("{}{name}", literal(random, *of))
             });
             let before = if row == 0 { "" } else { ", " };
@@ -72,7 +73,9 @@ enum Part<'e> {
 /// Splits a function's example into parts. `DATE '…'` and `1.5` each count as one literal.
 fn split(example: &str) -> Vec<Part<'_>> {
     let all = parts(example);
-    let (mut found, mut start, mut next) = (Vec::new(), 0, 0);
+    let mut found = Vec::new();
+    let mut start = 0;
+    let mut next = 0;
     while let Some(part) = all.get(next) {
         let word = &example[part.range.clone()];
         let kind_after = |places: usize| all.get(next + places).map(|part| part.kind);
@@ -120,7 +123,7 @@ mod tests {
         let example = "F(DATE '2024-02-29', -1.5, [2, true], b'x', 'a', INTERVAL 1 DAY, JSON '1')";
         let found: Vec<String> =
             literals(example).into_iter().map(|(text, of)| format!("{of} {text}")).collect();
-        let wanted = [
+        let expected = [
             "DATE DATE '2024-02-29'",
             "FLOAT64 1.5",
             "INT64 2",
@@ -130,7 +133,7 @@ mod tests {
             "INT64 1",
             "JSON JSON '1'",
         ];
-        assert_eq!(found, wanted);
+        assert_eq!(found, expected);
         for function in FUNCTIONS {
             let text = |part: &Part<'_>| match part {
                 Part::Literal(text, _) | Part::Other(text) => (*text).to_owned(),

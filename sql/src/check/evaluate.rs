@@ -116,7 +116,8 @@ fn source(of: &Source, tables: &Tables, outer: Option<&Scope<'_>>) -> Result<Row
             Ok(named(name, &columns, select(query, tables, outer)?))
         }
         Source::Join(kind, left, right, on) => {
-            let (left, right) = (source(left, tables, outer)?, source(right, tables, outer)?);
+            let left = source(left, tables, outer)?;
+            let right = source(right, tables, outer)?;
             join(*kind, left, right, on.as_ref(), tables, outer)
         }
     }
@@ -131,14 +132,15 @@ fn join(
     outer: Option<&Scope<'_>>,
 ) -> Result<Rows> {
     let names: Vec<_> = left.names.iter().chain(&right.names).cloned().collect();
-    let (mut rows, mut has_partner) = (Vec::new(), vec![false; right.rows.len()]);
+    let mut rows = Vec::new();
+    let mut has_partner = vec![false; right.rows.len()];
     for one in &left.rows {
         let before = rows.len();
-        for (place, other) in right.rows.iter().enumerate() {
+        for (index, other) in right.rows.iter().enumerate() {
             let row: Row = one.iter().chain(other).cloned().collect();
             let scope = Scope { tables, names: &names, row: &row, all: &[], outer };
             if on.map_or(Ok(true), |on| scope.is_true(on))? {
-                has_partner[place] = true;
+                has_partner[index] = true;
                 rows.push(row);
             }
         }
@@ -235,8 +237,8 @@ impl Scope<'_> {
                         let of = self.value(arguments.first().ok_or(Invalid)?)?;
                         let members: Row = rows.into_iter().map(|mut row| row.remove(0)).collect();
                         let found = is_in(&of, &members)?;
-                        let wanted = *quantifier == Quantifier::In;
-                        Ok(truth(found.map(|found| found == wanted)))
+                        let expected = *quantifier == Quantifier::In;
+                        Ok(truth(found.map(|found| found == expected)))
                     }
                 }
             }
@@ -247,8 +249,8 @@ impl Scope<'_> {
     /// Returns a column's value. An inner table shadows outer tables with the same name.
     fn column(&self, table: &str, column: &str) -> Result<Value> {
         if self.names.iter().any(|(name, _)| name == table) {
-            let place = self.names.iter().position(|(t, c)| t == table && c == column);
-            return Ok(number(&self.row[place.ok_or(Invalid)?]));
+            let index = self.names.iter().position(|(t, c)| t == table && c == column);
+            return Ok(number(&self.row[index.ok_or(Invalid)?]));
         }
         self.outer.ok_or(Invalid)?.column(table, column)
     }
@@ -369,7 +371,8 @@ fn call(function: Function, values: &[Value]) -> Result<Value> {
     match function {
         F::Not => Ok(truth(truths()?[0].map(|value| !value))),
         F::And | F::Or => {
-            let (truths, decides) = (truths()?, function == F::Or);
+            let truths = truths()?;
+            let decides = function == F::Or;
             Ok(if truths.contains(&Some(decides)) {
                 Value::Bool(decides)
             } else if truths.contains(&None) {

@@ -95,9 +95,9 @@ impl Calls {
             change(&mut types, random);
         }
         let mut columns = Vec::new();
-        for (place, of) in types.iter().enumerate() {
-            let no = types[..place].iter().filter(|other| other.same_kind(of)).count();
-            let is_column = no < COLUMNS && (place == 0 || random.percent(70));
+        for (index, of) in types.iter().enumerate() {
+            let no = types[..index].iter().filter(|other| other.same_kind(of)).count();
+            let is_column = no < COLUMNS && (index == 0 || random.percent(70));
             columns.push(is_column.then(|| column(of, no)));
         }
         let mut calls = Calls { template, types, columns, rows: Vec::new() };
@@ -111,11 +111,11 @@ impl Calls {
 
     /// Generates the arguments for one call.
     fn row(&self, random: &mut Random) -> Row {
-        let argument = |(place, of): (usize, &Type)| {
-            let example = self.template.arguments.get(place);
+        let argument = |(index, of): (usize, &Type)| {
+            let example = self.template.arguments.get(index);
             let example = example.filter(|one| one.type_of().is_some_and(|one| one.same_kind(of)));
-            match (self.rows.first(), &self.columns[place], example) {
-                (Some(first), None, _) => first[place].clone(),
+            match (self.rows.first(), &self.columns[index], example) {
+                (Some(first), None, _) => first[index].clone(),
                 (_, _, Some(example)) if random.percent(40) => example.clone(),
                 _ => value(of, random),
             }
@@ -124,8 +124,9 @@ impl Calls {
     }
 
     /// Returns an argument as a constant expression.
-    fn literal(&self, row: usize, place: usize) -> String {
-        let (value, of) = (&self.rows[row][place], &self.types[place]);
+    fn literal(&self, row: usize, index: usize) -> String {
+        let value = &self.rows[row][index];
+        let of = &self.types[index];
         let text = expression(value, of);
         // Next to a FLOAT32 or NUMERIC argument or element, an INT64 or FLOAT64 literal would be
         // coerced to that type, and a cast to NUMERIC would parse the literal's text. Multiplying
@@ -192,7 +193,7 @@ impl Calls {
     /// Returns `SELECT call FROM calls` with columns as arguments.
     fn select(&self) -> String {
         let argument =
-            |place: usize| self.columns[place].clone().unwrap_or_else(|| self.literal(0, place));
+            |index: usize| self.columns[index].clone().unwrap_or_else(|| self.literal(0, index));
         format!("SELECT {} FROM calls", self.template.call(argument))
     }
 
@@ -202,17 +203,17 @@ impl Calls {
         // An array parameter with no non-NULL elements would take its type from another array
         // argument, so pass it as a literal instead.
         let has_arrays = self.types.iter().filter(|of| matches!(of, Type::Array(_))).count() > 1;
-        let is_typed = |place: usize| match &values[place] {
+        let is_typed = |index: usize| match &values[index] {
             Value::Array(all) if has_arrays && all.iter().all(Value::is_null) => false,
-            value => has_type(value, &self.types[place]),
+            value => has_type(value, &self.types[index]),
         };
-        let parameter = |place: usize| match &self.columns[place] {
-            Some(name) if is_typed(place) => format!("@{name}"),
-            _ => self.literal(row, place),
+        let parameter = |index: usize| match &self.columns[index] {
+            Some(name) if is_typed(index) => format!("@{name}"),
+            _ => self.literal(row, index),
         };
         let named = self.columns.iter().zip(values);
         let named = named.filter_map(|(name, value)| Some((name.clone()?, value.clone())));
-        let literals = self.template.call(|place| self.literal(row, place));
+        let literals = self.template.call(|index| self.literal(row, index));
         [
             (vec![row], format!("SELECT {literals}"), Params::new()),
             (vec![row], format!("SELECT {}", self.template.call(parameter)), named.collect()),
@@ -287,14 +288,14 @@ impl Calls {
         };
         for answer in &answers {
             let alone = answer.calls.iter().filter_map(|call| first(&answers, *call).cloned());
-            let wanted = alone.collect::<Result<Vec<Vec<Row>>>>().map(|rows| rows.concat());
-            if self.is_skipped(&answer.calls, [&wanted, &answer.found]) {
+            let expected = alone.collect::<Result<Vec<Vec<Row>>>>().map(|rows| rows.concat());
+            if self.is_skipped(&answer.calls, [&expected, &answer.found]) {
                 continue;
             }
-            let wanted = match (wanted, &answer.found) {
+            let expected = match (expected, &answer.found) {
                 // A panic is a fault, even if all forms of the call panic.
                 (_, Err(found)) if found.kind == ErrorKind::Internal => vec!["no fault".to_owned()],
-                (Err(wanted), Err(found)) if wanted.kind == found.kind => continue,
+                (Err(expected), Err(found)) if expected.kind == found.kind => continue,
                 _ if self.is_unstable_sum() => continue,
                 (_, Err(found)) if found.kind == ErrorKind::Type && self.has_text_for_time() => {
                     continue;
@@ -307,7 +308,7 @@ impl Calls {
             };
             let found = answer.found.clone().map(|rows| self.lines(&rows));
             let statement = format!("{}; {}", self.insert(), answer.statement);
-            if let Err(verdict) = compare(statement, wanted, found) {
+            if let Err(verdict) = compare(statement, expected, found) {
                 return verdict;
             }
         }
@@ -348,16 +349,16 @@ impl Calls {
             }
         }
         let calls = self.rows.len();
-        for (place, of) in self.types.iter().enumerate() {
+        for (index, of) in self.types.iter().enumerate() {
             // A literal argument is shared by all calls.
-            let parts: Vec<Range<usize>> = match self.columns[place] {
+            let parts: Vec<Range<usize>> = match self.columns[index] {
                 Some(_) => (0..calls).map(|row| row..row + 1).collect(),
                 None => std::iter::once(0..calls).collect(),
             };
             for part in parts {
                 put(&|calls| {
                     for row in &mut calls.rows[part.clone()] {
-                        row[place] = simplest(of);
+                        row[index] = simplest(of);
                     }
                 });
             }

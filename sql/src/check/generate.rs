@@ -92,7 +92,8 @@ impl<'r> Generator<'r> {
         } else {
             self.int(DEPTH_MAX, 1)
         };
-        let (schema, name) = (self.random.pick(&SCHEMAS), self.new_name());
+        let schema = self.random.pick(&SCHEMAS);
+        let name = self.new_name();
         let key = Expr::Column(name.clone(), schema.key[0].to_owned());
         let mut keys = Query::of(vec![key], self.table(name, schema.name));
         let inner = of_type(&self.scopes.pop().unwrap_or_default(), Type::Int64);
@@ -113,7 +114,8 @@ impl<'r> Generator<'r> {
         query.columns.push(self.window());
         query.filter = self.random.percent(30).then(|| self.condition(DEPTH_MAX, 1));
         self.scopes.pop();
-        let (limit, offset) = (1 + self.random.below(3), self.random.below(3));
+        let limit = 1 + self.random.below(3);
+        let offset = self.random.below(3);
         query.page = Some(Page { limit, offset, key });
         query
     }
@@ -166,7 +168,8 @@ impl<'r> Generator<'r> {
             query.set = Some((operation, Box::new(other)));
         }
         if self.random.percent(10) {
-            let (limit, offset) = (self.random.below(4), self.random.below(3));
+            let limit = self.random.below(4);
+            let offset = self.random.below(3);
             query.page = Some(Page { limit, offset, key: None });
         }
         query
@@ -307,8 +310,8 @@ impl<'r> Generator<'r> {
             let query = self.select(&types, depth + 1);
             self.scopes.extend(siblings);
             let name = self.new_name();
-            for (place, data_type) in types.into_iter().enumerate() {
-                self.know(&name, &format!("c{place}"), data_type);
+            for (index, data_type) in types.into_iter().enumerate() {
+                self.know(&name, &format!("c{index}"), data_type);
             }
             return Source::Derived(Box::new(query), name);
         }
@@ -353,7 +356,8 @@ impl<'r> Generator<'r> {
                 |one: &&Known| one.data_type == Type::Int64 && names.contains(&&one.table[..]);
             scope.iter().filter(is_here).cloned().collect()
         };
-        let (left, right) = (of(left), of(right));
+        let left = of(left);
+        let right = of(right);
         if left.is_empty() || right.is_empty() || self.random.percent(20) {
             return self.condition(DEPTH_MAX, 1);
         }
@@ -396,7 +400,8 @@ impl<'r> Generator<'r> {
         }
         if levels > 0 && self.random.percent(50) {
             let mut inner = || self.condition(depth, levels - 1);
-            let (one, other) = (inner(), inner());
+            let one = inner();
+            let other = inner();
             return match self.random.below(100) {
                 0..35 => Expr::Call(F::And, vec![one, other]),
                 35..65 => Expr::Call(F::Or, vec![one, other]),
@@ -518,7 +523,7 @@ impl<'r> Generator<'r> {
         let hidden = |one: &Known| {
             self.scopes[depth..].iter().flatten().any(|inner| inner.table == one.table)
         };
-        let scope = depth.checked_sub(1).map(|place| &self.scopes[place]);
+        let scope = depth.checked_sub(1).map(|index| &self.scopes[index]);
         let fits = |one: &&Known| one.data_type == of && !hidden(one);
         scope.into_iter().flatten().filter(fits).cloned().collect()
     }

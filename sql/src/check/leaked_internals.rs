@@ -88,7 +88,7 @@ mod tests {
 
     #[test]
     fn words_of_the_program_are_found() {
-        for (message, wanted) in [
+        for (message, expected) in [
             ("cannot cast Int64 to DATE", "Int64"),
             ("called `Option::unwrap()` on a `None` value", "Option::"),
             ("expected NULL, found Some(5)", "Some("),
@@ -97,7 +97,7 @@ mod tests {
             ("the value must not be i64::MIN", "i64::"),
             ("Internal error: nothing", "nternal error"),
         ] {
-            assert_eq!(find(message, "SELECT 1"), Some(wanted), "{message}");
+            assert_eq!(find(message, "SELECT 1"), Some(expected), "{message}");
         }
     }
 

@@ -169,13 +169,13 @@ pub fn shorter(text: &[String]) -> Vec<Text> {
         }
         size /= 2;
     }
-    for (place, token) in text.iter().enumerate() {
+    for (index, token) in text.iter().enumerate() {
         let half = token.len() / 2;
         let half = (half..token.len()).find(|at| token.is_char_boundary(*at)).unwrap_or(0);
         for part in [&token[..half], &token[half..]] {
             if part.len() < token.len() && !part.is_empty() {
                 let mut less = text.to_vec();
-                less[place] = part.to_owned();
+                less[index] = part.to_owned();
                 all.push(less);
             }
         }

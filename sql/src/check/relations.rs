@@ -132,17 +132,17 @@ impl Case {
             Case::Calls(calls) => return calls.judge(session).await,
             Case::Sorted(query) => return query.judge(session).await,
         };
-        let Ok(wanted) = evaluate::answer(query, tables) else { return Verdict::Invalid };
+        let Ok(expected) = evaluate::answer(query, tables) else { return Verdict::Invalid };
         let judged = match relation {
-            Relation::Answer => answer(query, session, tables, lines(&wanted)).await,
+            Relation::Answer => answer(query, session, tables, lines(&expected)).await,
             Relation::Children => {
                 let statement = sql(query, tables);
                 let got = rows(session, &statement).await;
-                compare(statement, lines(&wanted), got)
+                compare(statement, lines(&expected), got)
             }
             Relation::Partition => partition(query, session, tables).await,
-            Relation::Changes => changes(query, session, tables, lines(&wanted)).await,
-            Relation::Paths => paths(query, session, tables, lines(&wanted)).await,
+            Relation::Changes => changes(query, session, tables, lines(&expected)).await,
+            Relation::Paths => paths(query, session, tables, lines(&expected)).await,
             Relation::Functions | Relation::Order => Err(Verdict::Invalid), // they have other cases
         };
         judged.err().unwrap_or(Verdict::Agrees)
@@ -191,24 +191,24 @@ async fn answer(
     query: &Query,
     session: &mut Session,
     tables: &Tables,
-    wanted: Vec<String>,
+    expected: Vec<String>,
 ) -> Judged {
-    let has_order = wanted.first() != wanted.last();
+    let has_order = expected.first() != expected.last();
     let statement = sql(query, tables);
     let got = rows(session, &statement).await;
-    compare(statement, wanted, got)?;
+    compare(statement, expected, got)?;
     if !has_order {
         return Ok(());
     }
     let page = query.page.unwrap_or(Page { limit: usize::MAX, offset: 0, key: None });
     let sorted = Query { page: Some(page), ..query.clone() };
-    let wanted = evaluate::answer(&sorted, tables).map_err(|_| Verdict::Invalid)?;
+    let expected = evaluate::answer(&sorted, tables).map_err(|_| Verdict::Invalid)?;
     let statement = sql(&sorted, tables);
     let got = patiently(session, async |session: &mut Session| {
         Ok(lines_in_order(&numbers(session, &statement).await?))
     });
     let got = got.await;
-    compare(statement, lines_in_order(&wanted), got)
+    compare(statement, lines_in_order(&expected), got)
 }
 
 async fn partition(query: &Query, session: &mut Session, tables: &Tables) -> Judged {
@@ -228,15 +228,15 @@ async fn partition(query: &Query, session: &mut Session, tables: &Tables) -> Jud
     }
     all.sort();
     let whole = Query { filter: None, ..query.clone() };
-    let wanted = evaluate::answer(&whole, tables).map_err(|_| Verdict::Invalid)?;
-    compare(sql(query, tables), lines(&wanted), Ok(all))
+    let expected = evaluate::answer(&whole, tables).map_err(|_| Verdict::Invalid)?;
+    compare(sql(query, tables), lines(&expected), Ok(all))
 }
 
 async fn paths(
     query: &Query,
     session: &mut Session,
     tables: &Tables,
-    wanted: Vec<String>,
+    expected: Vec<String>,
 ) -> Judged {
     let Source::Table(name, alias) = &query.from else { return Err(Verdict::Invalid) };
     let Some(table) = tables.table(name) else { return Err(Verdict::Invalid) };
@@ -250,7 +250,7 @@ async fn paths(
         match rows(session, &statement).await {
             // The indexes were not created, so there is nothing to compare.
             Err(error) if error.kind == ErrorKind::Schema && !has_indexes => {}
-            got => compare(statement, wanted.clone(), got)?,
+            got => compare(statement, expected.clone(), got)?,
         }
     }
     Ok(())
@@ -264,29 +264,30 @@ async fn changes(
     query: &Query,
     session: &mut Session,
     tables: &Tables,
-    wanted: Vec<String>,
+    expected: Vec<String>,
 ) -> Judged {
     let (Source::Table(table, _), Some(filter)) = (&query.from, &query.filter) else {
         return Err(Verdict::Invalid);
     };
     let select = sql(query, tables);
     let selected = rows(session, &select).await;
-    compare(select, wanted.clone(), selected)?;
+    compare(select, expected.clone(), selected)?;
 
-    let (target, filter) = (tables.coding.source(&query.from), tables.coding.expr(filter));
+    let target = tables.coding.source(&query.from);
+    let filter = tables.coding.expr(filter);
     let mark = tables.coding.literal(&Value::Int64(MARK));
     let update = format!("UPDATE {target} SET n = {mark} WHERE {filter}");
     let whole = Query { filter: None, ..query.clone() };
     let marked = format!("{} WHERE {table}.n = {mark}", sql(&whole, tables));
     let updated = undone(session, &update, &marked).await;
-    compare(update, wanted.clone(), updated)?;
+    compare(update, expected.clone(), updated)?;
 
     let delete = format!("DELETE FROM {target} WHERE {filter}");
     let left = undone(session, &delete, &sql(&whole, tables)).await;
     let all = evaluate::answer(&whole, tables).map_err(|_| Verdict::Invalid)?;
     let deleted =
         left.map(|left| lines(&all).into_iter().filter(|row| !left.contains(row)).collect());
-    compare(delete, wanted, deleted)
+    compare(delete, expected, deleted)
 }
 
 /// Runs `change`, then `query`, and rolls back. Returns the query's rows.

@@ -68,11 +68,13 @@ impl Routes {
         let mut summary = Summary { seeds: 1, ..Summary::default() };
         for _ in 0..VALUES {
             let (of, column) = match random.below(COLUMNS.len() + 1) {
-                place if place < COLUMNS.len() => COLUMNS[place].clone(),
+                index if index < COLUMNS.len() => COLUMNS[index].clone(),
                 _ => (Type::Array(Element::Struct), String::new()),
             };
-            let (target, drawn) = (*random.pick(&TYPES), value(&mut random, of));
-            let (database, watcher) = (&self.database, &self.sandbox.watcher);
+            let target = *random.pick(&TYPES);
+            let drawn = value(&mut random, of);
+            let database = &self.database;
+            let watcher = &self.sandbox.watcher;
             let route = async |value: &Value| {
                 let trip = Trip { database, watcher, value, of, column: &column };
                 trip.routes(target).await.err()
@@ -83,7 +85,8 @@ impl Routes {
             };
             let (smallest, fault) = simplest(&drawn, fault, route).await;
             let text = |value: &Value| format!("{} {}", kind_name(&of), Literal(value));
-            let (found, smallest) = (text(&drawn), text(&smallest));
+            let found = text(&drawn);
+            let smallest = text(&smallest);
             return Ok(Err(Failure { seed, found, smallest, fault }));
         }
         for _ in 0..CALLS {
@@ -125,7 +128,8 @@ fn schema() -> Vec<String> {
     };
     let sorted: Vec<_> = COLUMNS.iter().filter(|(of, _)| of.has_order()).cloned().collect();
     let names: Vec<&str> = sorted.iter().map(|(_, name)| &name[..]).collect();
-    let (plain, key) = (declared(&COLUMNS), names.join(", "));
+    let plain = declared(&COLUMNS);
+    let key = names.join(", ");
     let mut all = vec![
         format!("CREATE TABLE plain (id INT64 NOT NULL, {plain}) PRIMARY KEY (id)"),
         format!("CREATE TABLE sorted ({}) PRIMARY KEY ({key})", declared(&sorted)),
@@ -152,7 +156,9 @@ impl Trip<'_> {
 
     /// Sends the value along every route. `target` is the type to use for the conversion route.
     async fn routes(&self, target: Type) -> Result<(), Fault> {
-        let (value, column, literal) = (self.value, self.column, Literal(self.value).to_string());
+        let value = self.value;
+        let column = self.column;
+        let literal = Literal(self.value).to_string();
         self.arrives("SELECT @p", value).await?;
         if self.of == Type::Array(Element::Struct) {
             return self.arrives(&format!("SELECT {literal}"), value).await;
@@ -197,16 +203,17 @@ impl Trip<'_> {
     /// parameter, a literal and a column. Also checks that the value survives a round trip through
     /// STRING.
     async fn converts(&self, target: Type, literal: &str) -> Result<(), Fault> {
-        let (own, target) = (kind_name(&self.of), kind_name(&target));
-        let cast = |what: &str| format!("CAST({what} AS {own})");
+        let own = kind_name(&self.of);
+        let target = kind_name(&target);
+        let cast = |message: &str| format!("CAST({message} AS {own})");
         let mut texts = Vec::new();
         for from in [cast("@p"), cast(literal), self.column.to_owned()] {
             let sql = format!("SELECT CAST(CAST({from} AS {target}) AS STRING) FROM plain");
             texts.push((self.run(&sql).await?.ok().map(|(_, rows)| rows), sql));
         }
         if let Some((other, sql)) = texts.iter().find(|(text, _)| *text != texts[0].0) {
-            let what = format!("{other:?}, but {:?} for {}", texts[0].0, texts[0].1);
-            return Err(Fault::Changed(sql.clone(), what));
+            let message = format!("{other:?}, but {:?} for {}", texts[0].0, texts[0].1);
+            return Err(Fault::Changed(sql.clone(), message));
         }
         let back = format!("SELECT CAST(CAST({} AS STRING) AS {own}) FROM plain", self.column);
         match self.run(&back).await? {
@@ -224,16 +231,16 @@ impl Trip<'_> {
         self.run(sql).await?.map(drop).map_err(refused)
     }
 
-    async fn arrives(&self, sql: &str, wanted: &Value) -> Result<(), Fault> {
+    async fn arrives(&self, sql: &str, expected: &Value) -> Result<(), Fault> {
         match self.run(sql).await? {
-            Ok((_, rows)) => self.same(sql, &rows, wanted),
+            Ok((_, rows)) => self.same(sql, &rows, expected),
             Err(error) => Err(Fault::Changed(sql.to_owned(), error.message)),
         }
     }
 
-    fn same(&self, sql: &str, rows: &[Vec<Value>], wanted: &Value) -> Result<(), Fault> {
+    fn same(&self, sql: &str, rows: &[Vec<Value>], expected: &Value) -> Result<(), Fault> {
         match rows {
-            [row] if row[..] == [wanted.clone()] => Ok(()),
+            [row] if row[..] == [expected.clone()] => Ok(()),
             other => Err(Fault::Changed(sql.to_owned(), format!("{other:?}"))),
         }
     }

@@ -30,9 +30,9 @@ pub fn simpler(query: &Query) -> Vec<Query> {
         query.groups.pop();
     });
     if query.columns.len() > 1 {
-        for place in 0..query.columns.len() {
+        for index in 0..query.columns.len() {
             put(&|query| {
-                query.columns.remove(place);
+                query.columns.remove(index);
             });
         }
     }
@@ -45,9 +45,9 @@ pub fn simpler(query: &Query) -> Vec<Query> {
     for having in query.having.iter().flat_map(simpler_exprs) {
         put(&|query| query.having = Some(having.clone()));
     }
-    for (place, column) in query.columns.iter().enumerate() {
+    for (index, column) in query.columns.iter().enumerate() {
         for column in simpler_exprs(column) {
-            put(&|query| query.columns[place] = column.clone());
+            put(&|query| query.columns[index] = column.clone());
         }
     }
     if let Some((operation, other)) = &query.set {
@@ -90,10 +90,10 @@ fn simpler_exprs(expr: &Expr) -> Vec<Expr> {
     };
     let mut all = vec![Expr::Literal(Value::Bool(true)), Expr::Literal(Value::Bool(false))];
     all.extend_from_slice(parts);
-    for (place, part) in parts.iter().enumerate() {
+    for (index, part) in parts.iter().enumerate() {
         for simpler in simpler_exprs(part) {
             let mut parts = parts.to_vec();
-            parts[place] = simpler;
+            parts[index] = simpler;
             all.push(rebuild(parts));
         }
     }
@@ -107,10 +107,10 @@ fn simpler_exprs(expr: &Expr) -> Vec<Expr> {
 /// Returns every copy of the tables that has one row removed.
 pub fn fewer_rows(tables: &Tables) -> Vec<Tables> {
     let mut all = Vec::new();
-    for (place, table) in tables.all.iter().enumerate() {
+    for (index, table) in tables.all.iter().enumerate() {
         for row in 0..table.rows.len() {
             let mut fewer = tables.clone();
-            fewer.all[place].rows.remove(row);
+            fewer.all[index].rows.remove(row);
             all.push(fewer);
         }
     }

@@ -200,8 +200,8 @@ impl Expr {
 }
 
 fn list(f: &mut fmt::Formatter<'_>, items: &[Expr]) -> fmt::Result {
-    for (place, item) in items.iter().enumerate() {
-        let comma = if place > 0 { ", " } else { "" };
+    for (index, item) in items.iter().enumerate() {
+        let comma = if index > 0 { ", " } else { "" };
         write!(f, "{comma}{item}")?;
     }
     Ok(())
@@ -210,9 +210,9 @@ fn list(f: &mut fmt::Formatter<'_>, items: &[Expr]) -> fmt::Result {
 impl fmt::Display for Query {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(if self.distinct { "SELECT DISTINCT " } else { "SELECT " })?;
-        for (place, column) in self.columns.iter().enumerate() {
-            let comma = if place > 0 { ", " } else { "" };
-            write!(f, "{comma}{column} AS c{place}")?;
+        for (index, column) in self.columns.iter().enumerate() {
+            let comma = if index > 0 { ", " } else { "" };
+            write!(f, "{comma}{column} AS c{index}")?;
         }
         write!(f, " FROM {}", self.from)?;
         if let Some(filter) = &self.filter {
@@ -230,7 +230,7 @@ impl fmt::Display for Query {
         }
         if let Some(Page { limit, offset, key }) = self.page {
             let places = 1..=key.unwrap_or(self.columns.len());
-            let places: Vec<String> = places.map(|place| place.to_string()).collect();
+            let places: Vec<String> = places.map(|index| index.to_string()).collect();
             write!(f, " ORDER BY {}", places.join(", "))?;
             if limit != usize::MAX {
                 write!(f, " LIMIT {limit} OFFSET {offset}")?;

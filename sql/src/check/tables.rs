@@ -94,7 +94,8 @@ impl Schema {
             format!("{} {data_type}{null}", column.name)
         };
         let columns: Vec<String> = self.columns.iter().map(column).collect();
-        let (columns, key) = (columns.join(", "), self.key.join(", "));
+        let columns = columns.join(", ");
+        let key = self.key.join(", ");
         format!("CREATE TABLE {} ({columns}) PRIMARY KEY ({key})", coding.name(self.name))
     }
 
@@ -130,7 +131,8 @@ impl Table {
             format!("({})", row.iter().map(literal).collect::<Vec<String>>().join(", "))
         };
         let rows: Vec<String> = self.rows.iter().enumerate().map(row).collect();
-        let (name, columns) = (coding.name(self.schema.name), self.columns().collect::<Vec<_>>());
+        let name = coding.name(self.schema.name);
+        let columns = self.columns().collect::<Vec<_>>();
         let head = format!("INSERT INTO {name} ({}) VALUES ", columns.join(", "));
         (!rows.is_empty()).then(|| head + &rows.join(", "))
     }

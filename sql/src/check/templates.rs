@@ -138,8 +138,8 @@ impl Template {
     pub fn call(&self, argument: impl Fn(usize) -> String) -> String {
         let mut texts = self.texts.iter();
         let mut call = texts.next().cloned().unwrap_or_default();
-        for (place, after) in texts.enumerate() {
-            call.push_str(&argument(place));
+        for (index, after) in texts.enumerate() {
+            call.push_str(&argument(index));
             call.push_str(after);
         }
         call
@@ -159,8 +159,10 @@ impl Template {
     /// Builds a template from an expression, turning its literals into arguments.
     fn of(example: &str) -> Template {
         let parts = parts(example);
-        let (mut texts, mut arguments) = (Vec::new(), Vec::new());
-        let (mut at, mut end) = (0, 0);
+        let mut texts = Vec::new();
+        let mut arguments = Vec::new();
+        let mut at = 0;
+        let mut end = 0;
         while at < parts.len() {
             let Some((value, length)) = literal(example, &parts, at) else {
                 at += 1;
@@ -217,7 +219,8 @@ fn literal(example: &str, parts: &[Part], at: usize) -> Option<(Value, usize)> {
 
 /// Parses an array that contains only NULLs and literals of a single type.
 fn array(example: &str, parts: &[Part], start: usize) -> Option<(Value, usize)> {
-    let (mut elements, mut at) = (Vec::new(), start + 1);
+    let mut elements = Vec::new();
+    let mut at = start + 1;
     loop {
         let is_null = &example[parts.get(at)?.range.clone()] == "NULL";
         let null = is_null.then_some((Value::Null, 1));
@@ -240,7 +243,8 @@ fn array(example: &str, parts: &[Part], start: usize) -> Option<(Value, usize)> 
 /// Parses a STRING or BYTES literal.
 fn string(text: &str) -> Option<Value> {
     let quote = text.find(['\'', '"'])?;
-    let (prefix, body) = (&text[..quote], text.get(quote + 1..text.len() - 1)?);
+    let prefix = &text[..quote];
+    let body = text.get(quote + 1..text.len() - 1)?;
     let bytes = if prefix.contains('r') { body.as_bytes().to_vec() } else { unescape_bytes(body)? };
     Some(if prefix.contains('b') {
         Value::Bytes(bytes)
@@ -308,7 +312,8 @@ mod tests {
     #[test]
     fn every_function_has_a_template() {
         for function in FUNCTIONS {
-            let (name, template) = (function.name, Template::of_function(function));
+            let name = function.name;
+            let template = Template::of_function(function);
             let is_drawn =
                 TEMPLATES.contains(&template) || SUBSTITUTE_TEMPLATES.contains(&template);
             let can_be_compared = !function.varies() || substitute(function).is_some();

@@ -110,7 +110,8 @@ pub fn value(random: &mut Random, of: Type) -> Value {
             Value::Uuid([byte as u8; 16])
         }
         Type::Json if random.percent(5) => {
-            let (open, close) = ("[".repeat(DEPTH_MAX), "]".repeat(DEPTH_MAX));
+            let open = "[".repeat(DEPTH_MAX);
+            let close = "]".repeat(DEPTH_MAX);
             Value::Json(open + &close)
         }
         Type::Json => Value::Json(document(random, 3).to_string()),

@@ -218,27 +218,29 @@ impl Database {
     ) -> BoxFuture<'_, Result<ReadOnlyTransaction>> {
         Box::pin(async move {
             let snapshot = self.client.snapshot_with(bound, &options)?;
-            let (schema, role) = (self.schema.clone(), self.role.as_deref());
+            let schema = self.schema.clone();
+            let role = self.role.as_deref();
             let schema = SnapshotSchema::choose(schema, snapshot.clone(), role).await?;
-            let (engine, request_tag) = (self.engine.clone(), None);
+            let engine = self.engine.clone();
+            let request_tag = None;
             Ok(ReadOnlyTransaction { snapshot, schema, engine, request_tag })
         })
     }
 
     /// Compares all indexes with their tables at a single timestamp, skipping indexes that are
     /// being built or dropped. The snapshot stays pinned during the comparison. After each page,
-    /// `tell` receives the index name, as `table.index`, and the number of rows and entries read so
+    /// `on_progress` receives the index name, as `table.index`, and the number of rows and entries read so
     /// far.
     ///
     /// # Errors
     /// A read failed, or a row is damaged.
     pub fn verify_indexes<'a>(
         &'a self,
-        tell: &'a (dyn Fn(&str, u64) + Sync),
+        on_progress: &'a (dyn Fn(&str, u64) + Sync),
     ) -> BoxFuture<'a, Result<Vec<(String, Verified)>>> {
         Box::pin(async move {
             let snapshot = self.client.snapshot(TimestampBound::Strong)?;
-            let verified = self.verify_at(&snapshot, tell);
+            let verified = self.verify_at(&snapshot, on_progress);
             self.client.pinned_while(snapshot.timestamp(), verified).await?
         })
     }
@@ -256,15 +258,15 @@ impl Database {
     async fn verify_at(
         &self,
         snapshot: &Snapshot,
-        tell: &(dyn Fn(&str, u64) + Sync),
+        on_progress: &(dyn Fn(&str, u64) + Sync),
     ) -> Result<Vec<(String, Verified)>> {
         let catalog = self.schema.fresh_at(snapshot).await?;
         let mut all = Vec::new();
         for table in catalog.tables() {
             for index in table.indexes().iter().filter(|index| index.is_public()) {
                 let name = format!("{}.{}", table.name(), index.name());
-                let tell = |read| tell(&name, read);
-                let verified = verify(snapshot, table, index, &tell).await?;
+                let on_progress = |read| on_progress(&name, read);
+                let verified = verify(snapshot, table, index, &on_progress).await?;
                 all.push((name, verified));
             }
         }
@@ -285,7 +287,8 @@ impl Database {
 
     /// Wraps a transaction-layer attempt in a [`Transaction`], and lists it in `SPANNER_SYS`.
     pub(super) fn wrap(&self, txn: ReadWrite, pin: SchemaPin) -> Transaction {
-        let (engine, database) = (self.engine.clone(), self.schema.prefix());
+        let engine = self.engine.clone();
+        let database = self.schema.prefix();
         engine.activity.attempt(database, txn.age().first != txn.id());
         let active = engine.activity.begin(database, Work::Transaction(txn.id()), None);
         let pins = Arc::new(Pins { begun: pin, used: OnceLock::new() });

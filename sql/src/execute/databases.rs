@@ -80,7 +80,8 @@ impl Databases {
     }
 
     fn database(self: &Arc<Self>, named: Named, schema: Arc<Schema>) -> Result<Arc<Database>> {
-        let (client, engine) = (self.client.clone(), self.engine.get()?);
+        let client = self.client.clone();
+        let engine = self.engine.get()?;
         engine.activity.open(&schema);
         let databases = self.clone();
         Ok(Arc::new(Database { client, engine, schema, named, databases, role: None }))
@@ -147,7 +148,7 @@ impl Databases {
     }
 
     /// Copies a database as of a timestamp into a new database. Uses the first available name in
-    /// `names` for the copy, and returns that name. `tell` receives progress updates.
+    /// `names` for the copy, and returns that name. `on_progress` receives progress updates.
     ///
     /// The copy has all rows, indexes and options, except for the retention period and row deletion
     /// policies. It becomes visible only once it is complete. The source may be changed or dropped
@@ -161,13 +162,13 @@ impl Databases {
         source: &str,
         at: Timestamp,
         names: &[String],
-        tell: &(dyn Fn(CopyProgress) + Sync),
+        on_progress: &(dyn Fn(CopyProgress) + Sync),
     ) -> Result<String> {
-        self.known.copy(source, at, names, tell).await
+        self.known.copy(source, at, names, on_progress).await
     }
 
     /// Restores one database from a backup as a new database. `rows` yields the backup's rows in
-    /// [`SavedDatabase::range`]. `tell` receives the number of rows written.
+    /// [`SavedDatabase::range`]. `on_progress` receives the number of rows written.
     ///
     /// The database becomes visible once it is complete. Other databases are not affected.
     ///
@@ -179,9 +180,9 @@ impl Databases {
         saved: &SavedDatabase,
         rows: impl Iterator<Item = Result<Row>>,
         name: &str,
-        tell: &(dyn Fn(u64) + Sync),
+        on_progress: &(dyn Fn(u64) + Sync),
     ) -> Result<()> {
-        self.known.restore(saved, rows, name, tell).await
+        self.known.restore(saved, rows, name, on_progress).await
     }
 
     /// Drops a database with all its rows. Transactions that use it are aborted.

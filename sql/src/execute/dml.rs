@@ -63,8 +63,8 @@ pub(crate) struct Change<'c> {
 /// `access`.
 fn find<'c>(catalog: &'c Catalog, name: &Name, access: Access<'_>) -> Result<&'c Arc<Table>> {
     if catalog.objects.view(&name.text).is_some() {
-        let what = format!("`{}` is a view, so its rows cannot be changed", name.text);
-        return Err(Error::new(Code::NotAllowed, what).with_table(&name.text).at(name.position));
+        let message = format!("`{}` is a view, so its rows cannot be changed", name.text);
+        return Err(Error::new(Code::NotAllowed, message).with_table(&name.text).at(name.position));
     }
     let found = catalog.try_table(&name.text);
     let found = found.and_then(|table| catalog.try_check(table, access).map(|()| table));
@@ -95,17 +95,18 @@ impl Change<'_> {
 
     /// Checks the number of changed rows against the `ASSERT_ROWS_MODIFIED` count.
     fn check_count(&self, count: &Expr, changed: u64) -> Result<()> {
-        let wanted = Scalar::constant(count).map(|count| count.value(&[], self.params));
-        let Some(Value::Int64(wanted)) = wanted.transpose()? else {
+        let expected = Scalar::constant(count).map(|count| count.value(&[], self.params));
+        let Some(Value::Int64(expected)) = expected.transpose()? else {
             return Err(Error::type_error(format!(
                 "{ASSERT_ROWS} needs an INT64 that is not NULL"
             )));
         };
-        if u64::try_from(wanted) == Ok(changed) {
+        if u64::try_from(expected) == Ok(changed) {
             return Ok(());
         }
-        let what = format!("{ASSERT_ROWS} expected {wanted} changed rows, but found {changed}");
-        Err(Error::new(ErrorKind::OutOfRange, what).with_hint("the statement has no effect"))
+        let message =
+            format!("{ASSERT_ROWS} expected {expected} changed rows, but found {changed}");
+        Err(Error::new(ErrorKind::OutOfRange, message).with_hint("the statement has no effect"))
     }
 
     /// Returns a statement's result columns without running it.
@@ -208,7 +209,8 @@ impl Change<'_> {
                 (inserted, 0)
             }
         };
-        let (written, updates) = (writer.take_written(), writer.take_updates());
+        let written = writer.take_written();
+        let updates = writer.take_updates();
         writer.try_finish().await?;
         match returned {
             Some(returned) => {
@@ -230,32 +232,32 @@ impl Change<'_> {
     ) -> Result<(Vec<usize>, Vec<Row>)> {
         let mut rows = Vec::with_capacity(given.len());
         for row in given {
-            let wanted = row.iter().zip(&columns).filter(|(expr, _)| !is_default(expr));
-            let wanted =
-                wanted.map(|(expr, column)| for_column(expr, &table.columns()[*column].data_type));
+            let expected = row.iter().zip(&columns).filter(|(expr, _)| !is_default(expr));
+            let expected = expected
+                .map(|(expr, column)| for_column(expr, &table.columns()[*column].data_type));
             let mut found =
-                self.evaluate(&wanted.collect::<Vec<Cow<'_, Expr>>>()).await?.into_iter();
+                self.evaluate(&expected.collect::<Vec<Cow<'_, Expr>>>()).await?.into_iter();
             let value = |expr| if is_default(expr) { Some(Value::Null) } else { found.next() };
             rows.push(
                 row.iter().map(value).map(|value| value.unwrap_or(Value::Null)).collect::<Row>(),
             );
         }
         let mut rows = self.fitted(table, &columns, rows)?;
-        for place in (0..columns.len()).rev() {
-            let column = columns[place];
+        for index in (0..columns.len()).rev() {
+            let column = columns[index];
             let open: Vec<usize> =
-                (0..given.len()).filter(|row| is_default(&given[*row][place])).collect();
+                (0..given.len()).filter(|row| is_default(&given[*row][index])).collect();
             if table.columns()[column].generated.is_some() {
                 // `DEFAULT` stands for the generated value, which the writer computes.
                 if open.len() == given.len() {
-                    columns.remove(place);
-                    rows.iter_mut().for_each(|row| drop(row.remove(place)));
+                    columns.remove(index);
+                    rows.iter_mut().for_each(|row| drop(row.remove(index)));
                 }
             } else if !open.is_empty() {
                 let mut new = vec![vec![Value::Null; table.columns().len()]; open.len()];
                 writer.try_reset(table, &[column], &mut new).await?;
                 for (row, mut new) in open.into_iter().zip(new) {
-                    rows[row][place] = new.swap_remove(column);
+                    rows[row][index] = new.swap_remove(column);
                 }
             }
         }
@@ -280,30 +282,32 @@ impl Change<'_> {
         let table = find(self.catalog, &update.table, Access::Update(&[]))?;
         update.set.iter().try_for_each(|(name, value)| aggregates::refuse(name, value))?;
         let values: Vec<&Expr> = update.set.iter().map(|(_, value)| value).collect();
-        let (alias, filter) = (update.alias.as_deref(), Some(&update.filter));
+        let alias = update.alias.as_deref();
+        let filter = Some(&update.filter);
         self.check_reads(table, alias, &values, filter, update.returning.as_ref()).await?;
         let returned =
             Returned::new(self, table, alias, update.returning.as_ref(), "UPDATE").await?;
-        let (mut places, mut reset) = (Vec::new(), Vec::new());
+        let mut places = Vec::new();
+        let mut reset = Vec::new();
         for (name, value) in &update.set {
-            let place = table.try_column(&name.text).map_err(|error| error.at(name.position))?;
-            if table.key_places()[place].is_some() {
+            let index = table.try_column(&name.text).map_err(|error| error.at(name.position))?;
+            if table.key_places()[index].is_some() {
                 return Err(key_is_fixed(name));
             }
-            if places.contains(&place) || reset.contains(&place) {
+            if places.contains(&index) || reset.contains(&index) {
                 return Err(twice(name));
             }
-            if is_default(value) { reset.push(place) } else { places.push(place) }
+            if is_default(value) { reset.push(index) } else { places.push(index) }
         }
         let mut query = rows_where(table, update.alias.as_deref(), &update.filter)?;
         let set = update.set.iter().filter(|(_, expr)| !is_default(expr)).zip(&places);
         let set =
-            set.map(|((_, expr), place)| for_column(expr, &table.columns()[*place].data_type));
-        let set = set.enumerate().map(|(place, expr)| aliased((place, &*expr)));
+            set.map(|((_, expr), index)| for_column(expr, &table.columns()[*index].data_type));
+        let set = set.enumerate().map(|(index, expr)| aliased((index, &*expr)));
         select_of(&mut query)?.projection.extend(set);
         let width = table.columns().len();
-        let kept = (0..width).filter(|place| !places.contains(place) && !reset.contains(place));
-        let stored = kept.map(|place| (place, place)).chain((width..).zip(places.iter().copied()));
+        let kept = (0..width).filter(|index| !places.contains(index) && !reset.contains(index));
+        let stored = kept.map(|index| (index, index)).chain((width..).zip(places.iter().copied()));
         let written = Written::of(table, stored);
         let rows = self.query(&query, LockMode::Exclusive, written).await?;
         let count = rows.len() as u64;
@@ -336,8 +340,8 @@ impl Change<'_> {
         let values = old.iter_mut().map(|row| row.split_off(width)).collect();
         let mut new = old.clone();
         for (after, values) in new.iter_mut().zip(self.fitted(table, set, values)?) {
-            for (place, value) in set.iter().zip(values) {
-                after[*place] = value;
+            for (index, value) in set.iter().zip(values) {
+                after[*index] = value;
             }
         }
         if !reset.is_empty() {
@@ -348,22 +352,24 @@ impl Change<'_> {
 
     async fn delete(&self, delete: &Delete) -> Result<ResultSet> {
         let table = find(self.catalog, &delete.table, Access::Delete)?;
-        let (alias, filter) = (delete.alias.as_deref(), Some(&delete.filter));
+        let alias = delete.alias.as_deref();
+        let filter = Some(&delete.filter);
         self.check_reads(table, alias, &[], filter, delete.returning.as_ref()).await?;
         let returned =
             Returned::new(self, table, alias, delete.returning.as_ref(), "DELETE").await?;
         let mut query = rows_where(table, delete.alias.as_deref(), &delete.filter)?;
         let width = table.columns().len();
-        let needed = (0..width).filter(|place| {
-            let is_key = |path: &Path| path.places()[*place].is_some();
+        let needed = (0..width).filter(|position| {
+            let is_key = |path: &Path| path.places()[*position].is_some();
             returned.is_some()
                 || is_key(table.path())
                 || table.indexes().iter().any(|index| is_key(index.path()))
         });
         let needed: Vec<usize> = needed.collect();
         let source = delete.alias.as_deref().unwrap_or(short_name(table));
-        let column =
-            |place: &usize| SelectItem::UnnamedExpr(qualified(source, &table.columns()[*place]));
+        let column = |position: &usize| {
+            SelectItem::UnnamedExpr(qualified(source, &table.columns()[*position]))
+        };
         select_of(&mut query)?.projection = needed.iter().map(column).collect();
         let pairs = needed.iter().copied().enumerate();
         let key = pairs.filter(|(_, column)| table.key_places()[*column].is_some());
@@ -426,8 +432,8 @@ fn in_parts(rows: Vec<Row>) -> impl Iterator<Item = Vec<Row>> {
 /// Returns a row of `width` columns that has `values` in `columns`, and NULL elsewhere.
 fn widened(values: Row, columns: &[usize], width: usize) -> Row {
     let mut row = vec![Value::Null; width];
-    for (place, value) in columns.iter().zip(values) {
-        row[*place] = value;
+    for (index, value) in columns.iter().zip(values) {
+        row[*index] = value;
     }
     row
 }
@@ -457,8 +463,8 @@ pub(super) fn keys_where(table: &Table, alias: Option<&str>, filter: &Expr) -> R
     let key = table.key().iter().map(|part| select.projection[part.column].clone());
     select.projection = key.collect();
     let order =
-        table.key().iter().enumerate().map(|(place, part)| {
-            format!("{} {}", place + 1, if part.desc { "DESC" } else { "ASC" })
+        table.key().iter().enumerate().map(|(index, part)| {
+            format!("{} {}", index + 1, if part.desc { "DESC" } else { "ASC" })
         });
     let order = order.collect::<Vec<String>>().join(", ");
     query.order_by = template(&format!("SELECT 1 ORDER BY {order}"))?.order_by;
@@ -467,8 +473,8 @@ pub(super) fn keys_where(table: &Table, alias: Option<&str>, filter: &Expr) -> R
 
 /// Returns the error for an attempt to update a primary key column.
 fn key_is_fixed(name: &Name) -> Error {
-    let what = format!("`{}` is part of the primary key and cannot be updated", name.text);
-    Error::new(ErrorKind::Schema, what)
+    let message = format!("`{}` is part of the primary key and cannot be updated", name.text);
+    Error::new(ErrorKind::Schema, message)
         .at(name.position)
         .with_hint("delete the row and insert it with the new key")
 }
@@ -514,7 +520,7 @@ fn qualified(source: &str, column: &Column) -> Expr {
 }
 
 /// Gives an expression an alias that cannot clash with a column name.
-fn aliased((place, expr): (usize, &Expr)) -> SelectItem {
-    let alias = Ident::with_quote('`', format!("$value{place}"));
+fn aliased((index, expr): (usize, &Expr)) -> SelectItem {
+    let alias = Ident::with_quote('`', format!("$value{index}"));
     SelectItem::ExprWithAlias { expr: expr.clone(), alias }
 }

@@ -59,7 +59,7 @@ fn first_invalid(statement: &Ast, catalog: &Catalog) -> Option<Error> {
             let columns = insert_columns(insert, table).ok()?;
             let whole = rows.iter().filter(|row| row.len() == columns.len());
             let mut values = whole.flat_map(|row| row.iter().zip(&columns));
-            values.find_map(|(value, place)| invalid_literal(table, *place, value))
+            values.find_map(|(value, index)| invalid_literal(table, *index, value))
         }
         Ast::Dml(Dml::Update(update), _) => {
             let table = catalog.find(&update.table.text)?;
@@ -72,8 +72,8 @@ fn first_invalid(statement: &Ast, catalog: &Catalog) -> Option<Error> {
 }
 
 /// Returns the error for the first invalid literal in a column's value expression.
-fn invalid_literal(table: &Table, place: usize, value: &Expr) -> Option<Error> {
-    let column = &table.columns()[place];
+fn invalid_literal(table: &Table, index: usize, value: &Expr) -> Option<Error> {
+    let column = &table.columns()[index];
     let value = for_column(value, &column.data_type);
     let found = visit_expressions(&*value, |part: &Expr| {
         if let Expr::TypedString(typed) = part

@@ -136,7 +136,8 @@ impl Transaction {
     /// commit impossible, the task gives up the locks, so that they delay no job of the change.
     #[doc(hidden)]
     pub fn yield_to_schema_changes(&self) -> BoxFuture<'static, ()> {
-        let (txn, pins) = (self.txn.clone(), self.pins.clone());
+        let txn = self.txn.clone();
+        let pins = self.pins.clone();
         Box::pin(async move {
             let mut pause = SCHEMA_CHECK_EVERY;
             while !txn.has_ended() {
@@ -223,7 +224,7 @@ pub fn try_index_of(table: &Table, name: &str) -> Result<usize> {
         index.is_public() && index.name().eq_ignore_ascii_case(name)
     };
     table.indexes().iter().position(is_meant).ok_or_else(|| {
-        let what = format!("table `{}` has no index `{name}`", table.name());
-        Error::new(Code::UnknownIndex, what).with_table(table.name()).with_object("index", name)
+        let message = format!("table `{}` has no index `{name}`", table.name());
+        Error::new(Code::UnknownIndex, message).with_table(table.name()).with_object("index", name)
     })
 }

@@ -58,8 +58,8 @@ impl Database {
     ) -> BoxFuture<'a, Result<u64>> {
         Box::pin(async move {
             if parsed.asserted().is_some() {
-                let what = "partitioned DML cannot have ASSERT_ROWS_MODIFIED";
-                return Err(Error::unsupported(what).with_hint("run it in a transaction"));
+                let message = "partitioned DML cannot have ASSERT_ROWS_MODIFIED";
+                return Err(Error::unsupported(message).with_hint("run it in a transaction"));
             }
             let (table, alias, filter, has_subquery) = match parsed.statement() {
                 Ast::Dml(Dml::Update(of), _) if of.returning.is_none() => {
@@ -70,9 +70,9 @@ impl Database {
                     (&of.table, of.alias.as_deref(), &of.filter, false)
                 }
                 _ => {
-                    let what =
+                    let message =
                         "partitioned DML accepts only UPDATE and DELETE, without THEN RETURN";
-                    return Err(Error::unsupported(what));
+                    return Err(Error::unsupported(message));
                 }
             };
             if has_subquery || reads_tables(filter) {
@@ -91,7 +91,8 @@ impl Partitioned<'_> {
         let key = Key::from_static(&[0]);
         self.change(KeyRange { start: key.clone(), end: key }, false).await?;
         let mut open = self.divide(KeyRange::all(), RANGE_ROWS).await?;
-        let (mut count, mut may_divide) = (0, true);
+        let mut count = 0;
+        let mut may_divide = true;
         while let Some((range, rows)) = open.pop() {
             match self.change(range.clone(), may_divide).await {
                 Ok(Outcome::Changed(rows)) => {
@@ -115,7 +116,8 @@ impl Partitioned<'_> {
     /// Runs the statement on one range, in its own transaction.
     async fn change(&self, range: KeyRange, may_divide: bool) -> Result<Outcome> {
         let parsed = self.parsed.restricted(Some(range).filter(|range| *range != KeyRange::all()));
-        let (parsed, params) = (&parsed, self.params);
+        let parsed = &parsed;
+        let params = self.params;
         let run = self.database.run(|txn| async move {
             let before = txn.inner().savepoint();
             let rows = txn.run_any(parsed, params).await?.affected.unwrap_or(0);

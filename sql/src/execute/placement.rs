@@ -31,11 +31,12 @@ const RANGE_COLUMNS: [&str; 4] = ["table", "from", "to", "group"];
 /// Runs `MOVE`. Returns how much was moved and when, and how long other transactions were blocked.
 pub(crate) async fn move_keys(
     db: &Database,
-    wanted: &Move,
+    requested: &Move,
     params: &Params,
-    tell: Watcher<'_>,
+    on_progress: Watcher<'_>,
 ) -> Result<(ResultSet, Timestamp)> {
-    let MovedRange { versions, bytes, at, locked, .. } = carry(db, wanted, params, tell).await?;
+    let MovedRange { versions, bytes, at, locked, .. } =
+        carry(db, requested, params, on_progress).await?;
     let int = |n: u64| Value::Int64(i64::try_from(n).unwrap_or(i64::MAX));
     let since = (at > Timestamp::MIN).then(|| i64::try_from(at.micros()).ok()).flatten();
     let columns = [
@@ -52,7 +53,7 @@ pub(crate) async fn move_keys(
 }
 
 impl Database {
-    /// Moves a directory, specified in `MOVE DIRECTORY` syntax, such as `account ('a')`. `tell`
+    /// Moves a directory, specified in `MOVE DIRECTORY` syntax, such as `account ('a')`. `on_progress`
     /// receives progress updates.
     ///
     /// # Errors
@@ -61,11 +62,13 @@ impl Database {
         &self,
         directory: &str,
         to: GroupId,
-        tell: Watcher<'_>,
+        on_progress: Watcher<'_>,
     ) -> Result<MovedRange, SqlError> {
         match parse(&format!("MOVE DIRECTORY {directory} TO GROUP {}", to.0))? {
-            Ast::Placement(PlacementCommand::Move(wanted)) => {
-                carry(self, &wanted, &Params::default(), tell).await.map_err(SqlError::from)
+            Ast::Placement(PlacementCommand::Move(requested)) => {
+                carry(self, &requested, &Params::default(), on_progress)
+                    .await
+                    .map_err(SqlError::from)
             }
             _ => Err(SqlError::syntax(format!("invalid directory `{directory}`"))),
         }
@@ -123,27 +126,28 @@ impl Database {
 
 async fn carry(
     db: &Database,
-    wanted: &Move,
+    requested: &Move,
     params: &Params,
-    tell: Watcher<'_>,
+    on_progress: Watcher<'_>,
 ) -> Result<MovedRange> {
-    let ranges = ranges_of(&*db.catalog().await, &wanted.keys, params)?;
-    if wanted.to == GroupId::ROOT {
-        return Err(Error::schema("tables cannot be in the root group").at(wanted.position));
+    let ranges = ranges_of(&*db.catalog().await, &requested.keys, params)?;
+    if requested.to == GroupId::ROOT {
+        return Err(Error::schema("tables cannot be in the root group").at(requested.position));
     }
     let groups = db.client.groups_there().await?;
-    if !groups.contains(&wanted.to) {
-        return Err(Error::schema(format!("group {} does not exist", wanted.to))
-            .at(wanted.position)
+    if !groups.contains(&requested.to) {
+        return Err(Error::schema(format!("group {} does not exist", requested.to))
+            .at(requested.position)
             .with_hint(format!("tables can be in {}", groups_text(&groups))));
     }
     for range in &ranges {
-        is_in_place(db, range, wanted).await?;
+        is_in_place(db, range, requested).await?;
     }
     let mut whole = MovedRange::default();
     for range in &ranges {
         let before = whole;
-        let moved = db.client.move_range(range, wanted.to, &|done| tell(sum(before, done))).await;
+        let moved =
+            db.client.move_range(range, requested.to, &|done| on_progress(sum(before, done))).await;
         let moved = moved.map_err(|error| {
             let error = Error::from(error);
             let hint = "no data is lost; run the same statement again to continue";
@@ -171,9 +175,9 @@ fn sum(before: MovedRange, then: MovedRange) -> MovedRange {
 
 /// Checks that the keys and the target group have the same placement. Otherwise the keys would
 /// immediately be moved back.
-async fn is_in_place(db: &Database, range: &KeyRange, wanted: &Move) -> Result<()> {
+async fn is_in_place(db: &Database, range: &KeyRange, requested: &Move) -> Result<()> {
     let placements = db.client.placements().await?;
-    let followed = db.client.placement_followed(wanted.to).await?;
+    let followed = db.client.placement_followed(requested.to).await?;
     let pieces = placements.pieces_of(range);
     let Some((_, placement)) = pieces.iter().find(|(_, name)| *name != followed.as_deref()) else {
         return Ok(());
@@ -181,14 +185,14 @@ async fn is_in_place(db: &Database, range: &KeyRange, wanted: &Move) -> Result<(
     let named = |name: Option<&str>| {
         name.map_or("the default placement".into(), |name| format!("placement `{name}`"))
     };
-    let what = format!(
+    let message = format!(
         "these keys have {}, but group {} has {}",
         named(*placement),
-        wanted.to,
+        requested.to,
         named(followed.as_deref())
     );
     let literal = followed.map_or("NULL".to_owned(), |name| format!("'{name}'"));
-    Err(Error::schema(what).at(wanted.position).with_hint(format!(
+    Err(Error::schema(message).at(requested.position).with_hint(format!(
         "to move them, use ALTER … SET OPTIONS (placement = {literal}); \
          SHOW PLACEMENTS lists the assignments"
     )))
@@ -211,8 +215,8 @@ pub(crate) async fn set_options(
     if set.time_zone.is_some() && (set.placement.is_some() || set.retention.is_some()) {
         // The time zone and the other options are set in separate transactions, so the second could
         // fail after the first has committed.
-        let what = "default_time_zone must be set in a statement of its own";
-        return Err(Error::unsupported(what));
+        let message = "default_time_zone must be set in a statement of its own";
+        return Err(Error::unsupported(message));
     }
     if let Some(zone) = &set.time_zone {
         let name = zone.as_ref().map(|zone| zone.text.clone());
@@ -228,9 +232,9 @@ pub(crate) async fn set_options(
         };
         let name = placement.as_ref().map(|name| &name.text[..]);
         let assigned = db.client.assign_placements(&ranges, name).await;
-        let place = placement.as_ref().and_then(|name| name.position);
+        let index = placement.as_ref().and_then(|name| name.position);
         let hint = "SHOW PLACEMENTS lists the placements; CREATE PLACEMENT adds one";
-        result = result.committed(assigned.map_err(|error| refused(error, place, Some(hint)))?);
+        result = result.committed(assigned.map_err(|error| refused(error, index, Some(hint)))?);
     }
     if let Some(period) = set.retention {
         db.databases.set_retention(database.unwrap_or(db.schema.prefix()), period).await?;
@@ -283,11 +287,11 @@ pub(crate) async fn drop(db: &Database, name: &Name, if_exists: bool) -> Result<
 /// Converts an error from a placement statement. A failed precondition becomes a schema error,
 /// because the `TransactionState` error that `Error::from` would return makes no sense without a
 /// transaction.
-fn refused(error: proto::Error, place: Option<Position>, hint: Option<&str>) -> Error {
+fn refused(error: proto::Error, location: Option<Position>, hint: Option<&str>) -> Error {
     match error {
         proto::Error::FailedPrecondition(what) => {
             let hint = hint.map(str::to_owned);
-            hint.into_iter().fold(Error::schema(what).at(place), Error::with_hint)
+            hint.into_iter().fold(Error::schema(what).at(location), Error::with_hint)
         }
         other => other.into(),
     }
@@ -373,18 +377,18 @@ fn range_of(catalog: &Catalog, keys: &Keys, params: &Params) -> Result<KeyRange>
     let table = root_table(catalog, name)?;
     let zone = Zone::of(catalog)?;
     let mut key = Vec::new();
-    for (place, (expr, position)) in values.iter().enumerate() {
-        let Some(part) = table.key().get(place) else {
-            let what = format!("too many values for the primary key of `{}`", table.name());
-            return Err(Error::type_error(what).at(*position));
+    for (index, (expr, position)) in values.iter().enumerate() {
+        let Some(part) = table.key().get(index) else {
+            let message = format!("too many values for the primary key of `{}`", table.name());
+            return Err(Error::type_error(message).at(*position));
         };
         let column = &table.columns()[part.column];
         let mut expr = expr.clone();
         zones::write(&mut expr, zone.as_ref())?;
         let expr = for_column(&expr, &column.data_type);
         let Some(scalar) = Scalar::constant(&expr) else {
-            let what = "a key must consist of constants and parameters";
-            return Err(Error::unsupported(what).at(*position));
+            let message = "a key must consist of constants and parameters";
+            return Err(Error::unsupported(message).at(*position));
         };
         let value = scalar.value(&[], params);
         let value = value.and_then(|value| fit(zone.as_ref(), value, &column.data_type));
@@ -417,7 +421,8 @@ fn root_table<'c>(catalog: &'c Catalog, name: &Name) -> Result<&'c Arc<Table>> {
     if root.id() == table.id() {
         return Ok(table);
     }
-    let (table, root) = (table.name(), root.name());
+    let table = table.name();
+    let root = root.name();
     Err(Error::schema(format!("table `{table}` is stored with its root table `{root}`"))
         .at(name.position)
         .with_hint(format!("name `{root}`, which includes all tables interleaved in it")))

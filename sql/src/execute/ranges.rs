@@ -25,7 +25,8 @@ impl Transaction {
         table: &'a str,
         keys: impl RangeBounds<Vec<Value>>,
     ) -> BoxFuture<'a, Result<u64>> {
-        let (start, end) = (keys.start_bound().cloned(), keys.end_bound().cloned());
+        let start = keys.start_bound().cloned();
+        let end = keys.end_bound().cloned();
         Box::pin(async move {
             let table = self.table(table).await?;
             let (start, start_included) = typed_bound(&table, start)?;
@@ -61,7 +62,8 @@ impl Transaction {
         span: Span,
     ) -> BoxFuture<'a, Result<Vec<Mutation>>> {
         Box::pin(async move {
-            let (mode, access) = (LockMode::Exclusive, Access::Delete);
+            let mode = LockMode::Exclusive;
+            let access = Access::Delete;
             let mut rows = self.rows_within(table, None, &[span], mode, access)?;
             let mut deletions = Vec::new();
             while let Some(page) = rows.next_page().await? {

@@ -55,7 +55,7 @@ impl Returned {
             }
         }
         let names = items.iter().map(name_of).collect();
-        let is_unnamed = |place: &usize| matches!(&items[*place], SelectItem::UnnamedExpr(expr) if implicit(expr).is_none());
+        let is_unnamed = |index: &usize| matches!(&items[*index], SelectItem::UnnamedExpr(expr) if implicit(expr).is_none());
         let unnamed = (0..items.len()).filter(is_unnamed).collect();
         let protos = items.iter().map(|item| proto_of(item, table)).collect();
         let subqueries = Box::pin(Subqueries::take(change, table, alias, &mut items)).await?;
@@ -91,8 +91,8 @@ impl Returned {
     /// The result columns.
     pub(crate) fn columns(&self) -> Vec<Field> {
         let own = self.names.iter().zip(self.expressions.results()).zip(&self.protos);
-        let own = own.enumerate().map(|(place, ((name, of), proto))| {
-            let of = self.subqueries.as_ref().and_then(|all| all.field(place)).unwrap_or(of);
+        let own = own.enumerate().map(|(index, ((name, of), proto))| {
+            let of = self.subqueries.as_ref().and_then(|all| all.field(index)).unwrap_or(of);
             // A JSON member can have the same name as a protocol buffer column, but must not
             // inherit that column's type.
             let proto = proto.clone().filter(|_| of.data_type != Type::Json);
@@ -120,8 +120,8 @@ impl Returned {
             }
         }
         if let Some((_, action)) = &self.action {
-            for (place, row) in values.iter_mut().enumerate() {
-                let is_update = self.updates.get(place) == Some(&true);
+            for (index, row) in values.iter_mut().enumerate() {
+                let is_update = self.updates.get(index) == Some(&true);
                 row.push(Value::from(if is_update { "UPDATE" } else { *action }));
             }
         }

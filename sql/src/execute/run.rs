@@ -132,13 +132,16 @@ impl TransactionBuilder<'_> {
     {
         let TransactionBuilder { database, options, tag, commit_delay } = self;
         if commit_delay > COMMIT_DELAY_MAX {
-            let what =
+            let message =
                 format!("max_commit_delay is {commit_delay:?}; the limit is {COMMIT_DELAY_MAX:?}");
-            return Err(SqlError::new(ErrorKind::Limit, what).into());
+            return Err(SqlError::new(ErrorKind::Limit, message).into());
         }
-        let (work, attempts) = (Mutex::new(work), Attempts::new(tag.as_deref()));
+        let work = Mutex::new(work);
+        let attempts = Attempts::new(tag.as_deref());
         let attempt = |txn: ReadWrite| {
-            let (work, attempts, tag) = (&work, &attempts, tag.as_deref());
+            let work = &work;
+            let attempts = &attempts;
+            let tag = tag.as_deref();
             let span = attempts.begin();
             let attempt = async move {
                 // Each attempt uses the current schema.

@@ -120,7 +120,9 @@ impl Session {
     /// Creates a session with the same database, role, staleness bound, statement timeout and token
     /// as this one, but with no open transaction.
     pub fn successor(&self) -> Session {
-        let (staleness, token, role) = (self.staleness, self.token, self.role.clone());
+        let staleness = self.staleness;
+        let token = self.token;
+        let role = self.role.clone();
         Session {
             staleness,
             token,
@@ -373,8 +375,8 @@ impl Session {
 
     async fn set_role(&mut self, role: Option<&Name>) -> Result<ResultSet> {
         if let Some(own) = &self.role {
-            let what = format!("the session began with role `{own}`, and cannot change it");
-            return Err(Error::new(ErrorKind::PermissionDenied, what));
+            let message = format!("the session began with role `{own}`, and cannot change it");
+            return Err(Error::new(ErrorKind::PermissionDenied, message));
         }
         if self.in_transaction() {
             return Err(state_error("the role cannot change inside a transaction")
@@ -523,8 +525,8 @@ impl Session {
             }
             DatabaseCommand::Drop { name, if_exists } => {
                 if self.database.name().eq_ignore_ascii_case(&name.text) {
-                    let what = format!("this session uses database `{}`", self.database.name());
-                    return Err(Error::schema(what)
+                    let message = format!("this session uses database `{}`", self.database.name());
+                    return Err(Error::schema(message)
                         .at(name.position)
                         .with_hint("run USE main first"));
                 }
@@ -556,13 +558,14 @@ impl Session {
         }
         let db = &*self.database;
         let result = match command {
-            PlacementCommand::Move(wanted) => {
-                let tell = |done| {
+            PlacementCommand::Move(requested) => {
+                let on_progress = |done| {
                     if let Some(watcher) = &self.watcher {
                         watcher(done);
                     }
                 };
-                let (result, at) = placement::move_keys(db, wanted, params, &tell).await?;
+                let (result, at) =
+                    placement::move_keys(db, requested, params, &on_progress).await?;
                 self.token.observe(at);
                 result
             }
@@ -624,8 +627,8 @@ fn check_role(database: &Database, statement: &Ast) -> Result<()> {
         matches!(statement, Ast::Query(_) | Ast::Explain { .. } | Ast::Dml(..) | Ast::Session(_));
     match &database.role {
         Some(role) if !is_allowed => {
-            let what = format!("role `{role}` can only run queries and changes of rows");
-            Err(Error::new(ErrorKind::PermissionDenied, what)
+            let message = format!("role `{role}` can only run queries and changes of rows");
+            Err(Error::new(ErrorKind::PermissionDenied, message)
                 .with_hint("run other statements in a session without a role"))
         }
         _ => Ok(()),

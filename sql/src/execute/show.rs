@@ -33,8 +33,8 @@ pub(crate) fn describe(table: &Table) -> ResultSet {
         .columns()
         .iter()
         .enumerate()
-        .map(|(place, column)| {
-            let key = table.key_places()[place].map(|part| {
+        .map(|(index, column)| {
+            let key = table.key_places()[index].map(|part| {
                 let desc = if table.key()[part].desc { " DESC" } else { "" };
                 format!("{}{desc}", part + 1)
             });

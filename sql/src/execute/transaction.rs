@@ -180,7 +180,8 @@ impl Transaction {
 
     /// Runs a statement inside the transaction. If it fails, its writes are undone.
     pub(crate) async fn run_any(&self, parsed: &Parsed, params: &Params) -> Result<ResultSet> {
-        let (activity, database) = (&self.engine.activity, self.pins.begun.schema().prefix());
+        let activity = &self.engine.activity;
+        let database = self.pins.begun.schema().prefix();
         let execution = Execution::begin(activity, database, &parsed.text, true);
         execution.of(as_written(self.run_newest(parsed, params).await, parsed))
     }
@@ -206,7 +207,8 @@ impl Transaction {
         parsed: &Parsed,
         params: &Params,
     ) -> Result<ResultSet> {
-        let (engine, tag) = (&*self.engine, &self.request_tag);
+        let engine = &*self.engine;
+        let tag = &self.request_tag;
         let reader = self.reader(LockMode::Shared);
         let read = read_statement(engine, catalog, reader, parsed, params, tag);
         if let Some(result) = read.await {
@@ -226,7 +228,8 @@ impl Transaction {
             }
             None => {
                 let _active = begin(engine, catalog, parsed, true, tag);
-                let (txn, schema) = (&self.txn, self.pin().schema());
+                let txn = &self.txn;
+                let schema = self.pin().schema();
                 let within = parsed.within.as_ref();
                 let change = Change { engine: &self.engine, catalog, txn, schema, params, within };
                 Box::pin(change.run(parsed)).await
@@ -270,7 +273,8 @@ impl ReadOnlyTransaction {
         key: &'a [Value],
     ) -> BoxFuture<'a, Result<Option<Row>>> {
         Box::pin(async move {
-            let (schema, reader) = (&self.schema, &self.reader());
+            let schema = &self.schema;
+            let reader = &self.reader();
             if let Some(expected) = schema.expected()
                 && let Some(found) =
                     Box::pin(schema.try_first_read(read(expected, reader, table, key))).await
@@ -358,7 +362,8 @@ impl ReadOnlyTransaction {
     }
 
     pub(crate) async fn run_any(&self, parsed: &Parsed, params: &Params) -> Result<ResultSet> {
-        let (activity, database) = (&self.engine.activity, self.schema.catalog().prefix);
+        let activity = &self.engine.activity;
+        let database = self.schema.catalog().prefix;
         let execution = Execution::begin(activity, database, &parsed.text, false);
         execution.of(as_written(self.run_newest(parsed, params).await, parsed))
     }
@@ -392,7 +397,8 @@ impl ReadOnlyTransaction {
         parsed: &Parsed,
         params: &Params,
     ) -> Result<ResultSet> {
-        let (engine, tag) = (&*self.engine, &self.request_tag);
+        let engine = &*self.engine;
+        let tag = &self.request_tag;
         match read_statement(engine, catalog, self.reader(), parsed, params, tag).await {
             Some(result) => result,
             None => Err(Error::new(

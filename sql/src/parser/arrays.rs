@@ -52,13 +52,14 @@ fn literal(tokens: &[TokenWithSpan], start: usize) -> Option<(usize, usize)> {
         };
     }
     let (first, bracket) = rest.next()?;
-    let (mut last, mut depth) = (first, i32::from(bracket.token == Token::LBracket));
+    let mut last = first;
+    let mut depth = i32::from(bracket.token == Token::LBracket);
     if depth == 0 {
         return None;
     }
     while depth > 0 {
-        let (place, token) = rest.next()?;
-        last = place;
+        let (index, token) = rest.next()?;
+        last = index;
         depth += match token.token {
             Token::LBracket => 1,
             Token::RBracket => -1,

@@ -10,10 +10,10 @@ use tables::internal::Result;
 
 /// Parses what follows `START BATCH`.
 pub(super) fn start(parser: &mut Parser<'_>) -> Result<Ast> {
-    let place = position(parser.peek_token().span);
+    let location = position(parser.peek_token().span);
     if eat(parser, "DML") {
         return Err(Error::unsupported("START BATCH DML is not supported")
-            .at(place)
+            .at(location)
             .with_hint("run the statements in a transaction, between BEGIN and COMMIT"));
     }
     if !eat(parser, "DDL") {

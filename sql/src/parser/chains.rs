@@ -53,12 +53,12 @@ impl VisitorMut for Chains {
     }
 }
 
-/// Counts the consecutive `wanted` operators of a chain, following the left operands down from
+/// Counts the consecutive `description` operators of a chain, following the left operands down from
 /// `expr`.
-fn length(mut expr: &Expr, wanted: &BinaryOperator) -> usize {
+fn length(mut expr: &Expr, description: &BinaryOperator) -> usize {
     let mut length = 0;
     while let Expr::BinaryOp { left, op, .. } = expr
-        && op == wanted
+        && op == description
     {
         (expr, length) = (left, length + 1);
     }
@@ -75,11 +75,11 @@ fn depth(mut expr: &Expr) -> usize {
 }
 
 /// Splits a chain into its terms, preserving their order.
-fn terms(mut chain: Expr, wanted: &BinaryOperator) -> Vec<Expr> {
+fn terms(mut chain: Expr, description: &BinaryOperator) -> Vec<Expr> {
     let mut terms = Vec::new();
     loop {
         match chain {
-            Expr::BinaryOp { left, op, right } if op == *wanted => {
+            Expr::BinaryOp { left, op, right } if op == *description => {
                 terms.push(*right);
                 chain = *left;
             }
@@ -100,7 +100,8 @@ fn balanced(mut terms: Vec<Expr>, op: &BinaryOperator) -> Expr {
         while let Some(left) = rest.next() {
             joined.push(match rest.next() {
                 Some(right) => {
-                    let (left, right) = (Box::new(left), Box::new(right));
+                    let left = Box::new(left);
+                    let right = Box::new(right);
                     Expr::BinaryOp { left, op: op.clone(), right }
                 }
                 None => left,

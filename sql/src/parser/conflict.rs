@@ -24,22 +24,22 @@ pub(crate) struct OnConflict {
 
 /// Parses the clause, if present.
 pub(super) fn clause(parser: &mut Parser<'_>, kind: InsertKind) -> Result<Option<OnConflict>> {
-    let place = position(parser.peek_token().span);
+    let location = position(parser.peek_token().span);
     if !parser.parse_keywords(&[Keyword::ON, Keyword::CONFLICT]) {
         return Ok(None);
     }
     if kind != InsertKind::Insert {
-        let what = "ON CONFLICT cannot follow INSERT OR UPDATE or INSERT OR IGNORE";
-        return Err(Error::syntax(what).at(place));
+        let message = "ON CONFLICT cannot follow INSERT OR UPDATE or INSERT OR IGNORE";
+        return Err(Error::syntax(message).at(location));
     }
     if parser.parse_keywords(&[Keyword::ON, Keyword::UNIQUE, Keyword::CONSTRAINT]) {
         let error = Error::unsupported("ON CONFLICT ON UNIQUE CONSTRAINT is not supported");
-        return Err(error.at(place).with_hint("name the columns: ON CONFLICT (a, b)"));
+        return Err(error.at(location).with_hint("name the columns: ON CONFLICT (a, b)"));
     }
     let mut conflict = OnConflict { target: Vec::new(), set: Vec::new(), filter: None };
     if parser.peek_token().token == Token::LParen {
         if parser.peek_nth_token(1).token == Token::RParen {
-            return Err(Error::syntax("ON CONFLICT () names no column").at(place));
+            return Err(Error::syntax("ON CONFLICT () names no column").at(location));
         }
         conflict.target = dml::columns(parser)?;
     }
@@ -54,7 +54,7 @@ pub(super) fn clause(parser: &mut Parser<'_>, kind: InsertKind) -> Result<Option
     }
     if conflict.target.is_empty() {
         let error = Error::syntax("DO UPDATE needs the columns of the primary key");
-        return Err(error.at(place).with_hint("write them as in ON CONFLICT (id) DO UPDATE"));
+        return Err(error.at(location).with_hint("write them as in ON CONFLICT (id) DO UPDATE"));
     }
     conflict.set = dml::assignments(parser)?;
     if parser.parse_keyword(Keyword::WHERE) {
@@ -63,7 +63,9 @@ pub(super) fn clause(parser: &mut Parser<'_>, kind: InsertKind) -> Result<Option
     for expr in conflict.set.iter_mut().map(|(_, value)| value).chain(&mut conflict.filter) {
         rewrite(expr)?;
         if expr.visit(&mut Subqueries).is_break() {
-            return Err(Error::unsupported("subqueries are not supported in DO UPDATE").at(place));
+            return Err(
+                Error::unsupported("subqueries are not supported in DO UPDATE").at(location)
+            );
         }
     }
     Ok(Some(conflict))

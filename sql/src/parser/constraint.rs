@@ -23,8 +23,8 @@ pub(super) enum Constraint {
     ForeignKey(NewForeignKey),
 }
 
-fn keyword_at(parser: &Parser<'_>, place: usize) -> Keyword {
-    match parser.peek_nth_token(place).token {
+fn keyword_at(parser: &Parser<'_>, index: usize) -> Keyword {
+    match parser.peek_nth_token(index).token {
         Token::Word(Word { keyword, quote_style: None, .. }) => keyword,
         _ => Keyword::NoKeyword,
     }
@@ -120,13 +120,13 @@ pub(super) fn clauses(
         } else if eat(parser, "HIDDEN") {
             column.hidden = true;
         } else if keyword_at(parser, 0) == Keyword::OPTIONS {
-            let place = position(parser.peek_token().span);
+            let location = position(parser.peek_token().span);
             column.commit_timestamp = commit_timestamp(parser)?;
             // A definition cannot distinguish `false` from an omitted option, which keeps the
             // column's current setting.
             if !is_new && !column.commit_timestamp {
-                let what = "ALTER COLUMN with a type cannot turn off allow_commit_timestamp";
-                let error = Error::unsupported(what).at(place);
+                let message = "ALTER COLUMN with a type cannot turn off allow_commit_timestamp";
+                let error = Error::unsupported(message).at(location);
                 return Err(error.with_hint("use ALTER COLUMN … SET OPTIONS"));
             }
         } else {
@@ -147,13 +147,13 @@ fn refuse(parser: &Parser<'_>) -> Result<()> {
         _ => return Ok(()),
     };
     let token = parser.peek_token();
-    let what = format!("{} is not allowed within a column", token.token);
-    Err(Error::syntax(what).at(position(token.span)).with_hint(hint))
+    let message = format!("{} is not allowed within a column", token.token);
+    Err(Error::syntax(message).at(position(token.span)).with_hint(hint))
 }
 
 /// Parses `(expression)` or `(GET_NEXT_SEQUENCE_VALUE(SEQUENCE name))`.
 pub(super) fn default(parser: &mut Parser<'_>, column: &mut ColumnDefinition) -> Result<()> {
-    let place = position(parser.peek_token().span);
+    let location = position(parser.peek_token().span);
     let expr = of_one_row(parser)?;
     let mut whole = &expr;
     while let Expr::Nested(inner) = whole {
@@ -168,9 +168,9 @@ pub(super) fn default(parser: &mut Parser<'_>, column: &mut ColumnDefinition) ->
         None => ControlFlow::Continue(()),
     });
     if found.is_break() {
-        let what = format!("{NEXT_VALUE} is not supported as part of a larger DEFAULT");
+        let message = format!("{NEXT_VALUE} is not supported as part of a larger DEFAULT");
         let hint = "make the call the whole DEFAULT of an INT64 column";
-        return Err(Error::unsupported(what).at(place).with_hint(hint));
+        return Err(Error::unsupported(message).at(location).with_hint(hint));
     }
     column.default = Some(declared(expr));
     Ok(())
@@ -190,8 +190,8 @@ pub(super) fn commit_timestamp(parser: &mut Parser<'_>) -> Result<bool> {
     let mut is_allowed = false;
     for Setting { name, value, position } in settings(parser)? {
         if !name.text.eq_ignore_ascii_case("allow_commit_timestamp") {
-            let what = format!("unknown option {}", name.text);
-            return Err(Error::unsupported(what)
+            let message = format!("unknown option {}", name.text);
+            return Err(Error::unsupported(message)
                 .at(name.position)
                 .with_hint("the option of a column is allow_commit_timestamp"));
         }

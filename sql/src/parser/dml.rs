@@ -24,7 +24,7 @@ pub struct Name {
 
 impl Name {
     pub(super) fn parse(parser: &mut Parser<'_>) -> Result<Name> {
-        let place = position(parser.peek_token().span);
+        let location = position(parser.peek_token().span);
         let word = |parser: &mut Parser<'_>| match parser.peek_token().token {
             Token::Word(_) => parser.parse_identifier().map_err(from_parser),
             _ => Err(expected(parser, "a name")),
@@ -32,14 +32,15 @@ impl Name {
         let ident = word(parser)?;
         let mut text = super::hints::split(&ident.value).0.to_owned();
         if parser.peek_token().token == Token::Period && super::is_system_schema(&text) {
-            let what = format!("only queries can use the system tables of {}", text.to_uppercase());
-            return Err(Error::unsupported(what).at(position(parser.peek_token().span)));
+            let message =
+                format!("only queries can use the system tables of {}", text.to_uppercase());
+            return Err(Error::unsupported(message).at(position(parser.peek_token().span)));
         }
         if parser.consume_token(&Token::Period) {
             let ident = word(parser)?;
             text = format!("{text}.{}", super::hints::split(&ident.value).0);
         }
-        Ok(Name { text, position: place })
+        Ok(Name { text, position: location })
     }
 }
 
@@ -245,11 +246,11 @@ impl Name {
     /// Parses a single identifier, such as either half of `t.column`. Unlike `parse`, this does not
     /// consume a following period and name.
     fn parse_column(parser: &mut Parser<'_>) -> Result<Name> {
-        let place = position(parser.peek_token().span);
+        let location = position(parser.peek_token().span);
         match parser.peek_token().token {
             Token::Word(_) => {
                 let ident = parser.parse_identifier().map_err(from_parser)?;
-                Ok(Name { text: ident.value, position: place })
+                Ok(Name { text: ident.value, position: location })
             }
             _ => Err(expected(parser, "a column")),
         }

@@ -41,7 +41,7 @@ pub(super) fn declared(expr: Expr) -> Expression {
 /// Like [`in_parentheses`], but the expression must always give the same value for the same row.
 /// Error messages use `owner` to say what the expression belongs to.
 pub(super) fn deterministic(parser: &mut Parser<'_>, owner: &str) -> Result<Expression> {
-    let place = position(parser.peek_token().span);
+    let location = position(parser.peek_token().span);
     let expr = of_one_row(parser)?;
     let found = visit_expressions(&expr, |part| {
         let Expr::Function(function) = part else { return ControlFlow::Continue(()) };
@@ -53,9 +53,10 @@ pub(super) fn deterministic(parser: &mut Parser<'_>, owner: &str) -> Result<Expr
         }
     });
     if let ControlFlow::Break(name) = found {
-        let what = format!("{owner} cannot use {name}, because its result changes between calls");
-        return Err(Error::new(Code::InvalidDefinition, what)
-            .at(place)
+        let message =
+            format!("{owner} cannot use {name}, because its result changes between calls");
+        return Err(Error::new(Code::InvalidDefinition, message)
+            .at(location)
             .with_hint("use it in the DEFAULT of a column"));
     }
     Ok(declared(expr))
@@ -66,14 +67,14 @@ pub(super) fn of_one_row(parser: &mut Parser<'_>) -> Result<Expr> {
     if !parser.consume_token(&Token::LParen) {
         return Err(expected(parser, "`(` and an expression"));
     }
-    let place = position(parser.peek_token().span);
+    let location = position(parser.peek_token().span);
     let mut expr = parser.parse_expr().map_err(from_parser)?;
     super::chains::shorten(&mut expr)?;
     paths::resolve(&mut expr);
     if !parser.consume_token(&Token::RParen) {
         return Err(expected(parser, "`)` after the expression"));
     }
-    check(&expr).map_err(|error| error.at(place))?;
+    check(&expr).map_err(|error| error.at(location))?;
     Ok(expr)
 }
 
@@ -130,8 +131,8 @@ fn columns_of(expr: &Expr) -> Vec<String> {
         ControlFlow::Continue(())
     });
     for word in words {
-        if let Some(place) = names.iter().position(|name| *name == word) {
-            names.remove(place);
+        if let Some(index) = names.iter().position(|name| *name == word) {
+            names.remove(index);
         }
     }
     names
@@ -143,14 +144,14 @@ fn columns_of(expr: &Expr) -> Vec<String> {
 pub(super) fn unit_of(name: &ObjectName, args: &FunctionArguments) -> Option<String> {
     let FunctionArguments::List(list) = args else { return None };
     let name = name.to_string().to_lowercase();
-    let place = match name.trim_start_matches("safe.") {
+    let index = match name.trim_start_matches("safe.") {
         "date_diff" | "timestamp_diff" => 2,
         "date_trunc" | "timestamp_trunc" | "last_day" => 1,
         "normalize" | "normalize_and_casefold" => 1,
         "week" => 0,
         _ => return None,
     };
-    match list.args.get(place)? {
+    match list.args.get(index)? {
         FunctionArg::Unnamed(FunctionArgExpr::Expr(Expr::Identifier(unit))) => {
             Some(unit.value.clone())
         }
@@ -195,7 +196,8 @@ pub(super) fn stored(mut query: Box<Query>) -> StoredQuery {
     let _ = query.visit(&mut sources);
     escape(&mut *query);
     let Sources { tables, names, .. } = sources;
-    let (tables, names) = (tables.into_iter().collect(), names.into_iter().collect());
+    let tables = tables.into_iter().collect();
+    let names = names.into_iter().collect();
     StoredQuery { text: query.to_string(), tables, names }
 }
 

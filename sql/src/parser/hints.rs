@@ -166,7 +166,8 @@ pub(super) fn take(mut tokens: Vec<TokenWithSpan>) -> Result<Vec<TokenWithSpan>>
             let error = Error::syntax("FORCE_INDEX must follow the name of a table");
             return Err(error.at(position(token.span)));
         };
-        let (name, span) = (word.value.to_lowercase(), *span);
+        let name = word.value.to_lowercase();
+        let span = *span;
         *word = quoted(format!("{name}{MARK}{index}"));
         let blank = rest.next_if(|token| matches!(token.token, Token::Whitespace(_)));
         if !rest.peek().is_some_and(|next| is_alias(&next.token)) {
@@ -236,8 +237,8 @@ impl Hints {
                 _ => ("spanner".to_owned(), hint),
             };
             let [name, equal, .., value] = rest else {
-                let place = hint.first().and_then(|token| position(token.span));
-                return Err(Error::syntax("expected a hint: @{name = value}").at(place));
+                let location = hint.first().and_then(|token| position(token.span));
+                return Err(Error::syntax("expected a hint: @{name = value}").at(location));
             };
             if equal.token != Token::Eq {
                 return Err(Error::syntax("expected `=` in the hint").at(position(equal.span)));

@@ -46,16 +46,16 @@ impl fmt::Display for Literal<'_> {
             }
             Value::Array(elements) => {
                 f.write_str("[")?;
-                for (place, element) in elements.iter().enumerate() {
-                    let before = if place == 0 { "" } else { ", " };
+                for (index, element) in elements.iter().enumerate() {
+                    let before = if index == 0 { "" } else { ", " };
                     write!(f, "{before}{}", Literal(element))?;
                 }
                 f.write_str("]")
             }
             Value::Struct(of) => {
                 f.write_str("STRUCT(")?;
-                for (place, (name, value)) in of.iter().enumerate() {
-                    let before = if place == 0 { "" } else { ", " };
+                for (index, (name, value)) in of.iter().enumerate() {
+                    let before = if index == 0 { "" } else { ", " };
                     write!(f, "{before}{}", Literal(value))?;
                     if !name.is_empty() {
                         f.write_str(" AS ")?;

@@ -264,13 +264,13 @@ fn unsupported_kind(parser: &Parser<'_>, verb: &str) -> Error {
 }
 
 /// The error for an unexpected token, with its position.
-fn expected(parser: &Parser<'_>, wanted: &str) -> Error {
+fn expected(parser: &Parser<'_>, description: &str) -> Error {
     let found = parser.peek_token();
     let found_text = match &found.token {
         Token::EOF => "the end of the statement".to_owned(),
         token => format!("`{token}`"),
     };
-    Error::syntax(format!("expected {wanted}, found {found_text}")).at(position(found.span))
+    Error::syntax(format!("expected {description}, found {found_text}")).at(position(found.span))
 }
 
 /// Returns the start of a span, or `None` at the end of the input.
@@ -286,11 +286,11 @@ fn from_parser(error: ParserError) -> Error {
         ParserError::TokenizerError(message) | ParserError::ParserError(message) => message,
         ParserError::RecursionLimitExceeded => "the statement is nested too deeply".into(),
     };
-    let (text, place) = match message.rfind(" at Line: ") {
+    let (text, index) = match message.rfind(" at Line: ") {
         Some(at) => (&message[..at], &message[at + " at Line: ".len()..]),
         None => (&message[..], ""),
     };
-    let position = place.split_once(", Column: ").and_then(|(line, column)| {
+    let position = index.split_once(", Column: ").and_then(|(line, column)| {
         Some(Position { line: line.parse().ok()?, column: column.parse().ok()? })
     });
     let text = text.replace("Expected: ", "expected ").replace("found: EOF", "found the end");

@@ -109,8 +109,8 @@ fn range(parser: &mut Parser<'_>) -> Result<Skip> {
     }
     let last = number(parser)?;
     if first > last {
-        let what = format!("SKIP RANGE {first}, {last} is empty");
-        return Err(Error::syntax(what).with_hint("write the smaller number first"));
+        let message = format!("SKIP RANGE {first}, {last} is empty");
+        return Err(Error::syntax(message).with_hint("write the smaller number first"));
     }
     Ok(Skip::Range(first, last))
 }
@@ -133,7 +133,8 @@ pub(super) struct Changed {
 
 fn options(parser: &mut Parser<'_>) -> Result<Changed> {
     let mut changed = Changed { start: None, skip: None };
-    let (mut first, mut last) = (None, None);
+    let mut first = None;
+    let mut last = None;
     for Setting { name, value, position } in settings(parser)? {
         let number = || {
             let number = value.as_ref().map(|text| text.parse::<i64>()).transpose();
@@ -143,8 +144,8 @@ fn options(parser: &mut Parser<'_>) -> Result<Changed> {
             "sequence_kind"
                 if value.as_deref().is_none_or(|kind| kind == "bit_reversed_positive") => {}
             "sequence_kind" => {
-                let what = "the sequence_kind must be 'bit_reversed_positive'";
-                return Err(Error::new(Code::NotAllowed, what).at(position));
+                let message = "the sequence_kind must be 'bit_reversed_positive'";
+                return Err(Error::new(Code::NotAllowed, message).at(position));
             }
             "start_with_counter" => {
                 changed.start = Some(number()?.and_then(|n| u64::try_from(n).ok()).unwrap_or(1));
@@ -152,8 +153,8 @@ fn options(parser: &mut Parser<'_>) -> Result<Changed> {
             "skip_range_min" => first = Some(number()?),
             "skip_range_max" => last = Some(number()?),
             _ => {
-                let what = format!("unknown option {}", name.text);
-                return Err(Error::unsupported(what).at(name.position).with_hint(
+                let message = format!("unknown option {}", name.text);
+                return Err(Error::unsupported(message).at(name.position).with_hint(
                     "options are sequence_kind, start_with_counter, skip_range_min and skip_range_max",
                 ));
             }
@@ -179,8 +180,8 @@ pub(super) fn alter_sequence(parser: &mut Parser<'_>) -> Result<Ast> {
     let if_exists = parser.parse_keywords(&[Keyword::IF, Keyword::EXISTS]);
     let name = Name::parse(parser)?.text;
     if parser.peek_token().token == Token::EOF {
-        let wanted = "SET OPTIONS, SKIP RANGE, NO SKIP RANGE or RESTART COUNTER WITH";
-        return Err(expected(parser, wanted));
+        let description = "SET OPTIONS, SKIP RANGE, NO SKIP RANGE or RESTART COUNTER WITH";
+        return Err(expected(parser, description));
     }
     let is_set = parser.parse_keyword(Keyword::SET);
     let Changed { start, skip } = if is_set { options(parser)? } else { clauses(parser)? };

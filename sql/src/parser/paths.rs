@@ -81,7 +81,7 @@ impl VisitorMut for Paths {
 fn join_function(root: &mut Expr, chain: &mut Vec<AccessExpr>) {
     let Expr::Identifier(first) = &*root else { return };
     let mut names = vec![ObjectNamePart::Identifier(first.clone())];
-    for (place, access) in chain.iter().enumerate() {
+    for (index, access) in chain.iter().enumerate() {
         match access {
             AccessExpr::Dot(Expr::Identifier(name)) => {
                 names.push(ObjectNamePart::Identifier(name.clone()));
@@ -89,7 +89,7 @@ fn join_function(root: &mut Expr, chain: &mut Vec<AccessExpr>) {
             AccessExpr::Dot(Expr::Function(function)) => {
                 names.extend(function.name.0.iter().cloned());
                 *root = Expr::Function(Function { name: ObjectName(names), ..function.clone() });
-                chain.drain(..=place);
+                chain.drain(..=index);
                 return;
             }
             _ => return,

@@ -23,8 +23,8 @@ pub(crate) fn refuse_in(part: &impl Visit) -> Result<()> {
     match visit_expressions(part, of) {
         ControlFlow::Continue(()) => Ok(()),
         ControlFlow::Break(()) => {
-            let what = format!("{NAME}() can only be the new value of a column");
-            Err(Error::new(Code::NotAllowed, what)
+            let message = format!("{NAME}() can only be the new value of a column");
+            Err(Error::new(Code::NotAllowed, message)
                 .with_hint("write it in INSERT, UPDATE, DEFAULT or ON UPDATE"))
         }
     }

@@ -100,8 +100,8 @@ impl DefinePlacement {
                 Kind::Witness => of.witnesses = count,
             };
             options.zones.values_mut().for_each(|of| count(of, 0));
-            for (zone, wanted) in zones {
-                count(options.zones.entry(zone.clone()).or_default(), *wanted);
+            for (zone, description) in zones {
+                count(options.zones.entry(zone.clone()).or_default(), *description);
             }
         }
         options.zones.retain(|_, replicas| *replicas != Replicas::default());
@@ -155,10 +155,10 @@ fn keys(parser: &mut Parser<'_>) -> Result<Option<Keys>> {
     }
     let mut values = Vec::new();
     loop {
-        let place = position(parser.peek_token().span);
+        let location = position(parser.peek_token().span);
         let mut value = parser.parse_expr().map_err(from_parser)?;
         super::chains::shorten(&mut value)?;
-        values.push((value, place));
+        values.push((value, location));
         if parser.consume_token(&Token::RParen) {
             return Ok(Some(Keys::Directory(table, values)));
         }

@@ -99,7 +99,8 @@ pub(crate) fn of_column(sql: &str, column: &str) -> Option<Position> {
     // `ALTER TABLE` and `UPDATE` name columns outside of parentheses, after an action keyword such
     // as `ADD` or `SET`. `CREATE TABLE` and `INSERT` name them at the start of an item in
     // parentheses.
-    let (mut depth, mut has_action) = (0_i32, false);
+    let mut depth = 0_i32;
+    let mut has_action = false;
     for (before, token) in all.iter().zip(all.iter().skip(1)) {
         match &token.token {
             Token::LParen => depth += 1,

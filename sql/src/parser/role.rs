@@ -58,8 +58,8 @@ fn privileges(parser: &mut Parser<'_>) -> Result<Granted> {
     }
     let kinds = [("TABLE", "table"), ("VIEW", "view"), ("SCHEMA", "schema")];
     let Some((_, kind)) = kinds.into_iter().find(|(word, _)| eat(parser, word)) else {
-        let what = format!("a privilege on {}", parser.peek_token().token);
-        return Err(unsupported(parser, &what)
+        let message = format!("a privilege on {}", parser.peek_token().token);
+        return Err(unsupported(parser, &message)
             .with_hint("roles have privileges on a TABLE, a VIEW or a SCHEMA"));
     };
     Ok(Granted::Privileges { privileges, kind, names: list(parser)? })

@@ -102,10 +102,10 @@ pub(super) fn set(parser: &mut Parser<'_>) -> Result<Ast> {
     if !parser.consume_token(&Token::Eq) && !parser.parse_keyword(Keyword::TO) {
         return Err(expected(parser, "`=` and a string"));
     }
-    let place = position(parser.peek_token().span);
+    let location = position(parser.peek_token().span);
     let text = parser.parse_literal_string().map_err(from_parser)?;
     Ok(Ast::Session(SessionCommand::SetStaleness(
-        staleness(&text).map_err(|error| error.at(place))?,
+        staleness(&text).map_err(|error| error.at(location))?,
     )))
 }
 

@@ -24,7 +24,7 @@ pub(super) fn respelled(mut tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
     }
     // Work backwards from the last token, so that a change does not shift the positions that are
     // still to be visited.
-    let places: Vec<usize> = (0..tokens.len()).filter(|place| !is_blank(&tokens[*place])).collect();
+    let places: Vec<usize> = (0..tokens.len()).filter(|index| !is_blank(&tokens[*index])).collect();
     let mut at = places.len();
     while at > 2 {
         at -= 1;
@@ -46,19 +46,19 @@ pub(super) fn respelled(mut tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
     tokens
 }
 
-/// Inserts the default alias after the `OFFSET` at `place` if a join keyword follows. Otherwise
+/// Inserts the default alias after the `OFFSET` at `index` if a join keyword follows. Otherwise
 /// `sqlparser` would mistake that keyword for the alias.
-fn name_offset(tokens: &mut Vec<TokenWithSpan>, place: usize) {
+fn name_offset(tokens: &mut Vec<TokenWithSpan>, index: usize) {
     use Keyword as K;
-    let next = tokens[place + 1..].iter().find(|token| !is_blank(token));
+    let next = tokens[index + 1..].iter().find(|token| !is_blank(token));
     let next = next.map_or(K::NoKeyword, |next| keyword_of(&next.token));
     if [K::ON, K::USING, K::JOIN, K::INNER, K::CROSS, K::LEFT, K::RIGHT, K::FULL].contains(&next) {
-        let span = tokens[place].span;
+        let span = tokens[index].span;
         let word = |text: &str, keyword| {
             let token = Token::Word(Word { value: text.to_owned(), quote_style: None, keyword });
             TokenWithSpan { token, span }
         };
-        tokens.splice(place + 1..place + 1, [word("AS", K::AS), word("offset", K::NoKeyword)]);
+        tokens.splice(index + 1..index + 1, [word("AS", K::AS), word("offset", K::NoKeyword)]);
     }
 }
 
@@ -101,20 +101,20 @@ fn remove_join_methods(tokens: &mut Vec<TokenWithSpan>) {
 /// Turns `sqlparser` keywords into plain words where GoogleSQL treats them as names.
 fn mark_names(tokens: &mut [TokenWithSpan]) {
     let mut before: Option<usize> = None;
-    for place in 0..tokens.len() {
-        if is_blank(&tokens[place]) {
+    for index in 0..tokens.len() {
+        if is_blank(&tokens[index]) {
             continue;
         }
-        let keyword = keyword_of(&tokens[place].token);
+        let keyword = keyword_of(&tokens[index].token);
         if keyword != Keyword::NoKeyword
             && let Some(before) = before
-            && (stands_for_name(keyword, &tokens[before].token, &tokens[place + 1..])
-                || keyword == Keyword::WITH && variables::follow(&tokens[place + 1..]))
-            && let Token::Word(word) = &mut tokens[place].token
+            && (stands_for_name(keyword, &tokens[before].token, &tokens[index + 1..])
+                || keyword == Keyword::WITH && variables::follow(&tokens[index + 1..]))
+            && let Token::Word(word) = &mut tokens[index].token
         {
             word.keyword = Keyword::NoKeyword;
         }
-        before = Some(place);
+        before = Some(index);
     }
 }
 
@@ -203,7 +203,7 @@ impl Path {
     /// Finds the path at the end of `places`. An alias may follow the path. Returns `None` if the
     /// FROM item has another form, such as `UNNEST(…)`.
     fn before(tokens: &[TokenWithSpan], places: &[usize]) -> Option<Path> {
-        let token = |at: usize| places.get(at).map(|place| &tokens[*place].token);
+        let token = |at: usize| places.get(at).map(|index| &tokens[*index].token);
         let is_name = |at: usize| matches!(token(at), Some(Token::Word(_)));
         let follows_period = |at: usize| at > 1 && token(at - 1) == Some(&Token::Period);
         let mut end = places.len().checked_sub(1).filter(|last| is_name(*last))?;
@@ -223,8 +223,10 @@ impl Path {
 
     /// Rewrites the path as `UNNEST(path)`. The alias defaults to the path's last component.
     fn unnest(&self, tokens: &mut Vec<TokenWithSpan>, places: &[usize]) {
-        let (start, end) = (places[self.start], places[self.end]);
-        let (name, span) = (tokens[end].clone(), tokens[start].span);
+        let start = places[self.start];
+        let end = places[self.end];
+        let name = tokens[end].clone();
+        let span = tokens[start].span;
         let new = |token| TokenWithSpan { token, span };
         let word = |text: &str, keyword| {
             new(Token::Word(Word { value: text.to_owned(), quote_style: None, keyword }))

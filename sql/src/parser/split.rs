@@ -21,7 +21,9 @@ pub struct StatementText<'s> {
 pub fn split(script: &str) -> Vec<StatementText<'_>> {
     let mut statements = Vec::new();
     let mut scanner = Scanner::default();
-    let (mut start, mut line, mut counted) = (0, 1_u32, 0);
+    let mut start = 0;
+    let mut line = 1_u32;
+    let mut counted = 0;
     let mut cut = |start: usize, end: usize, terminated| {
         let text = &script[start..end];
         let offset = start + text.len() - text.trim_start().len();
@@ -306,7 +308,7 @@ mod tests {
         let found: Vec<(&str, PartKind)> =
             parts(sql).into_iter().map(|part| (&sql[part.range], part.kind)).collect();
         use PartKind::{Comment, Number, QuotedName, Sign, String, Word};
-        let wanted = [
+        let description = [
             ("SELECT", Word),
             ("r'a;'", String),
             (",", Sign),
@@ -323,18 +325,21 @@ mod tests {
             ("é", Word),
             ("'open", String),
         ];
-        assert_eq!(found, wanted);
+        assert_eq!(found, description);
     }
 
     proptest! {
         /// Scanning line by line finds the same semicolons as scanning the whole script.
         #[test]
         fn lines_are_scanned_as_the_whole(script in "[a-z;'\"`#/*\\-\\\\ \n]{0,60}") {
-            let (mut whole, mut by_line) = (Scanner::default(), Scanner::default());
-            let (mut wanted, mut found, mut from) = (Vec::new(), Vec::new(), 0);
+            let mut whole = Scanner::default();
+            let mut by_line = Scanner::default();
+            let mut description = Vec::new();
+            let mut found = Vec::new();
+            let mut from = 0;
             while let Some(semicolon) = whole.semicolon(&script, from) {
                 from = semicolon.at + 1;
-                wanted.push(semicolon);
+                description.push(semicolon);
             }
             let mut start = 0;
             for line in script.split_inclusive('\n') {
@@ -345,7 +350,7 @@ mod tests {
                 }
                 start += line.len();
             }
-            prop_assert_eq!(found, wanted);
+            prop_assert_eq!(found, description);
             prop_assert_eq!(by_line.is_open(), whole.is_open());
         }
 

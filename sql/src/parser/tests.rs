@@ -72,7 +72,9 @@ fn shorten(statement: &Statement) -> String {
         Statement::DropTable { name, if_exists } => format!("drop {} {if_exists}", name.text),
         Statement::Describe(name) => format!("describe {}", name.text),
         Statement::ShowCreateTable(name) => format!("show create {}", name.text),
-        Statement::Move(wanted) => format!("move {} to {}", keys(&wanted.keys), wanted.to),
+        Statement::Move(description) => {
+            format!("move {} to {}", keys(&description.keys), description.to)
+        }
         Statement::SetOptions(set) => format!(
             "set {}: retention {:?}, placement {:?}",
             keys(&set.keys),

@@ -25,11 +25,11 @@ pub(super) fn value(parser: &mut Parser<'_>) -> Result<Option<Duration>> {
         return Err(expected(parser, "a duration such as '5s', or NULL"));
     };
     parser.next_token();
-    let place = position(token.span);
-    let timeout = duration(text).map_err(|error| error.at(place))?;
+    let location = position(token.span);
+    let timeout = duration(text).map_err(|error| error.at(location))?;
     if timeout.is_zero() {
         let error = Error::syntax("STATEMENT_TIMEOUT must be longer than zero");
-        return Err(error.at(place).with_hint("NULL removes the limit"));
+        return Err(error.at(location).with_hint("NULL removes the limit"));
     }
     Ok(Some(timeout))
 }

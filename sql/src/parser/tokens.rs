@@ -141,11 +141,11 @@ fn normalise(token: &mut TokenWithSpan) -> Result<()> {
         token.token = integer?;
         return Ok(());
     }
-    let place = position(token.span);
+    let location = position(token.span);
     let string = |text: &str, quote: Option<char>| {
         let unknown = |escape: String| {
             Error::syntax(format!("invalid escape sequence `{escape}`"))
-                .at(place)
+                .at(location)
                 .with_hint("write \\\\ for a backslash, or use a raw string: r'…'")
         };
         unescape(text, quote).map(Token::SingleQuotedString).map_err(unknown)
@@ -175,7 +175,7 @@ fn normalise(token: &mut TokenWithSpan) -> Result<()> {
                 _ => String::new(),
             };
             let bytes = unescape_bytes(&text).ok_or_else(|| {
-                Error::syntax("invalid escape sequence in a BYTES literal").at(place)
+                Error::syntax("invalid escape sequence in a BYTES literal").at(location)
             })?;
             Token::HexStringLiteral(hex::encode(bytes))
         }

@@ -88,7 +88,8 @@ fn typed(value: Expr) -> Expr {
     if !matches!(&literal.value, Literal::Number(digits, _) if digits.contains(['.', 'e', 'E'])) {
         return value;
     }
-    let (expr, data_type) = (Box::new(value), DataType::Float64);
+    let expr = Box::new(value);
+    let data_type = DataType::Float64;
     Expr::Cast { kind: CastKind::Cast, expr, data_type, array: false, format: None }
 }
 

@@ -59,8 +59,8 @@ pub(crate) async fn run(
 ) -> Result<ResultSet> {
     // A lock on a counter would block the transaction that reserves its next numbers.
     let (Reader::Snapshot(snapshot), None) = (reader, &catalog.rights) else {
-        let what = "only a read-only query without a role can read the counter of a sequence";
-        return Err(Error::unsupported(what));
+        let message = "only a read-only query without a role can read the counter of a sequence";
+        return Err(Error::unsupported(message));
     };
     let counters = tables::sequence::counters(snapshot, catalog).await?;
     let replaced = replace(query, catalog, &counters)?;

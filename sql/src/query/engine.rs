@@ -249,7 +249,8 @@ impl Engine {
         schema: &DFSchema,
         zone: Option<&Zone>,
     ) -> Result<Vec<Expr>> {
-        let (catalog, named) = (Catalog::default(), Mutex::default());
+        let catalog = Catalog::default();
+        let named = Mutex::default();
         let planners = self.planners_for(access::Members::of(&all), zone);
         folding::fold(&mut all);
         let tables = Tables {
@@ -335,7 +336,8 @@ impl Planned {
         let parts = 0..self.plan.output_partitioning().partition_count();
         let parts = parts.map(|part| self.plan.execute(part, self.context.clone()).map(apart));
         let parts: datafusion::error::Result<Vec<_>> = parts.collect();
-        let (memory, demand) = (self.memory, self.demand);
+        let memory = self.memory;
+        let demand = self.demand;
         let failure = move |error: DataFusionError| match error.find_root() {
             DataFusionError::ResourcesExhausted(_) => memory.exceeded(),
             _ => from_datafusion(error, &[]),
@@ -402,8 +404,8 @@ impl ContextProvider for Tables<'_> {
         let forced = hints::split(name.table()).1;
         let external = |error| DataFusionError::External(Box::new(error));
         if let Some(schema) = name.schema().filter(|schema| is_system_schema(schema)) {
-            let wanted = system::find(schema, name.table()).map_err(external)?;
-            let found = self.system.iter().find(|(table, _)| std::ptr::eq(*table, wanted));
+            let expected = system::find(schema, name.table()).map_err(external)?;
+            let found = self.system.iter().find(|(table, _)| std::ptr::eq(*table, expected));
             let missing = || external(Error::internal("a system table was not read"));
             let (table, rows) = found.ok_or_else(missing)?;
             let batch =

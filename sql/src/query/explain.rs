@@ -49,7 +49,7 @@ fn point_line(point: &Point, reader: &Reader, params: &Params) -> Result<String>
     let Action::Select { index, key, columns, .. } = &point.action else {
         unreachable!("a query is a SELECT")
     };
-    let index = index.map(|place| &point.table.indexes()[place]);
+    let index = index.map(|position| &point.table.indexes()[position]);
     let path = index.map_or(point.table.path(), TableIndex::path);
     let Some((key, values)) = point.key_in(path, key, params)? else {
         return Ok("Empty: a key column equals NULL or NaN".into());
@@ -57,7 +57,8 @@ fn point_line(point: &Point, reader: &Reader, params: &Params) -> Result<String>
     let range = KeyRange { end: key_after(&key), start: key };
     let groups: Vec<String> =
         reader.pieces_of(&range).iter().map(|(group, _)| group.to_string()).collect();
-    let (table, key) = (point.table.name(), point.table.key_text(&values));
+    let table = point.table.name();
+    let key = point.table.key_text(&values);
     let is_covered = columns.iter().all(|column| path.covers(*column));
     let index = index.map_or(String::new(), |index| {
         let rows = if is_covered { "" } else { " and the row" };

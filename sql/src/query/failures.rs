@@ -159,9 +159,9 @@ fn no_value(text: &str) -> String {
 }
 
 fn unfit(function: &str) -> Error {
-    let what = format!("function `{function}` does not accept these arguments");
+    let message = format!("function `{function}` does not accept these arguments");
     let hint = accepted(function).unwrap_or_else(|| "convert them with CAST(… AS …)".to_owned());
-    Error::type_error(what).with_hint(hint)
+    Error::type_error(message).with_hint(hint)
 }
 
 /// Converts a DataFusion message about operands or a condition of the wrong type.
@@ -175,8 +175,8 @@ fn from_operands(text: &str) -> Option<Error> {
         // Translate the types first, because a STRUCT's type name contains a colon.
         let operands = first_line(operands.split(" to valid types").next().unwrap_or_default());
         let operands = operands.split(": ").next().unwrap_or_default();
-        let what = format!("the operator does not accept these types: {operands}");
-        return Some(Error::type_error(what).with_hint("convert them with CAST(… AS …)"));
+        let message = format!("the operator does not accept these types: {operands}");
+        return Some(Error::type_error(message).with_hint("convert them with CAST(… AS …)"));
     }
     // "Cannot create filter with non-boolean predicate 'x' returning Int64", "Join condition must
     // be boolean type, but got Utf8", "Unary operator 'NOT' requires a boolean expression, got Utf8"
@@ -184,8 +184,8 @@ fn from_operands(text: &str) -> Option<Error> {
         .iter()
         .any(|words| text.contains(words));
     let (_, found) = text.rsplit_once(" returning ").or_else(|| text.rsplit_once(" got "))?;
-    let what = format!("a condition must be a BOOL, not {}", first_line(found));
-    is_condition.then(|| Error::type_error(what))
+    let message = format!("a condition must be a BOOL, not {}", first_line(found));
+    is_condition.then(|| Error::type_error(message))
 }
 
 fn from_plan(text: &str) -> Error {
@@ -208,9 +208,10 @@ fn from_plan(text: &str) -> Error {
         && let Some((column, _)) = rest.split_once("\" must appear in the GROUP BY")
     {
         let column = column.rsplit('.').next().unwrap_or(column).trim_matches('"');
-        let what = format!("column `{column}` must appear in GROUP BY or in an aggregate function");
+        let message =
+            format!("column `{column}` must appear in GROUP BY or in an aggregate function");
         let hint = format!("add it to GROUP BY, or use ANY_VALUE({column})");
-        return Error::type_error(what).with_column(column).with_hint(hint);
+        return Error::type_error(message).with_column(column).with_hint(hint);
     }
     if ["Correlated ", "scalar correlated", "outer reference columns"]
         .iter()
@@ -244,8 +245,9 @@ fn from_plan(text: &str) -> Error {
     }
     match text.strip_prefix("Invalid function '").and_then(|rest| rest.split_once('\'')) {
         Some((name, _)) => {
-            let what = format!("function `{name}` does not exist");
-            let error = Error::new(ErrorKind::UnknownFunction, what).with_object("function", name);
+            let message = format!("function `{name}` does not exist");
+            let error =
+                Error::new(ErrorKind::UnknownFunction, message).with_object("function", name);
             let known = FUNCTIONS.iter().map(|function| function.name);
             match nearest(&name.to_uppercase(), known) {
                 Some(meant) => error.with_hint(format!("did you mean `{meant}`?")),
@@ -309,9 +311,9 @@ fn from_arrow(error: &datafusion::arrow::error::ArrowError) -> Error {
         // A subquery refers to a column of an enclosing UNION. The subquery was planned with the
         // column's type in the first part of the UNION, but a later part has a different type.
         A::InvalidArgumentError(text) if text.starts_with("Invalid comparison operation") => {
-            let what =
+            let message =
                 "a subquery cannot name a column whose type differs between parts of a UNION";
-            Error::unsupported(what).with_hint("CAST the column in the first part")
+            Error::unsupported(message).with_hint("CAST the column in the first part")
         }
         // For example `FIRST_VALUE()`.
         A::InvalidArgumentError(text) if text.starts_with("column types must match") => {

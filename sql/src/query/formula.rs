@@ -196,7 +196,8 @@ impl Expressions {
         let unsigned =
             |expr: Expr| zeros::in_row(expr, &schema).map_err(|error| from_datafusion(error, &[]));
         let logical = logical.into_iter().map(unsigned).collect::<Result<Vec<Expr>>>()?;
-        let (mut types, mut results) = (Vec::new(), Vec::new());
+        let mut types = Vec::new();
+        let mut results = Vec::new();
         let mut volatility = Volatility::Immutable;
         for expr in &logical {
             let found = expr.get_type(&schema).map_err(|error| from_datafusion(error, &[]))?;
@@ -208,9 +209,9 @@ impl Expressions {
             logical.iter().any(|expr| expr.column_refs().iter().any(|column| column.name == name))
         };
         let used: Vec<usize> = (0..columns.len())
-            .filter(|place| is_used(&columns[*place].name.to_lowercase()))
+            .filter(|index| is_used(&columns[*index].name.to_lowercase()))
             .collect();
-        let columns: Vec<Column> = used.iter().map(|place| columns[*place].clone()).collect();
+        let columns: Vec<Column> = used.iter().map(|index| columns[*index].clone()).collect();
         let schema = schema_of(&columns)?;
         let physical = Mutex::new(None);
         Ok(Expressions {

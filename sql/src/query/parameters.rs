@@ -117,8 +117,8 @@ impl Places<'_> {
         let is_meant = |known: &str| table.is_none_or(|table| table.eq_ignore_ascii_case(known));
         let mut tables = self.tables.iter().filter(|(known, _)| is_meant(known));
         tables.find_map(|(_, table)| {
-            let place = table.try_column(name).ok()?;
-            Some(unbounded(&table.columns()[place].data_type))
+            let index = table.try_column(name).ok()?;
+            Some(unbounded(&table.columns()[index].data_type))
         })
     }
 

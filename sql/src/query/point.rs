@@ -68,7 +68,7 @@ impl Point {
         }
         let all: Vec<usize> = (0..self.table.columns().len()).collect();
         let set: Vec<usize> = match &self.action {
-            Action::Update { set, .. } => set.iter().map(|(place, _)| *place).collect(),
+            Action::Update { set, .. } => set.iter().map(|(index, _)| *index).collect(),
             _ => Vec::new(),
         };
         catalog.try_check(&self.table, Access::Select(&all)).is_ok()
@@ -80,7 +80,7 @@ impl Point {
         let Action::Select { index, key, columns, names } = &self.action else {
             unreachable!("queries compile to this");
         };
-        let index = index.map(|place| &self.table.indexes()[place]);
+        let index = index.map(|position| &self.table.indexes()[position]);
         let path = index.map_or(self.table.path(), TableIndex::path);
         let mut found = match self.key_in(path, key, params)? {
             Some((key, _)) => self.read_key(path, reader, key).await?,
@@ -92,7 +92,7 @@ impl Point {
             let key = self.table.try_encode_key(entry)?;
             found = self.read_key(self.table.path(), reader, key).await?;
         }
-        let row = |row: Row| columns.iter().map(|place| row[*place].clone()).collect();
+        let row = |row: Row| columns.iter().map(|position| row[*position].clone()).collect();
         let rows: Vec<Row> = found.into_iter().map(row).collect();
         rows.iter().flatten().try_for_each(pending::refuse_to_read)?;
         let result = ResultSet::rows(Tag::Select, names.clone(), RowStream::Ready(rows));
@@ -130,11 +130,11 @@ impl Point {
                 let Some(value) = found.pop().flatten() else { return Ok(0) };
                 let Some(old) = self.table.decode(&key, &value)? else { return Ok(0) };
                 let mut new = old.clone();
-                for (place, value) in set {
-                    let of = &self.table.columns()[*place].data_type;
-                    new[*place] = fit(self.zone.as_ref(), value.value(&old, params)?, of)?;
+                for (index, value) in set {
+                    let of = &self.table.columns()[*index].data_type;
+                    new[*index] = fit(self.zone.as_ref(), value.value(&old, params)?, of)?;
                 }
-                let set: Vec<usize> = set.iter().map(|(place, _)| *place).collect();
+                let set: Vec<usize> = set.iter().map(|(index, _)| *index).collect();
                 writer.try_replace(&self.table, &set, vec![(old, new)])?;
                 1
             }
@@ -199,14 +199,14 @@ fn compiled(statement: &Ast, catalog: &Catalog) -> Option<(Arc<Table>, Action)> 
                 .set
                 .iter()
                 .map(|(name, expr)| {
-                    let place = table.try_column(&name.text).ok()?;
-                    let is_key = table.key_places()[place].is_some();
-                    let expr = for_column(expr, &table.columns()[place].data_type);
+                    let index = table.try_column(&name.text).ok()?;
+                    let is_key = table.key_places()[index].is_some();
+                    let expr = for_column(expr, &table.columns()[index].data_type);
                     let value = Scalar::over(&expr, table, alias)?;
-                    (!is_key).then_some((place, value))
+                    (!is_key).then_some((index, value))
                 })
                 .collect::<Option<Vec<_>>>()?;
-            let distinct: BTreeSet<usize> = set.iter().map(|(place, _)| *place).collect();
+            let distinct: BTreeSet<usize> = set.iter().map(|(index, _)| *index).collect();
             if distinct.len() < set.len() {
                 return None;
             }
@@ -280,7 +280,7 @@ fn insert(insert: &Insert, catalog: &Catalog) -> Option<(Arc<Table>, Action)> {
     let rows = rows
         .iter()
         .map(|row| {
-            let types = columns.iter().map(|place| &table.columns()[*place].data_type);
+            let types = columns.iter().map(|index| &table.columns()[*index].data_type);
             let value = |(expr, of)| Scalar::constant(&for_column(expr, of));
             let fits = row.len() == columns.len();
             fits.then(|| row.iter().zip(types).map(value).collect::<Option<Vec<_>>>())?
@@ -303,7 +303,9 @@ fn whole(table: &Table, known: &BTreeMap<usize, Scalar>) -> Option<(Option<usize
     }
     let indexes = table.indexes().iter().enumerate();
     let mut unique = indexes.filter(|(_, index)| index.is_public() && index.definition().unique);
-    unique.find_map(|(place, index)| Some((Some(place), in_order(index.path().parts(), known)?)))
+    unique.find_map(|(position, index)| {
+        Some((Some(position), in_order(index.path().parts(), known)?))
+    })
 }
 
 /// Returns the values from `known` in key order, or `None` unless `known` has exactly the key
@@ -321,10 +323,10 @@ fn equalities(
 ) -> Option<BTreeMap<usize, Scalar>> {
     let mut known = BTreeMap::new();
     for Condition { column, comparison, value } in conditions(filter, table, alias)? {
-        let wanted = unbounded(&table.columns()[column].data_type);
-        let value = Scalar::constant(&for_column(value, &wanted))?;
+        let expected = unbounded(&table.columns()[column].data_type);
+        let value = Scalar::constant(&for_column(value, &expected))?;
         if let Scalar::Literal(literal) = &value {
-            literal.clone().try_coerce(&wanted).ok()?; // otherwise DataFusion must convert it
+            literal.clone().try_coerce(&expected).ok()?; // otherwise DataFusion must convert it
         }
         if comparison != Comparison::Equal || known.insert(column, value).is_some() {
             return None;
@@ -342,17 +344,17 @@ pub(crate) fn insert_columns(insert: &Insert, table: &Table) -> Result<Vec<usize
     let Some(names) = &insert.columns else {
         let is_given = |c: &Column| !c.hidden && !c.filling && c.generated.is_none();
         let columns = table.columns().iter().enumerate();
-        return Ok(columns.filter(|(_, c)| is_given(c)).map(|(place, _)| place).collect());
+        return Ok(columns.filter(|(_, c)| is_given(c)).map(|(index, _)| index).collect());
     };
     let mut seen = BTreeSet::new();
     names
         .iter()
         .map(|name| {
-            let place = table.try_column(&name.text).map_err(|error| error.at(name.position))?;
-            if !seen.insert(place) {
+            let index = table.try_column(&name.text).map_err(|error| error.at(name.position))?;
+            if !seen.insert(index) {
                 return Err(twice(name));
             }
-            Ok(place)
+            Ok(index)
         })
         .collect()
 }

@@ -68,6 +68,7 @@ fn latency(metrics: &MetricsSet) -> Option<Duration> {
             _ => {}
         }
     }
-    let (start, end) = (starts.into_iter().min()?, ends.into_iter().max()?);
+    let start = starts.into_iter().min()?;
+    let end = ends.into_iter().max()?;
     (end - start).to_std().ok()
 }

@@ -38,23 +38,23 @@ pub(super) type Declared<'d> = &'d dyn Fn(&TableReference, &str) -> Option<Strin
 /// Traces a plan column back to its table, and returns its protocol buffer type.
 pub(super) fn of_column(
     plan: &LogicalPlan,
-    place: usize,
+    index: usize,
     declared: Declared<'_>,
 ) -> Option<String> {
     let below = |column: &Column| {
         let find = |input: &LogicalPlan| input.schema().maybe_index_of_column(column);
-        let (input, place) = plan.inputs().into_iter().find_map(|one| Some((one, find(one)?)))?;
-        of_column(input, place, declared)
+        let (input, index) = plan.inputs().into_iter().find_map(|one| Some((one, find(one)?)))?;
+        of_column(input, index, declared)
     };
     match plan {
         LogicalPlan::TableScan(scan) => {
-            declared(&scan.table_name, plan.schema().field(place).name())
+            declared(&scan.table_name, plan.schema().field(index).name())
         }
-        LogicalPlan::Projection(node) => below(column_of(node.expr.get(place)?)?),
-        LogicalPlan::Aggregate(node) => below(column_of(node.group_expr.get(place)?)?),
-        LogicalPlan::SubqueryAlias(node) => of_column(&node.input, place, declared),
+        LogicalPlan::Projection(node) => below(column_of(node.expr.get(index)?)?),
+        LogicalPlan::Aggregate(node) => below(column_of(node.group_expr.get(index)?)?),
+        LogicalPlan::SubqueryAlias(node) => of_column(&node.input, index, declared),
         LogicalPlan::Union(node) => {
-            let mut all = node.inputs.iter().map(|input| of_column(input, place, declared));
+            let mut all = node.inputs.iter().map(|input| of_column(input, index, declared));
             let first = all.next()??;
             all.all(|other| other.as_ref() == Some(&first)).then_some(first)
         }
@@ -64,7 +64,7 @@ pub(super) fn of_column(
         | LogicalPlan::Window(_)
         | LogicalPlan::Join(_)
         | LogicalPlan::Distinct(Distinct::All(_)) => {
-            below(&Column::from(plan.schema().qualified_field(place)))
+            below(&Column::from(plan.schema().qualified_field(index)))
         }
         _ => None,
     }

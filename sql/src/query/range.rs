@@ -105,11 +105,16 @@ impl Range {
         };
         let index = if let Way::Entries(index) = self.way { Some(index) } else { None };
         let mut pages = TableRows::within(reader.clone(), self.table.clone(), index, &[span])?;
-        let (mut rows, mut missing, mut page_rows, mut bytes) = (Vec::new(), wanted, wanted, 0);
+        let mut rows = Vec::new();
+        let mut missing = wanted;
+        let mut page_rows = wanted;
+        let mut bytes = 0;
         while let Some(page) = pages.next_page_of(page_rows).await? {
             for row in page.iter().take(missing as usize) {
-                self.needed.iter().try_for_each(|place| pending::refuse_to_read(&row[*place]))?;
-                let row: Row = self.columns.iter().map(|place| row[*place].clone()).collect();
+                self.needed
+                    .iter()
+                    .try_for_each(|position| pending::refuse_to_read(&row[*position]))?;
+                let row: Row = self.columns.iter().map(|position| row[*position].clone()).collect();
                 bytes += row.iter().map(heap_bytes).sum::<usize>();
                 rows.push(row);
                 missing -= 1;
@@ -138,8 +143,8 @@ impl Range {
         for part in &parts {
             let is_equality =
                 |of: &Condition<'_>| of.column == *part && of.comparison == Comparison::Equal;
-            let Some(place) = conditions.iter().position(is_equality) else { break };
-            self.prefix.push(Scalar::constant(conditions.swap_remove(place).value)?);
+            let Some(index) = conditions.iter().position(is_equality) else { break };
+            self.prefix.push(Scalar::constant(conditions.swap_remove(index).value)?);
         }
         let next = *parts.get(self.prefix.len())?;
         for Condition { column, comparison, value } in conditions {
@@ -255,14 +260,14 @@ fn order(order_by: Option<&OrderBy>, simple: &Simple<'_>) -> Option<Vec<(usize, 
     let Some(order_by) = order_by else { return Some(Vec::new()) };
     let OrderByKind::Expressions(keys) = &order_by.kind else { return None };
     let key = |by: &OrderByExpr| {
-        let place = column(&by.expr, simple.table, simple.alias)?;
-        let name = &simple.table.columns()[place].name;
+        let index = column(&by.expr, simple.table, simple.alias)?;
+        let name = &simple.table.columns()[index].name;
         // In ORDER BY, an alias hides a column of the same name.
         let mut outputs = simple.names.iter().zip(&simple.columns);
         let is_hidden =
-            outputs.any(|(out, of)| *of != place && out.name.eq_ignore_ascii_case(name));
+            outputs.any(|(out, of)| *of != index && out.name.eq_ignore_ascii_case(name));
         let is_plain = by.options.nulls_first.is_none() && by.with_fill.is_none();
-        (is_plain && !is_hidden).then_some((place, by.options.asc == Some(false)))
+        (is_plain && !is_hidden).then_some((index, by.options.asc == Some(false)))
     };
     keys.iter().map(key).collect()
 }

@@ -232,7 +232,7 @@ impl ResultSet {
     /// The result of a query, or of `THEN RETURN`.
     pub(crate) fn of_query(tag: Tag, columns: Vec<Field>, rows: RowStream) -> ResultSet {
         let fields = columns.iter().map(|column| column.fields.clone()).collect();
-        let proto = |(place, of): (usize, &Field)| Some((place, of.proto.clone()?));
+        let proto = |(index, of): (usize, &Field)| Some((index, of.proto.clone()?));
         let protos = columns.iter().enumerate().filter_map(proto).collect();
         let column = |of: Field| ResultColumn { name: of.name, data_type: of.data_type };
         let columns = columns.into_iter().map(column).collect();
@@ -248,13 +248,13 @@ impl ResultSet {
     /// Returns the full name of a column's protocol buffer type, if the statement returns a table
     /// column of that type unchanged. The values are BYTES for a message, and INT64 for an enum.
     pub fn proto(&self, column: usize) -> Option<&str> {
-        self.protos.iter().find(|(place, _)| *place == column).map(|(_, name)| &name[..])
+        self.protos.iter().find(|(index, _)| *index == column).map(|(_, name)| &name[..])
     }
 
     /// Records the protocol buffer types for a result made up of the given table columns.
     pub(crate) fn of_columns(self, table: &Table, columns: &[usize]) -> ResultSet {
-        let proto = |(place, column): (usize, &usize)| {
-            Some((place, table.columns()[*column].proto.clone()?))
+        let proto = |(index, column): (usize, &usize)| {
+            Some((index, table.columns()[*column].proto.clone()?))
         };
         ResultSet { protos: columns.iter().enumerate().filter_map(proto).collect(), ..self }
     }

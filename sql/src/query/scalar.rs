@@ -63,7 +63,7 @@ impl Scalar {
                 elements.collect::<Result<Vec<Value>>>().map(Value::Array)
             }
             Scalar::Param(name) => param(name, params).cloned(),
-            Scalar::Column(place) => Ok(row[*place].clone()),
+            Scalar::Column(index) => Ok(row[*index].clone()),
             Scalar::Negate(operand) => match operand.value(row, params)? {
                 Value::Null => Ok(Value::Null),
                 Value::Int64(int) => int.checked_neg().map(Value::Int64).ok_or_else(overflow),
@@ -73,8 +73,10 @@ impl Scalar {
                 other => Err(mismatch("negate", &other, &other)),
             },
             Scalar::Binary(operation, left, right) => {
-                let (a, b) = (left.value(row, params)?, right.value(row, params)?);
-                let (left, right) = (left.beside(&b), right.beside(&a));
+                let a = left.value(row, params)?;
+                let b = right.value(row, params)?;
+                let left = left.beside(&b);
+                let right = right.beside(&a);
                 operation.apply(left.unwrap_or(a), right.unwrap_or(b))
             }
         }

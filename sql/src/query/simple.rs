@@ -62,12 +62,13 @@ impl<'q> Simple<'q> {
     }
 
     fn add_item(&mut self, item: &SelectItem) -> Option<()> {
-        let (table, alias) = (self.table, self.alias);
+        let table = self.table;
+        let alias = self.alias;
         match item {
             SelectItem::Wildcard(options) if *options == Default::default() => {
-                for (place, column) in table.columns().iter().enumerate() {
+                for (index, column) in table.columns().iter().enumerate() {
                     if !column.hidden && !column.filling {
-                        self.add(place, &column.name);
+                        self.add(index, &column.name);
                     }
                 }
             }
@@ -87,9 +88,9 @@ impl<'q> Simple<'q> {
         Some(())
     }
 
-    fn add(&mut self, place: usize, name: &str) {
-        let data_type = unbounded(&self.table.columns()[place].data_type);
-        self.columns.push(place);
+    fn add(&mut self, index: usize, name: &str) {
+        let data_type = unbounded(&self.table.columns()[index].data_type);
+        self.columns.push(index);
         self.names.push(ResultColumn { name: name.to_owned(), data_type });
     }
 }
@@ -120,7 +121,8 @@ pub(super) fn conditions<'e>(
     table: &Table,
     alias: Option<&str>,
 ) -> Option<Vec<Condition<'e>>> {
-    let (mut found, mut open) = (Vec::new(), vec![filter]);
+    let mut found = Vec::new();
+    let mut open = vec![filter];
     while let Some(expr) = open.pop() {
         match expr {
             Expr::Nested(inner) => open.push(inner),
@@ -130,7 +132,7 @@ pub(super) fn conditions<'e>(
             Expr::BinaryOp { left, op, right } => {
                 let (as_written, swapped) = comparisons(op)?;
                 let (column, comparison, value) = match column(left, table, alias) {
-                    Some(place) => (place, as_written, right),
+                    Some(index) => (index, as_written, right),
                     None => (column(right, table, alias)?, swapped, left),
                 };
                 found.push(Condition { column, comparison, value });

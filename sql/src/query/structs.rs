@@ -79,11 +79,13 @@ pub(crate) fn array(values: Vec<Value>, data_type: &DataType) -> Result<ArrayRef
     let valid: NullBuffer = values.iter().map(|value| !value.is_null()).collect();
     let built = match data_type {
         DataType::Struct(fields) => {
-            let (rows, columns) = (valid.len(), columns(values, fields)?);
+            let rows = valid.len();
+            let columns = columns(values, fields)?;
             StructArray::try_new_with_length(fields.clone(), columns, Some(valid), rows).map(to_ref)
         }
         DataType::List(element) if has_fields(data_type) => {
-            let (mut lengths, mut elements) = (Vec::with_capacity(values.len()), Vec::new());
+            let mut lengths = Vec::with_capacity(values.len());
+            let mut elements = Vec::new();
             for value in values {
                 let list = match value {
                     Value::Null => Vec::new(),

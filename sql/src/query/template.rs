@@ -99,10 +99,11 @@ impl Template {
         LogicalPlan::clone(&self.plan).transform_up_with_subqueries(limited).data()
     }
 
-    /// Whether the plan has exactly `wanted` placeholders, and [`bind`](Self::bind) can replace all
+    /// Whether the plan has exactly `expected` placeholders, and [`bind`](Self::bind) can replace all
     /// of them.
-    pub(super) fn has_placeholders(&self, wanted: usize) -> bool {
-        let (mut found, mut is_elsewhere) = (0, false);
+    pub(super) fn has_placeholders(&self, expected: usize) -> bool {
+        let mut found = 0;
+        let mut is_elsewhere = false;
         let counted = self.plan.apply_with_subqueries(|node| {
             node.apply_expressions(|expr| {
                 expr.apply(|part| {
@@ -114,7 +115,7 @@ impl Template {
                 })
             })
         });
-        counted.is_ok() && found == wanted && !is_elsewhere
+        counted.is_ok() && found == expected && !is_elsewhere
     }
 }
 
@@ -198,7 +199,8 @@ mod tests {
 
     #[test]
     fn plans_are_kept_if_their_parameters_can_stay_placeholders() {
-        let (engine, catalog) = (Engine::new(None).expect("an engine"), Catalog::default());
+        let engine = Engine::new(None).expect("an engine");
+        let catalog = Catalog::default();
         for (rest, is_kept) in [
             ("", true),
             ("WHERE a = @x OR NOT (@y < t.a) LIMIT @n OFFSET @m", true),

@@ -32,18 +32,18 @@ fn columns(catalog: &Catalog) -> Vec<Row> {
     let statements = Statements::new(catalog);
     let mut rows = Vec::new();
     for table in catalog.tables() {
-        for (column, place) in table.columns().iter().zip(1..) {
+        for (column, index) in table.columns().iter().zip(1..) {
             let state = if column.filling { "VALIDATING" } else { "COMMITTED" };
             let identity = identity(catalog, column);
             let default = statements.default_of(column);
             let names = in_schema(table.name());
-            rows.push(row(names, place, column, Some(state), default, identity));
+            rows.push(row(names, index, column, Some(state), default, identity));
         }
     }
     for table in SYSTEM_TABLES.iter() {
         let columns = table.columns.iter().zip(1..);
         let names = [table.schema, table.name];
-        rows.extend(columns.map(|(c, place)| row(names, place, c, None, None, None)));
+        rows.extend(columns.map(|(c, index)| row(names, index, c, None, None, None)));
     }
     rows
 }
@@ -55,10 +55,10 @@ pub(super) fn of_views(catalog: &Catalog, describe: Describe<'_>) -> Vec<Row> {
         // A later schema change can invalidate a view. Skip such a view, so that it does not fail
         // the whole `COLUMNS` query. Querying the view itself reports the error.
         let Some(Ok(fields)) = object.view().map(describe) else { continue };
-        for (field, place) in fields.iter().zip(1..) {
+        for (field, index) in fields.iter().zip(1..) {
             let plain = Column::new(0, &field.name, field.data_type, false);
             let column = Column { proto: field.proto.clone(), ..plain };
-            rows.push(row(in_schema(&object.name), place, &column, Some("COMMITTED"), None, None));
+            rows.push(row(in_schema(&object.name), index, &column, Some("COMMITTED"), None, None));
         }
     }
     rows
@@ -72,7 +72,7 @@ fn identity<'c>(catalog: &'c Catalog, column: &Column) -> Option<&'c Sequence> {
 
 fn row(
     [schema, table]: [&str; 2],
-    place: i64,
+    index: i64,
     column: &Column,
     state: Option<&str>,
     default: Option<String>,
@@ -86,7 +86,7 @@ fn row(
         schema.into(),
         table.into(),
         column.name[..].into(),
-        place.into(),
+        index.into(),
         default.into(),
         Value::Null, // DATA_TYPE: always NULL, as in Cloud Spanner
         yes(!column.not_null).into(),

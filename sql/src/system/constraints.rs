@@ -80,14 +80,15 @@ fn is_known(constraint: &Constraint<'_>, catalog: &Catalog) -> bool {
     let Some(rights) = limits else { return true };
     let table = constraint.table;
     let knows_column = |name: &&str| {
-        let place = table.try_column(name);
-        place.is_ok_and(|place| rights.knows(table.id(), Some(table.columns()[place].id)))
+        let index = table.try_column(name);
+        index.is_ok_and(|index| rights.knows(table.id(), Some(table.columns()[index].id)))
     };
     rights.knows(table.id(), None) && constraint.columns.iter().all(knows_column)
 }
 
 fn constraints_of(table: &Table) -> Vec<Constraint<'_>> {
-    let (definition, columns) = (table.definition(), table.columns());
+    let definition = table.definition();
+    let columns = table.columns();
     let own = in_schema(table.name())[1];
     let by_id = |ids: &[u32]| -> Vec<&str> {
         ids.iter().filter_map(|id| Some(&definition.column(*id)?.name[..])).collect()
@@ -163,7 +164,8 @@ fn table_usage(catalog: &Catalog) -> Vec<Row> {
 fn column_usage(catalog: &Catalog) -> Vec<Row> {
     let mut rows = Vec::new();
     for constraint in constraints(catalog) {
-        let (mut table, mut columns) = (constraint.table, constraint.columns.clone());
+        let mut table = constraint.table;
+        let mut columns = constraint.columns.clone();
         if let Rule::ForeignKey(key) = constraint.rule
             && let Some(referenced) = catalog.by_id(key.table)
         {
@@ -181,10 +183,10 @@ fn column_usage(catalog: &Catalog) -> Vec<Row> {
 fn key_columns(catalog: &Catalog) -> Vec<Row> {
     let rows = |constraint: &Constraint<'_>| -> Vec<Row> {
         let is_foreign = matches!(constraint.rule, Rule::ForeignKey(_));
-        let row = |(column, place): (&&str, i64)| {
+        let row = |(column, index): (&&str, i64)| {
             let mut row = [name(constraint), named(constraint.table.name())].concat();
-            let unique = is_foreign.then_some(place);
-            row.extend([Value::from(*column), place.into(), unique.into()]);
+            let unique = is_foreign.then_some(index);
+            row.extend([Value::from(*column), index.into(), unique.into()]);
             row
         };
         constraint.columns.iter().zip(1..).map(row).collect()
@@ -208,7 +210,8 @@ fn references(catalog: &Catalog) -> Vec<Row> {
         let Rule::ForeignKey(key) = constraint.rule else { return None };
         let to = catalog.by_id(key.table)?;
         let mut row = [name(&constraint), unique_key(to, key)].concat();
-        let (rule, state) = (action(key.on_delete), state(key.phase == Phase::Public));
+        let rule = action(key.on_delete);
+        let state = state(key.phase == Phase::Public);
         row.extend([Value::from("SIMPLE"), "NO ACTION".into(), rule.into(), state.into()]);
         Some(row)
     };
@@ -218,10 +221,10 @@ fn references(catalog: &Catalog) -> Vec<Row> {
 /// The primary key or the UNIQUE index to which a foreign key refers.
 fn unique_key(to: &Table, key: &ForeignKey) -> Row {
     let has_all = |mut ids: Vec<u32>| {
-        let mut wanted = key.referenced.clone();
+        let mut expected = key.referenced.clone();
         ids.sort_unstable();
-        wanted.sort_unstable();
-        ids == wanted
+        expected.sort_unstable();
+        ids == expected
     };
     let index = to.declared_indexes().find(|index| {
         let definition = index.definition();

@@ -58,9 +58,9 @@ fn index_columns(catalog: &Catalog) -> Vec<Row> {
         for index in table.declared_indexes() {
             rows.extend(columns_of_index(table, index));
         }
-        for (part, place) in table.key().iter().zip(1..) {
+        for (part, position) in table.key().iter().zip(1..) {
             let column = &table.columns()[part.column];
-            let order = Some((place, part.desc));
+            let order = Some((position, part.desc));
             rows.push(column_row([table.name(), PRIMARY_KEY, PRIMARY_KEY], column, order, false));
         }
     }
@@ -71,8 +71,8 @@ fn columns_of_index(table: &Table, index: &TableIndex) -> Vec<Row> {
     let definition = index.definition();
     let names = [table.name(), index.name(), "INDEX"];
     let column = |id: u32| table.definition().column(id);
-    let key = definition.key.iter().zip(1..).filter_map(|(part, place)| {
-        let order = Some((place, part.desc));
+    let key = definition.key.iter().zip(1..).filter_map(|(part, position)| {
+        let order = Some((position, part.desc));
         Some(column_row(names, column(part.column)?, order, definition.null_filtered))
     });
     let stored = definition.storing.iter().filter_map(|id| column(*id));
@@ -92,7 +92,7 @@ fn column_row(
         Value::from(in_schema(index)[1]),
         index_type.into(),
         column.name[..].into(),
-        order.map(|(place, _)| place).into(),
+        order.map(|(position, _)| position).into(),
         order.map(|(_, desc)| if desc { "DESC" } else { "ASC" }).into(),
         yes(!column.not_null && !has_no_null).into(),
         column.described_type().into(),

@@ -33,7 +33,8 @@ pub(super) const TABLES: &[(&str, &str, Rows)] = &[
 
 /// Fetches the locks on a database's keys from the groups that store them.
 async fn read(schema: &Schema) -> Result<Locks> {
-    let (client, range) = (schema.client(), schema.prefix().range());
+    let client = schema.client();
+    let range = schema.prefix().range();
     let pieces = client.placement().pieces_of(&range);
     let groups: BTreeSet<GroupId> = pieces.into_iter().map(|(group, _)| group).collect();
     let asks = groups.into_iter().map(|group| {

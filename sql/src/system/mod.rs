@@ -175,9 +175,9 @@ pub(crate) fn find(schema: &str, name: &str) -> Result<&'static SystemTable> {
     let tables = || TABLES.iter().filter(move |table| table.schema.eq_ignore_ascii_case(schema));
     let found = tables().find(|table| table.name.eq_ignore_ascii_case(name));
     found.ok_or_else(|| {
-        let what = format!("table `{schema}.{name}` does not exist");
+        let message = format!("table `{schema}.{name}` does not exist");
         let error =
-            Error::new(ErrorKind::UnknownTable, what).with_table(&format!("{schema}.{name}"));
+            Error::new(ErrorKind::UnknownTable, message).with_table(&format!("{schema}.{name}"));
         match nearest(name, tables().map(|table| table.name)) {
             Some(meant) => error.with_hint(format!("did you mean `{schema}.{meant}`?")),
             None => error.with_hint("INFORMATION_SCHEMA.TABLES lists all tables"),

@@ -55,11 +55,13 @@ pub(super) fn visible(of: &SystemTable, mut rows: Vec<Row>, catalog: &Catalog) -
         return rows;
     };
     let place = |name: &str| of.columns.iter().position(|column| column.name == name);
-    let (schema, table) = (place("TABLE_SCHEMA"), place("TABLE_NAME"));
+    let schema = place("TABLE_SCHEMA");
+    let table = place("TABLE_NAME");
     let (Some(schema), Some(table)) = (schema, table) else { return rows };
     let column = place("COLUMN_NAME");
     rows.retain(|row| {
-        let (schema, table) = (text(&row[schema]), text(&row[table]));
+        let schema = text(&row[schema]);
+        let table = text(&row[table]);
         if is_system_schema(schema) {
             return true;
         }

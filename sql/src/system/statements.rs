@@ -92,9 +92,12 @@ impl Execution {
         text: &Arc<str>,
         is_read_write: bool,
     ) -> Execution {
-        let (activity, text) = (activity.clone(), text.clone());
-        let (time, since) = (Duration::ZERO, Some(Instant::now()));
-        let (rows, has_failed) = (0, false);
+        let activity = activity.clone();
+        let text = text.clone();
+        let time = Duration::ZERO;
+        let since = Some(Instant::now());
+        let rows = 0;
+        let has_failed = false;
         Execution { activity, database, text, is_read_write, time, since, rows, has_failed }
     }
 

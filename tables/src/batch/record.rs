@@ -116,7 +116,8 @@ impl Record {
 
 impl ColumnRule {
     pub fn of(column: &crate::catalog::Column) -> ColumnRule {
-        let (data_type, not_null) = (column.data_type, column.not_null);
+        let data_type = column.data_type;
+        let not_null = column.not_null;
         ColumnRule { data_type, not_null, commit_timestamp: column.commit_timestamp }
     }
 }

@@ -154,7 +154,8 @@ impl Runner {
             let found = self.stored_record(locked)?;
             let mut record = found.as_ref().unwrap_or(&self.record).clone();
             let mut draft = Draft::new(catalog, locked.stored.head.next_id);
-            let (violation, refusal) = (self.violation.as_ref(), self.refusal.as_ref());
+            let violation = self.violation.as_ref();
+            let refusal = self.refusal.as_ref();
             let step = Step { catalog, formulas: self.schema.formulas(), violation, refusal };
             step.take(&mut record, &mut draft)?;
             let has_rest = record.statements.len() > 1 && !record.is_finished();
@@ -187,7 +188,8 @@ impl Runner {
         if self.record.jobs.is_empty() {
             return Ok(());
         }
-        let (schema, jobs) = (&self.schema, self.jobs());
+        let schema = &self.schema;
+        let jobs = self.jobs();
         self.report(&jobs);
         let placed = jobs::place_new_indexes(schema, &jobs).await;
         let completed = if self.is_stored || self.current.is_some() {
@@ -218,7 +220,8 @@ impl Runner {
 
     fn report(&self, jobs: &[Job]) {
         let Some(current) = &self.current else { return };
-        let (statements, index) = (self.record.statements.clone(), self.record.waiting());
+        let statements = self.record.statements.clone();
+        let index = self.record.waiting();
         let explain =
             move |error| counted(named(error, &statements, index), index, statements.len());
         *current.lock() = Current { jobs: jobs.to_vec(), explain: Some(Arc::new(explain)) };

@@ -53,7 +53,8 @@ impl Step<'_> {
     }
 
     fn apply_next(&self, record: &mut Record, draft: &mut Draft<'_>) -> Result<()> {
-        let (statements, next) = (&record.statements, record.applied);
+        let statements = &record.statements;
+        let next = record.applied;
         let count = draft.apply_neighbours(&statements[next..], self.formulas);
         let count = count.map_err(|error| named(error, statements, next))?;
         let is_first = next == 0 && record.jobs.is_empty();
@@ -63,8 +64,8 @@ impl Step<'_> {
         let was_preparing = record.is_preparing;
         record.is_preparing = draft.only_prerequisites();
         if was_preparing && record.is_preparing {
-            let what = "the statement still lacks an index after its indexes were filled";
-            let error = Error::schema(what).with_hint("run the statement again");
+            let message = "the statement still lacks an index after its indexes were filled";
+            let error = Error::schema(message).with_hint("run the statement again");
             return Err(named(error, statements, next));
         }
         if !record.is_preparing {

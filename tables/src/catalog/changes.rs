@@ -37,8 +37,11 @@ impl Changes {
 
     /// Creates a change that affects only these records.
     pub(crate) fn of(records: BTreeMap<u32, Option<Record>>, next_id: u32) -> Changes {
-        let (objects, continued, notes) = (BTreeMap::new(), BTreeSet::new(), Vec::new());
-        let (time_zone, dropped) = (None, None);
+        let objects = BTreeMap::new();
+        let continued = BTreeSet::new();
+        let notes = Vec::new();
+        let time_zone = None;
+        let dropped = None;
         Changes { records, objects, continued, time_zone, next_id, dropped, notes }
     }
 

@@ -146,7 +146,8 @@ impl Column {
     /// of them has a value in the future.
     pub fn accept_stamps(&mut self, has_rows: bool) {
         if has_rows && !self.commit_timestamp {
-            let (data_type, not_null) = (self.data_type, self.not_null);
+            let data_type = self.data_type;
+            let not_null = self.not_null;
             self.unchecked = Some(Rule { data_type, not_null, has_future: true, defaults: None });
         }
         self.commit_timestamp = true;

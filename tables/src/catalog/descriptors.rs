@@ -44,7 +44,8 @@ pub(crate) fn joined<'b>(
 pub(crate) fn files(set: &[u8]) -> Option<Vec<Described<'_>>> {
     let mut files = Vec::new();
     for file in parts(set)?.into_iter().filter(|part| part.number == FIRST) {
-        let (inside, mut types) = (parts(file.content)?, BTreeMap::new());
+        let inside = parts(file.content)?;
+        let mut types = BTreeMap::new();
         add_types(&inside, IN_FILE, text(&inside, PACKAGE)?, &mut types)?;
         files.push(Described { name: text(&inside, FIRST)?, types, set: file.whole });
     }
@@ -86,7 +87,8 @@ struct Part<'b> {
 
 /// Returns a message's length-delimited fields, or `None` if the bytes are not a message.
 fn parts(message: &[u8]) -> Option<Vec<Part<'_>>> {
-    let (mut rest, mut found) = (message, Vec::new());
+    let mut rest = message;
+    let mut found = Vec::new();
     while !rest.is_empty() {
         let start = rest;
         let tag = varint(&mut rest)?;
@@ -145,7 +147,8 @@ mod tests {
         let set = |numbers: std::ops::Range<u32>| -> Vec<u8> {
             numbers.flat_map(|number| format!("\x0a\x08\x0a\x06{number:06}").into_bytes()).collect()
         };
-        let (new, old) = (set(0..100_000), set(99_000..200_000));
+        let new = set(0..100_000);
+        let old = set(99_000..200_000);
         let all = joined(files(&new).expect("valid"), files(&old).expect("valid"));
         assert_eq!(all.len(), 200_000);
     }

@@ -161,8 +161,8 @@ impl FromIterator<Object> for Objects {
         let by_id: BTreeMap<u32, Object> =
             objects.into_iter().map(|object| (object.id, object)).collect();
         let names = |of_roles: bool| -> BTreeMap<String, u32> {
-            let wanted = by_id.values().filter(move |object| object.role().is_some() == of_roles);
-            wanted.map(|object| (object.name.to_lowercase(), object.id)).collect()
+            let expected = by_id.values().filter(move |object| object.role().is_some() == of_roles);
+            expected.map(|object| (object.name.to_lowercase(), object.id)).collect()
         };
         let (names, roles) = (names(false), names(true));
         Objects(Arc::new(All { by_id, names, roles }))

@@ -44,9 +44,9 @@ impl Path {
         for (part, column) in parts.iter().enumerate() {
             places[*column] = Some(part);
         }
-        packed.sort_by_key(|place| columns[*place].id);
-        let missing = packed.iter().filter(|place| places[**place].is_none());
-        let missing = missing.filter_map(|place| Some((*place, missing_value(&columns[*place])?)));
+        packed.sort_by_key(|index| columns[*index].id);
+        let missing = packed.iter().filter(|index| places[**index].is_none());
+        let missing = missing.filter_map(|index| Some((*index, missing_value(&columns[*index])?)));
         let missing = missing.collect();
         let types = parts.iter().map(|column| columns[*column].data_type).collect();
         Path { layout: layout.with_types(types), parts, places, packed, missing }
@@ -75,7 +75,7 @@ impl Path {
 
     /// Returns the value to use for a column in rows that do not store it.
     pub fn missing(&self, column: usize) -> &Value {
-        let found = self.missing.iter().find(|(place, _)| *place == column);
+        let found = self.missing.iter().find(|(index, _)| *index == column);
         found.map_or(&Value::Null, |(_, value)| value)
     }
 
@@ -113,16 +113,16 @@ impl Path {
         columns: &[Column],
         row: &[Value],
     ) -> Result<proto::Value> {
-        let needed = |place: &&usize| match &row[**place] {
-            Value::Null => !self.missing(**place).is_null(),
-            value => self.places[**place].is_none() || is_negative_zero(value),
+        let needed = |index: &&usize| match &row[**index] {
+            Value::Null => !self.missing(**index).is_null(),
+            value => self.places[**index].is_none() || is_negative_zero(value),
         };
         // The encoder stops at the first value that it rejects, so after an error `last` is that
         // value's column.
         let mut last = 0;
-        let encoded = row::encode(self.packed.iter().filter(needed).map(|place| {
-            last = *place;
-            (columns[*place].id, &row[*place])
+        let encoded = row::encode(self.packed.iter().filter(needed).map(|index| {
+            last = *index;
+            (columns[*index].id, &row[*index])
         }));
         encoded.map(proto::Value::from).map_err(|error| {
             let name = &columns[last].name;
@@ -143,16 +143,16 @@ impl Path {
     ) -> Result<Option<Row>, SqlError> {
         let Some(key) = self.layout.decode(key) else { return Ok(None) };
         let mut row = vec![Value::Null; columns.len()];
-        self.missing.iter().for_each(|(place, value)| row[*place] = value.clone());
+        self.missing.iter().for_each(|(index, value)| row[*index] = value.clone());
         for (column, value) in self.parts.iter().zip(key) {
             row[*column] = value;
         }
         let mut packed = self.packed.iter().copied().peekable();
         for cell in Cells::new(value)? {
             let (id, cell) = cell?;
-            while packed.next_if(|place| columns[*place].id < id).is_some() {}
-            if let Some(place) = packed.next_if(|place| columns[*place].id == id) {
-                row[place] = cell.to_value().recoded(&columns[place].data_type);
+            while packed.next_if(|index| columns[*index].id < id).is_some() {}
+            if let Some(index) = packed.next_if(|index| columns[*index].id == id) {
+                row[index] = cell.to_value().recoded(&columns[index].data_type);
             }
         }
         Ok(Some(row))

@@ -206,7 +206,7 @@ impl Rights {
             return Err(Error::from(self.refuse("table", table.name(), &privilege.to_string()))
                 .with_table(table.name()));
         }
-        let columns = places.iter().map(|place| &table.columns()[*place]);
+        let columns = places.iter().map(|index| &table.columns()[*index]);
         let mut missing = columns.filter(|c| !self.has(privilege, table.id(), Some(c.id)));
         match missing.next() {
             Some(column) => {

@@ -47,9 +47,9 @@ impl Group {
         of: &[Column],
         found: impl Iterator<Item = (usize, &'f Formula)>,
     ) -> Result<Group> {
-        let text = |(place, formula): (usize, &'f Formula)| {
-            let column = of.get(place).map(|column: &Column| column.data_type);
-            (place, Text { text: &formula.text, column })
+        let text = |(index, formula): (usize, &'f Formula)| {
+            let column = of.get(index).map(|column: &Column| column.data_type);
+            (index, Text { text: &formula.text, column })
         };
         let (places, texts): (Vec<usize>, Vec<Text<'_>>) = found.map(text).unzip();
         let compiled = if texts.is_empty() {
@@ -70,14 +70,14 @@ impl Group {
     /// Evaluates the expressions for each row, and stores the results in the columns for which
     /// `is_wanted` is true.
     fn set(&self, rows: &mut [Row], is_wanted: &dyn Fn(usize) -> bool) -> Result<()> {
-        if !self.places.iter().any(|place| is_wanted(*place)) {
+        if !self.places.iter().any(|index| is_wanted(*index)) {
             return Ok(());
         }
         let values = self.evaluate(rows)?;
         for (row, values) in rows.iter_mut().zip(values) {
-            for (place, value) in self.places.iter().zip(values) {
-                if is_wanted(*place) {
-                    row[*place] = value;
+            for (index, value) in self.places.iter().zip(values) {
+                if is_wanted(*index) {
+                    row[*index] = value;
                 }
             }
         }
@@ -94,17 +94,18 @@ impl Rules {
     pub fn try_new(formulas: &dyn Formulas, table: &Definition) -> Result<Rules> {
         let columns = &table.columns[..];
         let all = || columns.iter().enumerate();
-        let defaults = all().filter_map(|(place, c)| Some((place, c.default.as_ref()?)));
-        let on_update = all().filter_map(|(place, c)| Some((place, c.on_update.as_ref()?)));
+        let defaults = all().filter_map(|(index, c)| Some((index, c.default.as_ref()?)));
+        let on_update = all().filter_map(|(index, c)| Some((index, c.on_update.as_ref()?)));
         let key_inputs = key_inputs(table)?;
-        let is_for_key = |(place, _): &(usize, &Formula)| {
-            key_inputs.iter().any(|(column, inputs)| column == place || inputs.contains(place))
+        let is_for_key = |(index, _): &(usize, &Formula)| {
+            key_inputs.iter().any(|(column, inputs)| column == index || inputs.contains(index))
         };
-        let (mut generated, mut key) = (Vec::new(), Vec::new());
+        let mut generated = Vec::new();
+        let mut key = Vec::new();
         for level in levels(table)? {
             let found = level
                 .iter()
-                .filter_map(|place| Some((*place, columns[*place].generated.as_ref()?)));
+                .filter_map(|index| Some((*index, columns[*index].generated.as_ref()?)));
             generated.push(Group::new(formulas, columns, columns, found.clone())?);
             key.push(Group::new(formulas, columns, columns, found.filter(is_for_key))?);
         }
@@ -118,7 +119,7 @@ impl Rules {
             key,
             key_inputs,
             checks: Group::new(formulas, columns, &[], checks)?,
-            sequences: all().filter_map(|(place, c)| Some((place, c.sequence?))).collect(),
+            sequences: all().filter_map(|(index, c)| Some((index, c.sequence?))).collect(),
         })
     }
 
@@ -131,28 +132,32 @@ impl Rules {
         let groups = [&self.defaults, &self.on_update].into_iter().chain(&self.generated);
         for group in groups {
             let types = group.compiled.iter().flat_map(|compiled| compiled.types());
-            for (place, found) in group.places.iter().zip(types) {
-                let column = &table.columns[*place];
+            for (index, found) in group.places.iter().zip(types) {
+                let column = &table.columns[*index];
                 if let Some(found) = found
                     && !fits(found, &column.data_type)
                 {
-                    let (found, wanted) = (kind_name(found), kind_name(&column.data_type));
-                    let what = format!(
-                        "column `{}` is {wanted}, but its expression is {found}",
+                    let found = kind_name(found);
+                    let expected = kind_name(&column.data_type);
+                    let message = format!(
+                        "column `{}` is {expected}, but its expression is {found}",
                         column.name
                     );
-                    return Err(Error::type_error(what)
+                    return Err(Error::type_error(message)
                         .with_table(&table.name)
                         .with_column(&column.name));
                 }
             }
         }
         let types = self.checks.compiled.iter().flat_map(|compiled| compiled.types());
-        for (place, found) in self.checks.places.iter().zip(types) {
+        for (index, found) in self.checks.places.iter().zip(types) {
             if let Some(found) = found.filter(|found| *found != Type::Bool) {
-                let (name, found) = (&table.checks[*place].name, kind_name(&found));
-                let what = format!("the condition of constraint `{name}` is {found}, not BOOL");
-                return Err(Error::type_error(what).with_table(&table.name).with_constraint(name));
+                let name = &table.checks[*index].name;
+                let found = kind_name(&found);
+                let message = format!("the condition of constraint `{name}` is {found}, not BOOL");
+                return Err(Error::type_error(message)
+                    .with_table(&table.name)
+                    .with_constraint(name));
             }
         }
         Ok(())
@@ -230,13 +235,14 @@ impl Rules {
         }
         for (row, values) in rows.iter().zip(self.checks.evaluate(rows)?) {
             let failed = values.iter().position(|value| *value == Value::Bool(false));
-            if let Some(place) = failed {
-                let check = &table.definition().checks[self.checks.places[place]];
-                let (key, name) = (table.key_text(&table.key_values(row)), &check.name);
-                let what =
+            if let Some(index) = failed {
+                let check = &table.definition().checks[self.checks.places[index]];
+                let key = table.key_text(&table.key_values(row));
+                let name = &check.name;
+                let message =
                     format!("row {key} of table `{}` breaks constraint `{name}`", table.name());
                 let hint = format!("the condition is {}", check.formula.text);
-                return Err(Error::new(ErrorKind::CheckFailed, what)
+                return Err(Error::new(ErrorKind::CheckFailed, message)
                     .with_table(table.name())
                     .with_constraint(name)
                     .with_hint(hint));
@@ -246,11 +252,11 @@ impl Rules {
     }
 }
 
-/// Whether values of type `found` can be stored in a column of type `wanted`.
-fn fits(found: &Type, wanted: &Type) -> bool {
-    found.same_kind(wanted)
-        || matches!((found, wanted), (Type::Int64, Type::Float64 | Type::Float32 | Type::Numeric))
-        || matches!((found, wanted), (Type::String(_), Type::Date | Type::Timestamp | Type::Uuid))
+/// Whether values of type `found` can be stored in a column of type `expected`.
+fn fits(found: &Type, expected: &Type) -> bool {
+    found.same_kind(expected)
+        || matches!((found, expected), (Type::Int64, Type::Float64 | Type::Float32 | Type::Numeric))
+        || matches!((found, expected), (Type::String(_), Type::Date | Type::Timestamp | Type::Uuid))
 }
 
 /// See [`Rules::key_inputs`].
@@ -258,9 +264,10 @@ fn key_inputs(table: &Definition) -> Result<Vec<(usize, BTreeSet<usize>)>> {
     let mut all = Vec::new();
     for part in &table.key {
         let column = place_of(&table.columns, part.column, &table.name)?;
-        let (mut inputs, mut open) = (BTreeSet::new(), vec![column]);
-        while let Some(place) = open.pop() {
-            for id in table.columns[place].generated.iter().flat_map(|formula| &formula.uses) {
+        let mut inputs = BTreeSet::new();
+        let mut open = vec![column];
+        while let Some(index) = open.pop() {
+            for id in table.columns[index].generated.iter().flat_map(|formula| &formula.uses) {
                 let used = place_of(&table.columns, *id, &table.name)?;
                 if inputs.insert(used) {
                     open.push(used);
@@ -278,21 +285,21 @@ fn key_inputs(table: &Definition) -> Result<Vec<(usize, BTreeSet<usize>)>> {
 /// from earlier levels.
 fn levels(table: &Definition) -> Result<Vec<Vec<usize>>> {
     let mut open = Vec::new();
-    for (place, column) in table.columns.iter().enumerate() {
+    for (index, column) in table.columns.iter().enumerate() {
         if let Some(formula) = &column.generated {
             let uses = formula.uses.iter().map(|id| place_of(&table.columns, *id, &table.name));
-            open.push((place, uses.collect::<Result<Vec<usize>>>()?));
+            open.push((index, uses.collect::<Result<Vec<usize>>>()?));
         }
     }
     let mut levels = Vec::new();
     while !open.is_empty() {
-        let waits = |uses: &[usize]| open.iter().any(|(place, _)| uses.contains(place));
+        let waits = |uses: &[usize]| open.iter().any(|(index, _)| uses.contains(index));
         let (later, level): (Vec<_>, Vec<_>) =
             open.iter().cloned().partition(|(_, uses)| waits(uses));
         if level.is_empty() {
             return Err(circle(table, later));
         }
-        levels.push(level.into_iter().map(|(place, _)| place).collect());
+        levels.push(level.into_iter().map(|(index, _)| index).collect());
         open = later;
     }
     Ok(levels)

@@ -34,7 +34,8 @@ impl<'c> Statements<'c> {
         let catalog = self.catalog;
         let others = catalog.objects.iter().filter(|object| object.view().is_none());
         let mut all: Vec<String> = others.filter_map(|object| self.object(object)).collect();
-        let (mut listed, mut later) = (BTreeSet::new(), Vec::new());
+        let mut listed = BTreeSet::new();
+        let mut later = Vec::new();
         let roots = catalog.tables().filter(|table| table.interleave().is_none());
         for table in roots.flat_map(|r| once(r.clone()).chain(catalog.descendants(r.id()))) {
             listed.insert(table.id());
@@ -148,7 +149,8 @@ impl<'c> Statements<'c> {
 
     /// Returns the statement that adds a table's row deletion policy, if it has one.
     pub fn add_deletion(&self, table: &Table) -> Option<String> {
-        let (name, policy) = (quoted_name(table.name()), self.deletion(table)?);
+        let name = quoted_name(table.name());
+        let policy = self.deletion(table)?;
         Some(format!("ALTER TABLE {name} ADD ROW DELETION POLICY ({policy})"))
     }
 
@@ -225,7 +227,8 @@ impl<'c> Statements<'c> {
         let name = quoted_name(table.name());
         let mut text = format!("CREATE TABLE {name} (\n{items}) PRIMARY KEY ({key})");
         if let (Some(interleave), Some(parent)) = (table.interleave(), parent) {
-            let (parent, action) = (quoted_name(parent), action(interleave.on_delete));
+            let parent = quoted_name(parent);
+            let action = action(interleave.on_delete);
             text.push_str(&format!(",\n  INTERLEAVE IN PARENT {parent} ON DELETE {action}"));
         }
         text

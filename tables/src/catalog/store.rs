@@ -148,8 +148,10 @@ impl Stored {
     /// # Errors
     /// `Internal` if a row is damaged, or was written by a newer program.
     pub fn decode(prefix: Prefix, rows: &[Row]) -> Result<Stored> {
-        let (mut stored, head) = (Stored::default(), head_key(prefix));
-        let (object, mut objects) = (prefix.key(&root_rows::key(root_rows::OBJECT, b"")), vec![]);
+        let mut stored = Stored::default();
+        let head = head_key(prefix);
+        let object = prefix.key(&root_rows::key(root_rows::OBJECT, b""));
+        let mut objects = vec![];
         for row in rows {
             if row.key == head {
                 stored.head = Head::decode(&row.value)?;

@@ -102,9 +102,12 @@ impl Table {
         let indexes = indexes.map(|index| TableIndex::new(prefix, &definition, index, &tables));
         let indexes = indexes.collect::<Result<Vec<TableIndex>>>()?;
         let names = columns.iter().enumerate().filter(|(_, column)| !column.filling);
-        let names = names.map(|(place, column)| (column.name.to_lowercase(), place)).collect();
-        let (depth, rules) = (ancestors.len(), OnceLock::new());
-        let (needs, time_zone) = (1, None);
+        let names =
+            names.map(|(position, column)| (column.name.to_lowercase(), position)).collect();
+        let depth = ancestors.len();
+        let rules = OnceLock::new();
+        let needs = 1;
+        let time_zone = None;
         let state = TableState::Live { from: Timestamp::MIN };
         Ok(Table { definition, key, path, indexes, names, depth, needs, state, time_zone, rules })
     }
@@ -207,8 +210,8 @@ impl Table {
     /// `UnknownColumn`, with the closest matching name as a hint.
     #[doc(hidden)]
     pub fn try_column(&self, name: &str) -> Result<usize> {
-        if let Some(place) = self.names.get(name) {
-            return Ok(*place);
+        if let Some(index) = self.names.get(name) {
+            return Ok(*index);
         }
         self.names.get(&name.to_lowercase()).copied().ok_or_else(|| {
             let names = self.columns().iter().map(|column| &column.name[..]);
@@ -288,8 +291,8 @@ impl Table {
     /// The same as for [`check_row`](Self::check_row).
     #[doc(hidden)]
     pub fn try_check_some(&self, row: &mut Row, is_wanted: &dyn Fn(usize) -> bool) -> Result<()> {
-        for (place, (column, value)) in self.columns().iter().zip(row).enumerate() {
-            if is_wanted(place) {
+        for (index, (column, value)) in self.columns().iter().zip(row).enumerate() {
+            if is_wanted(index) {
                 self.try_check_value(column, value)?;
             }
         }
@@ -346,8 +349,8 @@ impl Table {
     fn check_stamp(&self, column: &Column) -> Result<()> {
         let refused = |code: Code, why: &str| {
             let name = &column.name;
-            let what = format!("column `{name}` cannot get the commit timestamp: {why}");
-            Err(Error::new(code, what).with_table(self.name()).with_column(name))
+            let message = format!("column `{name}` cannot get the commit timestamp: {why}");
+            Err(Error::new(code, message).with_table(self.name()).with_column(name))
         };
         if !column.commit_timestamp {
             return refused(
@@ -387,7 +390,8 @@ impl Table {
         let filtered = if definition.null_filtered { "NULL_FILTERED " } else { "" };
         let desc = definition.key.iter().map(|part| part.desc);
         let key = self.key_columns(index.indexed().iter().copied().zip(desc));
-        let (name, table) = (quoted_name(index.name()), quoted_name(self.name()));
+        let name = quoted_name(index.name());
+        let table = quoted_name(self.name());
         let mut text = format!("CREATE {unique}{filtered}INDEX {name} ON {table} ({key})");
         let stored = definition.storing.iter().filter_map(|id| self.definition.column(*id));
         let stored: Vec<Cow<'_, str>> = stored.map(|column| quoted_name(&column.name)).collect();

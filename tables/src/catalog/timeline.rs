@@ -101,7 +101,8 @@ impl Timeline {
     /// Ends the timeline at `at`, the timestamp at which the database is dropped.
     #[must_use]
     pub fn end(mut self, at: Timestamp) -> Timeline {
-        let (prefix, since) = (self.last().prefix, at.max(self.since()));
+        let prefix = self.last().prefix;
+        let since = at.max(self.since());
         self.entries.retain(|entry| entry.since < since);
         self.entries.push(Arc::new(Catalog {
             prefix,
@@ -236,7 +237,8 @@ mod tests {
         let rows = parent_and_child(false, Timestamp::MIN);
         let catalog =
             |records: &[Record]| Catalog::new(Prefix::MAIN, at(100), records).expect("whole");
-        let (parent, both) = (catalog(&rows[..1]), catalog(&rows));
+        let parent = catalog(&rows[..1]);
+        let both = catalog(&rows);
         assert!(both.extends(&both));
         assert!(!both.extends(&parent), "deleting a parent requires to know its child tables");
         assert!(!parent.extends(&both), "a table is gone");

@@ -32,8 +32,8 @@ pub fn names(rows: &[Row]) -> Result<Vec<String>> {
 /// # Errors
 /// `Internal` if the rows are damaged.
 pub fn reserve(there: &[Row], restored: &[Row]) -> Result<Vec<Write>> {
-    let (there, restored) =
-        (Stored::decode(Prefix::MAIN, there)?, Stored::decode(Prefix::MAIN, restored)?);
+    let there = Stored::decode(Prefix::MAIN, there)?;
+    let restored = Stored::decode(Prefix::MAIN, restored)?;
     let next_id = there.head.next_id.max(restored.head.next_id);
     Ok(vec![main_head(Head { next_id, ..there.head })])
 }
@@ -43,8 +43,8 @@ pub fn reserve(there: &[Row], restored: &[Row]) -> Result<Vec<Write>> {
 /// # Errors
 /// `Internal` if the rows are damaged.
 pub fn adopt(there: &[Row], restored: &[Row], at: Timestamp) -> Result<Vec<Write>> {
-    let (there, restored) =
-        (Stored::decode(Prefix::MAIN, there)?, Stored::decode(Prefix::MAIN, restored)?);
+    let there = Stored::decode(Prefix::MAIN, there)?;
+    let restored = Stored::decode(Prefix::MAIN, restored)?;
     let next_id = there.head.next_id.max(restored.head.next_id);
     let mut writes = vec![main_head(Head { next_id, ..restored.head })];
     for (id, record) in restored.records {
@@ -177,7 +177,8 @@ mod tests {
 
     #[test]
     fn tables_are_as_they_were_at_the_timestamp() {
-        let (at, min) = (Timestamp::from_micros, Timestamp::MIN);
+        let at = Timestamp::from_micros;
+        let min = Timestamp::MIN;
         let tables =
             [(1, true, at(90)), (2, true, at(110)), (3, false, at(110)), (4, false, at(90))];
         let backup = rows(9, &tables);

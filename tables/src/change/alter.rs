@@ -27,8 +27,8 @@ impl Draft<'_> {
                 let is_new = self.is_new(table.id);
                 let column = &self.resolved(column)?;
                 add_column(&mut table, column, is_new)?;
-                let place = table.columns.len() - 1;
-                self.complete_column(&mut table, place, column)?;
+                let index = table.columns.len() - 1;
+                self.complete_column(&mut table, index, column)?;
             }
             TableChange::DropColumn { name } => {
                 self.check_unused(&table, name)?;
@@ -37,14 +37,14 @@ impl Draft<'_> {
                 drop_column(&mut table, name)?;
                 self.drop_identities(table.id, Some(&table));
             }
-            TableChange::AlterColumn(wanted) => {
+            TableChange::AlterColumn(expected) => {
                 let is_new = self.is_new(table.id);
-                let wanted = &self.resolved(wanted)?;
-                let is_shared = self.is_shared_key(&table, column(&table, &wanted.name)?);
-                alter_column(&mut table, wanted, is_new, is_shared)?;
-                set_proto(&mut table, wanted)?;
-                self.redeclare(&mut table, wanted)?;
-                self.note_defaults(&mut table, &wanted.name)?;
+                let expected = &self.resolved(expected)?;
+                let is_shared = self.is_shared_key(&table, column(&table, &expected.name)?);
+                alter_column(&mut table, expected, is_new, is_shared)?;
+                set_proto(&mut table, expected)?;
+                self.redeclare(&mut table, expected)?;
+                self.note_defaults(&mut table, &expected.name)?;
             }
             TableChange::RenameColumn { name, to } => self.rename_column(&mut table, name, to)?,
             TableChange::Rename { to, synonym } => {
@@ -71,8 +71,8 @@ impl Draft<'_> {
                 self.alter_sequence(&sequence, *start, *skip)?;
             }
             TableChange::SetCommitTimestamp { name, is_allowed } => {
-                let place = column(&table, name)?;
-                let column = &mut table.columns[place];
+                let index = column(&table, name)?;
+                let column = &mut table.columns[index];
                 check_commit_timestamp(name, &column.data_type, *is_allowed)?;
                 if *is_allowed {
                     check_settled(column)?;
@@ -89,13 +89,15 @@ impl Draft<'_> {
                 let count = table.synonyms.len();
                 table.synonyms.retain(|own| !own.eq_ignore_ascii_case(name));
                 if table.synonyms.len() == count {
-                    let what = format!("table `{}` has no synonym `{name}`", table.name);
-                    return Err(Error::new(Code::InvalidDefinition, what).with_table(&table.name));
+                    let message = format!("table `{}` has no synonym `{name}`", table.name);
+                    return Err(
+                        Error::new(Code::InvalidDefinition, message).with_table(&table.name)
+                    );
                 }
             }
             TableChange::SetDeletion(None) if table.deletion.is_none() => {
-                let what = format!("table `{}` has no row deletion policy", table.name);
-                return Err(Error::new(Code::InvalidDefinition, what).with_table(&table.name));
+                let message = format!("table `{}` has no row deletion policy", table.name);
+                return Err(Error::new(Code::InvalidDefinition, message).with_table(&table.name));
             }
             TableChange::SetDeletion(policy) => {
                 table.deletion = deletion(&table, policy.as_ref())?;
@@ -126,9 +128,9 @@ impl Draft<'_> {
             Some(synonym) => self.add_synonym(table, synonym)?,
             None => {
                 if let Some(user) = self.user_of(table.id) {
-                    let what = format!("cannot rename table `{old}`: {user} uses it");
+                    let message = format!("cannot rename table `{old}`: {user} uses it");
                     let hint = format!("add a synonym: RENAME TO {to}, ADD SYNONYM {old}");
-                    return Err(Error::schema(what).with_hint(hint));
+                    return Err(Error::schema(message).with_hint(hint));
                 }
             }
         }
@@ -138,8 +140,8 @@ impl Draft<'_> {
     /// Checks that a column can be dropped or renamed. Fails if it is used by an expression, a
     /// constraint, a view or the row deletion policy.
     fn check_unused(&self, table: &Definition, name: &str) -> Result<()> {
-        let place = column(table, name)?;
-        let id = table.columns[place].id;
+        let index = column(table, name)?;
+        let id = table.columns[index].id;
         let in_formula = |formula: &Option<crate::catalog::Formula>| {
             formula.as_ref().is_some_and(|formula| formula.uses.contains(&id))
         };
@@ -166,8 +168,8 @@ impl Draft<'_> {
             });
         match user {
             Some(user) => {
-                let what = format!("cannot drop or rename column `{name}`: {user} uses it");
-                Err(Error::schema(what).with_column(name))
+                let message = format!("cannot drop or rename column `{name}`: {user} uses it");
+                Err(Error::schema(message).with_column(name))
             }
             None => Ok(()),
         }
@@ -181,51 +183,53 @@ impl Draft<'_> {
             && !table.columns[column].name.eq_ignore_ascii_case(to)
             && table.column_named(to).is_some()
         {
-            let what = format!("table `{}` already has a column `{to}`", table.name);
-            return Err(Error::schema(what));
+            let message = format!("table `{}` already has a column `{to}`", table.name);
+            return Err(Error::schema(message));
         }
         if self.is_shared_key(table, column) {
-            let what = format!(
+            let message = format!(
                 "cannot rename column `{name}`: interleaved tables have it in their primary keys too"
             );
-            return Err(Error::schema(what));
+            return Err(Error::schema(message));
         }
         table.columns[column].name = to.to_owned();
         Ok(())
     }
 
     /// Whether the column at this position is also in the primary key of a parent or child table.
-    fn is_shared_key(&self, table: &Definition, place: usize) -> bool {
+    fn is_shared_key(&self, table: &Definition, index: usize) -> bool {
         let inherited = table.parent.and_then(|parent| self.by_id(parent.parent));
         let inherited = inherited.map_or(0, |parent| parent.key.len());
-        let part = table.key.iter().position(|part| part.column == table.columns[place].id);
+        let part = table.key.iter().position(|part| part.column == table.columns[index].id);
         part.is_some_and(|part| part < inherited || !self.children_of(table.id).is_empty())
     }
 
     /// Applies the clauses of `ALTER COLUMN` after the type. The column loses a `DEFAULT` or an
     /// `ON UPDATE` that the statement does not repeat.
-    fn redeclare(&self, table: &mut Definition, wanted: &ColumnDefinition) -> Result<()> {
-        let (name, place) = (&wanted.name, column(table, &wanted.name)?);
-        let old = &table.columns[place];
+    fn redeclare(&self, table: &mut Definition, expected: &ColumnDefinition) -> Result<()> {
+        let name = &expected.name;
+        let index = column(table, &expected.name)?;
+        let old = &table.columns[index];
         let identity = self.identity_of(old).and_then(|object| object.sequence());
-        check_kept(old, identity, wanted)?;
+        check_kept(old, identity, expected)?;
         let is_computed = old.generated.is_some() || identity.is_some();
         let on_update =
-            wanted.on_update.as_ref().map(|text| constant(table, name, text)).transpose()?;
-        table.columns[place].on_update = on_update;
-        match &wanted.sequence {
+            expected.on_update.as_ref().map(|text| constant(table, name, text)).transpose()?;
+        table.columns[index].on_update = on_update;
+        match &expected.sequence {
             _ if is_computed => Ok(()),
             Some(sequence) => self.set_sequence(table, name, sequence),
-            None => set_default(table, name, wanted.default.as_ref()),
+            None => set_default(table, name, expected.default.as_ref()),
         }
     }
 
     /// Makes a sequence the default of a column.
     fn set_sequence(&self, table: &mut Definition, name: &str, sequence: &str) -> Result<()> {
-        let (id, place) = (self.named_sequence(sequence)?, column(table, name)?);
-        check_numbered(name, &table.columns[place].data_type)?;
+        let id = self.named_sequence(sequence)?;
+        let index = column(table, name)?;
+        check_numbered(name, &table.columns[index].data_type)?;
         set_default(table, name, None)?;
-        table.columns[place].sequence = Some(id);
+        table.columns[index].sequence = Some(id);
         Ok(())
     }
 
@@ -279,9 +283,9 @@ fn add_column(table: &mut Definition, added: &ColumnDefinition, is_new: bool) ->
     check_column(added)?;
     let name = &added.name;
     if table.column_named(name).is_some() {
-        let what = format!("table `{}` already has a column `{name}`", table.name);
+        let message = format!("table `{}` already has a column `{name}`", table.name);
         return Err(
-            Error::schema(what).with_hint("ADD COLUMN IF NOT EXISTS keeps the existing column")
+            Error::schema(message).with_hint("ADD COLUMN IF NOT EXISTS keeps the existing column")
         );
     }
     if table.columns.len() >= COLUMNS_MAX {
@@ -292,8 +296,9 @@ fn add_column(table: &mut Definition, added: &ColumnDefinition, is_new: bool) ->
         || added.sequence.is_some()
         || added.identity.is_some();
     if added.not_null && !is_new && !has_value {
-        let what = format!("a new column cannot be NOT NULL: the rows of `{}` lack it", table.name);
-        return Err(Error::new(Code::NewColumnNotNull, what)
+        let message =
+            format!("a new column cannot be NOT NULL: the rows of `{}` lack it", table.name);
+        return Err(Error::new(Code::NewColumnNotNull, message)
             .with_table(&table.name)
             .with_column(name)
             .with_hint(format!(
@@ -309,17 +314,17 @@ fn add_column(table: &mut Definition, added: &ColumnDefinition, is_new: bool) ->
 }
 
 fn drop_column(table: &mut Definition, name: &str) -> Result<()> {
-    let place = column(table, name)?;
-    let id = table.columns[place].id;
+    let position = column(table, name)?;
+    let id = table.columns[position].id;
     if table.key.iter().any(|part| part.column == id) {
-        let what = format!("cannot drop column `{name}`: it is part of the primary key");
-        return Err(Error::new(Code::InvalidDefinition, what)
+        let message = format!("cannot drop column `{name}`: it is part of the primary key");
+        return Err(Error::new(Code::InvalidDefinition, message)
             .with_table(&table.name)
             .with_column(name));
     }
     if let Some(index) = index_with(table, id, true) {
-        let what = format!("cannot drop column `{name}`: index `{index}` contains it");
-        return Err(Error::schema(what).with_hint(format!("drop index `{index}` first")));
+        let message = format!("cannot drop column `{name}`: index `{index}` contains it");
+        return Err(Error::schema(message).with_hint(format!("drop index `{index}` first")));
     }
     // A dropped index may still have entries to delete. They can be found only while the index's
     // columns exist.
@@ -327,11 +332,11 @@ fn drop_column(table: &mut Definition, name: &str) -> Result<()> {
         index.key.iter().any(|part| part.column == id) || index.storing.contains(&id)
     };
     if let Some(index) = table.indexes.iter().find(|index| leaving(index)) {
-        let what =
+        let message =
             format!("cannot drop column `{name}` yet: index `{}` is being deleted", index.name);
-        return Err(Error::schema(what).with_hint("try again in a moment"));
+        return Err(Error::schema(message).with_hint("try again in a moment"));
     }
-    table.columns.remove(place);
+    table.columns.remove(position);
     Ok(())
 }
 
@@ -349,66 +354,69 @@ fn index_with(table: &Definition, column: u32, stored: bool) -> Option<&str> {
 /// Changes the type and `NOT NULL`. `is_shared`: interleaved tables have the column in their keys.
 fn alter_column(
     table: &mut Definition,
-    wanted: &ColumnDefinition,
+    expected: &ColumnDefinition,
     is_new: bool,
     is_shared: bool,
 ) -> Result<()> {
-    check_column(wanted)?;
-    let place = column(table, &wanted.name)?;
-    let name = table.columns[place].name.clone();
-    let column = &table.columns[place];
-    if column.data_type == wanted.data_type && column.not_null == wanted.not_null {
+    check_column(expected)?;
+    let position = column(table, &expected.name)?;
+    let name = table.columns[position].name.clone();
+    let column = &table.columns[position];
+    if column.data_type == expected.data_type && column.not_null == expected.not_null {
         return Ok(());
     }
     let is_recoded = matches!(
-        (column.data_type, wanted.data_type),
+        (column.data_type, expected.data_type),
         (Type::String(_), Type::Bytes(_)) | (Type::Bytes(_), Type::String(_))
     );
     if is_recoded && let Some(index) = index_with(table, column.id, true) {
-        let what =
+        let message =
             format!("cannot change the type of column `{name}`: index `{index}` contains it");
-        return Err(Error::schema(what));
+        return Err(Error::schema(message));
     }
-    if !is_recoded && !column.data_type.same_kind(&wanted.data_type) {
-        let what = format!(
+    if !is_recoded && !column.data_type.same_kind(&expected.data_type) {
+        let message = format!(
             "cannot change column `{name}` from {} to {}",
-            column.data_type, wanted.data_type
+            column.data_type, expected.data_type
         );
-        return Err(Error::new(Code::InvalidDefinition, what)
+        return Err(Error::new(Code::InvalidDefinition, message)
             .with_column(&name)
             .with_hint("STRING can become BYTES and back; lengths and NOT NULL can change"));
     }
     let only_grows = !is_recoded
-        && wanted.not_null == column.not_null
-        && length(&wanted.data_type) > length(&column.data_type);
+        && expected.not_null == column.not_null
+        && length(&expected.data_type) > length(&column.data_type);
     if table.key.iter().any(|part| part.column == column.id) && (is_shared || !only_grows) {
-        let what = format!("cannot change column `{name}`: it is part of the primary key");
+        let message = format!("cannot change column `{name}`: it is part of the primary key");
         let hint =
             "a key column can only become longer, and only if no interleaved table shares it";
-        return Err(Error::new(Code::InvalidDefinition, what).with_column(&name).with_hint(hint));
+        return Err(Error::new(Code::InvalidDefinition, message)
+            .with_column(&name)
+            .with_hint(hint));
     }
     check_settled(column)?;
     let stricter = is_recoded
-        || (wanted.not_null && !column.not_null)
-        || length(&wanted.data_type) < length(&column.data_type);
-    let (data_type, not_null) = (column.data_type, column.not_null);
+        || (expected.not_null && !column.not_null)
+        || length(&expected.data_type) < length(&column.data_type);
+    let data_type = column.data_type;
+    let not_null = column.not_null;
     let before = Rule { data_type, not_null, has_future: false, defaults: None };
-    let column = &mut table.columns[place];
-    set_type(column, wanted.data_type);
-    column.not_null = wanted.not_null;
+    let column = &mut table.columns[position];
+    set_type(column, expected.data_type);
+    column.not_null = expected.not_null;
     column.unchecked = (stricter && !is_new).then_some(before);
     Ok(())
 }
 
 /// Sets or removes a column's protocol buffer type, after the other changes to the column have been
 /// applied.
-fn set_proto(table: &mut Definition, wanted: &ColumnDefinition) -> Result<()> {
-    let place = column(table, &wanted.name)?;
-    if table.columns[place].proto == wanted.proto {
+fn set_proto(table: &mut Definition, expected: &ColumnDefinition) -> Result<()> {
+    let position = column(table, &expected.name)?;
+    if table.columns[position].proto == expected.proto {
         return Ok(());
     }
-    table.columns[place].proto.clone_from(&wanted.proto);
-    let changed = &table.columns[place];
+    table.columns[position].proto.clone_from(&expected.proto);
+    let changed = &table.columns[position];
     let refuse = |why: &str| {
         Error::schema(format!("cannot change the type of column `{}`: {why}", changed.name))
     };
@@ -433,8 +441,9 @@ fn check_settled(column: &Column) -> Result<()> {
     if column.unchecked.is_none() {
         return Ok(());
     }
-    let what = format!("cannot change column `{}`: the rows are still being checked", column.name);
-    Err(Error::schema(what).with_hint("SHOW JOBS shows the progress"))
+    let message =
+        format!("cannot change column `{}`: the rows are still being checked", column.name);
+    Err(Error::schema(message).with_hint("SHOW JOBS shows the progress"))
 }
 
 /// Changes a column's type. Also converts `missing`, the value for rows that were written before
@@ -450,17 +459,17 @@ fn set_type(column: &mut Column, data_type: Type) {
 }
 
 fn set_default(table: &mut Definition, name: &str, default: Option<&Expression>) -> Result<()> {
-    let place = column(table, name)?;
-    if table.columns[place].generated.is_some() {
-        let what = format!("column `{name}` is generated, so it cannot have a default");
-        return Err(Error::schema(what));
+    let index = column(table, name)?;
+    if table.columns[index].generated.is_some() {
+        let message = format!("column `{name}` is generated, so it cannot have a default");
+        return Err(Error::schema(message));
     }
-    if default.is_some() && table.columns[place].vector_length.is_some() {
-        let what = format!("column `{name}` has a vector_length, so it cannot have a default");
-        return Err(Error::schema(what));
+    if default.is_some() && table.columns[index].vector_length.is_some() {
+        let message = format!("column `{name}` has a vector_length, so it cannot have a default");
+        return Err(Error::schema(message));
     }
     let default = default.map(|text| constant(table, name, text)).transpose()?;
-    let column = &mut table.columns[place];
+    let column = &mut table.columns[index];
     (column.default, column.sequence) = (default, None);
     Ok(())
 }
@@ -479,8 +488,8 @@ pub(super) fn length(data_type: &Type) -> u32 {
 
 fn set_on_delete(table: &mut Definition, action: OnDelete) -> Result<()> {
     let Some(parent) = &mut table.parent else {
-        let what = format!("table `{}` is not interleaved in another one", table.name);
-        return Err(Error::new(Code::InvalidDefinition, what).with_table(&table.name));
+        let message = format!("table `{}` is not interleaved in another one", table.name);
+        return Err(Error::new(Code::InvalidDefinition, message).with_table(&table.name));
     };
     parent.on_delete = action;
     Ok(())

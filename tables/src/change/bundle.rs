@@ -71,8 +71,8 @@ impl Draft<'_> {
         for name in kept.chain(&change.insert) {
             name.split('.').try_for_each(|part| check_name("type", part))?;
             let Some(kind) = described.get(name) else {
-                let what = format!("the proto descriptors have no message or enum `{name}`");
-                return Err(Error::schema(what));
+                let message = format!("the proto descriptors have no message or enum `{name}`");
+                return Err(Error::schema(message));
             };
             if old.types.get(name).is_some_and(|before| before != kind) {
                 self.check_no_column("change the kind of", name)?;
@@ -89,8 +89,8 @@ impl Draft<'_> {
             let found = table.columns.iter().find(|column| column.proto.as_deref() == Some(name));
             if let Some(column) = found {
                 let user = format!("column `{}` of table `{}`", column.name, table.name);
-                let what = format!("cannot {verb} type `{name}`: {user} uses it");
-                return Err(Error::schema(what));
+                let message = format!("cannot {verb} type `{name}`: {user} uses it");
+                return Err(Error::schema(message));
             }
         }
         Ok(())

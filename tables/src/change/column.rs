@@ -13,7 +13,7 @@ impl Draft<'_> {
     pub(super) fn complete_column(
         &mut self,
         table: &mut Definition,
-        place: usize,
+        index: usize,
         declared: &ColumnDefinition,
     ) -> Result<()> {
         let ColumnDefinition { name, data_type, .. } = declared;
@@ -24,8 +24,8 @@ impl Draft<'_> {
             declared.identity.is_some(),
         ];
         if sources.into_iter().filter(|source| *source).count() > 1 {
-            let what = format!("column `{name}` can have one of DEFAULT, AS and IDENTITY only");
-            return Err(Error::new(Code::InvalidDefinition, what).with_column(name));
+            let message = format!("column `{name}` can have one of DEFAULT, AS and IDENTITY only");
+            return Err(Error::new(Code::InvalidDefinition, message).with_column(name));
         }
         let default =
             declared.default.as_ref().map(|text| constant(table, name, text)).transpose()?;
@@ -42,7 +42,7 @@ impl Draft<'_> {
         }
         check_commit_timestamp(name, data_type, declared.commit_timestamp)?;
         check_vector(declared)?;
-        let column = &mut table.columns[place];
+        let column = &mut table.columns[index];
         *column = Column {
             default,
             on_update,
@@ -95,9 +95,9 @@ impl Draft<'_> {
 /// Returns a `DEFAULT` or `ON UPDATE` expression, which must not refer to columns.
 pub(super) fn constant(table: &Definition, name: &str, text: &Expression) -> Result<Formula> {
     if let Some(used) = text.columns.first() {
-        let what =
+        let message =
             format!("the default of column `{name}` cannot use other columns, such as `{used}`");
-        return Err(Error::new(Code::InvalidDefinition, what)
+        return Err(Error::new(Code::InvalidDefinition, message)
             .with_table(&table.name)
             .with_column(name)
             .with_hint("use a generated column: AS (…) STORED"));
@@ -107,8 +107,9 @@ pub(super) fn constant(table: &Definition, name: &str, text: &Expression) -> Res
 
 pub(super) fn check_commit_timestamp(name: &str, of: &Type, is_allowed: bool) -> Result<()> {
     if is_allowed && *of != Type::Timestamp {
-        let what = format!("allow_commit_timestamp needs a TIMESTAMP, but column `{name}` is {of}");
-        return Err(Error::schema(what));
+        let message =
+            format!("allow_commit_timestamp needs a TIMESTAMP, but column `{name}` is {of}");
+        return Err(Error::schema(message));
     }
     Ok(())
 }
@@ -135,8 +136,8 @@ fn check_vector(declared: &ColumnDefinition) -> Result<()> {
 /// Checks that a column of this type can get the numbers of a sequence.
 pub(super) fn check_numbered(name: &str, of: &Type) -> Result<()> {
     if *of != Type::Int64 {
-        let what = format!("column `{name}` must be INT64 to get numbers of a sequence");
-        return Err(Error::schema(what));
+        let message = format!("column `{name}` must be INT64 to get numbers of a sequence");
+        return Err(Error::schema(message));
     }
     Ok(())
 }
@@ -146,30 +147,30 @@ pub(super) fn check_numbered(name: &str, of: &Type) -> Result<()> {
 pub(super) fn check_kept(
     old: &Column,
     identity: Option<&Sequence>,
-    wanted: &ColumnDefinition,
+    expected: &ColumnDefinition,
 ) -> Result<()> {
     let before = old.generated.as_ref().map(|formula| &formula.text);
-    let after = wanted.generated.as_ref().map(|expression| &expression.text);
+    let after = expected.generated.as_ref().map(|expression| &expression.text);
     let options = |sequence: &Sequence| (sequence.start, sequence.skip);
-    let has_default = wanted.default.is_some() || wanted.sequence.is_some();
-    let (what, hint) = if before != after || old.is_stored != wanted.is_stored {
+    let has_default = expected.default.is_some() || expected.sequence.is_some();
+    let (what, hint) = if before != after || old.is_stored != expected.is_stored {
         ("the AS clause", "repeat the clause unchanged, or drop the column and add it again")
-    } else if wanted.identity.is_some()
-        && wanted.identity.as_ref().map(options) != identity.map(options)
+    } else if expected.identity.is_some()
+        && expected.identity.as_ref().map(options) != identity.map(options)
     {
         ("the identity", "for an identity column, use ALTER COLUMN … ALTER IDENTITY")
     } else if has_default && (before.is_some() || identity.is_some()) {
         ("the default", "generated columns and identity columns have no DEFAULT")
-    } else if wanted.commit_timestamp && !old.commit_timestamp {
+    } else if expected.commit_timestamp && !old.commit_timestamp {
         ("the options", "use ALTER COLUMN … SET OPTIONS")
-    } else if wanted.vector_length != old.vector_length {
+    } else if expected.vector_length != old.vector_length {
         ("the vector_length", "repeat the type unchanged, or add a new column")
-    } else if wanted.hidden && !old.hidden {
+    } else if expected.hidden && !old.hidden {
         ("the visibility", "only a new column can be HIDDEN")
     } else {
         return Ok(());
     };
-    let is_generation = before != after || old.is_stored != wanted.is_stored;
+    let is_generation = before != after || old.is_stored != expected.is_stored;
     let code = if is_generation { Code::InvalidDefinition } else { Code::Schema };
     let message = format!("ALTER COLUMN cannot change {what} of column `{}`", old.name);
     Err(Error::new(code, message).with_column(&old.name).with_hint(hint))

@@ -175,8 +175,8 @@ impl Draft<'_> {
         table.checks.retain(|check| !is_named(&check.name));
         table.foreign_keys.retain(|key| !is_named(&key.name));
         if table.checks.len() + table.foreign_keys.len() == count {
-            let what = format!("table `{}` has no constraint `{name}`", table.name);
-            return Err(Error::new(Code::UnknownObject, what)
+            let message = format!("table `{}` has no constraint `{name}`", table.name);
+            return Err(Error::new(Code::UnknownObject, message)
                 .with_table(&table.name)
                 .with_constraint(name));
         }
@@ -280,14 +280,14 @@ fn release(table: &mut Definition, ids: &[u32], keys: &[(u32, ForeignKey)]) -> b
         keys.iter().filter(|(from, key)| lacks_index(table, *from, key)).count()
     };
     let mut is_changed = false;
-    for place in 0..table.indexes.len() {
-        if !ids.contains(&table.indexes[place].id) {
+    for position in 0..table.indexes.len() {
+        if !ids.contains(&table.indexes[position].id) {
             continue;
         }
         let before = unsupported(table);
-        let phase = std::mem::replace(&mut table.indexes[place].phase, Phase::Leaving);
+        let phase = std::mem::replace(&mut table.indexes[position].phase, Phase::Leaving);
         if unsupported(table) > before {
-            table.indexes[place].phase = phase;
+            table.indexes[position].phase = phase;
         } else {
             is_changed = true;
         }
@@ -361,8 +361,8 @@ fn constraint_name(
     let checks = table.checks.iter().map(|check| &check.name);
     let mut names = checks.chain(table.foreign_keys.iter().map(|key| &key.name));
     if names.any(|known| known.eq_ignore_ascii_case(name)) {
-        let what = format!("table `{}` already has a constraint `{name}`", table.name);
-        return Err(Error::schema(what));
+        let message = format!("table `{}` already has a constraint `{name}`", table.name);
+        return Err(Error::schema(message));
     }
     Ok(name.to_owned())
 }
@@ -375,20 +375,21 @@ fn check_types(
     referenced: &[u32],
 ) -> Result<()> {
     if columns.len() != referenced.len() || columns.is_empty() {
-        let (found, wanted) = (columns.len(), referenced.len());
-        let what = format!("foreign key `{name}` has {found} columns, but refers to {wanted}");
-        return Err(Error::schema(what));
+        let found = columns.len();
+        let expected = referenced.len();
+        let message = format!("foreign key `{name}` has {found} columns, but refers to {expected}");
+        return Err(Error::schema(message));
     }
-    for (own, wanted) in columns.iter().zip(referenced) {
-        let (Some(own), Some(wanted)) = (table.column(*own), other.column(*wanted)) else {
+    for (own, expected) in columns.iter().zip(referenced) {
+        let (Some(own), Some(expected)) = (table.column(*own), other.column(*expected)) else {
             continue;
         };
-        if !own.data_type.same_kind(&wanted.data_type) {
-            let what = format!(
+        if !own.data_type.same_kind(&expected.data_type) {
+            let message = format!(
                 "column `{}` is {}, but refers to `{}` of table `{}`, which is {}",
-                own.name, own.data_type, wanted.name, other.name, wanted.data_type
+                own.name, own.data_type, expected.name, other.name, expected.data_type
             );
-            return Err(Error::schema(what));
+            return Err(Error::schema(message));
         }
     }
     Ok(())

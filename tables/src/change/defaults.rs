@@ -12,11 +12,13 @@ impl Draft<'_> {
     /// Records which defaults the column `name` needs if its check fails. `table` is the changed
     /// definition; the draft still has the previous one.
     pub(super) fn note_defaults(&self, table: &mut Definition, name: &str) -> Result<()> {
-        let place = column(table, name)?;
-        let id = table.columns[place].id;
+        let index = column(table, name)?;
+        let id = table.columns[index].id;
         let Some(old) = self.by_id(table.id).and_then(|old| old.column(id)) else { return Ok(()) };
-        let changed = &mut table.columns[place];
-        let (before, now, data_type) = (defaults_of(old), defaults_of(changed), changed.data_type);
+        let changed = &mut table.columns[index];
+        let before = defaults_of(old);
+        let now = defaults_of(changed);
+        let data_type = changed.data_type;
         let Some(rule) = &mut changed.unchecked else { return Ok(()) };
         if before == now {
             return Ok(());
@@ -29,8 +31,9 @@ impl Draft<'_> {
         let fits =
             rule.data_type.same_kind(&data_type) && length(&rule.data_type) >= length(&data_type);
         if !fits && (now.default.is_some() || now.on_update.is_some()) {
-            let what = format!("cannot change column `{name}`: the rows are still being checked");
-            return Err(Error::schema(what)
+            let message =
+                format!("cannot change column `{name}`: the rows are still being checked");
+            return Err(Error::schema(message)
                 .with_hint("write the DEFAULT in the statement that changes the type"));
         }
         let Some(former) = &mut rule.defaults else { return Ok(()) };

@@ -201,7 +201,9 @@ impl<'c> Draft<'c> {
             }
         };
         let records = self.changed.into_iter().filter_map(record).collect();
-        let (objects, continued, notes) = (self.objects, self.continued, self.notes);
+        let objects = self.objects;
+        let continued = self.continued;
+        let notes = self.notes;
         let time_zone = self.time_zone;
         Changes { objects, continued, time_zone, notes, ..Changes::of(records, self.next_id) }
     }

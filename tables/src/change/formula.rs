@@ -47,10 +47,10 @@ impl Draft<'_> {
         let defaults = defaults(&rules, table).map_err(explain)?;
         let Some(before) = before.filter(|_| !self.is_new(id)) else { return Ok(()) };
         let mut table = table.clone();
-        for (place, default) in defaults.into_iter().enumerate() {
-            let column = &mut table.columns[place];
+        for (index, default) in defaults.into_iter().enumerate() {
+            let column = &mut table.columns[index];
             if before.column(column.id).is_none() {
-                complete(column, default, rules.is_volatile(place));
+                complete(column, default, rules.is_volatile(index));
             }
         }
         self.set(table);
@@ -112,8 +112,8 @@ fn uses(table: &Definition, column: u32) -> usize {
 }
 
 fn not_computed(column: &Column) -> Error {
-    let what = format!("cannot use column `{}` yet: its values are being computed", column.name);
-    Error::schema(what).with_hint("SHOW JOBS shows the progress")
+    let message = format!("cannot use column `{}` yet: its values are being computed", column.name);
+    Error::schema(message).with_hint("SHOW JOBS shows the progress")
 }
 
 /// Returns the default value of each column, and checks that it can be stored.

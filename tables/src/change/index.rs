@@ -61,11 +61,11 @@ impl Draft<'_> {
         let above = |table: &&Definition| self.by_id(table.parent?.parent);
         let mut all_above = std::iter::successors(Some(table), above);
         if !all_above.any(|found| found.id == ancestor.id) {
-            let what = format!(
+            let message = format!(
                 "index `{}` cannot be interleaved in `{}`, which is not `{}` or one of its ancestors",
                 index.name, ancestor.name, table.name
             );
-            return Err(Error::schema(what));
+            return Err(Error::schema(message));
         }
         // A table's key begins with its ancestors' keys.
         if !index.key.starts_with(&table.key[..ancestor.key.len()]) {
@@ -95,15 +95,15 @@ impl Draft<'_> {
         let is_contained =
             storing.contains(&id) || old.key.iter().chain(&table.key).any(|part| part.column == id);
         if *is_added && is_contained {
-            let what = format!("index `{name}` contains column `{column}` already");
-            return Err(Error::schema(what));
+            let message = format!("index `{name}` contains column `{column}` already");
+            return Err(Error::schema(message));
         } else if *is_added {
             storing.push(id);
         } else if storing.contains(&id) {
             storing.retain(|stored| *stored != id);
         } else {
-            let what = format!("index `{name}` does not store column `{column}`");
-            return Err(Error::new(Code::UnknownObject, what).with_column(column));
+            let message = format!("index `{name}` does not store column `{column}`");
+            return Err(Error::new(Code::UnknownObject, message).with_column(column));
         }
         let is_new = self.is_new(table.id);
         let successor = Index {
@@ -144,8 +144,8 @@ impl Draft<'_> {
             index.phase = Phase::Leaving;
         }
         if let Some(key) = self.unsupported_key(&table) {
-            let what = format!("cannot drop index `{name}`: foreign key `{key}` needs it");
-            return Err(Error::schema(what).with_hint("drop the foreign key first"));
+            let message = format!("cannot drop index `{name}`: foreign key `{key}` needs it");
+            return Err(Error::schema(message).with_hint("drop the foreign key first"));
         }
         self.set(table);
         Ok(())
@@ -198,21 +198,22 @@ fn is_null_filtered(
     }
     let named = statement.not_null.iter().map(|name| column(table, name));
     let named = named.collect::<Result<Vec<usize>>>()?;
-    for (place, own) in table.columns.iter().enumerate() {
+    for (position, own) in table.columns.iter().enumerate() {
         let is_in = |key: &[KeyColumn]| key.iter().any(|part| part.column == own.id);
         // Only primary key columns are certain to stay `NOT NULL`.
         if own.not_null && is_in(&table.key) {
             continue;
         }
-        let why = match (is_in(key), named.contains(&place)) {
+        let why = match (is_in(key), named.contains(&position)) {
             (true, false) if !statement.null_filtered => "omits the indexed column",
             (false, true) => "names the unindexed column",
             _ => continue,
         };
-        let (index, name) = (&statement.name, &own.name);
-        let what =
+        let index = &statement.name;
+        let name = &own.name;
+        let message =
             format!("a WHERE clause that {why} `{name}` is not supported in index `{index}`");
-        return Err(Error::unsupported(what).with_hint(
+        return Err(Error::unsupported(message).with_hint(
             "name exactly the indexed columns; NOT NULL columns of the primary key are optional",
         ));
     }
@@ -230,10 +231,9 @@ fn stored_columns(statement: &CreateIndex, table: &Definition) -> Result<Vec<u32
             statement.columns.iter().any(|(indexed, _)| indexed.eq_ignore_ascii_case(name));
         let is_key = table.key.iter().any(|part| part.column == column.id);
         if is_indexed || is_key || stored.contains(&column.id) {
-            let what = format!("index `{}` contains column `{name}` anyway", statement.name);
-            return Err(
-                Error::new(ErrorKind::Schema, what).with_hint("leave it out of the STORING clause")
-            );
+            let message = format!("index `{}` contains column `{name}` anyway", statement.name);
+            return Err(Error::new(ErrorKind::Schema, message)
+                .with_hint("leave it out of the STORING clause"));
         }
         stored.push(column.id);
     }

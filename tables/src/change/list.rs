@@ -36,8 +36,8 @@ impl Draft<'_> {
     /// the one that failed.
     #[doc(hidden)]
     pub fn try_apply_all(&mut self, statements: &[Statement]) -> Result<()> {
-        let apply = |(place, statement)| {
-            self.try_apply(statement).map_err(|error| named(error, statements, place))
+        let apply = |(index, statement)| {
+            self.try_apply(statement).map_err(|error| named(error, statements, index))
         };
         statements.iter().enumerate().try_for_each(apply)
     }

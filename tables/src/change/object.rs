@@ -34,30 +34,31 @@ impl Draft<'_> {
             NewObject::View { query, is_definer, tables, names } => {
                 let uses = tables.iter().map(|table| self.id_of_source(table));
                 let uses = uses.collect::<Result<Vec<u32>>>()?;
-                let (query, names) = (query.clone(), names.clone());
+                let query = query.clone();
+                let names = names.clone();
                 ObjectKind::View(View { query, is_definer: *is_definer, uses, names })
             }
         };
-        let wanted = Object::new(0, name, kind);
+        let expected = Object::new(0, name, kind);
         let id = match existing {
-            Some((_, what)) if statement.if_not_exists && what == wanted.what() => return Ok(()),
-            Some((id, what)) if statement.or_replace && what == wanted.what() => {
-                if self.reads(id, &wanted) {
+            Some((_, what)) if statement.if_not_exists && what == expected.what() => return Ok(()),
+            Some((id, what)) if statement.or_replace && what == expected.what() => {
+                if self.reads(id, &expected) {
                     return Err(Error::schema(format!("view `{name}` would read itself")));
                 }
                 id
             }
             _ => {
                 self.check_free(name)?;
-                if wanted.is_schema() {
+                if expected.is_schema() {
                     check_name("schema", name)?
                 } else {
-                    self.check_qualified(wanted.what(), name)?
+                    self.check_qualified(expected.what(), name)?
                 }
                 self.take_id()
             }
         };
-        self.objects.insert(id, Some(Object { id, ..wanted }));
+        self.objects.insert(id, Some(Object { id, ..expected }));
         Ok(())
     }
 
@@ -106,28 +107,29 @@ impl Draft<'_> {
 
     pub(super) fn drop_object(
         &mut self,
-        what: &'static str,
+        message: &'static str,
         name: &str,
         if_exists: bool,
     ) -> Result<()> {
-        let Some(object) = self.object(name).filter(|object| object.what() == what) else {
-            return if if_exists { Ok(()) } else { Err(missing(what, name)) };
+        let Some(object) = self.object(name).filter(|object| object.what() == message) else {
+            return if if_exists { Ok(()) } else { Err(missing(message, name)) };
         };
-        let (id, is_schema) = (object.id, object.is_schema());
+        let id = object.id;
+        let is_schema = object.is_schema();
         if let Some(user) = self.user_of(id) {
-            let what = format!("cannot drop {what} `{name}`: {user} uses it");
-            return Err(Error::schema(what));
+            let message = format!("cannot drop {message} `{name}`: {user} uses it");
+            return Err(Error::schema(message));
         }
         let prefix = format!("{}.", name.to_lowercase());
         let is_inside = |name: &str| is_schema && name.to_lowercase().starts_with(&prefix);
         let tables = self.tables().flat_map(|table| table.synonyms.iter().chain([&table.name]));
         let mut names = tables.chain(self.all_objects().map(|object| &object.name));
         if let Some(inside) = names.find(|name| is_inside(name)) {
-            let what = format!("cannot drop schema `{name}`: it contains `{inside}`");
-            return Err(Error::schema(what));
+            let message = format!("cannot drop schema `{name}`: it contains `{inside}`");
+            return Err(Error::schema(message));
         }
         drop(names);
-        self.check_not_granted(what, name, id, None)?;
+        self.check_not_granted(message, name, id, None)?;
         self.objects.insert(id, None);
         Ok(())
     }

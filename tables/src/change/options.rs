@@ -27,8 +27,8 @@ impl Draft<'_> {
         let before = self.catalog.tables().map(|table| table.name());
         let table = self.tables().map(|table| &table.name[..]).chain(before).next();
         if let Some(table) = table {
-            let what = "default_time_zone cannot change while the database has tables";
-            return Err(SqlError::schema(format!("{what}: `{table}`"))
+            let message = "default_time_zone cannot change while the database has tables";
+            return Err(SqlError::schema(format!("{message}: `{table}`"))
                 .with_hint("set the option before the first CREATE TABLE"));
         }
         self.time_zone = Some(zone.map(str::to_owned));

@@ -35,8 +35,8 @@ impl Draft<'_> {
     pub(super) fn create_role(&mut self, name: &str) -> Result<()> {
         check_name("role", name)?;
         if is_system(name) || name.to_lowercase().starts_with(RESERVED) {
-            let what = format!("the name `{name}` is reserved for system roles");
-            return Err(Error::schema(what));
+            let message = format!("the name `{name}` is reserved for system roles");
+            return Err(Error::schema(message));
         }
         if self.role(name).is_some() {
             return Err(Error::duplicate_name("role", name));
@@ -56,8 +56,8 @@ impl Draft<'_> {
             return if if_exists { Ok(()) } else { Err(missing(name)) };
         };
         if object.role().is_some_and(|role| !role.grants.is_empty()) {
-            let what = format!("cannot drop role `{name}`: it has privileges");
-            return Err(Error::schema(what).with_hint("revoke its privileges first"));
+            let message = format!("cannot drop role `{name}`: it has privileges");
+            return Err(Error::schema(message).with_hint("revoke its privileges first"));
         }
         let is_member = |(_, role): &(&Object, &Role)| role.member_of.contains(&object.name);
         let members = self.roles().filter(is_member);
@@ -103,10 +103,11 @@ impl Draft<'_> {
     }
 
     fn change_membership(&mut self, member: &str, role: &str, is_revoked: bool) -> Result<()> {
-        let (member, role) = (self.role_name(member)?, self.role_name(role)?);
+        let member = self.role_name(member)?;
+        let role = self.role_name(role)?;
         if is_system(&member) {
-            let what = format!("system role `{member}` cannot be a member of another role");
-            return Err(Error::schema(what));
+            let message = format!("system role `{member}` cannot be a member of another role");
+            return Err(Error::schema(message));
         }
         if role == PUBLIC {
             return Err(Error::schema("every role is a member of `public`"));
@@ -116,8 +117,8 @@ impl Draft<'_> {
         if is_revoked {
             changed.member_of.retain(|name| *name != role);
         } else if self.inherits(&role, &member) {
-            let what = format!("role `{role}` cannot be granted to `{member}`");
-            return Err(Error::schema(format!("{what}: it would be a member of itself")));
+            let message = format!("role `{role}` cannot be granted to `{member}`");
+            return Err(Error::schema(format!("{message}: it would be a member of itself")));
         } else if !changed.member_of.contains(&role) {
             changed.member_of.push(role);
         }
@@ -136,8 +137,8 @@ impl Draft<'_> {
     fn change_privileges(&mut self, role: &str, grants: &[Grant], is_revoked: bool) -> Result<()> {
         let name = self.role_name(role)?;
         if is_system(&name) && name != PUBLIC {
-            let what = format!("the privileges of system role `{name}` cannot change");
-            return Err(Error::schema(what));
+            let message = format!("the privileges of system role `{name}` cannot change");
+            return Err(Error::schema(message));
         }
         let new = || Object::new(0, &name, ObjectKind::Role(Role::default()));
         let object = self.role(&name).unwrap_or_else(new);
@@ -163,12 +164,12 @@ impl Draft<'_> {
             _ => privilege == Privilege::Usage,
         };
         if !is_possible {
-            let what = format!("{privilege} is not a privilege on a {kind}");
-            return Err(Error::schema(what));
+            let message = format!("{privilege} is not a privilege on a {kind}");
+            return Err(Error::schema(message));
         }
         if !columns.is_empty() && (kind != "table" || privilege == Privilege::Delete) {
-            let what = format!("{privilege} on a {kind} cannot be limited to columns");
-            return Err(Error::schema(what));
+            let message = format!("{privilege} on a {kind} cannot be limited to columns");
+            return Err(Error::schema(message));
         }
         if kind != "table" {
             let object = self.object(name).filter(|object| object.what() == kind);
@@ -183,8 +184,8 @@ impl Draft<'_> {
             let column =
                 table.column_named(name).ok_or_else(|| unknown_column(&table.name, name, names))?;
             if column.generated.is_some() && privilege != Privilege::Select {
-                let what = format!("{privilege} cannot be granted on generated column `{name}`");
-                return Err(Error::schema(what));
+                let message = format!("{privilege} cannot be granted on generated column `{name}`");
+                return Err(Error::schema(message));
             }
             ids.push(column.id);
         }
@@ -247,7 +248,8 @@ mod tests {
         is_revoked: bool,
         role: &str,
     ) -> Statement {
-        let (privileges, names) = (vec![(privilege, texts(columns))], texts(&["t"]));
+        let privileges = vec![(privilege, texts(columns))];
+        let names = texts(&["t"]);
         let what = Granted::Privileges { privileges, kind: "table", names };
         Statement::Grant(GrantOrRevoke { is_revoked, what, roles: texts(&[role]) })
     }

@@ -121,8 +121,8 @@ impl Skip {
             }
         };
         if first > last {
-            let what = format!("the skipped range from {first} to {last} is empty");
-            return Err(Error::schema(what)
+            let message = format!("the skipped range from {first} to {last} is empty");
+            return Err(Error::schema(message)
                 .with_hint("make skip_range_max at least as large as skip_range_min"));
         }
         Ok(Some((first, last)))

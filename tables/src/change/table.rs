@@ -45,8 +45,8 @@ impl Draft<'_> {
         let parent = self.interleave(statement, &columns, &key)?;
         let mut table =
             Definition { parent, ..Definition::new(self.take_id(), name, columns, key) };
-        for (place, column) in statement.columns.iter().enumerate() {
-            self.complete_column(&mut table, place, column)?;
+        for (index, column) in statement.columns.iter().enumerate() {
+            self.complete_column(&mut table, index, column)?;
         }
         statement.checks.iter().try_for_each(|check| self.add_check(&mut table, check))?;
         for key in &statement.foreign_keys {
@@ -73,9 +73,9 @@ impl Draft<'_> {
         }
         let table = self.table(name)?;
         let refuse = |why: &str, names: &[&str], hint: &str| {
-            let what =
+            let message =
                 format!("cannot drop table `{}` while {why}: {}", table.name, names.join(", "));
-            Err(Error::schema(what).with_hint(hint))
+            Err(Error::schema(message).with_hint(hint))
         };
         let children = self.children_of(table.id);
         if !children.is_empty() {
@@ -96,11 +96,12 @@ impl Draft<'_> {
             return refuse(why, &referring, "drop those foreign keys first");
         }
         if let Some(user) = self.user_of(table.id) {
-            let what = format!("cannot drop table `{}`: {user} uses it", table.name);
-            return Err(Error::schema(what));
+            let message = format!("cannot drop table `{}`: {user} uses it", table.name);
+            return Err(Error::schema(message));
         }
         self.check_not_granted("table", &table.name, table.id, None)?;
-        let (id, referenced) = (table.id, table.foreign_keys.clone());
+        let id = table.id;
+        let referenced = table.foreign_keys.clone();
         self.remove(id);
         self.drop_identities(id, None);
         for key in referenced {
@@ -149,11 +150,11 @@ pub(super) fn deletion(
         .column_named(name)
         .ok_or_else(|| in_definition(unknown_column(&table.name, name, names)))?;
     if column.data_type != Type::Timestamp {
-        let what = format!(
+        let message = format!(
             "a row deletion policy needs a TIMESTAMP, but column `{name}` is {}",
             column.data_type
         );
-        return Err(Error::new(Code::InvalidDefinition, what)
+        return Err(Error::new(Code::InvalidDefinition, message)
             .with_table(&table.name)
             .with_column(name));
     }
@@ -218,8 +219,8 @@ pub(super) fn check_column(column: &ColumnDefinition) -> Result<()> {
         Type::String(Some(length)) => (length, STRING_CHARS_MAX),
         Type::Bytes(Some(length)) => (length, BYTES_MAX),
         Type::Struct => {
-            let what = format!("column `{}` cannot have type {}", column.name, column.data_type);
-            return Err(Error::schema(what));
+            let message = format!("column `{}` cannot have type {}", column.name, column.data_type);
+            return Err(Error::schema(message));
         }
         _ => return Ok(()),
     };
@@ -302,28 +303,29 @@ fn check_child_key(
         "the primary key of `{name}` must begin with the primary key of its parent `{}`",
         parent.name
     );
-    let refuse = |what: String| Err(Error::schema(format!("{rule}: {what}")));
-    for (place, part) in parent.key.iter().enumerate() {
-        let Some(wanted) = parent.column(part.column) else { continue };
+    let refuse = |message: String| Err(Error::schema(format!("{rule}: {message}")));
+    for (index, part) in parent.key.iter().enumerate() {
+        let Some(expected) = parent.column(part.column) else { continue };
         let column = |own: &KeyColumn| columns.iter().find(|column| column.id == own.column);
-        let found = key.get(place).and_then(|own| Some((column(own)?, own.desc)));
+        let found = key.get(index).and_then(|own| Some((column(own)?, own.desc)));
         let Some((own, desc)) = found else {
-            return refuse(format!("column `{}` is missing", wanted.name));
+            return refuse(format!("column `{}` is missing", expected.name));
         };
-        if !own.name.eq_ignore_ascii_case(&wanted.name) {
-            let (own, wanted) = (&own.name, &wanted.name);
-            return refuse(format!("column {} is `{own}`, not `{wanted}`", place + 1));
+        if !own.name.eq_ignore_ascii_case(&expected.name) {
+            let own = &own.name;
+            let expected = &expected.name;
+            return refuse(format!("column {} is `{own}`, not `{expected}`", index + 1));
         }
-        if own.data_type != wanted.data_type {
+        if own.data_type != expected.data_type {
             return refuse(format!(
                 "`{}` is {}, but {} in the parent",
-                own.name, own.data_type, wanted.data_type
+                own.name, own.data_type, expected.data_type
             ));
         }
         if desc != part.desc {
             return refuse(format!("`{}` is ASC in one table and DESC in the other", own.name));
         }
-        if own.not_null != wanted.not_null {
+        if own.not_null != expected.not_null {
             return refuse(format!("`{}` is NOT NULL in only one of the two tables", own.name));
         }
     }

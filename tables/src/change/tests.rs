@@ -334,8 +334,8 @@ fn a_failed_check_undoes_the_default_of_its_own_statement_only() {
     let set =
         |to: &str| alter("t", TableChange::SetDefault { name: "c".into(), default: text(to) });
     let tighten = |data_type: Type| {
-        let wanted = ColumnDefinition { default: text("NULL"), ..column("c", data_type, true) };
-        alter("t", TableChange::AlterColumn(wanted))
+        let expected = ColumnDefinition { default: text("NULL"), ..column("c", data_type, true) };
+        alter("t", TableChange::AlterColumn(expected))
     };
     let fail = |schema: &mut Schema| {
         let ended = schema.with(|draft| {

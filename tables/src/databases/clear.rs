@@ -40,7 +40,8 @@ pub(super) fn all(client: &Client) -> BoxFuture<'_, Result<()>> {
 /// Deletes the rows of one dropped database. Its catalog head is deleted last.
 pub(super) fn one<'a>(client: &'a Client, named: &'a Named) -> BoxFuture<'a, Result<()>> {
     Box::pin(async move {
-        let (head, range) = (head_key(named.prefix), named.prefix.range());
+        let head = head_key(named.prefix);
+        let range = named.prefix.range();
         let mut next = Some(key_after(&head));
         while let Some(from) = next.take() {
             let rest = KeyRange { start: from, end: range.end.clone() };
@@ -71,7 +72,8 @@ fn delete<'a>(
             let there = txn.get_many(head, LockMode::Shared).await?.remove(0);
             let there = there.map(|row| Head::decode(&row)).transpose()?;
             let there_is_one = there.is_some();
-            let (dropped, now) = (there.and_then(|head| head.dropped), client.now()?);
+            let dropped = there.and_then(|head| head.dropped);
+            let now = client.now()?;
             let is_unused = dropped.is_some_and(|from| now.after(from))
                 || (there_is_one && planted(Plant::ClearInUse));
             if is_unused {

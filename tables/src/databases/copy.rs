@@ -71,13 +71,13 @@ impl Databases {
         source: &'a str,
         at: Timestamp,
         names: &'a [String],
-        tell: &'a (dyn Fn(CopyProgress) + Sync),
+        on_progress: &'a (dyn Fn(CopyProgress) + Sync),
     ) -> BoxFuture<'a, Result<String>> {
         Box::pin(async move {
             names.iter().try_for_each(|name| check_name(name))?;
             let source = self.find(source).await?;
             (self.settings.raise)(LEVEL).await?;
-            let copying = self.copy_at(&source, at, names, tell);
+            let copying = self.copy_at(&source, at, names, on_progress);
             self.client.pinned_while(at, copying).await?
         })
     }
@@ -87,7 +87,7 @@ impl Databases {
         source: &'a Named,
         at: Timestamp,
         names: &'a [String],
-        tell: &'a (dyn Fn(CopyProgress) + Sync),
+        on_progress: &'a (dyn Fn(CopyProgress) + Sync),
     ) -> BoxFuture<'a, Result<String>> {
         Box::pin(async move {
             let client = &self.client;
@@ -96,12 +96,12 @@ impl Databases {
             let catalog = Stored::decode(source.prefix, &rows)?;
             if !is_in_use(source, &rows, &catalog.head, at) {
                 let at = timestamp_text(at);
-                let what = format!("database `{}` did not exist at {at}", source.name);
-                return Err(SqlError::schema(what));
+                let message = format!("database `{}` did not exist at {at}", source.name);
+                return Err(SqlError::schema(message));
             }
             let (prefix, until) = reserve(client, self.prefixes, self.copy_lease).await?;
             let copy = Copy { client, source: source.prefix, prefix, lease: self.copy_lease };
-            let until = copy.rows(&snapshot, catalog.head.next_id, until, tell).await?;
+            let until = copy.rows(&snapshot, catalog.head.next_id, until, on_progress).await?;
             for name in names.iter().filter(|name| !name.eq_ignore_ascii_case(MAIN)) {
                 let catalog = transfer::copied(&catalog, at, prefix, name);
                 if copy.publish(name, &catalog, until).await? {
@@ -129,7 +129,8 @@ pub(super) fn reserve(
 ) -> BoxFuture<'_, Result<(Prefix, Timestamp)>> {
     Box::pin(async move {
         for _ in 0..names::DRAWS_MAX {
-            let (prefix, until) = (names::draw(client, prefixes), end_of_lease(client, lease)?);
+            let prefix = names::draw(client, prefixes);
+            let until = end_of_lease(client, lease)?;
             // `note` marks the prefix for deletion in case the copy is abandoned. A slow worker may
             // still be about to delete the mark left by an earlier copy with the same prefix. The
             // unique name keeps that worker from deleting the new mark.
@@ -171,8 +172,8 @@ where
             done => return done,
         };
         if client.now()?.latest() >= until {
-            let what = format!("the copy was interrupted for too long: {}", error.message);
-            return Err(SqlError::new(ErrorKind::Unavailable, what));
+            let message = format!("the copy was interrupted for too long: {}", error.message);
+            return Err(SqlError::new(ErrorKind::Unavailable, message));
         }
         client.pause(PAUSE).await;
     }
@@ -201,12 +202,14 @@ impl Copy<'_> {
         snapshot: &Snapshot,
         next_id: u32,
         mut until: Timestamp,
-        tell: &(dyn Fn(CopyProgress) + Sync),
+        on_progress: &(dyn Fn(CopyProgress) + Sync),
     ) -> Result<Timestamp> {
         let start = self.source.key(&prefix_end(&ROOT_PREFIX));
         let end = self.source.range().end;
-        let (mut next, mut bytes) = (Some(start), 0);
-        let (mut writing, mut pace) = (FuturesOrdered::new(), Pace::new());
+        let mut next = Some(start);
+        let mut bytes = 0;
+        let mut writing = FuturesOrdered::new();
+        let mut pace = Pace::new();
         loop {
             // Extend the lease only while no page is being written, because extending it rewrites
             // the catalog head, which page writes lock.
@@ -227,7 +230,7 @@ impl Copy<'_> {
             let Some(written) = writing.next().await else { return Ok(until) };
             bytes += written?;
             let percent = next.as_ref().map_or(100, |next| self.percent(next, next_id));
-            tell(CopyProgress { bytes, percent });
+            on_progress(CopyProgress { bytes, percent });
             // Page writes hold locks, so pause only after all of them have finished.
             if let Some(next) = next.as_ref().filter(|_| writing.is_empty()) {
                 pace.pause(self.client, next).await;
@@ -275,7 +278,8 @@ impl Copy<'_> {
             if rows.is_empty() {
                 return Ok(0);
             }
-            let (client, rows) = (self.client, &rows);
+            let client = self.client;
+            let rows = &rows;
             let head = &[head_key(self.prefix)];
             let write = |txn: ReadWrite| async move {
                 let there = txn.get_many(head, LockMode::Shared).await?.remove(0);
@@ -301,7 +305,8 @@ impl Copy<'_> {
         until: Timestamp,
     ) -> BoxFuture<'s, Result<bool>> {
         Box::pin(async move {
-            let (client, prefix) = (self.client, self.prefix);
+            let client = self.client;
+            let prefix = self.prefix;
             let reserved = &incomplete(prefix, until);
             let publish = |txn: ReadWrite| async move {
                 let keys = [name_key(name), head_key(prefix)];

@@ -58,7 +58,7 @@ impl SavedDatabase {
 
 impl Databases {
     /// Restores the database `saved` from a backup under the name `name`. `rows` yields the
-    /// backup's rows in [`SavedDatabase::range`]. `tell` receives the number of rows written so
+    /// backup's rows in [`SavedDatabase::range`]. `on_progress` receives the number of rows written so
     /// far.
     ///
     /// # Errors
@@ -69,15 +69,16 @@ impl Databases {
         saved: &SavedDatabase,
         rows: impl Iterator<Item = Result<Row>>,
         name: &str,
-        tell: &(dyn Fn(u64) + Sync),
+        on_progress: &(dyn Fn(u64) + Sync),
     ) -> Result<()> {
         self.check_free(name).await?;
         let stored = Stored::decode(saved.prefix, &saved.catalog)?;
         self.raise(level(&stored)).await?;
-        let (client, lease) = (&self.client, self.copy_lease);
+        let client = &self.client;
+        let lease = self.copy_lease;
         let (prefix, until) = reserve(client, self.prefixes, lease).await?;
         let copy = Copy { client, source: saved.prefix, prefix, lease };
-        let until = write_rows(&copy, rows, until, tell).await?;
+        let until = write_rows(&copy, rows, until, on_progress).await?;
         let catalog = transfer::restored(&stored, saved.at, prefix, name);
         if copy.publish(name, &catalog, until).await? { Ok(()) } else { Err(exists(name).into()) }
     }
@@ -112,12 +113,15 @@ async fn write_rows(
     copy: &Copy<'_>,
     rows: impl Iterator<Item = Result<Row>>,
     mut until: Timestamp,
-    tell: &(dyn Fn(u64) + Sync),
+    on_progress: &(dyn Fn(u64) + Sync),
 ) -> Result<Timestamp> {
-    let (mut rows, mut pace, mut written) = (rows.fuse().peekable(), Pace::new(), 0);
+    let mut rows = rows.fuse().peekable();
+    let mut pace = Pace::new();
+    let mut written = 0;
     loop {
         until = copy.extend(until).await?;
-        let (mut writing, mut last) = (Vec::new(), None);
+        let mut writing = Vec::new();
+        let mut last = None;
         while writing.is_empty() || pace.allows(writing.len()) {
             let page = copy.moved(next_page(&mut rows)?);
             let Some(write) = page.last() else { break };
@@ -128,7 +132,7 @@ async fn write_rows(
         }
         let Some(last) = last else { return Ok(until) };
         try_join_all(writing).await?;
-        tell(written);
+        on_progress(written);
         pace.pause(copy.client, &last).await;
     }
 }
@@ -136,7 +140,8 @@ async fn write_rows(
 /// Returns the rows for the next transaction. The result is empty when no rows are left.
 fn next_page(rows: &mut Peekable<impl Iterator<Item = Result<Row>>>) -> Result<Vec<Row>> {
     let size = |row: &Result<Row>| row.as_ref().map_or(0, |row| row.key.len() + row.value.len());
-    let (mut page, mut bytes) = (Vec::new(), 0_usize);
+    let mut page = Vec::new();
+    let mut bytes = 0_usize;
     while page.len() < PAGE_ROWS {
         let fits = |row: &Result<Row>| bytes == 0 || bytes + size(row) <= PAGE_BYTES;
         let Some(row) = rows.next_if(fits) else { break };

@@ -74,7 +74,8 @@ impl Databases {
     /// Creates a handle to the databases in a client's universe.
     pub fn new(client: Client, settings: Settings) -> Databases {
         let settings = Settings { raise: remembered(settings.raise), ..settings };
-        let (loaded, copy_lease) = (Mutex::default(), copy::LEASE);
+        let loaded = Mutex::default();
+        let copy_lease = copy::LEASE;
         Databases { client, settings, loaded, prefixes: PREFIXES, copy_lease, log: |_| {} }
     }
 
@@ -276,7 +277,8 @@ impl Databases {
             created = names::create(&self.client, name, &changes, self.prefixes).await?;
         }
         let (named, at) = created.ok_or_else(|| exists(name))?;
-        let (prefix, settings) = (named.prefix, self.settings.clone());
+        let prefix = named.prefix;
+        let settings = self.settings.clone();
         let load = async {
             let timeline = store::created(prefix, changes, at)?.of(&named.name);
             Ok(Schema::new(&self.client, prefix, settings, timeline, at))

@@ -68,8 +68,9 @@ pub(super) fn leaving_key(prefix: Prefix) -> Key {
 pub fn check_name(name: &str) -> Result<()> {
     let length = name.chars().count();
     if !(1..=NAME_MAX).contains(&length) {
-        let what = format!("the name of a database has 1 to {NAME_MAX} characters, not {length}");
-        return Err(SqlError::schema(what));
+        let message =
+            format!("the name of a database has 1 to {NAME_MAX} characters, not {length}");
+        return Err(SqlError::schema(message));
     }
     let fits = |c: char| c.is_alphanumeric() || matches!(c, '_' | '-');
     match name.chars().find(|c| !fits(*c)) {

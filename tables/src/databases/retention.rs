@@ -167,7 +167,8 @@ mod tests {
         let hours = |hours: u64| Duration::from_secs(hours * 3_600);
         let [main, shop, other] =
             [Prefix::MAIN, Prefix::from_bits(7), Prefix::from_bits(8)].map(key);
-        let (mut periods, mut counts) = (Periods::new(), hours(1));
+        let mut periods = Periods::new();
+        let mut counts = hours(1);
         for (database, period, longest, rows) in [
             (&main, Some(2), 2, 0),
             (&shop, Some(5), 5, 2),

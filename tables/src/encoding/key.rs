@@ -131,9 +131,9 @@ impl KeyLayout {
         key
     }
 
-    /// Whether the key part at `place` is `DESC`.
-    pub fn is_desc(&self, place: usize) -> bool {
-        self.levels.iter().flat_map(|level| &level.parts).nth(place).copied().unwrap_or(false)
+    /// Whether the key part at `index` is `DESC`.
+    pub fn is_desc(&self, index: usize) -> bool {
+        self.levels.iter().flat_map(|level| &level.parts).nth(index).copied().unwrap_or(false)
     }
 
     /// Returns the parent row's key, which is a prefix of `key`, or `None` for a root table.
@@ -241,11 +241,11 @@ impl KeyLayout {
     pub fn decode(&self, key: &[u8]) -> Option<Vec<Value>> {
         let mut parts = Vec::with_capacity(self.parts());
         self.split(key, &mut parts)?;
-        parts.iter().enumerate().map(|(place, part)| self.decode_part(part, place)).collect()
+        parts.iter().enumerate().map(|(index, part)| self.decode_part(part, index)).collect()
     }
 
-    fn decode_part(&self, part: &[u8], place: usize) -> Option<Value> {
-        match self.types.get(place) {
+    fn decode_part(&self, part: &[u8], index: usize) -> Option<Value> {
+        match self.types.get(index) {
             Some(data_type) => decode_part_as(part, data_type),
             None => decode_part(part),
         }
@@ -447,7 +447,8 @@ mod tests {
             let values: Vec<Value> = parts.iter().copied().map(Value::from).collect();
             layout.encode(&values).expect("short")
         };
-        let (album, concert) = (key(&albums, &[1, 5]), key(&concerts, &[1, 5]));
+        let album = key(&albums, &[1, 5]);
+        let concert = key(&concerts, &[1, 5]);
         let behind_singer = prefix_end(&key(&singers, &[1]));
         assert_eq!(singers.next_own(&key(&songs, &[1, 5, 2])), Some(behind_singer.clone()));
         assert_eq!(albums.next_own(&key(&songs, &[1, 5, 2])), Some(prefix_end(&album)));
@@ -573,7 +574,8 @@ mod tests {
         #[test]
         fn byte_order_is_tuple_order((desc, a, b) in tuples()) {
             let layout = root(&desc);
-            let (x, y) = (layout.encode(&a).expect("short"), layout.encode(&b).expect("short"));
+            let x = layout.encode(&a).expect("short");
+            let y = layout.encode(&b).expect("short");
             prop_assert_eq!(x.cmp(&y), tuple_order(&desc, &a, &b));
         }
 
@@ -591,8 +593,10 @@ mod tests {
 
         #[test]
         fn children_lie_within_their_parent((desc, a, b) in tuples(), more in value(1)) {
-            let (parents, children) = (root(&desc), child(&desc, &[false]));
-            let (parent, other) = (parents.encode(&a).expect("short"), parents.encode(&b).expect("short"));
+            let parents = root(&desc);
+            let children = child(&desc, &[false]);
+            let parent = parents.encode(&a).expect("short");
+            let other = parents.encode(&b).expect("short");
             let key = children.encode(&[&a[..], std::slice::from_ref(&more)].concat()).expect("short");
             prop_assert!(parent < key && key.starts_with(&parent));
             prop_assert_eq!(children.parent_key(&key), Some(&parent[..]));

@@ -367,7 +367,8 @@ mod tests {
 
     /// Decodes the columns with odd ids, and skips the others.
     fn decode_odd(row: &[u8]) -> Result<Vec<(u32, Value)>> {
-        let (mut cells, mut found) = (Cells::new(row)?, Vec::new());
+        let mut cells = Cells::new(row)?;
+        let mut found = Vec::new();
         while let Some(id) = cells.read_id()? {
             match id % 2 {
                 0 => cells.skip_value()?,
@@ -410,8 +411,8 @@ mod tests {
     fn values_of_later_levels_are_skipped() {
         let mut row = encode([(1, &Value::Bool(true))].into_iter()).expect("small");
         row.extend_from_slice(&[2, 0x0e, 3, 9, 9, 9, 3, TAG_TRUE]);
-        let wanted = vec![(1, Value::Bool(true)), (2, Value::Null), (3, Value::Bool(true))];
-        assert_eq!(decode(&row), Ok(wanted));
+        let expected = vec![(1, Value::Bool(true)), (2, Value::Null), (3, Value::Bool(true))];
+        assert_eq!(decode(&row), Ok(expected));
     }
 
     #[test]

@@ -5,12 +5,12 @@ use crate::value::{Type, Value};
 
 impl Value {
     /// Parses a value from a string.
-    pub fn parse(text: &str, wanted: &Type) -> Result<Value> {
-        Ok(Self::try_parse(text, wanted)?)
+    pub fn parse(text: &str, expected: &Type) -> Result<Value> {
+        Ok(Self::try_parse(text, expected)?)
     }
 
     /// Converts a value to a column's type, and checks its length.
-    pub fn coerce(self, wanted: &Type) -> Result<Value> {
-        Ok(self.try_coerce(wanted)?)
+    pub fn coerce(self, expected: &Type) -> Result<Value> {
+        Ok(self.try_coerce(expected)?)
     }
 }

@@ -30,8 +30,9 @@ impl Schema {
         let job = jobs.into_iter().find(|job| job.id().eq_ignore_ascii_case(id));
         let job = job.ok_or_else(|| unknown(id))?;
         if job.kind == Kind::Clear {
-            let what = format!("job {} cannot be cancelled: `{}` is dropped", job.id(), job.name());
-            return Err(Error::schema(what).with_hint("its remaining rows are being deleted"));
+            let message =
+                format!("job {} cannot be cancelled: `{}` is dropped", job.id(), job.name());
+            return Err(Error::schema(message).with_hint("its remaining rows are being deleted"));
         }
         let record = claim::cancelled(self, &job).await?;
         let change = |draft: &mut Draft<'_>| {

@@ -14,20 +14,21 @@ const PAGE_ROWS: u32 = 4_096;
 pub(super) async fn run(schema: &Arc<Schema>, job: &Job, claim: &mut Claim) -> Result<()> {
     let table = &job.table;
     let columns = table.columns();
-    let place = columns.iter().position(|column| Some(column.id) == job.element);
-    let place = place.ok_or_else(|| Error::internal("the column to check does not exist"))?;
+    let index = columns.iter().position(|column| Some(column.id) == job.element);
+    let index = index.ok_or_else(|| Error::internal("the column to check does not exist"))?;
     // Start at the first row, because an interrupted check of this column may have used a different
     // rule.
     let mut next = Some(table.range().start);
-    let (column, mut newest) = (&columns[place], Timestamp::MIN);
+    let column = &columns[index];
+    let mut newest = Timestamp::MIN;
     while let Some(from) = next.take() {
         let page = pages::next(schema.client(), table.path(), &from, PAGE_ROWS).await?;
         for row in &page.rows {
             let Some(mut values) = table.decode(&row.key, &row.value)? else { continue };
             let key = table.key_values(&values);
-            let checked = table.try_check_value(column, &mut values[place]);
+            let checked = table.try_check_value(column, &mut values[index]);
             let time =
-                checked.and_then(|()| past(schema.client().now()?, table, column, &values[place]));
+                checked.and_then(|()| past(schema.client().now()?, table, column, &values[index]));
             newest = newest.max(time.map_err(|error| {
                 let is_type = error.kind() == ErrorKind::Type;
                 let error =

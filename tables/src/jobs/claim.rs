@@ -100,7 +100,8 @@ pub(super) fn prefix(schema: &Schema) -> Key {
 }
 
 pub(super) fn key(schema: &Schema, job: &Job) -> Key {
-    let (table, element) = (job.table.id().to_be_bytes(), job.element.unwrap_or(0).to_be_bytes());
+    let table = job.table.id().to_be_bytes();
+    let element = job.element.unwrap_or(0).to_be_bytes();
     Key::from([&prefix(schema)[..], &table, &[job.kind as u8], &element].concat())
 }
 
@@ -162,11 +163,11 @@ pub(super) async fn outcome(schema: &Schema, job: &Job) -> Result<()> {
     match record(schema, &key(schema, job)).await? {
         Some(Progress { error: Some(error), .. }) => Err(Error::schema(error)),
         _ if job.kind == Kind::Fill && !is_public(&schema.last(), job) => {
-            let what = format!("index `{}` was dropped while it was being filled", job.name());
+            let message = format!("index `{}` was dropped while it was being filled", job.name());
             let mut indexes = job.table.definition().indexes.iter();
             let is_managed = indexes.any(|index| Some(index.id) == job.element && index.is_managed);
             let hint = "the foreign key that needs it was not added; run the statement again";
-            let error = Error::schema(what);
+            let error = Error::schema(message);
             Err(if is_managed { error.with_hint(hint) } else { error })
         }
         _ => Ok(()),
@@ -185,7 +186,8 @@ pub(super) async fn check_cancelled(schema: &Schema, job: &Job) -> Result<()> {
     if !record.is_some_and(|record| record.is_cancelled()) {
         return Ok(());
     }
-    let (id, name) = (job.id(), job.name());
+    let id = job.id();
+    let name = job.name();
     let effect = match job.kind {
         Kind::Check => format!("column `{name}` has its former rule again"),
         Kind::Compute => format!("column `{name}` is dropped again"),
@@ -197,9 +199,11 @@ pub(super) async fn check_cancelled(schema: &Schema, job: &Job) -> Result<()> {
 
 /// Returns the write that records the cancellation of a job.
 pub(super) async fn cancelled(schema: &Schema, job: &Job) -> Result<Write> {
-    let (now, there) = (schema.client().now()?.latest(), progress(schema, job).await);
+    let now = schema.client().now()?.latest();
+    let there = progress(schema, job).await;
     let began = if there.began == Timestamp::MIN { now } else { there.began };
-    let (until, error) = (after(now, KEPT), Some(CANCELLED.to_owned()));
+    let until = after(now, KEPT);
+    let error = Some(CANCELLED.to_owned());
     let record = Progress { began, until, error, ..there };
     Ok(Write { key: key(schema, job), value: Some(encode(&record)) })
 }
@@ -238,9 +242,11 @@ impl Claim {
     /// process is running the job. The record is not written until a second has passed, because
     /// most jobs finish sooner.
     pub async fn take(schema: &Arc<Schema>, job: &Job) -> Result<Option<Claim>> {
-        let (key, client) = (key(schema, job), schema.client());
+        let key = key(schema, job);
+        let client = schema.client();
         let snapshot = client.snapshot(TimestampBound::Strong)?;
-        let (worker, now) = (client.unique(), snapshot.timestamp());
+        let worker = client.unique();
+        let now = snapshot.timestamp();
         let found = snapshot.get(&key).await?.map(|row| decode(&row)).transpose()?;
         let is_written = found.is_some();
         let found = found.filter(|found| found.error.is_none());
@@ -303,7 +309,9 @@ impl Claim {
     }
 
     async fn write_row(&self, row: Option<proto::Value>) -> Result<()> {
-        let (row, key, worker) = (&row, &self.key, self.progress.worker);
+        let row = &row;
+        let key = &self.key;
+        let worker = self.progress.worker;
         let began = self.progress.began;
         let client = self.schema.client();
         let write = |txn: ReadWrite| async move {

@@ -65,11 +65,11 @@ fn current<'c>(catalog: &'c Catalog, job: &Job) -> Result<(&'c Arc<Table>, usize
     let table = catalog.by_id(job.table.id());
     let found = table.and_then(|table| {
         let mut columns = table.columns().iter();
-        let place = columns.position(|c| Some(c.id) == job.element && c.filling);
-        Some((table, place?))
+        let index = columns.position(|c| Some(c.id) == job.element && c.filling);
+        Some((table, index?))
     });
     found.ok_or_else(|| {
-        let what = "the column was dropped while its values were being computed";
-        Error::new(ErrorKind::TransactionState, what)
+        let message = "the column was dropped while its values were being computed";
+        Error::new(ErrorKind::TransactionState, message)
     })
 }

@@ -73,8 +73,8 @@ fn limit(now: Timestamp, policy: Deletion) -> i64 {
 }
 
 fn is_expired(table: &Table, row: &[Value], policy: Deletion, before: i64) -> bool {
-    let place = table.columns().iter().position(|column| column.id == policy.column);
-    place.is_some_and(|place| matches!(row[place], Value::Timestamp(at) if at < before))
+    let index = table.columns().iter().position(|column| column.id == policy.column);
+    index.is_some_and(|index| matches!(row[index], Value::Timestamp(at) if at < before))
 }
 
 /// Whether the error means that other rows prevent a row from being deleted.

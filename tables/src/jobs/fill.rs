@@ -20,7 +20,8 @@ use std::sync::Arc;
 use txn::client::ReadWrite;
 
 pub(super) async fn run(schema: &Arc<Schema>, job: &Job, claim: &mut Claim) -> Result<()> {
-    let (table, id) = (&job.table, job.element);
+    let table = &job.table;
+    let id = job.element;
     let index = table.indexes().iter().position(|index| Some(index.definition().id) == id);
     let index = index.ok_or_else(|| Error::internal("the index to fill does not exist"))?;
     let mut next = Some(claim.next().unwrap_or_else(|| table.range().start));
@@ -120,7 +121,7 @@ fn current<'c>(
     let table = catalog.by_id(table.id());
     let found = table.and_then(|table| Some((table, table.indexes().iter().position(is_filled)?)));
     found.ok_or_else(|| {
-        let what = "the index was dropped while it was being filled";
-        Error::new(ErrorKind::TransactionState, what)
+        let message = "the index was dropped while it was being filled";
+        Error::new(ErrorKind::TransactionState, message)
     })
 }

@@ -41,7 +41,8 @@ fn failed(row: &Row, prefix: usize) -> Result<Option<Progress>> {
         bytes.map_or(0, |bytes| u32::from_be_bytes(*bytes))
     };
     // The key contains the table id (4 bytes), the job kind (1 byte) and the element id.
-    let (table, element) = (number(0), number(5));
+    let table = number(0);
+    let element = number(5);
     progress.id = id(progress.kind, table, Some(element).filter(|element| *element > 0));
     progress.table = table;
     Ok(progress.error.is_some().then_some(progress))

@@ -11,7 +11,8 @@ pub(crate) async fn place_new_indexes(schema: &Schema, jobs: &[Job]) -> Result<(
     if filled.is_empty() {
         return Ok(());
     }
-    let (catalog, placements) = (schema.last(), schema.client().placements().await?);
+    let catalog = schema.last();
+    let placements = schema.client().placements().await?;
     for job in filled {
         let mut root = &job.table;
         while let Some(parent) = catalog.parent(root) {

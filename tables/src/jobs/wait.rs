@@ -44,13 +44,14 @@ impl Schema {
     ) -> BoxFuture<'a, Result<(), SqlError>> {
         Box::pin(async move {
             let completed = match watcher {
-                Some(tell) if !jobs.is_empty() => {
+                Some(on_progress) if !jobs.is_empty() => {
                     let current = Mutex::new(Current { jobs: jobs.to_vec(), explain: None });
-                    let (schema, jobs) = (self.clone(), jobs.to_vec());
+                    let schema = self.clone();
+                    let jobs = jobs.to_vec();
                     let work = Box::pin(async move {
                         persist(&schema, &|| Box::pin(schema.complete_all(&jobs))).await
                     });
-                    self.watch(work, &current, tell).await.map(drop)
+                    self.watch(work, &current, on_progress).await.map(drop)
                 }
                 _ => self.complete_all(jobs).await,
             };
@@ -65,7 +66,7 @@ impl Schema {
         self: &Arc<Self>,
         work: BoxFuture<'static, Result<T>>,
         current: &Mutex<Current>,
-        tell: Watcher<'_>,
+        on_progress: Watcher<'_>,
     ) -> Result<Option<T>> {
         let (done, mut ended) = oneshot::channel();
         self.spawn(Box::pin(async move {
@@ -90,7 +91,7 @@ impl Schema {
                 }
             }
             if let Some(job) = open.first()
-                && tell(&claim::progress(self, job).await).is_break()
+                && on_progress(&claim::progress(self, job).await).is_break()
             {
                 break;
             }
@@ -128,6 +129,6 @@ pub(crate) fn is_temporary(error: &Error) -> bool {
 }
 
 fn interrupted() -> Error {
-    let what = "the work on stored rows was interrupted";
-    Error::new(ErrorKind::Unavailable, what).with_hint("it continues later; see SHOW JOBS")
+    let message = "the work on stored rows was interrupted";
+    Error::new(ErrorKind::Unavailable, message).with_hint("it continues later; see SHOW JOBS")
 }

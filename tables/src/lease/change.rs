@@ -50,7 +50,8 @@ pub type Raise = Arc<dyn Fn(u32) -> BoxFuture<'static, Result<(), SqlError>> + S
 pub(crate) fn remembered(raise: Raise) -> Raise {
     let reached = Arc::new(AtomicU32::new(1));
     Arc::new(move |level| {
-        let (raise, reached) = (raise.clone(), reached.clone());
+        let raise = raise.clone();
+        let reached = reached.clone();
         Box::pin(async move {
             if reached.load(Ordering::Relaxed) < level {
                 raise(level).await?;
@@ -137,7 +138,8 @@ impl Schema {
         }
         let stored = Mutex::new(Vec::new());
         let store = |locked: &Locked, from: &dyn Fn(bool) -> Timestamp| {
-            let (catalog, repairs) = (locked.timeline.last(), &locked.timeline.repairs);
+            let catalog = locked.timeline.last();
+            let repairs = &locked.timeline.repairs;
             let mut draft = Draft::new(catalog, locked.stored.head.next_id);
             let tables = repairs.iter().filter_map(|repair| catalog.by_id(repair.table));
             tables.for_each(|table| draft.set(table.definition().clone()));

@@ -144,7 +144,8 @@ mod tests {
     fn a_change_waits_for_commits_and_they_wait_for_it() {
         futures::executor::block_on(async {
             let gate = Arc::new(Gate::default());
-            let (one, two) = (gate.start(at(5)).unwrap(), gate.start(at(9)).unwrap());
+            let one = gate.start(at(5)).unwrap();
+            let two = gate.start(at(9)).unwrap();
             let mut closing = pin!(gate.close());
             assert!(poll!(&mut closing).is_pending(), "two commits are in flight");
             assert!(gate.start(at(20)).is_none(), "the gate is closed");

@@ -114,8 +114,8 @@ impl Known {
     /// changed.
     fn succeeded(&self, timeline: Timeline) -> Known {
         let mut eras: Vec<Arc<Era>> = Vec::new();
-        for (place, entry) in timeline.entries().iter().enumerate() {
-            let (earlier, era) = match place.checked_sub(1) {
+        for (index, entry) in timeline.entries().iter().enumerate() {
+            let (earlier, era) = match index.checked_sub(1) {
                 Some(before) => (&timeline.entries()[before], eras[before].clone()),
                 None => {
                     let then = self.timeline.place_at(entry.since);
@@ -133,12 +133,12 @@ impl Known {
     fn confirm(&self, read_at: Timestamp, before: Timestamp) {
         let entries = self.timeline.entries();
         let mut end = before;
-        for place in (0..entries.len()).rev() {
-            let next = self.eras.get(place + 1);
-            if next.is_some_and(|next| !Arc::ptr_eq(next, &self.eras[place])) {
-                end = before.min(entries[place + 1].since);
+        for index in (0..entries.len()).rev() {
+            let next = self.eras.get(index + 1);
+            if next.is_some_and(|next| !Arc::ptr_eq(next, &self.eras[index])) {
+                end = before.min(entries[index + 1].since);
             }
-            self.eras[place].before.raise(end);
+            self.eras[index].before.raise(end);
         }
         self.read_at.raise(read_at);
     }
@@ -154,9 +154,9 @@ impl Known {
         self.eras[self.eras.len() - 1].clone()
     }
 
-    fn current(&self, place: usize) -> Result<(Arc<Catalog>, Arc<Era>)> {
+    fn current(&self, index: usize) -> Result<(Arc<Catalog>, Arc<Era>)> {
         self.timeline.check_valid()?;
-        Ok((self.timeline.entries()[place].clone(), self.eras[place].clone()))
+        Ok((self.timeline.entries()[index].clone(), self.eras[index].clone()))
     }
 }
 
@@ -371,16 +371,16 @@ impl Schema {
                 Box::pin(self.renew()).await?;
                 continue;
             }
-            let place = known.timeline.place_at(now.latest());
-            let since = known.timeline.entries()[place].since;
-            if place > 0 && !now.after(since) {
+            let index = known.timeline.place_at(now.latest());
+            let since = known.timeline.entries()[index].since;
+            if index > 0 && !now.after(since) {
                 // Wait until the change is certainly in effect. Otherwise a commit by this client
                 // could get a timestamp at which the new catalog is not valid yet.
                 self.client.passed(since).await?;
                 continue;
             }
             self.renew_soon(&known, now.latest());
-            return known.current(place);
+            return known.current(index);
         }
         Err(too_slow())
     }
@@ -415,7 +415,8 @@ impl Schema {
     /// The catalog cannot be read.
     pub async fn at(self: &Arc<Self>, snapshot: &Snapshot) -> Result<Arc<Catalog>> {
         self.settled().await?;
-        let (at, known) = (snapshot.timestamp(), self.known.load_full());
+        let at = snapshot.timestamp();
+        let known = self.known.load_full();
         if at >= self.before(known.read_at.get()) {
             return Box::pin(self.fresh_at(snapshot)).await;
         }
@@ -449,8 +450,8 @@ impl Schema {
         let timeline = Box::pin(store::load(snapshot, self.prefix)).await?;
         let catalog = timeline.at(at).clone();
         if catalog.is_dropped || timeline.database() != self.name {
-            let what = "the database did not exist at this timestamp";
-            return Err(SqlError::schema(what));
+            let message = "the database did not exist at this timestamp";
+            return Err(SqlError::schema(message));
         }
         let mut past = self.past.lock();
         if past.len() >= PAST_MAX {
@@ -537,6 +538,6 @@ fn changed() -> SqlError {
 }
 
 fn too_slow() -> SqlError {
-    let what = "reading the schema took longer than the schema lease";
-    SqlError::new(ErrorKind::Unavailable, what).with_hint("try again later")
+    let message = "reading the schema took longer than the schema lease";
+    SqlError::new(ErrorKind::Unavailable, message).with_hint("try again later")
 }

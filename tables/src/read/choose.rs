@@ -60,11 +60,11 @@ pub fn choose(
     columns: &[usize],
     forced: Option<&str>,
 ) -> Result<Way> {
-    let way = |place: usize| {
-        if columns.iter().all(|c| table.indexes()[place].path().covers(*c)) {
-            Way::Entries(place)
+    let way = |position: usize| {
+        if columns.iter().all(|c| table.indexes()[position].path().covers(*c)) {
+            Way::Entries(position)
         } else {
-            Way::Rows(place)
+            Way::Rows(position)
         }
     };
     if let Some(name) = forced {
@@ -77,11 +77,12 @@ pub fn choose(
     if best.0.equalities == table.key().len() {
         return Ok(Way::Table);
     }
-    for (place, index) in table.indexes().iter().enumerate() {
+    for (position, index) in table.indexes().iter().enumerate() {
         if !index.is_public() || !has_all_rows(table, index, known) {
             continue;
         }
-        let (score, way) = (score(index.path(), known), way(place));
+        let score = score(index.path(), known);
+        let way = way(position);
         let is_worth = matches!(way, Way::Entries(_)) || score.equalities > 0 || score.range == 2;
         let covers_more =
             score == best.0 && matches!((way, best.1), (Way::Entries(_), Way::Rows(_)));
@@ -141,15 +142,15 @@ fn find(table: &Table, name: &str, known: &Constraints) -> Result<usize> {
     };
     let index = &table.indexes()[place];
     if !index.is_public() {
-        let what = format!("index `{}` cannot be used yet: it is being filled", index.name());
-        return Err(SqlError::schema(what).with_hint("SHOW JOBS shows the progress"));
+        let message = format!("index `{}` cannot be used yet: it is being filled", index.name());
+        return Err(SqlError::schema(message).with_hint("SHOW JOBS shows the progress"));
     }
     if !has_all_rows(table, index, known) {
-        let what = format!(
+        let message = format!(
             "index `{}` is NULL_FILTERED, so it lacks rows that the query may need",
             index.name()
         );
-        return Err(SqlError::schema(what)
+        return Err(SqlError::schema(message)
             .with_hint("add IS NOT NULL conditions for the columns of the index"));
     }
     Ok(place)

@@ -36,7 +36,8 @@ pub enum Span {
 impl Span {
     /// All rows.
     pub fn all() -> Span {
-        let (start, end) = (Row::new(), Row::new());
+        let start = Row::new();
+        let end = Row::new();
         Span::Between { start, start_included: true, end, end_included: true }
     }
 }
@@ -98,7 +99,8 @@ impl TableRows {
     /// A read failed, or a row is damaged (`Internal`).
     pub async fn next_page_of(&mut self, rows: u32) -> Result<Option<Vec<Row>>> {
         let Some(found) = self.next_stored(rows).await? else { return Ok(None) };
-        let (path, columns) = (path_of(&self.table, self.index), self.table.columns());
+        let path = path_of(&self.table, self.index);
+        let columns = self.table.columns();
         let row = |(key, value): &(Key, proto::Value)| path.decode(columns, key, value).transpose();
         found.iter().filter_map(row).collect::<Result<_>>().map(Some)
     }
@@ -109,7 +111,8 @@ impl TableRows {
     /// # Errors
     /// A read failed.
     pub async fn measure(mut self) -> Result<(u64, u64)> {
-        let (mut rows, mut bytes) = (0, 0);
+        let mut rows = 0;
+        let mut bytes = 0;
         while let Some(found) = self.next_stored(PAGE_ROWS).await? {
             rows += found.len() as u64;
             bytes += found.iter().map(|(key, value)| (key.len() + value.len()) as u64).sum::<u64>();
@@ -145,7 +148,8 @@ fn path_of(table: &Table, index: Option<usize>) -> &Path {
 
 /// Returns the keys that `spans` cover, in ascending order and without duplicates.
 fn parts(path: &Path, spans: &[Span]) -> Result<VecDeque<Part>> {
-    let (mut keys, mut ranges) = (BTreeSet::new(), Vec::new());
+    let mut keys = BTreeSet::new();
+    let mut ranges = Vec::new();
     for span in spans {
         match span {
             Span::Row(values) => {
@@ -162,7 +166,8 @@ fn parts(path: &Path, spans: &[Span]) -> Result<VecDeque<Part>> {
                         Key::from(path.layout().encode_prefix(values))
                     }
                 };
-                let (start, end) = (bound(start, !start_included), bound(end, *end_included));
+                let start = bound(start, !start_included);
+                let end = bound(end, *end_included);
                 ranges.push(KeyRange { start, end });
             }
         }
@@ -171,10 +176,11 @@ fn parts(path: &Path, spans: &[Span]) -> Result<VecDeque<Part>> {
 }
 
 fn check_length(path: &Path, values: &[Value], is_whole: bool) -> Result<()> {
-    let (wanted, found) = (path.parts().len(), values.len());
-    if found > wanted || (is_whole && found < wanted) {
+    let expected = path.parts().len();
+    let found = values.len();
+    if found > expected || (is_whole && found < expected) {
         return Err(SqlError::type_error(format!(
-            "wrong number of key parts: expected {wanted}, found {found}"
+            "wrong number of key parts: expected {expected}, found {found}"
         )));
     }
     Ok(())

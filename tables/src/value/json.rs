@@ -72,16 +72,16 @@ impl fmt::Display for Json {
             Json::String(text) => write_string(f, text),
             Json::Array(elements) => {
                 f.write_char('[')?;
-                for (place, element) in elements.iter().enumerate() {
-                    f.write_str(if place > 0 { "," } else { "" })?;
+                for (index, element) in elements.iter().enumerate() {
+                    f.write_str(if index > 0 { "," } else { "" })?;
                     element.fmt(f)?;
                 }
                 f.write_char(']')
             }
             Json::Object(members) => {
                 f.write_char('{')?;
-                for (place, (name, member)) in members.iter().enumerate() {
-                    f.write_str(if place > 0 { "," } else { "" })?;
+                for (index, (name, member)) in members.iter().enumerate() {
+                    f.write_str(if index > 0 { "," } else { "" })?;
                     write_string(f, name)?;
                     f.write_char(':')?;
                     member.fmt(f)?;
@@ -140,10 +140,10 @@ impl Reader<'_> {
         }
     }
 
-    /// Skips whitespace, and consumes the next character if it is `wanted`.
-    fn eat(&mut self, wanted: u8) -> bool {
+    /// Skips whitespace, and consumes the next character if it is `expected`.
+    fn eat(&mut self, expected: u8) -> bool {
         self.skip_blanks();
-        let is_next = self.peek() == Some(wanted);
+        let is_next = self.peek() == Some(expected);
         self.at += usize::from(is_next);
         is_next
     }
@@ -375,7 +375,7 @@ mod tests {
 
     #[test]
     fn documents_are_normalised() {
-        for (written, wanted) in [
+        for (written, expected) in [
             (r#" { "b" : 1 , "a" : [ true , null ] } "#, r#"{"a":[true,null],"b":1}"#),
             (r#"{"a":1,"B":2,"a":3,"é":4}"#, r#"{"B":2,"a":1,"é":4}"#),
             (r#""\u0041\/\ud83d\ude00\u0007\"""#, "\"A/😀\\u0007\\\"\""),
@@ -387,14 +387,14 @@ mod tests {
             ("{}", "{}"),
             ("[ ]", "[]"),
         ] {
-            assert_eq!(normal(written), wanted);
-            assert_eq!(normal(wanted), wanted);
+            assert_eq!(normal(written), expected);
+            assert_eq!(normal(expected), expected);
         }
     }
 
     #[test]
     fn errors_say_what_is_wrong() {
-        for (written, wanted) in [
+        for (written, expected) in [
             ("", "the text ends where a value is expected"),
             ("bad", "expected a value at character 1"),
             ("[1 2]", "expected `,` or `]` at character 4"),
@@ -414,7 +414,7 @@ mod tests {
                 "the number 2.2412421353246235436 has more digits than a FLOAT64",
             ),
         ] {
-            assert_eq!(normal(written), wanted, "{written}");
+            assert_eq!(normal(written), expected, "{written}");
         }
         let rounded = Json::parse("2.2412421353246235436", Numbers::Rounded);
         assert_eq!(rounded, Ok(Json::Number("2.2412421353246237".into())));
@@ -461,9 +461,9 @@ mod tests {
         #[test]
         fn accepts_what_other_readers_accept(text in r#"[\[\]{}:, "\\a0-3.e+-]{0,12}"#) {
             let found = Json::parse(&text, Numbers::AsWritten).is_ok();
-            let wanted = serde_json::from_str::<serde_json::Value>(&text);
-            let is_range = wanted.as_ref().is_err_and(|error| error.to_string().contains("out of range"));
-            prop_assert!(is_range || found == wanted.is_ok(), "{}", text);
+            let expected = serde_json::from_str::<serde_json::Value>(&text);
+            let is_range = expected.as_ref().is_err_and(|error| error.to_string().contains("out of range"));
+            prop_assert!(is_range || found == expected.is_ok(), "{}", text);
         }
     }
 }

@@ -54,7 +54,8 @@ pub fn from_float(float: f64) -> Option<i128> {
     }
     // The float is mantissa · 2^exponent.
     let bits = float.to_bits();
-    let (field, fraction) = ((bits >> 52) & 0x7ff, u128::from(bits & ((1 << 52) - 1)));
+    let field = (bits >> 52) & 0x7ff;
+    let fraction = u128::from(bits & ((1 << 52) - 1));
     let (mantissa, exponent) = match field {
         0 => (fraction, -1_074),
         field => (fraction | 1 << 52, field as i32 - 1_075),
@@ -159,7 +160,8 @@ fn scaled(a: u128, b: u128, c: u128) -> Option<u128> {
 /// Divides a 256-bit number by `c`, and returns the quotient and remainder. `high` must be less
 /// than `c`.
 fn long_division(high: u128, low: u128, c: u128) -> (u128, u128) {
-    let (mut quotient, mut rest) = (0_u128, high);
+    let mut quotient = 0_u128;
+    let mut rest = high;
     for bit in (0..128).rev() {
         // This shift cannot overflow, because `rest` is less than `c`, and `c` has at most 127
         // bits.
@@ -176,7 +178,10 @@ fn long_division(high: u128, low: u128, c: u128) -> (u128, u128) {
 /// The high and low 128 bits of a product.
 fn product(a: u128, b: u128) -> (u128, u128) {
     const LOW: u128 = u64::MAX as u128;
-    let (a_high, a_low, b_high, b_low) = (a >> 64, a & LOW, b >> 64, b & LOW);
+    let a_high = a >> 64;
+    let a_low = a & LOW;
+    let b_high = b >> 64;
+    let b_low = b & LOW;
     let (middle, carry) = (a_high * b_low).overflowing_add(a_low * b_high);
     let (low, low_carry) = (a_low * b_low).overflowing_add(middle << 64);
     let carries = (u128::from(carry) << 64) + u128::from(low_carry);
@@ -238,11 +243,11 @@ pub fn parse(text: &str, digits: Digits) -> Result<i128, Unreadable> {
     if length > 38 {
         return Err(Unreadable::Range);
     }
-    let digit = |place: i64| {
-        let place = usize::try_from(place).ok();
-        place.and_then(|place| found.get(place)).map_or(0, |digit| i128::from(digit - b'0'))
+    let digit = |index: i64| {
+        let index = usize::try_from(index).ok();
+        index.and_then(|index| found.get(index)).map_or(0, |digit| i128::from(digit - b'0'))
     };
-    let units = (0..length).fold(0, |units, place| units * 10 + digit(place));
+    let units = (0..length).fold(0, |units, index| units * 10 + digit(index));
     let units = units + i128::from(digit(length) >= 5);
     let units = in_range(units).ok_or(Unreadable::Range)?;
     Ok(if text.starts_with('-') { -units } else { units })
@@ -260,8 +265,8 @@ fn parse_exponent(text: &str) -> Result<i64, Unreadable> {
 /// Formats a NUMERIC without trailing zeros in the fraction.
 pub fn text(units: i128) -> String {
     let sign = if units < 0 { "-" } else { "" };
-    let (whole, fraction) =
-        (units.unsigned_abs() / ONE.unsigned_abs(), units.unsigned_abs() % ONE.unsigned_abs());
+    let whole = units.unsigned_abs() / ONE.unsigned_abs();
+    let fraction = units.unsigned_abs() % ONE.unsigned_abs();
     if fraction == 0 {
         return format!("{sign}{whole}");
     }
@@ -352,7 +357,7 @@ mod tests {
 
     #[test]
     fn converts_floats() {
-        for (float, wanted) in [
+        for (float, expected) in [
             (0.1, "0.1"),
             (-2.5, "-2.5"),
             (0.000_976_562_5, "0.000976563"), // 2^-10, halfway between two units
@@ -360,7 +365,7 @@ mod tests {
             (5e-324, "0"),
             (0.0, "0"),
         ] {
-            assert_eq!(from_float(float).map(text).as_deref(), Some(wanted), "{float}");
+            assert_eq!(from_float(float).map(text).as_deref(), Some(expected), "{float}");
         }
         for float in [f64::NAN, f64::INFINITY, 1.1e29, -1e300] {
             assert_eq!(from_float(float), None, "{float}");
@@ -381,9 +386,11 @@ mod tests {
         /// enough for it.
         #[test]
         fn small_numbers_agree_with_integers(a in any::<i64>(), b in any::<i64>()) {
-            let (a, b) = (i128::from(a), i128::from(b));
+            let a = i128::from(a);
+            let b = i128::from(b);
             let half_away = |dividend: i128, divisor: i128| {
-                let (whole, rest) = (dividend / divisor, dividend % divisor);
+                let whole = dividend / divisor;
+                let rest = dividend % divisor;
                 let away = (rest.abs() >= divisor.abs() - rest.abs())
                     .then(|| dividend.signum() * divisor.signum());
                 whole + away.unwrap_or(0)

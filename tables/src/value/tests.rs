@@ -5,8 +5,8 @@ use super::text::MICROS;
 use super::*;
 use proptest::prelude::*;
 
-fn text(value: &str, wanted: Type) -> String {
-    match Value::try_parse(value, &wanted) {
+fn text(value: &str, expected: Type) -> String {
+    match Value::try_parse(value, &expected) {
         Ok(value) => value.to_string(),
         Err(error) => error.message().to_owned(),
     }
@@ -49,13 +49,13 @@ fn reads_strictly_and_prints_as_documented() {
     );
     assert!(Value::try_parse("2014-10-02T15:01:23.0451234Z", &Type::Timestamp).is_err());
     // The year range 1 to 9999 is checked after converting to UTC.
-    for (at, wanted) in [
+    for (at, expected) in [
         ("0001-01-01 00:00-01", "0001-01-01T01:00:00.000000Z"),
         ("0001-01-01 00:00+14", "cannot read '0001-01-01 00:00+14' as TIMESTAMP"),
         ("9999-12-31 23:59+01", "9999-12-31T22:59:00.000000Z"),
         ("9999-12-31 23:59-01", "cannot read '9999-12-31 23:59-01' as TIMESTAMP"),
     ] {
-        assert_eq!(text(at, Type::Timestamp), wanted);
+        assert_eq!(text(at, Type::Timestamp), expected);
     }
     let cut = timestamp_from_text("2014-10-02T15:01:23.045123456Z").expect("reads");
     assert_eq!(timestamp_text(cut), at);
@@ -154,8 +154,8 @@ fn the_elements_of_arrays_are_coerced_and_checked() {
     let coerced = array(&["1970-01-02".into(), Value::Null]).try_coerce(&days);
     assert_eq!(coerced, Ok(array(&[Value::Date(1), Value::Null])));
     assert_eq!(array(&[]).try_coerce(&days), Ok(array(&[])));
-    let error = |values: &[Value], wanted| {
-        array(values).try_coerce(&wanted).expect_err("refused").message().to_owned()
+    let error = |values: &[Value], expected| {
+        array(values).try_coerce(&expected).expect_err("refused").message().to_owned()
     };
     let short = Type::Array(Element::String(Some(2)));
     assert_eq!(error(&["abc".into()], short), "a value of 3 characters is too long for STRING(2)");
@@ -202,9 +202,9 @@ pub(crate) fn values() -> impl Strategy<Value = Value> {
 proptest! {
     #[test]
     fn text_reads_back(value in values()) {
-        let wanted = value.type_of().expect("not NULL");
-        prop_assert_eq!(Value::try_parse(&value.to_string(), &wanted), Ok(value.clone()));
-        prop_assert_eq!(value.clone().try_coerce(&wanted), Ok(value));
+        let expected = value.type_of().expect("not NULL");
+        prop_assert_eq!(Value::try_parse(&value.to_string(), &expected), Ok(value.clone()));
+        prop_assert_eq!(value.clone().try_coerce(&expected), Ok(value));
     }
 
     #[test]

@@ -278,22 +278,22 @@ pub(super) fn parse_array(text: &str, element: &Type) -> Option<Result<Vec<Value
     Some(elements.into_iter().map(|json| parse_element(json, element)).collect())
 }
 
-fn parse_element(json: Json, wanted: &Type) -> Result<Value> {
-    let is_bare = match (&json, wanted) {
+fn parse_element(json: Json, expected: &Type) -> Result<Value> {
+    let is_bare = match (&json, expected) {
         (Json::Null, _) => return Ok(Value::Null),
-        (Json::String(text), _) => return Value::try_parse(text, wanted),
+        (Json::String(text), _) => return Value::try_parse(text, expected),
         (_, Type::Json) => true,
-        (Json::Bool(_), wanted) => *wanted == Type::Bool,
-        (Json::Number(_), wanted) => {
-            matches!(wanted, Type::Int64 | Type::Float64 | Type::Float32 | Type::Numeric)
+        (Json::Bool(_), expected) => *expected == Type::Bool,
+        (Json::Number(_), expected) => {
+            matches!(expected, Type::Int64 | Type::Float64 | Type::Float32 | Type::Numeric)
         }
         _ => false,
     };
     let text = json.to_string();
     if is_bare {
-        Value::try_parse(&text, wanted)
+        Value::try_parse(&text, expected)
     } else {
-        Err(super::values::unreadable(&text, wanted))
+        Err(super::values::unreadable(&text, expected))
     }
 }
 

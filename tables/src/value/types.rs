@@ -210,8 +210,8 @@ impl fmt::Display for Type {
 }
 
 /// The name of a type without its length.
-pub fn kind_name(wanted: &Type) -> String {
-    match wanted {
+pub fn kind_name(expected: &Type) -> String {
+    match expected {
         Type::String(_) => "STRING".into(),
         Type::Bytes(_) => "BYTES".into(),
         Type::Array(element) => format!("ARRAY<{}>", kind_name(&Type::from(*element))),

@@ -115,9 +115,9 @@ impl Value {
     /// `Type` if the string is not a valid value of the type, or `OutOfRange` if the value is too
     /// long.
     #[doc(hidden)]
-    pub fn try_parse(text: &str, wanted: &Type) -> Result<Value> {
-        let refuse = || unreadable(text, wanted);
-        let value = match wanted {
+    pub fn try_parse(text: &str, expected: &Type) -> Result<Value> {
+        let refuse = || unreadable(text, expected);
+        let value = match expected {
             Type::Bool if text.eq_ignore_ascii_case("true") => Value::Bool(true),
             Type::Bool if text.eq_ignore_ascii_case("false") => Value::Bool(false),
             Type::Bool => return Err(refuse()),
@@ -154,7 +154,7 @@ impl Value {
             }
             Type::Struct => return Err(refuse()),
         };
-        value.check_length(wanted)?;
+        value.check_length(expected)?;
         Ok(value)
     }
 
@@ -165,8 +165,8 @@ impl Value {
     /// # Errors
     /// `Type`, `OutOfRange`.
     #[doc(hidden)]
-    pub fn try_coerce(self, wanted: &Type) -> Result<Value> {
-        let value = match (self, wanted) {
+    pub fn try_coerce(self, expected: &Type) -> Result<Value> {
+        let value = match (self, expected) {
             (Value::Null, _) => return Ok(Value::Null),
             (Value::Int64(int), Type::Float64) => Value::Float64(int as f64),
             (Value::Int64(int), Type::Float32) => Value::Float32(int as f32),
@@ -174,7 +174,7 @@ impl Value {
             (Value::Float32(float), Type::Float64) => Value::Float64(float.into()),
             (Value::Numeric(units), Type::Float64) => Value::Float64(numeric::to_float(units)),
             (Value::String(text), Type::Date | Type::Timestamp | Type::Uuid) => {
-                Value::try_parse(&text, wanted)?
+                Value::try_parse(&text, expected)?
             }
             (Value::Array(elements), Type::Array(element)) => {
                 let element = Type::from(*element);
@@ -184,25 +184,25 @@ impl Value {
             (value, _) => value,
         };
         match value.type_of() {
-            Some(found) if found.same_kind(wanted) => {}
+            Some(found) if found.same_kind(expected) => {}
             Some(found) => {
                 return Err(Error::type_error(format!(
                     "a value of type {} cannot be stored as {}",
                     kind_name(&found),
-                    kind_name(wanted)
+                    kind_name(expected)
                 )));
             }
             None => {}
         }
-        value.check_length(wanted)?;
+        value.check_length(expected)?;
         Ok(value)
     }
 
     /// Converts a value that was stored before its column changed between STRING and BYTES. Bytes
     /// that are not valid UTF-8 stay BYTES.
     #[must_use]
-    pub fn recoded(self, wanted: &Type) -> Value {
-        match (self, wanted) {
+    pub fn recoded(self, expected: &Type) -> Value {
+        match (self, expected) {
             (Value::String(text), Type::Bytes(_)) => Value::Bytes(text.into_bytes()),
             (Value::Bytes(bytes), Type::String(_)) => match String::from_utf8(bytes) {
                 Ok(text) => Value::String(text),
@@ -212,8 +212,8 @@ impl Value {
         }
     }
 
-    fn check_length(&self, wanted: &Type) -> Result<()> {
-        let (length, max, unit) = match (self, wanted) {
+    fn check_length(&self, expected: &Type) -> Result<()> {
+        let (length, max, unit) = match (self, expected) {
             // A string never has more characters than bytes, so count characters only if the byte
             // length exceeds the limit.
             (Value::String(text), Type::String(Some(max))) if text.len() > *max as usize => {
@@ -225,7 +225,7 @@ impl Value {
         if length > max as usize {
             return Err(Error::new(
                 Code::ValueTooLong,
-                format!("a value of {length} {unit} is too long for {wanted}"),
+                format!("a value of {length} {unit} is too long for {expected}"),
             ));
         }
         Ok(())
@@ -233,12 +233,12 @@ impl Value {
 }
 
 /// The error for a string that cannot be parsed as the given type.
-pub(super) fn unreadable(text: &str, wanted: &Type) -> Error {
+pub(super) fn unreadable(text: &str, expected: &Type) -> Error {
     let mut shown: String = text.chars().take(40).collect();
     if shown.len() < text.len() {
         shown.push('…');
     }
-    Error::new(Code::InvalidLiteral, format!("cannot read '{shown}' as {}", kind_name(wanted)))
+    Error::new(Code::InvalidLiteral, format!("cannot read '{shown}' as {}", kind_name(expected)))
 }
 
 macro_rules! value_from {

@@ -173,14 +173,16 @@ impl Entries {
 
 /// Returns the key of the row that a stored index entry points to.
 fn owner(entry: &Entry, key: &[u8], value: &[u8]) -> Result<Option<Key>> {
-    let (table, index) = (&entry.table, entry.index());
+    let table = &entry.table;
+    let index = entry.index();
     let row = index.path().decode(table.columns(), key, value)?;
     row.map(|row| table.try_encode_key(&row)).transpose()
 }
 
 /// The error for two rows, given by their keys, that need the same entry.
 fn duplicate(entry: &Entry, key: &[u8], mut rows: [&Key; 2]) -> Error {
-    let (table, index) = (&entry.table, entry.index());
+    let table = &entry.table;
+    let index = entry.index();
     rows.sort_unstable();
     let [first, second] =
         rows.map(|row| table.key_text(&table.layout().decode(row).unwrap_or_default()));

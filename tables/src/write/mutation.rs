@@ -100,8 +100,8 @@ fn keeps_cascading_references(table: &Table, columns: &[usize]) -> bool {
     let keys = table.definition().foreign_keys.iter();
     let keys = keys.filter(|key| key.is_enforced() && key.on_delete == OnDelete::Cascade);
     let referring: Vec<u32> = keys.flat_map(|key| key.columns.iter().copied()).collect();
-    let is_changed = |place: &usize| {
-        table.key_places()[*place].is_none() && referring.contains(&table.columns()[*place].id)
+    let is_changed = |index: &usize| {
+        table.key_places()[*index].is_none() && referring.contains(&table.columns()[*index].id)
     };
     !referring.is_empty() && !columns.iter().any(is_changed)
 }
@@ -109,8 +109,8 @@ fn keeps_cascading_references(table: &Table, columns: &[usize]) -> bool {
 fn places(table: &Table, names: &[String]) -> Result<Vec<usize>> {
     let mut places = Vec::with_capacity(names.len());
     for name in names {
-        let place = table.try_column(name)?;
-        if places.contains(&place) {
+        let index = table.try_column(name)?;
+        if places.contains(&index) {
             return Err(Error::new(
                 Code::AmbiguousColumn,
                 format!("column `{name}` is named twice"),
@@ -118,7 +118,7 @@ fn places(table: &Table, names: &[String]) -> Result<Vec<usize>> {
             .with_table(table.name())
             .with_column(name));
         }
-        places.push(place);
+        places.push(index);
     }
     Ok(places)
 }
@@ -135,7 +135,7 @@ fn values(mutation: &Mutation, columns: usize) -> Result<Row> {
 
 /// The key of a row to delete.
 fn key(table: &Table, columns: &[usize], values: Row) -> Result<proto::Key> {
-    let key_columns = columns.iter().all(|place| table.key_places()[*place].is_some());
+    let key_columns = columns.iter().all(|index| table.key_places()[*index].is_some());
     if !key_columns || columns.len() != table.key().len() {
         return Err(Error::new(
             ErrorKind::UnknownColumn,
@@ -147,8 +147,8 @@ fn key(table: &Table, columns: &[usize], values: Row) -> Result<proto::Key> {
         .with_table(table.name()));
     }
     let mut row = vec![Value::Null; table.columns().len()];
-    for (place, value) in columns.iter().zip(values) {
-        row[*place] = value.try_coerce(&table.columns()[*place].data_type)?;
+    for (index, value) in columns.iter().zip(values) {
+        row[*index] = value.try_coerce(&table.columns()[*index].data_type)?;
     }
     table.try_encode_key(&row)
 }

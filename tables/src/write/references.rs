@@ -76,14 +76,14 @@ impl References {
         old: Option<&[Value]>,
         new: Option<&[Value]>,
     ) -> Result<()> {
-        for (place, constraint) in table.definition().foreign_keys.iter().enumerate() {
+        for (index, constraint) in table.definition().foreign_keys.iter().enumerate() {
             if constraint.is_enforced() {
-                self.refer(catalog, table, place, row, old, new)?;
+                self.refer(catalog, table, index, row, old, new)?;
             }
         }
         let Some(old) = old else { return Ok(()) };
         for from in catalog.referring(table.id()) {
-            for (place, constraint) in from.definition().foreign_keys.iter().enumerate() {
+            for (index, constraint) in from.definition().foreign_keys.iter().enumerate() {
                 if !constraint.is_enforced() || constraint.table != table.id() {
                     continue;
                 }
@@ -97,7 +97,7 @@ impl References {
                 let released = Released {
                     key: key.clone(),
                     from: from.clone(),
-                    constraint: place,
+                    constraint: index,
                     values,
                     is_deleted: new.is_none(),
                 };
@@ -183,7 +183,8 @@ pub(super) async fn referring(txn: &ReadWrite, gone: &Released) -> Result<Vec<Ro
     if found.into_iter().flatten().next().is_some() {
         return Ok(Vec::new()); // the batch has written the key again
     }
-    let (from, constraint) = (&gone.from, gone.foreign_key());
+    let from = &gone.from;
+    let constraint = gone.foreign_key();
     let path = referring_path(from, constraint)?;
     let values = in_order(from, path, &constraint.columns, &gone.values);
     let range = KeyRange::prefix(&path.layout().encode_prefix(&values));
@@ -235,11 +236,11 @@ pub(crate) async fn missing_references(
     let keys: Vec<Key> = needed.keys().cloned().collect();
     let found = if keys.is_empty() { Vec::new() } else { snapshot.get_many(&keys).await? };
     let missing = needed.values().zip(found).find(|(_, found)| found.is_none());
-    let place = table.definition().foreign_keys.iter().position(|key| key.id == constraint.id);
-    match (missing, place) {
-        (Some((row, _)), Some(place)) => {
+    let index = table.definition().foreign_keys.iter().position(|key| key.id == constraint.id);
+    match (missing, index) {
+        (Some((row, _)), Some(index)) => {
             let values = values_of(table, &constraint.columns, row);
-            Err(unknown(table, place, &table.key_values(row), &values))
+            Err(unknown(table, index, &table.key_values(row), &values))
         }
         _ => Ok(()),
     }
@@ -259,8 +260,8 @@ fn values_of(table: &Table, ids: &[u32], row: &[Value]) -> Row {
 /// Reorders the values of the columns `ids` to match the column order in the path's key.
 fn in_order(table: &Table, path: &Path, ids: &[u32], values: &[Value]) -> Row {
     let value = |part: &usize| {
-        let place = ids.iter().position(|id| *id == table.columns()[*part].id);
-        place.map_or(Value::Null, |place| values[place].clone())
+        let index = ids.iter().position(|id| *id == table.columns()[*part].id);
+        index.map_or(Value::Null, |index| values[index].clone())
     };
     path.parts()[..ids.len()].iter().map(value).collect()
 }
@@ -299,7 +300,8 @@ fn no_index(constraint: &ForeignKey) -> Error {
 fn unknown(from: &Table, constraint: usize, key: &[Value], values: &[Value]) -> Error {
     let constraint = &from.definition().foreign_keys[constraint];
     let columns = from.column_names(&constraint.columns);
-    let (key, values) = (from.key_text(key), from.key_text(values));
+    let key = from.key_text(key);
+    let values = from.key_text(values);
     Error::new(
         ErrorKind::ForeignKey,
         format!(
@@ -311,8 +313,10 @@ fn unknown(from: &Table, constraint: usize, key: &[Value], values: &[Value]) -> 
 }
 
 fn in_use(gone: &Released, row: &[Value]) -> Error {
-    let (from, constraint) = (&gone.from, gone.foreign_key());
-    let (key, referring) = (from.key_text(&gone.values), from.key_text(&from.key_values(row)));
+    let from = &gone.from;
+    let constraint = gone.foreign_key();
+    let key = from.key_text(&gone.values);
+    let referring = from.key_text(&from.key_values(row));
     let verb = if gone.is_deleted { "deleted" } else { "changed" };
     Error::new(
         ErrorKind::ForeignKey,

@@ -122,9 +122,11 @@ pub(crate) fn past(
     if at <= now.latest() {
         return Ok(at);
     }
-    let (column, table) = (&column.name, table.name());
-    let what = format!("column `{column}` of table `{table}` cannot have the future value {value}");
-    Err(Error::new(Code::FutureCommitTimestamp, what)
+    let column = &column.name;
+    let table = table.name();
+    let message =
+        format!("column `{column}` of table `{table}` cannot have the future value {value}");
+    Err(Error::new(Code::FutureCommitTimestamp, message)
         .with_table(table)
         .with_column(column)
         .with_hint("a column with allow_commit_timestamp has timestamps of the past only"))

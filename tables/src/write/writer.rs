@@ -64,8 +64,11 @@ pub struct Writer<'t> {
 impl<'t> Writer<'t> {
     /// Begins a batch of changes.
     pub fn new(txn: &'t ReadWrite, catalog: &'t Catalog) -> Writer<'t> {
-        let (entries, references) = (Entries::default(), References::default());
-        let (schema, written, newest) = (None, None, Timestamp::MIN);
+        let entries = Entries::default();
+        let references = References::default();
+        let schema = None;
+        let written = None;
+        let newest = Timestamp::MIN;
         Writer {
             txn,
             catalog,
@@ -170,11 +173,11 @@ impl<'t> Writer<'t> {
         rows: &mut [Row],
         is_missing: &(dyn Fn(usize) -> bool + Sync),
     ) -> Result<()> {
-        for (place, sequence) in rules.sequences().iter().filter(|(place, _)| is_missing(*place)) {
+        for (index, sequence) in rules.sequences().iter().filter(|(index, _)| is_missing(*index)) {
             let schema = self.schema.ok_or_else(|| Error::internal("no schema is given"))?;
             let numbers = schema.numbers(self.catalog, *sequence, rows.len()).await?;
             for (row, number) in rows.iter_mut().zip(numbers) {
-                row[*place] = Value::Int64(number);
+                row[*index] = Value::Int64(number);
             }
         }
         rules.try_set_defaults(rows, &is_missing)
@@ -220,31 +223,31 @@ impl<'t> Writer<'t> {
         }
         check_given(table, columns)?;
         let mut given = vec![false; table.columns().len()];
-        columns.iter().for_each(|place| given[*place] = true);
-        let is_generated = |place: usize| table.columns()[place].generated.is_some();
-        let is_missing = |place: usize| !given[place];
+        columns.iter().for_each(|index| given[*index] = true);
+        let is_generated = |index: usize| table.columns()[index].generated.is_some();
+        let is_missing = |index: usize| !given[index];
         let whole =
-            (0..table.columns().len()).all(|place| !is_missing(place) || is_generated(place));
+            (0..table.columns().len()).all(|index| !is_missing(index) || is_generated(index));
         // For `OR UPDATE`, the omitted columns are not filled with defaults or checked yet, because
         // an existing row may already have values there.
         let is_partial = kind == InsertKind::OrUpdate && !whole;
         let rules = self.rules(table)?;
-        let is_needed = |place: usize| !is_partial || decides_key(table, rules, place);
+        let is_needed = |index: usize| !is_partial || decides_key(table, rules, index);
         let mut full: Vec<Row> = Vec::with_capacity(rows.len());
         for values in rows {
             let mut row = vec![Value::Null; table.columns().len()];
-            for (place, value) in columns.iter().zip(values) {
-                row[*place] = value;
+            for (index, value) in columns.iter().zip(values) {
+                row[*index] = value;
             }
             full.push(row);
         }
         if let Some(rules) = rules {
-            let is_open = |place: usize| is_missing(place) && is_needed(place);
+            let is_open = |index: usize| is_missing(index) && is_needed(index);
             self.complete(rules, &mut full, &is_open).await?;
         }
-        let is_checked = |place: usize| !is_missing(place) || is_needed(place);
+        let is_checked = |index: usize| !is_missing(index) || is_needed(index);
         for row in &mut full {
-            table.try_check_some(row, &|place| is_checked(place) && !is_generated(place))?;
+            table.try_check_some(row, &|index| is_checked(index) && !is_generated(index))?;
         }
         if let Some(rules) = rules {
             if is_partial {
@@ -253,7 +256,7 @@ impl<'t> Writer<'t> {
                 rules.try_generate(&mut full)?;
             }
             for row in &mut full {
-                table.try_check_some(row, &|place| is_generated(place) && is_needed(place))?;
+                table.try_check_some(row, &|index| is_generated(index) && is_needed(index))?;
             }
         }
         let keyed = full.into_iter().map(|row| Ok((table.try_encode_key(&row)?, row)));
@@ -269,8 +272,8 @@ impl<'t> Writer<'t> {
             Box::pin(self.cascade()).await?;
             found = stamped::read_new(self.txn, table, &keys).await?;
         }
-        if let Some(place) = found.iter().position(Option::is_some) {
-            return Err(exists(table, &rows[place].1));
+        if let Some(index) = found.iter().position(Option::is_some) {
+            return Err(exists(table, &rows[index].1));
         }
         self.check_parents(table, &rows).await?;
         self.put_new(table, rows)
@@ -306,7 +309,7 @@ impl<'t> Writer<'t> {
         let count = rows.len() as u64;
         let rules = self.rules(table)?;
         let is_open =
-            |place: usize| !columns.contains(&place) && table.key_places()[place].is_none();
+            |index: usize| !columns.contains(&index) && table.key_places()[index].is_none();
         for ((key, mut row), found) in rows.into_iter().zip(found) {
             let (old, before) = match (merged.remove(&key), found) {
                 (Some((old, earlier)), _) => (old, Some(earlier)),
@@ -318,8 +321,8 @@ impl<'t> Writer<'t> {
             };
             let mut new = match before {
                 Some(mut before) => {
-                    for place in columns {
-                        before[*place] = row[*place].clone();
+                    for index in columns {
+                        before[*index] = row[*index].clone();
                     }
                     if let Some(rules) = rules {
                         rules.try_set_on_update(std::slice::from_mut(&mut before), &is_open)?;
@@ -329,8 +332,8 @@ impl<'t> Writer<'t> {
                 None => {
                     if let Some(rules) = rules {
                         // The defaults that the key depends on must not be computed a second time.
-                        let is_open = |place: usize| {
-                            is_open(place) && !decides_key(table, Some(rules), place)
+                        let is_open = |index: usize| {
+                            is_open(index) && !decides_key(table, Some(rules), index)
                         };
                         self.complete(rules, std::slice::from_mut(&mut row), &is_open).await?;
                     }
@@ -340,7 +343,9 @@ impl<'t> Writer<'t> {
             check_ungenerated(table, &mut new)?;
             merged.insert(key, (old, new));
         }
-        let (mut keys, mut old, mut new) = (Vec::new(), Vec::new(), Vec::new());
+        let mut keys = Vec::new();
+        let mut old = Vec::new();
+        let mut new = Vec::new();
         for (key, (before, after)) in merged {
             keys.push(key);
             old.push(before);
@@ -360,7 +365,7 @@ impl<'t> Writer<'t> {
     /// Checks that the session may update these columns. Primary key columns are skipped, because
     /// they do not change.
     fn check_update(&self, table: &Table, columns: &[usize]) -> Result<()> {
-        let is_set = |place: &usize| table.key_places()[*place].is_none();
+        let is_set = |index: &usize| table.key_places()[*index].is_none();
         let set: Vec<usize> = columns.iter().copied().filter(is_set).collect();
         self.catalog.try_check(table, Access::Update(&set))
     }
@@ -380,8 +385,8 @@ impl<'t> Writer<'t> {
         self.check_update(table, columns)?;
         let keyed = self.located(table, columns, rows)?;
         let found = stamped::get_many(self.txn, table, &keys_of(&keyed)).await?;
-        if let Some(place) = found.iter().position(Option::is_none) {
-            let row = &keyed[place].1;
+        if let Some(index) = found.iter().position(Option::is_none) {
+            let row = &keyed[index].1;
             return Err(Error::new(
                 ErrorKind::NotFound,
                 format!(
@@ -406,9 +411,9 @@ impl<'t> Writer<'t> {
         columns: &[usize],
         rows: &mut [Row],
     ) -> Result<()> {
-        rows.iter_mut().for_each(|row| columns.iter().for_each(|place| row[*place] = Value::Null));
+        rows.iter_mut().for_each(|row| columns.iter().for_each(|index| row[*index] = Value::Null));
         match self.rules(table)? {
-            Some(rules) => self.complete(rules, rows, &|place| columns.contains(&place)).await,
+            Some(rules) => self.complete(rules, rows, &|index| columns.contains(&index)).await,
             None => Ok(()),
         }
     }
@@ -431,7 +436,7 @@ impl<'t> Writer<'t> {
         let rules = self.rules(table)?;
         let (old, mut new): (Vec<Row>, Vec<Row>) = rows.into_iter().unzip();
         if let Some(rules) = rules {
-            rules.try_set_on_update(&mut new, &|place| !set.contains(&place))?;
+            rules.try_set_on_update(&mut new, &|index| !set.contains(&index))?;
         }
         new.iter_mut().try_for_each(|row| check_ungenerated(table, row))?;
         generate(table, rules, &mut new)?;
@@ -458,7 +463,7 @@ impl<'t> Writer<'t> {
     ) -> Result<()> {
         let Some(rules) = self.rules(table)? else { return Ok(()) };
         let mut new = rows.clone();
-        let is_column = |place: usize| place == column;
+        let is_column = |index: usize| index == column;
         // Rows that were written after the column was added already have a value.
         for row in new.iter_mut().filter(|row| row[column].is_null()) {
             self.complete(rules, std::slice::from_mut(row), &is_column).await?;
@@ -622,16 +627,18 @@ fn check_distinct(table: &Table, rows: &[Keyed]) -> Result<()> {
 
 /// Rejects explicit values for generated columns.
 fn check_given(table: &Table, columns: &[usize]) -> Result<()> {
-    let generated = columns.iter().find(|place| table.columns()[**place].generated.is_some());
-    let Some(place) = generated else { return Ok(()) };
-    let (column, table) = (&table.columns()[*place].name, table.name());
-    let what = format!("column `{column}` of table `{table}` is generated and cannot be written");
-    Err(Error::new(ErrorKind::Schema, what).with_hint("leave the column out"))
+    let generated = columns.iter().find(|index| table.columns()[**index].generated.is_some());
+    let Some(index) = generated else { return Ok(()) };
+    let column = &table.columns()[*index].name;
+    let table = table.name();
+    let message =
+        format!("column `{column}` of table `{table}` is generated and cannot be written");
+    Err(Error::new(ErrorKind::Schema, message).with_hint("leave the column out"))
 }
 
 /// Checks the values of a row's non-generated columns.
 fn check_ungenerated(table: &Table, row: &mut Row) -> Result<()> {
-    table.try_check_some(row, &|place| table.columns()[place].generated.is_none())
+    table.try_check_some(row, &|index| table.columns()[index].generated.is_none())
 }
 
 /// Computes and checks each row's generated columns.
@@ -639,7 +646,7 @@ fn generate(table: &Table, rules: Option<&Rules>, rows: &mut [Row]) -> Result<()
     let Some(rules) = rules else { return Ok(()) };
     rules.try_generate(rows)?;
     for row in rows.iter_mut() {
-        table.try_check_some(row, &|place| table.columns()[place].generated.is_some())?;
+        table.try_check_some(row, &|index| table.columns()[index].generated.is_some())?;
     }
     Ok(())
 }

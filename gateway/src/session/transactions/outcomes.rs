@@ -146,7 +146,8 @@ pub(crate) async fn stored_commit(
     id: &Bytes,
 ) -> Result<Option<Committed>, Status> {
     let mut parts = id.slice(1..);
-    let (process, number) = (parts.get_u64(), parts.get_u64());
+    let process = parts.get_u64();
+    let number = parts.get_u64();
     let Some(row) = registry.get(&row_name(process)).await? else { return Ok(None) };
     let outcomes: Outcomes = row.decode()?;
     if outcomes.aborted.contains(&number) {

@@ -43,7 +43,8 @@ impl Generator<'_> {
             0 | 1 => format!("SELECT * FROM {{input}} AS t ORDER BY {} LIMIT 6", self.order()),
             2 | 3 => format!("SELECT * FROM {{input}} AS t WHERE {}", self.condition()),
             4 => {
-                let (x, y) = (self.value(), self.window(self.kind.conversion.is_none()));
+                let x = self.value();
+                let y = self.window(self.kind.conversion.is_none());
                 let f = self.condition();
                 format!("SELECT t.id, {x} AS x, {y} AS y, t.n, {f} AS f FROM {{input}} AS t")
             }
@@ -102,13 +103,14 @@ impl Generator<'_> {
             0 => self.one_of(&["t.f", "{A} IS NULL", "{A} IS NOT NULL", "{A} IN ({B})"]),
             1 => format!("NOT ({})", self.condition()),
             2 | 3 => {
-                let (one, operator) = (self.condition(), self.random.pick(&["AND", "OR", "="]));
+                let one = self.condition();
+                let operator = self.random.pick(&["AND", "OR", "="]);
                 format!("({one}) {operator} ({})", self.condition())
             }
             4 | 5 => self.one_of(self.kind.conditions),
             _ => {
-                let (one, operator) =
-                    (self.value(), self.random.pick(&["=", "=", "!=", "<", ">="]));
+                let one = self.value();
+                let operator = self.random.pick(&["=", "=", "!=", "<", ">="]);
                 format!("{one} {operator} {}", self.operand())
             }
         }
@@ -116,7 +118,8 @@ impl Generator<'_> {
 
     /// Generates a call of a window function. It has the kind's type, or INT64 if it `may_count`.
     fn window(&mut self, may_count: bool) -> String {
-        let (of, frame) = (self.column(), *self.random.pick(&FRAMES));
+        let of = self.column();
+        let frame = *self.random.pick(&FRAMES);
         let (call, frame) = match self.random.below(6) {
             0 if may_count => (self.one_of(&["ROW_NUMBER()", "RANK()", "DENSE_RANK()"]), ""),
             1 if may_count => (format!("COUNT({of})"), frame),

@@ -36,10 +36,11 @@ struct Key {
 
 impl fmt::Display for Sorted {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (mut columns, mut order) = (Vec::new(), Vec::new());
-        for (place, key) in self.keys.iter().enumerate() {
-            columns.push(format!("{} AS c{place}", key.expr));
-            order.push(format!("c{place}{}", if key.is_descending { " DESC" } else { "" }));
+        let mut columns = Vec::new();
+        let mut order = Vec::new();
+        for (index, key) in self.keys.iter().enumerate() {
+            columns.push(format!("{} AS c{index}", key.expr));
+            order.push(format!("c{index}{}", if key.is_descending { " DESC" } else { "" }));
         }
         let table = self.table();
         let wrap = |input: String, step: &String| {
@@ -53,7 +54,9 @@ impl fmt::Display for Sorted {
 impl Sorted {
     /// Generates a query.
     pub fn random(random: &mut Random) -> Sorted {
-        let (kind, steps, keys) = (random.pick(&KINDS), random.below(4), 1 + random.below(3));
+        let kind = random.pick(&KINDS);
+        let steps = random.below(4);
+        let keys = 1 + random.below(3);
         let mut generator = Generator { kind, random };
         let steps = (0..steps).map(|_| generator.step()).collect();
         let key = |_| Key { expr: generator.key(), is_descending: generator.random.percent(35) };
@@ -76,10 +79,10 @@ impl Sorted {
             session.execute(&statement).await?.collect().await
         });
         let got = got.await;
-        let mut wanted: Vec<Row> = got.clone().unwrap_or_default();
-        wanted.sort_by(|one, other| self.order(one, other));
+        let mut expected: Vec<Row> = got.clone().unwrap_or_default();
+        expected.sort_by(|one, other| self.order(one, other));
         let got = got.map(|rows| lines_in_order(&rows));
-        compare(statement, lines_in_order(&wanted), got).err().unwrap_or(Verdict::Agrees)
+        compare(statement, lines_in_order(&expected), got).err().unwrap_or(Verdict::Agrees)
     }
 
     fn order(&self, one: &Row, other: &Row) -> Ordering {
@@ -93,14 +96,14 @@ impl Sorted {
     /// Returns all queries that have one key or one step less.
     pub fn simpler(&self) -> Vec<Sorted> {
         let mut all = Vec::new();
-        for place in 0..self.steps.len() {
+        for index in 0..self.steps.len() {
             let mut simpler = self.clone();
-            simpler.steps.remove(place);
+            simpler.steps.remove(index);
             all.push(simpler);
         }
-        for place in (0..self.keys.len()).filter(|_| self.keys.len() > 1) {
+        for index in (0..self.keys.len()).filter(|_| self.keys.len() > 1) {
             let mut simpler = self.clone();
-            simpler.keys.remove(place);
+            simpler.keys.remove(index);
             all.push(simpler);
         }
         all

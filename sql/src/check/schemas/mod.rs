@@ -98,7 +98,8 @@ pub async fn run(
     seed: u64,
 ) -> Result<Result<Summary, Box<Failure>>> {
     let mut generator = Generator::new(seed);
-    let (schema, rows) = (generator.schema(), generator.rows());
+    let schema = generator.schema();
+    let rows = generator.rows();
     let mut case = Case { seed, model, connect, schema, rows, batch: Vec::new(), invalid: None };
     Box::pin(case.choose_statements(&mut generator)).await?;
     let expected = Box::pin(case.one_by_one()).await?;
@@ -149,8 +150,8 @@ impl Case<'_> {
             let statement = generator.statement();
             let error = session.execute(&statement).await.err();
             if let Some(error) = error.as_ref().filter(|error| error.kind == ErrorKind::Internal) {
-                let what = format!("seed {}: {statement}: {error}", self.seed);
-                return Err(SqlError::internal(what));
+                let message = format!("seed {}: {statement}: {error}", self.seed);
+                return Err(SqlError::internal(message));
             }
             let is_due = invalid_from.is_some_and(|from| self.batch.len() >= from);
             if error.is_none() || (is_due && self.invalid.is_none()) {
@@ -164,7 +165,8 @@ impl Case<'_> {
     async fn one_by_one(&self) -> Result<Expected> {
         let (_, database) = self.create("single", &self.rows).await?;
         let before = describe(&database).await?;
-        let (mut in_effect, mut error) = (0, self.invalid);
+        let mut in_effect = 0;
+        let mut error = self.invalid;
         while let (Some(statement), None) = (self.batch.get(in_effect), error) {
             error = database.session().execute(statement).await.err().map(|error| error.kind);
             in_effect += usize::from(error.is_none());

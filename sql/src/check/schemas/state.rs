@@ -22,7 +22,8 @@ pub(super) async fn describe(database: &Arc<Database>) -> Result<Vec<String>> {
         looks += 1;
         database.client().pause(LOOK_EVERY).await;
     }
-    let (catalog, mut session) = (database.catalog().await, database.session());
+    let catalog = database.catalog().await;
+    let mut session = database.session();
     let mut lines = Statements::new(&catalog).all();
     for table in catalog.tables() {
         lines.extend(indexes(table));
@@ -54,7 +55,8 @@ async fn rows(session: &mut Session, table: &Table) -> Result<String> {
         NUMBERED => format!("{NUMBERED} IS NULL"),
         name => name.to_owned(),
     });
-    let (shown, name) = (shown.collect::<Vec<String>>().join(", "), table.name());
+    let shown = shown.collect::<Vec<String>>().join(", ");
+    let name = table.name();
     let key = table.key().iter().map(|part| &table.columns()[part.column].name[..]);
     let key = key.collect::<Vec<&str>>().join(", ");
     let values = if table.interleave().is_some() { "1, 99" } else { "99" };

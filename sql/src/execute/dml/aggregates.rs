@@ -12,8 +12,8 @@ pub(super) fn refuse(column: &Name, value: &Expr) -> Result<()> {
     let ControlFlow::Break(function) = Visit::visit(value, &mut Finder { depth: 0 }) else {
         return Ok(());
     };
-    let what = format!("aggregate or window function {function} is not allowed in SET");
-    Err(Error::syntax(what)
+    let message = format!("aggregate or window function {function} is not allowed in SET");
+    Err(Error::syntax(message)
         .at(column.position)
         .with_hint("use a subquery: SET x = (SELECT MAX(x) FROM t)"))
 }

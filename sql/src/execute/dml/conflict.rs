@@ -54,26 +54,28 @@ impl Resolution {
             return Ok(Resolution::Skip(keys));
         }
         if !keys.contains(&None) {
-            let what = "ON CONFLICT DO UPDATE is not supported for the columns of a UNIQUE index";
-            return Err(Error::unsupported(what).with_hint("name those of the primary key"));
+            let message =
+                "ON CONFLICT DO UPDATE is not supported for the columns of a UNIQUE index";
+            return Err(Error::unsupported(message).with_hint("name those of the primary key"));
         }
-        let (mut set, mut seen) = (Vec::new(), BTreeSet::new());
+        let mut set = Vec::new();
+        let mut seen = BTreeSet::new();
         for (name, value) in &clause.set {
-            let place = place_of(table, name)?;
-            if !seen.insert(place) {
+            let position = place_of(table, name)?;
+            if !seen.insert(position) {
                 return Err(twice(name));
             }
             let source = match excluded_column(table, value) {
                 Some(from) => Source::Excluded(from),
                 None if is_default(value) => Source::Default,
                 None => {
-                    let value = for_column(value, &table.columns()[place].data_type);
+                    let value = for_column(value, &table.columns()[position].data_type);
                     Source::Computed(compile(change, table, &value)?)
                 }
             };
-            if table.key_places()[place].is_none() {
-                set.push((place, source));
-            } else if !matches!(source, Source::Excluded(from) if from == place) {
+            if table.key_places()[position].is_none() {
+                set.push((position, source));
+            } else if !matches!(source, Source::Excluded(from) if from == position) {
                 return Err(key_is_fixed(name));
             }
         }
@@ -107,13 +109,14 @@ impl Resolution {
             let mut conditions = evaluate(filter, &pairs)?.into_iter();
             pairs.retain(|_| conditions.next() == Some(Value::Bool(true)));
         }
-        let (width, zone) = (table.columns().len(), Zone::of(change.catalog)?);
+        let width = table.columns().len();
+        let zone = Zone::of(change.catalog)?;
         let old: Vec<Row> = pairs.iter().map(|pair| pair[..width].to_vec()).collect();
         let mut new = old.clone();
-        for (place, source) in set {
+        for (index, source) in set {
             let values: Vec<Value> = match source {
                 Source::Default => {
-                    writer.try_reset(table, &[*place], &mut new).await?;
+                    writer.try_reset(table, &[*index], &mut new).await?;
                     continue;
                 }
                 Source::Excluded(from) => {
@@ -122,10 +125,10 @@ impl Resolution {
                 Source::Computed(expression) => evaluate(expression, &pairs)?,
             };
             for (row, value) in new.iter_mut().zip(values) {
-                row[*place] = fit(zone.as_ref(), value, &table.columns()[*place].data_type)?;
+                row[*index] = fit(zone.as_ref(), value, &table.columns()[*index].data_type)?;
             }
         }
-        let places: Vec<usize> = set.iter().map(|(place, _)| *place).collect();
+        let places: Vec<usize> = set.iter().map(|(index, _)| *index).collect();
         writer.try_replace(table, &places, old.into_iter().zip(new).collect())?;
         Ok((inserted, pairs.len()))
     }
@@ -153,9 +156,9 @@ fn unique_keys(table: &Table, target: &[Name]) -> Result<Vec<Option<usize>>> {
         }
     }
     if keys.is_empty() {
-        let what =
+        let message =
             format!("the columns of ON CONFLICT do not match a unique key of `{}`", table.name());
-        return Err(Error::schema(what)
+        return Err(Error::schema(message)
             .at(target.first().and_then(|name| name.position))
             .with_hint("name all columns of the primary key or of a UNIQUE index"));
     }
@@ -185,10 +188,11 @@ fn compile(change: &Change<'_>, table: &Table, expr: &Expr) -> Result<Box<Expres
         ..column.clone()
     });
     let pair: Vec<Column> = table.columns().iter().cloned().chain(excluded).collect();
-    let (engine, zone) = (change.engine.clone(), Zone::of(change.catalog)?);
+    let engine = change.engine.clone();
+    let zone = Zone::of(change.catalog)?;
     let items = vec![SelectItem::UnnamedExpr(expr)];
     let compiled = Expressions::new(engine, &pair, items, change.params, zone.as_ref())?;
-    let is_stored = |place: &usize| *place < table.columns().len();
+    let is_stored = |index: &usize| *index < table.columns().len();
     let read: Vec<usize> = compiled.used().iter().copied().filter(is_stored).collect();
     if !read.is_empty() {
         change.catalog.try_check(table, Access::Select(&read))?;
@@ -227,7 +231,7 @@ fn resolve(table: &Table, expr: &mut Expr) -> Result<()> {
 /// Returns the name of `row.column` in the combined row (the pair). Returns `None` if `row` is a
 /// JSON column and `column` is one of its members.
 fn name_in_pair(table: &Table, row: &Ident, column: &Ident) -> Result<Option<Ident>> {
-    let is_document = |place: usize| table.columns()[place].data_type == Type::Json;
+    let is_document = |index: usize| table.columns()[index].data_type == Type::Json;
     let prefix = if row.value.eq_ignore_ascii_case(EXCLUDED) {
         format!("{EXCLUDED}.")
     } else if row.value.eq_ignore_ascii_case(short_name(table)) {
@@ -235,9 +239,9 @@ fn name_in_pair(table: &Table, row: &Ident, column: &Ident) -> Result<Option<Ide
     } else if table.try_column(&row.value).is_ok_and(is_document) {
         return Ok(None);
     } else {
-        let what = format!("DO UPDATE has no table `{}`", row.value);
+        let message = format!("DO UPDATE has no table `{}`", row.value);
         let hint = format!("write EXCLUDED or {} before a column", short_name(table));
-        return Err(Error::new(ErrorKind::UnknownTable, what)
+        return Err(Error::new(ErrorKind::UnknownTable, message)
             .with_table(&row.value)
             .with_hint(hint));
     };

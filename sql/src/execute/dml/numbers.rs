@@ -20,10 +20,11 @@ impl Change<'_> {
         mut written: Written,
     ) -> Result<ResultSet> {
         if self.catalog.rights.is_some() {
-            let what = format!("{NEXT_VALUE} is not supported in a session with a role");
-            return Err(Error::unsupported(what).with_hint("use it as the DEFAULT of a column"));
+            let message = format!("{NEXT_VALUE} is not supported in a session with a role");
+            return Err(Error::unsupported(message).with_hint("use it as the DEFAULT of a column"));
         }
-        let (names, mut literals) = (sequences::replace(query, &[]).literals, Vec::new());
+        let names = sequences::replace(query, &[]).literals;
+        let mut literals = Vec::new();
         for sequence in &names {
             literals.extend(self.numbers(sequence, 1).await?);
         }
@@ -35,10 +36,10 @@ impl Change<'_> {
             .await?;
         let columns = planned.columns.clone();
         let mut rows = planned.collect(|row| written.add(row)).await?;
-        for (place, sequence) in &numbered.columns {
+        for (index, sequence) in &numbered.columns {
             let numbers = self.numbers(sequence, rows.len()).await?;
             for (row, number) in rows.iter_mut().zip(numbers) {
-                row[*place] = Value::Int64(number);
+                row[*index] = Value::Int64(number);
             }
         }
         let places = unnamed(query, self.catalog, &columns);

@@ -23,10 +23,10 @@ pub(super) struct Written {
 impl Written {
     /// Each pair has a position in a returned row, and the column of `table` that stores the value.
     pub(super) fn of(table: &Table, pairs: impl Iterator<Item = (usize, usize)>) -> Written {
-        let columns = pairs.map(|(place, column)| (place, &table.columns()[column]));
+        let columns = pairs.map(|(index, column)| (index, &table.columns()[column]));
         // Not every generated column is stored, and the writer computes new values for the others.
         let stored = columns.filter(|(_, column)| column.generated.is_none());
-        let stored = stored.map(|(place, column)| (place, column.data_type)).collect();
+        let stored = stored.map(|(index, column)| (index, column.data_type)).collect();
         Written { stored, bytes: 0 }
     }
 
@@ -38,15 +38,15 @@ impl Written {
         if self.stored.is_empty() {
             return Ok(());
         }
-        let size = |(place, of): &(usize, Type)| Some(least_bytes(row.get(*place)?, of));
+        let size = |(index, of): &(usize, Type)| Some(least_bytes(row.get(*index)?, of));
         self.bytes += TABLE_ID_BYTES + self.stored.iter().filter_map(size).sum::<usize>();
         if self.bytes <= COMMIT_BYTES_MAX {
             return Ok(());
         }
-        let what = format!(
+        let message = format!(
             "the statement writes more than {COMMIT_BYTES_MAX} bytes, the limit of one commit"
         );
-        Err(Error::new(ErrorKind::Limit, what).with_hint("change fewer rows in one transaction"))
+        Err(Error::new(ErrorKind::Limit, message).with_hint("change fewer rows in one transaction"))
     }
 }
 

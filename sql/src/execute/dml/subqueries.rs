@@ -48,12 +48,13 @@ impl Subqueries {
         alias: Option<&str>,
         items: &mut [SelectItem],
     ) -> Result<Option<Subqueries>> {
-        let (mut places, mut taken) = (Vec::new(), Vec::new());
-        for (place, item) in items.iter_mut().enumerate() {
+        let mut places = Vec::new();
+        let mut taken = Vec::new();
+        for (index, item) in items.iter_mut().enumerate() {
             if let SelectItem::UnnamedExpr(expr) | SelectItem::ExprWithAlias { expr, .. } = item
                 && Visit::visit(&*expr, &mut FirstQuery).is_break()
             {
-                places.push(place);
+                places.push(index);
                 taken.push(std::mem::replace(expr, number("0")));
             }
         }
@@ -87,15 +88,15 @@ impl Subqueries {
         if found.is_continue() {
             return Ok(());
         }
-        let what =
+        let message =
             format!("a subquery in THEN RETURN cannot read the changed table `{}`", table.name());
-        Err(Error::unsupported(what).with_hint("read it in another statement"))
+        Err(Error::unsupported(message).with_hint("read it in another statement"))
     }
 
-    /// The type of the item at position `place` in the clause, or `None` if that item has no
+    /// The type of the item at position `index` in the clause, or `None` if that item has no
     /// subquery.
-    pub(crate) fn field(&self, place: usize) -> Option<&Field> {
-        self.fields.get(self.places.iter().position(|own| *own == place)?)
+    pub(crate) fn field(&self, index: usize) -> Option<&Field> {
+        self.fields.get(self.places.iter().position(|own| *own == index)?)
     }
 
     /// Evaluates the items for a changed row, and stores their values in `returned`.
@@ -112,34 +113,35 @@ impl Subqueries {
         let result = ResultSet::of_query(Tag::Select, planned.columns.clone(), planned.stream()?);
         let values = result.try_collect().await?.pop();
         let values = values.ok_or_else(|| Error::internal("THEN RETURN has lost a row"))?;
-        for (place, value) in self.places.iter().zip(values) {
-            returned[*place] = value;
+        for (index, value) in self.places.iter().zip(values) {
+            returned[*index] = value;
         }
         Ok(())
     }
 
     async fn plan(&self, change: &Change<'_>, row: &[Value]) -> Result<Planned> {
         let mut params: Params = change.params.clone();
-        for place in &self.used {
-            pending::refuse_to_read(&row[*place])?;
-            params.insert(parameter(*place), row[*place].clone());
+        for index in &self.used {
+            pending::refuse_to_read(&row[*index])?;
+            params.insert(parameter(*index), row[*index].clone());
         }
         let reader = Reader::ReadWrite(change.txn.clone(), LockMode::Shared);
         change.engine.plan(change.catalog, &reader, &self.query, &params).await
     }
 }
 
-/// The parameter name for the column at position `place`.
-fn parameter(place: usize) -> String {
-    format!("__returned_{place}")
+/// The parameter name for the column at position `index`.
+fn parameter(index: usize) -> String {
+    format!("__returned_{index}")
 }
 
 /// Builds a `SELECT 1` query over a single row that has the table columns listed in `used`.
 fn of_row(table: &Table, alias: Option<&str>, used: &[usize]) -> Result<Query> {
     let mut values = vec!["0 AS `$row`".to_owned()];
-    for place in used {
-        let column = &table.columns()[*place];
-        let (value, kind) = (parameter(*place), kind_name(&column.data_type));
+    for index in used {
+        let column = &table.columns()[*index];
+        let value = parameter(*index);
+        let kind = kind_name(&column.data_type);
         values.push(format!("CAST(@{value} AS {kind}) AS `{}`", column.name));
     }
     let source = alias.unwrap_or(short_name(table));

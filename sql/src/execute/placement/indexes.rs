@@ -34,8 +34,8 @@ pub(super) fn rows(
     pieces_of: impl Fn(&KeyRange) -> Vec<(GroupId, KeyRange)>,
 ) -> Result<Vec<Row>> {
     let Some(index) = table.index(&name.text).filter(|index| has_range(index)) else {
-        let what = format!("index `{}` is stored with the rows of a table", name.text);
-        return Err(Error::schema(what)
+        let message = format!("index `{}` is stored with the rows of a table", name.text);
+        return Err(Error::schema(message)
             .at(name.position)
             .with_hint("SHOW CREATE TABLE shows the table in which it is interleaved"));
     };
@@ -44,7 +44,8 @@ pub(super) fn rows(
         if key == whole { open.to_owned() } else { key_text(table, index.path(), key) }
     };
     let row = |(group, part): (GroupId, KeyRange)| {
-        let (from, to) = (end(&part.start, &whole.start, "-∞"), end(&part.end, &whole.end, "∞"));
+        let from = end(&part.start, &whole.start, "-∞");
+        let to = end(&part.end, &whole.end, "∞");
         [index.name().to_owned(), from, to, group.to_string()].map(Value::from).into()
     };
     Ok(pieces_of(&whole).into_iter().map(row).collect())

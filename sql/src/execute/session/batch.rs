@@ -39,9 +39,9 @@ impl Session {
     /// Adds a statement to the open batch. If it is invalid, the batch is left unchanged.
     pub(super) async fn add_to_batch(&mut self, statement: &Ast) -> Result<ResultSet> {
         let Some(change) = statement.schema_change() else {
-            let what =
+            let message =
                 "a batch consists of CREATE, ALTER and DROP statements for tables and indexes";
-            return Err(state_error(what).with_hint(END));
+            return Err(state_error(message).with_hint(END));
         };
         if let (Some(query), Some(batch)) = (view_query(&change), &self.batch) {
             // A schema from Cloud Spanner must load even if a view uses a feature that Meridian

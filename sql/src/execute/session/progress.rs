@@ -48,9 +48,10 @@ impl Session {
 
     /// Runs schema statements and their jobs, and returns the last change.
     pub(super) async fn run_changes(&self, changes: &[change::Statement]) -> Result<Made> {
-        let (schema, engine) = (&self.database.schema, &self.database.engine);
+        let schema = &self.database.schema;
+        let engine = &self.database.engine;
         let Some(watcher) = &self.job_watcher else { return schema.try_apply(changes).await };
-        let tell = |progress: &Progress| {
+        let on_progress = |progress: &Progress| {
             let catalog = schema.last();
             let table = catalog.by_id(progress.table);
             watcher(&JobProgress {
@@ -61,6 +62,6 @@ impl Session {
                 total: table.and_then(|table| engine.estimated_rows(table)),
             })
         };
-        tables::internal::run(schema, changes, Some(&tell)).await
+        tables::internal::run(schema, changes, Some(&on_progress)).await
     }
 }

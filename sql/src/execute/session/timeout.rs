@@ -79,8 +79,8 @@ impl Session {
 fn timer(client: Client, timeout: Duration) -> Timer {
     let late = async move {
         client.pause(timeout).await;
-        let what = format!("the statement took longer than {}", duration_text(timeout));
-        Error::new(ErrorKind::DeadlineExceeded, what)
+        let message = format!("the statement took longer than {}", duration_text(timeout));
+        Error::new(ErrorKind::DeadlineExceeded, message)
             .with_hint("it had no effect; SET STATEMENT_TIMEOUT changes the limit")
     };
     late.boxed().shared()

@@ -132,10 +132,10 @@ impl ExprPlanner for Members {
         for (before, name) in std::iter::once(field.name()).chain(names).zip(names) {
             let name = match &data_type {
                 DataType::Struct(fields) => {
-                    let wanted = ScalarValue::from(&name[..]);
+                    let expected = ScalarValue::from(&name[..]);
                     // Ignore a missing field here. The function call reports it later.
-                    if let Ok(place) = field_position(fields, Some(&wanted)) {
-                        data_type = fields[place].data_type().clone();
+                    if let Ok(index) = field_position(fields, Some(&expected)) {
+                        data_type = fields[index].data_type().clone();
                     }
                     name.clone()
                 }

@@ -31,8 +31,8 @@ pub(super) fn alias_sorted(query: &mut Query) {
     for key in keys {
         if let Expr::Value(by) = &key.expr
             && let Literal::Number(digits, _) = &by.value
-            && let Some(place) = digits.parse::<usize>().ok().and_then(|place| place.checked_sub(1))
-            && let Some(item) = select.projection.get_mut(place)
+            && let Some(index) = digits.parse::<usize>().ok().and_then(|index| index.checked_sub(1))
+            && let Some(item) = select.projection.get_mut(index)
             && let SelectItem::UnnamedExpr(expr) = &*item
             && !matches!(expr, Expr::Identifier(_) | Expr::CompoundIdentifier(_))
         {
@@ -51,9 +51,9 @@ pub(super) fn group_by_aliases(select: &mut Select) {
         matches!(item, SelectItem::Wildcard(_) | SelectItem::QualifiedWildcard(..))
     };
     let items = select.projection.iter().take_while(|item| !is_star(item));
-    let aliased = items.enumerate().filter_map(|(place, item)| match item {
+    let aliased = items.enumerate().filter_map(|(index, item)| match item {
         SelectItem::ExprWithAlias { expr, alias } if !aggregates(expr) => {
-            Some((alias.value.to_lowercase(), (place, expr)))
+            Some((alias.value.to_lowercase(), (index, expr)))
         }
         _ => None,
     });
@@ -61,10 +61,10 @@ pub(super) fn group_by_aliases(select: &mut Select) {
     let mut meant = BTreeMap::new();
     for by in grouped {
         if let Expr::Identifier(name) = &*by
-            && let Some((place, expr)) = aliased.get(&name.value.to_lowercase())
+            && let Some((index, expr)) = aliased.get(&name.value.to_lowercase())
         {
             meant.insert(name.value.to_lowercase(), Expr::Nested(Box::new((*expr).clone())));
-            *by = number(&(place + 1).to_string());
+            *by = number(&(index + 1).to_string());
         }
     }
     replace_outside_aggregates(&mut select.qualify, &meant);
@@ -122,12 +122,12 @@ pub(super) fn check_sorted_subqueries(query: &Query) -> Result<()> {
         return Ok(());
     }
     let mut grouped = subqueries_in(keys);
-    for (place, item) in select.projection.iter().enumerate() {
+    for (index, item) in select.projection.iter().enumerate() {
         let names_item = |key: &Expr| match (key, item) {
             (Expr::Identifier(name), SelectItem::ExprWithAlias { alias, .. }) => {
                 name.value.eq_ignore_ascii_case(&alias.value)
             }
-            _ => key.to_string() == (place + 1).to_string(),
+            _ => key.to_string() == (index + 1).to_string(),
         };
         if keys.iter().any(names_item) {
             grouped.extend(subqueries_in(item));
@@ -137,8 +137,8 @@ pub(super) fn check_sorted_subqueries(query: &Query) -> Result<()> {
         !grouped.contains(by) && grouped.iter().any(|key| discriminant(key) == discriminant(by))
     };
     if sorted.iter().any(is_confused) {
-        let what = "different subqueries in GROUP BY and ORDER BY are not supported";
-        return Err(Error::unsupported(what).with_hint("compute one of them in FROM"));
+        let message = "different subqueries in GROUP BY and ORDER BY are not supported";
+        return Err(Error::unsupported(message).with_hint("compute one of them in FROM"));
     }
     Ok(())
 }
@@ -162,9 +162,10 @@ pub(crate) fn alias_all(query: &mut Query) -> Vec<String> {
     let sorted = qualified_in_order(query);
     let Some(select) = first_select(&mut query.body) else { return Vec::new() };
     let names = select.projection.iter().map(|item| item_name(item).unwrap_or_default()).collect();
-    let (mut given, mut meant) = (BTreeSet::new(), Meanings::new());
-    for (place, item) in select.projection.iter_mut().enumerate() {
-        let alias = Ident::with_quote('`', format!("${place}"));
+    let mut given = BTreeSet::new();
+    let mut meant = Meanings::new();
+    for (index, item) in select.projection.iter_mut().enumerate() {
+        let alias = Ident::with_quote('`', format!("${index}"));
         let expr = match &*item {
             SelectItem::UnnamedExpr(expr) => expr.clone(),
             SelectItem::ExprWithAlias { expr, alias: own } => {

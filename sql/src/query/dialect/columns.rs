@@ -28,9 +28,9 @@ pub(crate) fn unnamed(query: &Query, catalog: &Catalog, result: &[Field]) -> Vec
         (name == "unnest" || !name.chars().all(|char| char.is_alphanumeric() || char == '_'))
             && !query.to_string().contains(&format!("`{name}`"))
     };
-    let is_unnamed = |place: &usize| match &names {
-        Some(names) => names[*place].is_empty(),
-        None => is_invented(&result[*place].name),
+    let is_unnamed = |index: &usize| match &names {
+        Some(names) => names[*index].is_empty(),
+        None => is_invented(&result[*index].name),
     };
     (0..result.len()).filter(is_unnamed).collect()
 }

@@ -38,8 +38,8 @@ pub(super) fn rewrite(name: &str, function: &Function) -> Result<Option<Expr>> {
             ));
     }
     if function.over.is_some() || function.null_treatment.is_some() || list.clauses.len() > 1 {
-        let what = format!("{name} with HAVING {kind} accepts no OVER and no other clause");
-        return Err(Error::unsupported(what));
+        let message = format!("{name} with HAVING {kind} accepts no OVER and no other clause");
+        return Err(Error::unsupported(message));
     }
     let arguments = arguments(function).unwrap_or_default();
     let [value] = &arguments[..] else {

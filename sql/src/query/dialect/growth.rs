@@ -52,8 +52,8 @@ pub(super) fn check(query: &Query) -> Result<()> {
     // This visitor never stops early.
     let _ = query.visit(&mut growth);
     if growth.largest.depth > DEPTH_MAX {
-        let what = format!("subqueries in expressions are nested more than {DEPTH_MAX} deep");
-        return Err(Error::new(ErrorKind::Limit, what)
+        let message = format!("subqueries in expressions are nested more than {DEPTH_MAX} deep");
+        return Err(Error::new(ErrorKind::Limit, message)
             .with_hint("move some subqueries to FROM, and join with them"));
     }
     let most = PARTS_MAX.max(growth.written.saturating_mul(FACTOR_MAX));
@@ -65,8 +65,8 @@ pub(super) fn check(query: &Query) -> Result<()> {
 
 /// The error for a query that has more than `most` parts.
 pub(crate) fn too_large(most: usize) -> Error {
-    let what = format!("the query expands to more than {most} parts");
-    Error::new(ErrorKind::Limit, what).with_hint(
+    let message = format!("the query expands to more than {most} parts");
+    Error::new(ErrorKind::Limit, message).with_hint(
         "each use of a WITH query is a copy, and COALESCE, IFNULL, BETWEEN and IN copy their \
          operands; nest fewer of them",
     )

@@ -112,7 +112,8 @@ impl Source {
 
     /// Whether `name.*` refers to this source.
     fn is_named(&self, name: &ObjectName) -> bool {
-        let (own, name) = (name_of(&self.name).to_lowercase(), name_of(name).to_lowercase());
+        let own = name_of(&self.name).to_lowercase();
+        let name = name_of(name).to_lowercase();
         own == name || own.ends_with(&format!(".{name}"))
     }
 }
@@ -177,7 +178,8 @@ impl Stars<'_> {
 
     /// Adds a source. A source without a name gets an alias, so that `alias.*` can refer to it.
     fn add(&mut self, table: &mut TableFactor, sources: &mut Sources) {
-        let (mut hidden, mut element_name) = (BTreeSet::new(), None);
+        let mut hidden = BTreeSet::new();
+        let mut element_name = None;
         let shown = self.tables.of_table(table);
         let (name, columns) = match table {
             TableFactor::Table { name, alias, .. } => {
@@ -215,7 +217,8 @@ impl Stars<'_> {
                 return;
             }
         };
-        let (element, merged) = (element_name, BTreeSet::new());
+        let element = element_name;
+        let merged = BTreeSet::new();
         sources.all.push(Source { name, columns, shown, element, hidden, merged });
     }
 }

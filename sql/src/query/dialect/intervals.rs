@@ -31,7 +31,8 @@ fn spelled(interval: &Interval) -> Option<String> {
     let last = place(interval.last_field.as_ref()?.to_string()).filter(|last| *last > first)?;
     let Expr::Value(literal) = &*interval.value else { return None };
     let written = literal.value.clone().into_string()?;
-    let (mut groups, mut parts) = (written.split_whitespace(), Vec::new());
+    let mut groups = written.split_whitespace();
+    let mut parts = Vec::new();
     for units in UNITS[first..=last].chunk_by(|one, other| one.1 == other.1) {
         let group = groups.next()?;
         let sign = if group.starts_with('-') { "-" } else { "" };

@@ -106,11 +106,11 @@ pub(crate) fn qualify_keys(select: &mut Select) {
     use JoinOperator::{FullOuter, Inner, Join, Left, LeftOuter, Right, RightOuter};
     let mut tables = Meanings::new();
     for from in &select.from {
-        for (place, join) in from.joins.iter().enumerate() {
+        for (index, join) in from.joins.iter().enumerate() {
             let (keys, table) = match &join.join_operator {
                 Join(Using(keys)) | Inner(Using(keys)) => (keys, name_of(&join.relation)),
                 // Use the left table's key, because the right table may have no matching row.
-                Left(Using(keys)) | LeftOuter(Using(keys)) if place == 0 => {
+                Left(Using(keys)) | LeftOuter(Using(keys)) if index == 0 => {
                     (keys, name_of(&from.relation))
                 }
                 // After this join, the earlier tables may have no matching row, so leave the key

@@ -41,12 +41,13 @@ pub(crate) fn is_called_by(query: &Query) -> bool {
 /// the remaining calls become 0.
 pub(crate) fn replace(query: &Query, numbers: &[i64]) -> Numbered {
     let mut query = query.clone();
-    let (mut calls, mut columns) = (Calls { numbers, found: Vec::new(), depth: 0 }, Vec::new());
+    let mut calls = Calls { numbers, found: Vec::new(), depth: 0 };
+    let mut columns = Vec::new();
     if ignores_its_columns(&query)
         && let SetExpr::Select(select) = &mut *query.body
     {
         let has_rows = !select.from.is_empty();
-        for (place, item) in select.projection.iter_mut().enumerate() {
+        for (index, item) in select.projection.iter_mut().enumerate() {
             let (mut expr, alias) = match &*item {
                 SelectItem::ExprWithAlias { expr, alias } => (expr.clone(), alias.clone()),
                 SelectItem::UnnamedExpr(expr) => {
@@ -58,7 +59,7 @@ pub(crate) fn replace(query: &Query, numbers: &[i64]) -> Numbered {
             if !has_rows {
                 let ControlFlow::Continue(()) = VisitMut::visit(&mut expr, &mut calls);
             } else if let Some(sequence) = sequence_of(&expr) {
-                columns.push((place, sequence));
+                columns.push((index, sequence));
                 expr = literal_of(&Value::Int64(0));
             }
             if calls.found.len() + columns.len() > before {
@@ -124,6 +125,6 @@ pub(super) fn misplaced() -> Error {
 
 /// The error for a call in a read-only transaction.
 pub(crate) fn read_only() -> Error {
-    let what = format!("{NEXT_VALUE} needs a read-write transaction");
-    Error::new(ErrorKind::TransactionState, what)
+    let message = format!("{NEXT_VALUE} needs a read-write transaction");
+    Error::new(ErrorKind::TransactionState, message)
 }

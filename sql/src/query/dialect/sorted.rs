@@ -130,13 +130,13 @@ fn wrapped(mut inner: Query) -> Result<Query> {
 /// Returns a name for each column of a `SELECT` without a star.
 fn column_names(query: &Query) -> Vec<Ident> {
     let SetExpr::Select(select) = &*query.body else { return Vec::new() };
-    let name = |(place, item): (usize, &SelectItem)| {
+    let name = |(index, item): (usize, &SelectItem)| {
         let own = match item {
             SelectItem::ExprWithAlias { alias, .. } => Some(alias),
             SelectItem::UnnamedExpr(expr) => names::implicit(expr),
             _ => None,
         };
-        own.cloned().unwrap_or_else(|| quoted(&format!("$column{place}")))
+        own.cloned().unwrap_or_else(|| quoted(&format!("$column{index}")))
     };
     select.projection.iter().enumerate().map(name).collect()
 }

@@ -60,12 +60,13 @@ pub(super) fn constructor(of: &Expr) -> Result<Expr> {
         return Err(Error::unsupported("a STRUCT without fields is not supported"));
     }
     if !types.is_empty() && types.len() != values.len() {
-        let (types, values) = (types.len(), values.len());
+        let types = types.len();
+        let values = values.len();
         let error = format!("a STRUCT with {types} types has {values} values");
         return Err(Error::type_error(error));
     }
     let is_tuple = matches!(of, Expr::Tuple(_));
-    let field = |(place, value): (usize, &Expr)| match (value, types.get(place)) {
+    let field = |(index, value): (usize, &Expr)| match (value, types.get(index)) {
         (value, Some(of)) => Ok((name_of_type(of), cast(value, &of.field_type, false)?)),
         (Expr::Named { expr, name }, None) => Ok((name.value.clone(), (**expr).clone())),
         (value, None) if is_tuple => Ok((String::new(), value.clone())),
@@ -98,8 +99,8 @@ pub(super) fn implied(of: &Expr, list: &[Expr]) -> Option<Expr> {
     if list.len() < 2 || list.iter().any(|values| values.len() != of.len()) {
         return None;
     }
-    let conditions = of.iter().enumerate().filter_map(|(place, (_, field))| {
-        let values: BTreeSet<&Expr> = list.iter().map(|values| &values[place].1).collect();
+    let conditions = of.iter().enumerate().filter_map(|(index, (_, field))| {
+        let values: BTreeSet<&Expr> = list.iter().map(|values| &values[index].1).collect();
         let list: Vec<Expr> = values.into_iter().cloned().collect();
         let expr = Box::new(field.clone());
         list.iter().all(is_literal).then_some(Expr::InList { expr, list, negated: false })
@@ -251,15 +252,15 @@ pub(super) fn pack(query: &mut Query, keys: &mut [OrderByExpr]) -> Result<()> {
         select.projection = vec![SelectItem::UnnamedExpr(row)];
         return Ok(());
     }
-    for (place, item) in select.projection.iter_mut().enumerate() {
+    for (index, item) in select.projection.iter_mut().enumerate() {
         // Quote the alias, so that DataFusion does not convert it to lower case.
         if let Some((name, expr)) = expression(item) {
-            let name = if name.is_empty() { format!("{UNNAMED}{place}") } else { name };
+            let name = if name.is_empty() { format!("{UNNAMED}{index}") } else { name };
             *item = SelectItem::ExprWithAlias { expr: expr.clone(), alias: quoted(&name) };
         }
     }
-    for (place, key) in keys.iter_mut().enumerate() {
-        let alias = quoted(&format!("{KEY}{place}"));
+    for (index, key) in keys.iter_mut().enumerate() {
+        let alias = quoted(&format!("{KEY}{index}"));
         let expr = std::mem::replace(&mut key.expr, Expr::Identifier(alias.clone()));
         select.projection.push(SelectItem::ExprWithAlias { expr, alias });
     }
@@ -305,9 +306,9 @@ fn resolve(key: &mut Expr, items: &[SelectItem]) -> Result<()> {
         }),
         Expr::Value(by) => match &by.value {
             Literal::Number(digits, _) => {
-                let place = digits.parse().ok().and_then(|place: usize| place.checked_sub(1));
+                let index = digits.parse().ok().and_then(|index: usize| index.checked_sub(1));
                 let is_star = |item: &SelectItem| expression(item).is_none();
-                let found = place.and_then(|place| items.get(place));
+                let found = index.and_then(|index| items.get(index));
                 if items.iter().any(is_star) || found.is_none() {
                     let error = format!("ORDER BY {digits} is not supported here");
                     return Err(Error::unsupported(error).with_hint("order by the column itself"));
@@ -382,7 +383,7 @@ pub(super) fn expand(select: &mut Select) -> Result<()> {
             let error = Error::unsupported(format!("`{item}` is not supported"));
             return Err(error.with_hint("name the fields: value.a, value.b"));
         };
-        for (place, (name, _)) in fields.into_iter().enumerate() {
+        for (index, (name, _)) in fields.into_iter().enumerate() {
             let is_it = |other: &Ident| other.value.eq_ignore_ascii_case(&name);
             if excepted(options).any(is_it) {
                 continue;
@@ -390,7 +391,7 @@ pub(super) fn expand(select: &mut Select) -> Result<()> {
             let mut replaced = options.opt_replace.iter().flat_map(|list| &list.items);
             let expr = match replaced.find(|new| is_it(&new.column_name)) {
                 Some(new) => new.expr.clone(),
-                None => call(MEMBER, vec![value.clone(), number(&place.to_string())]),
+                None => call(MEMBER, vec![value.clone(), number(&index.to_string())]),
             };
             items.push(if name.is_empty() {
                 SelectItem::UnnamedExpr(expr)

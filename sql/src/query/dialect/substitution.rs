@@ -154,12 +154,12 @@ impl VisitorMut for Names<'_> {
 /// Returns the call argument that specifies a time unit.
 fn unit_of(function: &Function) -> Option<&Expr> {
     let FunctionArguments::List(list) = &function.args else { return None };
-    let place = match &function.name.0.last()?.as_ident()?.value.to_uppercase()[..] {
+    let index = match &function.name.0.last()?.as_ident()?.value.to_uppercase()[..] {
         "DATE_TRUNC" | "TIMESTAMP_TRUNC" | "LAST_DAY" => 1,
         "DATE_DIFF" | "TIMESTAMP_DIFF" => 2,
         _ => return None,
     };
-    match list.args.get(place)? {
+    match list.args.get(index)? {
         FunctionArg::Unnamed(FunctionArgExpr::Expr(unit)) => Some(unit),
         _ => None,
     }

@@ -70,8 +70,8 @@ impl Expansion<'_> {
         }
         self.uses.set(self.uses.get() + 1);
         if self.uses.get() > USES_MAX {
-            let what = format!("the query uses views more than {USES_MAX} times");
-            return Err(Error::new(ErrorKind::Limit, what)
+            let message = format!("the query uses views more than {USES_MAX} times");
+            return Err(Error::new(ErrorKind::Limit, message)
                 .with_hint("the views that a view reads count again for each of its uses"));
         }
         let Ast::Query(mut query) = parse(&view.query)? else {

@@ -35,8 +35,8 @@ impl VisitorMut for Resolver {
     fn post_visit_select(&mut self, select: &mut Select) -> ControlFlow<Error> {
         // A definition cannot contain window functions.
         replace(&mut select.named_window, &[])?;
-        for place in 0..select.named_window.len() {
-            let (earlier, rest) = select.named_window.split_at_mut(place);
+        for index in 0..select.named_window.len() {
+            let (earlier, rest) = select.named_window.split_at_mut(index);
             let NamedWindowDefinition(name, window) = &mut rest[0];
             if find(name, earlier).is_some() {
                 return refuse(format!("window `{}` is defined twice", name.value));

@@ -98,7 +98,8 @@ fn complete(function: &mut Function, zone: &Zone) {
     let argument = FunctionArg::Unnamed(FunctionArgExpr::Expr(text(zone.name())));
     match &mut function.args {
         FunctionArguments::None if without_zone == 0 => {
-            let (duplicate_treatment, clauses) = (None, Vec::new());
+            let duplicate_treatment = None;
+            let clauses = Vec::new();
             let args = vec![argument];
             let list = FunctionArgumentList { duplicate_treatment, args, clauses };
             function.args = FunctionArguments::List(list);

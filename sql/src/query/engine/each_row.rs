@@ -124,15 +124,16 @@ impl Subquery {
 }
 
 /// Returns the value in the only row, or NULL if there is no row.
-async fn only(mut rows: SendableRecordBatchStream, wanted: &DataType) -> Result<ArrayRef> {
-    let (mut value, mut count) = (new_null_array(wanted, 1), 0);
+async fn only(mut rows: SendableRecordBatchStream, expected: &DataType) -> Result<ArrayRef> {
+    let mut value = new_null_array(expected, 1);
+    let mut count = 0;
     while let Some(batch) = rows.try_next().await? {
         count += batch.num_rows();
         if count > 1 {
             return Err(external(several_rows()));
         }
         if batch.num_rows() == 1 {
-            value = cast(batch.column(0), wanted)?;
+            value = cast(batch.column(0), expected)?;
         }
     }
     Ok(value)
@@ -187,8 +188,8 @@ impl Partition {
 
     /// Returns the subquery's outcome for one of the waiting rows.
     async fn outcome(&mut self, row: usize) -> Result<ArrayRef> {
-        let argument = |place: &usize| {
-            ScalarValue::try_from_array(self.waiting.column(*place), row)
+        let argument = |index: &usize| {
+            ScalarValue::try_from_array(self.waiting.column(*index), row)
                 .map(ScalarValue::compacted)
         };
         let arguments = self.subquery.places.iter().map(argument).collect::<Result<Vec<_>>>()?;
@@ -239,8 +240,9 @@ impl EachRowExec {
 
 impl DisplayAs for EachRowExec {
     fn fmt_as(&self, _: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (schema, name) = (self.input.schema(), self.subquery.node.outcome().name());
-        let arguments = self.subquery.places.iter().map(|place| &schema.field(*place).name()[..]);
+        let schema = self.input.schema();
+        let name = self.subquery.node.outcome().name();
+        let arguments = self.subquery.places.iter().map(|index| &schema.field(*index).name()[..]);
         let arguments = arguments.collect::<Vec<&str>>().join(", ");
         write!(f, "SubqueryForEachRow: value={name}, arguments=[{arguments}]")
     }

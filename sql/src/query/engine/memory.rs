@@ -51,8 +51,9 @@ impl Memory {
             bytes if bytes.is_multiple_of(1 << 20) => format!("{} MiB", bytes >> 20),
             bytes => format!("{bytes} bytes"),
         };
-        let what = format!("the query exceeds the memory limit of {limit} for all running queries");
-        Error::new(ErrorKind::Limit, what).with_hint("sort, join or group fewer rows")
+        let message =
+            format!("the query exceeds the memory limit of {limit} for all running queries");
+        Error::new(ErrorKind::Limit, message).with_hint("sort, join or group fewer rows")
     }
 }
 

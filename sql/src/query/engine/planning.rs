@@ -157,7 +157,8 @@ impl Engine {
             folding::fold(&mut query);
             sql.sql_statement_to_plan(ast::Statement::Query(query))
         };
-        let (mut aliases, numbered) = (Vec::new(), repeats::Written::of(&query));
+        let mut aliases = Vec::new();
+        let numbered = repeats::Written::of(&query);
         let plan = match plan(&query) {
             Err(error) if repeats_name(&error) => {
                 // In GoogleSQL, columns may share a name. In DataFusion they may not.
@@ -190,7 +191,8 @@ impl Engine {
         reader: &Reader,
         params: &Params,
     ) -> Result<LogicalPlan> {
-        let (named, planners) = (&Mutex::default(), self.planners.clone());
+        let named = &Mutex::default();
+        let planners = self.planners.clone();
         let tables = Tables { engine: self, catalog, reader: None, system: &[], named, planners };
         let sql = SqlToRel::new_with_options(&tables, parser_options());
         let literal = |value: ast::Expr| {
@@ -207,7 +209,8 @@ impl Engine {
         catalog: &Catalog,
         reader: &Reader,
     ) -> Result<Planned> {
-        let (zone, planner) = (Zone::of(catalog)?, self.start());
+        let zone = Zone::of(catalog)?;
+        let planner = self.start();
         let error = |error| from_datafusion(error, &catalog_columns(catalog));
         let logical = unnest::rewrite(logical);
         let logical = logical.and_then(|plan| conversions::of_plan(plan, zone.as_ref()));
@@ -235,7 +238,8 @@ async fn guarded(planning: impl Future<Output = Result<Planned>>) -> Result<Plan
 
 /// Translates a query. Without `params`, its parameters remain placeholders.
 fn rewritten(query: &ast::Query, catalog: &Catalog, params: Option<&Params>) -> Result<Rewritten> {
-    let (names, mut query) = (dialect::names::output_names(query), query.clone());
+    let names = dialect::names::output_names(query);
+    let mut query = query.clone();
     views::expand(&mut query, catalog)?;
     let spelled = |query: &ast::Query| {
         if names.is_none() { columns::spellings(query, catalog) } else { Vec::new() }
@@ -274,7 +278,7 @@ fn result_columns(plan: &LogicalPlan, template: &Template, catalog: &Catalog) ->
     if written.is_none() {
         spellings.extend(unnest::field_names(plan));
     }
-    let mut declared = |place: usize, name: &str| {
+    let mut declared = |index: usize, name: &str| {
         let number = name.strip_prefix('$').and_then(|number| number.parse::<usize>().ok());
         let name = number.and_then(|number| aliases.get(number)).map_or(name, String::as_str);
         let lowercase = name.to_lowercase();
@@ -282,7 +286,7 @@ fn result_columns(plan: &LogicalPlan, template: &Template, catalog: &Catalog) ->
             return spellings.remove(found);
         }
         // Several tables may spell a name differently. The column's own table takes precedence.
-        let (qualifier, _) = plan.schema().qualified_field(place);
+        let (qualifier, _) = plan.schema().qualified_field(index);
         let is_own = |known: &str| qualifier.is_some_and(|own| own.table() == known);
         let (own, others): (Vec<_>, Vec<_>) = tables.iter().partition(|(known, _)| is_own(known));
         let mut tables = own.into_iter().chain(others);
@@ -296,12 +300,12 @@ fn result_columns(plan: &LogicalPlan, template: &Template, catalog: &Catalog) ->
     fields
         .iter()
         .enumerate()
-        .map(|(place, field)| Field {
+        .map(|(index, field)| Field {
             name: match written {
-                Some(names) => names[place].clone(),
-                None => declared(place, repeats::original(field.name(), plan.schema(), numbered)),
+                Some(names) => names[index].clone(),
+                None => declared(index, repeats::original(field.name(), plan.schema(), numbered)),
             },
-            proto: if has_protos { protos::of_column(plan, place, &proto) } else { None },
+            proto: if has_protos { protos::of_column(plan, index, &proto) } else { None },
             ..structs::field_of(field)
         })
         .collect()
@@ -327,7 +331,7 @@ impl Source {
 
     fn column(&self, name: &str) -> Option<&Column> {
         match self {
-            Source::Own(table) => table.try_column(name).ok().map(|place| &table.columns()[place]),
+            Source::Own(table) => table.try_column(name).ok().map(|index| &table.columns()[index]),
             Source::System(table) => table.column(name),
         }
     }

@@ -47,7 +47,8 @@ impl Demand {
     }
 
     fn stoppable(&self, filter: &JoinFilter) -> JoinFilter {
-        let (condition, demand) = (filter.expression().clone(), Arc::downgrade(&self.0));
+        let condition = filter.expression().clone();
+        let demand = Arc::downgrade(&self.0);
         let condition = Arc::new(Stoppable { condition, demand });
         JoinFilter::new(condition, filter.column_indices().to_vec(), filter.schema().clone())
     }

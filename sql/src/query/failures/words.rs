@@ -72,7 +72,7 @@ mod tests {
 
     #[test]
     fn types_get_their_names_of_google_sql() {
-        for (text, wanted) in [
+        for (text, expected) in [
             (
                 "Unsupported CAST from Decimal128(38, 9) to Date32",
                 "Unsupported CAST from NUMERIC to DATE",
@@ -83,7 +83,7 @@ mod tests {
             ("Utf8(\"a (b\"", "STRING(\"a (b\""),
             (") é INT64", ") é INT64"),
         ] {
-            assert_eq!(of_google(text), wanted);
+            assert_eq!(of_google(text), expected);
         }
     }
 }

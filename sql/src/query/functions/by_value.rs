@@ -147,7 +147,7 @@ impl ScalarUDFImpl for ByValue {
 }
 
 impl ByValue {
-    fn evaluate(&self, of: &[ColumnarValue], rows: usize, wanted: &DataType) -> Result<ArrayRef> {
+    fn evaluate(&self, of: &[ColumnarValue], rows: usize, expected: &DataType) -> Result<ArrayRef> {
         let mut columns = Vec::with_capacity(of.len());
         for of in of {
             columns.push(match of {
@@ -166,10 +166,10 @@ impl ByValue {
             bytes = self.add_size(bytes, &value)?;
             Ok(value)
         };
-        if structs::has_fields(wanted) {
-            return structs::array((0..rows).map(|_| next()).collect::<Result<_>>()?, wanted);
+        if structs::has_fields(expected) {
+            return structs::array((0..rows).map(|_| next()).collect::<Result<_>>()?, expected);
         }
-        let mut results = Builder::new(&result_type(wanted), rows);
+        let mut results = Builder::new(&result_type(expected), rows);
         (0..rows).try_for_each(|_| results.append_value(&next()?))?;
         Ok(results.finish())
     }

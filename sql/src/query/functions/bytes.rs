@@ -116,9 +116,9 @@ fn split(mut rest: &[u8], by: &[u8]) -> Vec<Value> {
         return rest.iter().map(|byte| vec![*byte].into()).collect();
     }
     let mut parts = Vec::new();
-    while let Some(place) = find(rest, by) {
-        parts.push(rest[..place].to_vec().into());
-        rest = &rest[place + by.len()..];
+    while let Some(index) = find(rest, by) {
+        parts.push(rest[..index].to_vec().into());
+        rest = &rest[index + by.len()..];
     }
     parts.push(rest.to_vec().into());
     parts
@@ -127,7 +127,8 @@ fn split(mut rest: &[u8], by: &[u8]) -> Vec<Value> {
 /// Returns a substring of a BYTES value. A negative position counts from the end. A position before
 /// the start is treated as the first byte.
 fn substr(of: &[Value]) -> Result<Value> {
-    let (all, position) = (bytes(&of[0])?, int(&of[1])?);
+    let all = bytes(&of[0])?;
+    let position = int(&of[1])?;
     let before = match position {
         ..0 => (all.len() as i64).saturating_add(position).max(0),
         _ => (position - 1).max(0),

@@ -197,16 +197,16 @@ impl Calendar {
 
 impl Function for Calendar {
     fn result(&self, of: &[Option<Type>]) -> Result<Type> {
-        let wanted = match self.operation {
+        let expected = match self.operation {
             Operation::Truncate if of.len() > 1 => vec![Type::Timestamp, Type::String(None)],
             Operation::Truncate => vec![self.of],
             Operation::Generate => vec![Type::Date, Type::Date, Type::Int64],
             Operation::Add | Operation::Subtract => vec![self.of, Type::Int64],
         };
-        let mut pairs = of.iter().zip(&wanted);
-        let fits = pairs.all(|(of, wanted)| of.is_none_or(|of| of.same_kind(wanted)));
+        let mut pairs = of.iter().zip(&expected);
+        let fits = pairs.all(|(of, expected)| of.is_none_or(|of| of.same_kind(expected)));
         match self.operation {
-            _ if !fits || of.len() != wanted.len() => Err(misuse(self.name, of)),
+            _ if !fits || of.len() != expected.len() => Err(misuse(self.name, of)),
             Operation::Generate => Ok(Type::Array(Element::Date)),
             _ => Ok(self.of),
         }

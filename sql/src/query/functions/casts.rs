@@ -57,7 +57,8 @@ impl Function for Cast {
             [None] => Ok(self.to),
             [Some(from)] if is_possible(from, &self.to) => Ok(self.to),
             [Some(from)] => {
-                let (from, to) = (kind_name(from), kind_name(&self.to));
+                let from = kind_name(from);
+                let to = kind_name(&self.to);
                 let error = Error::type_error(format!("{from} cannot be cast to {to}"));
                 Err(match (&from[..], &to[..]) {
                     ("JSON", "STRING") => error.with_hint("use TO_JSON_STRING(x) or STRING(x)"),
@@ -321,7 +322,7 @@ mod tests {
     #[test]
     fn numbers_are_converted() {
         let numeric = |text: &str| Value::parse(text, &Type::Numeric).expect(text);
-        for (value, to, wanted) in [
+        for (value, to, expected) in [
             (numeric("2.5"), "INT64", "3"),
             (numeric("-2.5"), "INT64", "-3"),
             (Value::Float64(0.1), "NUMERIC", "0.1"),
@@ -349,13 +350,13 @@ mod tests {
             ),
         ] {
             let shown = format!("{value:?}");
-            assert_eq!(converted(value, to), wanted, "{shown} to {to}");
+            assert_eq!(converted(value, to), expected, "{shown} to {to}");
         }
     }
 
     #[test]
     fn texts_are_those_of_googlesql() {
-        for (float, wanted) in [
+        for (float, expected) in [
             (1.0, "1"),
             (0.1, "0.1"),
             (1e100, "1e+100"),
@@ -370,7 +371,7 @@ mod tests {
             (1e15, "1e+15"),
             (0.1 + 0.2, "0.30000000000000004"),
         ] {
-            assert_eq!(converted(Value::Float64(float), "STRING(MAX)"), wanted);
+            assert_eq!(converted(Value::Float64(float), "STRING(MAX)"), expected);
         }
         assert_eq!(converted(Value::Float32(0.1), "STRING(MAX)"), "0.1");
         assert_eq!(converted(Value::Float32(16_777_216.0), "STRING(MAX)"), "16777216");

@@ -194,8 +194,8 @@ impl Function for Named {
             (Document::Member | Document::Subscript, Some(Value::String(name))) => {
                 vec![Step::Member(name.clone())]
             }
-            (Document::Subscript, Some(Value::Int64(place))) => {
-                vec![Step::Element(usize::try_from(*place).unwrap_or(usize::MAX))]
+            (Document::Subscript, Some(Value::Int64(index))) => {
+                vec![Step::Element(usize::try_from(*index).unwrap_or(usize::MAX))]
             }
             (
                 Document::Query | Document::Value | Document::QueryArray | Document::ValueArray,
@@ -353,10 +353,10 @@ pub(super) fn steps(path: &str) -> Result<Vec<Step>> {
     let mut steps = Vec::new();
     while !rest.is_empty() {
         if let Some(after) = rest.strip_prefix('[') {
-            let (place, after) = after.split_once(']').ok_or_else(invalid)?;
-            let is_number = place.bytes().all(|byte| byte.is_ascii_digit());
-            let place = place.parse().ok().filter(|_| is_number).ok_or_else(invalid)?;
-            steps.push(Step::Element(place));
+            let (index, after) = after.split_once(']').ok_or_else(invalid)?;
+            let is_number = index.bytes().all(|byte| byte.is_ascii_digit());
+            let index = index.parse().ok().filter(|_| is_number).ok_or_else(invalid)?;
+            steps.push(Step::Element(index));
             rest = after;
             continue;
         }
@@ -406,7 +406,10 @@ impl<'t> Part<'t> {
     fn parts(self, open: char) -> Option<Vec<Part<'t>>> {
         let inside = self.0.strip_prefix(open)?;
         let inside = &inside[..inside.len() - 1];
-        let (mut parts, mut start, mut depth, mut at) = (Vec::new(), 0, 0, 0);
+        let mut parts = Vec::new();
+        let mut start = 0;
+        let mut depth = 0;
+        let mut at = 0;
         let bytes = inside.as_bytes();
         while at < bytes.len() {
             match bytes[at] {
@@ -432,7 +435,7 @@ impl<'t> Part<'t> {
 
     fn step(self, step: &Step) -> Option<Part<'t>> {
         match step {
-            Step::Element(place) => self.elements()?.get(*place).copied(),
+            Step::Element(index) => self.elements()?.get(*index).copied(),
             Step::Member(name) => self.parts('{')?.into_iter().find_map(|member| {
                 let end = text_end(member.0.as_bytes(), 0);
                 let own = Part(&member.0[..end]).scalar();
@@ -453,7 +456,8 @@ impl<'t> Part<'t> {
     }
 
     fn without_blanks(self) -> String {
-        let (mut text, mut at) = (String::with_capacity(self.0.len()), 0);
+        let mut text = String::with_capacity(self.0.len());
+        let mut at = 0;
         while at < self.0.len() {
             let end = match self.0.as_bytes()[at] {
                 b'"' => text_end(self.0.as_bytes(), at),
@@ -470,7 +474,7 @@ impl<'t> Part<'t> {
     /// Converts a JSON value of the right kind: a boolean, a string or a number. Refuses other
     /// values, such as a string for INT64.
     pub(super) fn exactly(self, to: &Type, is_exact: bool) -> Result<Value> {
-        let wanted = match to {
+        let expected = match to {
             Type::Bool => "boolean",
             Type::String(_) => "string",
             _ => "number",
@@ -480,7 +484,7 @@ impl<'t> Part<'t> {
             let to = tables::kind_name(to);
             Error::new(Code::InvalidValue, format!("the JSON value {shown} is not of type {to}"))
         };
-        let text = self.scalar().filter(|_| self.kind() == wanted).ok_or_else(refuse)?;
+        let text = self.scalar().filter(|_| self.kind() == expected).ok_or_else(refuse)?;
         let float = || text.parse::<f64>().map_err(|_| refuse());
         match to {
             Type::Int64 => match text.parse() {
@@ -505,7 +509,8 @@ impl<'t> Part<'t> {
 
     /// Converts a JSON value as the `LAX_` functions do. Returns NULL if it cannot be converted.
     fn roughly(self, to: &Type) -> Value {
-        let (kind, text) = (self.kind(), self.scalar());
+        let kind = self.kind();
+        let text = self.scalar();
         let Some(text) = text else { return Value::Null };
         let converted = match (to, kind) {
             (Type::Bool, "number") => {
@@ -571,7 +576,7 @@ mod tests {
     #[test]
     fn parts_are_found_by_paths() {
         let text = r#" { "b c" : [1, {"x": [2 , 3]}, null], "a": "q\"]", "a": 2 , "d": {} } "#;
-        for (function, path, wanted) in [
+        for (function, path, expected) in [
             ("query", "$", r#"{"b c":[1,{"x":[2,3]},null],"a":"q\"]","a":2,"d":{}}"#),
             ("query", "$.\"b c\"[1].x", "[2,3]"),
             ("query", "$.\"b c\"[2]", "NULL"),
@@ -588,7 +593,7 @@ mod tests {
             ("query", "$[-1]", "invalid path '$[-1]' in a JSON document"),
             ("query", "$.\"a", "invalid path '$.\"a' in a JSON document"),
         ] {
-            assert_eq!(call(function, &[text.into(), path.into()]), wanted, "{path}");
+            assert_eq!(call(function, &[text.into(), path.into()]), expected, "{path}");
         }
         assert_eq!(call("value", &["}}".into(), "$".into()]), "NULL");
         assert_eq!(call("query", &[Value::Json("{\"a\":null}".into()), "$.a".into()]), "null");
@@ -597,7 +602,7 @@ mod tests {
     #[test]
     fn values_convert_both_ways() {
         let json = |text: &str| Value::Json(text.into());
-        for (function, of, wanted) in [
+        for (function, of, expected) in [
             ("int64", json("10.0"), "10"),
             ("int64", json("10.1"), "the JSON value 10.1 is not of type INT64"),
             ("int64", json("\"1\""), "the JSON value \"1\" is not of type INT64"),
@@ -619,7 +624,7 @@ mod tests {
             ("to_json", Value::Null, "null"),
         ] {
             let shown = format!("{of:?}");
-            assert_eq!(call(function, &[of]), wanted, "{function} {shown}");
+            assert_eq!(call(function, &[of]), expected, "{function} {shown}");
         }
         let refused = "the JSON value 9007199254740993 is not of type FLOAT64";
         assert_eq!(call("float64", &[json("9007199254740993"), "exact".into()]), refused);

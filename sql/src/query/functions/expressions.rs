@@ -290,11 +290,12 @@ impl Kind {
     fn numerics(self, left: &dyn Datum, right: &dyn Datum) -> Divided {
         let ((left, is_left_one), (right, is_right_one)) = (left.get(), right.get());
         let rows = if is_left_one { right.len() } else { left.len() };
-        let (left, right) =
-            (left.as_primitive::<Decimal128Type>(), right.as_primitive::<Decimal128Type>());
+        let left = left.as_primitive::<Decimal128Type>();
+        let right = right.as_primitive::<Decimal128Type>();
         let mut results = Decimal128Builder::with_capacity(rows).with_data_type(NUMERIC);
         for row in 0..rows {
-            let (a, b) = (if is_left_one { 0 } else { row }, if is_right_one { 0 } else { row });
+            let a = if is_left_one { 0 } else { row };
+            let b = if is_right_one { 0 } else { row };
             results.append_option(if left.is_valid(a) && right.is_valid(b) {
                 self.units(left.value(a), right.value(b))
                     .map_err(|error| ArrowError::ExternalError(Box::new(error)))?

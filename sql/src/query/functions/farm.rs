@@ -20,11 +20,11 @@ pub(super) fn fingerprint(of: &[u8]) -> u64 {
 }
 
 fn eight(of: &[u8], at: usize) -> u64 {
-    u64::from_le_bytes(std::array::from_fn(|place| of[at + place]))
+    u64::from_le_bytes(std::array::from_fn(|index| of[at + index]))
 }
 
 fn four(of: &[u8], at: usize) -> u64 {
-    u32::from_le_bytes(std::array::from_fn(|place| of[at + place])).into()
+    u32::from_le_bytes(std::array::from_fn(|index| of[at + index])).into()
 }
 
 fn fold(value: u64) -> u64 {
@@ -53,7 +53,8 @@ fn up_to_16(of: &[u8]) -> u64 {
         }
         4..=7 => join(length as u64 + (four(of, 0) << 3), four(of, length - 4), by),
         _ => {
-            let (a, b) = (eight(of, 0).wrapping_add(K2), eight(of, length - 8));
+            let a = eight(of, 0).wrapping_add(K2);
+            let b = eight(of, length - 8);
             let c = b.rotate_right(37).wrapping_mul(by).wrapping_add(a);
             let d = a.rotate_right(25).wrapping_add(b).wrapping_mul(by);
             join(c, d, by)
@@ -64,7 +65,8 @@ fn up_to_16(of: &[u8]) -> u64 {
 fn up_to_32(of: &[u8]) -> u64 {
     let length = of.len();
     let by = K2.wrapping_add(length as u64 * 2);
-    let (a, b) = (eight(of, 0).wrapping_mul(K1), eight(of, 8));
+    let a = eight(of, 0).wrapping_mul(K1);
+    let b = eight(of, 8);
     let c = eight(of, length - 8).wrapping_mul(by);
     let d = eight(of, length - 16).wrapping_mul(K2);
     let second = a.wrapping_add(b.wrapping_add(K2).rotate_right(18)).wrapping_add(c);
@@ -74,12 +76,14 @@ fn up_to_32(of: &[u8]) -> u64 {
 fn up_to_64(of: &[u8]) -> u64 {
     let length = of.len();
     let by = K2.wrapping_add(length as u64 * 2);
-    let (a, b) = (eight(of, 0).wrapping_mul(K2), eight(of, 8));
+    let a = eight(of, 0).wrapping_mul(K2);
+    let b = eight(of, 8);
     let c = eight(of, length - 8).wrapping_mul(by);
     let d = eight(of, length - 16).wrapping_mul(K2);
     let y = turned(a.wrapping_add(b), 43, c, 30, d);
     let z = join(y, a.wrapping_add(b.wrapping_add(K2).rotate_right(18)).wrapping_add(c), by);
-    let (e, f) = (eight(of, 16).wrapping_mul(by), eight(of, 24));
+    let e = eight(of, 16).wrapping_mul(by);
+    let f = eight(of, 24);
     let g = y.wrapping_add(eight(of, length - 32)).wrapping_mul(by);
     let h = z.wrapping_add(eight(of, length - 24)).wrapping_mul(by);
     let second = e.wrapping_add(f.wrapping_add(a).rotate_right(18)).wrapping_add(g);
@@ -114,7 +118,8 @@ impl State {
 
 /// Mixes half a block into two values.
 fn half(of: &[u8], one: u64, other: u64) -> (u64, u64) {
-    let (first, last) = (one.wrapping_add(eight(of, 0)), eight(of, 24));
+    let first = one.wrapping_add(eight(of, 0));
+    let last = eight(of, 24);
     let other = other.wrapping_add(first).wrapping_add(last).rotate_right(21);
     let sum = first.wrapping_add(eight(of, 8)).wrapping_add(eight(of, 16));
     (sum.wrapping_add(last), other.wrapping_add(sum.rotate_right(44)).wrapping_add(first))
@@ -145,7 +150,7 @@ mod tests {
 
     #[test]
     fn fingerprints_are_those_of_farmhash() {
-        for (length, wanted) in [
+        for (length, expected) in [
             (0, -7286425919675154353),
             (1, -5528939962900187677),
             (3, -1251620515428074775),
@@ -160,7 +165,7 @@ mod tests {
             (200, -3725412643449386719),
         ] {
             let found = fingerprint(&vec![b'a'; length]).cast_signed();
-            assert_eq!(found, wanted, "{length}");
+            assert_eq!(found, expected, "{length}");
         }
     }
 }

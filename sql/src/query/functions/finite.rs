@@ -52,7 +52,8 @@ pub(crate) fn positive_nan_32(number: f32) -> f32 {
 
 /// The error for an infinite result computed from finite operands.
 pub(crate) fn overflow(left: f64, operator: &str, right: f64) -> Error {
-    let (left, right) = (Value::Float64(left), Value::Float64(right));
+    let left = Value::Float64(left);
+    let right = Value::Float64(right);
     out_of_range(format!("FLOAT64 overflow: {left} {operator} {right}"))
 }
 

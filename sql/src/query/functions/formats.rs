@@ -43,10 +43,11 @@ pub(super) fn timestamp(of: &[Value]) -> Result<Value> {
 
 fn written(format: &str, at: &DateTime<FixedOffset>, has_time: bool) -> String {
     // The pattern has only literal text and elements that chrono knows, so it is always valid.
-    let (mut pattern, mut rest) = (String::new(), format);
-    while let Some(place) = rest.find('%') {
-        pattern.push_str(&rest[..place]);
-        rest = &rest[place..];
+    let mut pattern = String::new();
+    let mut rest = format;
+    while let Some(index) = rest.find('%') {
+        pattern.push_str(&rest[..index]);
+        rest = &rest[index..];
         let (length, meant) = element(rest, at, has_time).unwrap_or_else(|| (1, "%%".to_owned()));
         pattern.push_str(&meant);
         rest = &rest[length..];
@@ -101,7 +102,8 @@ fn element(format: &str, at: &DateTime<FixedOffset>, has_time: bool) -> Option<(
 fn fraction(format: &str, at: &DateTime<FixedOffset>, has_time: bool) -> Option<(usize, String)> {
     let rest = format[2..].trim_start_matches(|char: char| char.is_ascii_digit() || char == '*');
     let end = format.len() - rest.len();
-    let (count, all) = (&format[2..end], format!("{:06}{:012}", at.timestamp_subsec_micros(), 0));
+    let count = &format[2..end];
+    let all = format!("{:06}{:012}", at.timestamp_subsec_micros(), 0);
     let digits = match count {
         "*" => all.trim_end_matches('0'),
         _ => &all[..count.parse::<usize>().ok()?.min(all.len())],

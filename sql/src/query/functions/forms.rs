@@ -78,11 +78,11 @@ impl Forms {
             self.forms.iter().copied().find(|form| {
                 let mut pairs = of.iter().zip(form.of);
                 form.of.len() == of.len()
-                    && pairs.all(|(of, wanted)| of.is_none_or(|of| is_accepted(&of, wanted)))
+                    && pairs.all(|(of, expected)| of.is_none_or(|of| is_accepted(&of, expected)))
             })
         };
         fit(Type::same_kind)
-            .or_else(|| fit(|of, wanted| of.same_kind(wanted) || widens(of, wanted)))
+            .or_else(|| fit(|of, expected| of.same_kind(expected) || widens(of, expected)))
     }
 }
 
@@ -124,7 +124,7 @@ impl Function for Forms {
         let types: Vec<Option<Type>> = of.iter().map(Value::type_of).collect();
         let missing = || Error::internal("the arguments were checked before");
         let form = self.find(&types).ok_or_else(missing)?;
-        let of = of.into_iter().zip(form.of).map(|(of, wanted)| widened(of, wanted));
+        let of = of.into_iter().zip(form.of).map(|(of, expected)| widened(of, expected));
         (form.value)(&of.collect::<Result<Vec<Value>>>()?)
     }
 }

@@ -20,7 +20,8 @@ fn read(text: &str, precision: i64, least: i64) -> Option<f64> {
     let exponent = i64::from(power.parse::<i32>().ok()?) + shift;
     let length = i64::from(u128::BITS - mantissa.leading_zeros());
     let dropped = (length - precision).max(least - exponent).clamp(0, 127);
-    let (kept, unit) = (mantissa >> dropped, 1_u128 << dropped);
+    let kept = mantissa >> dropped;
+    let unit = 1_u128 << dropped;
     // Round to nearest, with ties to even.
     let twice_rest = (mantissa % unit) * 2;
     let is_raised = twice_rest > unit || (twice_rest == unit && kept & 1 == 1);
@@ -39,7 +40,8 @@ fn bits(digits: &str) -> Option<(u128, i64)> {
     if whole.is_empty() && fraction.is_empty() {
         return None;
     }
-    let (mut mantissa, mut shift) = (0_u128, -4 * i64::try_from(fraction.len()).ok()?);
+    let mut mantissa = 0_u128;
+    let mut shift = -4 * i64::try_from(fraction.len()).ok()?;
     for digit in whole.chars().chain(fraction.chars()) {
         let digit = u128::from(digit.to_digit(16)?);
         if mantissa <= u128::from(u64::MAX) {
@@ -63,7 +65,7 @@ mod tests {
 
     #[test]
     fn numbers_are_rounded_once() {
-        for (text, wanted) in [
+        for (text, expected) in [
             ("0x10", 16.0),
             ("-0x1.8p1", -3.0),
             ("+0X.8", 0.5),
@@ -77,7 +79,7 @@ mod tests {
             ("0x1.00000000000008", 1.0),
             ("0x1.00000000000008000000000001", 1.0 + f64::EPSILON),
         ] {
-            assert_eq!(float64(text), Some(wanted), "{text}");
+            assert_eq!(float64(text), Some(expected), "{text}");
         }
         assert_eq!(float32("0x1.000001"), Some(1.0));
         assert_eq!(float32("0x1.0000010000000001"), Some(1.0 + f32::EPSILON));

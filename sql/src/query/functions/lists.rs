@@ -185,7 +185,7 @@ impl Function for Named {
             let fits = matches!(of.len(), 2 | 3) && of.iter().flatten().all(is_number);
             return first.as_element().map(Type::Array).filter(|_| fits).ok_or_else(refuse);
         }
-        let (place, count) = match self.function {
+        let (index, count) = match self.function {
             List::Contains => (1, 2..=2),
             List::Concatenate => (0, 1..=usize::MAX),
             List::Element { .. } | List::Includes | List::IncludesAll | List::IncludesAny => {
@@ -196,7 +196,7 @@ impl Function for Named {
             _ => (0, 1..=1),
         };
         let is_int = |of: &Option<Type>| matches!(of, None | Some(Type::Int64));
-        let element = match of.get(place) {
+        let element = match of.get(index) {
             Some(Some(Type::Array(element))) => *element,
             // An untyped NULL is treated as an array of the separator's type, or of INT64 if that
             // type is unknown.
@@ -275,8 +275,9 @@ impl Function for Named {
         if self.function == List::ToText {
             check_size("ARRAY_TO_STRING", text_length(&elements, &of[1..]))?;
         }
-        let is_in =
-            |wanted: &Value| !wanted.is_null() && contains(&elements, wanted) == Value::Bool(true);
+        let is_in = |expected: &Value| {
+            !expected.is_null() && contains(&elements, expected) == Value::Bool(true)
+        };
         Ok(match (self.function, &of[1..]) {
             (List::Length, _) => Value::Int64(elements.len() as i64),
             (List::Offsets, _) => {
@@ -329,24 +330,29 @@ impl Function for Named {
                 let parts: Vec<Vec<u8>> = elements.into_iter().filter_map(bytes).collect();
                 Value::Bytes(parts.join(&between[..]))
             }
-            (List::Includes, [wanted]) => Value::Bool(is_in(wanted)),
-            (List::IncludesAll, [Value::Array(wanted)]) => Value::Bool(wanted.iter().all(is_in)),
-            (List::IncludesAny, [Value::Array(wanted)]) => Value::Bool(wanted.iter().any(is_in)),
+            (List::Includes, [expected]) => Value::Bool(is_in(expected)),
+            (List::IncludesAll, [Value::Array(expected)]) => {
+                Value::Bool(expected.iter().all(is_in))
+            }
+            (List::IncludesAny, [Value::Array(expected)]) => {
+                Value::Bool(expected.iter().any(is_in))
+            }
             (List::Slice, [Value::Int64(from), Value::Int64(to)]) => {
                 let count = elements.len() as i64;
                 let place = |position: i64| if position < 0 { position + count } else { position };
-                let (from, to) = (place(*from).max(0), place(*to).min(count - 1));
+                let from = place(*from).max(0);
+                let to = place(*to).min(count - 1);
                 let length = usize::try_from(to.saturating_sub(from) + 1).unwrap_or(0);
                 let from = usize::try_from(from).unwrap_or(0);
                 Value::Array(elements.into_iter().skip(from).take(length).collect())
             }
-            (List::Extreme(wanted), _) => {
+            (List::Extreme(expected), _) => {
                 let mut found = Value::Null;
                 for element in elements.into_iter().filter(|element| !element.is_null()) {
                     if is_nan(&element) {
                         return Ok(element);
                     }
-                    if found.is_null() || order(&element, &found) == Some(wanted) {
+                    if found.is_null() || order(&element, &found) == Some(expected) {
                         found = element;
                     }
                 }
@@ -422,10 +428,10 @@ fn are_equal(one: &Value, other: &Value) -> Option<bool> {
 }
 
 /// Evaluates `x IN (…)`. The result is NULL if no element matches and a comparison is NULL.
-fn contains(elements: &[Value], wanted: &Value) -> Value {
+fn contains(elements: &[Value], expected: &Value) -> Value {
     let mut is_open = false;
     for element in elements {
-        match are_equal(element, wanted) {
+        match are_equal(element, expected) {
             Some(true) => return Value::Bool(true),
             Some(false) => {}
             None => is_open = true,
@@ -442,7 +448,9 @@ fn generate(of: &[Value]) -> Result<Value> {
         Value::Numeric(_) => Value::Numeric(numeric::ONE),
         _ => Value::Int64(1),
     };
-    let (first, last, step) = (&of[0], &of[1], of.get(2).unwrap_or(&one));
+    let first = &of[0];
+    let last = &of[1];
+    let step = of.get(2).unwrap_or(&one);
     let direction = match step {
         Value::Float64(step) => step.partial_cmp(&0.0),
         Value::Numeric(step) => Some(step.cmp(&0)),
@@ -500,7 +508,7 @@ mod tests {
 
     #[test]
     fn numbers_are_generated_in_both_directions() {
-        for (of, wanted) in [
+        for (of, expected) in [
             (vec![1.into(), 4.into()], "[1,2,3,4]"),
             (vec![5.into(), 1.into(), Value::Int64(-2)], "[5,3,1]"),
             (vec![5.into(), 1.into()], "[]"),
@@ -515,14 +523,14 @@ mod tests {
                 "GENERATE_ARRAY returns at most 1000000 elements",
             ),
         ] {
-            assert_eq!(call(List::Generate, &of), wanted);
+            assert_eq!(call(List::Generate, &of), expected);
         }
     }
 
     #[test]
     fn nulls_leave_membership_open() {
         let some = Value::Array(vec![1.into(), Value::Null]);
-        for (wanted, array, result) in [
+        for (expected, array, result) in [
             (Value::Int64(1), some.clone(), "true"),
             (Value::Int64(2), some, "NULL"),
             (Value::Int64(2), ints(&[1]), "false"),
@@ -530,17 +538,17 @@ mod tests {
             (Value::Null, ints(&[]), "false"),
             (Value::Int64(2), Value::Null, "false"),
         ] {
-            assert_eq!(call(List::Contains, &[wanted, array]), result);
+            assert_eq!(call(List::Contains, &[expected, array]), result);
         }
     }
 
     #[test]
     fn parts_are_selected() {
         let array = ints(&[4, 5, 6]);
-        for (from, to, wanted) in
+        for (from, to, expected) in
             [(0, 1, "[4,5]"), (-2, 9, "[5,6]"), (2, 1, "[]"), (-9, -3, "[4]"), (3, 3, "[]")]
         {
-            assert_eq!(call(List::Slice, &[array.clone(), from.into(), to.into()]), wanted);
+            assert_eq!(call(List::Slice, &[array.clone(), from.into(), to.into()]), expected);
         }
         let offset = List::Element { first: 0, is_safe: false };
         assert_eq!(call(offset, &[array.clone(), 2.into()]), "6");

@@ -98,7 +98,8 @@ impl ScalarUDFImpl for Strict {
     }
 
     fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
-        let (given, rows) = (args.args.clone(), args.number_rows);
+        let given = args.args.clone();
+        let rows = args.number_rows;
         let is_null =
             |of: &ColumnarValue| matches!(of, ColumnarValue::Scalar(value) if value.is_null());
         if given.iter().any(is_null) {
@@ -130,7 +131,8 @@ impl ScalarUDFImpl for Strict {
 }
 
 static PART: LazyLock<Arc<ScalarUDF>> = LazyLock::new(|| {
-    let (text, int) = (DataType::Utf8, DataType::Int64);
+    let text = DataType::Utf8;
+    let int = DataType::Int64;
     let forms = vec![
         TypeSignature::Exact(vec![text.clone(), int.clone()]),
         TypeSignature::Exact(vec![text, int.clone(), int]),
@@ -165,7 +167,8 @@ impl ScalarUDFImpl for Part {
         let [text, position, length @ ..] = &arrays[..] else {
             return Err(DataFusionError::Internal("two arguments at least were planned".into()));
         };
-        let (text, position) = (text.as_string::<i32>(), position.as_primitive::<Int64Type>());
+        let text = text.as_string::<i32>();
+        let position = position.as_primitive::<Int64Type>();
         let length = length.first().map(|length| length.as_primitive::<Int64Type>());
         let part = |row: usize| {
             let is_null = text.is_null(row)

@@ -128,7 +128,7 @@ fn mask(length: usize, ones: i64) -> Result<Vec<u8>> {
     let ones = usize::try_from(ones).ok().filter(|ones| *ones <= bits).ok_or_else(|| {
         out_of_range(format!("the length of the prefix must be from 0 to {bits}, not {ones}"))
     })?;
-    let byte = |place: usize| (0xff00_u32 >> ones.saturating_sub(8 * place).min(8)) as u8;
+    let byte = |index: usize| (0xff00_u32 >> ones.saturating_sub(8 * index).min(8)) as u8;
     Ok((0..length).map(byte).collect())
 }
 
@@ -138,7 +138,7 @@ mod tests {
 
     #[test]
     fn hosts_are_found() {
-        for (url, wanted) in [
+        for (url, expected) in [
             ("", None),
             ("http://", None),
             ("http://abc.xyz", Some("abc.xyz")),
@@ -150,7 +150,7 @@ mod tests {
             ("example.com:8080?next=http://other.org", Some("example.com")),
             ("mailto:?to=&subject=&body=", Some("mailto")),
         ] {
-            assert_eq!(host(url), wanted, "{url}");
+            assert_eq!(host(url), expected, "{url}");
         }
     }
 }

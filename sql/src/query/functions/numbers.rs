@@ -109,7 +109,9 @@ pub(super) const FORMS: &[Form] = &[
     }),
     form("cosine_distance", &[FLOATS, FLOATS], FLOAT, |of| {
         let pairs = vectors(of)?;
-        let (mut dot, mut one, mut other) = (0.0, 0.0, 0.0);
+        let mut dot = 0.0;
+        let mut one = 0.0;
+        let mut other = 0.0;
         for &(a, b) in &pairs {
             (dot, one, other) = (dot + a * b, one + a * a, other + b * b);
         }
@@ -147,7 +149,8 @@ fn numerics(of: &[Value], apply: fn(i128, i128) -> Option<i128>) -> Result<Value
 
 /// As [`ints`]. A result is out of range if it is infinite, and the operands are not.
 fn floats(of: &[Value], apply: fn(f64, f64) -> f64) -> Result<Value> {
-    let (a, b) = (float(&of[0])?, float(&of[1])?);
+    let a = float(&of[0])?;
+    let b = float(&of[1])?;
     let result = apply(a, b);
     let overflows = result.is_infinite() && a.is_finite() && b.is_finite();
     Ok((!overflows).then_some(result).into())
@@ -247,7 +250,8 @@ fn log(number: f64, base: f64) -> f64 {
 fn vectors(of: &[Value]) -> Result<Vec<(f64, f64)>> {
     let [Value::Array(one), Value::Array(other)] = of else { return Err(unchecked()) };
     if one.len() != other.len() {
-        let (one, other) = (one.len(), other.len());
+        let one = one.len();
+        let other = other.len();
         return Err(out_of_range(format!("the vectors have {one} and {other} numbers")));
     }
     let number = |of: &Value| match of {

@@ -30,13 +30,15 @@ pub(super) const FORMS: &[Form] = &[
     form(SHIFT_LEFT, &[INT, INT], INT, |of| shifted(of, u64::checked_shl)),
     form(SHIFT_RIGHT, &[INT, INT], INT, |of| shifted(of, u64::checked_shr)),
     form(SHIFT_LEFT, &[BYTES, INT], BYTES, |of| {
-        let (bytes, shift) = (bytes(&of[0])?, Shift::of(&of[1])?);
+        let bytes = bytes(&of[0])?;
+        let shift = Shift::of(&of[1])?;
         let byte = |place: usize| byte(bytes, place.checked_add(shift.bytes));
         let pair = |place: usize| (byte(place) << 8 | byte(place + 1)) << shift.bits >> 8;
         Ok((0..bytes.len()).map(|place| pair(place) as u8).collect::<Vec<u8>>().into())
     }),
     form(SHIFT_RIGHT, &[BYTES, INT], BYTES, |of| {
-        let (bytes, shift) = (bytes(&of[0])?, Shift::of(&of[1])?);
+        let bytes = bytes(&of[0])?;
+        let shift = Shift::of(&of[1])?;
         let byte = |place: usize| byte(bytes, place.checked_sub(shift.bytes));
         let before = |place: usize| if place == 0 { 0 } else { byte(place - 1) };
         let pair = |place: usize| (before(place) << 8 | byte(place)) >> shift.bits;
@@ -50,9 +52,11 @@ fn bytes(of: &Value) -> Result<&[u8]> {
 
 /// Combines the corresponding bytes of two values.
 fn paired(of: &[Value], combine: fn(u8, u8) -> u8) -> Result<Value> {
-    let (one, other) = (bytes(&of[0])?, bytes(&of[1])?);
+    let one = bytes(&of[0])?;
+    let other = bytes(&of[1])?;
     if one.len() != other.len() {
-        let (one, other) = (one.len(), other.len());
+        let one = one.len();
+        let other = other.len();
         let error = format!("a bit operator needs BYTES of equal length, not {one} and {other}");
         return Err(out_of_range(error));
     }
@@ -67,7 +71,8 @@ fn count(of: &Value) -> Result<u64> {
 
 /// Shifts an INT64. The operation returns `None` for a shift by 64 bits or more.
 fn shifted(of: &[Value], shift: fn(u64, u32) -> Option<u64>) -> Result<Value> {
-    let (bits, count) = (int(&of[0])?.cast_unsigned(), count(&of[1])?);
+    let bits = int(&of[0])?.cast_unsigned();
+    let count = count(&of[1])?;
     let shifted = u32::try_from(count).ok().and_then(|count| shift(bits, count));
     Ok(shifted.unwrap_or(0).cast_signed().into())
 }
@@ -87,8 +92,8 @@ impl Shift {
 
 /// Returns a byte as a 16-bit number, so that a second byte can be joined to it. Returns 0 for an
 /// out-of-bounds position.
-fn byte(of: &[u8], place: Option<usize>) -> u16 {
-    place.and_then(|place| of.get(place)).copied().map_or(0, u16::from)
+fn byte(of: &[u8], index: Option<usize>) -> u16 {
+    index.and_then(|index| of.get(index)).copied().map_or(0, u16::from)
 }
 
 /// Builds the expression `value [NOT] LIKE pattern` for BYTES. `operands` holds the value and the
@@ -125,7 +130,8 @@ enum Part {
 
 /// Parses a pattern. After a backslash, `%` and `_` match literally.
 fn pattern(of: &[u8]) -> Result<Vec<Part>> {
-    let (mut parts, mut rest) = (Vec::with_capacity(of.len()), of.iter().copied());
+    let mut parts = Vec::with_capacity(of.len());
+    let mut rest = of.iter().copied();
     while let Some(byte) = rest.next() {
         parts.push(match byte {
             b'%' => Part::Any,
@@ -141,28 +147,29 @@ fn pattern(of: &[u8]) -> Result<Vec<Part>> {
 }
 
 fn is_like(of: &[u8], pattern: &[Part]) -> bool {
-    let (mut at, mut place) = (0, 0);
+    let mut at = 0;
+    let mut position = 0;
     // The backtracking point for the most recent `%`: the pattern index after it, and the offset at
     // which its match ends.
     let mut last: Option<(usize, usize)> = None;
     while at < of.len() {
-        match pattern.get(place) {
+        match pattern.get(position) {
             Some(Part::Any) => {
-                place += 1;
-                last = Some((place, at));
+                position += 1;
+                last = Some((position, at));
             }
             Some(part) if [Part::One, Part::Byte(of[at])].contains(part) => {
-                (at, place) = (at + 1, place + 1);
+                (at, position) = (at + 1, position + 1);
             }
             _ => {
                 // Backtrack: let the most recent `%` match one more byte.
                 let Some((after, end)) = last else { return false };
                 last = Some((after, end + 1));
-                (at, place) = (end + 1, after);
+                (at, position) = (end + 1, after);
             }
         }
     }
-    pattern[place..].iter().all(|part| *part == Part::Any)
+    pattern[position..].iter().all(|part| *part == Part::Any)
 }
 
 #[cfg(test)]
@@ -171,7 +178,7 @@ mod tests {
 
     #[test]
     fn bytes_match_patterns() {
-        for (of, like, wanted) in [
+        for (of, like, expected) in [
             ("abc", "a%", true),
             ("abc", "%c", true),
             ("abc", "_b_", true),
@@ -188,7 +195,7 @@ mod tests {
             (r"a\b", r"a\\b", true),
         ] {
             let parts = pattern(like.as_bytes()).expect(like);
-            assert_eq!(is_like(of.as_bytes(), &parts), wanted, "{of} LIKE {like}");
+            assert_eq!(is_like(of.as_bytes(), &parts), expected, "{of} LIKE {like}");
         }
         assert!(pattern(br"a\").is_err());
     }

@@ -83,7 +83,7 @@ impl ScalarUDFImpl for ValueOf {
     fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
         let outcomes = args.args[0].to_array(args.number_rows)?;
         let outcomes = outcomes.as_struct();
-        let [messages, hints] = [1, 2].map(|place| outcomes.column(place).as_string::<i32>());
+        let [messages, hints] = [1, 2].map(|index| outcomes.column(index).as_string::<i32>());
         let Some(row) = (0..outcomes.len()).find(|row| messages.is_valid(*row)) else {
             return Ok(ColumnarValue::Array(outcomes.column(0).clone()));
         };

@@ -57,7 +57,8 @@ pub(super) fn log10(x: i128) -> Option<i128> {
 
 /// `LOG(x, base)`
 pub(super) fn log(x: i128, base: i128) -> Option<i128> {
-    let (x, base) = (long_ln(x)?, long_ln(base)?);
+    let x = long_ln(x)?;
+    let base = long_ln(base)?;
     if base == i256::ZERO { None } else { rounded(x * i256::from_i128(ONE), base).to_i128() }
 }
 
@@ -85,7 +86,8 @@ fn ten_to(exponent: u32) -> i256 {
 
 /// Divides and rounds half away from zero.
 fn rounded(dividend: i256, divisor: i256) -> i256 {
-    let (quotient, rest) = (dividend / divisor, dividend % divisor);
+    let quotient = dividend / divisor;
+    let rest = dividend % divisor;
     let rounds = rest.wrapping_abs() * i256::from_i128(2) >= divisor.wrapping_abs();
     let away = dividend.signum() * divisor.signum();
     if rounds { quotient + away } else { quotient }
@@ -94,7 +96,8 @@ fn rounded(dividend: i256, divisor: i256) -> i256 {
 /// Returns e^x in units of NUMERIC, where `x` is a long number.
 fn exp_of_long(x: i256) -> Option<i128> {
     // e^x = 10^tens · e^rest, where `rest` is between 0 and ln 10.
-    let (mut tens, mut rest) = (x / LN_10, x % LN_10);
+    let mut tens = x / LN_10;
+    let mut rest = x % LN_10;
     if rest.is_negative() {
         (tens, rest) = (tens - i256::ONE, rest + LN_10);
     }
@@ -109,7 +112,9 @@ fn exp_of_long(x: i256) -> Option<i128> {
 
 /// Returns e^x as a long number by summing x^n / n!. `x` is a long number between 0 and ln 10.
 fn long_exp(x: i256) -> i256 {
-    let (mut sum, mut term, mut n) = (LONG_ONE, LONG_ONE, i256::ONE);
+    let mut sum = LONG_ONE;
+    let mut term = LONG_ONE;
+    let mut n = i256::ONE;
     while term != i256::ZERO {
         term = term * x / (LONG_ONE * n);
         sum += term;
@@ -156,7 +161,8 @@ impl Decimal {
     /// Raises the number to a power. Returns `None` if the number is 0, and the exponent is
     /// negative.
     fn power(self, exponent: i128) -> Option<Decimal> {
-        let (mut power, mut square) = (Decimal::new(1, 0), self);
+        let mut power = Decimal::new(1, 0);
+        let mut square = self;
         let mut rest = exponent.unsigned_abs();
         while rest > 0 {
             if rest % 2 == 1 {
@@ -200,7 +206,7 @@ mod tests {
 
     #[test]
     fn all_digits_are_computed() {
-        for (result, wanted) in [
+        for (result, expected) in [
             (exp(units("1")), "2.718281828"),
             (exp(units("50.5")), "8548134287298057692257.916908922"),
             (exp(units("-21")), "0.000000001"),
@@ -221,13 +227,13 @@ mod tests {
             (sqrt(0), "0"),
             (sqrt(units("-1")), "none"),
         ] {
-            assert_eq!(shown(result), wanted);
+            assert_eq!(shown(result), expected);
         }
     }
 
     #[test]
     fn powers_with_whole_exponents_are_exact() {
-        for (x, y, wanted) in [
+        for (x, y, expected) in [
             ("2", "90", "1237940039285380274899124224"),
             ("10", "28", "10000000000000000000000000000"),
             ("10", "29", "none"),
@@ -245,7 +251,7 @@ mod tests {
             ("10", "-99999999999999999999999999999", "0"),
             ("10", "-99999999999999999999999999999.5", "0"),
         ] {
-            assert_eq!(shown(pow(units(x), units(y))), wanted, "{x} ^ {y}");
+            assert_eq!(shown(pow(units(x), units(y))), expected, "{x} ^ {y}");
         }
     }
 }

@@ -70,7 +70,8 @@ impl ScalarUDFImpl for Mark {
 /// # Errors
 /// The types do not match.
 pub(crate) fn protected(call: Expr, schema: &DFSchema) -> Result<Expr> {
-    let (mut args, mut fields) = (Vec::new(), Vec::new());
+    let mut args = Vec::new();
+    let mut fields = Vec::new();
     let call = call.transform_down(|part| {
         let argument = match part {
             Expr::ScalarFunction(mut of) if of.func.name() == ARGUMENT => of.args.swap_remove(0),

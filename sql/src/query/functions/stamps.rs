@@ -23,7 +23,8 @@ pub(crate) fn offset(zone: &str) -> Option<String> {
         let is_plain = text.len() <= 2 && text.bytes().all(|byte| byte.is_ascii_digit());
         text.parse::<u8>().ok().filter(|number| is_plain && *number <= most)
     };
-    let (hours, minutes) = (number(hours, 14)?, number(minutes, 59)?);
+    let hours = number(hours, 14)?;
+    let minutes = number(minutes, 59)?;
     matches!(sign, "+" | "-").then(|| format!("{sign}{hours:02}:{minutes:02}"))
 }
 

@@ -40,10 +40,10 @@ pub(crate) fn construct(fields: impl IntoIterator<Item = (String, Expr)>) -> Res
 }
 
 /// Returns an expression for the STRUCT field at a zero-based position.
-pub(crate) fn field(of: &Expr, place: usize) -> Result<Expr> {
-    match arguments(of).and_then(|arguments| arguments.get(2 * place + 1)) {
+pub(crate) fn field(of: &Expr, index: usize) -> Result<Expr> {
+    match arguments(of).and_then(|arguments| arguments.get(2 * index + 1)) {
         Some(value) => Ok(value.clone()),
-        None => Ok(found(MEMBER)?.call(vec![of.clone(), lit(place as i64)])),
+        None => Ok(found(MEMBER)?.call(vec![of.clone(), lit(index as i64)])),
     }
 }
 
@@ -118,22 +118,22 @@ struct Member {
 }
 
 /// Looks up a field by name, ignoring case, or by position.
-pub(crate) fn position(fields: &Fields, wanted: Option<&ScalarValue>) -> Result<usize> {
-    let refuse = |what: String| {
+pub(crate) fn position(fields: &Fields, expected: Option<&ScalarValue>) -> Result<usize> {
+    let refuse = |message: String| {
         let names: Vec<&str> = fields.iter().map(|field| &field.name()[..]).collect();
-        let error = Error::type_error(what);
+        let error = Error::type_error(message);
         external(error.with_hint(format!("its fields are {}", names.join(", "))))
     };
-    match wanted {
-        Some(ScalarValue::Int64(Some(place))) => usize::try_from(*place)
+    match expected {
+        Some(ScalarValue::Int64(Some(index))) => usize::try_from(*index)
             .ok()
-            .filter(|place| *place < fields.len())
-            .ok_or_else(|| refuse(format!("the STRUCT has no field at position {place}"))),
+            .filter(|index| *index < fields.len())
+            .ok_or_else(|| refuse(format!("the STRUCT has no field at position {index}"))),
         Some(ScalarValue::Utf8(Some(name))) => {
             let lowercase = name.to_lowercase();
             let is_it = |field: &FieldRef| field.name().to_lowercase() == lowercase;
             match (fields.iter().position(is_it), fields.iter().filter(|of| is_it(of)).count()) {
-                (Some(place), 1) => Ok(place),
+                (Some(index), 1) => Ok(index),
                 (None, _) => Err(refuse(format!("the STRUCT has no field `{name}`"))),
                 _ => Err(refuse(format!("the STRUCT has several fields `{name}`"))),
             }
@@ -166,21 +166,22 @@ impl ScalarUDFImpl for Member {
             args.arg_fields.iter().map(|field| field.data_type().clone()).collect();
         let found = match types.first() {
             Some(DataType::Struct(fields)) => {
-                let wanted = args.scalar_arguments.get(1).copied().flatten();
-                fields[position(fields, wanted)?].data_type().clone()
+                let expected = args.scalar_arguments.get(1).copied().flatten();
+                fields[position(fields, expected)?].data_type().clone()
             }
             Some(DataType::LargeUtf8 | DataType::Null) | None => {
                 of_document()?.return_type(&types)?
             }
             Some(DataType::Binary) => {
-                let what = "fields of protocol buffer messages and of BYTES cannot be read in SQL";
+                let message =
+                    "fields of protocol buffer messages and of BYTES cannot be read in SQL";
                 let hint = "select the whole value, and decode it in the program";
-                return Err(external(Error::unsupported(what).with_hint(hint)));
+                return Err(external(Error::unsupported(message).with_hint(hint)));
             }
             Some(other) => {
-                let what =
+                let message =
                     format!("a value of type {} has no fields", kind_name(&result_type(other)));
-                return Err(external(Error::type_error(what)));
+                return Err(external(Error::type_error(message)));
             }
         };
         Ok(Arc::new(Field::new(MEMBER, found, true)))
@@ -188,7 +189,7 @@ impl ScalarUDFImpl for Member {
 
     /// Replaces `STRUCT(a AS x, …).x` with `a`.
     fn simplify(&self, args: Vec<Expr>, _: &SimplifyContext) -> Result<ExprSimplifyResult> {
-        if let [of, Expr::Literal(wanted, _)] = &args[..]
+        if let [of, Expr::Literal(expected, _)] = &args[..]
             && let Some(pairs) = arguments(of)
         {
             let name = |pair: &[Expr]| match pair {
@@ -196,8 +197,8 @@ impl ScalarUDFImpl for Member {
                 _ => String::new(),
             };
             let fields = pairs.chunks(2).map(|pair| Field::new(name(pair), DataType::Null, true));
-            let place = position(&fields.collect::<Fields>(), Some(wanted))?;
-            return Ok(ExprSimplifyResult::Simplified(field(of, place)?));
+            let location = position(&fields.collect::<Fields>(), Some(expected))?;
+            return Ok(ExprSimplifyResult::Simplified(field(of, location)?));
         }
         Ok(ExprSimplifyResult::Original(args))
     }
@@ -206,12 +207,12 @@ impl ScalarUDFImpl for Member {
         let DataType::Struct(fields) = args.args[0].data_type() else {
             return of_document()?.invoke_with_args(args);
         };
-        let ColumnarValue::Scalar(wanted) = &args.args[1] else {
+        let ColumnarValue::Scalar(expected) = &args.args[1] else {
             return Err(DataFusionError::Internal("the name of a field is a literal".into()));
         };
-        let place = position(&fields, Some(wanted))?;
+        let location = position(&fields, Some(expected))?;
         // If a STRUCT is NULL, all its fields are NULL.
-        let values = |of: &StructArray| of.flatten().1.swap_remove(place);
+        let values = |of: &StructArray| of.flatten().1.swap_remove(location);
         Ok(match &args.args[0] {
             ColumnarValue::Array(array) => ColumnarValue::Array(values(array.as_struct())),
             ColumnarValue::Scalar(scalar) => {

@@ -35,9 +35,12 @@ pub(super) const FORMS: &[Form] = &[
         date.ok_or_else(|| outside("DATE")).and_then(|date| to_date(date.date_naive()))
     }),
     form("date", &[INT, INT, INT], DATE, |of| {
-        let (year, month, day) = (int(&of[0])?, int(&of[1])?, int(&of[2])?);
+        let year = int(&of[0])?;
+        let month = int(&of[1])?;
+        let day = int(&of[2])?;
         let date = || {
-            let (month, day) = (u32::try_from(month).ok()?, u32::try_from(day).ok()?);
+            let month = u32::try_from(month).ok()?;
+            let day = u32::try_from(day).ok()?;
             NaiveDate::from_ymd_opt(i32::try_from(year).ok()?, month, day)
         };
         let refusal = || out_of_range(format!("{year}-{month}-{day} is not a date"));
@@ -148,7 +151,8 @@ pub(super) fn text_in(micros: i64, zone: Tz) -> Result<String> {
     // without them, so the local time is computed from the same truncated offset.
     let offset = offsets::at_utc(zone, at.naive_utc()).local_minus_utc() / 60 * 60;
     let clocks = FixedOffset::east_opt(offset).ok_or_else(|| outside("TIMESTAMP"))?;
-    let (sign, offset) = (if offset < 0 { '-' } else { '+' }, offset.abs());
+    let sign = if offset < 0 { '-' } else { '+' };
+    let offset = offset.abs();
     let mut text = at.with_timezone(&clocks).format("%Y-%m-%d %H:%M:%S%.6f").to_string();
     for zeros in ["000", "000", "."] {
         text.truncate(text.strip_suffix(zeros).unwrap_or(&text).len());
@@ -182,7 +186,8 @@ pub(super) fn from_local(micros: i64, zone: Tz) -> Result<Value> {
 /// Returns the sequential number of the day, week, month or other unit that contains the date.
 /// `DATE_DIFF` is the difference between two such numbers.
 fn number_of(days: i32, unit: &str) -> Result<i64> {
-    let (date, days) = (date_of(days)?, i64::from(days));
+    let date = date_of(days)?;
+    let days = i64::from(days);
     Ok(match Unit::parse(unit) {
         Some(Unit::Day) => days,
         // 1970-01-01 was a Thursday.
@@ -274,7 +279,8 @@ fn completed(found: &mut Parsed) -> ParseResult<NaiveDateTime> {
 /// element.
 fn elements(format: &str) -> Option<(String, Option<String>)> {
     let mut before_zone = None;
-    let (mut written, mut rest) = (String::new(), format);
+    let mut written = String::new();
+    let mut rest = format;
     while let Some(at) = rest.find('%') {
         written.push_str(&rest[..at]);
         rest = &rest[at..];

@@ -173,7 +173,7 @@ pub(crate) fn fit_rows(
     let fit_row = |row: Row| {
         let values = row.into_iter().zip(columns);
         let fitted =
-            values.map(|(value, place)| fit(zone, value, &table.columns()[*place].data_type));
+            values.map(|(value, index)| fit(zone, value, &table.columns()[*index].data_type));
         fitted.collect::<Result<Row>>()
     };
     rows.into_iter().map(fit_row).collect()
@@ -186,7 +186,7 @@ mod tests {
     #[test]
     fn only_texts_without_a_zone_have_the_default_one() {
         let zone = Zone::find("America/Los_Angeles").expect("known").expect("not UTC");
-        for (text, wanted) in [
+        for (text, expected) in [
             ("2024-02-29", "2024-02-29T08:00:00.000000Z"),
             ("2024-07-01 12:00:00.5", "2024-07-01T19:00:00.500000Z"),
             ("2024-07-01T12:00:00Z", "2024-07-01T12:00:00.000000Z"),
@@ -198,7 +198,7 @@ mod tests {
             ("2024-03-10 02:30:00", "2024-03-10T10:30:00.000000Z"),
             ("2024-11-03 01:30:00", "2024-11-03T08:30:00.000000Z"),
         ] {
-            assert_eq!(zone.read(text).map(|at| at.to_string()).as_deref(), Ok(wanted), "{text}");
+            assert_eq!(zone.read(text).map(|at| at.to_string()).as_deref(), Ok(expected), "{text}");
         }
         assert!(zone.read("9999-12-31 23:00:00").is_err() && zone.read("today").is_err());
         assert!(Zone::find("UTC").expect("known").is_none() && Zone::find("Mars").is_err());

@@ -47,8 +47,9 @@ pub(crate) fn check(plan: &LogicalPlan, query: &Query) -> Result<()> {
 }
 
 fn hidden(with: &str, table: &str) -> Error {
-    let what = format!("WITH query `{with}` reads an outer `{table}`, and is used beside another");
-    Error::unsupported(what).with_hint("give one of the two tables another alias")
+    let message =
+        format!("WITH query `{with}` reads an outer `{table}`, and is used beside another");
+    Error::unsupported(message).with_hint("give one of the two tables another alias")
 }
 
 /// Returns the columns that a plan takes from enclosing queries.
@@ -137,8 +138,8 @@ impl Visitor for Uses {
         let name = name.map(|name| name.value.to_lowercase()).unwrap_or_default();
         // A `WITH` clause of the outermost query has no outer columns.
         let defined = self.scopes.iter().rposition(|scope| scope.with.contains(&name));
-        if let Some(place @ 1..) = defined {
-            let tables = self.scopes[place..].iter().flat_map(|scope| &scope.tables);
+        if let Some(index @ 1..) = defined {
+            let tables = self.scopes[index..].iter().flat_map(|scope| &scope.tables);
             self.beneath.extend(tables.map(|table| (name.clone(), table.clone())));
         }
         ControlFlow::Continue(())

@@ -69,7 +69,8 @@ fn columns_of(expr: &Expr) -> Option<Vec<Column>> {
 fn filtered(join: &Join, condition: &Expr) -> Result<LogicalPlan> {
     let (after, within): (Vec<Expr>, Vec<Expr>) =
         split_conjunction_owned(condition.clone()).into_iter().partition(has_subquery);
-    let (left, right) = (LogicalPlanBuilder::from(join.left.clone()), (*join.right).clone());
+    let left = LogicalPlanBuilder::from(join.left.clone());
+    let right = (*join.right).clone();
     let mut rows = if within.is_empty() {
         left.cross_join(right)?
     } else {
@@ -87,12 +88,12 @@ fn projected(join: &Join, condition: &Expr, count: &mut usize) -> Result<Logical
     let condition = condition.clone().transform_down(|part| {
         let Some(needed) = columns_of(&part) else { return Ok(Transformed::no(part)) };
         let has_all = |side: &LogicalPlan| needed.iter().all(|of| side.schema().has_column(of));
-        let Some(place) = sides.iter().position(has_all) else { return Ok(Transformed::no(part)) };
+        let Some(index) = sides.iter().position(has_all) else { return Ok(Transformed::no(part)) };
         *count += 1;
         let value = Column::new_unqualified(format!("$on_{count}"));
-        let columns = sides[place].schema().columns().into_iter().map(Expr::Column);
+        let columns = sides[index].schema().columns().into_iter().map(Expr::Column);
         let all = columns.chain([part.alias(&value.name)]);
-        sides[place] = LogicalPlanBuilder::from(sides[place].clone()).project(all)?.build()?;
+        sides[index] = LogicalPlanBuilder::from(sides[index].clone()).project(all)?.build()?;
         Ok(Transformed::new(Expr::Column(value), true, TreeNodeRecursion::Jump))
     })?;
     let [left, right] = sides;

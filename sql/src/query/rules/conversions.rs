@@ -91,31 +91,33 @@ fn unite(node: LogicalPlan, zone: Option<&Zone>) -> Result<Transformed<LogicalPl
         return Ok(Transformed::no(node));
     };
     let inputs = positions::typed(empties::typed(&inputs)?, zone)?;
-    let mut wanted = Vec::with_capacity(schema.fields().len());
-    for place in 0..schema.fields().len() {
+    let mut expected = Vec::with_capacity(schema.fields().len());
+    for index in 0..schema.fields().len() {
         let column =
-            |input: &Arc<LogicalPlan>| Known::of_type(input.schema().field(place).data_type());
+            |input: &Arc<LogicalPlan>| Known::of_type(input.schema().field(index).data_type());
         let columns: Vec<Known> = inputs.iter().map(column).collect();
-        let literals: Vec<Known> = inputs.iter().map(|input| known_column(input, place)).collect();
+        let literals: Vec<Known> = inputs.iter().map(|input| known_column(input, index)).collect();
         // On failure, report the error for the plain column types, because that error lists the
         // types in input order.
         let common = common_type(&literals).or_else(|_| common_type(&columns));
-        wanted.push(common.map_err(|(one, other)| {
-            let (one, other) = (kind_name(&one), kind_name(&other));
-            refusal(format!("column {} of a set operation is {one} and {other}", place + 1))
+        expected.push(common.map_err(|(one, other)| {
+            let one = kind_name(&one);
+            let other = kind_name(&other);
+            refusal(format!("column {} of a set operation is {one} and {other}", index + 1))
         })?);
     }
     let unite = |input: Arc<LogicalPlan>| {
-        let (mut columns, mut is_same) = (Vec::with_capacity(wanted.len()), true);
-        for (place, wanted) in wanted.iter().enumerate() {
-            let (relation, field) = input.schema().qualified_field(place);
-            let known = known_column(&input, place);
+        let mut columns = Vec::with_capacity(expected.len());
+        let mut is_same = true;
+        for (index, expected) in expected.iter().enumerate() {
+            let (relation, field) = input.schema().qualified_field(index);
+            let known = known_column(&input, index);
             let column = Expr::Column(Column::from((relation, field)));
-            columns.push(match (known.own_type(), wanted) {
-                (Some(own), Some(wanted)) if !own.same_kind(wanted) => {
+            columns.push(match (known.own_type(), expected) {
+                (Some(own), Some(expected)) if !own.same_kind(expected) => {
                     is_same = false;
                     let name = field.name().clone();
-                    let column = convert(column, &known, wanted, zone)?;
+                    let column = convert(column, &known, expected, zone)?;
                     column.alias_qualified(relation.cloned(), name)
                 }
                 _ => column,
@@ -136,18 +138,18 @@ fn unite(node: LogicalPlan, zone: Option<&Zone>) -> Result<Transformed<LogicalPl
 
 /// Returns what is known about a query column's type. The column counts as a literal only if it is
 /// a literal in the `SELECT` list.
-fn known_column(query: &LogicalPlan, place: usize) -> Known {
+fn known_column(query: &LogicalPlan, index: usize) -> Known {
     if let Some(side) = multisets::side_of(query)
-        && place < side.schema().fields().len()
+        && index < side.schema().fields().len()
     {
-        return known_column(side, place);
+        return known_column(side, index);
     }
     if let LogicalPlan::Projection(of) = query
-        && let literal @ Known::Literal(..) = Known::of(&of.expr[place], of.input.schema())
+        && let literal @ Known::Literal(..) = Known::of(&of.expr[index], of.input.schema())
     {
         return literal;
     }
-    Known::of_type(query.schema().field(place).data_type())
+    Known::of_type(query.schema().field(index).data_type())
 }
 
 /// Converts the columns that `JOIN … USING`, `INTERSECT DISTINCT` and `EXCEPT DISTINCT` compare.
@@ -283,12 +285,14 @@ impl Operands<'_> {
             Expr::Cast(of) => {
                 // Such a cast comes from the dialect's rewrite of a date or time function. A `CAST`
                 // written in the statement is a function call by this point.
-                let (known, to) = (self.known(&of.expr), result_type(of.field.data_type()));
+                let known = self.known(&of.expr);
+                let to = result_type(of.field.data_type());
                 match known.own_type() {
                     Some(own @ (Type::Json | Type::Uuid | Type::Array(_) | Type::Struct))
                         if !own.same_kind(&to) && !matches!(to, Type::String(_)) =>
                     {
-                        let (own, to) = (kind_name(own), kind_name(&to));
+                        let own = kind_name(own);
+                        let to = kind_name(&to);
                         Err(refusal(format!("{own} cannot be converted to {to}")))
                     }
                     _ => Ok(Transformed::no(Expr::Cast(of))),
@@ -423,7 +427,8 @@ impl Operands<'_> {
         let is_retyped = nulls::as_times(operands, self.schema);
         let known = self.known_all(operands);
         let common = common_type(&known).map_err(|(one, other)| {
-            let (one, other) = (kind_name(&one), kind_name(&other));
+            let one = kind_name(&one);
+            let other = kind_name(&other);
             let error = Error::type_error(format!("{what} does not accept {one} and {other}"));
             external(error.with_hint("convert one of them with CAST(… AS …)"))
         })?;
@@ -546,8 +551,8 @@ fn incomparable(
     (one, other): (Type, Type),
 ) -> datafusion::error::DataFusionError {
     // The error lists the types in operand order.
-    let of = |wanted: &Type| {
-        known.iter().position(|known| known.own_type().is_some_and(|own| own.same_kind(wanted)))
+    let of = |expected: &Type| {
+        known.iter().position(|known| known.own_type().is_some_and(|own| own.same_kind(expected)))
     };
     let (first, second) = if of(&one) <= of(&other) { (one, other) } else { (other, one) };
     // Include a column name if there is one, to help the user find the comparison.
@@ -556,7 +561,8 @@ fn incomparable(
         Expr::Column(column) if !column.name.contains('(') => Some(format!(": `{}`", column.name)),
         _ => None,
     });
-    let (first, second) = (kind_name(&first), kind_name(&second));
+    let first = kind_name(&first);
+    let second = kind_name(&second);
     let column = column.unwrap_or_default();
     let error = Error::type_error(format!("{first} cannot be compared with {second}{column}"));
     external(error.with_hint("convert one of them with CAST(… AS …)"))

@@ -19,8 +19,8 @@ pub(crate) fn check(plan: &LogicalPlan) -> Result<()> {
         if let LogicalPlan::Limit(limit) = node {
             for (clause, count) in [("LIMIT", &limit.fetch), ("OFFSET", &limit.skip)] {
                 if count.as_deref().is_some_and(is_null) {
-                    let what = format!("{clause} must not be NULL");
-                    return Err(external(Error::new(ErrorKind::OutOfRange, what)));
+                    let message = format!("{clause} must not be NULL");
+                    return Err(external(Error::new(ErrorKind::OutOfRange, message)));
                 }
             }
         }

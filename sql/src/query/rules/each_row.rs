@@ -102,7 +102,8 @@ impl Rewriter {
             LogicalPlan::Filter(_) | LogicalPlan::Sort(_) | LogicalPlan::Window(_) => true,
             _ => return Ok(Transformed::no(node)),
         };
-        let (names, names_before) = (NamePreserver::new(&node), self.names);
+        let names = NamePreserver::new(&node);
+        let names_before = self.names;
         let mut input = node.inputs()[0].clone();
         let mut expressions = Vec::new();
         for expr in node.expressions() {
@@ -134,7 +135,8 @@ impl Rewriter {
         }
         let mut rows = std::mem::take(input);
         if let Expr::InSubquery(of) = &expr {
-            let (name, columns) = (self.name(), rows.schema().columns());
+            let name = self.name();
+            let columns = rows.schema().columns();
             let left = (*of.expr).clone().alias(&name);
             let all = columns.into_iter().map(Expr::Column).chain([left]);
             rows = LogicalPlanBuilder::from(rows).project(all)?.build()?;
@@ -234,7 +236,8 @@ fn map_rows(
 ) -> Result<Transformed<LogicalPlan>> {
     let LogicalPlan::Subquery(of) = node else { return Ok(Transformed::no(node)) };
     Ok(rewrite(Arc::unwrap_or_clone(of.subquery))?.update_data(|rows| {
-        let (outer_ref_columns, spans) = (rows.all_out_ref_exprs(), of.spans);
+        let outer_ref_columns = rows.all_out_ref_exprs();
+        let spans = of.spans;
         LogicalPlan::Subquery(Subquery { subquery: Arc::new(rows), outer_ref_columns, spans })
     }))
 }
@@ -267,9 +270,9 @@ impl EachRow {
     /// | `In` | for each row of the subquery, whether it equals the left operand |
     pub(crate) fn query(&self, values: &[ScalarValue]) -> Result<LogicalPlan> {
         let rows = map_outer(LogicalPlan::clone(&self.subquery), &[], &mut |field, column| {
-            let place = self.arguments.iter().position(|argument| argument == column);
+            let index = self.arguments.iter().position(|argument| argument == column);
             let metadata = (!field.metadata().is_empty()).then(|| field.metadata().into());
-            Ok(place.map(|place| Expr::Literal(values[place].clone(), metadata)))
+            Ok(index.map(|index| Expr::Literal(values[index].clone(), metadata)))
         });
         let rows = LogicalPlanBuilder::from(rows.data()?);
         let rows = match (self.kind, values.last()) {
@@ -325,9 +328,9 @@ impl UserDefinedLogicalNodeCore for EachRow {
         HashSet::from([self.outcome().name().clone()])
     }
 
-    fn necessary_children_exprs(&self, wanted: &[usize]) -> Option<Vec<Vec<usize>>> {
+    fn necessary_children_exprs(&self, expected: &[usize]) -> Option<Vec<Vec<usize>>> {
         let count = self.input.schema().fields().len();
-        Some(vec![wanted.iter().copied().filter(|place| *place < count).collect()])
+        Some(vec![expected.iter().copied().filter(|index| *index < count).collect()])
     }
 
     fn supports_limit_pushdown(&self) -> bool {

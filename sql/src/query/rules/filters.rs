@@ -144,7 +144,8 @@ impl OptimizerRule for PushDown {
             LogicalPlan::Filter(mut filter) => {
                 let predicate = filter.predicate.transform_up(|expr| Ok(one_way(expr)))?;
                 filter.predicate = predicate.data;
-                let (plan, changed) = (LogicalPlan::Filter(filter), predicate.transformed);
+                let plan = LogicalPlan::Filter(filter);
+                let changed = predicate.transformed;
                 Ok(Transformed::new(plan, changed, TreeNodeRecursion::Continue))
             }
             other => Ok(Transformed::new(other, false, TreeNodeRecursion::Jump)),
@@ -158,7 +159,8 @@ impl OptimizerRule for PushDown {
 /// Returns how many parts the filters at the top of a plan would gain if they moved below their
 /// input projection. Returns 0 if the plan has a different shape.
 fn growth(plan: &LogicalPlan) -> Result<usize> {
-    let (mut conditions, mut below) = (Vec::new(), plan);
+    let mut conditions = Vec::new();
+    let mut below = plan;
     while let LogicalPlan::Filter(filter) = below {
         conditions.push(&filter.predicate);
         below = &filter.input;
@@ -166,9 +168,9 @@ fn growth(plan: &LogicalPlan) -> Result<usize> {
     let LogicalPlan::Projection(projection) = below else { return Ok(0) };
     let mut gained = 0;
     for (column, uses) in conditions.into_iter().flat_map(Expr::column_refs_counts) {
-        let Some(place) = projection.schema.maybe_index_of_column(column) else { continue };
+        let Some(index) = projection.schema.maybe_index_of_column(column) else { continue };
         let mut parts = 0;
-        projection.expr[place].apply(|part| {
+        projection.expr[index].apply(|part| {
             parts += usize::from(!matches!(part, Expr::Alias(_)));
             Ok(TreeNodeRecursion::Continue)
         })?;
@@ -185,7 +187,9 @@ fn is_random(plan: &LogicalPlan) -> bool {
 /// Collects the conditions of this filter and of all filters directly below it. Puts the volatile
 /// conditions into a separate filter at the top.
 fn random_last(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
-    let (mut random, mut others, mut below) = (Vec::new(), Vec::new(), &plan);
+    let mut random = Vec::new();
+    let mut others = Vec::new();
+    let mut below = &plan;
     let mut is_sorted = true;
     while let LogicalPlan::Filter(filter) = below {
         let conditions = split_conjunction(&filter.predicate).into_iter().cloned();

@@ -25,8 +25,8 @@ pub(super) fn by_groups(window: &mut WindowFunctionParams, schema: &DFSchema) ->
     let has_offset =
         |bound: &WindowFrameBound| !bound.is_unbounded() && *bound != WindowFrameBound::CurrentRow;
     if has_offset(&frame.start_bound) || has_offset(&frame.end_bound) {
-        let what = format!("RANGE with an offset does not accept {}", kind_name(own));
-        return Err(external(Error::type_error(what).with_hint("use ROWS instead")));
+        let message = format!("RANGE with an offset does not accept {}", kind_name(own));
+        return Err(external(Error::type_error(message).with_hint("use ROWS instead")));
     }
     frame.units = WindowFrameUnits::Groups;
     Ok(true)
@@ -49,8 +49,8 @@ pub(super) fn check_arguments(function: &str, arguments: &[Expr]) -> Result<()> 
     }
     match arguments.get(1).and_then(integer) {
         Some(offset) if offset < smallest => {
-            let what = format!("the offset of {name} must be at least {smallest}, not {offset}");
-            Err(external(Error::new(ErrorKind::OutOfRange, what)))
+            let message = format!("the offset of {name} must be at least {smallest}, not {offset}");
+            Err(external(Error::new(ErrorKind::OutOfRange, message)))
         }
         _ => Ok(()),
     }

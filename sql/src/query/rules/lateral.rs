@@ -46,7 +46,8 @@ use tables::{Error, ErrorKind};
 /// # Errors
 /// The plan cannot be built.
 pub(crate) fn rewrite(plan: LogicalPlan) -> Result<LogicalPlan> {
-    let (mut names, mut changed) = (Names(0), false);
+    let mut names = Names(0);
+    let mut changed = false;
     let of_node = |node: LogicalPlan| {
         let node = names.rewrite(node)?;
         changed |= node.transformed;
@@ -74,7 +75,8 @@ struct Outer {
 fn is_simple(subquery: &LogicalPlan) -> bool {
     let is_equality = |condition: &Expr| match condition {
         Expr::BinaryExpr(of) if of.op == Operator::Eq => {
-            let (left, right) = (&*of.left, &*of.right);
+            let left = &*of.left;
+            let right = &*of.right;
             matches!(left, Expr::Column(_)) && !right.any_column_refs()
                 || matches!(right, Expr::Column(_)) && !left.any_column_refs()
         }
@@ -167,7 +169,8 @@ impl Names {
             return Ok(Transformed::no(node));
         }
         let names = NamePreserver::new(&node);
-        let (mut found, mut changed) = (Vec::new(), false);
+        let mut found = Vec::new();
+        let mut changed = false;
         let mut replace = |part: Expr| {
             let part = match part {
                 Expr::Exists(of) if needs_count(&of.subquery.subquery)? => {
@@ -249,7 +252,8 @@ impl Names {
             plan = plan.aggregate([outer.number.clone()], outer.firsts().chain([first]))?;
         }
         let originals = outer.columns.iter().map(|(original, own)| {
-            let (table, name) = (original.relation.clone(), &original.name);
+            let table = original.relation.clone();
+            let name = &original.name;
             Expr::Column(own.clone()).alias_qualified(table, name)
         });
         plan.project(originals.chain([Expr::Column(value.clone())]))?.build()

@@ -45,7 +45,8 @@ use std::sync::Arc;
 /// `Unsupported` if the left side of an `IN` contains a column from an outer query. `Limit` if the
 /// copies of subqueries make the plan too large.
 pub(crate) fn rewrite(plan: LogicalPlan) -> Result<LogicalPlan> {
-    let (mut changed, mut gained) = (false, 0);
+    let mut changed = false;
+    let mut gained = 0;
     let of_node = |node: LogicalPlan| {
         let before = if node_asks(&node)? { Some(parts(&node)?) } else { None };
         let node = match node {
@@ -255,7 +256,8 @@ fn is_switched_off(of: &InSubquery, schema: &DFSchema) -> Result<bool> {
     if is_on(repair) || !has_no_null(&of.subquery.subquery) {
         return Ok(false);
     }
-    let (may_be_null, columns) = (of.expr.nullable(schema)?, of.expr.column_refs());
+    let may_be_null = of.expr.nullable(schema)?;
+    let columns = of.expr.column_refs();
     if is_correlated {
         return Ok(!may_be_null && columns.is_empty());
     }

@@ -81,7 +81,7 @@ pub(crate) fn logical() -> Vec<Arc<dyn OptimizerRule + Send + Sync>> {
         }
     }
     let joins = rules.iter().position(|rule| rule.name() == DecorrelateLateralJoin::new().name());
-    rules.insert(joins.map_or(0, |place| place + 1), Arc::new(Joined));
+    rules.insert(joins.map_or(0, |index| index + 1), Arc::new(Joined));
     rules.push(Arc::new(Zeros));
     let mut guarded: Vec<Arc<dyn OptimizerRule + Send + Sync>> = Vec::new();
     for rule in rules {

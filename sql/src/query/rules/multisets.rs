@@ -139,7 +139,8 @@ impl ScalarUDFImpl for Copies {
         let ([left, right], DataType::List(element)) = (&sums[..], args.return_type()) else {
             return Err(DataFusionError::Internal("two sums were planned".into()));
         };
-        let (left, right) = (left.as_primitive::<Int64Type>(), right.as_primitive::<Int64Type>());
+        let left = left.as_primitive::<Int64Type>();
+        let right = right.as_primitive::<Int64Type>();
         let both = left.values().iter().zip(right.values());
         let counts: Vec<usize> = both.map(|(left, right)| self.count(*left, *right)).collect();
         let copies = BooleanArray::from(vec![true; counts.iter().sum()]);

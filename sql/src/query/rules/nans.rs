@@ -32,7 +32,8 @@ fn is_number(of: &Expr) -> bool {
 /// already returns the right result.
 pub(super) fn compared(of: &BinaryExpr, schema: &DFSchema) -> Option<Expr> {
     let BinaryExpr { left, op, right } = of;
-    let (left, right) = (&**left, &**right);
+    let left = &**left;
+    let right = &**right;
     let with = |left: Expr, right: Expr| {
         Expr::BinaryExpr(BinaryExpr { left: Box::new(left), op: *op, right: Box::new(right) })
     };

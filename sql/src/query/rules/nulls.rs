@@ -13,15 +13,16 @@ use tables::Type;
 /// DataFusion takes the result types of a `UNION` from its first input.
 pub(super) fn typed(mut inputs: Vec<Arc<LogicalPlan>>) -> Result<Vec<Arc<LogicalPlan>>> {
     let Some(first) = inputs.first().cloned() else { return Ok(inputs) };
-    let (mut columns, mut changed) = (Vec::new(), false);
-    for (place, (relation, field)) in first.schema().iter().enumerate() {
+    let mut columns = Vec::new();
+    let mut changed = false;
+    for (index, (relation, field)) in first.schema().iter().enumerate() {
         let mut column = Expr::Column(Column::from((relation, field)));
-        let mut types = inputs.iter().map(|input| input.schema().field(place).data_type());
+        let mut types = inputs.iter().map(|input| input.schema().field(index).data_type());
         if *field.data_type() == DataType::Null
-            && let Some(wanted) = types.find(|own| **own != DataType::Null)
+            && let Some(expected) = types.find(|own| **own != DataType::Null)
         {
             let name = field.name().clone();
-            column = cast(column, wanted.clone()).alias_qualified(relation.cloned(), name);
+            column = cast(column, expected.clone()).alias_qualified(relation.cloned(), name);
             changed = true;
         }
         columns.push(column);
@@ -45,9 +46,9 @@ pub(super) fn as_times(operands: &mut [Expr], schema: &DFSchema) -> bool {
         Known::Typed(own @ (Type::Date | Type::Timestamp)) => Some(arrow_type(&own)),
         _ => None,
     };
-    let Some(wanted) = operands.iter().find_map(time) else { return false };
+    let Some(expected) = operands.iter().find_map(time) else { return false };
     for operand in operands.iter_mut().filter(|operand| is_null_string(operand)) {
-        *operand = cast(lit(ScalarValue::Null), wanted.clone());
+        *operand = cast(lit(ScalarValue::Null), expected.clone());
     }
     true
 }

@@ -215,7 +215,7 @@ mod tests {
     #[test]
     fn common_types_follow_the_table() {
         let numeric = typed("NUMERIC");
-        for (operands, wanted) in [
+        for (operands, expected) in [
             (vec![], "any"),
             (vec![Known::Any, typed("STRING(5)")], "STRING(MAX)"),
             (vec![typed("INT64"), numeric.clone()], "NUMERIC"),
@@ -233,7 +233,7 @@ mod tests {
             (vec![typed("ARRAY<INT64>"), typed("ARRAY<NUMERIC>")], "ARRAY<NUMERIC>"),
             (vec![typed("ARRAY<INT64>"), typed("INT64")], "ARRAY<INT64> and INT64"),
         ] {
-            assert_eq!(common(&operands), wanted, "{operands:?}");
+            assert_eq!(common(&operands), expected, "{operands:?}");
         }
     }
 }

@@ -91,7 +91,8 @@ fn without_number(name: &str) -> Option<&str> {
 fn check_input(node: &LogicalPlan, input: &LogicalPlan, written: &Written) -> Result<()> {
     let schema = input.schema();
     let pairs = schema.iter().filter_map(|(table, field)| {
-        let (table, first) = (table?, written.without_suffix(field.name())?);
+        let table = table?;
+        let first = written.without_suffix(field.name())?;
         Some((Column::new(Some(table.clone()), first), Column::from((Some(table), field))))
     });
     let pairs: Vec<(Column, Column)> = pairs.collect();
@@ -100,12 +101,13 @@ fn check_input(node: &LogicalPlan, input: &LogicalPlan, written: &Written) -> Re
     }
     let used = used_by(node)?;
     let labels = labels_of(input, &mut 0);
-    let label = |column: &Column| schema.maybe_index_of_column(column).map(|place| labels[place]);
+    let label = |column: &Column| schema.maybe_index_of_column(column).map(|index| labels[index]);
     for (first, later) in &pairs {
         let is_key = used.contains(first) && label(first) == label(later);
         if used.contains(first) != used.contains(later) && schema.has_column(first) && !is_key {
-            let what = format!("column `{}` is ambiguous: a subquery returns it twice", first.name);
-            let error = Error::new(Code::AmbiguousColumn, what).with_column(&first.name);
+            let message =
+                format!("column `{}` is ambiguous: a subquery returns it twice", first.name);
+            let error = Error::new(Code::AmbiguousColumn, message).with_column(&first.name);
             return Err(external(error.with_hint("give one of them another name with AS")));
         }
     }
@@ -116,13 +118,15 @@ fn check_input(node: &LogicalPlan, input: &LogicalPlan, written: &Written) -> Re
 /// column, or if a filter, an inner join or a left join equates them. `count` is the number of
 /// labels used so far.
 fn labels_of(plan: &LogicalPlan, count: &mut usize) -> Vec<usize> {
-    let (mut labels, mut equal, mut condition) = (Vec::new(), Vec::new(), None);
+    let mut labels = Vec::new();
+    let mut equal = Vec::new();
+    let mut condition = None;
     match plan {
         LogicalPlan::Projection(list) => {
             let below = labels_of(&list.input, count);
             for expr in &list.expr {
                 let copied = place_of(expr, list.input.schema());
-                labels.push(copied.map_or_else(|| new_label(count), |place| below[place]));
+                labels.push(copied.map_or_else(|| new_label(count), |index| below[index]));
             }
         }
         LogicalPlan::Join(join) if matches!(join.join_type, JoinType::Inner | JoinType::Left) => {
@@ -147,7 +151,7 @@ fn labels_of(plan: &LogicalPlan, count: &mut usize) -> Vec<usize> {
         }
     }
     for (left, right) in equal {
-        let label = |side: &Expr| place_of(side, plan.schema()).map(|place| labels[place]);
+        let label = |side: &Expr| place_of(side, plan.schema()).map(|index| labels[index]);
         let (Some(kept), Some(merged)) = (label(left), label(right)) else { continue };
         for own in labels.iter_mut().filter(|own| **own == merged) {
             *own = kept;

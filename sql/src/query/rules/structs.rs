@@ -67,7 +67,8 @@ fn packed(rows: LogicalPlan, written: &Written) -> Result<LogicalPlan> {
         LogicalPlan::SubqueryAlias(alias) => alias.input.schema().clone(),
         other => other.schema().clone(),
     };
-    let (mut fields, mut columns) = (Vec::new(), Vec::new());
+    let mut fields = Vec::new();
+    let mut columns = Vec::new();
     for (column, (table, own)) in rows.schema().columns().into_iter().zip(inner.iter()) {
         let name = original(own.name(), &inner, written);
         if name.starts_with(KEY) {
@@ -114,8 +115,8 @@ pub(super) fn equal(one: &Expr, other: &Expr, of: &DataType) -> Result<Expr> {
         let other = if of.is_floating() { signed(other.clone()) } else { other.clone() };
         return Ok(one.clone().eq(other));
     };
-    let part = |(place, of): (usize, &FieldRef)| {
-        equal(&field(one, place)?, &field(other, place)?, of.data_type())
+    let part = |(index, of): (usize, &FieldRef)| {
+        equal(&field(one, index)?, &field(other, index)?, of.data_type())
     };
     let parts = fields.iter().enumerate().map(part).collect::<Result<Vec<Expr>>>()?;
     Ok(parts.into_iter().reduce(Expr::and).unwrap_or_else(|| lit(true)))
@@ -161,12 +162,14 @@ impl Operands<'_> {
             _ => return Err(refusal("STRUCT values can only be compared with = and !=")),
         };
         if one.len() != other.len() {
-            let (one, other) = (one.len(), other.len());
+            let one = one.len();
+            let other = other.len();
             let error = format!("STRUCTs with {one} and {other} fields cannot be compared");
             return Err(refusal(&error));
         }
-        let part = |place: usize| {
-            let (left, right) = (Box::new(field(left, place)?), Box::new(field(right, place)?));
+        let part = |index: usize| {
+            let left = Box::new(field(left, index)?);
+            let right = Box::new(field(right, index)?);
             Ok(self.binary(BinaryExpr { left, op, right })?.data)
         };
         let parts = (0..one.len()).map(part).collect::<Result<Vec<Expr>>>()?;
@@ -201,7 +204,7 @@ impl Operands<'_> {
             return Ok(Some(false));
         }
         let refused = || refusal(&format!("{what} does not accept STRUCTs of different types"));
-        let wanted = match first {
+        let expected = match first {
             DataType::Struct(fields) => {
                 self.unify_fields(operands, &types, fields, what)?;
                 let is_struct = |of: &&Expr| matches!(self.type_of(of), DataType::Struct(_));
@@ -210,7 +213,7 @@ impl Operands<'_> {
             other => other.clone(),
         };
         for operand in operands {
-            if self.type_of(operand) == wanted {
+            if self.type_of(operand) == expected {
                 continue;
             }
             // NULL, `[]` or `[NULL]`
@@ -221,7 +224,7 @@ impl Operands<'_> {
                 (_, Known::Any) => Value::Null,
                 _ => return Err(refused()),
             };
-            let value = array(vec![value], &wanted).map_err(|_| refused())?;
+            let value = array(vec![value], &expected).map_err(|_| refused())?;
             *operand = lit(ScalarValue::try_from_array(&value, 0)?);
         }
         Ok(Some(true))
@@ -238,12 +241,12 @@ impl Operands<'_> {
     ) -> Result<()> {
         let places: Vec<usize> = (0..operands.len())
             .filter(
-                |place| matches!(&types[*place], DataType::Struct(of) if of.len() == names.len()),
+                |index| matches!(&types[*index], DataType::Struct(of) if of.len() == names.len()),
             )
             .collect();
         let mut rows = vec![Vec::with_capacity(names.len()); places.len()];
-        for (place, name) in names.iter().enumerate() {
-            let values = places.iter().map(|operand| field(&operands[*operand], place));
+        for (index, name) in names.iter().enumerate() {
+            let values = places.iter().map(|operand| field(&operands[*operand], index));
             let mut values = values.collect::<Result<Vec<Expr>>>()?;
             self.combine(&mut values, what)?;
             let mut types = values.iter().map(|value| self.type_of(value));
@@ -254,11 +257,11 @@ impl Operands<'_> {
                 row.push((name.name().clone(), value));
             }
         }
-        for (place, row) in places.into_iter().zip(rows) {
-            let of = std::mem::take(&mut operands[place]);
+        for (index, row) in places.into_iter().zip(rows) {
+            let of = std::mem::take(&mut operands[index]);
             let is_null = (!is_constructor(&of)).then(|| of.is_null());
             let built = construct(row)?;
-            operands[place] = match is_null {
+            operands[index] = match is_null {
                 Some(is_null) => when(is_null, lit(ScalarValue::Null)).otherwise(built)?,
                 None => built,
             };

@@ -87,13 +87,13 @@ fn elements(array: &Expr, table: &TableReference, name: String) -> Result<Vec<Ex
         return Ok(vec![named(element, name)]);
     };
     let DataType::Struct(fields) = of.data_type() else { return Ok(vec![named(element, name)]) };
-    let field = |(place, field): (usize, &FieldRef)| {
+    let field = |(index, field): (usize, &FieldRef)| {
         let name = if field.name().is_empty() {
-            format!("$column{place}")
+            format!("$column{index}")
         } else {
             field.name().to_lowercase()
         };
-        Ok(named(structs::field(&element, place)?, name))
+        Ok(named(structs::field(&element, index)?, name))
     };
     fields.iter().enumerate().map(field).collect()
 }

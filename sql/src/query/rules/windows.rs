@@ -35,7 +35,8 @@ pub(super) fn rewrite(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionP
 
 /// Whether DataFusion may assume an order for a window function's results.
 fn seems_sorted(function: &dyn WindowExpr) -> bool {
-    let (any, frame) = (function.as_any(), function.get_window_frame());
+    let any = function.as_any();
+    let frame = function.get_window_frame();
     let plain = any.downcast_ref().map(PlainAggregateWindowExpr::get_aggregate_expr);
     let aggregate =
         plain.or(any.downcast_ref().map(SlidingAggregateWindowExpr::get_aggregate_expr));

@@ -65,7 +65,8 @@ fn type_of(expr: &Expr, schema: &DFSchema) -> Option<Type> {
 }
 
 fn cast_in_zone(of: &Cast, schema: &DFSchema, zone: &Zone) -> Option<Expr> {
-    let (from, to) = (type_of(&of.expr, schema)?, sql_type(of.field.data_type())?);
+    let from = type_of(&of.expr, schema)?;
+    let to = sql_type(of.field.data_type())?;
     let literal = match &*of.expr {
         Expr::Literal(ScalarValue::Utf8(Some(text)), _) => Some(text),
         _ => None,

@@ -45,9 +45,9 @@ pub fn name_in_queries(column: &Column) -> String {
 /// `Internal` if a value does not have the type of its column.
 pub fn batch_of(columns: &[Column], places: &[usize], rows: &[Row]) -> Result<RecordBatch> {
     let mut arrays: Vec<ArrayRef> = Vec::with_capacity(columns.len());
-    for (column, place) in columns.iter().zip(places) {
+    for (column, index) in columns.iter().zip(places) {
         let mut builder = Builder::new(&column.data_type, rows.len());
-        rows.iter().try_for_each(|row| builder.append_value(&row[*place]))?;
+        rows.iter().try_for_each(|row| builder.append_value(&row[*index]))?;
         arrays.push(builder.finish());
     }
     let schema = schema_of_columns(columns);
@@ -103,15 +103,17 @@ impl Projection {
     /// Selects these columns of the table, in this order. `schema` is their Arrow schema. The rows
     /// are those of the table, or [entries](Way::Entries) of an index.
     pub fn new(table: Arc<Table>, way: Way, columns: &[usize], schema: SchemaRef) -> Projection {
-        let (mut key, mut packed) = (Vec::new(), Vec::new());
+        let mut key = Vec::new();
+        let mut packed = Vec::new();
         let path = match way {
             Way::Entries(index) => table.indexes()[index].path(),
             Way::Table | Way::Rows(_) => table.path(),
         };
         for (output, column) in columns.iter().enumerate() {
-            let (id, place) = (table.columns()[*column].id, path.places()[*column]);
-            match place {
-                Some(place) if !path.packed().contains(column) => key.push((place, output)),
+            let id = table.columns()[*column].id;
+            let position = path.places()[*column];
+            match position {
+                Some(position) if !path.packed().contains(column) => key.push((position, output)),
                 key => {
                     let missing = path.missing(*column).clone();
                     packed.push(Packed { id, output, key, missing });
@@ -166,8 +168,8 @@ impl Projection {
                 continue; // a row of an interleaved table
             }
             count += 1;
-            for (place, output) in &self.key {
-                builders[*output].append_part(parts[*place], &self.types[*output])?;
+            for (index, output) in &self.key {
+                builders[*output].append_part(parts[*index], &self.types[*output])?;
             }
             self.append_packed(value, &parts, &mut builders)?;
         }
@@ -180,25 +182,25 @@ impl Projection {
             return Ok(());
         }
         let append_missing = |column: &Packed, builders: &mut [Builder]| match column.key {
-            Some(place) => {
-                builders[column.output].append_part(parts[place], &self.types[column.output])
+            Some(index) => {
+                builders[column.output].append_part(parts[index], &self.types[column.output])
             }
             None => builders[column.output].append_value(&column.missing),
         };
-        let mut wanted = self.packed.iter().peekable();
+        let mut expected = self.packed.iter().peekable();
         let mut cells = Cells::new(row)?;
-        while wanted.peek().is_some()
+        while expected.peek().is_some()
             && let Some(id) = cells.read_id()?
         {
-            while let Some(column) = wanted.next_if(|column| column.id < id) {
+            while let Some(column) = expected.next_if(|column| column.id < id) {
                 append_missing(column, builders)?;
             }
-            match wanted.next_if(|column| column.id == id) {
+            match expected.next_if(|column| column.id == id) {
                 Some(column) => builders[column.output].append(cells.read_value()?)?,
                 None => cells.skip_value()?,
             }
         }
-        wanted.try_for_each(|column| append_missing(column, builders))
+        expected.try_for_each(|column| append_missing(column, builders))
     }
 }
 

@@ -115,18 +115,18 @@ pub fn rows_of(columns: &[ArrayRef], length: usize) -> Result<Vec<Row>> {
 /// # Errors
 /// `OutOfRange` if a number does not fit into its type.
 pub fn values(array: &ArrayRef) -> Result<Vec<Value>> {
-    let wanted = result_type(array.data_type());
+    let expected = result_type(array.data_type());
     let array = if structs::has_fields(array.data_type()) {
         array.clone()
     } else {
-        to_own_type(array, &arrow_type(&wanted))?
+        to_own_type(array, &arrow_type(&expected))?
     };
     macro_rules! each {
         ($items:expr, $value:expr) => {
             $items.iter().map(|item| item.map_or(Value::Null, $value)).collect()
         };
     }
-    Ok(match wanted {
+    Ok(match expected {
         Type::Bool => each!(array.as_boolean(), Value::Bool),
         Type::Int64 => each!(array.as_primitive::<Int64Type>(), Value::Int64),
         Type::Float64 => each!(array.as_primitive::<Float64Type>(), Value::Float64),
@@ -150,14 +150,16 @@ pub fn values(array: &ArrayRef) -> Result<Vec<Value>> {
             // A sliced list array still holds the elements of all original lists, so take only the
             // elements that the slice covers.
             let offsets = lists.offsets();
-            let (first, last) = (offsets[0] as usize, offsets[offsets.len() - 1] as usize);
+            let first = offsets[0] as usize;
+            let last = offsets[offsets.len() - 1] as usize;
             let elements = values(&lists.values().slice(first, last - first))?;
             let places = offsets.windows(2).enumerate();
             let list = |(row, ends): (usize, &[i32])| {
                 if lists.is_null(row) {
                     Value::Null
                 } else {
-                    let (start, end) = (ends[0] as usize - first, ends[1] as usize - first);
+                    let start = ends[0] as usize - first;
+                    let end = ends[1] as usize - first;
                     Value::Array(elements[start..end].to_vec())
                 }
             };
@@ -170,11 +172,11 @@ fn uuid(bytes: &[u8]) -> Value {
     bytes.try_into().map_or(Value::Null, Value::Uuid)
 }
 
-fn to_own_type(array: &ArrayRef, wanted: &DataType) -> Result<ArrayRef> {
-    if array.data_type() == wanted {
+fn to_own_type(array: &ArrayRef, expected: &DataType) -> Result<ArrayRef> {
+    if array.data_type() == expected {
         return Ok(array.clone());
     }
-    let converted = cast(array, wanted).map_err(|error| {
+    let converted = cast(array, expected).map_err(|error| {
         SqlError::type_error(format!(
             "cannot return a result of type {}: {error}",
             array.data_type()
@@ -183,7 +185,7 @@ fn to_own_type(array: &ArrayRef, wanted: &DataType) -> Result<ArrayRef> {
     // `cast` returns NULL for a value that it cannot convert. In a result, only numbers that are
     // out of range cannot be converted.
     if converted.null_count() > array.logical_null_count() {
-        let kind = tables::kind_name(&result_type(wanted));
+        let kind = tables::kind_name(&result_type(expected));
         return Err(SqlError::new(
             crate::ErrorKind::OutOfRange,
             format!("a number in the result is out of range for {kind}"),

@@ -82,7 +82,8 @@ impl Estimates {
 async fn count_small(table: &Arc<Table>, reader: &Reader) -> Result<Option<usize>> {
     let no_columns =
         Arc::new(Projection::new(table.clone(), Way::Table, &[], Arc::new(Schema::empty())));
-    let (mut rows, mut pages) = (0, 0);
+    let mut rows = 0;
+    let mut pages = 0;
     let limit = Some(PAGE_ROWS as usize);
     for (group, piece) in reader.pieces_of(&table.range()) {
         let part = Part::Ranges(group, vec![piece]);

@@ -59,7 +59,8 @@ pub async fn divide(reader: &Reader, keys: KeySet, is_long: bool) -> Result<Vec<
 
 /// The smallest range that covers all of `ranges`, which must be sorted.
 fn hull(ranges: &[KeyRange]) -> Option<KeyRange> {
-    let (first, last) = (ranges.first()?, ranges.last()?);
+    let first = ranges.first()?;
+    let last = ranges.last()?;
     Some(KeyRange { start: first.start.clone(), end: last.end.clone() })
 }
 

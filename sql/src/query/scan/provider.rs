@@ -67,7 +67,8 @@ impl TableScan {
         estimates: Arc<Estimates>,
         rows_read: Arc<AtomicU64>,
     ) -> TableScan {
-        let (schema, reader) = (schema_of(&table), reader.into());
+        let schema = schema_of(&table);
+        let reader = reader.into();
         TableScan {
             table,
             schema,

@@ -154,8 +154,8 @@ impl Position {
             // Another transaction has wounded this transaction, taken its lock on the index entry,
             // and deleted the row.
             None if matches!(self.reader, Reader::ReadWrite(..)) => {
-                let what = "a row was deleted while it was being read";
-                Err(SqlError::new(ErrorKind::Aborted, what))
+                let message = "a row was deleted while it was being read";
+                Err(SqlError::new(ErrorKind::Aborted, message))
             }
             None => Err(SqlError::internal(format!(
                 "index `{}` of table `{}` has an entry without a row",
@@ -193,9 +193,12 @@ impl Position {
 
     /// Reads the first page of a range.
     fn read(&self, range: &KeyRange) -> impl Future<Output = Result<Page>> + Send + use<> {
-        let wanted = self.rows_left.and_then(|rows| u32::try_from(rows).ok()).unwrap_or(PAGE_ROWS);
-        let rows = wanted.min(self.page_rows);
-        let (reader, group, range) = (self.reader.clone(), self.group, range.clone());
+        let expected =
+            self.rows_left.and_then(|rows| u32::try_from(rows).ok()).unwrap_or(PAGE_ROWS);
+        let rows = expected.min(self.page_rows);
+        let reader = self.reader.clone();
+        let group = self.group;
+        let range = range.clone();
         async move { reader.scan_page(group, &range, rows).await }
     }
 

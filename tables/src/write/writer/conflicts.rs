@@ -28,7 +28,9 @@ impl Writer<'_> {
         unique: &[Option<usize>],
     ) -> Result<u64> {
         let (rows, _) = self.proposed(table, columns, rows, InsertKind::Insert).await?;
-        let (mut claims, mut unread, mut taken) = (Vec::new(), BTreeSet::new(), BTreeSet::new());
+        let mut claims = Vec::new();
+        let mut unread = BTreeSet::new();
+        let mut taken = BTreeSet::new();
         for row in &rows {
             let mut claimed = Vec::new();
             for (path, key) in unique_keys(table, row, unique)? {
@@ -95,8 +97,8 @@ fn unique_keys<'t>(
     unique: &[Option<usize>],
 ) -> Result<Vec<(&'t Path, Key)>> {
     let mut keys = Vec::with_capacity(unique.len());
-    for place in unique {
-        match place.map(|place| &table.indexes()[place]) {
+    for position in unique {
+        match position.map(|position| &table.indexes()[position]) {
             Some(index) => {
                 let entry = index.try_entry(table.columns(), &table.as_stored(row))?;
                 keys.extend(entry.map(|(key, _)| (index.path(), key)));

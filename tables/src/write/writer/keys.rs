@@ -37,7 +37,7 @@ impl Writer<'_> {
     #[doc(hidden)]
     pub fn check_key_inputs(&self, table: &Table, columns: &[usize]) -> Result<()> {
         let has_value =
-            |place: usize| columns.contains(&place) || has_default(&table.columns()[place]);
+            |index: usize| columns.contains(&index) || has_default(&table.columns()[index]);
         for (column, inputs) in key_inputs(self.rules(table)?) {
             if let Some(input) = first_missing(table, inputs, &has_value) {
                 return Err(lacks_input(table, *column, input));
@@ -58,13 +58,13 @@ impl Writer<'_> {
         let mut full = Vec::with_capacity(rows.len());
         for values in rows {
             let mut row = vec![Value::Null; table.columns().len()];
-            for (place, value) in columns.iter().zip(values) {
-                row[*place] = value;
+            for (index, value) in columns.iter().zip(values) {
+                row[*index] = value;
             }
-            let is_key = |place: usize| table.key_places()[place].is_some();
-            let is_written = |place: usize| table.columns()[place].generated.is_none();
-            table.try_check_some(&mut row, &|place| {
-                columns.contains(&place) || (is_key(place) && is_written(place))
+            let is_key = |index: usize| table.key_places()[index].is_some();
+            let is_written = |index: usize| table.columns()[index].generated.is_none();
+            table.try_check_some(&mut row, &|index| {
+                columns.contains(&index) || (is_key(index) && is_written(index))
             })?;
             full.push(row);
         }
@@ -77,19 +77,21 @@ impl Writer<'_> {
 
 /// Rejects an update that sets a generated column, or that leaves a key column to its default.
 fn check_update_columns(table: &Table, columns: &[usize]) -> Result<()> {
-    let is_set = |place: &usize| table.key_places()[*place].is_none();
+    let is_set = |index: &usize| table.key_places()[*index].is_none();
     check_given(table, &columns.iter().copied().filter(is_set).collect::<Vec<usize>>())?;
     let left_out = table.key().iter().filter(|part| !columns.contains(&part.column));
     let mut left_out = left_out.map(|part| &table.columns()[part.column]);
     let Some(column) = left_out.find(|column| has_default(column)) else { return Ok(()) };
-    let (column, table) = (&column.name, table.name());
-    let what = format!("column `{column}` of table `{table}` is part of the key, but has no value");
-    Err(Error::schema(what).with_hint("an update does not use the default of a key column"))
+    let column = &column.name;
+    let table = table.name();
+    let message =
+        format!("column `{column}` of table `{table}` is part of the key, but has no value");
+    Err(Error::schema(message).with_hint("an update does not use the default of a key column"))
 }
 
 /// Fills in the generated key columns whose inputs are all in `columns`.
 fn compute_keys(table: &Table, rules: &Rules, columns: &[usize], rows: &mut [Row]) -> Result<()> {
-    let is_given = |place: usize| columns.contains(&place);
+    let is_given = |index: usize| columns.contains(&index);
     let mut computable = Vec::new();
     for (column, inputs) in rules.key_inputs() {
         match first_missing(table, inputs, &is_given) {
@@ -104,21 +106,21 @@ fn compute_keys(table: &Table, rules: &Rules, columns: &[usize], rows: &mut [Row
     let mut computed = rows.to_vec();
     rules.generate_key(&mut computed)?;
     for (row, mut computed) in rows.iter_mut().zip(computed) {
-        table.try_check_some(&mut computed, &|place| computable.contains(&place))?;
-        for place in computable.iter().copied() {
-            if is_given(place) && row[place] != computed[place] {
+        table.try_check_some(&mut computed, &|index| computable.contains(&index))?;
+        for index in computable.iter().copied() {
+            if is_given(index) && row[index] != computed[index] {
                 return Err(key_changes(table, row));
             }
-            row[place] = computed[place].clone();
+            row[index] = computed[index].clone();
         }
     }
     Ok(())
 }
 
 /// Whether a column is part of the primary key, or a generated part of the key depends on it.
-pub(super) fn decides_key(table: &Table, rules: Option<&Rules>, place: usize) -> bool {
-    table.key_places()[place].is_some()
-        || key_inputs(rules).iter().any(|(_, inputs)| inputs.contains(&place))
+pub(super) fn decides_key(table: &Table, rules: Option<&Rules>, index: usize) -> bool {
+    table.key_places()[index].is_some()
+        || key_inputs(rules).iter().any(|(_, inputs)| inputs.contains(&index))
 }
 
 /// Checks that the generated key of a changed row is still `key`.
@@ -148,12 +150,13 @@ fn first_missing(
     has_value: &dyn Fn(usize) -> bool,
 ) -> Option<usize> {
     let is_missing =
-        |place: &usize| table.columns()[*place].generated.is_none() && !has_value(*place);
+        |index: &usize| table.columns()[*index].generated.is_none() && !has_value(*index);
     inputs.iter().copied().find(is_missing)
 }
 
 fn lacks_input(table: &Table, column: usize, input: usize) -> Error {
-    let (column, input) = (&table.columns()[column].name, &table.columns()[input].name);
+    let column = &table.columns()[column].name;
+    let input = &table.columns()[input].name;
     Error::schema(format!(
         "column `{input}` of table `{}` has no value, but the key column `{column}` depends on it",
         table.name()
@@ -163,12 +166,12 @@ fn lacks_input(table: &Table, column: usize, input: usize) -> Error {
 }
 
 fn key_changes(table: &Table, row: &Row) -> Error {
-    let what = format!(
+    let message = format!(
         "the new values of row {} of table `{}` would change its generated primary key",
         table.key_text(&table.key_values(row)),
         table.name()
     );
-    Error::new(ErrorKind::OutOfRange, what)
+    Error::new(ErrorKind::OutOfRange, message)
         .with_table(table.name())
         .with_hint("delete the row and insert it with the new values")
 }

@@ -22,7 +22,7 @@ pub(super) fn rename(select: &mut Select, order: &Option<OrderBy>) {
     // Maps each name to the paths of the columns that have it. `None` stands for a column that is
     // not a path.
     let mut earlier: BTreeMap<String, Vec<Option<String>>> = BTreeMap::new();
-    for (place, item) in select.projection.iter_mut().enumerate() {
+    for (index, item) in select.projection.iter_mut().enumerate() {
         let (expr, name, has_alias) = match &*item {
             SelectItem::UnnamedExpr(expr) => (expr, implicit(expr), false),
             SelectItem::ExprWithAlias { expr, alias } => (expr, Some(alias), true),
@@ -50,7 +50,7 @@ pub(super) fn rename(select: &mut Select, order: &Option<OrderBy>) {
             continue;
         }
         let alias =
-            if name.is_some() { format!("{key}:{count}") } else { format!("$column{place}") };
+            if name.is_some() { format!("{key}:{count}") } else { format!("$column{index}") };
         *item = SelectItem::ExprWithAlias { expr: expr.clone(), alias: quoted(&alias) };
     }
 }

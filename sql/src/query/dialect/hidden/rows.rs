@@ -26,7 +26,8 @@ use std::collections::{BTreeMap, BTreeSet};
 /// table takes precedence. If the table has an unnamed column, the table name is left unchanged and
 /// is rejected later.
 pub(super) fn as_structs(select: &mut Select, order: &mut Option<OrderBy>, tables: &Tables<'_>) {
-    let (mut meant, mut taken) = (Meanings::new(), BTreeSet::new());
+    let mut meant = Meanings::new();
+    let mut taken = BTreeSet::new();
     for table in tables_of(&select.from) {
         let Some(columns) = tables.of_table(table) else { continue };
         taken.extend(columns.iter().map(|column| column.to_lowercase()));
@@ -99,7 +100,8 @@ fn listed(
         }
         other => return Some(vec![other.clone()]),
     };
-    let (mut items, mut count) = (Vec::new(), 0);
+    let mut items = Vec::new();
+    let mut count = 0;
     for table in sources {
         if matches!(table, TableFactor::Derived { subquery, .. } if has_values(subquery)) {
             return None;

@@ -112,7 +112,7 @@ fn keys_of(parts: &[Part]) -> Meanings {
 /// whose columns are unknown.
 fn holders(parts: &[Part], sources: &[Source], name: &str) -> Vec<usize> {
     let find = |has: &dyn Fn(&Source) -> bool| -> Vec<usize> {
-        let holds = |place: &usize| match &parts[*place] {
+        let holds = |index: &usize| match &parts[*index] {
             Part::Key(key, _) => key.eq_ignore_ascii_case(name),
             Part::Source(at) => has(&sources[*at]) && !sources[*at].merged.contains(name),
         };
@@ -171,7 +171,8 @@ impl Merger<'_> {
         join: &mut Join,
     ) -> Option<Vec<Part>> {
         use JoinOperator::{CrossJoin, FullOuter, Inner, Left, LeftOuter, Right, RightOuter};
-        let (is_full, is_right) = (matches!(join.join_operator, FullOuter(_)), keeps_right(join));
+        let is_full = matches!(join.join_operator, FullOuter(_));
+        let is_right = keeps_right(join);
         let (JoinOperator::Join(by)
         | Inner(by)
         | Left(by)
@@ -190,7 +191,8 @@ impl Merger<'_> {
             JoinConstraint::Natural => return None,
             _ => Vec::new(),
         };
-        let (mut parts, mut conditions) = (Vec::new(), Vec::new());
+        let mut parts = Vec::new();
+        let mut conditions = Vec::new();
         for key in &keys {
             let (name, one) = self.take(&mut left, key)?;
             let (_, other) = self.take(&mut right, key)?;
@@ -214,11 +216,11 @@ impl Merger<'_> {
 
     /// Takes a key out of one side of a join, and returns its name and its value.
     fn take(&mut self, side: &mut Vec<Part>, key: &str) -> Option<(String, Expr)> {
-        let [place] = holders(side, self.sources, key)[..] else { return None };
-        match &side[place] {
+        let [index] = holders(side, self.sources, key)[..] else { return None };
+        match &side[index] {
             Part::Key(name, value) => {
                 let found = (name.clone(), (**value).clone());
-                side.remove(place);
+                side.remove(index);
                 Some(found)
             }
             Part::Source(at) => {
@@ -255,22 +257,23 @@ fn expand(
         }
     };
     for new in options.opt_replace.iter().flat_map(|list| &list.items) {
-        for place in places(&new.column_name)? {
-            if let Some(SelectItem::QualifiedWildcard(_, own)) = &mut items[place] {
+        for index in places(&new.column_name)? {
+            if let Some(SelectItem::QualifiedWildcard(_, own)) = &mut items[index] {
                 let own = own.opt_replace.get_or_insert(ReplaceSelectItem { items: Vec::new() });
                 own.items.push(new.clone());
             } else {
-                let (expr, alias) = (new.expr.clone(), new.column_name.clone());
-                items[place] = Some(SelectItem::ExprWithAlias { expr, alias });
+                let expr = new.expr.clone();
+                let alias = new.column_name.clone();
+                items[index] = Some(SelectItem::ExprWithAlias { expr, alias });
             }
         }
     }
     for name in excepted(options) {
-        for place in places(name)? {
-            if let Some(SelectItem::QualifiedWildcard(_, own)) = &mut items[place] {
+        for index in places(name)? {
+            if let Some(SelectItem::QualifiedWildcard(_, own)) = &mut items[index] {
                 exclude(own, &name.value.to_lowercase());
             } else {
-                items[place] = None;
+                items[index] = None;
             }
         }
     }

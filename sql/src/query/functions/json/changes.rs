@@ -75,7 +75,7 @@ impl Function for Named {
         if options.iter().any(Value::is_null) {
             return Ok(Value::Json(text.clone()));
         }
-        let is_on = |place: usize| options.get(place) == Some(&Value::Bool(true));
+        let is_on = |index: usize| options.get(index) == Some(&Value::Bool(true));
         let mut json = Json::parse(text, Numbers::AsWritten).map_err(Error::internal)?;
         match self.change {
             Change::Remove => {
@@ -137,10 +137,10 @@ impl Named {
                     elements.extend(new);
                 }
             }
-            (Change::Insert, Some((Step::Element(place), parents))) => {
+            (Change::Insert, Some((Step::Element(index), parents))) => {
                 if let Some(elements) = find(json, parents).and_then(elements) {
-                    pad(elements, *place, padding)?;
-                    let after = elements.split_off(*place);
+                    pad(elements, *index, padding)?;
+                    let after = elements.split_off(*index);
                     elements.extend(new);
                     elements.extend(after);
                 }
@@ -166,7 +166,7 @@ fn find<'j>(json: &'j mut Json, path: &[Step]) -> Option<&'j mut Json> {
     }
     path.iter().try_fold(json, |json, step| match (step, json) {
         (Step::Member(name), Json::Object(members)) => members.get_mut(name),
-        (Step::Element(place), Json::Array(elements)) => elements.get_mut(*place),
+        (Step::Element(index), Json::Array(elements)) => elements.get_mut(*index),
         _ => None,
     })
 }
@@ -194,9 +194,9 @@ fn create<'j>(
             (Step::Member(name), Json::Object(members)) => {
                 members.entry(name.clone()).or_insert(Json::Null)
             }
-            (Step::Element(place), Json::Array(elements)) => {
-                pad(elements, place.saturating_add(1), padding)?;
-                &mut elements[*place]
+            (Step::Element(index), Json::Array(elements)) => {
+                pad(elements, index.saturating_add(1), padding)?;
+                &mut elements[*index]
             }
             _ => return Ok(None),
         };
@@ -234,8 +234,8 @@ fn remove(json: &mut Json, path: &[Step]) -> Result<()> {
         (Step::Member(name), Some(Json::Object(members))) => {
             members.remove(name);
         }
-        (Step::Element(place), Some(Json::Array(elements))) if *place < elements.len() => {
-            elements.remove(*place);
+        (Step::Element(index), Some(Json::Array(elements))) if *index < elements.len() => {
+            elements.remove(*index);
         }
         _ => {}
     }

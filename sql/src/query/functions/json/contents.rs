@@ -123,7 +123,8 @@ impl Function for Contains {
 
     fn value(&self, of: Vec<Value>) -> Result<Value> {
         let [Value::Json(whole), Value::Json(part)] = &of[..] else { return Err(unchecked()) };
-        let (whole, part) = (read(whole)?, read(part)?);
+        let whole = read(whole)?;
+        let part = read(part)?;
         // `[1, 2]` contains `1`. This rule applies only at the top level: `[[1, 2]]` does not
         // contain `[1]`.
         let is_element = match (&whole, &part) {

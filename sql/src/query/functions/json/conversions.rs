@@ -37,7 +37,8 @@ pub(crate) fn pairs(of: Vec<Value>) -> Result<Vec<Value>> {
             Ok(pairs.cloned().collect())
         }
         [Value::Array(names), Value::Array(values)] => {
-            let (names, values) = (names.len(), values.len());
+            let names = names.len();
+            let values = values.len();
             let error =
                 format!("JSON_OBJECT got arrays of different lengths: {names} and {values}");
             Err(out_of_range(error))

@@ -4,11 +4,14 @@
 /// the text of a JSON value, which has no white space outside of its strings.
 pub(crate) fn indented(document: &str) -> String {
     let mut text = String::with_capacity(document.len());
-    let (mut depth, mut is_quoted, mut before) = (0_usize, false, ' ');
+    let mut depth = 0_usize;
+    let mut is_quoted = false;
+    let mut before = ' ';
     let mut rest = document.chars();
     while let Some(char) = rest.next() {
         if !is_quoted {
-            let (was_opened, closes) = (matches!(before, '[' | '{'), matches!(char, ']' | '}'));
+            let was_opened = matches!(before, '[' | '{');
+            let closes = matches!(char, ']' | '}');
             depth = (depth + usize::from(was_opened)).saturating_sub(usize::from(closes));
             // An empty array or object stays on one line.
             if was_opened != closes || before == ',' {

@@ -45,12 +45,12 @@ pub(crate) fn rewrite(name: &str, function: &Function) -> Result<Option<Expr>> {
         match argument {
             FunctionArg::Named { name: option, arg: FunctionArgExpr::Expr(value), .. } => {
                 let is_it = |(known, _): &(&str, Value)| option.value.eq_ignore_ascii_case(known);
-                let place = known.iter().position(is_it).ok_or_else(|| {
+                let index = known.iter().position(is_it).ok_or_else(|| {
                     let names: Vec<&str> = known.iter().map(|(known, _)| *known).collect();
                     let error = format!("{name} has no optional argument `{option}`");
                     Error::type_error(error).with_hint(format!("it has {}", names.join(", ")))
                 })?;
-                if values[place].replace(value.clone()).is_some() {
+                if values[index].replace(value.clone()).is_some() {
                     let error = format!("{name} has two arguments `{option}`");
                     return Err(Error::type_error(error));
                 }
@@ -85,11 +85,12 @@ pub(super) fn count(function: &str) -> usize {
 pub(super) fn check<'a>(function: &str, of: &'a [Option<Type>]) -> Result<&'a [Option<Type>]> {
     let known = options(function);
     for ((option, default), given) in known.iter().zip(of) {
-        if let (Some(given), Some(wanted)) = (given, default.type_of())
-            && !given.same_kind(&wanted)
+        if let (Some(given), Some(expected)) = (given, default.type_of())
+            && !given.same_kind(&expected)
         {
-            let (given, wanted) = (kind_name(given), kind_name(&wanted));
-            let error = format!("`{option}` of {function} must be a {wanted}, not {given}");
+            let given = kind_name(given);
+            let expected = kind_name(&expected);
+            let error = format!("`{option}` of {function} must be a {expected}, not {given}");
             return Err(Error::type_error(error));
         }
     }

@@ -85,7 +85,9 @@ impl Growth {
             (Growth::Repeat, [value, times]) => {
                 count(times).map(|times| size(value).max(WORD).saturating_mul(times))
             }
-            (Growth::Resize, [array, wanted, rest @ ..]) => resized(array, wanted, rest.first()),
+            (Growth::Resize, [array, expected, rest @ ..]) => {
+                resized(array, expected, rest.first())
+            }
             (Growth::Series { includes_end }, _) => {
                 let count = series(row, includes_end).unwrap_or(0);
                 if count > GENERATED_MAX {
@@ -144,17 +146,17 @@ fn text(of: &ArrayRef) -> Option<&str> {
     }
 }
 
-fn resized(array: &ArrayRef, wanted: &ArrayRef, filler: Option<&ArrayRef>) -> Option<usize> {
+fn resized(array: &ArrayRef, expected: &ArrayRef, filler: Option<&ArrayRef>) -> Option<usize> {
     let old = elements(array).filter(|_| array.is_valid(0))?;
     let each = filler.map_or_else(|| null_size(old.data_type()), size).max(WORD);
-    let added = count(wanted)?.saturating_sub(old.len());
+    let added = count(expected)?.saturating_sub(old.len());
     Some(size(&old).saturating_add(each.saturating_mul(added)))
 }
 
 fn replaced(array: &ArrayRef, old: &ArrayRef, new: &ArrayRef, most: usize) -> Option<usize> {
     let all = elements(array)?;
     let matches = match make_comparator(all.as_ref(), old.as_ref(), SortOptions::default()) {
-        Ok(compare) => (0..all.len()).filter(|place| compare(*place, 0).is_eq()).count(),
+        Ok(compare) => (0..all.len()).filter(|index| compare(*index, 0).is_eq()).count(),
         // Without a comparison, any element may match.
         Err(_) => all.len(),
     };
@@ -207,7 +209,8 @@ fn split(whole: &str, by: Option<&str>) -> usize {
 
 /// `regexp_match` returns the text of each group, and nested groups repeat the same text.
 fn captured(whole: &ArrayRef, pattern: &ArrayRef, flags: Option<&ArrayRef>) -> Option<usize> {
-    let (whole, pattern) = (text(whole)?, text(pattern)?);
+    let whole = text(whole)?;
+    let pattern = text(pattern)?;
     let brackets = pattern.matches('(').count();
     let most = (WORD + whole.len()).saturating_mul(brackets.max(1));
     if most <= SMALL_BYTES_MAX || brackets <= 1 {
@@ -224,7 +227,8 @@ fn series(row: &[ArrayRef], includes_end: bool) -> Option<usize> {
         [end] => (0, position(end)?, 1),
         [start, end] => (position(start)?, position(end)?, 1),
         [start, end, step] => {
-            let (first, last) = (position(start)?, position(end)?);
+            let first = position(start)?;
+            let last = position(end)?;
             let is_date = matches!(start.data_type(), DataType::Date32 | DataType::Date64);
             match shortest_step(step, is_date)? {
                 0 => return Some(usize::MAX),
@@ -261,7 +265,8 @@ fn shortest_step(of: &ArrayRef, is_date: bool) -> Option<i128> {
         return integer(of).filter(|step| *step != 0).map(i128::from);
     };
     let step = step?;
-    let (months, days) = (i128::from(step.months), i128::from(step.days));
+    let months = i128::from(step.months);
+    let days = i128::from(step.days);
     let nanos = i128::from(step.nanoseconds);
     if months == 0 && days == 0 {
         return (!is_date && nanos != 0).then_some(nanos);
@@ -270,7 +275,8 @@ fn shortest_step(of: &ArrayRef, is_date: bool) -> Option<i128> {
     let (nanos, slack) =
         if is_date { (nanos - nanos % DAY_NANOS, 0) } else { (nanos, 2 * HOUR_NANOS) };
     let [short, long] = [28, 31].map(|month: i128| (months * month + days) * DAY_NANOS + nanos);
-    let (forward, backward) = ((short.min(long) - slack).max(0), (short.max(long) + slack).min(0));
+    let forward = (short.min(long) - slack).max(0);
+    let backward = (short.max(long) + slack).min(0);
     // For dates, DataFusion takes the direction from the signs of the parts, not from their sum.
     Some(match (is_date, months < 0 || days < 0) {
         (true, true) => backward,

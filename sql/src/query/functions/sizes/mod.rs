@@ -84,10 +84,10 @@ impl Checked {
         };
         let mut row = arguments.iter().map(first).collect::<Result<Vec<ArrayRef>>>()?;
         let mut total = 0_usize;
-        for place in 0..rows {
+        for index in 0..rows {
             for (value, argument) in row.iter_mut().zip(arguments) {
                 if let ColumnarValue::Array(array) = argument {
-                    *value = array.slice(place, 1);
+                    *value = array.slice(index, 1);
                 }
             }
             let bytes = self.growth.bytes(&name, &row).map_err(external)?;

@@ -39,7 +39,8 @@ impl Magnitude {
             Magnitude::Numeric(units) => {
                 let shown = places.min(SCALE as usize);
                 let step = ONE.unsigned_abs() / 10_u128.pow(shown as u32);
-                let (rounded, width) = ((units + step / 2) / step, shown + 1);
+                let rounded = (units + step / 2) / step;
+                let width = shown + 1;
                 let digits = format!("{rounded:0>width$}");
                 let (whole, fraction) = digits.split_at(digits.len() - shown);
                 let point = if places > 0 { "." } else { "" };
@@ -80,8 +81,8 @@ impl Magnitude {
 pub(super) fn grouped(digits: &str, size: usize, separator: char) -> String {
     let whole = digits.find('.').unwrap_or(digits.len());
     let mut text = String::with_capacity(digits.len() * 2);
-    for (place, digit) in digits.char_indices() {
-        if place > 0 && place < whole && (whole - place).is_multiple_of(size) {
+    for (index, digit) in digits.char_indices() {
+        if index > 0 && index < whole && (whole - index).is_multiple_of(size) {
             text.push(separator);
         }
         text.push(digit);

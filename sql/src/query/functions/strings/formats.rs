@@ -43,7 +43,9 @@ impl Function for Format {
 /// Substitutes the arguments for the specifiers in a format string. Returns `None` if an argument
 /// is NULL, which makes the result NULL.
 fn formatted(format: &str, mut of: Iter<'_, Value>) -> Result<Option<String>> {
-    let (mut written, mut rest, mut has_null) = (String::new(), format, false);
+    let mut written = String::new();
+    let mut rest = format;
+    let mut has_null = false;
     while let Some((before, after)) = rest.split_once('%') {
         written.push_str(before);
         if let Some(after) = after.strip_prefix('%') {
@@ -166,7 +168,8 @@ impl Specifier {
     }
 
     fn int(&self, int: i64) -> Result<String> {
-        let (magnitude, letter) = (int.unsigned_abs(), self.letter);
+        let magnitude = int.unsigned_abs();
+        let letter = self.letter;
         if int < 0 && letter == 'u' {
             let error = format!("%{letter} of FORMAT does not accept the negative number {int}");
             return Err(out_of_range(error).with_hint("use %d"));
@@ -283,7 +286,7 @@ mod tests {
 
     #[test]
     fn integers_are_padded_and_grouped() {
-        for (specifier, int, wanted) in [
+        for (specifier, int, expected) in [
             ("%6d|%-6d|%06d", -42, "   -42|-42   |-00042"),
             ("%+.3d|% d|%.0d", 7, "+007| 7|7"),
             ("%'d|%'x|%'o", 1_234_567, "1,234,567|12:d687|455,3207"),
@@ -291,7 +294,7 @@ mod tests {
             ("%.0d|%.0d|%#x", 0, "||0"),
         ] {
             let of = Value::Int64(int);
-            assert_eq!(format(specifier, &[of.clone(), of.clone(), of]), wanted);
+            assert_eq!(format(specifier, &[of.clone(), of.clone(), of]), expected);
         }
         assert_eq!(
             format("%u", &[Value::Int64(-1)]),
@@ -302,7 +305,7 @@ mod tests {
     #[test]
     fn decimals_are_rounded() {
         let numeric = Value::parse("1234.5675", &Type::Numeric).expect("a number");
-        for (specifier, of, wanted) in [
+        for (specifier, of, expected) in [
             ("%f", 2.5.into(), "2.500000"),
             ("%'.2f", 1_234_567.891.into(), "1,234,567.89"),
             ("%+09.1e", 12_345.678.into(), "+01.2e+04"),
@@ -315,14 +318,14 @@ mod tests {
             ("%.2e", numeric.clone(), "1.23e+03"),
             ("%g", numeric, "1234.57"),
         ] {
-            assert_eq!(format(specifier, &[of]), wanted, "{specifier}");
+            assert_eq!(format(specifier, &[of]), expected, "{specifier}");
         }
     }
 
     #[test]
     fn arguments_must_fit_the_specifiers() {
         let one = Value::Int64(1);
-        for (specifiers, of, wanted) in [
+        for (specifiers, of, expected) in [
             ("%*s|", vec![Value::Int64(-3), "é".into()], "é  |"),
             ("%.*s|", vec![one.clone(), "éa".into()], "é|"),
             ("%s%t", vec![Value::Null, one.clone()], "NULL"),
@@ -336,7 +339,7 @@ mod tests {
             ("%", vec![], "FORMAT has no specifier `%`"),
             ("%99999999d", vec![one], "the result of FORMAT is longer than 10485760 bytes"),
         ] {
-            assert_eq!(format(specifiers, &of), wanted, "{specifiers}");
+            assert_eq!(format(specifiers, &of), expected, "{specifiers}");
         }
     }
 }

@@ -100,7 +100,7 @@ mod tests {
     fn values_are_written_for_people_and_for_queries() {
         let parsed =
             |name: &str, text: &str| Value::parse(text, &name.parse().expect(name)).expect(text);
-        for (value, text, wanted) in [
+        for (value, text, expected) in [
             (Value::Null, "NULL", "NULL"),
             (Value::Int64(-5), "-5", "-5"),
             (Value::Float64(4.0), "4.0", "4.0"),
@@ -120,7 +120,7 @@ mod tests {
             (Value::Array(vec!["a".into(), Value::Null]), "[a, NULL]", r#"["a", NULL]"#),
         ] {
             assert_eq!(readable(&value).as_deref(), Ok(text));
-            assert_eq!(literal(&value).as_deref(), Ok(wanted));
+            assert_eq!(literal(&value).as_deref(), Ok(expected));
         }
     }
 }

@@ -157,7 +157,7 @@ impl Function for Octets {
             (Octets::StartsWith, [whole, start]) => whole.starts_with(start).into(),
             (Octets::EndsWith, [whole, end]) => whole.ends_with(end).into(),
             (Octets::Position, [whole, part]) => {
-                Value::Int64(find(whole, part).map_or(0, |place| place as i64 + 1))
+                Value::Int64(find(whole, part).map_or(0, |index| index as i64 + 1))
             }
             (Octets::Lower, [whole]) => whole.to_ascii_lowercase().into(),
             (Octets::Upper, [whole]) => whole.to_ascii_uppercase().into(),
@@ -205,17 +205,17 @@ fn split<'b>(whole: &'b [u8], by: &'b [u8]) -> impl Iterator<Item = &'b [u8]> {
     let mut rest = Some(whole);
     std::iter::from_fn(move || {
         let part = rest?;
-        let Some(place) = find(part, by) else { return rest.take() };
-        rest = Some(&part[place + by.len()..]);
-        Some(&part[..place])
+        let Some(index) = find(part, by) else { return rest.take() };
+        rest = Some(&part[index + by.len()..]);
+        Some(&part[..index])
     })
 }
 
 /// Joins parts with a separator.
 fn joined<'b>(parts: impl Iterator<Item = &'b [u8]>, by: &[u8]) -> Result<Vec<u8>> {
     let mut joined = Vec::new();
-    for (place, part) in parts.enumerate() {
-        if place > 0 {
+    for (index, part) in parts.enumerate() {
+        if index > 0 {
             append("REPLACE", &mut joined, by)?;
         }
         append("REPLACE", &mut joined, part)?;

@@ -62,7 +62,8 @@ impl Part {
         if missing == 0 {
             return whole.with(whole.bytes[..whole.offset(length)].to_vec());
         }
-        let (times, rest) = (missing / pattern.length(), missing % pattern.length());
+        let times = missing / pattern.length();
+        let rest = missing % pattern.length();
         check_size(self.name(), times.saturating_mul(pattern.bytes.len()))?;
         let mut padding = pattern.bytes.repeat(times);
         padding.extend_from_slice(&pattern.bytes[..pattern.offset(rest)]);
@@ -154,7 +155,8 @@ mod tests {
 
     #[test]
     fn characters_are_counted_and_bytes_are_too() {
-        let (text, bytes) = (Value::from("né€"), Value::Bytes("né€".into()));
+        let text = Value::from("né€");
+        let bytes = Value::Bytes("né€".into());
         for (part, length, of_text, of_bytes) in [
             (Part::Left, 2, "né", r"b'n\xc3'"),
             (Part::Left, 9, "né€", r"b'n\xc3\xa9\xe2\x82\xac'"),
@@ -182,10 +184,10 @@ mod tests {
         let of = |first: i64, count: i64| {
             call(Part::Splits, &["a::b::c".into(), "::".into(), first.into(), count.into()])
         };
-        for (first, count, wanted) in
+        for (first, count, expected) in
             [(1, 2, "a::b"), (0, 1, "a"), (2, 9, "b::c"), (-1, 1, "c"), (-9, 1, "a"), (4, 1, "")]
         {
-            assert_eq!(of(first, count), wanted, "{first}, {count}");
+            assert_eq!(of(first, count), expected, "{first}, {count}");
         }
         assert_eq!(of(1, -1), "SPLIT_SUBSTR does not accept a negative count");
     }

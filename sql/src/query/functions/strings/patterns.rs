@@ -54,11 +54,12 @@ impl Function for Pattern {
     }
 
     fn value(&self, of: Vec<Value>) -> Result<Value> {
-        let (whole, regex) = (Sequence::of(&of[0])?, compiled(Sequence::of(&of[1])?)?);
+        let whole = Sequence::of(&of[0])?;
+        let regex = compiled(Sequence::of(&of[1])?)?;
         match self {
             Pattern::Contains => Ok(regex.is_match(whole.bytes).into()),
             Pattern::Extract => {
-                let number = |place: usize| of.get(place).map_or(Ok(1), int);
+                let number = |index: usize| of.get(index).map_or(Ok(1), int);
                 match extracted(&regex, whole, number(2)?, number(3)?)? {
                     Some(part) => whole.with(part.to_vec()),
                     None => Ok(Value::Null),
@@ -96,7 +97,8 @@ fn compiled(pattern: Sequence<'_>) -> Result<Rc<Regex>> {
         let reason = error.lines().last().unwrap_or_default().trim_start_matches("error: ");
         out_of_range(format!("the regular expression is invalid: {reason}"))
     })?);
-    let (source, is_text) = (pattern.bytes.to_vec(), pattern.is_text);
+    let source = pattern.bytes.to_vec();
+    let is_text = pattern.is_text;
     LAST.set(Some(Compiled { source, is_text, regex: regex.clone() }));
     Ok(regex)
 }
@@ -153,7 +155,8 @@ fn all_extracted(regex: &Regex, of: Sequence<'_>) -> Result<Vec<Value>> {
     if group > 1 {
         return Err(out_of_range("REGEXP_EXTRACT_ALL accepts at most one group"));
     }
-    let (mut from, mut parts) = (0, Vec::new());
+    let mut from = 0;
+    let mut parts = Vec::new();
     while let Some(found) = find(regex, of, from) {
         let part = found.get(group).map(|part| part.as_bytes().to_vec());
         parts.push(of.with(part.unwrap_or_default())?);
@@ -175,7 +178,9 @@ enum Piece {
 
 /// Parses a replacement string, which can refer to groups as `\1`.
 fn pieces(of: &[u8], groups: usize) -> Result<Vec<Piece>> {
-    let (mut pieces, mut text, mut rest) = (Vec::new(), Vec::new(), of.iter().copied());
+    let mut pieces = Vec::new();
+    let mut text = Vec::new();
+    let mut rest = of.iter().copied();
     while let Some(byte) = rest.next() {
         if byte != b'\\' {
             text.push(byte);
@@ -203,7 +208,9 @@ fn pieces(of: &[u8], groups: usize) -> Result<Vec<Piece>> {
 /// Replaces all matches. An empty match directly after another match is ignored.
 fn replaced(regex: &Regex, of: Sequence<'_>, by: &[u8]) -> Result<Vec<u8>> {
     let by = pieces(by, regex.captures_len())?;
-    let (mut replaced, mut copied, mut from) = (Vec::with_capacity(of.bytes.len()), 0, 0);
+    let mut replaced = Vec::with_capacity(of.bytes.len());
+    let mut copied = 0;
+    let mut from = 0;
     let mut add = |part: &[u8]| append("REGEXP_REPLACE", &mut replaced, part);
     let mut last = None;
     while let Some(found) = find(regex, of, from) {
@@ -236,7 +243,7 @@ mod tests {
 
     #[test]
     fn a_match_is_extracted() {
-        for (text, pattern, position, occurrence, wanted) in [
+        for (text, pattern, position, occurrence, expected) in [
             ("Hello Helloo and Hellooo", "H?ello+", 1, 3, "Hellooo"),
             ("Hello Helloo and Hellooo", "H?ello+", 2, 1, "ello"),
             ("Hello Helloo and Hellooo", "H?ello+", 3, 3, "NULL"),
@@ -250,13 +257,13 @@ mod tests {
             ("a", "a", 0, 1, "REGEXP_EXTRACT counts positions and matches from 1"),
         ] {
             let of: [Value; 4] = [text.into(), pattern.into(), position.into(), occurrence.into()];
-            assert_eq!(call(Pattern::Extract, &of), wanted, "{text}, {pattern}");
+            assert_eq!(call(Pattern::Extract, &of), expected, "{text}, {pattern}");
         }
     }
 
     #[test]
     fn all_matches_are_replaced() {
-        for (text, pattern, by, wanted) in [
+        for (text, pattern, by, expected) in [
             ("naïve café", r"(\w)\w*", r"\1.", "n.ïv. c.é"),
             ("aé", "", "-", "-a-é-"),
             ("aé", r"\B", "-", "aé-"),
@@ -265,7 +272,7 @@ mod tests {
             ("one two", r"\b", "|", "|one| |two|"),
         ] {
             let of: [Value; 3] = [text.into(), pattern.into(), by.into()];
-            assert_eq!(call(Pattern::Replace, &of), wanted, "{text}, {pattern}");
+            assert_eq!(call(Pattern::Replace, &of), expected, "{text}, {pattern}");
         }
         let of: [Value; 3] = ["a".into(), "a".into(), r"\1".into()];
         assert!(call(Pattern::Replace, &of).starts_with("REGEXP_REPLACE: a backslash"));

@@ -21,7 +21,8 @@ pub(super) fn translate(pattern: Sequence<'_>) -> String {
         pattern.bytes.iter().map(|byte| char::from(*byte)).collect()
     };
     let mut found = Translation { written: String::new(), is_text: pattern.is_text };
-    let (mut rest, mut is_class) = (&source[..], false);
+    let mut rest = &source[..];
+    let mut is_class = false;
     while let Some(char) = rest.chars().next() {
         let taken = match char {
             '\\' => found.escape(rest),
@@ -159,7 +160,7 @@ mod tests {
 
     #[test]
     fn patterns_are_translated() {
-        for (pattern, wanted) in [
+        for (pattern, expected) in [
             (r"^(\w+)@x\.com$", r"^([0-9A-Za-z_]+)@x\.com$"),
             (r"[\w.-]+", r"[[0-9A-Za-z_].-]+"),
             (r"\bé\B", r"(?-u:\b)é(?-u:\B)"),
@@ -177,7 +178,7 @@ mod tests {
             (r"\0[\12-\1011]\777\18", r"\x00[\x0a-\x411]\u01ff\18"),
         ] {
             let of = Sequence { bytes: pattern.as_bytes(), is_text: true };
-            assert_eq!(translate(of), wanted, "{pattern}");
+            assert_eq!(translate(of), expected, "{pattern}");
         }
         let bytes = Sequence { bytes: b"a\xff", is_text: false };
         assert_eq!(translate(bytes), r"a\xff");

@@ -101,16 +101,16 @@ impl Operands<'_> {
         first.is_some_and(|first| matches!(first.own_type(), Some(Type::Bytes(_))))
     }
 
-    /// Converts a search value and the array being searched to a common type. `place` is the index
+    /// Converts a search value and the array being searched to a common type. `index` is the index
     /// of the value in `operands`.
-    fn member(&self, operands: &mut [Expr], place: usize) -> Result<bool> {
+    fn member(&self, operands: &mut [Expr], index: usize) -> Result<bool> {
         if let [one, other] = operands
             && self.are_structs(one, other)?
         {
             return Ok(false);
         }
         let known = self.known_all(operands);
-        let (Some(value), Some(array)) = (known.get(place), known.get(1 - place)) else {
+        let (Some(value), Some(array)) = (known.get(index), known.get(1 - index)) else {
             return Ok(false);
         };
         let Some(Type::Array(element)) = array.own_type() else { return Ok(false) };
@@ -118,11 +118,11 @@ impl Operands<'_> {
         let common = common_type(&both).map_err(|pair| incomparable(operands, &both, pair))?;
         let Some(common) = common else { return Ok(false) };
         let array = common.as_element().map(Type::Array).unwrap_or(common);
-        let wanted = if place == 0 { [common, array] } else { [array, common] };
+        let expected = if index == 0 { [common, array] } else { [array, common] };
         let mut changed = false;
-        for ((operand, known), wanted) in operands.iter_mut().zip(&known).zip(&wanted) {
-            if known.own_type().is_some_and(|own| !own.same_kind(wanted)) {
-                *operand = convert(std::mem::take(operand), known, wanted, self.zone)?;
+        for ((operand, known), expected) in operands.iter_mut().zip(&known).zip(&expected) {
+            if known.own_type().is_some_and(|own| !own.same_kind(expected)) {
+                *operand = convert(std::mem::take(operand), known, expected, self.zone)?;
                 changed = true;
             }
         }
@@ -217,8 +217,8 @@ impl Operands<'_> {
         is_kept: &dyn Fn(&Type) -> bool,
     ) -> Result<bool> {
         let mut changed = false;
-        for place in 0..args.len() {
-            let known = self.known(&args[place]);
+        for index in 0..args.len() {
+            let known = self.known(&args[index]);
             match known.own_type() {
                 Some(own) if is_kept(own) => {}
                 None => {}
@@ -226,8 +226,8 @@ impl Operands<'_> {
                     if *own == Type::Float32
                         || *own == Type::Numeric && OF_FLOATS.contains(&name) =>
                 {
-                    let argument = std::mem::take(&mut args[place]);
-                    args[place] = converted(argument, Some(own), &Type::Float64, self.zone);
+                    let argument = std::mem::take(&mut args[index]);
+                    args[index] = converted(argument, Some(own), &Type::Float64, self.zone);
                     changed = true;
                 }
                 Some(own) => {

@@ -14,11 +14,12 @@ use std::sync::Arc;
 pub(super) fn typed(inputs: &[Arc<LogicalPlan>]) -> Result<Vec<Arc<LogicalPlan>>> {
     let mut all = Vec::with_capacity(inputs.len());
     for input in inputs {
-        let (mut columns, mut changed) = (Vec::new(), false);
-        for (place, (relation, field)) in input.schema().iter().enumerate() {
+        let mut columns = Vec::new();
+        let mut changed = false;
+        for (index, (relation, field)) in input.schema().iter().enumerate() {
             let mut column = Expr::Column(Column::from((relation, field)));
-            if is_empty(input, place)
-                && let Some(empty) = inputs.iter().find_map(|other| empty_like(other, place))
+            if is_empty(input, index)
+                && let Some(empty) = inputs.iter().find_map(|other| empty_like(other, index))
                 && empty.data_type() != *field.data_type()
             {
                 column = lit(empty).alias_qualified(relation.cloned(), field.name().clone());
@@ -37,9 +38,9 @@ pub(super) fn typed(inputs: &[Arc<LogicalPlan>]) -> Result<Vec<Arc<LogicalPlan>>
 
 /// Returns an empty array of a column's type. Returns `None` if the column is not an array, or is
 /// `[]` itself.
-fn empty_like(query: &LogicalPlan, place: usize) -> Option<ScalarValue> {
-    match query.schema().field(place).data_type() {
-        DataType::List(element) if !is_empty(query, place) => {
+fn empty_like(query: &LogicalPlan, index: usize) -> Option<ScalarValue> {
+    match query.schema().field(index).data_type() {
+        DataType::List(element) if !is_empty(query, index) => {
             let lengths = OffsetBuffer::from_lengths([0]);
             let values = new_empty_array(element.data_type());
             let list = ListArray::new(element.clone(), lengths, values, None);
@@ -50,10 +51,10 @@ fn empty_like(query: &LogicalPlan, place: usize) -> Option<ScalarValue> {
 }
 
 /// Whether a column is `[]` in each `SELECT` list of a query.
-fn is_empty(query: &LogicalPlan, place: usize) -> bool {
+fn is_empty(query: &LogicalPlan, index: usize) -> bool {
     match query {
-        LogicalPlan::Projection(list) => is_empty_literal(&list.expr[place]),
-        LogicalPlan::Union(union) => union.inputs.iter().all(|input| is_empty(input, place)),
+        LogicalPlan::Projection(list) => is_empty_literal(&list.expr[index]),
+        LogicalPlan::Union(union) => union.inputs.iter().all(|input| is_empty(input, index)),
         _ => false,
     }
 }

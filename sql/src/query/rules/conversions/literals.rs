@@ -41,14 +41,14 @@ fn converted(
     }
     let LogicalPlan::Projection(list) = side else { return Ok(None) };
     let mut columns = list.expr.clone();
-    for (place, column) in columns.iter_mut().enumerate() {
-        let both = [known_column(side, place), known_column(other, place)];
-        if let [known @ Known::Literal(own, _), Known::Typed(wanted)] = &both
-            && !own.same_kind(wanted)
-            && matches!(common_type(&both), Ok(Some(common)) if common.same_kind(wanted))
+    for (index, column) in columns.iter_mut().enumerate() {
+        let both = [known_column(side, index), known_column(other, index)];
+        if let [known @ Known::Literal(own, _), Known::Typed(expected)] = &both
+            && !own.same_kind(expected)
+            && matches!(common_type(&both), Ok(Some(common)) if common.same_kind(expected))
         {
-            let (relation, field) = list.schema.qualified_field(place);
-            let value = convert(column.clone().unalias(), known, wanted, zone)?;
+            let (relation, field) = list.schema.qualified_field(index);
+            let value = convert(column.clone().unalias(), known, expected, zone)?;
             *column = value.alias_qualified(relation.cloned(), field.name().clone());
         }
     }

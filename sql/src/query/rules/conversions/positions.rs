@@ -28,22 +28,22 @@ pub(super) fn typed(
     zone: Option<&Zone>,
 ) -> Result<Vec<Arc<LogicalPlan>>> {
     let width = inputs.first().map_or(0, |first| first.schema().fields().len());
-    for place in 0..width {
-        let sides: Vec<Side> = inputs.iter().map(|input| Side::of(input, place)).collect();
+    for index in 0..width {
+        let sides: Vec<Side> = inputs.iter().map(|input| Side::of(input, index)).collect();
         // The caller reports a STRUCT beside a value of another type.
         if !sides.iter().all(|side| has_fields(&side.data_type) || side.data_type.is_null()) {
             continue;
         }
-        let wanted = common(sides);
-        let wanted = wanted.ok_or_else(|| {
+        let expected = common(sides);
+        let expected = expected.ok_or_else(|| {
             refusal(format!(
                 "column {} of a set operation has STRUCTs of different types",
-                place + 1
+                index + 1
             ))
         })?;
         for input in &mut inputs {
-            if *input.schema().field(place).data_type() != wanted {
-                *input = converted(input, place, &wanted, zone)?;
+            if *input.schema().field(index).data_type() != expected {
+                *input = converted(input, index, &expected, zone)?;
             }
         }
     }
@@ -58,19 +58,19 @@ struct Side {
 }
 
 impl Side {
-    fn of(input: &LogicalPlan, place: usize) -> Side {
+    fn of(input: &LogicalPlan, index: usize) -> Side {
         let expr = match input {
-            LogicalPlan::Projection(list) => Some(list.expr[place].clone()),
+            LogicalPlan::Projection(list) => Some(list.expr[index].clone()),
             _ => None,
         };
-        Side { data_type: input.schema().field(place).data_type().clone(), expr }
+        Side { data_type: input.schema().field(index).data_type().clone(), expr }
     }
 
     /// Returns a field, if this is a STRUCT with `count` fields.
-    fn field(&self, place: usize, count: usize) -> Option<Side> {
+    fn field(&self, index: usize, count: usize) -> Option<Side> {
         let DataType::Struct(fields) = &self.data_type else { return None };
-        let data_type = fields.get(place).filter(|_| fields.len() == count)?.data_type().clone();
-        Some(Side { data_type, expr: self.expr.as_ref().and_then(|of| field(of, place).ok()) })
+        let data_type = fields.get(index).filter(|_| fields.len() == count)?.data_type().clone();
+        Some(Side { data_type, expr: self.expr.as_ref().and_then(|of| field(of, index).ok()) })
     }
 
     fn element(&self) -> Option<Side> {
@@ -100,7 +100,7 @@ fn common(mut sides: Vec<Side>) -> Option<DataType> {
         _ if sides.iter().all(|side| side.data_type == *first) => Some(first.clone()),
         DataType::Struct(fields) => {
             let all = fields.iter().enumerate();
-            let all = all.map(|(place, of)| part(of, &|side| side.field(place, fields.len())));
+            let all = all.map(|(index, of)| part(of, &|side| side.field(index, fields.len())));
             all.collect::<Option<_>>().map(DataType::Struct)
         }
         DataType::List(element) => part(element, &Side::element).map(DataType::List),
@@ -114,7 +114,7 @@ fn common(mut sides: Vec<Side>) -> Option<DataType> {
 /// Converts one column of a query.
 fn converted(
     input: &Arc<LogicalPlan>,
-    place: usize,
+    index: usize,
     to: &DataType,
     zone: Option<&Zone>,
 ) -> Result<Arc<LogicalPlan>> {
@@ -124,9 +124,9 @@ fn converted(
         signature: Signature::any(1, Volatility::Immutable),
     });
     let mut columns: Vec<Expr> = input.schema().columns().into_iter().map(Expr::Column).collect();
-    let (relation, field) = input.schema().qualified_field(place);
+    let (relation, field) = input.schema().qualified_field(index);
     let value = function.call(vec![Expr::Column(Column::from((relation, field)))]);
-    columns[place] = value.alias_qualified(relation.cloned(), field.name().clone());
+    columns[index] = value.alias_qualified(relation.cloned(), field.name().clone());
     LogicalPlanBuilder::from(input.clone()).project(columns)?.build().map(Arc::new)
 }
 
@@ -166,8 +166,8 @@ impl ScalarUDFImpl for ByPosition {
 fn convert(value: Value, to: &DataType, zone: Option<&Zone>) -> tables::internal::Result<Value> {
     match (value, to) {
         (Value::Null, _) => Ok(Value::Null),
-        (Value::Struct(of), DataType::Struct(wanted)) => {
-            let pairs = of.values.into_iter().zip(wanted);
+        (Value::Struct(of), DataType::Struct(expected)) => {
+            let pairs = of.values.into_iter().zip(expected);
             let values = pairs.map(|(value, field)| convert(value, field.data_type(), zone));
             Ok(Struct {
                 fields: of.fields,

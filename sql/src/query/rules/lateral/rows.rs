@@ -39,7 +39,9 @@ impl Names {
                     let rows = self.attach(outer, &filter.input)?;
                     return self.restrict(outer, rows, filter.input.schema(), condition);
                 }
-                let (mut own, mut joint, mut random) = (Vec::new(), Vec::new(), Vec::new());
+                let mut own = Vec::new();
+                let mut joint = Vec::new();
+                let mut random = Vec::new();
                 for condition in split_conjunction_owned(filter.predicate.clone()) {
                     if condition.is_volatile() {
                         // `RAND() < 0.5` is evaluated again for each row of the outer query.
