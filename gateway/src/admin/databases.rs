@@ -7,7 +7,6 @@ use crate::convert::failure;
 use crate::gateway::Gateway;
 use crate::names::{DatabaseName, check_id};
 use crate::registry::schema_status;
-use crate::services::database_admin_server::DatabaseAdmin;
 use googleapis_tonic_google_spanner_admin_database_v1::google::spanner::admin::database::v1::database::State;
 use googleapis_tonic_google_spanner_admin_database_v1::google::spanner::admin::database::v1::*;
 use sql::internal::Ddl;

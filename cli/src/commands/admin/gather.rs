@@ -141,7 +141,7 @@ pub async fn safe_times(
             generation: replica.status?.generation,
             ballot: None,
             deadline: now.latest().plus_micros(NODE_TIMEOUT.as_micros() as u64),
-            body: Body::SafeTime { message: ReadSet::Keys(Vec::new()) },
+            body: Body::SafeTime { what: ReadSet::Keys(Vec::new()) },
         };
         let answer = tokio::time::timeout(NODE_TIMEOUT, control.ask(replica.node, request)).await;
         match answer.ok()?.ok()?.body {
