@@ -321,7 +321,8 @@ mod tests {
         let known = [("n".to_owned(), Some(sql::Type::Int64))].into();
         let undeclared = [("N".to_owned(), Type::default())].into();
         let params =
-            structs::read_params(Some(&Struct { fields }), &undeclared, &known).expect("valid");
+            structs::read_params(Some(&prost_types::Struct { fields }), &undeclared, &known)
+                .expect("valid");
         assert_eq!(params["n"], Value::Int64(5));
         assert_eq!(params["other"], Value::from("x"));
     }

@@ -98,7 +98,7 @@ async fn run(
             let params = &statement.params;
             let transaction = transaction.with_request_tag(statement.tags.request.as_deref());
             let lines = match statement.mode {
-                QueryMode::WithPlanAndStats => {
+                QueryMode::WithPlanAndStats if !parsed.is_dml() => {
                     Some(plan::lines(&transaction, parsed, params).await?)
                 }
                 _ => None,

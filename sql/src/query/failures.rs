@@ -142,7 +142,7 @@ fn from_execution(text: &str) -> Error {
 
 /// Rewrites a message such as `Cannot cast string 'x' to value of Int64 type` to use GoogleSQL type
 /// names.
-fn no_value(text: &str) -> String {
+fn no_value(text: &str) -> Error {
     let found = text.strip_prefix("Cannot cast string '").and_then(|rest| {
         let (value, rest) = rest.rsplit_once("' to value of ")?;
         let name = match rest.split(['(', ' ']).next()? {
@@ -153,9 +153,12 @@ fn no_value(text: &str) -> String {
             "Timestamp" => "TIMESTAMP",
             _ => return None,
         };
-        Some(format!("cannot read '{value}' as {name}"))
+        // Only literals reach Arrow's casts to dates and times.
+        let is_literal = matches!(name, "DATE" | "TIMESTAMP");
+        let code = if is_literal { Code::InvalidLiteral } else { Code::InvalidValue };
+        Some(Error::new(code, format!("cannot read '{value}' as {name}")))
     });
-    found.unwrap_or_else(|| first_line(text))
+    found.unwrap_or_else(|| Error::type_error(first_line(text)))
 }
 
 fn unfit(function: &str) -> Error {
@@ -322,7 +325,7 @@ fn from_arrow(error: &datafusion::arrow::error::ArrowError) -> Error {
         A::InvalidArgumentError(text) | A::ComputeError(text) => {
             Error::type_error(first_line(text))
         }
-        A::CastError(text) | A::ParseError(text) => Error::new(Code::InvalidValue, no_value(text)),
+        A::CastError(text) | A::ParseError(text) => no_value(text),
         A::ExternalError(inner) => from_external(&**inner),
         other => Error::type_error(first_line(&other.to_string())),
     }

@@ -26,18 +26,19 @@ pub(super) fn literals(types: &[Field], params: &Params) -> Result<Literals> {
     let mut literals = Literals::new();
     for field in types {
         let name = field.name.to_lowercase();
+        let is_struct = matches!(field.data_type, Type::Struct | Type::Array(Element::Struct));
+        let is_array = matches!(field.data_type, Type::Array(_));
         let text = match params.get(&name) {
             // SQL cannot name the type of a STRUCT without fields.
-            Some(Value::Null) if field.data_type == Type::Struct && field.fields.is_empty() => {
+            _ if is_struct && field.fields.is_empty() => {
                 continue;
             }
             Some(Value::Null) => format!("CAST(NULL AS {})", type_text(field)),
-            Some(Value::Array(all)) if all.iter().all(Value::is_null) => {
+            Some(Value::Array(all)) if is_array && all.iter().all(Value::is_null) => {
                 format!("{}[{}]", type_text(field), vec!["NULL"; all.len()].join(", "))
             }
             _ => continue,
         };
-        let is_struct = matches!(field.data_type, Type::Struct | Type::Array(Element::Struct));
         literals.insert(name, (parser::generated(&text)?, is_struct));
     }
     Ok(literals)

@@ -13,13 +13,6 @@ const SCHEMA: &str = "
     CREATE UNIQUE INDEX ByV ON t (v);
     INSERT INTO t VALUES (1, 'main')";
 
-async fn session() -> Session {
-    let database = Database::open(groups().1).await.expect("opens");
-    let mut session = database.session();
-    run_script(&mut session, SCHEMA).await;
-    session
-}
-
 async fn refusal(session: &mut Session, sql: &str) -> String {
     let error = session.execute(sql).await.err().unwrap_or_else(|| panic!("{sql} was done"));
     format!("{:?}: {}", error.kind, error.message)

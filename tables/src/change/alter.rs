@@ -421,7 +421,7 @@ fn set_proto(table: &mut Definition, expected: &ColumnDefinition) -> Result<()> 
         Error::schema(format!("cannot change the type of column `{}`: {why}", changed.name))
     };
     if table.key.iter().any(|part| part.column == changed.id) {
-        return Err(refuse("it is part of the primary key"));
+        return Err(refuse("it is part of the primary key").with_code(Code::InvalidDefinition));
     }
     if let Some(index) = index_with(table, changed.id, false).filter(|_| changed.is_message()) {
         return Err(refuse(&format!("index `{index}` contains it")));

@@ -53,9 +53,9 @@ impl SqlError {
     /// the table that contains a rejected row or column. For a foreign key, this is the table that
     /// declares the key.
     ///
-    /// [`Error::table`] is exact. This function parses the message, and returns `None` if it names no table, or if it
-    /// is ambiguous because a value contains the words that precede the name. A statement that
-    /// calls `ERROR` controls the whole message, and therefore the names too.
+    /// [`Error::table`] is exact. This function parses the message, and returns `None` if it names no
+    /// table, or if it is ambiguous because a value contains the words that precede the name. A
+    /// statement that calls `ERROR` controls the whole message, and therefore the names too.
     pub fn table(&self) -> Option<&str> {
         names(self.kind, &self.message).0
     }
@@ -63,8 +63,8 @@ impl SqlError {
     /// Returns the name of the column that the error refers to. This is either an unknown column,
     /// or the column that rejected a value.
     ///
-    /// [`Error::column`] is exact. This function parses the message, and returns `None` if it does not name a single
-    /// column, as with key and constraint errors.
+    /// [`Error::column`] is exact. This function parses the message, and returns `None` if it does not
+    /// name a single column, as with key and constraint errors.
     pub fn column(&self) -> Option<&str> {
         names(self.kind, &self.message).1
     }

@@ -79,7 +79,7 @@ fn fill<'a>(
             writer.try_finish().await?;
             // `bind` limits the commit timestamp. Otherwise, an entry could be written after the
             // index is dropped, and would never be deleted (J6).
-            pin.bind(&txn).await
+            Ok::<(), Error>(pin.bind(&txn).await?)
         };
         if !page.rows.is_empty() {
             schema.client().run(write).await?;

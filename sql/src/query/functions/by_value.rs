@@ -170,7 +170,9 @@ impl ByValue {
             return structs::array((0..rows).map(|_| next()).collect::<Result<_>>()?, expected);
         }
         let mut results = Builder::new(&result_type(expected), rows);
-        (0..rows).try_for_each(|_| results.append_value(&next()?))?;
+        for _ in 0..rows {
+            results.append_value(&next()?)?;
+        }
         Ok(results.finish())
     }
 
