@@ -408,8 +408,7 @@ impl ContextProvider for Tables<'_> {
             let found = self.system.iter().find(|(table, _)| std::ptr::eq(*table, expected));
             let missing = || external(Error::internal("a system table was not read"));
             let (table, rows) = found.ok_or_else(missing)?;
-            let batch =
-                batch::of_rows(table.columns(), rows).map_err(|error| external(error.into()))?;
+            let batch = batch::of_rows(table.columns(), rows).map_err(external)?;
             let table = MemTable::try_new(batch.schema(), vec![vec![batch]])?;
             return Ok(provider_as_source(Arc::new(table)));
         }

@@ -158,7 +158,8 @@ fn no_value(text: &str) -> Error {
         let code = if is_literal { Code::InvalidLiteral } else { Code::InvalidValue };
         Some(Error::new(code, format!("cannot read '{value}' as {name}")))
     });
-    found.unwrap_or_else(|| Error::type_error(first_line(text)))
+    let code = if text.starts_with("Invalid timezone") { Code::InvalidValue } else { Code::Type };
+    found.unwrap_or_else(|| Error::new(code, first_line(text)))
 }
 
 fn unfit(function: &str) -> Error {

@@ -7,7 +7,7 @@ use super::engine::{CompiledExprs, Engine};
 use super::failures::from_datafusion;
 use super::functions::zones::{Zone, fit};
 use super::rules::zeros;
-use super::scan::batch::{batch_of, schema_of_columns};
+use super::scan::batch::{schema_of_columns, try_batch_of};
 use super::scan::convert;
 use super::structs;
 use super::{NO_PARAMS, Params};
@@ -264,7 +264,7 @@ impl Compiled for Expressions {
     }
 
     fn try_evaluate(&self, rows: &[Row]) -> Result<Vec<Row>> {
-        let batch = batch_of(&self.columns, &self.used, rows)?;
+        let batch = try_batch_of(&self.columns, &self.used, rows)?;
         let error = |error| from_datafusion(error, &[]);
         let mut arrays: Vec<ArrayRef> = Vec::with_capacity(self.logical.len());
         for expr in &*self.physical()? {

@@ -15,8 +15,9 @@ use std::sync::Arc;
 use tables::catalog::{Column, Path, Table};
 use tables::encoding::key::{decode_part_as, plain_bytes};
 use tables::encoding::row::{Cell, Cells};
+use tables::internal::Result;
 use tables::read::Way;
-use tables::{Result, SqlError};
+use tables::{Error, SqlError};
 use tables::{Row, Type, Value};
 
 /// The Arrow schema of a table.
@@ -43,7 +44,11 @@ pub fn name_in_queries(column: &Column) -> String {
 ///
 /// # Errors
 /// `Internal` if a value does not have the type of its column.
-pub fn batch_of(columns: &[Column], places: &[usize], rows: &[Row]) -> Result<RecordBatch> {
+pub(crate) fn try_batch_of(
+    columns: &[Column],
+    places: &[usize],
+    rows: &[Row],
+) -> Result<RecordBatch> {
     let mut arrays: Vec<ArrayRef> = Vec::with_capacity(columns.len());
     for (column, index) in columns.iter().zip(places) {
         let mut builder = Builder::new(&column.data_type, rows.len());
@@ -64,13 +69,13 @@ pub fn batch_of(columns: &[Column], places: &[usize], rows: &[Row]) -> Result<Re
 /// `Internal` if a row does not match the columns.
 pub(crate) fn of_rows(columns: &[Column], rows: &[Row]) -> Result<RecordBatch> {
     let places: Vec<usize> = (0..columns.len()).collect();
-    batch_of(columns, &places, rows)
+    try_batch_of(columns, &places, rows)
 }
 
 fn finish(schema: SchemaRef, columns: Vec<ArrayRef>, rows: usize) -> Result<RecordBatch> {
     let options = RecordBatchOptions::new().with_row_count(Some(rows));
     RecordBatch::try_new_with_options(schema, columns, &options)
-        .map_err(|error| SqlError::internal(format!("a row does not match its schema: {error}")))
+        .map_err(|error| Error::internal(format!("a row does not match its schema: {error}")))
 }
 
 /// The columns that a scan returns, and where they are stored.
@@ -154,7 +159,7 @@ impl Projection {
     /// # Errors
     /// `Internal` if a row is damaged, `Unsupported` if a value is this transaction's commit
     /// timestamp, which is not known yet.
-    pub fn batch<'r>(
+    pub(crate) fn try_batch<'r>(
         &self,
         rows: impl ExactSizeIterator<Item = (&'r [u8], &'r [u8])>,
     ) -> Result<RecordBatch> {
@@ -275,7 +280,7 @@ impl Builder {
             (Builder::Bytes(builder), Cell::String(text)) => builder.append_value(text),
             (Builder::String(builder), Cell::Bytes(bytes)) => match std::str::from_utf8(bytes) {
                 Ok(text) => builder.append_value(text),
-                Err(_) => return Err(SqlError::type_error("a value is not a valid STRING")),
+                Err(_) => return Err(Error::type_error("a value is not a valid STRING")),
             },
             (Builder::Uuid(builder), Cell::Uuid(bytes)) => {
                 builder.append_value(bytes).map_err(|_| wrong_type())?;
@@ -304,7 +309,7 @@ impl Builder {
             return self.append(Cell::Bytes(bytes));
         }
         let value = decode_part_as(part, data_type)
-            .ok_or_else(|| SqlError::internal("a key is damaged: it cannot be decoded"))?;
+            .ok_or_else(|| Error::internal("a key is damaged: it cannot be decoded"))?;
         self.append_value(&value)
     }
 
@@ -383,6 +388,25 @@ impl Builder {
     }
 }
 
-fn wrong_type() -> SqlError {
-    SqlError::internal("a stored value does not have the type of its column")
+fn wrong_type() -> Error {
+    Error::internal("a stored value does not have the type of its column")
+}
+
+/// Converts values to a batch. `places[i]` is the index of `columns[i]` within each row.
+pub fn batch_of(
+    columns: &[Column],
+    places: &[usize],
+    rows: &[Row],
+) -> Result<RecordBatch, SqlError> {
+    Ok(try_batch_of(columns, places, rows)?)
+}
+
+impl Projection {
+    /// Converts rows to a batch. Skips rows of other tables.
+    pub fn batch<'r>(
+        &self,
+        rows: impl ExactSizeIterator<Item = (&'r [u8], &'r [u8])>,
+    ) -> Result<RecordBatch, SqlError> {
+        Ok(self.try_batch(rows)?)
+    }
 }

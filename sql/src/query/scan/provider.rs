@@ -5,7 +5,7 @@ use super::batch::{Projection, schema_of};
 use super::estimates::{Count, Estimates};
 use super::filters::{constraints, is_useful};
 use super::parts::{Part, divide};
-use super::stream::{PAGE_ROWS, batches};
+use super::stream::{PAGE_ROWS, try_batches};
 use crate::parser::hints;
 use async_trait::async_trait;
 use datafusion::arrow::compute::SortOptions;
@@ -360,7 +360,8 @@ impl ExecutionPlan for TabletScan {
         let part = self.parts.get(partition).cloned().unwrap_or(Part::Points(Vec::new()));
         let metrics = BaselineMetrics::new(&self.metrics, partition);
         let count = self.count.clone().map(|count| (count, partition));
-        let stream = batches(self.reader.clone(), self.projection.clone(), part, self.limit, count);
+        let stream =
+            try_batches(self.reader.clone(), self.projection.clone(), part, self.limit, count);
         let rows_read = self.rows_read.clone();
         let stream = stream.map(move |batch| match batch {
             Ok(batch) => {

@@ -16,6 +16,7 @@ use super::estimates::Count;
 pub use super::parts::Part;
 use datafusion::arrow::array::RecordBatch;
 use datafusion::common::runtime::SpawnedTask;
+use futures::TryStreamExt;
 use futures::stream::{Stream, try_unfold};
 use proto::page::RowRef;
 use proto::{GroupId, Key, KeyRange, Page, Value};
@@ -23,7 +24,7 @@ use std::collections::VecDeque;
 use std::future::Future;
 use std::sync::Arc;
 use tables::read::Way;
-use tables::{ErrorKind, Result, SqlError};
+use tables::{Error, ErrorKind, Result, SqlError};
 
 /// The maximum number of rows in a page, and of keys in one request for individual rows.
 pub const PAGE_ROWS: u32 = 4_096;
@@ -64,6 +65,17 @@ pub fn batches(
     limit: Option<usize>,
     count: Option<(Arc<Count>, usize)>,
 ) -> impl Stream<Item = Result<RecordBatch>> + Send {
+    try_batches(reader, projection, part, limit, count).map_err(SqlError::from)
+}
+
+/// Like [`batches`], but an error has its code.
+pub(super) fn try_batches(
+    reader: Reader,
+    projection: Arc<Projection>,
+    part: Part,
+    limit: Option<usize>,
+    count: Option<(Arc<Count>, usize)>,
+) -> impl Stream<Item = Result<RecordBatch, Error>> + Send {
     let (group, points, ranges) = match part {
         Part::Points(points) => (GroupId::ROOT, points.into(), VecDeque::new()),
         Part::Ranges(group, ranges) => (group, VecDeque::new(), ranges.into()),
@@ -83,7 +95,7 @@ pub fn batches(
     try_unfold(start, next)
 }
 
-async fn next(mut at: Position) -> Result<Option<(RecordBatch, Position)>> {
+async fn next(mut at: Position) -> Result<Option<(RecordBatch, Position)>, Error> {
     if at.rows_left == Some(0) {
         return Ok(None);
     }
@@ -103,7 +115,7 @@ async fn next(mut at: Position) -> Result<Option<(RecordBatch, Position)>> {
 }
 
 impl Position {
-    async fn read_points(&mut self) -> Result<RecordBatch> {
+    async fn read_points(&mut self) -> Result<RecordBatch, Error> {
         let count = self.points.len().min(PAGE_ROWS as usize);
         let keys: Vec<Key> = self.points.drain(..count).collect();
         let values = self.reader.get_many(&keys).await?;
@@ -114,17 +126,17 @@ impl Position {
             let keys = self.keys_of(index, borrowed(&found))?;
             found = self.rows_of(index, keys).await?;
         }
-        self.projection.batch(borrowed(&found))
+        self.projection.try_batch(borrowed(&found))
     }
 
     /// Converts a page of rows, or of index entries, to a batch.
-    async fn decode(&self, page: Page) -> Result<RecordBatch> {
+    async fn decode(&self, page: Page) -> Result<RecordBatch, Error> {
         let Way::Rows(index) = self.projection.way() else {
-            return self.projection.batch(page.rows.iter().map(|row| (row.key, row.value)));
+            return self.projection.try_batch(page.rows.iter().map(|row| (row.key, row.value)));
         };
         let keys = self.keys_of(index, page.rows.iter().map(|row| (row.key, row.value)))?;
         let found = self.rows_of(index, keys).await?;
-        self.projection.batch(borrowed(&found))
+        self.projection.try_batch(borrowed(&found))
     }
 
     /// Returns the primary keys of the rows that the index `entries` point to, in the same order.
