@@ -55,9 +55,10 @@ pub mod check;
 pub mod execute;
 mod frozen;
 pub mod functions;
-mod parser;
 pub mod query;
 pub(crate) mod system;
+
+use language::parse as parser;
 
 /// Items for the other crates of Meridian. They can change in any release.
 #[doc(hidden)]

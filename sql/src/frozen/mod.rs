@@ -5,6 +5,8 @@
 //! an [`Error`](tables::Error).
 
 pub mod parse;
+#[cfg(test)]
+mod parse_tests;
 mod rows;
 mod statements;
 

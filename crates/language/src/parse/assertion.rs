@@ -8,7 +8,7 @@ use sqlparser::ast::{Expr, Value as Literal};
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 
 /// The word that begins the clause.
-pub(crate) const ASSERT_ROWS: &str = "ASSERT_ROWS_MODIFIED";
+pub const ASSERT_ROWS: &str = "ASSERT_ROWS_MODIFIED";
 
 /// Removes the clause from a statement and returns its count, which is a number or a parameter.
 /// Returns `None` unless the clause appears at the end of the statement or before `THEN RETURN`.

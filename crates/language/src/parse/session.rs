@@ -119,7 +119,8 @@ pub(super) fn reset(parser: &mut Parser<'_>) -> Result<Ast> {
 }
 
 /// The error for a `STATEMENT_TIMEOUT` statement outside a session.
-pub(crate) fn needs_session() -> Error {
+#[doc(hidden)]
+pub fn needs_session() -> Error {
     Error::unsupported("STATEMENT_TIMEOUT is a variable of sessions, and is not supported here")
         .with_hint("set a deadline for the call or the transaction")
 }
@@ -247,7 +248,8 @@ pub fn staleness_text(bound: TimestampBound) -> String {
 }
 
 /// Formats a duration so that it can be parsed again.
-pub(crate) fn duration_text(duration: Duration) -> String {
+#[doc(hidden)]
+pub fn duration_text(duration: Duration) -> String {
     let nanos = duration.as_nanos();
     let units = [(1_000_000_000, "s"), (1_000_000, "ms"), (1_000, "us"), (1, "ns")];
     let fits = units.into_iter().find(|(size, _)| nanos.is_multiple_of(*size));

@@ -10,7 +10,7 @@ use tables::Error;
 use tables::internal::Result;
 
 /// The variable name.
-pub(crate) const NAME: &str = "STATEMENT_TIMEOUT";
+pub const NAME: &str = "STATEMENT_TIMEOUT";
 
 /// Parses `= '5s'` or `= NULL`.
 pub(super) fn value(parser: &mut Parser<'_>) -> Result<Option<Duration>> {

@@ -246,13 +246,13 @@ impl Visitor for Sources {
 }
 
 /// The names that a query defines with `WITH`, in lower case.
-pub(crate) fn with_names(query: &Query) -> BTreeSet<String> {
+pub fn with_names(query: &Query) -> BTreeSet<String> {
     let all = query.with.iter().flat_map(|with| &with.cte_tables);
     all.map(|table| table.alias.name.value.to_lowercase()).collect()
 }
 
 /// A table's name, qualified with its schema if it has one, as in `sales.leads`.
-pub(crate) fn name_of(name: &ObjectName) -> String {
+pub fn name_of(name: &ObjectName) -> String {
     let parts = name.0.iter().filter_map(|part| part.as_ident());
     let parts = parts.map(|part| super::hints::split(&part.value).0);
     parts.collect::<Vec<&str>>().join(".")

@@ -1,4 +1,7 @@
-//! The syntax tree of a statement, grouped by the part that runs it. It is private, so it can grow.
+//! The syntax tree of a statement, grouped by the part that runs it. No program sees it, so it can
+//! grow.
+
+#![allow(missing_docs, reason = "most variants are named after their statements")]
 
 use super::conflict::OnConflict;
 use super::dml::{Delete, Insert, Name, Update};
@@ -11,7 +14,7 @@ use txn::client::TimestampBound;
 
 /// A parsed statement. Its names are not resolved yet.
 #[derive(Clone)]
-pub(crate) enum Ast {
+pub enum Ast {
     /// `SELECT` and `WITH`, for the query engine.
     Query(Box<Query>),
     /// `EXPLAIN`. With `analyze`, the query runs and is measured.
@@ -30,7 +33,7 @@ pub(crate) enum Ast {
 
 /// A change of rows, which a read-write transaction runs.
 #[derive(Clone)]
-pub(crate) enum Dml {
+pub enum Dml {
     Insert(Insert),
     Update(Update),
     Delete(Delete),
@@ -38,16 +41,16 @@ pub(crate) enum Dml {
 
 /// The clauses of a [`Dml`] statement for which its released struct has no field.
 #[derive(Clone, Default)]
-pub(crate) struct Clauses {
+pub struct Clauses {
     /// `ON CONFLICT`.
-    pub(crate) conflict: Option<OnConflict>,
+    pub conflict: Option<OnConflict>,
     /// The `ASSERT_ROWS_MODIFIED` count.
-    pub(crate) asserted: Option<Expr>,
+    pub asserted: Option<Expr>,
 }
 
 /// A statement that any transaction answers from its catalog.
 #[derive(Clone)]
-pub(crate) enum Show {
+pub enum Show {
     Tables,
     /// `None` means all tables.
     Indexes(Option<Name>),
@@ -58,7 +61,7 @@ pub(crate) enum Show {
 
 /// A statement about a session's transaction or variables.
 #[derive(Clone)]
-pub(crate) enum SessionCommand {
+pub enum SessionCommand {
     /// `None` means read-write.
     Begin(Option<TransactionKind>),
     Commit,
@@ -75,7 +78,7 @@ pub(crate) enum SessionCommand {
 
 /// A schema change, or a statement about its jobs or about statistics.
 #[derive(Clone)]
-pub(crate) enum SchemaCommand {
+pub enum SchemaCommand {
     CreateTable(CreateTable),
     DropTable { name: Name, if_exists: bool },
     Change(change::Statement),
@@ -86,7 +89,7 @@ pub(crate) enum SchemaCommand {
 
 /// A statement that begins or ends a batch of schema changes.
 #[derive(Clone)]
-pub(crate) enum BatchCommand {
+pub enum BatchCommand {
     Start,
     Run,
     Abort,
@@ -94,7 +97,7 @@ pub(crate) enum BatchCommand {
 
 /// A statement about the databases of a universe.
 #[derive(Clone)]
-pub(crate) enum DatabaseCommand {
+pub enum DatabaseCommand {
     Create { name: Name, like: Option<Name>, if_not_exists: bool },
     Drop { name: Name, if_exists: bool },
     Show,
@@ -103,7 +106,7 @@ pub(crate) enum DatabaseCommand {
 
 /// A statement about where keys are stored, or about options.
 #[derive(Clone)]
-pub(crate) enum PlacementCommand {
+pub enum PlacementCommand {
     Move(Move),
     SetOptions(SetOptions),
     Define(DefinePlacement),
@@ -119,7 +122,7 @@ pub(crate) enum PlacementCommand {
 impl Ast {
     /// Returns the schema change that the statement makes, if it is one. `ALTER DATABASE` is one if
     /// it sets only `default_time_zone` and names no database.
-    pub(crate) fn schema_change(&self) -> Option<change::Statement> {
+    pub fn schema_change(&self) -> Option<change::Statement> {
         Some(match self {
             Ast::Schema(SchemaCommand::CreateTable(table)) => {
                 change::Statement::CreateTable(table.clone())

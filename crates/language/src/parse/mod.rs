@@ -16,38 +16,38 @@
 //! [`split()`] splits a script into statements without parsing them, and [`Literal`] formats
 //! values.
 
-pub(crate) mod aggregates;
+pub mod aggregates;
 mod arrays;
-pub(crate) mod assertion;
+pub mod assertion;
 mod ast;
 mod batch;
 mod bundle;
 mod chains;
-pub(crate) mod conflict;
+pub mod conflict;
 mod constraint;
 pub mod database;
 pub mod ddl;
 mod dialect;
 pub mod dml;
-pub(crate) mod expression;
-pub(crate) mod hints;
+pub mod expression;
+pub mod hints;
 mod literal;
 mod object;
 mod paths;
-pub(crate) mod pending;
+pub mod pending;
 pub mod placement;
-pub(crate) mod positions;
+pub mod positions;
 mod role;
 pub mod schema;
-pub(crate) mod sequence;
+pub mod sequence;
 pub mod session;
 mod spelling;
 pub mod split;
-pub(crate) mod timeout;
+pub mod timeout;
 mod tokens;
 mod variables;
 
-pub(crate) use ast::{
+pub use ast::{
     Ast, BatchCommand, Clauses, DatabaseCommand, Dml, PlacementCommand, SchemaCommand,
     SessionCommand, Show,
 };
@@ -69,11 +69,11 @@ use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Span, Token, TokenWithSpan};
 
 /// The schemas of the system tables.
-pub(crate) const INFORMATION_SCHEMA: &str = "INFORMATION_SCHEMA";
-pub(crate) const SPANNER_SYS: &str = "SPANNER_SYS";
+pub const INFORMATION_SCHEMA: &str = "INFORMATION_SCHEMA";
+pub const SPANNER_SYS: &str = "SPANNER_SYS";
 
 /// Whether a schema consists of system tables.
-pub(crate) fn is_system_schema(name: &str) -> bool {
+pub fn is_system_schema(name: &str) -> bool {
     [INFORMATION_SCHEMA, SPANNER_SYS].iter().any(|schema| name.eq_ignore_ascii_case(schema))
 }
 
@@ -96,7 +96,7 @@ const KINDS_OF_TWO_WORDS: [&str; 5] =
 ///
 /// # Errors
 /// `Syntax`, `Unsupported` or `Limit`, with the position if it is known.
-pub(crate) fn parse(sql: &str) -> Result<Ast> {
+pub fn parse(sql: &str) -> Result<Ast> {
     let mut tokens = tokens_of(sql)?;
     let asserted = assertion::take(&mut tokens);
     let mut parser = parser_for(tokens);
@@ -110,7 +110,7 @@ pub(crate) fn parse(sql: &str) -> Result<Ast> {
 }
 
 /// Parses an expression that is not part of the user's text, and therefore has no positions.
-pub(crate) fn generated(text: &str) -> Result<Expr> {
+pub fn generated(text: &str) -> Result<Expr> {
     let mut tokens = tokens_of(text)?;
     tokens.iter_mut().for_each(|token| token.span = Span::empty());
     parser_for(tokens).parse_expr().map_err(from_parser)
@@ -274,7 +274,7 @@ fn expected(parser: &Parser<'_>, description: &str) -> Error {
 }
 
 /// Returns the start of a span, or `None` at the end of the input.
-pub(crate) fn position(span: Span) -> Option<Position> {
+pub fn position(span: Span) -> Option<Position> {
     let line = u32::try_from(span.start.line).ok().filter(|line| *line > 0)?;
     Some(Position { line, column: u32::try_from(span.start.column).ok()? })
 }
@@ -303,6 +303,3 @@ fn from_parser(error: ParserError) -> Error {
     }
     Error::syntax(text).at(position.filter(|p| p.line > 0))
 }
-
-#[cfg(test)]
-mod tests;

@@ -170,7 +170,8 @@ fn returning(parser: &mut Parser<'_>) -> Result<Option<Returning>> {
 }
 
 /// Whether an expression is the keyword `DEFAULT`, which stands for the column's default value.
-pub(crate) fn is_default(expr: &Expr) -> bool {
+#[doc(hidden)]
+pub fn is_default(expr: &Expr) -> bool {
     matches!(expr, Expr::Identifier(name)
         if name.quote_style.is_none() && name.value.eq_ignore_ascii_case("DEFAULT"))
 }

@@ -58,7 +58,7 @@ const NAMES: &[&str] = &[
 ];
 
 /// Whether an expression is a call of an aggregate or window function.
-pub(crate) fn is_aggregate(expr: &Expr) -> bool {
+pub fn is_aggregate(expr: &Expr) -> bool {
     let Expr::Function(function) = expr else { return false };
     function.over.is_some() || NAMES.contains(&&function.name.to_string().to_lowercase()[..])
 }

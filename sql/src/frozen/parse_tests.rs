@@ -1,7 +1,6 @@
 //! Golden tests of parsed statements and of errors.
 
-use super::*;
-use crate::parse::{Statement, parse};
+use crate::parse::*;
 use tables::Type;
 use tables::catalog::OnDelete;
 

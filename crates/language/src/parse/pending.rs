@@ -8,7 +8,7 @@ use tables::{Code, Error};
 const NAME: &str = "PENDING_COMMIT_TIMESTAMP";
 
 /// Whether the whole expression is a call to `PENDING_COMMIT_TIMESTAMP()`.
-pub(crate) fn is_call(expr: &Expr) -> bool {
+pub fn is_call(expr: &Expr) -> bool {
     matches!(expr, Expr::Function(function) if function.name.to_string().eq_ignore_ascii_case(NAME))
 }
 
@@ -16,7 +16,7 @@ pub(crate) fn is_call(expr: &Expr) -> bool {
 ///
 /// # Errors
 /// `Unsupported`.
-pub(crate) fn refuse_in(part: &impl Visit) -> Result<()> {
+pub fn refuse_in(part: &impl Visit) -> Result<()> {
     let of = |expr: &Expr| {
         if is_call(expr) { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     };

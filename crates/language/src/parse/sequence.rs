@@ -13,9 +13,9 @@ use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::Token;
 
 /// The function that takes a number from a sequence.
-pub(crate) const NEXT_VALUE: &str = "GET_NEXT_SEQUENCE_VALUE";
+pub const NEXT_VALUE: &str = "GET_NEXT_SEQUENCE_VALUE";
 /// The function that reads the counter of a sequence.
-pub(crate) const SEQUENCE_STATE: &str = "GET_INTERNAL_SEQUENCE_STATE";
+pub const SEQUENCE_STATE: &str = "GET_INTERNAL_SEQUENCE_STATE";
 
 /// Whether a call of one of these functions begins at the next token.
 pub(super) fn is_next(parser: &Parser<'_>) -> bool {
@@ -53,12 +53,12 @@ pub(super) fn call(parser: &mut Parser<'_>) -> Result<Expr, ParserError> {
 }
 
 /// Returns the sequence name if `expr` is a `GET_NEXT_SEQUENCE_VALUE` call.
-pub(crate) fn sequence_of(expr: &Expr) -> Option<String> {
+pub fn sequence_of(expr: &Expr) -> Option<String> {
     argument_of(expr, NEXT_VALUE)
 }
 
 /// Returns the name of the sequence, if an expression is a call of `function`.
-pub(crate) fn argument_of(expr: &Expr, function: &str) -> Option<String> {
+pub fn argument_of(expr: &Expr, function: &str) -> Option<String> {
     if let Expr::Function(Function { name, args: FunctionArguments::List(list), .. }) = expr
         && let [FunctionArg::Unnamed(FunctionArgExpr::Expr(argument))] = &list.args[..]
         && let Expr::Prefixed { value, .. } = argument

@@ -11,7 +11,7 @@ use tables::Position;
 
 /// What a name stands for.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Role {
+pub enum Role {
     Table,
     Column,
     Function,
@@ -19,7 +19,7 @@ pub(crate) enum Role {
 
 /// Returns the first position at which a statement uses a name in this role. A definition has no
 /// such tree, so there it is the first word with this name. Texts and comments never count.
-pub(crate) fn of_name(ast: &Ast, sql: &str, role: Role, name: &str) -> Option<Position> {
+pub fn of_name(ast: &Ast, sql: &str, role: Role, name: &str) -> Option<Position> {
     let mut finder = Finder { role, name: name.to_lowercase(), found: Vec::new() };
     match ast {
         Ast::Query(query) | Ast::Explain { query, .. } => finder.search(query),
@@ -93,7 +93,7 @@ impl Visitor for Finder {
 
 /// Returns the position at which a statement declares, changes or writes a column. Uses of the
 /// column in expressions do not count.
-pub(crate) fn of_column(sql: &str, column: &str) -> Option<Position> {
+pub fn of_column(sql: &str, column: &str) -> Option<Position> {
     let mut all = tokens::tokenize(&GoogleSql, sql).ok()?;
     all.retain(|token| !matches!(token.token, Token::Whitespace(_)));
     // `ALTER TABLE` and `UPDATE` name columns outside of parentheses, after an action keyword such

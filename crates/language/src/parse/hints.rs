@@ -63,7 +63,7 @@ const MARK: char = '\u{2}';
 const DEFINER: char = '\u{5}';
 
 /// Splits a name into the table name and the `FORCE_INDEX` index name, if any.
-pub(crate) fn split(name: &str) -> (&str, Option<&str>) {
+pub fn split(name: &str) -> (&str, Option<&str>) {
     match name.split_once(MARK) {
         Some((table, index)) => {
             let index = index.trim_end_matches(DEFINER);
@@ -75,7 +75,7 @@ pub(crate) fn split(name: &str) -> (&str, Option<&str>) {
 
 /// Chooses how a scan reads a table. `forced` is an index name from [`split`]. An unchecked index
 /// that may lack rows is passed over, so the result is right in either case.
-pub(crate) fn way(
+pub fn way(
     table: &Table,
     known: &Constraints,
     columns: &[usize],
@@ -95,18 +95,18 @@ pub(crate) fn way(
 }
 
 /// Like [`plain`], but for a table that is read with full privileges.
-pub(crate) fn with_all_rights(name: &str) -> String {
+pub fn with_all_rights(name: &str) -> String {
     format!("{}{DEFINER}", plain(name))
 }
 
 /// Whether a table is read with full privileges rather than the session's.
-pub(crate) fn has_all_rights(name: &str) -> bool {
+pub fn has_all_rights(name: &str) -> bool {
     name.ends_with(DEFINER)
 }
 
 /// Appends [`MARK`] to a table name, unless the name already contains it. A marked name always
 /// refers to the real table, even if a `WITH` clause defines the same name.
-pub(crate) fn plain(name: &str) -> String {
+pub fn plain(name: &str) -> String {
     if name.contains(MARK) { name.to_owned() } else { format!("{name}{MARK}") }
 }
 

@@ -13,7 +13,7 @@ use tables::internal::Result;
 
 /// `ON CONFLICT [(columns)] DO …`.
 #[derive(Clone, Debug)]
-pub(crate) struct OnConflict {
+pub struct OnConflict {
     /// The columns of a unique key. An empty list matches all unique keys.
     pub target: Vec<Name>,
     /// The `DO UPDATE SET` columns and their new values. Empty for `DO NOTHING`.
