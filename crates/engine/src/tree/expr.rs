@@ -1,0 +1,265 @@
+//! Typed expressions.
+
+use super::{Col, Rel};
+use scalar::functions::{casts, operators};
+use scalar::order::Comparison;
+use scalar::{Datum, Function, Type, Volatility};
+use std::sync::Arc;
+
+/// An expression whose names are resolved, and whose conversions are explicit (B4).
+#[derive(Clone, Debug, PartialEq)]
+pub struct Expr {
+    /// What it computes.
+    pub kind: ExprKind,
+    /// The type of its value.
+    pub of: Type,
+}
+
+/// What an expression computes. The planner looks for keys in conditions, so their operators are
+/// variants. All other operators are calls.
+#[derive(Clone, Debug, PartialEq)]
+pub enum ExprKind {
+    /// A column of the current row, or of an enclosing query's row.
+    Column(Col),
+    /// The value at this position in the statement's parameters.
+    Parameter(usize),
+    /// A constant.
+    Literal(Datum),
+    /// A call of a function.
+    Call(&'static Function, Vec<Expr>),
+    /// A call that returns NULL if the function rejects its values. Errors of arguments remain.
+    SafeCall(&'static Function, Vec<Expr>),
+    /// A comparison of two values of one type.
+    Compare(Comparison, Box<[Expr; 2]>),
+    /// `value IN UNNEST(array)`. It is false for an array that is empty or NULL.
+    In(Box<[Expr; 2]>),
+    /// `IS NULL`.
+    IsNull(Box<Expr>),
+    /// `NOT`.
+    Not(Box<Expr>),
+    /// `AND`. It stops at the first operand that is false.
+    And(Vec<Expr>),
+    /// `OR`. It stops at the first operand that is true.
+    Or(Vec<Expr>),
+    /// `CASE`: pairs of a condition and a result, and then the result for all other rows.
+    Case(Vec<Expr>),
+    /// The first operand that is not NULL. Later ones are not computed.
+    Coalesce(Vec<Expr>),
+    /// Computes the first operand once, and then the second with the column set to that value (B6).
+    Let(Col, Box<[Expr; 2]>),
+    /// A query in an expression.
+    Subquery(Arc<Subquery>),
+}
+
+/// A query in an expression. `x IN (SELECT …)` is [`ExprKind::In`] with an array of its rows.
+#[derive(Debug)]
+pub struct Subquery {
+    /// How the rows become a value.
+    pub kind: SubqueryKind,
+    /// The rows.
+    pub rel: Rel,
+    /// The columns of enclosing queries that it uses.
+    pub outer: Vec<Col>,
+    can_fail: bool,
+    volatility: Volatility,
+}
+
+/// How the rows of a subquery become a value.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SubqueryKind {
+    /// Whether there is a row.
+    Exists,
+    /// The column of the only row, or NULL if there is none.
+    Scalar(Col),
+    /// An array with the column of each row.
+    Array(Col),
+}
+
+/// Two subqueries never share their columns, so each equals only itself.
+impl PartialEq for Subquery {
+    fn eq(&self, other: &Subquery) -> bool {
+        std::ptr::eq(self, other)
+    }
+}
+
+#[allow(missing_docs, reason = "see `ExprKind`")]
+impl Expr {
+    pub fn column(column: Col, of: Type) -> Expr {
+        Expr { kind: ExprKind::Column(column), of }
+    }
+
+    pub fn literal(value: impl Into<Datum>, of: Type) -> Expr {
+        Expr { kind: ExprKind::Literal(value.into()), of }
+    }
+
+    pub fn call(function: &'static Function, arguments: Vec<Expr>, of: Type) -> Expr {
+        Expr { kind: ExprKind::Call(function, arguments), of }
+    }
+
+    pub fn compare(comparison: Comparison, left: Expr, right: Expr) -> Expr {
+        Expr::condition(ExprKind::Compare(comparison, Box::new([left, right])))
+    }
+
+    pub fn is_in(self, array: Expr) -> Expr {
+        Expr::condition(ExprKind::In(Box::new([self, array])))
+    }
+
+    pub fn is_null(self) -> Expr {
+        Expr::condition(ExprKind::IsNull(Box::new(self)))
+    }
+
+    #[must_use]
+    pub fn negated(self) -> Expr {
+        Expr::condition(ExprKind::Not(Box::new(self)))
+    }
+
+    /// `AND`. Operands that are an `AND` themselves are merged into it.
+    pub fn and(operands: impl IntoIterator<Item = Expr>) -> Expr {
+        Expr::condition(ExprKind::And(operands.into_iter().flat_map(Expr::conjuncts).collect()))
+    }
+
+    /// `OR`. Operands that are an `OR` themselves are merged into it.
+    pub fn or(operands: impl IntoIterator<Item = Expr>) -> Expr {
+        let branches = |operand: Expr| match operand.kind {
+            ExprKind::Or(branches) => branches,
+            _ => vec![operand],
+        };
+        Expr::condition(ExprKind::Or(operands.into_iter().flat_map(branches).collect()))
+    }
+
+    pub fn subquery(kind: SubqueryKind, rel: Rel, of: Type) -> Expr {
+        let mut can_fail = matches!(kind, SubqueryKind::Scalar(_)) && !rel.has_one_row_at_most();
+        let mut volatility = Volatility::Immutable;
+        rel.each_expr(&mut |expr| {
+            can_fail |= expr.can_fail();
+            volatility = volatility.max(expr.volatility());
+        });
+        let outer = rel.outer_columns();
+        if let SubqueryKind::Scalar(column) | SubqueryKind::Array(column) = kind {
+            debug_assert!(rel.columns().contains(&column), "a subquery returns its own column");
+        }
+        let subquery = Subquery { kind, rel, outer, can_fail, volatility };
+        Expr { kind: ExprKind::Subquery(Arc::new(subquery)), of }
+    }
+
+    fn condition(kind: ExprKind) -> Expr {
+        Expr { kind, of: Type::Bool }
+    }
+}
+
+impl Expr {
+    /// The operands. The expressions inside a subquery are not among them.
+    pub fn operands(&self) -> &[Expr] {
+        use ExprKind as K;
+        match &self.kind {
+            K::Column(_) | K::Parameter(_) | K::Literal(_) | K::Subquery(_) => &[],
+            K::Call(_, all) | K::SafeCall(_, all) => all,
+            K::And(all) | K::Or(all) | K::Case(all) | K::Coalesce(all) => all,
+            K::Compare(_, pair) | K::In(pair) | K::Let(_, pair) => &pair[..],
+            K::IsNull(one) | K::Not(one) => std::slice::from_ref(one),
+        }
+    }
+
+    /// See [`operands`](Self::operands).
+    pub fn operands_mut(&mut self) -> &mut [Expr] {
+        use ExprKind as K;
+        match &mut self.kind {
+            K::Column(_) | K::Parameter(_) | K::Literal(_) | K::Subquery(_) => &mut [],
+            K::Call(_, all) | K::SafeCall(_, all) => all,
+            K::And(all) | K::Or(all) | K::Case(all) | K::Coalesce(all) => all,
+            K::Compare(_, pair) | K::In(pair) | K::Let(_, pair) => &mut pair[..],
+            K::IsNull(one) | K::Not(one) => std::slice::from_mut(one),
+        }
+    }
+
+    /// Whether `test` holds for the expression, or for an operand at any depth.
+    pub fn any(&self, test: &impl Fn(&Expr) -> bool) -> bool {
+        test(self) || self.operands().iter().any(|operand| operand.any(test))
+    }
+
+    /// Splits a condition at `AND`.
+    pub fn conjuncts(self) -> Vec<Expr> {
+        match self.kind {
+            ExprKind::And(operands) => operands,
+            _ => vec![self],
+        }
+    }
+
+    /// The column, if the expression is nothing else.
+    pub fn as_column(&self) -> Option<Col> {
+        if let ExprKind::Column(column) = self.kind { Some(column) } else { None }
+    }
+
+    /// Calls `visit` for each column that the expression needs from its surroundings.
+    pub fn each_column(&self, visit: &mut dyn FnMut(Col)) {
+        match &self.kind {
+            ExprKind::Column(column) => visit(*column),
+            ExprKind::Subquery(subquery) => subquery.outer.iter().copied().for_each(visit),
+            ExprKind::Let(own, pair) => {
+                pair[0].each_column(visit);
+                pair[1].each_column(&mut |column| {
+                    if column != *own {
+                        visit(column);
+                    }
+                });
+            }
+            _ => self.operands().iter().for_each(|operand| operand.each_column(visit)),
+        }
+    }
+
+    /// Whether `test` holds for a column that the expression needs.
+    pub fn uses(&self, test: impl Fn(Col) -> bool) -> bool {
+        let mut found = false;
+        self.each_column(&mut |column| found |= test(column));
+        found
+    }
+
+    /// Whether the expression has a subquery.
+    pub fn has_subquery(&self) -> bool {
+        self.any(&|expr| matches!(expr.kind, ExprKind::Subquery(_)))
+    }
+
+    /// What the value depends on, besides columns and parameters.
+    pub fn volatility(&self) -> Volatility {
+        let own = match &self.kind {
+            ExprKind::Call(function, _) | ExprKind::SafeCall(function, _) => function.volatility,
+            ExprKind::Subquery(subquery) => subquery.volatility,
+            _ => Volatility::Immutable,
+        };
+        self.operands().iter().map(Expr::volatility).fold(own, Volatility::max)
+    }
+
+    /// Whether two evaluations for one row can differ.
+    pub fn is_volatile(&self) -> bool {
+        self.volatility() == Volatility::Volatile
+    }
+
+    /// Whether the expression can fail for some rows and not for others.
+    pub fn can_fail(&self) -> bool {
+        self.failure().0
+    }
+
+    /// Whether the expression [can fail](Self::can_fail), and whether it depends on the row.
+    fn failure(&self) -> (bool, bool) {
+        let mut can_fail = false;
+        let mut varies = false;
+        let mut last_varies = false;
+        for operand in self.operands() {
+            let (fails, own_varies) = operand.failure();
+            can_fail |= fails;
+            varies |= own_varies;
+            last_varies = own_varies;
+        }
+        let own = match &self.kind {
+            ExprKind::Column(_) => return (false, true),
+            ExprKind::Subquery(subquery) => return (subquery.can_fail, !subquery.outer.is_empty()),
+            ExprKind::Call(function, of) if **function == casts::CAST => {
+                varies && casts::can_fail(&of[0].of, &self.of)
+            }
+            ExprKind::Call(function, _) if **function == operators::LIKE => last_varies,
+            ExprKind::Call(function, _) => varies && function.can_fail,
+            _ => false,
+        };
+        (can_fail || own, varies)
+    }
+}

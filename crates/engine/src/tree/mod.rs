@@ -1,0 +1,17 @@
+//! The typed tree, which says what a statement computes, and not how.
+//!
+//! Every column of a statement has its own [`Col`], so no pass looks at names (B1). A column that a
+//! subtree uses but does not produce is an *outer column*. Correlated subqueries and lateral joins
+//! need no other notation.
+
+mod expr;
+mod rel;
+
+pub use expr::{Expr, ExprKind, Subquery, SubqueryKind};
+pub use rel::{
+    AggregateCall, Join, JoinHints, JoinKind, JoinMethod, Rel, Scan, ScanColumn, SortKey,
+};
+
+/// A column. Its number is unique within a statement, and is its position in the list of names.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Col(pub u32);

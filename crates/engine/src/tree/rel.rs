@@ -1,0 +1,248 @@
+//! Relations: the parts of a statement that produce rows.
+
+use super::{Col, Expr};
+use proto::request::LockMode;
+use scalar::aggregates::Aggregate;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use tables::catalog::Table;
+
+/// A relation.
+#[derive(Clone, Debug)]
+#[allow(missing_docs, reason = "each variant explains its fields")]
+pub enum Rel {
+    /// The rows of a table.
+    Scan(Scan),
+    /// Rows that the statement lists.
+    Values { columns: Vec<Col>, rows: Vec<Vec<Expr>> },
+    /// Rows that the caller supplies, such as those of `THEN RETURN`.
+    Given { columns: Vec<Col> },
+    /// A row for each element of an array, with its position from 0.
+    Unnest { array: Expr, element: Col, offset: Col },
+    /// The rows for which all conditions are true.
+    Filter { input: Box<Rel>, conditions: Vec<Expr> },
+    /// The rows, with more columns.
+    Map { input: Box<Rel>, columns: Vec<(Col, Expr)> },
+    /// Pairs of rows.
+    Join(Box<Join>),
+    /// A row for each group of rows with equal keys. Without keys there is always one group.
+    Aggregate { input: Box<Rel>, keys: Vec<Col>, calls: Vec<(Col, AggregateCall)> },
+    /// A sort with its limit, which no rule may separate. Either may be absent.
+    Order { input: Box<Rel>, keys: Vec<SortKey>, offset: Option<Expr>, limit: Option<Expr> },
+    /// The rows of all inputs. Each input names its counterparts of the columns.
+    Union { columns: Vec<Col>, inputs: Vec<(Rel, Vec<Col>)> },
+}
+
+/// One use of a table.
+#[derive(Clone, Debug)]
+pub struct Scan {
+    /// The table.
+    pub table: Arc<Table>,
+    /// The columns that the statement can name.
+    pub columns: Vec<ScanColumn>,
+    /// The locks that a read-write transaction takes (O22, O23).
+    pub lock: LockMode,
+    /// The index of `FORCE_INDEX`.
+    pub forced: Option<String>,
+    /// Whether a forced `NULL_FILTERED` index is passed over, not refused, if it may lack rows.
+    pub is_forced_loosely: bool,
+    /// Whether this is the table that the statement changes.
+    pub is_target: bool,
+}
+
+/// A column of a [`Scan`].
+#[derive(Clone, Copy, Debug)]
+pub struct ScanColumn {
+    /// The column in the statement.
+    pub column: Col,
+    /// Its position in the table.
+    pub position: usize,
+    /// Whether a change only writes the value back. It may then be a pending commit timestamp.
+    pub is_carried: bool,
+}
+
+/// A join. The right side may use the columns of the left one as outer columns.
+#[derive(Clone, Debug)]
+#[allow(missing_docs, reason = "SQL names them")]
+pub struct Join {
+    pub kind: JoinKind,
+    pub left: Rel,
+    pub right: Rel,
+    pub on: Vec<Expr>,
+    pub hints: JoinHints,
+}
+
+/// Which rows without a partner a join keeps.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum JoinKind {
+    /// None.
+    Inner,
+    /// Those of the left side.
+    Left,
+    /// Those of both sides.
+    Full,
+}
+
+/// What the statement demands of a join.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct JoinHints {
+    /// `JOIN_METHOD`.
+    pub method: Option<JoinMethod>,
+    /// `FORCE_JOIN_ORDER`: the left side drives the join.
+    pub keeps_order: bool,
+}
+
+/// How a join finds the partners of a left row.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum JoinMethod {
+    /// It reads the right side for that row.
+    Lookup,
+    /// It reads the right side once, into a hash table.
+    Hash,
+}
+
+/// A call of an aggregate function.
+#[derive(Clone, Debug, PartialEq)]
+pub struct AggregateCall {
+    /// The function.
+    pub function: &'static Aggregate,
+    /// The arguments.
+    pub arguments: Vec<Expr>,
+    /// `DISTINCT`.
+    pub is_distinct: bool,
+    /// Whether a row is left out if its first argument is NULL.
+    pub skips_null: bool,
+    /// `ORDER BY`.
+    pub order: Vec<SortKey>,
+}
+
+/// A key of a sort. NaN sorts before all other numbers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SortKey {
+    /// The column.
+    pub column: Col,
+    /// `DESC`.
+    pub is_descending: bool,
+    /// `NULLS FIRST`.
+    pub has_nulls_first: bool,
+}
+
+impl SortKey {
+    /// A key for which NULL is the least value, as it is in the keys of tables.
+    pub fn new(column: Col, is_descending: bool) -> SortKey {
+        SortKey { column, is_descending, has_nulls_first: !is_descending }
+    }
+}
+
+impl Rel {
+    /// One row without columns.
+    pub fn unit() -> Rel {
+        Rel::Values { columns: Vec::new(), rows: vec![Vec::new()] }
+    }
+
+    /// Adds a filter, unless there are no conditions.
+    #[must_use]
+    pub fn filter(self, conditions: Vec<Expr>) -> Rel {
+        if conditions.is_empty() { self } else { Rel::Filter { input: Box::new(self), conditions } }
+    }
+
+    /// Adds columns, if there are any.
+    #[must_use]
+    pub fn map(self, columns: Vec<(Col, Expr)>) -> Rel {
+        if columns.is_empty() { self } else { Rel::Map { input: Box::new(self), columns } }
+    }
+
+    /// The relations directly below this one.
+    pub fn inputs(&self) -> Vec<&Rel> {
+        match self {
+            Rel::Scan(_) | Rel::Values { .. } | Rel::Given { .. } | Rel::Unnest { .. } => vec![],
+            Rel::Filter { input, .. }
+            | Rel::Map { input, .. }
+            | Rel::Aggregate { input, .. }
+            | Rel::Order { input, .. } => vec![input],
+            Rel::Join(join) => vec![&join.left, &join.right],
+            Rel::Union { inputs, .. } => inputs.iter().map(|(input, _)| input).collect(),
+        }
+    }
+
+    /// The expressions of this node alone.
+    pub fn exprs(&self) -> Vec<&Expr> {
+        match self {
+            Rel::Scan(_) | Rel::Given { .. } | Rel::Union { .. } => vec![],
+            Rel::Values { rows, .. } => rows.iter().flatten().collect(),
+            Rel::Unnest { array, .. } => vec![array],
+            Rel::Filter { conditions, .. } => conditions.iter().collect(),
+            Rel::Map { columns, .. } => columns.iter().map(|(_, expr)| expr).collect(),
+            Rel::Join(join) => join.on.iter().collect(),
+            Rel::Aggregate { calls, .. } => {
+                calls.iter().flat_map(|(_, call)| &call.arguments).collect()
+            }
+            Rel::Order { offset, limit, .. } => offset.iter().chain(limit).collect(),
+        }
+    }
+
+    /// Calls `visit` for this node and all below it, but not for those of subqueries.
+    pub fn each(&self, visit: &mut dyn FnMut(&Rel)) {
+        visit(self);
+        self.inputs().into_iter().for_each(|input| input.each(visit));
+    }
+
+    /// Calls `visit` for the expressions of this node and all below it.
+    pub fn each_expr(&self, visit: &mut dyn FnMut(&Expr)) {
+        self.each(&mut |rel| rel.exprs().into_iter().for_each(&mut *visit));
+    }
+
+    /// The columns that this node creates.
+    fn own_columns(&self) -> Vec<Col> {
+        match self {
+            Rel::Scan(scan) => scan.columns.iter().map(|of| of.column).collect(),
+            Rel::Values { columns, .. } | Rel::Given { columns } | Rel::Union { columns, .. } => {
+                columns.clone()
+            }
+            Rel::Unnest { element, offset, .. } => vec![*element, *offset],
+            Rel::Map { columns, .. } => columns.iter().map(|(column, _)| *column).collect(),
+            Rel::Aggregate { calls, .. } => calls.iter().map(|(column, _)| *column).collect(),
+            Rel::Filter { .. } | Rel::Join(_) | Rel::Order { .. } => vec![],
+        }
+    }
+
+    /// The columns of the rows.
+    pub fn columns(&self) -> BTreeSet<Col> {
+        let mut columns = BTreeSet::new();
+        let mut open = vec![self];
+        while let Some(rel) = open.pop() {
+            columns.extend(rel.own_columns());
+            match rel {
+                Rel::Aggregate { keys, .. } => columns.extend(keys),
+                Rel::Union { .. } => {}
+                _ => open.extend(rel.inputs()),
+            }
+        }
+        columns
+    }
+
+    /// The columns that the relation uses but does not produce, in ascending order.
+    pub fn outer_columns(&self) -> Vec<Col> {
+        let mut used = BTreeSet::new();
+        self.each_expr(&mut |expr| expr.each_column(&mut |column| _ = used.insert(column)));
+        self.each(&mut |rel| rel.own_columns().iter().for_each(|own| _ = used.remove(own)));
+        used.into_iter().collect()
+    }
+
+    /// Whether the shape of the tree alone shows that there is no second row.
+    pub(crate) fn has_one_row_at_most(&self) -> bool {
+        match self {
+            Rel::Values { rows, .. } => rows.len() <= 1,
+            Rel::Aggregate { keys, .. } => keys.is_empty(),
+            Rel::Order { limit: Some(limit), .. }
+                if *limit == Expr::literal(1, limit.of.clone()) =>
+            {
+                true
+            }
+            Rel::Filter { input, .. } | Rel::Map { input, .. } | Rel::Order { input, .. } => {
+                input.has_one_row_at_most()
+            }
+            _ => false,
+        }
+    }
+}

@@ -1,0 +1,82 @@
+//! An expression whose type its context may still change (B4).
+
+use engine::tree::Expr;
+use scalar::{Datum, Type};
+
+/// A bound expression, before its context converts it.
+#[derive(Clone, Debug)]
+pub struct Operand {
+    /// The expression, with the type that it has if the context demands none.
+    pub expr: Expr,
+    /// Which other types it can take.
+    pub form: Form,
+}
+
+/// How an operand was written, as far as that widens its conversions.
+#[derive(Clone, Debug)]
+pub enum Form {
+    /// It converts only as its type does.
+    Fixed,
+    /// A number literal with this text.
+    Number(String),
+    /// A literal or a parameter that is a string, or a parameter that is an array of strings.
+    Text,
+    /// An array or a STRUCT that the statement builds from these operands.
+    Parts(Vec<Operand>),
+    /// An array without other elements than NULL. It takes the type of any array.
+    EmptyArray,
+    /// NULL, or an expression that never returns. It takes any type.
+    Null,
+}
+
+impl Form {
+    /// The more flexible of two operands adapts to the other.
+    pub(crate) fn flexibility(&self) -> u8 {
+        match self {
+            Form::Fixed => 0,
+            Form::Parts(parts) => {
+                parts.iter().map(|of| of.form.flexibility().min(2)).min().unwrap_or(2)
+            }
+            Form::Number(_) => 1,
+            Form::Text => 2,
+            Form::EmptyArray => 3,
+            Form::Null => 4,
+        }
+    }
+}
+
+impl Operand {
+    /// The literal NULL.
+    pub fn null() -> Operand {
+        Operand { expr: Expr::literal(Datum::Null, Type::Int64), form: Form::Null }
+    }
+
+    /// A stand-in for the elements of an array, which converts as they do. Returns `None` if the
+    /// operand is no array.
+    pub(crate) fn element(&self) -> Option<Operand> {
+        let form = match &self.form {
+            Form::Null | Form::EmptyArray => return Some(Operand::null()),
+            Form::Text => Form::Text,
+            Form::Parts(parts) if self.expr.of.element().is_some() => {
+                let is_widest = |part: &&Operand| Some(&part.expr.of) == self.expr.of.element();
+                let parts = parts.iter().filter(is_widest);
+                parts
+                    .min_by_key(|part| part.form.flexibility())
+                    .map_or(Form::Fixed, |part| part.form.clone())
+            }
+            _ => Form::Fixed,
+        };
+        Some(Operand { expr: Expr::literal(Datum::Null, self.expr.of.element()?.clone()), form })
+    }
+
+    /// The type, for messages.
+    pub(crate) fn type_name(&self) -> String {
+        if matches!(self.form, Form::Null) { "NULL".to_owned() } else { self.expr.of.to_string() }
+    }
+}
+
+impl From<Expr> for Operand {
+    fn from(expr: Expr) -> Operand {
+        Operand { expr, form: Form::Fixed }
+    }
+}

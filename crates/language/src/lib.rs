@@ -1,0 +1,5 @@
+//! # The language
+
+pub mod bind;
+pub mod googlesql;
+pub mod parse;

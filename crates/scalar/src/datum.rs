@@ -1,0 +1,183 @@
+//! The values of expressions, and their conversion to and from stored values.
+
+use crate::types::{Type, describe};
+use smol_str::SmolStr;
+use std::fmt;
+use std::sync::Arc;
+use tables::encoding::row::Cell;
+use tables::{Struct, Value};
+
+/// A value while a statement runs. A clone never allocates. The variants mean the same as those of
+/// [`Value`].
+///
+/// `==` compares representations. [`order`](crate::order) compares as SQL does.
+#[derive(Clone, Debug, Default, PartialEq)]
+#[allow(missing_docs, reason = "`Value` explains them")]
+pub enum Datum {
+    #[default]
+    Null,
+    Bool(bool),
+    Int64(i64),
+    Float32(f32),
+    Float64(f64),
+    Numeric(i128),
+    String(SmolStr),
+    Bytes(Arc<[u8]>),
+    Date(i32),
+    Timestamp(i64),
+    Interval(Interval),
+    Json(SmolStr),
+    Uuid([u8; 16]),
+    Array(Arc<[Datum]>),
+    /// The values of the fields. Their names are in the [`Type`].
+    Struct(Arc<[Datum]>),
+}
+
+/// A length of time. Months and days are kept apart, because their lengths vary.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[allow(missing_docs, reason = "the names are the units")]
+pub struct Interval {
+    pub months: i32,
+    pub days: i32,
+    pub nanos: i64,
+}
+
+impl Datum {
+    /// The placeholder for the commit timestamp. A statement may write it, but not read it (C3).
+    pub const PENDING_COMMIT_TIMESTAMP: Datum = Datum::Timestamp(i64::MAX);
+
+    /// Whether the value is NULL.
+    pub fn is_null(&self) -> bool {
+        matches!(self, Datum::Null)
+    }
+
+    /// Whether the value is TRUE, as a condition demands.
+    pub fn is_true(&self) -> bool {
+        matches!(self, Datum::Bool(true))
+    }
+
+    /// Whether the value is a float that is not a number.
+    pub fn is_nan(&self) -> bool {
+        match self {
+            Datum::Float32(float) => float.is_nan(),
+            Datum::Float64(float) => float.is_nan(),
+            _ => false,
+        }
+    }
+
+    /// The memory that the value holds, in bytes. Shared parts count in full.
+    pub fn size(&self) -> usize {
+        size_of::<Datum>()
+            + match self {
+                Datum::String(text) | Datum::Json(text) if text.is_heap_allocated() => text.len(),
+                Datum::Bytes(bytes) => bytes.len(),
+                Datum::Array(parts) | Datum::Struct(parts) => parts.iter().map(Datum::size).sum(),
+                _ => 0,
+            }
+    }
+
+    /// Converts a value of the type `of`, which supplies the names of fields. The result has the
+    /// type [`Type::stored`].
+    pub fn to_value(&self, of: &Type) -> Value {
+        match self {
+            Datum::Null => Value::Null,
+            Datum::Bool(value) => Value::Bool(*value),
+            Datum::Int64(int) => Value::Int64(*int),
+            Datum::Float32(float) => Value::Float32(*float),
+            Datum::Float64(float) => Value::Float64(*float),
+            Datum::Numeric(units) => Value::Numeric(*units),
+            Datum::String(text) => Value::String(text.as_str().to_owned()),
+            Datum::Bytes(bytes) => Value::Bytes(bytes.to_vec()),
+            Datum::Date(days) => Value::Date(*days),
+            Datum::Timestamp(micros) => Value::Timestamp(*micros),
+            Datum::Interval(interval) => Value::String(interval.to_string()),
+            Datum::Json(text) => Value::Json(text.as_str().to_owned()),
+            Datum::Uuid(bytes) => Value::Uuid(*bytes),
+            Datum::Array(elements) => {
+                let of = of.element().unwrap_or(of);
+                let element = |element: &Datum| match element.to_value(of) {
+                    nested @ Value::Array(_) => Value::String(nested.to_string()),
+                    value => value,
+                };
+                Value::Array(elements.iter().map(element).collect())
+            }
+            Datum::Struct(values) => match of {
+                Type::Struct(fields) => {
+                    let values = values.iter().zip(fields.iter());
+                    let values = values.map(|(value, field)| value.to_value(&field.of)).collect();
+                    Struct { fields: describe(fields), values }.into()
+                }
+                _ => {
+                    Struct::unnamed(values.iter().map(|value| value.to_value(of)).collect()).into()
+                }
+            },
+        }
+    }
+}
+
+impl From<&Value> for Datum {
+    fn from(value: &Value) -> Datum {
+        match value {
+            Value::Null => Datum::Null,
+            Value::Bool(value) => Datum::Bool(*value),
+            Value::Int64(int) => Datum::Int64(*int),
+            Value::Float32(float) => Datum::Float32(*float),
+            Value::Float64(float) => Datum::Float64(*float),
+            Value::Numeric(units) => Datum::Numeric(*units),
+            Value::String(text) => Datum::String(text.into()),
+            Value::Bytes(bytes) => Datum::Bytes(bytes[..].into()),
+            Value::Date(days) => Datum::Date(*days),
+            Value::Timestamp(micros) => Datum::Timestamp(*micros),
+            Value::Json(text) => Datum::Json(text.into()),
+            Value::Uuid(bytes) => Datum::Uuid(*bytes),
+            Value::Array(elements) => Datum::Array(elements.iter().map(Datum::from).collect()),
+            Value::Struct(of) => Datum::Struct(of.values.iter().map(Datum::from).collect()),
+        }
+    }
+}
+
+impl From<Cell<'_>> for Datum {
+    fn from(cell: Cell<'_>) -> Datum {
+        match cell {
+            Cell::Int64(int) => Datum::Int64(int),
+            Cell::String(text) => Datum::String(text.into()),
+            Cell::Json(text) => Datum::Json(text.into()),
+            Cell::Bytes(bytes) => Datum::Bytes(bytes.into()),
+            Cell::Array(elements) => Datum::Array(elements.iter().map(Datum::from).collect()),
+            // These values own no memory.
+            other => Datum::from(&other.to_value()),
+        }
+    }
+}
+
+macro_rules! datum_from {
+    ($($from:ty => $variant:ident),*) => {$(
+        impl From<$from> for Datum {
+            fn from(value: $from) -> Datum {
+                Datum::$variant(value.into())
+            }
+        }
+    )*};
+}
+
+datum_from!(bool => Bool, i64 => Int64, f32 => Float32, f64 => Float64, &str => String, String => String,
+    &[u8] => Bytes, Vec<u8> => Bytes, Vec<Datum> => Array, Interval => Interval);
+
+impl<T: Into<Datum>> From<Option<T>> for Datum {
+    fn from(value: Option<T>) -> Datum {
+        value.map_or(Datum::Null, Into::into)
+    }
+}
+
+/// Shows a value as results and messages do.
+impl fmt::Display for Datum {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.to_value(&Type::Int64).fmt(f)
+    }
+}
+
+impl fmt::Display for Interval {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} mons {} days {} nanos", self.months, self.days, self.nanos)
+    }
+}

@@ -1,0 +1,148 @@
+//! What a function is, and what it may know besides its arguments.
+
+use crate::{Datum, Type, Zone};
+use std::cell::Cell;
+use std::fmt;
+use tables::encoding::row::CELL_BYTES_MAX;
+use tables::internal::Result;
+use tables::{Code, Error};
+
+/// Computes a function for one row.
+pub type Body = fn(&Call<'_>, &[Datum]) -> Result<Datum>;
+
+/// A function, an operator or a cast. Each is a `static`, and is identified by its address.
+pub struct Function {
+    /// The name in plans and messages.
+    pub name: &'static str,
+    /// The computation.
+    pub body: Body,
+    /// Whether a NULL argument makes the result NULL. The body then never sees one.
+    pub is_strict: bool,
+    /// Whether some arguments of the right types cause an error. The planner does not move such a
+    /// call ahead of the conditions that may protect it (O3).
+    pub can_fail: bool,
+    /// What the result depends on.
+    pub volatility: Volatility,
+}
+
+/// What the result of a function depends on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Volatility {
+    /// Only the arguments and the default time zone.
+    Immutable,
+    /// Also the time at which the statement began.
+    Statement,
+    /// Chance.
+    Volatile,
+}
+
+/// One call of a function.
+pub struct Call<'c> {
+    /// The statement's time zone, time and random numbers.
+    pub context: &'c Context<'c>,
+    /// The types of the arguments.
+    pub arguments: &'c [Type],
+    /// The type of the result, such as the target of a cast.
+    pub result: &'c Type,
+}
+
+/// What a function may know about the statement that calls it.
+pub struct Context<'c> {
+    /// The database's default time zone, or `None` for UTC.
+    pub zone: Option<&'c Zone>,
+    /// The time at which the statement began, in microseconds since 1970.
+    pub now: i64,
+    random: Cell<u64>,
+}
+
+impl Function {
+    /// A strict and immutable function that can fail.
+    pub const fn new(name: &'static str, body: Body) -> Function {
+        Function { name, body, is_strict: true, can_fail: true, volatility: Volatility::Immutable }
+    }
+
+    /// Declares that the body handles NULL arguments itself.
+    #[must_use]
+    pub const fn taking_null(self) -> Function {
+        Function { is_strict: false, ..self }
+    }
+
+    /// Declares that no arguments cause an error.
+    #[must_use]
+    pub const fn infallible(self) -> Function {
+        Function { can_fail: false, ..self }
+    }
+
+    /// Declares what else the result depends on.
+    #[must_use]
+    pub const fn with_volatility(self, volatility: Volatility) -> Function {
+        Function { volatility, ..self }
+    }
+
+    /// Calls the function.
+    ///
+    /// # Errors
+    /// The function has no result for these values, or the result is too large.
+    pub fn call(&self, call: &Call<'_>, arguments: &[Datum]) -> Result<Datum> {
+        if self.is_strict && arguments.iter().any(Datum::is_null) {
+            return Ok(Datum::Null);
+        }
+        // Text that a function cannot read while the statement runs is a value, not a literal.
+        let result = (self.body)(call, arguments).map_err(|error| match error.code() {
+            Code::InvalidLiteral => error.with_code(Code::InvalidValue),
+            _ => error,
+        })?;
+        self.check_growth(&result, arguments)?;
+        Ok(result)
+    }
+
+    /// A result that is larger than the arguments must fit into a column. Without this limit,
+    /// nested calls could produce exponentially large values.
+    fn check_growth(&self, result: &Datum, arguments: &[Datum]) -> Result<()> {
+        let bytes = content_bytes(result);
+        if bytes <= CELL_BYTES_MAX || bytes <= arguments.iter().map(content_bytes).sum() {
+            return Ok(());
+        }
+        Err(Error::new(Code::OutOfRange, format!("the result of {} is too large", self.name)))
+    }
+}
+
+/// About the size that a value has when it is stored.
+fn content_bytes(of: &Datum) -> usize {
+    match of {
+        Datum::String(text) | Datum::Json(text) => text.len(),
+        Datum::Bytes(bytes) => bytes.len(),
+        Datum::Array(parts) | Datum::Struct(parts) => parts.iter().map(content_bytes).sum(),
+        Datum::Bool(_) | Datum::Date(_) | Datum::Float32(_) => 4,
+        Datum::Null | Datum::Int64(_) | Datum::Float64(_) | Datum::Timestamp(_) => 8,
+        Datum::Numeric(_) | Datum::Uuid(_) | Datum::Interval(_) => 16,
+    }
+}
+
+impl PartialEq for Function {
+    fn eq(&self, other: &Function) -> bool {
+        std::ptr::eq(self, other)
+    }
+}
+
+impl fmt::Debug for Function {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name)
+    }
+}
+
+impl<'c> Context<'c> {
+    /// Creates a context. Equal seeds give equal random numbers.
+    pub fn new(zone: Option<&'c Zone>, now: i64, seed: u64) -> Context<'c> {
+        Context { zone, now, random: Cell::new(seed) }
+    }
+
+    /// Returns 64 random bits (SplitMix64).
+    pub fn random(&self) -> u64 {
+        self.random.set(self.random.get().wrapping_add(0x9e37_79b9_7f4a_7c15));
+        let mut bits = self.random.get();
+        bits = (bits ^ (bits >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+        bits = (bits ^ (bits >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
+        bits ^ (bits >> 31)
+    }
+}

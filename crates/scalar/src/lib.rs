@@ -1,0 +1,42 @@
+//! # Types, values and functions
+//!
+//! Everything that a query computes from single values is defined here, once. Queries, defaults,
+//! checks, generated columns and `THEN RETURN` all call these bodies.
+//!
+//! - A [`Datum`] is a value while a statement runs, and a [`Type`] describes it. They differ from
+//!   the stored [`tables::Value`] and [`tables::Type`], which are frozen: a `Datum` clones without
+//!   allocating, and a `Type` nests.
+//! - A [`Function`] computes one value from the values of one row. Operators and casts are
+//!   functions too. A function trusts the types of its arguments, because the binder has converted
+//!   them. The crate `language` says which names and types lead to which function.
+//! - An [`Aggregate`](aggregates::Aggregate) computes one value from many rows.
+//! - [`order`] compares values, and writes the byte keys for sorting, grouping and hashing.
+//!
+//! ```
+//! use meridian_scalar::{Call, Context, Datum, Type, functions::casts::CAST};
+//!
+//! let context = Context::new(None, 0, 1);
+//! let call = Call { context: &context, arguments: &[Type::String], result: &Type::Int64 };
+//! assert_eq!(CAST.call(&call, &[Datum::from("0x1f")])?, Datum::Int64(31));
+//! assert_eq!(CAST.call(&call, &[Datum::Null])?, Datum::Null);
+//! # Ok::<(), tables::Error>(())
+//! ```
+//!
+//! ## Not in this crate
+//! This crate knows no syntax, and reads no rows. It uses no clock and no ambient randomness: a
+//! [`Context`] supplies the time and a seed.
+
+#![deny(clippy::disallowed_types, clippy::disallowed_methods)]
+
+pub mod aggregates;
+mod datum;
+mod function;
+pub mod functions;
+pub mod order;
+mod types;
+mod zone;
+
+pub use datum::{Datum, Interval};
+pub use function::{Body, Call, Context, Function, Volatility};
+pub use types::{Field, Type};
+pub use zone::Zone;

@@ -1,0 +1,137 @@
+//! The types of expressions.
+
+use std::fmt;
+use std::sync::Arc;
+use tables::Element;
+
+/// The type of an expression. Unlike the type of a column, it has no maximum length.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[allow(missing_docs, reason = "GoogleSQL defines them")]
+pub enum Type {
+    Bool,
+    Int64,
+    Float32,
+    Float64,
+    Numeric,
+    String,
+    Bytes,
+    Date,
+    Timestamp,
+    Interval,
+    Json,
+    Uuid,
+    Array(Arc<Type>),
+    Struct(Arc<[Field]>),
+}
+
+/// A field of a STRUCT.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Field {
+    /// The name as it was written. It is empty for an unnamed field.
+    pub name: String,
+    /// The type.
+    pub of: Type,
+}
+
+impl Type {
+    /// The type of an array with elements of this type.
+    #[must_use]
+    pub fn array(self) -> Type {
+        Type::Array(Arc::new(self))
+    }
+
+    /// The type of the elements, if this is an array.
+    pub fn element(&self) -> Option<&Type> {
+        if let Type::Array(element) = self { Some(element) } else { None }
+    }
+
+    /// Whether this is FLOAT32 or FLOAT64.
+    pub fn is_float(&self) -> bool {
+        matches!(self, Type::Float32 | Type::Float64)
+    }
+
+    /// Whether this is a type of numbers.
+    pub fn is_number(&self) -> bool {
+        self.is_float() || matches!(self, Type::Int64 | Type::Numeric)
+    }
+
+    /// Whether GoogleSQL sorts and groups values of this type.
+    pub fn has_order(&self) -> bool {
+        !matches!(self, Type::Json | Type::Array(_) | Type::Struct(_))
+    }
+
+    /// The type of a column, or of a declared parameter. `fields` are those of its STRUCTs.
+    pub fn of_stored(stored: &tables::Type, fields: &[tables::Field]) -> Type {
+        match stored {
+            tables::Type::Bool => Type::Bool,
+            tables::Type::Int64 => Type::Int64,
+            tables::Type::Float32 => Type::Float32,
+            tables::Type::Float64 => Type::Float64,
+            tables::Type::Numeric => Type::Numeric,
+            tables::Type::String(_) => Type::String,
+            tables::Type::Bytes(_) => Type::Bytes,
+            tables::Type::Date => Type::Date,
+            tables::Type::Timestamp => Type::Timestamp,
+            tables::Type::Json => Type::Json,
+            tables::Type::Uuid => Type::Uuid,
+            tables::Type::Array(element) => Type::of_stored(&(*element).into(), fields).array(),
+            tables::Type::Struct => {
+                let field = |field: &tables::Field| Field {
+                    name: field.name.clone(),
+                    of: Type::of_stored(&field.data_type, &field.fields),
+                };
+                Type::Struct(fields.iter().map(field).collect())
+            }
+        }
+    }
+
+    /// The type that a result reports. What a result cannot hold is reported as its text.
+    pub fn stored(&self) -> tables::Type {
+        match self {
+            Type::Bool => tables::Type::Bool,
+            Type::Int64 => tables::Type::Int64,
+            Type::Float32 => tables::Type::Float32,
+            Type::Float64 => tables::Type::Float64,
+            Type::Numeric => tables::Type::Numeric,
+            Type::String | Type::Interval => tables::Type::String(None),
+            Type::Bytes => tables::Type::Bytes(None),
+            Type::Date => tables::Type::Date,
+            Type::Timestamp => tables::Type::Timestamp,
+            Type::Json => tables::Type::Json,
+            Type::Uuid => tables::Type::Uuid,
+            Type::Array(element) => {
+                tables::Type::Array(element.stored().as_element().unwrap_or(Element::String(None)))
+            }
+            Type::Struct(_) => tables::Type::Struct,
+        }
+    }
+
+    /// Describes a result column of this type.
+    pub fn described(&self, name: &str) -> tables::Field {
+        let described = tables::Field::new(name, self.stored());
+        match self.element().unwrap_or(self) {
+            Type::Struct(fields) => tables::Field { fields: describe(fields), ..described },
+            _ => described,
+        }
+    }
+}
+
+pub(crate) fn describe(fields: &[Field]) -> Arc<[tables::Field]> {
+    fields.iter().map(|field| field.of.described(&field.name)).collect()
+}
+
+impl From<&tables::Type> for Type {
+    fn from(stored: &tables::Type) -> Type {
+        Type::of_stored(stored, &[])
+    }
+}
+
+impl fmt::Display for Type {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Type::Interval => f.write_str("INTERVAL"),
+            Type::Array(element) => write!(f, "ARRAY<{element}>"),
+            other => f.write_str(&tables::kind_name(&other.stored())),
+        }
+    }
+}
