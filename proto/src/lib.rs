@@ -43,6 +43,8 @@ pub mod locks;
 pub mod page;
 pub mod peer;
 pub mod plant;
+#[doc(hidden)]
+pub mod ranges;
 pub mod request;
 pub mod root_rows;
 pub mod seal;

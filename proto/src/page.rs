@@ -128,6 +128,18 @@ impl Rows {
         }
     }
 
+    /// Returns the rows in the opposite order.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn reversed(&self) -> Rows {
+        let mut rows = Rows::default();
+        rows.reserve_total(self.bytes());
+        for row in (0..self.len()).rev().filter_map(|index| self.get(index)) {
+            rows.push(row.key, row.value, row.written);
+        }
+        rows
+    }
+
     /// Keeps the first `length` rows and drops the rest.
     pub fn truncate(&mut self, length: usize) {
         self.ends.truncate(length);

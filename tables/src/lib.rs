@@ -59,6 +59,7 @@ pub mod internal {
     pub use crate::error::{GrpcCode, Request, Result};
     #[cfg(feature = "plants")]
     pub use crate::plant::{Fault, plant};
+    pub use proto::ranges::RangeRead;
 }
 
 pub use encoding::Prefix;

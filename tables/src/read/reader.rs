@@ -1,6 +1,7 @@
 //! The source that rows are read from, which is either a snapshot or a read-write transaction.
 
 use crate::Result;
+use proto::ranges::RangeRead;
 use proto::request::LockMode;
 use proto::{GroupId, Key, KeyRange, Page, Value};
 use std::future::Future;
@@ -37,6 +38,32 @@ impl Reader {
             Reader::Snapshot(snapshot) => snapshot.scan_page(group, range, rows).await?,
             Reader::ReadWrite(txn, mode) => txn.scan_page(group, range, rows, *mode).await?,
         })
+    }
+
+    /// Returns the first or the last rows of the ranges, from whichever groups hold them, with the
+    /// transaction's own writes. The page may be short or empty. Its `resume` is `None` if all
+    /// ranges are exhausted. Otherwise [`RangeRead::rest`] returns the ranges for the next page.
+    ///
+    /// # Errors
+    /// A group rejected the request, or did not respond.
+    #[doc(hidden)]
+    pub async fn read_ranges(&self, read: &RangeRead) -> crate::error::Result<Page> {
+        Ok(match self {
+            Reader::Snapshot(snapshot) => snapshot.read_ranges(read).await?,
+            Reader::ReadWrite(txn, mode) => txn.read_ranges(read, *mode).await?,
+        })
+    }
+
+    /// Locks a whole range in the reader's mode without reading rows. Does nothing for a snapshot.
+    ///
+    /// # Errors
+    /// A group rejected the request, or did not respond.
+    #[doc(hidden)]
+    pub async fn lock(&self, range: &KeyRange) -> crate::error::Result<()> {
+        match self {
+            Reader::Snapshot(_) => Ok(()),
+            Reader::ReadWrite(txn, mode) => Ok(txn.lock(range, *mode).await?),
+        }
     }
 
     /// Whether this is a snapshot whose timestamp is fixed. Only such a reader may read more rows

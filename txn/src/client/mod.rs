@@ -29,6 +29,7 @@ mod pins;
 mod placement;
 mod placements;
 mod raise;
+mod ranges;
 mod read_only;
 mod read_write;
 pub mod router;

@@ -20,11 +20,13 @@
 
 use super::batch::{Batches, KEYS_MAX, Values};
 use super::options::{Limits, TransactionOptions};
+use super::ranges::{Plan, Source};
 use super::{Inner, SessionToken};
 use futures::future::try_join_all;
 use proto::keys::Versions;
 use proto::keys::{Row, Value};
 use proto::plant::{Plant, planted};
+use proto::ranges::RangeRead;
 use proto::request::{Body, Found, ReadAt, ReadSet, ReplyBody};
 use proto::{Error, GroupId, Key, KeyRange, Page};
 use std::collections::{BTreeMap, BTreeSet};
@@ -189,16 +191,40 @@ impl Snapshot {
         let shared = &self.shared;
         let ask = || async move {
             let (group, part) = shared.inner.placement.first_of(group, range);
-            let read_set = ReadSet::Range { range: part.clone(), max_rows };
-            let found = match self.fixed() {
-                Some(at) => shared.read(group, ReadAt::Exactly(at), read_set).await?.1,
-                None => self.newest(group, read_set).await?,
-            };
-            let Found::Page(page) = found else { return Err(other_kind(&found)) };
+            let page = self.plain(group, &part, max_rows).await?;
             let rest = (part.end != range.end).then_some(part.end);
             Ok(Page { resume: page.resume.or(rest), ..page })
         };
         shared.inner.follow(shared.limits, ask).await
+    }
+
+    /// Reads the first or the last rows of a list of ranges (R7, R8). The page may be short or
+    /// empty. [`RangeRead::rest`] returns the ranges for the next page.
+    ///
+    /// # Errors
+    /// The same as for [`get`](Self::get), and `InvalidArgument` if the read is not valid.
+    #[doc(hidden)]
+    pub async fn read_ranges(&self, read: &RangeRead) -> Result<Page, Error> {
+        let shared = &self.shared;
+        let ask = || async move {
+            let plan = Plan::new(shared.inner.placement.as_ref(), read)?;
+            if self.fixed().is_none() && (plan.parts.len() > 1 || plan.resume.is_some()) {
+                self.fix_for(&read.ranges).await?;
+            }
+            plan.run(self, read).await
+        };
+        shared.inner.follow(shared.limits, ask).await
+    }
+
+    /// Fixes an open bound at a timestamp that all groups with keys in `ranges` can serve (R4).
+    async fn fix_for(&self, ranges: &[KeyRange]) -> Result<Timestamp, Error> {
+        let mut hulls: BTreeMap<GroupId, KeyRange> = BTreeMap::new();
+        for (group, piece) in ranges.iter().flat_map(|range| self.pieces_of(range)) {
+            let end = piece.end.clone();
+            hulls.entry(group).or_insert(piece).end = end;
+        }
+        let read = |(group, range)| (group, ReadSet::Range { range, max_rows: 0 });
+        self.fix(hulls.into_iter().map(read).collect()).await
     }
 
     /// Returns keys that split a range into at most `parts` parts of roughly equal size in `group`,
@@ -380,6 +406,22 @@ impl Snapshot {
             shared.safe_everywhere(reads).await?
         };
         Ok(*shared.at.get_or_init(|| at))
+    }
+}
+
+impl Source for Snapshot {
+    async fn plain(&self, group: GroupId, range: &KeyRange, rows: u32) -> Result<Page, Error> {
+        let read_set = ReadSet::Range { range: range.clone(), max_rows: rows };
+        let found = match self.fixed() {
+            Some(at) => self.shared.read(group, ReadAt::Exactly(at), read_set).await?.1,
+            None => self.newest(group, read_set).await?,
+        };
+        let Found::Page(page) = found else { return Err(other_kind(&found)) };
+        Ok(page)
+    }
+
+    fn with_own_writes(&self, _: GroupId, _: &RangeRead, page: Page) -> Page {
+        page
     }
 }
 

@@ -6,15 +6,18 @@
 use super::batch::{Batches, KEYS_MAX, Values};
 use super::commit::{COMMIT_BYTES_MAX, Coordinator, size};
 use super::options::{Limits, TransactionOptions};
+use super::ranges::{Plan, Source};
 use super::read_only::unexpected;
 use super::{Inner, Placement};
 use futures::future::try_join_all;
 use parking_lot::Mutex;
 use proto::command::Handover;
 use proto::keys::{Row, Span, Value};
+use proto::ranges::RangeRead;
 use proto::request::{Age, Body, Found, LockMode, ReadSet, ReplyBody};
 use proto::{Ballot, Error, GroupId, Key, KeyRange, Page, TxnId, stamp};
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
 use std::sync::Arc;
 use std::time::Duration;
 use truetime::Timestamp;
@@ -343,18 +346,10 @@ impl ReadWrite {
         mode: LockMode,
     ) -> Result<Page, Error> {
         let shared = &self.shared;
-        if shared.state.lock().has_unknown_in(range, self.visible) {
-            let what = "the transaction has written rows whose keys get its commit timestamp; such \
-                        rows cannot be read before the commit";
-            return Err(Error::FailedPrecondition(what.into()));
-        }
+        self.check_known(std::slice::from_ref(range))?;
         let ask = || async move {
             let (group, part) = shared.inner.placement.first_of(group, range);
-            let what = ReadSet::Range { range: part.clone(), max_rows };
-            let page = match self.read(group, mode, what).await? {
-                ReplyBody::Read { found: Found::Page(page), .. } => page,
-                other => return Err(unexpected(&other)),
-            };
+            let page = Locking { txn: self, mode }.plain(group, &part, max_rows).await?;
             let end = page.resume.clone().unwrap_or_else(|| part.end.clone());
             let covered = KeyRange { start: part.start.clone(), end };
             let page = self.overlay(group, page, &covered, max_rows);
@@ -362,6 +357,47 @@ impl ReadWrite {
             Ok(Page { resume: page.resume.or(rest), ..page })
         };
         shared.inner.follow(shared.limits, ask).await
+    }
+
+    /// Reads the first or the last rows of a list of ranges (R7, R8), including the transaction's
+    /// own writes. The page may be short or empty. [`RangeRead::rest`] returns the ranges for the
+    /// next page. All keys that the page covers are locked, including those without a row.
+    ///
+    /// # Errors
+    /// The same as for [`scan_page`](Self::scan_page), and `InvalidArgument` if the read is not
+    /// valid.
+    #[doc(hidden)]
+    pub async fn read_ranges(&self, read: &RangeRead, mode: LockMode) -> Result<Page, Error> {
+        let shared = &self.shared;
+        self.check_known(&read.ranges)?;
+        let ask = || async move {
+            let plan = Plan::new(shared.inner.placement.as_ref(), read)?;
+            plan.run(&Locking { txn: self, mode }, read).await
+        };
+        shared.inner.follow(shared.limits, ask).await
+    }
+
+    /// Locks a range in all groups that hold it, without reading rows.
+    ///
+    /// # Errors
+    /// Returns `Aborted` if the whole transaction must be retried.
+    #[doc(hidden)]
+    pub async fn lock(&self, range: &KeyRange, mode: LockMode) -> Result<(), Error> {
+        let shared = &self.shared;
+        let lock = |(group, range)| self.read(group, mode, ReadSet::Range { range, max_rows: 0 });
+        let ask = || try_join_all(self.pieces_of(range).into_iter().map(lock));
+        shared.inner.follow(shared.limits, ask).await.map(drop)
+    }
+
+    /// Fails if a buffered key gets the commit timestamp, and may then fall in one of the ranges.
+    fn check_known(&self, ranges: &[KeyRange]) -> Result<(), Error> {
+        let state = self.shared.state.lock();
+        if ranges.iter().any(|range| state.has_unknown_in(range, self.visible)) {
+            let what = "the transaction has written rows whose keys get its commit timestamp; such \
+                        rows cannot be read before the commit";
+            return Err(Error::FailedPrecondition(what.into()));
+        }
+        Ok(())
     }
 
     /// Locks a range that one group holds, waiting no longer than `within`.
@@ -404,22 +440,33 @@ impl ReadWrite {
 
     /// Applies the transaction's own writes and deletions to a page, and limits it to `max_rows`.
     fn overlay(&self, group: GroupId, page: Page, covered: &KeyRange, max_rows: u32) -> Page {
-        let placement: &dyn Placement = self.shared.inner.placement.as_ref();
         let state = self.shared.state.lock();
-        let own = state
-            .writes
-            .range(covered.start.clone()..)
-            .take_while(|(key, _)| covered.contains(key))
-            .filter(|(key, _)| placement.answers_for(group, key))
-            .filter_map(|(key, write)| Some((key, state.as_of(write, self.visible)?)))
-            .map(|(key, write)| (key, &write.value, Timestamp::MAX));
-        let mut page = page.overlaid(own);
+        let mut page = page.overlaid(self.own_writes(&state, group, covered));
         let max = usize::try_from(max_rows).unwrap_or(usize::MAX);
         if let Some(beyond) = page.rows.get(max) {
             page.resume = Some(Key::copy_from_slice(beyond.key));
             page.rows.truncate(max);
         }
         page
+    }
+
+    /// Iterates over the visible writes to a group's keys in a range, in ascending order.
+    fn own_writes<'s>(
+        &'s self,
+        state: &'s State,
+        group: GroupId,
+        range: &KeyRange,
+    ) -> impl DoubleEndedIterator<Item = (&'s Key, &'s Option<Value>, Timestamp)> + use<'s> {
+        let placement: &dyn Placement = self.shared.inner.placement.as_ref();
+        let start = Bound::Included(&range.start);
+        let end = if range.end.is_empty() { Bound::Unbounded } else { Bound::Excluded(&range.end) };
+        let writes = (!range.is_empty()).then(|| state.writes.range::<Key, _>((start, end)));
+        writes
+            .into_iter()
+            .flatten()
+            .filter(move |(key, _)| placement.answers_for(group, key))
+            .filter_map(|(key, write)| Some((key, state.as_of(write, self.visible)?)))
+            .map(|(key, write)| (key, &write.value, Timestamp::MAX))
     }
 
     /// Buffers a write.
@@ -604,5 +651,39 @@ impl ReadWrite {
             return Err(Error::FailedPrecondition("the transaction has ended".into()));
         }
         Ok(state)
+    }
+}
+
+/// A transaction that reads ranges under locks of one mode.
+struct Locking<'t> {
+    txn: &'t ReadWrite,
+    mode: LockMode,
+}
+
+impl Source for Locking<'_> {
+    async fn plain(&self, group: GroupId, range: &KeyRange, rows: u32) -> Result<Page, Error> {
+        let what = ReadSet::Range { range: range.clone(), max_rows: rows };
+        match self.txn.read(group, self.mode, what).await? {
+            ReplyBody::Read { found: Found::Page(page), .. } => Ok(page),
+            other => Err(unexpected(&other)),
+        }
+    }
+
+    fn with_own_writes(&self, group: GroupId, read: &RangeRead, page: Page) -> Page {
+        let state = self.txn.shared.state.lock();
+        let covered = read.of(read.covered(page.resume.as_ref()));
+        let own = covered.in_order().flat_map(|range| {
+            let mut own = self.txn.own_writes(&state, group, range);
+            std::iter::from_fn(move || if read.is_backward { own.next_back() } else { own.next() })
+        });
+        // Stop after one row more than the page can take, so that a short page costs little even
+        // if the transaction has written much. `finish` drops everything behind the last row.
+        let mut rows = 0;
+        let own = own.take_while(|(_, value, _)| {
+            let has_room = rows <= u64::from(read.rows);
+            rows += u64::from(value.is_some());
+            has_room
+        });
+        read.finish(read.overlaid(page, own))
     }
 }

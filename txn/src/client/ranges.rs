@@ -1,0 +1,175 @@
+//! Reads one page from a list of ranges, in either direction (R7, R8).
+//!
+//! A page comes from the group that holds the first keys. It ends at the latest where the keys of
+//! another group begin, so a read locks nothing in groups that its caller may never reach.
+
+use super::Placement;
+use futures::future::try_join_all;
+use proto::keys::Row;
+use proto::page::RowRef;
+use proto::ranges::{RANGES_MAX, RangeRead};
+use proto::{Error, GroupId, Key, KeyRange, Page, Rows};
+use std::collections::{BTreeMap, VecDeque};
+use std::future::Future;
+
+/// A request takes no further range once the bounds of its ranges have this many bytes.
+const BOUNDS_BYTES_MAX: usize = 256 << 10;
+/// A page that is made from plain reads takes no further row once it has this many bytes.
+const PAGE_BYTES_MAX: usize = 4 << 20;
+/// The number of plain reads that are sent at a time.
+const PLAIN_READS: usize = 16;
+
+/// A snapshot or a read-write transaction.
+pub(super) trait Source: Sync {
+    /// Reads the first stored rows of one range.
+    fn plain(
+        &self,
+        group: GroupId,
+        range: &KeyRange,
+        rows: u32,
+    ) -> impl Future<Output = Result<Page, Error>> + Send;
+
+    /// Applies the transaction's own writes to a page of stored rows.
+    fn with_own_writes(&self, group: GroupId, read: &RangeRead, page: Page) -> Page;
+}
+
+/// The requests for one page.
+pub(super) struct Plan {
+    /// The groups that hold the first keys, each with its part of the read. There are several only
+    /// if keys are distributed by hash.
+    pub parts: Vec<(GroupId, RangeRead)>,
+    /// Where the parts end, or `None` if they cover all ranges.
+    pub resume: Option<Key>,
+}
+
+impl Plan {
+    /// Plans the first page of a read.
+    ///
+    /// # Errors
+    /// `InvalidArgument` if the read is not valid.
+    pub fn new(placement: &dyn Placement, read: &RangeRead) -> Result<Plan, Error> {
+        if !read.is_valid() {
+            let what = "a read needs ascending, disjoint ranges and a limit of at least one row";
+            return Err(Error::InvalidArgument(what.into()));
+        }
+        let mut groups: BTreeMap<GroupId, Vec<KeyRange>> = BTreeMap::new();
+        let mut resume = None;
+        let mut bytes = 0;
+        for (index, range) in read.in_order().enumerate() {
+            if index == RANGES_MAX || bytes >= BOUNDS_BYTES_MAX {
+                resume = Some(read.before(range));
+                break;
+            }
+            bytes += range.start.len() + range.end.len();
+            let is_first = groups.is_empty();
+            for (group, piece) in placement.pieces_of(range) {
+                let edge = read.before(&piece);
+                if edge == read.before(range) && (is_first || groups.contains_key(&group)) {
+                    groups.entry(group).or_default().push(piece);
+                } else {
+                    resume = read.nearer(resume, Some(edge));
+                }
+            }
+            if resume.is_some() {
+                break;
+            }
+        }
+        let part = |(group, mut ranges): (GroupId, Vec<KeyRange>)| {
+            if read.is_backward {
+                ranges.reverse();
+            }
+            (group, read.of(read.of(ranges).covered(resume.as_ref())))
+        };
+        Ok(Plan { parts: groups.into_iter().map(part).collect(), resume })
+    }
+
+    /// Reads the page.
+    pub async fn run(self, source: &impl Source, read: &RangeRead) -> Result<Page, Error> {
+        let pages = self.parts.iter().map(|(group, part)| async move {
+            let page = emulate(source, *group, part).await?;
+            Ok::<_, Error>(source.with_own_writes(*group, part, page))
+        });
+        let mut pages = try_join_all(pages).await?;
+        let ends = pages.iter().map(|page| page.resume.clone());
+        let resume = ends.fold(self.resume, |one, other| read.nearer(one, other));
+        let rows = match &mut pages[..] {
+            [only] => std::mem::take(&mut only.rows),
+            several => merge(read, several, resume.as_ref()),
+        };
+        Ok(read.finish(Page { rows, resume }))
+    }
+}
+
+/// Merges the rows of several groups, up to `resume`.
+fn merge(read: &RangeRead, pages: &[Page], resume: Option<&Key>) -> Rows {
+    let all = pages.iter().flat_map(|page| page.rows.iter());
+    let mut all: Vec<RowRef<'_>> = all.filter(|row| read.reaches(resume, row.key)).collect();
+    all.sort_by_key(|row| row.key);
+    if read.is_backward {
+        all.reverse();
+    }
+    let mut rows = Rows::default();
+    all.into_iter().for_each(|row| rows.push(row.key, row.value, row.written));
+    rows
+}
+
+/// Makes a page from plain reads (X15). They lock their whole ranges.
+async fn emulate(source: &impl Source, group: GroupId, read: &RangeRead) -> Result<Page, Error> {
+    let ranges: Vec<&KeyRange> = read.in_order().collect();
+    let mut rows = Rows::default();
+    for ranges in ranges.chunks(PLAIN_READS) {
+        let wanted = read.rows - rows.len() as u32;
+        let pages = ranges.iter().map(|range| async move {
+            if read.is_backward {
+                last_rows(source, group, range, wanted).await
+            } else {
+                source.plain(group, range, wanted).await
+            }
+        });
+        for page in try_join_all(pages).await? {
+            if rows.is_empty() {
+                rows = page.rows;
+            } else {
+                page.rows.iter().for_each(|row| rows.push(row.key, row.value, row.written));
+            }
+            if page.resume.is_some() {
+                return Ok(read.finish(Page { rows, resume: page.resume }));
+            }
+            if rows.len() >= read.rows as usize || rows.bytes() >= PAGE_BYTES_MAX {
+                let is_over = read.in_order().nth(1).is_none();
+                let resume = rows.last().filter(|_| !is_over).map(|last| read.past(last.key));
+                return Ok(read.finish(Page { rows, resume }));
+            }
+        }
+    }
+    Ok(Page { rows, resume: None })
+}
+
+/// Reads a whole range forwards, and keeps a descending page of its last rows.
+async fn last_rows(
+    source: &impl Source,
+    group: GroupId,
+    range: &KeyRange,
+    wanted: u32,
+) -> Result<Page, Error> {
+    let size = |row: &Row| row.key.len() + row.value.len();
+    let mut kept: VecDeque<Row> = VecDeque::new();
+    let mut bytes = 0;
+    let mut has_more = false;
+    let mut next = Some(range.start.clone());
+    while let Some(start) = next {
+        let rest = KeyRange { start, end: range.end.clone() };
+        let page = source.plain(group, &rest, u32::MAX).await?;
+        for row in page.rows {
+            bytes += size(&row);
+            kept.push_front(row);
+            while kept.len() > wanted as usize || (bytes > PAGE_BYTES_MAX && kept.len() > 1) {
+                bytes -= kept.pop_back().as_ref().map_or(0, size);
+                has_more = true;
+            }
+        }
+        next = page.resume;
+    }
+    let resume = kept.back().filter(|_| has_more).map(|lowest| lowest.key.clone());
+    Ok(Page { rows: kept.into_iter().collect(), resume })
+}
