@@ -1,6 +1,57 @@
 //! The signatures of aggregate functions.
 
-use super::signature::Signature;
-use scalar::aggregates::Aggregate;
+use super::signature::Pattern::{
+    Any, Array, Bool, Bytes, Date, Float32, Float64, Int64, Numeric, String, T, Timestamp, Uuid,
+};
+use super::signature::{Signature, signature};
+use scalar::aggregates::*;
 
-pub(super) static SIGNATURES: &[Signature<Aggregate>] = &[];
+pub(super) static SIGNATURES: &[Signature<Aggregate>] = &[
+    signature("ANY_VALUE", &[T], T, &ANY_VALUE),
+    signature("ARRAY_AGG", &[T], Array(&T), &ARRAY_AGG),
+    signature("ARRAY_CONCAT_AGG", &[Array(&T)], Array(&T), &ARRAY_CONCAT_AGG),
+    signature("AVG", &[Int64], Float64, &AVG),
+    signature("AVG", &[Float64], Float64, &AVG),
+    signature("AVG", &[Numeric], Numeric, &AVG),
+    signature("BIT_AND", &[Int64], Int64, &BIT_AND),
+    signature("BIT_OR", &[Int64], Int64, &BIT_OR),
+    signature("BIT_XOR", &[Int64], Int64, &BIT_XOR),
+    signature("CORR", &[Float64, Float64], Float64, &CORR),
+    signature("COUNT", &[Any], Int64, &COUNT).optional(1),
+    signature("COUNTIF", &[Bool], Int64, &COUNTIF),
+    signature("COVAR_POP", &[Float64, Float64], Float64, &COVAR_POP),
+    signature("COVAR_SAMP", &[Float64, Float64], Float64, &COVAR_SAMP),
+    signature("LOGICAL_AND", &[Bool], Bool, &LOGICAL_AND),
+    signature("LOGICAL_OR", &[Bool], Bool, &LOGICAL_OR),
+    signature("MAX", &[Int64], Int64, &MAX),
+    signature("MAX", &[Float32], Float32, &MAX),
+    signature("MAX", &[Float64], Float64, &MAX),
+    signature("MAX", &[Numeric], Numeric, &MAX),
+    signature("MAX", &[Bool], Bool, &MAX),
+    signature("MAX", &[String], String, &MAX),
+    signature("MAX", &[Bytes], Bytes, &MAX),
+    signature("MAX", &[Date], Date, &MAX),
+    signature("MAX", &[Timestamp], Timestamp, &MAX),
+    signature("MAX", &[Uuid], Uuid, &MAX),
+    signature("MIN", &[Int64], Int64, &MIN),
+    signature("MIN", &[Float32], Float32, &MIN),
+    signature("MIN", &[Float64], Float64, &MIN),
+    signature("MIN", &[Numeric], Numeric, &MIN),
+    signature("MIN", &[Bool], Bool, &MIN),
+    signature("MIN", &[String], String, &MIN),
+    signature("MIN", &[Bytes], Bytes, &MIN),
+    signature("MIN", &[Date], Date, &MIN),
+    signature("MIN", &[Timestamp], Timestamp, &MIN),
+    signature("MIN", &[Uuid], Uuid, &MIN),
+    signature("STDDEV", &[Float64], Float64, &STDDEV_SAMP),
+    signature("STDDEV_POP", &[Float64], Float64, &STDDEV_POP),
+    signature("STDDEV_SAMP", &[Float64], Float64, &STDDEV_SAMP),
+    signature("STRING_AGG", &[String, String], String, &STRING_AGG).optional(1),
+    signature("STRING_AGG", &[Bytes, Bytes], Bytes, &STRING_AGG).optional(1),
+    signature("SUM", &[Int64], Int64, &SUM),
+    signature("SUM", &[Float64], Float64, &SUM),
+    signature("SUM", &[Numeric], Numeric, &SUM),
+    signature("VARIANCE", &[Float64], Float64, &VAR_SAMP),
+    signature("VAR_POP", &[Float64], Float64, &VAR_POP),
+    signature("VAR_SAMP", &[Float64], Float64, &VAR_SAMP),
+];

@@ -1,0 +1,107 @@
+//! Aggregates whose state is a count, or one value of the argument's type.
+
+use super::{Accumulator, Aggregate};
+use crate::{Datum, order};
+use std::cmp::Ordering;
+use tables::internal::Result;
+
+/// `COUNT(value)`. `COUNT(*)` has no arguments.
+pub static COUNT: Aggregate = Aggregate::new("COUNT", |_| Box::new(Count(0)));
+/// `COUNTIF(condition)`.
+pub static COUNTIF: Aggregate = Aggregate::new("COUNTIF", |_| Box::new(CountIf(0)));
+
+/// `ANY_VALUE`. It returns the first value that is not NULL.
+pub static ANY_VALUE: Aggregate = Aggregate::new("ANY_VALUE", |_| fold(|_, _| Ok(None)));
+/// `MIN`. The result is NaN if a value is.
+pub static MIN: Aggregate =
+    Aggregate::new("MIN", |_| fold(|old, new| Ok(extreme(old, new, Ordering::Less))));
+/// `MAX`. The result is NaN if a value is.
+pub static MAX: Aggregate =
+    Aggregate::new("MAX", |_| fold(|old, new| Ok(extreme(old, new, Ordering::Greater))));
+
+/// `BIT_AND`.
+pub static BIT_AND: Aggregate =
+    Aggregate::new("BIT_AND", |_| fold(|old, new| Ok(Some((old.int()? & new.int()?).into()))));
+/// `BIT_OR`.
+pub static BIT_OR: Aggregate =
+    Aggregate::new("BIT_OR", |_| fold(|old, new| Ok(Some((old.int()? | new.int()?).into()))));
+/// `BIT_XOR`.
+pub static BIT_XOR: Aggregate =
+    Aggregate::new("BIT_XOR", |_| fold(|old, new| Ok(Some((old.int()? ^ new.int()?).into()))));
+/// `LOGICAL_AND`.
+pub static LOGICAL_AND: Aggregate =
+    Aggregate::new("LOGICAL_AND", |_| fold(|old, new| Ok(old.bool()?.then(|| new.clone()))));
+/// `LOGICAL_OR`.
+pub static LOGICAL_OR: Aggregate =
+    Aggregate::new("LOGICAL_OR", |_| fold(|_, new| Ok(new.bool()?.then(|| new.clone()))));
+
+struct Count(i64);
+
+impl Accumulator for Count {
+    fn add(&mut self, _: &[Datum]) -> Result<usize> {
+        self.0 += 1;
+        Ok(0)
+    }
+
+    fn finish(self: Box<Self>) -> Result<Datum> {
+        Ok(self.0.into())
+    }
+}
+
+struct CountIf(i64);
+
+impl Accumulator for CountIf {
+    fn add(&mut self, arguments: &[Datum]) -> Result<usize> {
+        self.0 += i64::from(arguments[0].is_true());
+        Ok(0)
+    }
+
+    fn finish(self: Box<Self>) -> Result<Datum> {
+        Ok(self.0.into())
+    }
+}
+
+/// Combines the result so far with a further value. `None` keeps the result.
+type Step = fn(&Datum, &Datum) -> Result<Option<Datum>>;
+
+struct Fold {
+    step: Step,
+    result: Datum,
+    /// The largest size that the result has had. Only growth beyond it is reported.
+    bytes_max: usize,
+}
+
+fn fold(step: Step) -> Box<dyn Accumulator> {
+    Box::new(Fold { step, result: Datum::Null, bytes_max: Datum::Null.size() })
+}
+
+impl Accumulator for Fold {
+    fn add(&mut self, arguments: &[Datum]) -> Result<usize> {
+        let changed = match &self.result {
+            Datum::Null => Some(arguments[0].clone()),
+            old => (self.step)(old, &arguments[0])?,
+        };
+        let Some(result) = changed else { return Ok(0) };
+        let growth = result.size().saturating_sub(self.bytes_max);
+        self.bytes_max += growth;
+        self.result = result;
+        Ok(growth)
+    }
+
+    fn finish(self: Box<Self>) -> Result<Datum> {
+        Ok(self.result)
+    }
+}
+
+/// Returns `new` if it lies on the `side` of `old`. `-0.0` counts as less than `0.0`, so that the
+/// result does not depend on the order of the rows.
+fn extreme(old: &Datum, new: &Datum, side: Ordering) -> Option<Datum> {
+    let order = match (new, old) {
+        _ if old.is_nan() => return None,
+        _ if new.is_nan() => side,
+        (Datum::Float64(new), Datum::Float64(old)) => new.total_cmp(old),
+        (Datum::Float32(new), Datum::Float32(old)) => new.total_cmp(old),
+        _ => order::compare(new, old),
+    };
+    (order == side).then(|| new.clone())
+}

@@ -1,0 +1,96 @@
+//! Variance, covariance and correlation.
+//!
+//! The state holds means, and sums of products of deviations from them (Welford's method). Sums of
+//! squares would lose all precision for values that lie close together.
+
+use super::{Accumulator, Aggregate};
+use crate::Datum;
+use crate::functions::numbers::float_result;
+use tables::internal::Result;
+
+/// `VAR_POP(x)`.
+pub static VAR_POP: Aggregate = Aggregate::new("VAR_POP", |_| start(Moments::of_population));
+/// `VAR_SAMP(x)` and `VARIANCE(x)`.
+pub static VAR_SAMP: Aggregate = Aggregate::new("VAR_SAMP", |_| start(Moments::of_sample));
+/// `STDDEV_POP(x)`.
+pub static STDDEV_POP: Aggregate =
+    Aggregate::new("STDDEV_POP", |_| start(|of| of.of_population().map(f64::sqrt)));
+/// `STDDEV_SAMP(x)` and `STDDEV(x)`.
+pub static STDDEV_SAMP: Aggregate =
+    Aggregate::new("STDDEV_SAMP", |_| start(|of| of.of_sample().map(f64::sqrt)));
+/// `COVAR_POP(x, y)`.
+pub static COVAR_POP: Aggregate = Aggregate::new("COVAR_POP", |_| start(Moments::of_population));
+/// `COVAR_SAMP(x, y)`.
+pub static COVAR_SAMP: Aggregate = Aggregate::new("COVAR_SAMP", |_| start(Moments::of_sample));
+/// `CORR(x, y)`.
+pub static CORR: Aggregate = Aggregate::new("CORR", |_| start(Moments::correlation));
+
+/// The moments of pairs `(x, y)`. A single argument is paired with itself, because the variance is
+/// the covariance of a value with itself.
+#[derive(Default)]
+struct Moments {
+    count: f64,
+    mean_x: f64,
+    mean_y: f64,
+    sum_xx: f64,
+    sum_xy: f64,
+    sum_yy: f64,
+}
+
+impl Moments {
+    fn add(&mut self, x: f64, y: f64) {
+        let from_x = x - self.mean_x;
+        let from_y = y - self.mean_y;
+        self.count += 1.0;
+        self.mean_x += from_x / self.count;
+        self.mean_y += from_y / self.count;
+        self.sum_xx += from_x * (x - self.mean_x);
+        self.sum_xy += from_x * (y - self.mean_y);
+        self.sum_yy += from_y * (y - self.mean_y);
+    }
+
+    /// The covariance of a population.
+    fn of_population(&self) -> Option<f64> {
+        (self.count > 0.0).then(|| self.sum_xy / self.count)
+    }
+
+    /// The covariance of a sample.
+    fn of_sample(&self) -> Option<f64> {
+        (self.count > 1.0).then(|| self.sum_xy / (self.count - 1.0))
+    }
+
+    /// Pearson's coefficient. It is NULL if an argument is constant, or only one of them has NaN.
+    fn correlation(&self) -> Option<f64> {
+        if self.mean_x.is_nan() || self.mean_y.is_nan() {
+            return (self.mean_x.is_nan() && self.mean_y.is_nan()).then_some(f64::NAN);
+        }
+        let deviation_x = (self.sum_xx / self.count).sqrt();
+        let deviation_y = (self.sum_yy / self.count).sqrt();
+        let varies = self.count > 1.0 && deviation_x != 0.0 && deviation_y != 0.0;
+        varies.then(|| self.sum_xy / self.count / deviation_x / deviation_y)
+    }
+}
+
+struct Statistic {
+    moments: Moments,
+    result: fn(&Moments) -> Option<f64>,
+}
+
+fn start(result: fn(&Moments) -> Option<f64>) -> Box<dyn Accumulator> {
+    Box::new(Statistic { moments: Moments::default(), result })
+}
+
+impl Accumulator for Statistic {
+    fn add(&mut self, arguments: &[Datum]) -> Result<usize> {
+        let x = &arguments[0];
+        let y = arguments.get(1).unwrap_or(x);
+        if !y.is_null() {
+            self.moments.add(x.float()?, y.float()?);
+        }
+        Ok(0)
+    }
+
+    fn finish(self: Box<Self>) -> Result<Datum> {
+        Ok((self.result)(&self.moments).map_or(Datum::Null, float_result))
+    }
+}

@@ -1,0 +1,104 @@
+//! `SUM` and `AVG`.
+//!
+//! INT64 is added in 128 bits, and NUMERIC in 256 bits. So only the final result can overflow, and
+//! the order of the rows does not matter.
+
+use super::{Accumulator, Aggregate};
+use crate::functions::numbers::{float_result, rounded_quotient};
+use crate::functions::out_of_range;
+use crate::{Datum, Type};
+use ethnum::I256;
+use tables::internal::Result;
+use tables::numeric::MAX;
+
+/// `SUM` of INT64, NUMERIC or FLOAT64.
+pub static SUM: Aggregate = Aggregate::new("SUM", |of| start(of, false));
+/// `AVG` of INT64, NUMERIC or FLOAT64. The average of INT64 is a FLOAT64.
+pub static AVG: Aggregate = Aggregate::new("AVG", |of| start(of, true));
+
+fn start(of: &[Type], is_average: bool) -> Box<dyn Accumulator> {
+    match of {
+        [Type::Int64] => Box::new(Sum { total: 0_i128, count: 0, is_average }),
+        [Type::Numeric] => Box::new(Sum { total: I256::ZERO, count: 0, is_average }),
+        _ => Box::new(Sum { total: 0.0_f64, count: 0, is_average }),
+    }
+}
+
+struct Sum<T> {
+    total: T,
+    count: u64,
+    is_average: bool,
+}
+
+/// The intermediate sum for one type of argument.
+trait Total: Copy + Send + Sync {
+    fn plus(self, term: &Datum) -> Result<Self>;
+    fn sum(self) -> Result<Datum>;
+    fn average(self, count: u64) -> Datum;
+}
+
+impl<T: Total> Accumulator for Sum<T> {
+    fn add(&mut self, arguments: &[Datum]) -> Result<usize> {
+        self.total = self.total.plus(&arguments[0])?;
+        self.count += 1;
+        Ok(0)
+    }
+
+    fn finish(self: Box<Self>) -> Result<Datum> {
+        match self.count {
+            0 => Ok(Datum::Null),
+            count if self.is_average => Ok(self.total.average(count)),
+            _ => self.total.sum(),
+        }
+    }
+}
+
+impl Total for i128 {
+    fn plus(self, term: &Datum) -> Result<i128> {
+        Ok(self + i128::from(term.int()?))
+    }
+
+    fn sum(self) -> Result<Datum> {
+        i64::try_from(self).map(Datum::Int64).map_err(|_| out_of_range("INT64 overflow in SUM"))
+    }
+
+    fn average(self, count: u64) -> Datum {
+        // Converting the sum first would round twice. So this divides integers, with more bits than
+        // a FLOAT64 has. The lowest bit records whether the division has a remainder.
+        let shift = self.unsigned_abs().leading_zeros().min(127);
+        let scaled = self.unsigned_abs() << shift;
+        let count = u128::from(count);
+        let quotient = (scaled / count) | u128::from(!scaled.is_multiple_of(count));
+        let magnitude = quotient as f64 / (1_u128 << shift) as f64;
+        Datum::Float64(if self < 0 { -magnitude } else { magnitude })
+    }
+}
+
+impl Total for I256 {
+    fn plus(self, term: &Datum) -> Result<I256> {
+        Ok(self + I256::new(term.numeric()?))
+    }
+
+    fn sum(self) -> Result<Datum> {
+        let units = i128::try_from(self).ok().filter(|units| (-MAX..=MAX).contains(units));
+        units.map(Datum::Numeric).ok_or_else(|| out_of_range("NUMERIC overflow in SUM"))
+    }
+
+    fn average(self, count: u64) -> Datum {
+        Datum::Numeric(rounded_quotient(self, count.into()).as_i128())
+    }
+}
+
+impl Total for f64 {
+    fn plus(self, term: &Datum) -> Result<f64> {
+        Ok(self + term.float()?)
+    }
+
+    fn sum(self) -> Result<Datum> {
+        Ok(float_result(self))
+    }
+
+    fn average(self, count: u64) -> Datum {
+        float_result(self / count as f64)
+    }
+}
