@@ -78,7 +78,10 @@ mod tests {
         assert_eq!(of(&SUM, Type::Int64, &[i64::MAX, 1]), "INT64 overflow in SUM");
         let most = NUMERIC_MAX;
         assert_eq!(of(&SUM, Type::Numeric, &[most, most, -most, -most].map(Datum::Numeric)), "0");
-        assert_eq!(of(&SUM, Type::Numeric, &[most, 1].map(Datum::Numeric)), "NUMERIC overflow in SUM");
+        assert_eq!(
+            of(&SUM, Type::Numeric, &[most, 1].map(Datum::Numeric)),
+            "NUMERIC overflow in SUM"
+        );
     }
 
     #[test]
