@@ -1,5 +1,6 @@
 //! What a function is, and what it may know besides its arguments.
 
+use crate::functions::casts;
 use crate::{Datum, Type, Zone};
 use std::cell::Cell;
 use std::fmt;
@@ -89,7 +90,7 @@ impl Function {
         }
         // Text that a function cannot read while the statement runs is a value, not a literal.
         let result = (self.body)(call, arguments).map_err(|error| match error.code() {
-            Code::InvalidLiteral => error.with_code(Code::InvalidValue),
+            Code::InvalidLiteral if *self != casts::READ => error.with_code(Code::InvalidValue),
             _ => error,
         })?;
         self.check_growth(&result, arguments)?;

@@ -13,12 +13,21 @@ pub mod time;
 pub mod legacy;
 
 use crate::Datum;
+use tables::encoding::row::CELL_BYTES_MAX;
 use tables::internal::Result;
 use tables::{Code, Error};
 
 /// The error for values that a function has no result for.
 pub(crate) fn out_of_range(message: impl Into<String>) -> Error {
     Error::new(Code::OutOfRange, message)
+}
+
+/// Refuses a result that no column could hold. A function calls this before it allocates.
+pub fn check_size(name: &str, bytes: usize) -> Result<()> {
+    if bytes <= CELL_BYTES_MAX {
+        return Ok(());
+    }
+    Err(out_of_range(format!("the result of {name} is longer than {CELL_BYTES_MAX} bytes")))
 }
 
 /// The error for an argument of a type that the binder should have refused.

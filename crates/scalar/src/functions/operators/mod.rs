@@ -1,0 +1,120 @@
+//! Operators, and the functions that choose among their arguments.
+
+mod arithmetic;
+mod bits;
+mod like;
+
+pub use arithmetic::*;
+pub use bits::*;
+pub use like::*;
+
+use super::{check_size, out_of_range, unchecked};
+use crate::order::{self, Comparison};
+use crate::{Datum, Function, Volatility};
+use std::cmp::Ordering;
+use tables::internal::Result;
+
+/// `[a, b]`.
+pub static ARRAY: Function =
+    Function::new("ARRAY", |_, of| Ok(Datum::Array(of.into()))).taking_null().infallible();
+
+/// `STRUCT(a, b)` and `(a, b)`.
+pub static STRUCT: Function =
+    Function::new("STRUCT", |_, of| Ok(Datum::Struct(of.into()))).taking_null().infallible();
+
+/// The field of a STRUCT. The second argument is its position, from 0.
+pub static FIELD: Function = Function::new("FIELD", |_, of| {
+    of[0].parts()?.get(of[1].int()? as usize).cloned().ok_or_else(unchecked)
+})
+.infallible();
+
+/// `a || b`, for STRING and BYTES.
+pub static CONCATENATE: Function = Function::new("||", |_, of| {
+    check_size("CONCAT or ||", of[0].bytes()?.len() + of[1].bytes()?.len())?;
+    Ok(match of {
+        [Datum::String(a), Datum::String(b)] => [a.as_str(), b.as_str()].concat().into(),
+        _ => [of[0].bytes()?, of[1].bytes()?].concat().into(),
+    })
+});
+
+/// `a IS NOT DISTINCT FROM b`.
+pub static IS_NOT_DISTINCT: Function = Function::new("IS NOT DISTINCT FROM", |_, of| {
+    Ok(order::compare(&of[0], &of[1]).is_eq().into())
+})
+.taking_null()
+.infallible();
+
+/// `value < ANY(array)`. The third argument is the symbol of the comparison. NULL elements do not
+/// count.
+pub static ANY: Function = Function::new("ANY", |_, of| {
+    let comparison = comparison(&of[2])?;
+    if of[1].is_null() {
+        return Ok(Datum::Null);
+    }
+    let mut elements = of[1].parts()?.iter().filter(|element| !element.is_null());
+    if of[0].is_null() && (comparison == Comparison::Equal || elements.next().is_some()) {
+        return Ok(Datum::Null);
+    }
+    Ok(elements.any(|element| comparison.holds(&of[0], element) == Some(true)).into())
+})
+.taking_null()
+.infallible();
+
+/// `value < ALL(array)`. The third argument is the symbol of the comparison.
+pub static ALL: Function = Function::new("ALL", |_, of| {
+    let comparison = comparison(&of[2])?;
+    if of[1].is_null() {
+        return Ok(Datum::Null);
+    }
+    let mut result = Datum::Bool(true);
+    for element in of[1].parts()? {
+        match comparison.holds(&of[0], element) {
+            Some(true) => {}
+            Some(false) => return Ok(Datum::Bool(false)),
+            None => result = Datum::Null,
+        }
+    }
+    Ok(result)
+})
+.taking_null()
+.infallible();
+
+/// `NULLIF`.
+pub static NULLIF: Function = Function::new("NULLIF", |_, of| {
+    let is_equal = Comparison::Equal.holds(&of[0], &of[1]) == Some(true);
+    Ok(if is_equal { Datum::Null } else { of[0].clone() })
+})
+.taking_null()
+.infallible();
+
+/// `GREATEST`.
+pub static GREATEST: Function =
+    Function::new("GREATEST", |_, of| extreme(of, Ordering::Greater)).infallible();
+
+/// `LEAST`.
+pub static LEAST: Function =
+    Function::new("LEAST", |_, of| extreme(of, Ordering::Less)).infallible();
+
+/// `ERROR`. It counts as volatile, so that it runs only for the rows that reach it.
+pub static ERROR: Function = Function::new("ERROR", |_, of| Err(out_of_range(of[0].text()?)))
+    .with_volatility(Volatility::Volatile);
+
+fn comparison(symbol: &Datum) -> Result<Comparison> {
+    use Comparison as C;
+    let symbol = symbol.text()?;
+    let all = [C::Equal, C::NotEqual, C::Less, C::LessOrEqual, C::Greater, C::GreaterOrEqual];
+    all.into_iter().find(|comparison| comparison.symbol() == symbol).ok_or_else(unchecked)
+}
+
+/// The value that is `wanted` in comparison with all others, or NaN if there is one.
+fn extreme(of: &[Datum], wanted: Ordering) -> Result<Datum> {
+    // The sign of a zero decides too, so that the order of the arguments does not matter.
+    let compare = |one: &Datum, other: &Datum| match (one, other) {
+        (Datum::Float64(one), Datum::Float64(other)) => one.total_cmp(other),
+        (Datum::Float32(one), Datum::Float32(other)) => one.total_cmp(other),
+        _ => order::compare(one, other),
+    };
+    let best =
+        of.iter().reduce(|best, next| if compare(next, best) == wanted { next } else { best });
+    of.iter().find(|value| value.is_nan()).or(best).cloned().ok_or_else(unchecked)
+}
