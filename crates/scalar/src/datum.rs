@@ -1,5 +1,6 @@
 //! The values of expressions, and their conversion to and from stored values.
 
+use crate::Interval;
 use crate::types::{Type, describe};
 use smol_str::SmolStr;
 use std::fmt;
@@ -31,15 +32,6 @@ pub enum Datum {
     Array(Arc<[Datum]>),
     /// The values of the fields. Their names are in the [`Type`].
     Struct(Arc<[Datum]>),
-}
-
-/// A length of time. Months and days are kept apart, because their lengths vary.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[allow(missing_docs, reason = "the names are the units")]
-pub struct Interval {
-    pub months: i32,
-    pub days: i32,
-    pub nanos: i64,
 }
 
 impl Datum {
@@ -173,11 +165,5 @@ impl<T: Into<Datum>> From<Option<T>> for Datum {
 impl fmt::Display for Datum {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.to_value(&Type::Int64).fmt(f)
-    }
-}
-
-impl fmt::Display for Interval {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} mons {} days {} nanos", self.months, self.days, self.nanos)
     }
 }

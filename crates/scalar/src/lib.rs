@@ -32,11 +32,13 @@ pub mod aggregates;
 mod datum;
 mod function;
 pub mod functions;
+mod interval;
 pub mod order;
 mod types;
 mod zone;
 
-pub use datum::{Datum, Interval};
+pub use datum::Datum;
 pub use function::{Body, Call, Context, Function, Volatility};
+pub use interval::Interval;
 pub use types::{Field, Type};
 pub use zone::Zone;

@@ -6,7 +6,7 @@
 //! | NaN | is not equal to, less or greater than anything | second, and equal to NaN |
 //! | `-0.0` | equals `0.0` | equals `0.0` |
 
-use crate::{Datum, Interval};
+use crate::Datum;
 use std::cmp::Ordering;
 
 /// A comparison operator.
@@ -94,7 +94,7 @@ pub fn compare(left: &Datum, right: &Datum) -> Ordering {
         (D::Numeric(a), D::Numeric(b)) => a.cmp(b),
         (D::Bytes(a), D::Bytes(b)) => a.cmp(b),
         (D::Date(a), D::Date(b)) => a.cmp(b),
-        (D::Interval(a), D::Interval(b)) => interval_rank(a).cmp(&interval_rank(b)),
+        (D::Interval(a), D::Interval(b)) => a.length().cmp(&b.length()),
         (D::Uuid(a), D::Uuid(b)) => a.cmp(b),
         (D::Array(a), D::Array(b)) | (D::Struct(a), D::Struct(b)) => {
             let mut parts = a.iter().zip(b.iter()).map(|(a, b)| compare(a, b));
@@ -116,7 +116,7 @@ pub fn write_key(key: &mut Vec<u8>, value: &Datum) {
         Datum::Float32(float) => key.extend(float_rank((*float).into()).to_be_bytes()),
         Datum::Float64(float) => key.extend(float_rank(*float).to_be_bytes()),
         Datum::Numeric(units) => key.extend((units ^ i128::MIN).to_be_bytes()),
-        Datum::Interval(of) => key.extend((interval_rank(of) ^ i128::MIN).to_be_bytes()),
+        Datum::Interval(of) => key.extend((of.length() ^ i128::MIN).to_be_bytes()),
         Datum::String(text) | Datum::Json(text) => write_bytes(key, text.as_bytes()),
         Datum::Bytes(bytes) => write_bytes(key, bytes),
         Datum::Uuid(bytes) => key.extend(bytes),
@@ -150,11 +150,6 @@ fn float_rank(float: f64) -> u64 {
     }
     let bits = (float + 0.0).to_bits(); // -0.0 + 0.0 is 0.0
     if bits >> 63 == 1 { !bits } else { bits | (1 << 63) }
-}
-
-/// The length in nanoseconds, with 30 days to a month.
-fn interval_rank(of: &Interval) -> i128 {
-    (i128::from(of.months) * 30 + i128::from(of.days)) * 86_400_000_000_000 + i128::from(of.nanos)
 }
 
 #[cfg(test)]

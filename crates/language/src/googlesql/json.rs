@@ -1,18 +1,187 @@
-//! The signatures of json.
+//! The signatures of JSON functions, their named arguments, and `json.member`.
 
-use super::signature::Signature;
-use crate::bind::{Binder, Operand};
-use scalar::Function;
-use sqlparser::ast;
+use super::arrays;
+use super::conversions::convert;
+use super::signature::Pattern::{Any, Array, Bool, Float32, Float64, Int64, Json, String, T};
+use super::signature::{Signature, misuse, resolve, signature};
+use crate::bind::{Binder, Form, Operand};
+use engine::tree::Expr;
+use scalar::functions::json::{changes::*, contents::*, conversions::*, documents::*, queries::*};
+use scalar::{Function, Type};
+use sqlparser::ast::{self, FunctionArg, FunctionArgExpr, FunctionArguments};
+use tables::Error;
 use tables::internal::Result;
 
-pub(super) static SIGNATURES: &[Signature<Function>] = &[];
+#[rustfmt::skip]
+pub(super) static SIGNATURES: &[Signature<Function>] = &[
+    signature("BOOL", &[Json], Bool, &BOOL),
+    signature("INT64", &[Json], Int64, &INT64),
+    signature("FLOAT32", &[Json, String], Float32, &FLOAT32).optional(1),
+    signature("FLOAT64", &[Json, String], Float64, &FLOAT64).optional(1),
+    signature("STRING", &[Json], String, &STRING),
+    signature("LAX_BOOL", &[Json], Bool, &LAX_BOOL),
+    signature("LAX_INT64", &[Json], Int64, &LAX_INT64),
+    signature("LAX_FLOAT32", &[Json], Float32, &LAX_FLOAT32),
+    signature("LAX_FLOAT64", &[Json], Float64, &LAX_FLOAT64),
+    signature("LAX_STRING", &[Json], String, &LAX_STRING),
+    signature("BOOL_ARRAY", &[Json], Array(&Bool), &BOOL_ARRAY),
+    signature("INT64_ARRAY", &[Json], Array(&Int64), &INT64_ARRAY),
+    signature("FLOAT32_ARRAY", &[Json, String], Array(&Float32), &FLOAT32_ARRAY).optional(1),
+    signature("FLOAT64_ARRAY", &[Json, String], Array(&Float64), &FLOAT64_ARRAY).optional(1),
+    signature("STRING_ARRAY", &[Json], Array(&String), &STRING_ARRAY),
 
-/// Binds a call that no signature can describe. `name` is in upper case.
+    // An untyped NULL is a STRING here, so these forms come first.
+    signature("JSON_QUERY", &[String, String], String, &JSON_QUERY),
+    signature("JSON_QUERY", &[Json, String], Json, &JSON_QUERY),
+    signature("JSON_QUERY_ARRAY", &[String, String], Array(&String), &JSON_QUERY_ARRAY).optional(1),
+    signature("JSON_QUERY_ARRAY", &[Json, String], Array(&Json), &JSON_QUERY_ARRAY).optional(1),
+    signature("JSON_VALUE", &[String, String], String, &JSON_VALUE).optional(1),
+    signature("JSON_VALUE", &[Json, String], String, &JSON_VALUE).optional(1),
+    signature("JSON_VALUE_ARRAY", &[String, String], Array(&String), &JSON_VALUE_ARRAY).optional(1),
+    signature("JSON_VALUE_ARRAY", &[Json, String], Array(&String), &JSON_VALUE_ARRAY).optional(1),
+    signature("JSON_TYPE", &[Json], String, &JSON_TYPE),
+    signature("JSON_CONTAINS", &[Json, Json], Bool, &JSON_CONTAINS),
+    signature("JSON_KEYS", &[Json, Int64], Array(&String), &JSON_KEYS).optional(1),
+
+    signature("PARSE_JSON", &[String, String], Json, &PARSE_JSON).optional(1),
+    signature("TO_JSON", &[Any, Bool], Json, &TO_JSON).optional(1),
+    signature("SAFE_TO_JSON", &[Any], Json, &SAFE_TO_JSON),
+    signature("TO_JSON_STRING", &[Json, Bool], String, &TO_JSON_STRING).optional(1),
+    signature("JSON_ARRAY", &[Any], Json, &JSON_ARRAY).optional(1).repeating(1),
+    signature("JSON_OBJECT", &[String, Any], Json, &JSON_OBJECT).optional(2).repeating(2),
+    signature("JSON_OBJECT", &[Array(&String), Array(&T)], Json, &JSON_OBJECT),
+
+    signature("JSON_SET", &[Json, String, Any], Json, &JSON_SET).repeating(2),
+    signature("JSON_ARRAY_APPEND", &[Json, String, Any], Json, &JSON_ARRAY_APPEND).repeating(2),
+    signature("JSON_ARRAY_INSERT", &[Json, String, Any], Json, &JSON_ARRAY_INSERT).repeating(2),
+    signature("JSON_REMOVE", &[Json, String], Json, &JSON_REMOVE).repeating(1),
+    signature("JSON_STRIP_NULLS", &[Json, String], Json, &JSON_STRIP_NULLS).optional(1),
+];
+
+static SUBSCRIPTS: [Signature<Function>; 2] = [
+    signature("SUBSCRIPT", &[Json, Int64], Json, &SUBSCRIPT),
+    signature("SUBSCRIPT", &[Json, String], Json, &SUBSCRIPT),
+];
+
+/// The names that a call may give to an argument of a signature.
+const ARGUMENT_NAMES: [&str; 2] = ["wide_number_mode", "stringify_wide_numbers"];
+
+/// Binds a call of a JSON function, with its named arguments. `name` is in upper case.
 pub(super) fn special(
-    _binder: &mut Binder<'_>,
-    _name: &str,
-    _call: &ast::Function,
+    binder: &mut Binder<'_>,
+    name: &str,
+    call: &ast::Function,
 ) -> Result<Option<Operand>> {
-    Ok(None)
+    let FunctionArguments::List(list) = &call.args else { return Ok(None) };
+    // `STRING` has more forms for other types.
+    if name == "STRING" || !SIGNATURES.iter().any(|own| own.name == name) {
+        return Ok(None);
+    }
+    let mut options = Options::of(name);
+    let mut operands = Vec::new();
+    for argument in &list.args {
+        match argument {
+            FunctionArg::Named { name: label, arg: FunctionArgExpr::Expr(value), .. } => {
+                let value = binder.expr(value)?;
+                if options.all.is_empty() && ARGUMENT_NAMES.contains(&&*label.value.to_lowercase())
+                {
+                    operands.push(value);
+                } else {
+                    options.set(&label.value, value)?;
+                }
+            }
+            _ if !options.given.is_empty() => {
+                let error = format!("the named arguments of {name} must be the last ones");
+                return Err(Error::type_error(error));
+            }
+            FunctionArg::Unnamed(FunctionArgExpr::Expr(value)) => {
+                operands.push(binder.expr(value)?)
+            }
+            _ => return Ok(None),
+        }
+    }
+    if let ("TO_JSON_STRING", [value]) = (name, &operands[..])
+        && !has_type(value, &Type::Json)
+    {
+        let hint = "convert the value first: TO_JSON_STRING(TO_JSON(x))";
+        return Err(misuse(name, &operands).with_hint(hint));
+    }
+    let candidates = SIGNATURES.iter().filter(|own| own.name == name);
+    let (function, arguments, result) = resolve(name, candidates, operands, binder.zone())?;
+    let arguments = options.all.into_iter().map(|(_, value)| value).chain(arguments).collect();
+    Ok(Some(Expr::call(function, arguments, result).into()))
+}
+
+/// Binds `json.name`.
+pub(super) fn member(of: Operand, name: &str) -> Result<Operand> {
+    part(of, Expr::literal(name, Type::String).into())
+}
+
+/// Binds `json[n]` and `json['name']`.
+pub(super) fn subscript(
+    binder: &mut Binder<'_>,
+    of: Operand,
+    index: &ast::Expr,
+) -> Result<Operand> {
+    match arrays::position(index) {
+        Some((form, position)) => Err(misuse(form.name, &[of, binder.expr(position)?])),
+        None => part(of, binder.expr(index)?),
+    }
+}
+
+fn part(of: Operand, step: Operand) -> Result<Operand> {
+    let (function, arguments, result) =
+        resolve("SUBSCRIPT", SUBSCRIPTS.iter(), vec![of, step], None)?;
+    Ok(Expr::call(function, arguments, result).into())
+}
+
+fn has_type(operand: &Operand, expected: &Type) -> bool {
+    operand.expr.of == *expected || matches!(operand.form, Form::Null)
+}
+
+/// The arguments that a call can only give by name, such as `create_if_missing => FALSE`.
+struct Options<'n> {
+    function: &'n str,
+    /// The name and the value of each, in the order in which the function takes them.
+    all: Vec<(&'static str, Expr)>,
+    /// The names of those that the call has given so far.
+    given: Vec<&'static str>,
+}
+
+impl Options<'_> {
+    /// The options of a function, with their default values.
+    fn of(function: &str) -> Options<'_> {
+        let flag = |name, is_on: bool| (name, Expr::literal(is_on, Type::Bool));
+        let all = match function {
+            "JSON_SET" => vec![flag("create_if_missing", true)],
+            "JSON_ARRAY_APPEND" => vec![flag("append_each_element", true)],
+            "JSON_ARRAY_INSERT" => vec![flag("insert_each_element", true)],
+            "JSON_STRIP_NULLS" => vec![flag("include_arrays", true), flag("remove_empty", false)],
+            "JSON_KEYS" => vec![("mode", Expr::literal("strict", Type::String))],
+            _ => Vec::new(),
+        };
+        Options { function, all, given: Vec::new() }
+    }
+
+    fn set(&mut self, option: &str, value: Operand) -> Result<()> {
+        let function = self.function;
+        let names: Vec<&str> = self.all.iter().map(|(name, _)| *name).collect();
+        let found = self.all.iter_mut().find(|(name, _)| option.eq_ignore_ascii_case(name));
+        let Some((name, current)) = found else {
+            let error =
+                Error::type_error(format!("{function} has no optional argument `{option}`"));
+            let hint = format!("it has {}", names.join(", "));
+            return Err(if names.is_empty() { error } else { error.with_hint(hint) });
+        };
+        if self.given.contains(name) {
+            return Err(Error::type_error(format!("{function} has two arguments `{option}`")));
+        }
+        if !has_type(&value, &current.of) {
+            let error = format!("must be a {}, not {}", current.of, value.expr.of);
+            return Err(Error::type_error(format!("`{name}` of {function} {error}")));
+        }
+        *current = convert(value, &current.of, None)?;
+        self.given.push(name);
+        Ok(())
+    }
 }

@@ -98,7 +98,7 @@ fn negate(of: &[Datum]) -> Result<Datum> {
             let negated = || {
                 let months = of.months.checked_neg()?;
                 let days = of.days.checked_neg()?;
-                Some(Interval { months, days, nanos: of.nanos.checked_neg()? })
+                Some(Interval { months, days, nanos: of.nanos.checked_neg()?, ..*of })
             };
             negated().map(Datum::Interval).ok_or_else(|| out_of_range("INTERVAL overflow"))
         }

@@ -1,0 +1,212 @@
+//! The signatures and the syntax of dates, timestamps and intervals.
+
+mod intervals;
+mod units;
+
+use super::conversions::convert;
+use super::signature::Pattern::{Date, Int64, Interval, String, Timestamp};
+use super::signature::{self, Signature, misuse, signature};
+use crate::bind::{Binder, Form, Operand};
+use engine::tree::{Expr, ExprKind};
+use scalar::functions::time::{arithmetic::*, conversions::*, formats::*, parsing::*, parts};
+use scalar::{Datum, Function, Type};
+use sqlparser::ast::{self, DateTimeField, FunctionArg, FunctionArgExpr, FunctionArguments};
+use tables::Error;
+use tables::internal::Result;
+
+#[rustfmt::skip]
+pub(super) static SIGNATURES: &[Signature<Function>] = &[
+    signature("+", &[Date, Int64], Date, &ADD),
+    signature("+", &[Int64, Date], Date, &ADD),
+    signature("+", &[Interval, Interval], Interval, &ADD),
+    signature("+", &[Date, Interval], Date, &ADD),
+    signature("+", &[Interval, Date], Date, &ADD),
+    signature("+", &[Timestamp, Interval], Timestamp, &ADD),
+    signature("+", &[Interval, Timestamp], Timestamp, &ADD),
+    signature("-", &[Date, Date], Int64, &SUBTRACT),
+    signature("-", &[Timestamp, Timestamp], Interval, &SUBTRACT),
+    signature("-", &[Timestamp, Date], Interval, &SUBTRACT),
+    signature("-", &[Date, Timestamp], Interval, &SUBTRACT),
+    signature("-", &[Interval, Interval], Interval, &SUBTRACT),
+    signature("-", &[Date, Int64], Date, &SUBTRACT),
+    signature("-", &[Date, Interval], Date, &SUBTRACT),
+    signature("-", &[Timestamp, Interval], Timestamp, &SUBTRACT),
+    signature("*", &[Interval, Int64], Interval, &MULTIPLY),
+    signature("*", &[Int64, Interval], Interval, &MULTIPLY),
+
+    signature("CURRENT_DATE", &[String], Date, &CURRENT_DATE).optional(1),
+    signature("CURRENT_TIMESTAMP", &[], Timestamp, &CURRENT_TIMESTAMP),
+    signature("DATE", &[Int64, Int64, Int64], Date, &DATE),
+    signature("DATE", &[Timestamp, String], Date, &DATE),
+    signature("TIMESTAMP", &[Date, String], Timestamp, &TIMESTAMP),
+    signature("TIMESTAMP", &[String, String], Timestamp, &TIMESTAMP),
+    signature("STRING", &[Timestamp, String], String, &STRING),
+    signature("UNIX_DATE", &[Date], Int64, &UNIX_DATE),
+    signature("UNIX_SECONDS", &[Timestamp], Int64, &UNIX_SECONDS),
+    signature("UNIX_MILLIS", &[Timestamp], Int64, &UNIX_MILLIS),
+    signature("UNIX_MICROS", &[Timestamp], Int64, &UNIX_MICROS),
+    signature("DATE_FROM_UNIX_DATE", &[Int64], Date, &DATE_FROM_UNIX_DATE),
+    signature("TIMESTAMP_SECONDS", &[Int64], Timestamp, &TIMESTAMP_SECONDS),
+    signature("TIMESTAMP_MILLIS", &[Int64], Timestamp, &TIMESTAMP_MILLIS),
+    signature("TIMESTAMP_MICROS", &[Int64], Timestamp, &TIMESTAMP_MICROS),
+    signature("FORMAT_DATE", &[String, Date], String, &FORMAT_DATE),
+    signature("FORMAT_TIMESTAMP", &[String, Timestamp, String], String, &FORMAT_TIMESTAMP).optional(1),
+    signature("PARSE_DATE", &[String, String], Date, &PARSE_DATE),
+    signature("PARSE_TIMESTAMP", &[String, String, String], Timestamp, &PARSE_TIMESTAMP).optional(1),
+];
+
+/// Binds a call that no signature can describe. `name` is in upper case.
+pub(super) fn special(
+    binder: &mut Binder<'_>,
+    name: &str,
+    call: &ast::Function,
+) -> Result<Option<Operand>> {
+    let Some(arguments) = positional(call) else { return Ok(None) };
+    let call = match (name, &arguments[..]) {
+        ("DATE", [value]) => to_date(binder.expr(value)?)?,
+        ("TIMESTAMP", [value]) => {
+            let value = lenient(binder.expr(value)?, &Type::Timestamp)?;
+            Expr::call(&TIMESTAMP, vec![value], Type::Timestamp)
+        }
+        ("STRING", [value]) => to_string(binder.expr(value)?)?,
+        ("FORMAT_DATE", [_, _]) => formatted(binder, &FORMAT_DATE, &arguments, &Type::Date)?,
+        ("FORMAT_TIMESTAMP", [_, _] | [_, _, _]) => {
+            formatted(binder, &FORMAT_TIMESTAMP, &arguments, &Type::Timestamp)?
+        }
+        ("DATE" | "STRING", [_, _]) | ("UNIX_SECONDS" | "UNIX_MILLIS" | "UNIX_MICROS", [_]) => {
+            let operands = operands(binder, &arguments)?;
+            if operands[0].expr.of == Type::Date {
+                return Err(misuse(name, &operands));
+            }
+            signature::call(name, operands, binder.zone())?
+        }
+        _ => return Ok(units::call(binder, name, &arguments)?.map(Operand::from)),
+    };
+    Ok(Some(call.into()))
+}
+
+/// Binds `EXTRACT`, `INTERVAL` and `AT TIME ZONE`.
+pub(super) fn node(binder: &mut Binder<'_>, expr: &ast::Expr) -> Result<Operand> {
+    Ok(Operand::from(match expr {
+        ast::Expr::Extract { field, expr, .. } => extract(field, binder.expr(expr)?)?,
+        ast::Expr::Interval(interval) => intervals::literal(interval)?,
+        ast::Expr::AtTimeZone { timestamp, time_zone } => {
+            let value = lenient(binder.expr(timestamp)?, &Type::Timestamp)?;
+            let zone = binder.expr(time_zone)?;
+            if !matches!(zone.form, Form::Text) || zone.expr.of != Type::String {
+                let error = format!("AT TIME ZONE {time_zone} is not supported");
+                return Err(Error::unsupported(error)
+                    .with_hint("write the zone as a string: AT TIME ZONE 'Europe/Berlin'"));
+            }
+            Expr::call(&AT_TIME_ZONE, vec![value, zone.expr], Type::Timestamp)
+        }
+        _ => return Err(Error::unsupported(format!("`{expr}` is not supported"))),
+    }))
+}
+
+fn extract(field: &DateTimeField, value: Operand) -> Result<Expr> {
+    let result = match field {
+        DateTimeField::Date => return to_date(value),
+        DateTimeField::Week(Some(first)) if !parts::is_weekday(&first.value) => {
+            return Err(Error::type_error(format!("`{}` is not a day of the week", first.value)));
+        }
+        DateTimeField::Epoch => Type::Float64,
+        _ => Type::Int64,
+    };
+    let zone = match (&value.expr.of, &value.form) {
+        (Type::String, Form::Fixed) => Some(text("UTC")),
+        (Type::String | Type::Date | Type::Timestamp | Type::Interval, _) | (_, Form::Null) => {
+            explicit_zone(&value.expr)
+        }
+        _ => return Err(misuse("EXTRACT", &[value])),
+    };
+    let part = text(&field.to_string().replace('`', "").to_uppercase());
+    let arguments = [part, value.expr].into_iter().chain(zone).collect();
+    Ok(Expr::call(&parts::EXTRACT, arguments, result))
+}
+
+/// `DATE(value)`.
+fn to_date(value: Operand) -> Result<Expr> {
+    let zone = explicit_zone(&value.expr);
+    let arguments = [lenient(value, &Type::Date)?].into_iter().chain(zone).collect();
+    Ok(Expr::call(&DATE, arguments, Type::Date))
+}
+
+/// `STRING(value)`.
+fn to_string(value: Operand) -> Result<Expr> {
+    let function = match (&value.expr.of, &value.form) {
+        (Type::String, Form::Text) => &STRING_OF_LITERAL,
+        (of, _) if of.has_order() => &STRING,
+        _ => return signature::call("STRING", vec![value], None),
+    };
+    Ok(Expr::call(function, vec![value.expr], Type::String))
+}
+
+/// `FORMAT_DATE` and `FORMAT_TIMESTAMP`, which cast their second argument to the type `time`.
+fn formatted(
+    binder: &mut Binder<'_>,
+    function: &'static Function,
+    arguments: &[&ast::Expr],
+    time: &Type,
+) -> Result<Expr> {
+    let mut operands = operands(binder, arguments)?;
+    let value = castable(operands.remove(1), time)?;
+    operands.insert(1, Expr::literal(Datum::Null, time.clone()).into());
+    let mut call = signature::call(function.name, operands, binder.zone())?;
+    call.operands_mut()[1] = value;
+    Ok(call)
+}
+
+/// The zone of `value AT TIME ZONE zone`.
+fn explicit_zone(of: &Expr) -> Option<Expr> {
+    match &of.kind {
+        ExprKind::Call(function, arguments) if **function == AT_TIME_ZONE => {
+            arguments.last().cloned()
+        }
+        _ => None,
+    }
+}
+
+/// Checks an argument that the function casts to DATE, TIMESTAMP or INT64.
+fn castable(operand: Operand, to: &Type) -> Result<Expr> {
+    let from = &operand.expr.of;
+    match (from, to) {
+        _ if matches!(operand.form, Form::Null) => convert(operand, to, None),
+        (Type::String, _)
+        | (Type::Date | Type::Timestamp, Type::Date | Type::Timestamp)
+        | (Type::Bool, Type::Int64) => Ok(operand.expr),
+        (_, Type::Int64) if from.is_number() => Ok(operand.expr),
+        _ => Err(Error::type_error(format!("{from} cannot be cast to {to}"))),
+    }
+}
+
+/// Like [`castable`], but also accepts a number of days or microseconds since 1970.
+fn lenient(operand: Operand, to: &Type) -> Result<Expr> {
+    match (&operand.expr.of, to) {
+        (Type::Int64, _) => Ok(operand.expr),
+        (from, Type::Timestamp) if from.is_number() => Ok(operand.expr),
+        (from @ (Type::Json | Type::Uuid | Type::Array(_) | Type::Struct(_)), _) => {
+            Err(Error::type_error(format!("{from} cannot be converted to {to}")))
+        }
+        _ => castable(operand, to),
+    }
+}
+
+fn text(value: &str) -> Expr {
+    Expr::literal(value, Type::String)
+}
+
+/// The arguments of a call, if all are expressions without names.
+pub(super) fn positional(call: &ast::Function) -> Option<Vec<&ast::Expr>> {
+    let FunctionArguments::List(list) = &call.args else { return None };
+    let arguments = list.args.iter().map(|argument| match argument {
+        FunctionArg::Unnamed(FunctionArgExpr::Expr(expr)) => Some(expr),
+        _ => None,
+    });
+    arguments.collect()
+}
+
+/// Binds arguments.
+pub(super) fn operands(binder: &mut Binder<'_>, arguments: &[&ast::Expr]) -> Result<Vec<Operand>> {
+    arguments.iter().map(|argument| binder.expr(argument)).collect()
+}

@@ -1,0 +1,167 @@
+//! Conversions from JSON to SQL values. Each function converts to the type of its result.
+
+use super::contents::contains;
+use super::documents::{is_exact, json_of};
+use super::paths::Part;
+use super::text_of;
+use crate::functions::{casts, unchecked};
+use crate::{Call, Datum, Function, Type};
+use tables::internal::Result;
+use tables::json::{Json, Numbers};
+use tables::{Code, Error};
+
+/// `BOOL(json)`.
+pub static BOOL: Function = Function::new("BOOL", strict);
+
+/// `INT64(json)`.
+pub static INT64: Function = Function::new("INT64", strict);
+
+/// `FLOAT32(json[, wide_number_mode])`.
+pub static FLOAT32: Function = Function::new("FLOAT32", strict);
+
+/// `FLOAT64(json[, wide_number_mode])`.
+pub static FLOAT64: Function = Function::new("FLOAT64", strict);
+
+/// `STRING(json)`.
+pub static STRING: Function = Function::new("STRING", strict);
+
+/// `LAX_BOOL(json)`.
+pub static LAX_BOOL: Function = Function::new("LAX_BOOL", lax).infallible();
+
+/// `LAX_INT64(json)`.
+pub static LAX_INT64: Function = Function::new("LAX_INT64", lax).infallible();
+
+/// `LAX_FLOAT32(json)`.
+pub static LAX_FLOAT32: Function = Function::new("LAX_FLOAT32", lax).infallible();
+
+/// `LAX_FLOAT64(json)`.
+pub static LAX_FLOAT64: Function = Function::new("LAX_FLOAT64", lax).infallible();
+
+/// `LAX_STRING(json)`.
+pub static LAX_STRING: Function = Function::new("LAX_STRING", lax).infallible();
+
+/// `BOOL_ARRAY(json)`.
+pub static BOOL_ARRAY: Function = Function::new("BOOL_ARRAY", array);
+
+/// `INT64_ARRAY(json)`.
+pub static INT64_ARRAY: Function = Function::new("INT64_ARRAY", array);
+
+/// `FLOAT32_ARRAY(json[, wide_number_mode])`.
+pub static FLOAT32_ARRAY: Function = Function::new("FLOAT32_ARRAY", array);
+
+/// `FLOAT64_ARRAY(json[, wide_number_mode])`.
+pub static FLOAT64_ARRAY: Function = Function::new("FLOAT64_ARRAY", array);
+
+/// `STRING_ARRAY(json)`.
+pub static STRING_ARRAY: Function = Function::new("STRING_ARRAY", array);
+
+fn strict(call: &Call<'_>, of: &[Datum]) -> Result<Datum> {
+    let part = Part::of(text_of(&of[0])?);
+    let value = exactly(part, call.result)?;
+    if of.get(1).is_some_and(|mode| *mode == Datum::from("exact")) && !expresses(&value, part)? {
+        return Err(refusal(part, &format!("of type {}", call.result)));
+    }
+    Ok(value)
+}
+
+fn lax(call: &Call<'_>, of: &[Datum]) -> Result<Datum> {
+    Ok(roughly(Part::of(text_of(&of[0])?), call.result).into())
+}
+
+fn array(call: &Call<'_>, of: &[Datum]) -> Result<Datum> {
+    let is_exact = of.get(1).map_or(Ok(false), is_exact)?;
+    let to = call.result.element().ok_or_else(unchecked)?;
+    let whole = Part::of(text_of(&of[0])?);
+    let elements = whole.elements().ok_or_else(|| refusal(whole, "an array"))?;
+    let convert = |element: Part<'_>| {
+        let value = exactly(element, to)?;
+        if is_exact && !expresses(&value, element)? {
+            return Err(Error::type_error(format!("{to} cannot express the number {}", element.0)));
+        }
+        Ok(value)
+    };
+    elements.into_iter().map(convert).collect::<Result<_>>().map(Datum::Array)
+}
+
+/// Converts a JSON value of the right kind: a boolean, a string or a number. Refuses other values,
+/// such as a string for INT64.
+fn exactly(part: Part<'_>, to: &Type) -> Result<Datum> {
+    let expected = match to {
+        Type::Bool => "boolean",
+        Type::String => "string",
+        _ => "number",
+    };
+    let refuse = || refusal(part, &format!("of type {to}"));
+    let text = part.scalar().filter(|_| part.kind() == expected).ok_or_else(refuse)?;
+    let float = || text.parse::<f64>().map_err(|_| refuse());
+    match to {
+        Type::Int64 => match text.parse() {
+            Ok(int) => Ok(Datum::Int64(int)),
+            Err(_) if float()?.fract() == 0.0 => casts::cast(&float()?.into(), to, None),
+            Err(_) => Err(refuse()),
+        },
+        Type::Float64 | Type::Float32 => casts::cast(&float()?.into(), to, None),
+        Type::Bool => Ok((text == "true").into()),
+        _ => Ok(text.into()),
+    }
+}
+
+/// Whether a float has the same digits as a JSON number.
+fn expresses(float: &Datum, number: Part<'_>) -> Result<bool> {
+    let own = json_of(float, &Type::Float64, false)?;
+    Ok(Json::parse(number.0, Numbers::Exact).is_ok_and(|number| contains(&number, &own)))
+}
+
+fn refusal(part: Part<'_>, expected: &str) -> Error {
+    Error::new(Code::InvalidValue, format!("the JSON value {:.40} is not {expected}", part.0))
+}
+
+/// Converts a JSON value as the `LAX_` functions do. Returns `None` if it cannot be converted.
+fn roughly(part: Part<'_>, to: &Type) -> Option<Datum> {
+    let text = part.scalar()?;
+    let cast = |to: &Type| casts::cast(&Datum::from(&text[..]), to, None).ok();
+    let by_float = || casts::cast(&cast(&Type::Float64)?, to, None).ok();
+    match (to, part.kind()) {
+        (Type::Bool, "number") => Some(text.parse::<f64>().is_ok_and(|of| of != 0.0).into()),
+        (Type::String, "number") if text.parse::<i64>().is_err() => by_float(),
+        (Type::Bool | Type::String, _) => cast(to),
+        (Type::Int64, "boolean") => Some(Datum::Int64((text == "true").into())),
+        (_, "boolean") => None,
+        (Type::Int64, _) => text.parse().ok().map(Datum::Int64).or_else(by_float),
+        _ => by_float(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::call;
+    use super::*;
+
+    #[test]
+    fn documents_become_values() {
+        let json = |text: &str| Datum::Json(text.into());
+        for (function, to, of, expected) in [
+            (&INT64, Type::Int64, json("10.0"), "10"),
+            (&INT64, Type::Int64, json("10.1"), "the JSON value 10.1 is not of type INT64"),
+            (&INT64, Type::Int64, json("\"1\""), "the JSON value \"1\" is not of type INT64"),
+            (&FLOAT64, Type::Float64, json("9"), "9"),
+            (&FLOAT64, Type::Float64, json("9007199254740993"), "9007199254740992"),
+            (&LAX_INT64, Type::Int64, json("\"+1.5\""), "2"),
+            (&LAX_INT64, Type::Int64, json("true"), "1"),
+            (&LAX_INT64, Type::Int64, json("1e100"), "NULL"),
+            (&LAX_STRING, Type::String, json("10.0"), "10"),
+            (&LAX_STRING, Type::String, json("1e+100"), "1e+100"),
+            (&LAX_STRING, Type::String, json("[]"), "NULL"),
+        ] {
+            assert_eq!(
+                call(function, &to, std::slice::from_ref(&of)),
+                expected,
+                "{function:?} {of}"
+            );
+        }
+        assert_eq!(
+            call(&FLOAT64, &Type::Float64, &[json("9007199254740993"), "exact".into()]),
+            "the JSON value 9007199254740993 is not of type FLOAT64"
+        );
+    }
+}

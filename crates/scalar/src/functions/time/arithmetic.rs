@@ -1,0 +1,87 @@
+//! `+`, `-` and `*` with dates, timestamps and intervals.
+//!
+//! These operators ignore the default time zone. They count months and days in UTC.
+
+use super::calendar::{Unit, add};
+use super::offsets::Clocks;
+use super::{DAY_NANOS, day, in_range, micros_of, outside, start_of_day, to_date, zone_argument};
+use crate::functions::unchecked;
+use crate::{Datum, Function, Interval};
+use chrono::NaiveDate;
+use tables::internal::Result;
+
+/// `a + b`. A third argument names the zone in which a timestamp moves by months and days.
+pub static ADD: Function = Function::new("+", |call, of| {
+    let clocks = of.get(2).map_or(Ok(Clocks::UTC), |zone| zone_argument(call, Some(zone)))?;
+    match (&of[0], &of[1]) {
+        (step @ (Datum::Int64(_) | Datum::Interval(_)), start) => moved(start, step, 1, clocks),
+        (start, step) => moved(start, step, 1, clocks),
+    }
+});
+
+/// `a - b`. A third argument has the same meaning as for [`ADD`].
+pub static SUBTRACT: Function = Function::new("-", |call, of| match of {
+    [Datum::Date(later), Datum::Date(earlier)] => {
+        Ok((i64::from(*later) - i64::from(*earlier)).into())
+    }
+    [later, earlier @ (Datum::Date(_) | Datum::Timestamp(_))] => {
+        Interval::difference((micros(later)? - micros(earlier)?) * 1_000).map(Datum::from)
+    }
+    [start, step, zone] => moved(start, step, -1, zone_argument(call, Some(zone))?),
+    _ => moved(&of[0], &of[1], -1, Clocks::UTC),
+});
+
+/// An interval times an INT64.
+pub static MULTIPLY: Function = Function::new("*", |_, of| match of {
+    [Datum::Interval(interval), factor] | [factor, Datum::Interval(interval)] => {
+        interval.times(factor.int()?).map(Datum::from)
+    }
+    _ => Err(unchecked()),
+});
+
+fn micros(of: &Datum) -> Result<i128> {
+    match of {
+        Datum::Timestamp(micros) => Ok((*micros).into()),
+        Datum::Date(days) => Ok(start_of_day(*days, None)?.into()),
+        _ => Err(unchecked()),
+    }
+}
+
+/// Adds `step` to `start` if `sign` is 1, and subtracts it if `sign` is -1.
+fn moved(start: &Datum, step: &Datum, sign: i64, clocks: Clocks) -> Result<Datum> {
+    match (start, step) {
+        (Datum::Date(days), Datum::Int64(count)) => {
+            let sum = i128::from(*days) + i128::from(*count) * i128::from(sign);
+            to_date(day(sum)?).map(Datum::Date)
+        }
+        (Datum::Date(days), Datum::Interval(step)) => {
+            let step = step.times(sign)?;
+            let sum = by_calendar(day(*days)?, &step)
+                .and_then(|sum| add(sum, step.nanos / DAY_NANOS, Unit::Day));
+            to_date(sum.ok_or_else(|| outside("DATE"))?).map(Datum::Date)
+        }
+        (Datum::Timestamp(at), Datum::Interval(step)) => {
+            moved_time(*at, &step.times(sign)?, clocks).map(Datum::Timestamp)
+        }
+        (Datum::Interval(start), Datum::Interval(step)) => {
+            start.plus(step.times(sign)?).map(Datum::from)
+        }
+        _ => Err(unchecked()),
+    }
+}
+
+fn moved_time(at: i64, step: &Interval, clocks: Clocks) -> Result<i64> {
+    if step.is_difference || (step.months, step.days) == (0, 0) {
+        return in_range(i128::from(at) + step.length().div_euclid(1_000));
+    }
+    let local = clocks.local(at)?;
+    let date = by_calendar(local.date(), step).ok_or_else(|| outside("TIMESTAMP"))?;
+    in_range(
+        clocks.timestamp(micros_of(date.and_time(local.time())))? + step.nanos.div_euclid(1_000),
+    )
+}
+
+/// Adds the months of an interval, and then its days.
+fn by_calendar(date: NaiveDate, step: &Interval) -> Option<NaiveDate> {
+    add(add(date, step.months.into(), Unit::Months(1))?, step.days.into(), Unit::Day)
+}
