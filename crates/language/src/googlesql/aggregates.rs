@@ -48,6 +48,7 @@ pub(super) static SIGNATURES: &[Signature<Aggregate>] = &[
     signature("STDDEV_SAMP", &[Float64], Float64, &STDDEV_SAMP),
     signature("STRING_AGG", &[String, String], String, &STRING_AGG).optional(1),
     signature("STRING_AGG", &[Bytes, Bytes], Bytes, &STRING_AGG).optional(1),
+    signature("STRING_AGG", &[Bytes, String], Bytes, &STRING_AGG),
     signature("SUM", &[Int64], Int64, &SUM),
     signature("SUM", &[Float64], Float64, &SUM),
     signature("SUM", &[Numeric], Numeric, &SUM),

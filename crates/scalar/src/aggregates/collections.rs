@@ -1,7 +1,7 @@
 //! Aggregates that keep all their values.
 
 use super::{Accumulator, Aggregate};
-use crate::functions::{strings::check_size, unchecked};
+use crate::functions::{check_size, unchecked};
 use crate::{Datum, Type};
 use tables::internal::Result;
 

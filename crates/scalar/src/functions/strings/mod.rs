@@ -1,13 +1,51 @@
-//! Functions of STRING and BYTES.
+//! Functions of STRING and BYTES. Most accept both, and count characters or bytes accordingly.
+//!
+//! | module | functions |
+//! |---|---|
+//! | `parts` | lengths, `SUBSTR`, `LEFT`, `LPAD`, `CONCAT` and others that cut or join values |
+//! | `search` | `STRPOS`, `SPLIT`, `REPLACE`, `TRIM` and others that look for a value in another |
+//! | `characters` | `UPPER`, `TRANSLATE`, `SOUNDEX`, and code points |
+//! | `normalize` | Unicode normalisation |
+//! | `patterns`, `regexes`, `re2` | regular expressions |
+//! | `formats`, `digits`, `literals` | `FORMAT` |
+//! | `encodings` | hexadecimal digits, Base32 and Base64 |
+//! | `hashes`, `farm` | hashes and random UUIDs |
+//! | `network` | `NET.…` |
 
-use super::out_of_range;
-use tables::encoding::row::CELL_BYTES_MAX;
-use tables::internal::Result;
+mod sequence;
 
-/// Refuses a result that exceeds the maximum size of a column value.
-pub(crate) fn check_size(name: &str, bytes: usize) -> Result<()> {
-    if bytes <= CELL_BYTES_MAX {
-        return Ok(());
-    }
-    Err(out_of_range(format!("the result of {name} is longer than {CELL_BYTES_MAX} bytes")))
+mod characters;
+mod normalize;
+mod parts;
+mod search;
+
+mod patterns;
+mod re2;
+pub(crate) mod regexes;
+
+mod digits;
+mod formats;
+mod literals;
+
+mod encodings;
+mod farm;
+mod hashes;
+mod network;
+
+pub use characters::*;
+pub use encodings::*;
+pub use formats::*;
+pub use hashes::*;
+pub use network::*;
+pub use normalize::*;
+pub use parts::*;
+pub use patterns::*;
+pub use search::*;
+
+/// Calls a function, and returns its result or the message of its error.
+#[cfg(test)]
+fn shown(function: &crate::Function, of: &[crate::Datum]) -> String {
+    let context = crate::Context::new(None, 0, 1);
+    let call = crate::Call { context: &context, arguments: &[], result: &crate::Type::String };
+    function.call(&call, of).map_or_else(|error| error.to_string(), |value| value.to_string())
 }

@@ -1,0 +1,133 @@
+//! Functions that measure, cut or join values by position.
+
+use super::sequence::{Sequence, count, skipped};
+use crate::functions::{check_size, out_of_range};
+use crate::{Datum, Function};
+use tables::internal::Result;
+
+/// `LENGTH` and `CHAR_LENGTH`.
+pub static LENGTH: Function =
+    Function::new("LENGTH", |_, of| Ok(Datum::Int64(Sequence::of(&of[0])?.length() as i64)))
+        .infallible();
+
+/// `BYTE_LENGTH` and `OCTET_LENGTH`.
+pub static BYTE_LENGTH: Function =
+    Function::new("BYTE_LENGTH", |_, of| Ok(Datum::Int64(of[0].bytes()?.len() as i64)))
+        .infallible();
+
+/// `SUBSTR(value, position [, length])`.
+pub static SUBSTR: Function = Function::new("SUBSTR", |_, of| {
+    let whole = Sequence::of(&of[0])?;
+    let length = of.get(2).map_or(Ok(usize::MAX), |length| count("SUBSTR", "length", length))?;
+    whole.with(whole.skip(skipped(of[1].int()?, || whole.length())).take(length).bytes)
+});
+
+/// `LEFT(value, length)`.
+pub static LEFT: Function = Function::new("LEFT", |_, of| {
+    let whole = Sequence::of(&of[0])?;
+    whole.with(whole.take(count("LEFT", "length", &of[1])?).bytes)
+});
+
+/// `RIGHT(value, length)`.
+pub static RIGHT: Function = Function::new("RIGHT", |_, of| {
+    let whole = Sequence::of(&of[0])?;
+    whole.with(whole.skip(whole.length().saturating_sub(count("RIGHT", "length", &of[1])?)).bytes)
+});
+
+/// `LPAD(value, length [, pattern])`.
+pub static LPAD: Function = Function::new("LPAD", |_, of| padded("LPAD", of, true));
+
+/// `RPAD(value, length [, pattern])`.
+pub static RPAD: Function = Function::new("RPAD", |_, of| padded("RPAD", of, false));
+
+/// `REPEAT(value, count)`.
+pub static REPEAT: Function = Function::new("REPEAT", |_, of| {
+    let whole = Sequence::of(&of[0])?;
+    let times = count("REPEAT", "count", &of[1])?;
+    check_size("REPEAT", whole.bytes.len().saturating_mul(times))?;
+    whole.with(&whole.bytes.repeat(times))
+});
+
+/// `REVERSE`.
+pub static REVERSE: Function = Function::new("REVERSE", |_, of| {
+    let whole = Sequence::of(&of[0])?;
+    whole.with(&whole.elements().rev().flatten().copied().collect::<Vec<u8>>())
+})
+.infallible();
+
+/// `CONCAT`.
+pub static CONCAT: Function = Function::new("CONCAT", |_, of| {
+    let parts = of.iter().map(Datum::bytes).collect::<Result<Vec<&[u8]>>>()?;
+    check_size("CONCAT or ||", parts.iter().map(|part| part.len()).sum())?;
+    Sequence::of(&of[0])?.with(&parts.concat())
+});
+
+/// `OVERLAY(text PLACING part FROM position [FOR length])`. The default length is that of the part.
+pub static OVERLAY: Function = Function::new("OVERLAY", |_, of| {
+    let whole = Sequence::of(&of[0])?;
+    let part = Sequence::of(&of[1])?;
+    let position = of[2].int()?;
+    if position < 1 {
+        return Err(out_of_range(format!("OVERLAY counts positions from 1, not {position}")));
+    }
+    let length = of.get(3).map_or(Ok(part.length() as i64), Datum::int)?;
+    let end = (position - 1).saturating_add(length).max(0);
+    let before = whole.take((position - 1) as usize).bytes;
+    let after = whole.skip(end as usize).bytes;
+    check_size("OVERLAY", before.len() + part.bytes.len() + after.len())?;
+    whole.with(&[before, part.bytes, after].concat())
+});
+
+/// Pads a value with a pattern, or truncates it, to reach a length.
+fn padded(name: &str, of: &[Datum], is_left: bool) -> Result<Datum> {
+    let whole = Sequence::of(&of[0])?;
+    let length = count(name, "length", &of[1])?;
+    let pattern = of.get(2).map_or(Ok(Sequence { bytes: b" ", ..whole }), Sequence::of)?;
+    if pattern.bytes.is_empty() {
+        return Err(out_of_range(format!("{name} does not accept an empty pattern")));
+    }
+    let missing = length.saturating_sub(whole.length());
+    if missing == 0 {
+        return whole.with(whole.take(length).bytes);
+    }
+    let times = missing / pattern.length();
+    let rest = pattern.take(missing % pattern.length()).bytes;
+    let repeated_bytes = times.saturating_mul(pattern.bytes.len());
+    check_size(name, repeated_bytes.saturating_add(rest.len() + whole.bytes.len()))?;
+    let repeated = &pattern.bytes.repeat(times)[..];
+    let parts = if is_left { [repeated, rest, whole.bytes] } else { [whole.bytes, repeated, rest] };
+    whole.with(&parts.concat())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::shown;
+    use super::*;
+
+    #[test]
+    fn characters_are_counted_and_bytes_are_too() {
+        let text = Datum::from("né€");
+        let bytes = Datum::from("né€".as_bytes());
+        for (function, number, of_text, of_bytes) in [
+            (&LEFT, 2_i64, "né", r"b'n\xc3'"),
+            (&LEFT, 9, "né€", r"b'n\xc3\xa9\xe2\x82\xac'"),
+            (&RIGHT, 1, "€", r"b'\xac'"),
+            (&RIGHT, 0, "", "b''"),
+            (&SUBSTR, -2, "é€", r"b'\x82\xac'"),
+            (&SUBSTR, i64::MAX, "", "b''"),
+            (&LPAD, 4, " né€", r"b'n\xc3\xa9\xe2'"),
+            (&RPAD, 7, "né€    ", r"b'n\xc3\xa9\xe2\x82\xac '"),
+        ] {
+            assert_eq!(shown(function, &[text.clone(), number.into()]), of_text);
+            assert_eq!(shown(function, &[bytes.clone(), number.into()]), of_bytes);
+        }
+    }
+
+    #[test]
+    fn a_pattern_may_end_early() {
+        let of = |length: i64| [Datum::from("ab"), length.into(), "€12".into()];
+        assert_eq!(shown(&LPAD, &of(7)), "€12€1ab");
+        assert_eq!(shown(&RPAD, &of(3)), "ab€");
+        assert_eq!(shown(&RPAD, &of(1)), "a");
+    }
+}
