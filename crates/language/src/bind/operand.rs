@@ -57,7 +57,7 @@ impl Operand {
         let form = match &self.form {
             Form::Null | Form::EmptyArray => return Some(Operand::null()),
             Form::Text => Form::Text,
-            Form::Parts(parts) if self.expr.of.element().is_some() => {
+            Form::Parts(parts) if self.expr.of.element().is_some_and(|of| !of.is_number()) => {
                 let is_widest = |part: &&Operand| Some(&part.expr.of) == self.expr.of.element();
                 let parts = parts.iter().filter(is_widest);
                 parts

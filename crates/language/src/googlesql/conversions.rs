@@ -8,6 +8,8 @@
 //! | a string literal or parameter, and BYTES, DATE, TIMESTAMP or UUID | the type of the other operand |
 //! | DATE, TIMESTAMP | TIMESTAMP |
 //! | two arrays, or two STRUCTs | the common types of their parts |
+//!
+//! An array of number literals converts only as its type does: `[0.5]` is an `ARRAY<FLOAT64>`.
 
 use crate::bind::{Form, Operand};
 use engine::tree::{Expr, ExprKind};
@@ -17,49 +19,115 @@ use tables::Error;
 use tables::internal::Result;
 use tables::numeric::{self, Digits};
 
-/// Returns the type that all operands convert to. It is INT64 if all are NULL.
-pub(crate) fn common_type<'o>(operands: impl IntoIterator<Item = &'o Operand>) -> Result<Type> {
-    // A literal or a parameter adapts to the operands that do not.
-    let mut operands: Vec<&Operand> = operands.into_iter().collect();
-    operands.sort_by_key(|operand| operand.form.flexibility());
-    let mut common = operands.first().map_or(Type::Int64, |first| first.expr.of.clone());
-    for operand in operands {
-        if cost(operand, &common).is_none() {
-            let own = &operand.expr.of;
-            let mismatch = || Error::type_error(format!("{common} and {own} have no common type"));
-            common = supertype(&common, own).ok_or_else(mismatch)?;
+/// What decides the conversions of an operand, or of one of its parts.
+#[derive(Clone, Copy)]
+struct Shape<'o> {
+    of: &'o Type,
+    form: &'o Form,
+}
+
+impl<'o> Shape<'o> {
+    fn of(operand: &'o Operand) -> Shape<'o> {
+        Shape { of: &operand.expr.of, form: &operand.form }
+    }
+
+    /// The elements of an array, or one that stands for them all.
+    fn elements(self) -> Vec<Shape<'o>> {
+        match (self.form, self.of.element()) {
+            (Form::EmptyArray, _) | (_, None) => Vec::new(),
+            (Form::Parts(parts), _) if parts_adapt(self.of) => parts.iter().map(Shape::of).collect(),
+            (Form::Text, Some(of)) => vec![Shape { of, form: self.form }],
+            (_, Some(of)) => vec![Shape { of, form: &Form::Fixed }],
         }
     }
-    Ok(common)
+
+    fn field(self, index: usize) -> Option<Shape<'o>> {
+        match (self.form, self.of) {
+            (Form::Parts(parts), _) => parts.get(index).map(Shape::of),
+            (_, Type::Struct(fields)) => {
+                Some(Shape { of: &fields.get(index)?.of, form: &Form::Fixed })
+            }
+            _ => None,
+        }
+    }
+}
+
+/// Whether the literals in a constructor of this type adapt to its context.
+fn parts_adapt(of: &Type) -> bool {
+    !of.element().is_some_and(Type::is_number)
+}
+
+/// Two types that have no common type.
+pub(crate) type Mismatch = [Type; 2];
+
+/// Returns the type that all operands convert to. It is INT64 if all are NULL.
+pub(crate) fn common_type<'o>(operands: impl IntoIterator<Item = &'o Operand>) -> Result<Type> {
+    find_common(operands)
+        .map_err(|[one, other]| Error::type_error(format!("{one} and {other} have no common type")))
+}
+
+/// As [`common_type`], for callers that word the error themselves.
+pub(crate) fn find_common<'o>(
+    operands: impl IntoIterator<Item = &'o Operand>,
+) -> Result<Type, Mismatch> {
+    common(operands.into_iter().map(Shape::of).collect())
 }
 
 /// Converts operands to their common type.
 pub(crate) fn unify(operands: Vec<Operand>, zone: Option<&Zone>) -> Result<Vec<Expr>> {
     let common = common_type(&operands)?;
-    operands.into_iter().map(|operand| convert(operand, &common, zone)).collect()
+    convert_all(operands, &common, zone)
 }
 
-fn supertype(one: &Type, other: &Type) -> Option<Type> {
-    Some(match (one, other) {
-        _ if one == other => one.clone(),
-        (Type::Int64, Type::Numeric) | (Type::Numeric, Type::Int64) => Type::Numeric,
-        _ if one.is_number() && other.is_number() => Type::Float64,
-        (Type::Date, Type::Timestamp) | (Type::Timestamp, Type::Date) => Type::Timestamp,
-        (Type::Array(one), Type::Array(other)) => supertype(one, other)?.array(),
-        (Type::Struct(one), Type::Struct(other)) if one.len() == other.len() => {
-            let field = |(one, other): (&Field, &Field)| {
-                Some(Field { name: one.name.clone(), of: supertype(&one.of, &other.of)? })
-            };
-            Type::Struct(one.iter().zip(other.iter()).map(field).collect::<Option<_>>()?)
+/// Returns the common type of alternative results, such as those of `CASE`. `what` names their
+/// place in the error.
+pub(crate) fn combined_type(what: &str, operands: &[Operand]) -> Result<Type> {
+    find_common(operands).map_err(|mismatch| match mismatch {
+        [Type::Struct(_), _] | [_, Type::Struct(_)] => {
+            Error::type_error(format!("{what} does not accept STRUCTs of different types"))
         }
-        _ => return None,
+        [one, other] => Error::type_error(format!("{what} does not accept {one} and {other}"))
+            .with_hint("convert one of them with CAST(… AS …)"),
     })
+}
+
+fn common(mut shapes: Vec<Shape<'_>>) -> Result<Type, Mismatch> {
+    // A literal or a parameter adapts to the operands that do not.
+    shapes.retain(|shape| !matches!(shape.form, Form::Null));
+    shapes.sort_by_key(|shape| !matches!(shape.form, Form::Fixed | Form::Parts(_)));
+    let Some(first) = shapes.first().map(|first| first.of) else { return Ok(Type::Int64) };
+    let is_alike = |shape: &Shape<'_>| match (first, shape.of) {
+        (Type::Struct(one), Type::Struct(other)) => one.len() == other.len(),
+        (one, other) => one.element().is_some() && other.element().is_some(),
+    };
+    match first {
+        Type::Array(_) if shapes.iter().all(is_alike) => {
+            let elements = shapes.iter().flat_map(|shape| shape.elements()).collect();
+            common(elements).map(Type::array).map_err(|mismatch| mismatch.map(Type::array))
+        }
+        Type::Struct(fields) if shapes.iter().all(is_alike) => {
+            let field = |(index, field): (usize, &Field)| {
+                let of = common(shapes.iter().filter_map(|shape| shape.field(index)).collect())?;
+                Ok(Field { name: field.name.clone(), of })
+            };
+            fields.iter().enumerate().map(field).collect::<Result<_, _>>().map(Type::Struct)
+        }
+        _ => shapes.iter().try_fold(first.clone(), |common, shape| match (&common, shape.of) {
+            _ if cost_of(*shape, &common).is_some() => Ok(common),
+            (Type::Int64, Type::Numeric) | (Type::Date, Type::Timestamp) => Ok(shape.of.clone()),
+            (one, other) if one.is_number() && other.is_number() => Ok(Type::Float64),
+            (_, other) => Err([common, other.clone()]),
+        }),
+    }
 }
 
 /// How far an implicit conversion goes, or `None` if there is none.
 pub(crate) fn cost(operand: &Operand, to: &Type) -> Option<u32> {
-    let from = &operand.expr.of;
-    match (&operand.form, to) {
+    cost_of(Shape::of(operand), to)
+}
+
+fn cost_of(Shape { of: from, form }: Shape<'_>, to: &Type) -> Option<u32> {
+    match (form, to) {
         _ if from == to => Some(0),
         (Form::Null, _) => Some(0),
         (Form::EmptyArray, _) => to.element().map(|_| 0),
@@ -67,7 +135,7 @@ pub(crate) fn cost(operand: &Operand, to: &Type) -> Option<u32> {
             Some(2)
         }
         (Form::Text, _) if reads_text(from, to) => Some(3),
-        (Form::Parts(parts), _) => {
+        (Form::Parts(parts), _) if parts_adapt(from) => {
             let types = part_types(from, to, parts.len())?;
             parts
                 .iter()
@@ -115,11 +183,12 @@ fn part_types<'t>(from: &Type, to: &'t Type, count: usize) -> Option<Vec<&'t Typ
     }
 }
 
-/// Reads a number literal as NUMERIC or FLOAT32. By way of FLOAT64 it could lose digits.
-fn number(text: &str, to: &Type) -> Option<Datum> {
+/// Reads a number literal from its text. By way of another type it could lose digits.
+pub(super) fn number(text: &str, to: &Type) -> Option<Datum> {
     match to {
         Type::Numeric => numeric::parse(text, Digits::Rounded).ok().map(Datum::Numeric),
         Type::Float32 => text.parse().ok().filter(|of: &f32| of.is_finite()).map(Datum::Float32),
+        Type::Float64 => text.parse().ok().map(Datum::Float64),
         _ => None,
     }
 }
@@ -133,6 +202,7 @@ pub(crate) fn convert(operand: Operand, to: &Type, zone: Option<&Zone>) -> Resul
     if expr.of == *to {
         return Ok(expr);
     }
+    let function = if matches!(form, Form::Text) { &casts::READ } else { &casts::CAST };
     match form {
         Form::Null | Form::EmptyArray => return Ok(Expr { of: to.clone(), ..expr }),
         Form::Number(text) => {
@@ -140,18 +210,27 @@ pub(crate) fn convert(operand: Operand, to: &Type, zone: Option<&Zone>) -> Resul
                 return Ok(Expr::literal(value, to.clone()));
             }
         }
-        Form::Parts(parts) => {
+        Form::Parts(parts) if parts_adapt(&expr.of) => {
             if let Some(types) = part_types(&expr.of, to, parts.len()) {
                 let parts = parts.into_iter().zip(types).map(|(part, to)| convert(part, to, zone));
                 return Ok(construct(parts.collect::<Result<_>>()?, to.clone()));
             }
         }
-        Form::Text | Form::Fixed => {}
+        Form::Parts(_) | Form::Text | Form::Fixed => {}
     }
     match &expr.kind {
         ExprKind::Literal(value) => Ok(Expr::literal(casts::cast(value, to, zone)?, to.clone())),
-        _ => Ok(Expr::call(&casts::CAST, vec![expr], to.clone())),
+        _ => Ok(Expr::call(function, vec![expr], to.clone())),
     }
+}
+
+/// Applies [`convert`] to each operand.
+pub(crate) fn convert_all(
+    operands: Vec<Operand>,
+    to: &Type,
+    zone: Option<&Zone>,
+) -> Result<Vec<Expr>> {
+    operands.into_iter().map(|operand| convert(operand, to, zone)).collect()
 }
 
 /// Builds an array or a STRUCT of the type `of`. It is a literal if all its parts are.

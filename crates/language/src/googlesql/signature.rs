@@ -87,6 +87,13 @@ impl<F> Signature<F> {
         let mut types = Vec::with_capacity(operands.len());
         for (pattern, operand) in self.patterns(operands.len())?.zip(operands) {
             let to = pattern.instance(&generic).unwrap_or_else(|| operand.expr.of.clone());
+            // A string literal becomes BYTES only beside other BYTES.
+            let own = operand.expr.of.element().unwrap_or(&operand.expr.of);
+            if *own == Type::String
+                && matches!(pattern, Pattern::Bytes | Pattern::Array(Pattern::Bytes))
+            {
+                return None;
+            }
             total += cost(operand, &to)?;
             types.push(to);
         }
@@ -158,12 +165,24 @@ pub fn call(name: &str, operands: Vec<Operand>, zone: Option<&Zone>) -> Result<E
         by_name
     });
     let Some(candidates) = BY_NAME.get(name) else {
-        let name = name.to_lowercase();
-        let message = format!("function `{name}` does not exist");
-        return Err(Error::new(Code::UnknownFunction, message).with_object("function", &name));
+        return Err(unknown(name));
     };
     let (function, arguments, result) = resolve(name, candidates.iter().copied(), operands, zone)?;
     Ok(Expr::call(function, arguments, result))
+}
+
+/// The error for a name that no function has.
+fn unknown(name: &str) -> Error {
+    let written = name.to_lowercase();
+    let message = format!("function `{written}` does not exist");
+    let error = Error::new(Code::UnknownFunction, message).with_object("function", &written);
+    let is_legacy = |name: &str| super::legacy::SIGNATURES.iter().any(|own| own.name == name);
+    let scalars = super::functions().map(|own| own.name).filter(|name| !is_legacy(name));
+    let known = scalars.chain(super::aggregates().map(|own| own.name));
+    match tables::nearest(name, known.filter(|name| name.starts_with(char::is_alphabetic))) {
+        Some(meant) => error.with_hint(format!("did you mean `{meant}`?")),
+        None => error,
+    }
 }
 
 /// The error for arguments of the wrong type or number.

@@ -1,51 +1,162 @@
-//! The syntax of expressions.
+//! The syntax of expressions. [`bind`] hands each kind of node to its module.
 
-use super::signature::Signature;
+mod calls;
+mod casts;
+mod choices;
+mod comparisons;
+mod constructors;
+mod literals;
+mod operators;
+mod patterns;
+
+pub(crate) use casts::cast;
+pub(crate) use comparisons::{compare, is_in};
+pub(crate) use constructors::{access, member};
+pub(crate) use literals::for_column;
+pub(super) use operators::SIGNATURES;
+
+use super::{signature, strings, time};
 use crate::bind::{Binder, Operand};
-use scalar::Function;
-use sqlparser::ast;
+use engine::tree::{Expr, ExprKind};
+use scalar::functions::casts::CAST;
+use sqlparser::ast::{self, CeilFloorKind, DateTimeField};
 use tables::Error;
 use tables::internal::Result;
 
-pub(super) static SIGNATURES: &[Signature<Function>] = &[];
-
 /// Binds every expression that [`Binder::expr`] does not bind itself.
-pub(crate) fn bind(_binder: &mut Binder<'_>, _expr: &ast::Expr) -> Result<Operand> {
-    Err(Error::unsupported("this expression is not supported"))
+pub(crate) fn bind(binder: &mut Binder<'_>, expr: &ast::Expr) -> Result<Operand> {
+    use ast::Expr as E;
+    match expr {
+        E::Nested(inner) => binder.expr(inner),
+        E::Value(literal) => literals::plain(&literal.value),
+        E::TypedString(typed) => literals::typed(typed, binder.zone()),
+        E::UnaryOp { op, expr } => operators::unary(binder, op, expr),
+        E::BinaryOp { left, op, right } => operators::binary(binder, left, op, right),
+        E::Function(call) => calls::bind(binder, call),
+        E::Cast { kind, expr, data_type, array: false, format: None } => {
+            casts::bind(binder, kind, expr, data_type)
+        }
+        E::Case { case_token: _, end_token: _, operand, conditions, else_result } => {
+            choices::case(binder, operand.as_deref(), conditions, else_result.as_deref())
+        }
+        E::Array(ast::Array { elem, named: _ }) => constructors::array(binder, elem),
+        E::Tuple(values) => constructors::tuple(binder, values),
+        E::Struct { values, fields } => constructors::structure(binder, values, fields),
+        E::Ceil { expr, field } => rounded(binder, "CEIL", expr, field),
+        E::Floor { expr, field } => rounded(binder, "FLOOR", expr, field),
+        E::Extract { .. } | E::Interval(_) | E::AtTimeZone { .. } => time::node(binder, expr),
+        E::Substring { .. } | E::Trim { .. } | E::Position { .. } | E::Overlay { .. } => {
+            strings::node(binder, expr)
+        }
+        _ => predicate(binder, expr).map(Operand::from),
+    }
 }
 
-/// Binds the new value of a column. A number literal takes the column's type if that is NUMERIC or
-/// FLOAT32, also inside an array. The row writer converts and checks all other values.
-pub(crate) fn for_column(
+/// Binds the nodes whose value is a BOOL, and refuses all others.
+fn predicate(binder: &mut Binder<'_>, expr: &ast::Expr) -> Result<Expr> {
+    use ast::Expr as E;
+    use patterns::Kind;
+    let (bound, is_negated) = match expr {
+        E::IsNull(of) => (binder.expr(of).map(|of| of.expr.is_null()), false),
+        E::IsNotNull(of) => (binder.expr(of).map(|of| of.expr.is_null()), true),
+        E::IsTrue(of) => (comparisons::is(binder, of, Some(true)), false),
+        E::IsNotTrue(of) => (comparisons::is(binder, of, Some(true)), true),
+        E::IsFalse(of) => (comparisons::is(binder, of, Some(false)), false),
+        E::IsNotFalse(of) => (comparisons::is(binder, of, Some(false)), true),
+        E::IsUnknown(of) => (comparisons::is(binder, of, None), false),
+        E::IsNotUnknown(of) => (comparisons::is(binder, of, None), true),
+        E::IsNotDistinctFrom(left, right) => (comparisons::same(binder, left, right), false),
+        E::IsDistinctFrom(left, right) => (comparisons::same(binder, left, right), true),
+        E::Between { expr, negated, low, high } => {
+            (comparisons::between(binder, [expr, low, high], *negated), false)
+        }
+        E::InList { expr, list, negated } => (comparisons::in_list(binder, expr, list), *negated),
+        E::InUnnest { expr, array_expr, negated } => {
+            (comparisons::in_array(binder, expr, array_expr), *negated)
+        }
+        E::AnyOp { left, compare_op, right, is_some: _ } => {
+            (comparisons::quantified(binder, "ANY", left, compare_op, right), false)
+        }
+        E::AllOp { left, compare_op, right } => {
+            (comparisons::quantified(binder, "ALL", left, compare_op, right), false)
+        }
+        E::Like { negated, any: false, expr, pattern, escape_char } => {
+            (patterns::bind(binder, Kind::Like, expr, pattern, escape_char.as_ref()), *negated)
+        }
+        E::ILike { negated, any: false, expr, pattern, escape_char } => {
+            (patterns::bind(binder, Kind::LikeInAnyCase, expr, pattern, escape_char.as_ref()), *negated)
+        }
+        E::SimilarTo { negated, expr, pattern, escape_char: None } => {
+            (patterns::bind(binder, Kind::Regex, expr, pattern, None), *negated)
+        }
+        other => return Err(refusal(other)),
+    };
+    if is_negated { bound.map(Expr::negated) } else { bound }
+}
+
+/// The error for syntax that the parser accepts, but Meridian does not support.
+fn refusal(expr: &ast::Expr) -> Error {
+    use ast::Expr as E;
+    match expr {
+        E::Like { any: true, .. } | E::ILike { any: true, .. } => {
+            Error::unsupported("LIKE ANY is not supported")
+                .with_hint("write one LIKE for each pattern, and join them with OR")
+        }
+        E::Collate { .. } => Error::unsupported("COLLATE is not supported"),
+        E::GroupingSets(_) | E::Cube(_) | E::Rollup(_) => {
+            Error::unsupported("ROLLUP, CUBE and GROUPING SETS are not supported")
+                .with_hint("write one GROUP BY query for each grouping, and join them with UNION ALL")
+        }
+        E::Cast { format: Some(format), .. } => {
+            Error::unsupported(format!("CAST with format is not supported: {format}"))
+        }
+        _ => Error::unsupported("the statement has an expression that is not supported in its place"),
+    }
+}
+
+/// Binds `CEIL(x)` and `FLOOR(x)`, for which the parser has nodes of their own.
+fn rounded(
     binder: &mut Binder<'_>,
-    expr: &ast::Expr,
-    _column: &scalar::Type,
-) -> Result<engine::tree::Expr> {
-    Ok(binder.expr(expr)?.expr)
+    name: &str,
+    of: &ast::Expr,
+    to: &CeilFloorKind,
+) -> Result<Operand> {
+    let what = match to {
+        CeilFloorKind::DateTimeField(DateTimeField::NoDateTime) => {
+            let of = binder.expr(of)?;
+            return signature::call(name, vec![of], binder.zone()).map(Operand::from);
+        }
+        CeilFloorKind::DateTimeField(_) => "datetime",
+        CeilFloorKind::Scale(_) => "scale",
+    };
+    Err(Error::unsupported(format!("{name} with {what} is not supported")))
 }
 
-/// Returns the field of a STRUCT, or the member of a JSON document, that `name` selects.
-pub(crate) fn member(_of: Operand, _name: &ast::Ident) -> Result<Operand> {
-    Err(Error::unsupported("this expression is not supported"))
-}
-
-/// Binds `value IN UNNEST(array)`.
-pub(crate) fn is_in(
-    _binder: &mut Binder<'_>,
-    value: Operand,
-    array: Operand,
-) -> Result<engine::tree::Expr> {
-    Ok(value.expr.is_in(array.expr))
-}
-
-/// Binds a comparison.
-pub(crate) fn compare(
+fn bind_all<'e>(
     binder: &mut Binder<'_>,
-    comparison: scalar::order::Comparison,
-    left: Operand,
-    right: Operand,
-) -> Result<engine::tree::Expr> {
-    let mut both = super::conversions::unify(vec![left, right], binder.zone())?;
-    let right = both.remove(1);
-    Ok(engine::tree::Expr::compare(comparison, both.remove(0), right))
+    all: impl IntoIterator<Item = &'e ast::Expr>,
+) -> Result<Vec<Operand>> {
+    all.into_iter().map(|expr| binder.expr(expr)).collect()
+}
+
+/// Builds an expression that needs a value several times. The value is computed once (B6).
+fn sharing(binder: &mut Binder<'_>, value: Expr, build: impl FnOnce(&Expr) -> Expr) -> Expr {
+    if is_plain(&value) {
+        return build(&value);
+    }
+    let column = binder.new_column("value");
+    let body = build(&Expr::column(column, value.of.clone()));
+    let of = body.of.clone();
+    Expr { kind: ExprKind::Let(column, Box::new([value, body])), of }
+}
+
+/// Whether an expression is a column, a parameter or a literal, or a cast of one.
+fn is_plain(expr: &Expr) -> bool {
+    let is_leaf = |expr: &Expr| {
+        matches!(expr.kind, ExprKind::Column(_) | ExprKind::Parameter(_) | ExprKind::Literal(_))
+    };
+    match &expr.kind {
+        ExprKind::Call(function, of) => **function == CAST && of.iter().all(is_leaf),
+        _ => is_leaf(expr),
+    }
 }

@@ -1,0 +1,203 @@
+//! Calls of scalar functions, and their prefixes.
+//!
+//! - In `NET.HOST(url)`, the prefix is a part of the name.
+//! - `SAFE.LN(x)` returns NULL where `LN(x)` fails. An error in an argument is still reported.
+
+use super::{bind_all, choices, operators};
+use crate::bind::{Binder, Form, Operand};
+use crate::googlesql::signature::{self, misuse};
+use crate::googlesql::{arrays, json, legacy, numbers, strings, time};
+use crate::parse::aggregates::is_aggregate;
+use crate::parse::sequence::{NEXT_VALUE, SEQUENCE_STATE};
+use engine::tree::{Expr, ExprKind};
+use scalar::{Datum, Function, Type};
+use sqlparser::ast::{
+    self, BinaryOperator, FunctionArg, FunctionArgExpr, FunctionArgumentList, FunctionArguments,
+};
+use tables::Error;
+use tables::internal::Result;
+
+const PENDING: &str = "PENDING_COMMIT_TIMESTAMP";
+
+/// Marks an argument of a `SAFE.` call while the call is bound.
+static ARGUMENT: Function = Function::new("ARGUMENT", |_, of| Ok(of[0].clone()));
+
+/// Binds a call that is not an aggregate.
+pub(super) fn bind(binder: &mut Binder<'_>, call: &ast::Function) -> Result<Operand> {
+    let parts = call.name.0.iter().filter_map(|part| part.as_ident());
+    let name = parts.map(|part| part.value.to_uppercase()).collect::<Vec<String>>().join(".");
+    if let Some(name) = name.strip_prefix("SAFE.").filter(|_| call.name.0.len() > 1) {
+        return safe(binder, name, call);
+    }
+    let arguments = arguments(&name, call)?;
+    refuse_sequences(&name)?;
+    let areas = [
+        numbers::special,
+        strings::special,
+        arrays::special,
+        json::special,
+        time::special,
+        legacy::special,
+    ];
+    for special in areas {
+        if let Some(bound) = special(binder, &name, call)? {
+            return Ok(bound);
+        }
+    }
+    let values = arguments.iter().map(|argument| positional(&name, argument));
+    let operands = bind_all(binder, values.collect::<Result<Vec<_>>>()?)?;
+    apply(binder, &name, operands)
+}
+
+fn apply(binder: &Binder<'_>, name: &str, operands: Vec<Operand>) -> Result<Operand> {
+    let expr = match name {
+        _ if choices::NAMES.contains(&name) => return choices::call(binder, name, operands),
+        PENDING if operands.is_empty() => {
+            Expr::literal(Datum::PENDING_COMMIT_TIMESTAMP, Type::Timestamp)
+        }
+        PENDING => return Err(misuse(name, &operands)),
+        "MOD" => match operands.try_into() {
+            Ok(both) => operators::arithmetic(binder, &BinaryOperator::Modulo, both)?,
+            Err(operands) => return Err(misuse(name, &operands)),
+        },
+        _ => signature::call(name, operands, binder.zone())?,
+    };
+    Ok(Operand { expr, form: if name == "ERROR" { Form::Null } else { Form::Fixed } })
+}
+
+/// Returns the arguments of a call, and refuses all clauses (B8).
+fn arguments<'c>(name: &str, call: &'c ast::Function) -> Result<&'c [FunctionArg]> {
+    let ast::Function {
+        name: _,
+        uses_odbc_syntax: _,
+        parameters,
+        args,
+        filter,
+        null_treatment,
+        over,
+        within_group,
+    } = call;
+    let clause = match args {
+        _ if *parameters != FunctionArguments::None => "a second list of arguments".to_owned(),
+        _ if filter.is_some() => "FILTER".to_owned(),
+        _ if null_treatment.is_some() => "IGNORE NULLS or RESPECT NULLS".to_owned(),
+        _ if over.is_some() => "OVER".to_owned(),
+        _ if !within_group.is_empty() => "WITHIN GROUP".to_owned(),
+        FunctionArguments::None => return Ok(&[]),
+        FunctionArguments::Subquery(_) => "a query without its own parentheses".to_owned(),
+        FunctionArguments::List(FunctionArgumentList { duplicate_treatment, args, clauses }) => {
+            match (duplicate_treatment, clauses.first()) {
+                (Some(treatment), _) => treatment.to_string(),
+                (None, Some(clause)) => clause.to_string(),
+                (None, None) => return Ok(args),
+            }
+        }
+    };
+    Err(Error::unsupported(format!("{clause} is not supported in {name}")))
+}
+
+/// Returns the value of an argument. The optional arguments that have names come last anyway.
+fn positional<'c>(function: &str, argument: &'c FunctionArg) -> Result<&'c ast::Expr> {
+    let is_optional = |name: &ast::Ident| {
+        ["wide_number_mode", "stringify_wide_numbers"].contains(&&name.value.to_lowercase()[..])
+    };
+    match argument {
+        FunctionArg::Unnamed(FunctionArgExpr::Expr(value)) => Ok(value),
+        FunctionArg::Named { name, arg: FunctionArgExpr::Expr(value), operator: _ }
+            if is_optional(name) =>
+        {
+            Ok(value)
+        }
+        FunctionArg::Named { name, .. } => {
+            Err(Error::type_error(format!("{function} has no optional argument `{name}`")))
+        }
+        other => Err(Error::type_error(format!("{function} does not accept `{other}`"))),
+    }
+}
+
+/// Refuses the functions that read or advance a sequence, which no expression can do.
+fn refuse_sequences(name: &str) -> Result<()> {
+    let hint = match name {
+        NEXT_VALUE => {
+            "write it in VALUES, or as a whole column of the outermost SELECT, \
+             without *, DISTINCT, GROUP BY and ORDER BY"
+        }
+        SEQUENCE_STATE | "GET_TABLE_COLUMN_IDENTITY_STATE" => {
+            "call it in a read-only query, with a name that is not computed"
+        }
+        _ => return Ok(()),
+    };
+    Err(Error::unsupported(format!("{name} is not supported here")).with_hint(hint))
+}
+
+/// Binds `SAFE.name(…)`. A function can bind to several calls, such as conversions, and all of them
+/// become safe. To tell them from the calls in its arguments, those are bound first, and marked.
+fn safe(binder: &mut Binder<'_>, name: &str, call: &ast::Function) -> Result<Operand> {
+    let mut call = call.clone();
+    call.name.0.remove(0);
+    let mut marked = Vec::new();
+    if let FunctionArguments::List(list) = &mut call.args {
+        for value in list.args.iter_mut().filter_map(computed) {
+            let mut operand = binder.expr(value)?;
+            if operand.expr.any(&|part| matches!(part.kind, ExprKind::Call(..))) {
+                let of = operand.expr.of.clone();
+                let form = if matches!(operand.form, Form::Null) { Form::Null } else { Form::Fixed };
+                operand = Operand { expr: Expr::call(&ARGUMENT, vec![operand.expr], of), form };
+            }
+            let name = format!("$argument{}", marked.len());
+            *value = ast::Expr::Identifier(ast::Ident::new(&name));
+            marked.push((name, operand));
+        }
+    }
+    let call = ast::Expr::Function(call);
+    if is_aggregate(&call) || name == PENDING {
+        return Err(Error::unsupported(format!("SAFE. does not accept {name}")));
+    }
+    let mut bound = with_names(binder, marked, &call)?;
+    protect(&mut bound.expr);
+    let form = if matches!(bound.form, Form::Null) { Form::Null } else { Form::Fixed };
+    Ok(Operand { form, ..bound })
+}
+
+/// Returns the part of an argument that is computed, and can therefore fail. A function may need
+/// the syntax of the others, such as `DAY`, `WEEK(MONDAY)` or a literal.
+fn computed(argument: &mut FunctionArg) -> Option<&mut ast::Expr> {
+    let (FunctionArg::Unnamed(FunctionArgExpr::Expr(value))
+    | FunctionArg::Named { arg: FunctionArgExpr::Expr(value), .. }) = argument
+    else {
+        return None;
+    };
+    let value = match value {
+        ast::Expr::Interval(interval) => &mut *interval.value,
+        other => other,
+    };
+    match value {
+        ast::Expr::Identifier(_) | ast::Expr::Value(_) | ast::Expr::TypedString(_) => None,
+        ast::Expr::Function(call) if call.name.to_string().eq_ignore_ascii_case("WEEK") => None,
+        _ => Some(value),
+    }
+}
+
+fn with_names(
+    binder: &mut Binder<'_>,
+    mut names: Vec<(String, Operand)>,
+    expr: &ast::Expr,
+) -> Result<Operand> {
+    match names.pop() {
+        Some((name, value)) => binder.with_name(&name, value, |binder| with_names(binder, names, expr)),
+        None => binder.expr(expr),
+    }
+}
+
+/// Makes all calls outside the marked arguments safe, and removes the marks.
+fn protect(expr: &mut Expr) {
+    if let ExprKind::Call(function, operands) = &mut expr.kind {
+        let mut operands = std::mem::take(operands);
+        if **function == ARGUMENT {
+            expr.kind = operands.swap_remove(0).kind;
+            return;
+        }
+        expr.kind = ExprKind::SafeCall(function, operands);
+    }
+    expr.operands_mut().iter_mut().for_each(protect);
+}

@@ -1,0 +1,136 @@
+//! `CAST`, `SAFE_CAST`, and the names of types.
+
+use crate::bind::{Binder, Form, Operand};
+use crate::googlesql::conversions::{construct, number};
+use engine::tree::{Expr, ExprKind};
+use scalar::functions::casts::{CAST, is_possible};
+use scalar::{Datum, Field, Type};
+use sqlparser::ast::{self, ArrayElemTypeDef, CastKind, DataType, ExactNumberInfo, StructField};
+use tables::internal::Result;
+use tables::{Code, Error};
+
+/// Binds a cast. All spellings other than `CAST`, even `::`, return NULL where `CAST` fails.
+pub(super) fn bind(
+    binder: &mut Binder<'_>,
+    kind: &CastKind,
+    of: &ast::Expr,
+    to: &DataType,
+) -> Result<Operand> {
+    let operand = binder.expr(of)?;
+    // `ARRAY<INTERVAL>[…]` is the only place where this type has a name.
+    if operand.expr.of.element() == Some(&Type::Interval) && to.to_string() == "ARRAY<INTERVAL>" {
+        return Ok(operand);
+    }
+    cast(operand, &named(to)?, *kind != CastKind::Cast)
+}
+
+/// Converts an operand as `CAST` does, or as `SAFE_CAST`.
+pub(crate) fn cast(operand: Operand, to: &Type, is_safe: bool) -> Result<Operand> {
+    let Operand { expr, form } = operand;
+    match (form, to) {
+        // The gateway writes a NULL parameter in this way, and a string parameter can be a date.
+        (Form::Null, Type::String) => {
+            return Ok(Operand { expr: Expr { of: Type::String, ..expr }, form: Form::Text });
+        }
+        (Form::Null, _) | (Form::EmptyArray, Type::Array(_)) => {
+            return Ok(Expr { of: to.clone(), ..expr }.into());
+        }
+        (form @ (Form::Text | Form::Number(_)), Type::String | Type::Int64) if expr.of == *to => {
+            return Ok(Operand { expr, form });
+        }
+        (Form::Number(text), Type::Numeric | Type::Float64) => {
+            if let Some(value) = number(&text, to) {
+                return Ok(Expr::literal(value, to.clone()).into());
+            }
+        }
+        // `SAFE_CAST` makes a whole array NULL, but only single fields of a STRUCT.
+        (Form::Parts(parts), Type::Array(element))
+            if expr.of.element().is_some() && (!is_safe || matches!(**element, Type::Struct(_))) =>
+        {
+            let parts = parts.into_iter().map(|part| cast(part, element, is_safe));
+            return Ok(of_parts(parts.collect::<Result<_>>()?, to));
+        }
+        (Form::Parts(parts), Type::Struct(fields)) if expr.of.element().is_none() => {
+            if parts.len() != fields.len() {
+                let count = parts.len();
+                let other = fields.len();
+                let error = format!("a STRUCT with {count} fields cannot be cast to one with {other}");
+                return Err(Error::type_error(error));
+            }
+            let pairs = parts.into_iter().zip(fields.iter());
+            let parts = pairs.map(|(part, field)| cast(part, &field.of, is_safe));
+            return Ok(of_parts(parts.collect::<Result<_>>()?, to));
+        }
+        _ => {}
+    }
+    call(expr, to, is_safe).map(Operand::from)
+}
+
+fn of_parts(parts: Vec<Operand>, of: &Type) -> Operand {
+    construct(parts.into_iter().map(|part| part.expr).collect(), of.clone()).into()
+}
+
+/// Builds the call. It fails when it runs, even for a literal, because `CASE` may protect it.
+fn call(of: Expr, to: &Type, is_safe: bool) -> Result<Expr> {
+    if !is_possible(&of.of, to) {
+        let error = Error::type_error(format!("{} cannot be cast to {to}", of.of));
+        return Err(match (&of.of, to) {
+            (Type::Json, Type::String) => error.with_hint("use TO_JSON_STRING(x) or STRING(x)"),
+            (Type::Json, _) => error.with_hint(format!("use {to}(x)")),
+            (Type::String, Type::Json) => error.with_hint("use PARSE_JSON(x)"),
+            _ => error,
+        });
+    }
+    let kind = match of.kind {
+        _ if of.of == *to => of.kind,
+        ExprKind::Literal(Datum::Null) => of.kind,
+        _ if is_safe => ExprKind::SafeCall(&CAST, vec![of]),
+        _ => ExprKind::Call(&CAST, vec![of]),
+    };
+    Ok(Expr { kind, of: to.clone() })
+}
+
+/// Returns the type that an expression names.
+pub(super) fn named(name: &DataType) -> Result<Type> {
+    Ok(match name {
+        DataType::Bool | DataType::Boolean => Type::Bool,
+        DataType::Int64 => Type::Int64,
+        DataType::Float64 => Type::Float64,
+        DataType::Float32 => Type::Float32,
+        DataType::Numeric(ExactNumberInfo::None) => Type::Numeric,
+        DataType::String(None) => Type::String,
+        DataType::Bytes(None) => Type::Bytes,
+        DataType::JSON => Type::Json,
+        DataType::Uuid => Type::Uuid,
+        DataType::Date => Type::Date,
+        DataType::Timestamp(None, _) => Type::Timestamp,
+        DataType::Array(ArrayElemTypeDef::AngleBracket(element)) => match named(element)? {
+            Type::Array(_) => return Err(unknown(name)),
+            element => element.array(),
+        },
+        DataType::Struct(fields, _) => {
+            Type::Struct(fields.iter().map(field).collect::<Result<_>>()?)
+        }
+        DataType::String(Some(_)) | DataType::Bytes(Some(_)) | DataType::Numeric(_) => {
+            return Err(Error::unsupported(format!("{name} is not supported in a query"))
+                .with_hint("write the type without a length"));
+        }
+        other => return Err(unknown(other)),
+    })
+}
+
+/// Returns a field of `STRUCT<…>`.
+pub(super) fn field(field: &StructField) -> Result<Field> {
+    let StructField { field_name, field_type, options: None } = field else {
+        return Err(Error::unsupported("OPTIONS is not supported in a STRUCT"));
+    };
+    let name = field_name.as_ref().map(|name| name.value.clone()).unwrap_or_default();
+    Ok(Field { name, of: named(field_type)? })
+}
+
+fn unknown(name: &DataType) -> Error {
+    Error::new(Code::NotAllowed, format!("type {name} does not exist")).with_hint(
+        "types are BOOL, INT64, FLOAT32, FLOAT64, NUMERIC, STRING, BYTES, JSON, UUID, DATE, \
+         TIMESTAMP and ARRAY<…>",
+    )
+}

@@ -1,0 +1,128 @@
+//! Arrays and STRUCTs: their constructors, and the access to their parts.
+
+use super::{bind_all, casts};
+use crate::bind::{Binder, Form, Operand};
+use crate::googlesql::conversions::{combined_type, construct, convert_all};
+use crate::googlesql::{arrays, json};
+use engine::tree::Expr;
+use scalar::functions::operators::FIELD;
+use scalar::{Field, Type, Zone};
+use sqlparser::ast::{self, AccessExpr, StructField, Subscript};
+use tables::internal::Result;
+use tables::{Code, Error};
+
+/// Binds `[a, b]`.
+pub(super) fn array(binder: &mut Binder<'_>, elements: &[ast::Expr]) -> Result<Operand> {
+    array_of(bind_all(binder, elements)?, binder.zone())
+}
+
+/// Builds an array whose elements have their common type.
+pub(super) fn array_of(elements: Vec<Operand>, zone: Option<&Zone>) -> Result<Operand> {
+    if elements.iter().any(|element| element.expr.of.element().is_some()) {
+        return Err(Error::new(Code::NotAllowed, "arrays of arrays are not supported"));
+    }
+    let common = combined_type("an array", &elements)?;
+    let expr = construct(convert_all(elements.clone(), &common, zone)?, common.array());
+    let has_no_type = elements.iter().all(|element| matches!(element.form, Form::Null));
+    Ok(Operand { expr, form: if has_no_type { Form::EmptyArray } else { Form::Parts(elements) } })
+}
+
+/// Binds `(a, b)`, whose fields have no names.
+pub(super) fn tuple(binder: &mut Binder<'_>, values: &[ast::Expr]) -> Result<Operand> {
+    let values = bind_all(binder, values)?;
+    struct_of(values.into_iter().map(|value| (String::new(), value)).collect())
+}
+
+/// Binds `STRUCT(1 AS a, b)` and `STRUCT<a INT64>(1)`.
+pub(super) fn structure(
+    binder: &mut Binder<'_>,
+    values: &[ast::Expr],
+    types: &[StructField],
+) -> Result<Operand> {
+    if !types.is_empty() && types.len() != values.len() {
+        let types = types.len();
+        let values = values.len();
+        return Err(Error::type_error(format!("a STRUCT with {types} types has {values} values")));
+    }
+    let field = |(index, value): (usize, &ast::Expr)| {
+        if let Some(declared) = types.get(index) {
+            let Field { name, of } = casts::field(declared)?;
+            return Ok((name, casts::cast(binder.expr(value)?, &of, false)?));
+        }
+        let (name, value) = match value {
+            ast::Expr::Named { expr, name } => (Some(name), &**expr),
+            ast::Expr::Identifier(name) => (Some(name), value),
+            ast::Expr::CompoundIdentifier(names) => (names.last(), value),
+            _ => (None, value),
+        };
+        Ok((name.map(|name| name.value.clone()).unwrap_or_default(), binder.expr(value)?))
+    };
+    struct_of(values.iter().enumerate().map(field).collect::<Result<_>>()?)
+}
+
+fn struct_of(fields: Vec<(String, Operand)>) -> Result<Operand> {
+    if fields.is_empty() {
+        return Err(Error::unsupported("a STRUCT without fields is not supported"));
+    }
+    let field = |(name, part): (String, Operand)| (Field { name, of: part.expr.of.clone() }, part);
+    let (fields, parts): (Vec<Field>, Vec<Operand>) = fields.into_iter().map(field).unzip();
+    let values = parts.iter().map(|part| part.expr.clone()).collect();
+    Ok(Operand { expr: construct(values, Type::Struct(fields.into())), form: Form::Parts(parts) })
+}
+
+/// Applies steps such as `.name` and `[OFFSET(1)]` to a value.
+pub(crate) fn access(
+    binder: &mut Binder<'_>,
+    of: Operand,
+    chain: &[AccessExpr],
+) -> Result<Operand> {
+    chain.iter().try_fold(of, |of, step| match step {
+        AccessExpr::Dot(ast::Expr::Identifier(name)) => member(of, name),
+        AccessExpr::Subscript(Subscript::Index { index }) if of.expr.of == Type::Json => {
+            json::subscript(binder, of, index)
+        }
+        AccessExpr::Subscript(subscript) => arrays::subscript(binder, of, subscript),
+        AccessExpr::Dot(_) => Err(Error::unsupported(format!("`{step}` is not supported"))),
+    })
+}
+
+/// Returns the field of a STRUCT, or the member of a JSON document, that `name` selects.
+pub(crate) fn member(of: Operand, name: &ast::Ident) -> Result<Operand> {
+    let fields = match (&of.expr.of, &of.form) {
+        (Type::Struct(fields), _) => fields,
+        (Type::Json, _) | (_, Form::Null) => return json::member(of, &name.value),
+        (Type::Bytes, _) => {
+            let message = "fields of protocol buffer messages and of BYTES cannot be read in SQL";
+            let hint = "select the whole value, and decode it in the program";
+            return Err(Error::unsupported(message).with_hint(hint));
+        }
+        (other, _) => {
+            return Err(Error::type_error(format!("a value of type {other} has no fields")));
+        }
+    };
+    let index = position(fields, &name.value)?;
+    let result = fields[index].of.clone();
+    Ok(match of.form {
+        Form::Parts(mut parts) => match parts.swap_remove(index) {
+            Operand { expr, form: Form::Number(_) | Form::Text } => expr.into(),
+            part => part,
+        },
+        _ => {
+            let index = Expr::literal(index as i64, Type::Int64);
+            Expr::call(&FIELD, vec![of.expr, index], result).into()
+        }
+    })
+}
+
+/// Finds a field by its name, ignoring case.
+fn position(fields: &[Field], name: &str) -> Result<usize> {
+    let lowercase = name.to_lowercase();
+    let mut found = (0..fields.len()).filter(|at| fields[*at].name.to_lowercase() == lowercase);
+    let message = match (found.next(), found.next()) {
+        (Some(index), None) => return Ok(index),
+        (None, _) => format!("the STRUCT has no field `{name}`"),
+        _ => format!("the STRUCT has several fields `{name}`"),
+    };
+    let names: Vec<&str> = fields.iter().map(|field| &field.name[..]).collect();
+    Err(Error::type_error(message).with_hint(format!("its fields are {}", names.join(", "))))
+}
