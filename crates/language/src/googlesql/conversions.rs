@@ -35,7 +35,9 @@ impl<'o> Shape<'o> {
     fn elements(self) -> Vec<Shape<'o>> {
         match (self.form, self.of.element()) {
             (Form::EmptyArray, _) | (_, None) => Vec::new(),
-            (Form::Parts(parts), _) if parts_adapt(self.of) => parts.iter().map(Shape::of).collect(),
+            (Form::Parts(parts), _) if parts_adapt(self.of) => {
+                parts.iter().map(Shape::of).collect()
+            }
             (Form::Text, Some(of)) => vec![Shape { of, form: self.form }],
             (_, Some(of)) => vec![Shape { of, form: &Form::Fixed }],
         }

@@ -14,10 +14,13 @@ use scalar::{Datum, Function, Type};
 use sqlparser::ast::{
     self, BinaryOperator, FunctionArg, FunctionArgExpr, FunctionArgumentList, FunctionArguments,
 };
-use tables::Error;
 use tables::internal::Result;
+use tables::{Code, Error};
 
 const PENDING: &str = "PENDING_COMMIT_TIMESTAMP";
+
+/// The number of computed arguments that a `SAFE.` call may have. Each needs stack space.
+const MARKED_MAX: usize = 250;
 
 /// Marks an argument of a `SAFE.` call while the call is bound.
 static ARGUMENT: Function = Function::new("ARGUMENT", |_, of| Ok(of[0].clone()));
@@ -141,13 +144,18 @@ fn safe(binder: &mut Binder<'_>, name: &str, call: &ast::Function) -> Result<Ope
             let mut operand = binder.expr(value)?;
             if operand.expr.any(&|part| matches!(part.kind, ExprKind::Call(..))) {
                 let of = operand.expr.of.clone();
-                let form = if matches!(operand.form, Form::Null) { Form::Null } else { Form::Fixed };
+                let form =
+                    if matches!(operand.form, Form::Null) { Form::Null } else { Form::Fixed };
                 operand = Operand { expr: Expr::call(&ARGUMENT, vec![operand.expr], of), form };
             }
             let name = format!("$argument{}", marked.len());
             *value = ast::Expr::Identifier(ast::Ident::new(&name));
             marked.push((name, operand));
         }
+    }
+    if marked.len() > MARKED_MAX {
+        let message = format!("SAFE.{name} has more than {MARKED_MAX} computed arguments");
+        return Err(Error::new(Code::Limit, message));
     }
     let call = ast::Expr::Function(call);
     if is_aggregate(&call) || name == PENDING {
@@ -184,7 +192,9 @@ fn with_names(
     expr: &ast::Expr,
 ) -> Result<Operand> {
     match names.pop() {
-        Some((name, value)) => binder.with_name(&name, value, |binder| with_names(binder, names, expr)),
+        Some((name, value)) => {
+            binder.with_name(&name, value, |binder| with_names(binder, names, expr))
+        }
         None => binder.expr(expr),
     }
 }

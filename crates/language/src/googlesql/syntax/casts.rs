@@ -45,7 +45,8 @@ pub(crate) fn cast(operand: Operand, to: &Type, is_safe: bool) -> Result<Operand
         }
         // `SAFE_CAST` makes a whole array NULL, but only single fields of a STRUCT.
         (Form::Parts(parts), Type::Array(element))
-            if expr.of.element().is_some() && (!is_safe || matches!(**element, Type::Struct(_))) =>
+            if expr.of.element().is_some()
+                && (!is_safe || matches!(**element, Type::Struct(_))) =>
         {
             let parts = parts.into_iter().map(|part| cast(part, element, is_safe));
             return Ok(of_parts(parts.collect::<Result<_>>()?, to));
@@ -54,7 +55,8 @@ pub(crate) fn cast(operand: Operand, to: &Type, is_safe: bool) -> Result<Operand
             if parts.len() != fields.len() {
                 let count = parts.len();
                 let other = fields.len();
-                let error = format!("a STRUCT with {count} fields cannot be cast to one with {other}");
+                let error =
+                    format!("a STRUCT with {count} fields cannot be cast to one with {other}");
                 return Err(Error::type_error(error));
             }
             let pairs = parts.into_iter().zip(fields.iter());

@@ -206,7 +206,9 @@ fn incomparable([one, other]: Mismatch, column: Option<&str>) -> Error {
     if let (Type::Struct(one), Type::Struct(other)) = (&one, &other) {
         let one = one.len();
         let other = other.len();
-        return Error::type_error(format!("STRUCTs with {one} and {other} fields cannot be compared"));
+        return Error::type_error(format!(
+            "STRUCTs with {one} and {other} fields cannot be compared"
+        ));
     }
     let column = column.map(|name| format!(": `{}`", name.to_lowercase())).unwrap_or_default();
     Error::type_error(format!("{one} cannot be compared with {other}{column}"))

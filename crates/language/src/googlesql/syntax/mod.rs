@@ -83,9 +83,10 @@ fn predicate(binder: &mut Binder<'_>, expr: &ast::Expr) -> Result<Expr> {
         E::Like { negated, any: false, expr, pattern, escape_char } => {
             (patterns::bind(binder, Kind::Like, expr, pattern, escape_char.as_ref()), *negated)
         }
-        E::ILike { negated, any: false, expr, pattern, escape_char } => {
-            (patterns::bind(binder, Kind::LikeInAnyCase, expr, pattern, escape_char.as_ref()), *negated)
-        }
+        E::ILike { negated, any: false, expr, pattern, escape_char } => (
+            patterns::bind(binder, Kind::LikeInAnyCase, expr, pattern, escape_char.as_ref()),
+            *negated,
+        ),
         E::SimilarTo { negated, expr, pattern, escape_char: None } => {
             (patterns::bind(binder, Kind::Regex, expr, pattern, None), *negated)
         }
@@ -103,14 +104,16 @@ fn refusal(expr: &ast::Expr) -> Error {
                 .with_hint("write one LIKE for each pattern, and join them with OR")
         }
         E::Collate { .. } => Error::unsupported("COLLATE is not supported"),
-        E::GroupingSets(_) | E::Cube(_) | E::Rollup(_) => {
-            Error::unsupported("ROLLUP, CUBE and GROUPING SETS are not supported")
-                .with_hint("write one GROUP BY query for each grouping, and join them with UNION ALL")
-        }
+        E::GroupingSets(_) | E::Cube(_) | E::Rollup(_) => Error::unsupported(
+            "ROLLUP, CUBE and GROUPING SETS are not supported",
+        )
+        .with_hint("write one GROUP BY query for each grouping, and join them with UNION ALL"),
         E::Cast { format: Some(format), .. } => {
             Error::unsupported(format!("CAST with format is not supported: {format}"))
         }
-        _ => Error::unsupported("the statement has an expression that is not supported in its place"),
+        _ => {
+            Error::unsupported("the statement has an expression that is not supported in its place")
+        }
     }
 }
 

@@ -163,7 +163,8 @@ pub(super) fn arithmetic(
     mut both: [Operand; 2],
 ) -> Result<Expr> {
     // A string literal stands for a date or a time only beside another such operand.
-    let is_time = |of: &Operand| matches!(of.expr.of, Type::Date | Type::Timestamp | Type::Interval);
+    let is_time =
+        |of: &Operand| matches!(of.expr.of, Type::Date | Type::Timestamp | Type::Interval);
     if !both.iter().any(is_time) {
         let texts = both.iter_mut().filter(|of| matches!(of.form, Form::Text));
         texts.for_each(|text| text.form = Form::Fixed);
@@ -197,6 +198,8 @@ fn condition(operand: Operand) -> Expr {
 }
 
 fn mismatch(operator: &BinaryOperator, [left, right]: &[String; 2]) -> Error {
-    Error::type_error(format!("the operator does not accept these types: {left} {operator} {right}"))
-        .with_hint("convert them with CAST(… AS …)")
+    Error::type_error(format!(
+        "the operator does not accept these types: {left} {operator} {right}"
+    ))
+    .with_hint("convert them with CAST(… AS …)")
 }
