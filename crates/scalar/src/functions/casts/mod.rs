@@ -14,7 +14,7 @@
 
 mod hex_floats;
 
-use super::out_of_range;
+use super::{out_of_range, time};
 use crate::{Datum, Function, Type, Zone};
 use tables::internal::Result;
 use tables::numeric::{self, Digits};
@@ -221,31 +221,6 @@ fn general(float: f64, digits: usize) -> String {
     }
     let decimals = (digits as i32 - 1 - exponent) as usize;
     without_zeros(&format!("{float:.decimals$}"))
-}
-
-/// Conversions in UTC, until `functions::time` offers those for all zones.
-mod time {
-    use crate::{Datum, Zone};
-    use tables::internal::Result;
-
-    pub fn start_of_day(days: i32, _: Option<&Zone>) -> Result<i64> {
-        Ok(i64::from(days) * 86_400_000_000)
-    }
-
-    pub fn date_of(micros: i64, _: Option<&Zone>) -> Result<i32> {
-        Ok(micros.div_euclid(86_400_000_000) as i32)
-    }
-
-    pub fn read_timestamp(text: &str, _: Option<&Zone>) -> Result<i64> {
-        match tables::Value::try_parse(text, &tables::Type::Timestamp)? {
-            tables::Value::Timestamp(micros) => Ok(micros),
-            _ => Err(crate::functions::unchecked()),
-        }
-    }
-
-    pub fn timestamp_text(micros: i64, _: Option<&Zone>) -> Result<String> {
-        Ok(Datum::Timestamp(micros).to_string())
-    }
 }
 
 #[cfg(test)]
