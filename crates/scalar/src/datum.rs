@@ -1,6 +1,7 @@
 //! The values of expressions, and their conversion to and from stored values.
 
 use crate::Interval;
+use crate::functions::legacy::arrow::nested_text;
 use crate::types::{Type, describe};
 use smol_str::SmolStr;
 use std::fmt;
@@ -88,7 +89,7 @@ impl Datum {
             Datum::Array(elements) => {
                 let of = of.element().unwrap_or(of);
                 let element = |element: &Datum| match element.to_value(of) {
-                    nested @ Value::Array(_) => Value::String(nested.to_string()),
+                    Value::Array(_) => Value::String(nested_text(element)),
                     value => value,
                 };
                 Value::Array(elements.iter().map(element).collect())

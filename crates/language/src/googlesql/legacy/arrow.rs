@@ -1,10 +1,11 @@
 //! Functions that name Apache Arrow's types, or describe a value in its terms.
 
-use super::{Call, as_call, as_text, structure, text};
+use super::{Call, arguments, structure, text};
 use crate::bind::Form;
 use engine::tree::{Expr, ExprKind};
 use scalar::functions::legacy::arrow::{self, ARROW_CAST, CAST_TO_TYPE, Target};
 use scalar::{Function, Type};
+use sqlparser::ast;
 use tables::internal::Result;
 use tables::{Code, Error};
 
@@ -81,4 +82,21 @@ pub(super) fn metadata(call: Call<'_>) -> Result<Expr> {
     let arguments = inner.map(|(_, arguments)| arguments).unwrap_or_default();
     let pair = arguments.rchunks_exact(2).find(|pair| as_text(pair[0]).as_ref() == Some(&key));
     Ok(Expr::literal(pair.and_then(|pair| as_text(pair[1])), Type::String))
+}
+
+/// The name in upper case and the arguments, if an expression is a call.
+fn as_call(expr: &ast::Expr) -> Option<(String, Vec<&ast::Expr>)> {
+    match expr {
+        ast::Expr::Nested(inner) => as_call(inner),
+        ast::Expr::Function(call) => {
+            let name = call.name.0.last()?.as_ident()?.value.to_uppercase();
+            Some((name, arguments(call)?))
+        }
+        _ => None,
+    }
+}
+
+/// The text of a string literal.
+fn as_text(expr: &ast::Expr) -> Option<String> {
+    if let ast::Expr::Value(literal) = expr { literal.value.clone().into_string() } else { None }
 }

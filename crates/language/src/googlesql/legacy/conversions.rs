@@ -14,7 +14,8 @@ use tables::internal::Result;
 const OF_ARRAYS: [&str; 3] = ["LIST_LENGTH", "LIST_MAX", "LIST_SLICE"];
 
 /// The functions that convert a value of any type for a STRING.
-const OF_ANY_TEXT: [&str; 3] = ["REGEXP_COUNT", "REGEXP_MATCH", "SUBSTR_INDEX"];
+const OF_ANY_TEXT: [&str; 5] =
+    ["ARRAY_JOIN", "FIND_IN_SET", "REGEXP_COUNT", "REGEXP_MATCH", "SUBSTR_INDEX"];
 
 /// The functions that read a STRING for an INT64.
 const OF_DIGITS: [&str; 2] = ["MAKE_DATE", "MAKE_TIME"];
@@ -39,7 +40,9 @@ pub(super) fn admitted(name: &str, operand: Operand) -> Result<Operand> {
 
 /// Applies the conversions that GoogleSQL lacks, for the last signature of a function.
 pub(super) fn adapted(name: &str, operands: Vec<Operand>) -> Vec<Operand> {
-    let Some(signature) = SIGNATURES.iter().rfind(|own| own.name == name) else { return operands };
+    // `ARRAY_CAT` finds its type as `ARRAY_CONCAT` does.
+    let signature = SIGNATURES.iter().rfind(|own| own.name == name && name != "ARRAY_CAT");
+    let Some(signature) = signature else { return operands };
     let listed = signature.arguments;
     let mut patterns =
         listed.iter().chain(listed[listed.len() - signature.repeated..].iter().cycle());
@@ -84,7 +87,8 @@ fn wider(one: &Type, other: &Type) -> Option<Type> {
     match (one, other) {
         _ if one == other => Some(other.clone()),
         (Type::Int64 | Type::String, _) if other.is_number() => Some(other.clone()),
-        (Type::Float32 | Type::Numeric, _) if other.is_float() => Some(other.clone()),
+        (Type::Float32, Type::Float64) => Some(Type::Float64),
+        (_, Type::Numeric) if one.is_float() => Some(Type::Numeric),
         (Type::Date, Type::Timestamp) => Some(Type::Timestamp),
         (Type::Array(one), Type::Array(other)) => wider(one, other).map(Type::array),
         _ => None,

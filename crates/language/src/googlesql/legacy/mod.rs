@@ -44,6 +44,7 @@ const SPECIAL: &[(&str, Bind)] = &[
     ("CAST_TO_TYPE", arrow::cast_to_type),
     ("CONCAT_WS", concatenate),
     ("DATETRUNC", time::truncate),
+    ("DATE_BIN", time::bin),
     ("DATE_PART", time::part),
     ("FROM_UNIXTIME", time::from_seconds),
     ("NAMED_STRUCT", named_struct),
@@ -76,7 +77,8 @@ pub(super) fn special(
         Some((_, bind)) => bind(call),
         None => call.resolve(),
     };
-    Ok(Some(bound?.into()))
+    let is_utc = binder.zone().is_some() && time::IN_UTC.contains(&name);
+    Ok(Some(if is_utc { time::in_utc(bound?) } else { bound? }.into()))
 }
 
 /// Resolves an alias. Returns `None` if the function does not belong here.
@@ -102,23 +104,6 @@ fn arguments(call: &ast::Function) -> Option<Vec<&ast::Expr>> {
         _ => None,
     });
     plain.collect()
-}
-
-/// The name in upper case and the arguments, if an expression is a call.
-fn as_call(expr: &ast::Expr) -> Option<(String, Vec<&ast::Expr>)> {
-    match expr {
-        ast::Expr::Nested(inner) => as_call(inner),
-        ast::Expr::Function(call) => {
-            let name = call.name.0.last()?.as_ident()?.value.to_uppercase();
-            Some((name, arguments(call)?))
-        }
-        _ => None,
-    }
-}
-
-/// The text of a string literal.
-fn as_text(expr: &ast::Expr) -> Option<String> {
-    if let ast::Expr::Value(literal) = expr { literal.value.clone().into_string() } else { None }
 }
 
 fn text(value: &str) -> Expr {
@@ -176,9 +161,9 @@ fn first_present(call: Call<'_>) -> Result<Expr> {
 
 /// `NVL2(tested, if present, if NULL)`. The tested value also counts for the type of the result.
 fn by_presence(call: Call<'_>) -> Result<Expr> {
-    let is_text = call.types().any(|of| *of == Type::String) && call.types().any(Type::is_number);
-    let common = if is_text { Some(Type::String) } else { union(call.types()) };
-    let of = common.ok_or_else(|| call.misuse())?;
+    let has = |wanted: &Type| call.types().any(|of| of == wanted);
+    let strongest = [Type::Timestamp, Type::Date, Type::Bytes, Type::String].into_iter().find(has);
+    let of = strongest.or_else(|| union(call.types())).ok_or_else(|| call.misuse())?;
     let [tested, present, absent] = call.exactly()?.map(|operand| converted(operand, &of).expr);
     Ok(Expr { kind: ExprKind::Case(vec![tested.is_null(), absent, present]), of })
 }

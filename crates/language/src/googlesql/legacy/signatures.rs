@@ -4,7 +4,7 @@ use crate::googlesql::signature::Pattern::{self, *};
 use crate::googlesql::signature::{Signature, signature};
 use scalar::Function;
 use scalar::functions::legacy::{arrays, numbers, sets, strings, time, vectors};
-use scalar::functions::time::conversions::DATE;
+use scalar::functions::time::conversions::{CURRENT_TIMESTAMP, DATE};
 
 const ARRAY: Pattern = Array(&T);
 const INTEGERS: Pattern = Array(&Int64);
@@ -25,7 +25,8 @@ pub(super) const ALIASES: &[(&str, &[&str])] = &[
     ("ARRAY_SUM", &["$INT_ARRAY_SUM"]),
     ("DATE_PART", &["DATEPART"]),
     ("EMPTY", &["ARRAY_EMPTY", "LIST_EMPTY"]),
-    ("MAKE_ARRAY", &["MAKE_LIST"]),
+    ("MAKE_ARRAY", &["MAKE_LIST", "$ARRAY"]),
+    ("NAMED_STRUCT", &["$STRUCT"]),
     ("ROW", &["STRUCT"]),
     ("STRING_TO_ARRAY", &["STRING_TO_LIST"]),
     ("SUBSTR_INDEX", &["SUBSTRING_INDEX"]),
@@ -69,6 +70,7 @@ pub(in crate::googlesql) static SIGNATURES: &[Signature<Function>] = &[
     // Dates and times
     signature("MAKE_DATE", &[Int64, Int64, Int64], Date, &DATE),
     signature("MAKE_TIME", &[Int64, Int64, Int64], String, &time::MAKE_TIME),
+    signature("NOW", &[], Timestamp, &CURRENT_TIMESTAMP),
     signature("CURRENT_TIME", &[], String, &time::CURRENT_TIME),
     signature("DATE_BIN", &[Interval, Any, Any], Timestamp, &time::DATE_BIN).optional(1),
     signature("TO_CHAR", &[Any, String, String], String, &time::TO_CHAR),

@@ -1,13 +1,14 @@
-//! Functions that depend on the time zone of their argument. A TIMESTAMP has none, so the zone is
-//! taken from the way in which the argument is written.
+//! Functions that depend on the time zone of their argument. A TIMESTAMP has none, so they take it
+//! from an `AT TIME ZONE` around the argument. A result with a zone gets such a wrapper too.
 
 use super::conversions::converted;
-use super::{Call, as_call, as_text, text};
+use super::{Call, text};
+use crate::googlesql::time::explicit_zone;
 use engine::tree::Expr;
 use scalar::Type;
 use scalar::functions::legacy::time::{TO_LOCAL_TIME, TO_TIMESTAMP_SECONDS};
+use scalar::functions::time::conversions::AT_TIME_ZONE;
 use scalar::functions::time::{calendar, parts};
-use sqlparser::ast;
 use tables::internal::Result;
 use tables::{Code, Error};
 
@@ -31,15 +32,26 @@ const PARTS: &[(&str, &str)] = &[
     ("EPOCH", "epoch"),
 ];
 
+/// The functions whose results are in UTC, whatever the default time zone is.
+pub(super) const IN_UTC: [&str; 7] = [
+    "FROM_UNIXTIME",
+    "NOW",
+    "TO_LOCAL_TIME",
+    "TO_TIMESTAMP",
+    "TO_TIMESTAMP_MILLIS",
+    "TO_TIMESTAMP_NANOS",
+    "TO_TIMESTAMP_SECONDS",
+];
+
 /// `DATE_PART(part, time)`. It is the only function here that uses the default time zone.
 pub(super) fn part(call: Call<'_>) -> Result<Expr> {
     let name = call.constant(0)?.to_lowercase();
     let name = name.trim_matches(['\'', '"']);
     let found = PARTS.iter().find(|(_, names)| names.split(' ').any(|own| own == name));
     let (part, _) = found.ok_or_else(|| unknown(&call, name))?;
-    let zone = call.written.get(1).and_then(|time| zone_of(time));
+    let zone = zone_of(&call, 1);
     let time = time_operand(call)?;
-    let arguments = [text(part), time].into_iter().chain(zone.as_deref().map(text)).collect();
+    let arguments = [text(part), time].into_iter().chain(zone).collect();
     let result = if *part == "EPOCH" { Type::Float64 } else { Type::Int64 };
     Ok(Expr::call(&parts::EXTRACT, arguments, result))
 }
@@ -53,9 +65,16 @@ pub(super) fn truncate(call: Call<'_>) -> Result<Expr> {
         "MILLISECOND" | "MICROSECOND" => &name,
         _ => return Err(unknown(&call, &name)),
     };
-    let zone = zone_or_utc(&call, 1);
+    let zone = zone_of(&call, 1);
     let time = converted(time_operand(call)?.into(), &Type::Timestamp).expr;
-    Ok(Expr::call(&calendar::TIMESTAMP_TRUNC, vec![time, text(unit), zone], Type::Timestamp))
+    let arguments = vec![time, text(unit), zone.clone().unwrap_or_else(utc)];
+    Ok(zoned(Expr::call(&calendar::TIMESTAMP_TRUNC, arguments, Type::Timestamp), zone))
+}
+
+/// `DATE_BIN(stride, time [, origin])`.
+pub(super) fn bin(call: Call<'_>) -> Result<Expr> {
+    let zone = zone_of(&call, 1);
+    Ok(zoned(call.resolve()?, zone))
 }
 
 /// The second of two arguments, which must be a time.
@@ -70,54 +89,51 @@ fn time_operand(call: Call<'_>) -> Result<Expr> {
     Ok(converted(time, &to).expr)
 }
 
-/// `FROM_UNIXTIME(seconds [, zone])`. The zone matters only to an enclosing call.
+/// `FROM_UNIXTIME(seconds [, zone])`.
 pub(super) fn from_seconds(mut call: Call<'_>) -> Result<Expr> {
-    if call.operands.len() == 2 {
-        call.constant(1)?;
-        call.operands.pop();
-    }
+    let zone = (call.operands.len() == 2).then(|| call.constant(1)).transpose()?;
+    call.operands.truncate(call.operands.len() - usize::from(zone.is_some()));
     if call.operands.len() != 1 || call.types().any(|of| *of != Type::Int64) {
         return Err(call.misuse());
     }
-    Ok(call.run(&TO_TIMESTAMP_SECONDS, Type::Timestamp))
+    Ok(zoned(call.run(&TO_TIMESTAMP_SECONDS, Type::Timestamp), zone.as_deref().map(text)))
 }
 
 /// Passes the zone of the first argument as the last one.
 pub(super) fn in_zone(mut call: Call<'_>) -> Result<Expr> {
-    call.operands.push(zone_or_utc(&call, 0).into());
+    call.operands.push(zone_of(&call, 0).unwrap_or_else(utc).into());
     call.resolve()
 }
 
 /// Converts the first argument to the local time, if it has a zone.
 pub(super) fn of_local_time(mut call: Call<'_>) -> Result<Expr> {
-    if let Some(zone) = call.written.first().and_then(|time| zone_of(time)) {
-        let arguments = vec![call.operands.remove(0).expr, text(&zone)];
+    if let Some(zone) = zone_of(&call, 0) {
+        let arguments = vec![call.operands.remove(0).expr, zone];
         call.operands.insert(0, Expr::call(&TO_LOCAL_TIME, arguments, Type::Timestamp).into());
     }
     call.resolve()
 }
 
-fn zone_or_utc(call: &Call<'_>, index: usize) -> Expr {
-    text(call.written.get(index).and_then(|time| zone_of(time)).as_deref().unwrap_or("UTC"))
+/// Keeps the default time zone from applying to a result.
+pub(super) fn in_utc(time: Expr) -> Expr {
+    let zone = explicit_zone(&time).is_none().then(utc);
+    zoned(time, zone)
 }
 
-/// The zone of a timestamp, unless it is an ordinary one.
-fn zone_of(time: &ast::Expr) -> Option<String> {
-    match time {
-        ast::Expr::Nested(inner) => return zone_of(inner),
-        ast::Expr::AtTimeZone { timestamp: _, time_zone } => return as_text(time_zone),
-        _ => {}
+fn zoned(time: Expr, zone: Option<Expr>) -> Expr {
+    match zone {
+        Some(zone) => Expr::call(&AT_TIME_ZONE, vec![time, zone], Type::Timestamp),
+        None => time,
     }
-    let (name, arguments) = as_call(time)?;
-    match (&name[..], &arguments[..]) {
-        ("FROM_UNIXTIME", [_, zone]) => as_text(zone),
-        ("DATETRUNC" | "DATE_BIN", [_, time, ..]) => zone_of(time),
-        ("NOW" | "FROM_UNIXTIME" | "TO_LOCAL_TIME" | "TO_TIMESTAMP", _)
-        | ("TO_TIMESTAMP_SECONDS" | "TO_TIMESTAMP_MILLIS" | "TO_TIMESTAMP_NANOS", _) => {
-            Some("UTC".to_owned())
-        }
-        _ => None,
-    }
+}
+
+/// The zone of an argument, unless it is an ordinary timestamp.
+fn zone_of(call: &Call<'_>, index: usize) -> Option<Expr> {
+    explicit_zone(&call.operands.get(index)?.expr)
+}
+
+fn utc() -> Expr {
+    text("UTC")
 }
 
 fn unknown(call: &Call<'_>, part: &str) -> Error {

@@ -158,7 +158,7 @@ fn formatted(
 }
 
 /// The zone of `value AT TIME ZONE zone`.
-fn explicit_zone(of: &Expr) -> Option<Expr> {
+pub(super) fn explicit_zone(of: &Expr) -> Option<Expr> {
     match &of.kind {
         ExprKind::Call(function, arguments) if **function == AT_TIME_ZONE => {
             arguments.last().cloned()

@@ -1,9 +1,8 @@
 //! Functions that build arrays, or take them apart by position.
 
-use super::{array, arrow, count, elements};
+use super::{array, arrow, compare, count, elements};
 use crate::functions::{check_size, out_of_range};
-use crate::{Datum, Function, Type, order};
-use std::cmp::Ordering;
+use crate::{Datum, Function, Type};
 use std::iter::{self, repeat, repeat_n};
 use tables::internal::Result;
 
@@ -141,15 +140,6 @@ pub static ARRAY_SORT: Function = Function::new("ARRAY_SORT", |_, of| {
     all.sort_by_key(|element| element.is_null() == has_nulls_last);
     Ok(all.into())
 });
-
-/// The order of elements. Unlike in GoogleSQL, NaN is the greatest float, and -0 is less than 0.
-fn compare(a: &Datum, b: &Datum) -> Ordering {
-    match (a, b) {
-        (Datum::Float64(a), Datum::Float64(b)) => a.total_cmp(b),
-        (Datum::Float32(a), Datum::Float32(b)) => a.total_cmp(b),
-        _ => order::compare(a, b),
-    }
-}
 
 /// `EMPTY(array)`.
 pub static EMPTY: Function =

@@ -5,7 +5,7 @@
 
 use super::time::{self, SECOND_NANOS};
 use crate::functions::time::stamps::{self, iso_timestamp};
-use crate::functions::time::{day, to_date, utc};
+use crate::functions::time::{DAY_NANOS, day, micros_of, to_date, utc};
 use crate::functions::{casts, out_of_range};
 use crate::{Datum, Function, Interval, Type};
 use std::ops::RangeInclusive;
@@ -31,8 +31,12 @@ pub enum Target {
     Plain(Type),
     /// The integers of a range.
     Integer(RangeInclusive<i64>),
+    /// A float of 16 bits.
+    Half,
     /// A decimal with this many digits in all, and after the point.
     Decimal(i64, i64),
+    /// A date, whose day has this many units.
+    Date(i64),
     /// A timestamp. It has a unit of this many nanoseconds, and reads local times in this zone.
     Timestamp(i64, String),
     /// A time of day, with a unit of this many nanoseconds.
@@ -60,7 +64,9 @@ impl Target {
         match self {
             Target::Plain(own) => own.clone(),
             Target::Integer(_) => Type::Int64,
+            Target::Half => Type::Float64,
             Target::Decimal(..) => Type::Numeric,
+            Target::Date(_) => Type::Date,
             Target::Timestamp(..) => Type::Timestamp,
             Target::Time(_) => Type::String,
             Target::Duration(_) => Type::Interval,
@@ -90,6 +96,7 @@ impl Target {
             }
             (Target::List(element, None | Some(1)), _) => Ok(vec![element.cast(value)?].into()),
             (Target::Plain(Type::String), _) => text(value).map(Datum::from),
+            (Target::Plain(Type::Json), _) => casts::cast(&text(value)?.into(), &Type::Json, None),
             (_, Datum::String(text)) => self.read(text).ok_or_else(|| {
                 Error::new(Code::InvalidValue, format!("cannot read '{text}' as {}", self.result()))
             }),
@@ -104,15 +111,16 @@ impl Target {
             Target::Integer(_) => Datum::Int64(text.trim_ascii().parse().ok()?),
             Target::Plain(Type::Bool) => Datum::Bool(truth(text)?),
             Target::Plain(Type::Float32) => Datum::Float32(text.trim_ascii().parse().ok()?),
-            Target::Plain(Type::Float64) => Datum::Float64(text.trim_ascii().parse().ok()?),
+            Target::Plain(Type::Float64) | Target::Half => {
+                Datum::Float64(text.trim_ascii().parse().ok()?)
+            }
             Target::Decimal(..) => casts::cast(&text.into(), &Type::Numeric, None).ok()?,
-            Target::Plain(Type::Date) => Datum::Date(to_date(time::read_date(text)?).ok()?),
+            Target::Date(_) => Datum::Date(to_date(time::read_date(text)?).ok()?),
             Target::Timestamp(_, zone) => {
                 Datum::Timestamp(iso_timestamp(text, stamps::zone(zone)?)?)
             }
             Target::Time(unit) => return time::clock_text(time::read_clock(text)?, *unit),
             Target::Plain(Type::Interval) => Interval::parse(text).ok()?.into(),
-            Target::Plain(Type::Json) => Datum::Json(text.into()),
             _ => text.as_bytes().into(),
         };
         self.convert(&value)
@@ -131,10 +139,16 @@ impl Target {
             (Target::Plain(T::Float32), _) => D::Float32(whole(value)? as f32),
             (Target::Plain(T::Float64), _) => D::Float64(whole(value)? as f64),
             (Target::Decimal(digits, scale), _) => decimal(value, *digits, *scale)?,
-            (Target::Plain(T::Date), D::Timestamp(at)) => {
-                D::Date(to_date(utc(*at).ok()?.date()).ok()?)
+            (Target::Half, _) => {
+                half(Target::Plain(T::Float64).convert(value)?.float().ok()?).into()
             }
-            (Target::Plain(T::Date), _) => D::Date(to_date(day(whole(value)?).ok()?).ok()?),
+            (Target::Date(units), _) => {
+                let days = time::nanos(value, DAY_NANOS / units)?.div_euclid(DAY_NANOS.into());
+                D::Date(to_date(day(days).ok()?).ok()?)
+            }
+            (Target::Timestamp(_, zone), D::Date(days)) => D::Timestamp(
+                stamps::zone(zone)?.timestamp(micros_of(day(*days).ok()?.into())).ok()?,
+            ),
             (Target::Timestamp(unit, _), _) => time::timestamp(time::nanos(value, *unit)?, *unit)?,
             (Target::Time(unit), _) => time::clock_text(time::nanos(value, *unit)?, *unit)?,
             (Target::Duration(_) | Target::Plain(T::Interval), D::Interval(_)) => value.clone(),
@@ -144,9 +158,7 @@ impl Target {
             (Target::Plain(T::Bytes), D::Int64(int)) => int.to_le_bytes()[..].into(),
             (Target::Fixed(16), D::Bytes(bytes)) => D::Uuid(bytes[..].try_into().ok()?),
             (Target::Fixed(length), D::Bytes(bytes)) if bytes.len() == *length => value.clone(),
-            (Target::Plain(T::Bytes), D::Bytes(_)) | (Target::Plain(T::Json), D::Json(_)) => {
-                value.clone()
-            }
+            (Target::Plain(T::Bytes), D::Bytes(_)) => value.clone(),
             _ => return None,
         })
     }
@@ -157,6 +169,7 @@ impl From<&Type> for Target {
         match of {
             Type::Int64 => Target::Integer(i64::MIN..=i64::MAX),
             Type::Numeric => Target::Decimal(38, numeric::SCALE),
+            Type::Date => Target::Date(1),
             Type::Timestamp => Target::Timestamp(1_000, "UTC".to_owned()),
             Type::Array(element) => Target::List(Box::new((&**element).into()), None),
             other => Target::Plain(other.clone()),
@@ -182,16 +195,19 @@ fn read(name: &str) -> Option<Target> {
         "UInt16" => unsigned(16),
         "UInt32" => unsigned(32),
         "UInt64" => unsigned(63),
+        "Float16" => Target::Half,
         "Float32" => Target::Plain(Type::Float32),
         "Float64" => Target::Plain(Type::Float64),
         "Decimal32" | "Decimal64" | "Decimal128" | "Decimal256" => Target::Decimal(
             first.trim().parse::<u8>().ok()?.into(),
             rest.trim().parse::<i8>().ok()?.into(),
         ),
-        "Utf8" | "Utf8View" | "LargeUtf8" => Target::Plain(Type::String),
+        "Utf8" | "Utf8View" => Target::Plain(Type::String),
+        "LargeUtf8" => Target::Plain(Type::Json),
         "Binary" | "BinaryView" | "LargeBinary" => Target::Plain(Type::Bytes),
         "FixedSizeBinary" => Target::Fixed(inner.parse().ok()?),
-        "Date32" | "Date64" => Target::Plain(Type::Date),
+        "Date32" => Target::Date(1),
+        "Date64" => Target::Date(86_400_000),
         "Timestamp" => {
             let zone = rest.split('"').nth(1).unwrap_or("UTC");
             Target::Timestamp(unit(first)?, zone.to_owned())
@@ -255,6 +271,13 @@ pub(super) fn whole(value: &Datum) -> Option<i64> {
     }
 }
 
+/// Rounds to the nearest float of 16 bits.
+fn half(float: f64) -> f64 {
+    let step = (float.abs().log2().floor().clamp(-14.0, 15.0) - 10.0).exp2();
+    let rounded = (float / step).round_ties_even() * step;
+    if rounded.abs() > 65_504.0 { f64::INFINITY.copysign(float) } else { rounded }
+}
+
 fn decimal(value: &Datum, digits: i64, scale: i64) -> Option<Datum> {
     let units = match value {
         Datum::Numeric(units) => *units,
@@ -279,6 +302,18 @@ fn truth(text: &str) -> Option<bool> {
     (is_true != begins(["false", "no", "off", "0"])).then_some(is_true)
 }
 
+/// The text that a result shows for an array inside an array: `[a, , b]`.
+pub(crate) fn nested_text(value: &Datum) -> String {
+    match value {
+        Datum::Null => String::new(),
+        Datum::Bytes(bytes) => hex::encode(bytes),
+        Datum::Array(all) => {
+            format!("[{}]", all.iter().map(nested_text).collect::<Vec<String>>().join(", "))
+        }
+        other => text(other).unwrap_or_else(|_| other.to_string()),
+    }
+}
+
 /// Converts a value to text.
 pub(super) fn text(value: &Datum) -> Result<String> {
     Ok(match value {
@@ -290,6 +325,7 @@ pub(super) fn text(value: &Datum) -> Result<String> {
             format!("{sign}{}.{:09}", units.abs() / numeric::ONE, units.abs() % numeric::ONE)
         }
         Datum::Timestamp(micros) => format!("{:?}Z", utc(*micros)?),
+        Datum::Interval(of) if of.is_difference => time::duration_text(of),
         Datum::Json(text) => text.as_str().to_owned(),
         Datum::Array(_) | Datum::Struct(_) => {
             return Err(Error::type_error("an ARRAY or a STRUCT cannot be converted to STRING"));

@@ -21,7 +21,8 @@ pub mod arrow;
 pub mod time;
 
 use super::check_size;
-use crate::Datum;
+use crate::{Datum, order};
+use std::cmp::Ordering;
 use tables::internal::Result;
 
 /// The size that each value has besides its content, in bytes.
@@ -53,6 +54,15 @@ fn array(name: &str, elements: impl IntoIterator<Item = Datum>) -> Result<Datum>
 /// The elements of an array. A NULL has none.
 fn elements(of: &Datum) -> &[Datum] {
     of.parts().unwrap_or_default()
+}
+
+/// The order of elements. Unlike in GoogleSQL, NaN is the greatest float, and -0 is less than 0.
+fn compare(a: &Datum, b: &Datum) -> Ordering {
+    match (a, b) {
+        (Datum::Float64(a), Datum::Float64(b)) => a.total_cmp(b),
+        (Datum::Float32(a), Datum::Float32(b)) => a.total_cmp(b),
+        _ => order::compare(a, b),
+    }
 }
 
 /// An argument as a count. A negative number counts as 0.

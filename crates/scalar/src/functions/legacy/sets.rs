@@ -1,23 +1,28 @@
 //! Functions that look for elements in arrays. A NULL element equals NULL, and a NaN equals NaN.
 
-use super::{array, count, elements};
+use super::{array, compare, count, elements};
 use crate::functions::out_of_range;
 use crate::{Datum, Function, order};
 use std::collections::BTreeSet;
 use tables::internal::Result;
 
+/// The distinct elements of an array, as keys.
+type Keys = BTreeSet<Vec<u8>>;
+
 /// `ARRAY_HAS(array, element)`.
 pub static ARRAY_HAS: Function =
     Function::new("ARRAY_HAS", |_, of| Ok(indexes(of).next().is_some().into())).infallible();
 
-/// `ARRAY_HAS_ALL(array, elements)`.
+/// `ARRAY_HAS_ALL(array, elements)`. It is TRUE if the elements are NULL.
 pub static ARRAY_HAS_ALL: Function =
-    Function::new("ARRAY_HAS_ALL", |_, of| Ok(keys(&of[0]).is_superset(&keys(&of[1])).into()))
+    Function::new("ARRAY_HAS_ALL", |_, of| Ok(has(of, BTreeSet::is_superset)))
+        .taking_null()
         .infallible();
 
-/// `ARRAY_HAS_ANY(array, elements)`.
+/// `ARRAY_HAS_ANY(array, elements)`. It is FALSE if the elements are NULL.
 pub static ARRAY_HAS_ANY: Function =
-    Function::new("ARRAY_HAS_ANY", |_, of| Ok((!keys(&of[0]).is_disjoint(&keys(&of[1]))).into()))
+    Function::new("ARRAY_HAS_ANY", |_, of| Ok(has(of, |own, wanted| !own.is_disjoint(wanted))))
+        .taking_null()
         .infallible();
 
 /// `ARRAY_POSITION(array, element [, start])`. It is NULL if the element is not found.
@@ -89,10 +94,16 @@ pub static ARRAY_EXCEPT: Function = Function::new("ARRAY_EXCEPT", |_, of| {
 })
 .infallible();
 
+/// Compares the keys of two arrays. A NULL array gives NULL only if some elements are wanted.
+fn has(of: &[Datum], test: fn(&Keys, &Keys) -> bool) -> Datum {
+    let wanted = keys(&of[1]);
+    (!of[0].is_null() || wanted.is_empty()).then(|| test(&keys(&of[0]), &wanted)).into()
+}
+
 /// The indexes at which the first argument contains the second.
 fn indexes(of: &[Datum]) -> impl Iterator<Item = usize> {
     let all = elements(&of[0]);
-    (0..all.len()).filter(move |index| order::compare(&all[*index], &of[1]).is_eq())
+    (0..all.len()).filter(move |index| compare(&all[*index], &of[1]).is_eq())
 }
 
 fn position(index: usize) -> Datum {
@@ -129,7 +140,7 @@ fn distinct(arrays: &[Datum]) -> impl Iterator<Item = Datum> {
     })
 }
 
-fn keys(array: &Datum) -> BTreeSet<Vec<u8>> {
+fn keys(array: &Datum) -> Keys {
     elements(array).iter().map(key).collect()
 }
 

@@ -10,6 +10,7 @@ use crate::functions::{check_size, out_of_range};
 use crate::{Datum, Function, Interval, Volatility};
 use chrono::format::{self, Parsed, StrftimeItems};
 use chrono::{Datelike, FixedOffset, Months, NaiveDate, NaiveDateTime, NaiveTime, TimeDelta};
+use std::cmp::Ordering;
 use std::fmt::Write;
 use std::iter;
 use tables::internal::Result;
@@ -100,7 +101,7 @@ pub static CURRENT_TIME: Function =
     Function::new("CURRENT_TIME", |call, _| Ok(utc(call.context.now)?.time().to_string().into()))
         .with_volatility(Volatility::Statement);
 
-/// `TO_LOCAL_TIME(timestamp, zone)`: the time at which UTC shows what the zone shows now.
+/// `TO_LOCAL_TIME(timestamp, zone)`: the local time, as if it were a time in UTC.
 pub static TO_LOCAL_TIME: Function = Function::new("TO_LOCAL_TIME", |_, of| {
     in_range(micros_of(zone(&of[1])?.local(micros_of(moment(&of[0])?))?)).map(Datum::Timestamp)
 });
@@ -109,7 +110,8 @@ pub static TO_LOCAL_TIME: Function = Function::new("TO_LOCAL_TIME", |_, of| {
 pub static TO_CHAR: Function = Function::new("TO_CHAR", |_, of| {
     let format = of[1].text()?;
     if let Datum::Interval(duration) = &of[0] {
-        return Ok(duration_text(duration, format).into());
+        let is_iso = format.eq_ignore_ascii_case("ISO8601");
+        return Ok(if is_iso { duration.to_string() } else { duration_text(duration) }.into());
     }
     check_size("TO_CHAR", format.len() + SPECIFIER_BYTES_MAX * format.matches('%').count())?;
     let at = moment(&of[0])?;
@@ -120,10 +122,8 @@ pub static TO_CHAR: Function = Function::new("TO_CHAR", |_, of| {
     Ok(text.into())
 });
 
-fn duration_text(of: &Interval, format: &str) -> String {
-    if format.eq_ignore_ascii_case("ISO8601") {
-        return of.to_string();
-    }
+/// Writes a duration with all its units.
+pub(super) fn duration_text(of: &Interval) -> String {
     let minutes = of.nanos / SECOND_NANOS / 60;
     let micros = (of.nanos / 1_000 % 60_000_000).abs();
     let sign = if of.nanos < 0 && micros > 0 { "-" } else { "" };
@@ -142,7 +142,7 @@ pub static DATE_BIN: Function = Function::new("DATE_BIN", |_, of| {
         (months, 0, 0) => binned_by_months(at, origin, months.into()),
         _ => return Err(Error::unsupported("a stride with months must have no smaller unit")),
     };
-    Ok(start.and_then(|start| timestamp(start.into(), 1)).into())
+    start.and_then(|start| timestamp(start.into(), 1)).ok_or_else(|| unfit(&of[1]))
 });
 
 fn binned(at: NaiveDateTime, origin: NaiveDateTime, stride: i128) -> Option<i64> {
@@ -184,7 +184,7 @@ fn series(name: &str, of: &[Datum], has_end: bool) -> Result<Datum> {
 }
 
 fn integers(start: i64, end: i64, step: i64, has_end: bool) -> Result<Vec<Datum>> {
-    let all = until(start, end, has_end, |own| own.checked_add(step))?;
+    let all = until(start, end, has_end, 0.cmp(&step), |own| own.checked_add(step))?;
     Ok(all.map(Datum::Int64).collect())
 }
 
@@ -200,7 +200,9 @@ fn times(start: &Datum, end: &Datum, step: Interval, has_end: bool) -> Result<Ve
     if is_date && !has_end {
         end = moved(end, -1).ok_or_else(|| outside("DATE"))?;
     }
-    let all = until(moment(start)?, end, has_end || is_date, |at| moved(at, 1))?;
+    let start = moment(start)?;
+    let direction = start.cmp(&moved(start, 1).ok_or_else(|| outside("TIMESTAMP"))?);
+    let all = until(start, end, has_end || is_date, direction, |at| moved(at, 1))?;
     if is_date {
         all.map(|at| to_date(at.date()).map(Datum::Date)).collect()
     } else {
@@ -209,14 +211,15 @@ fn times(start: &Datum, end: &Datum, step: Interval, has_end: bool) -> Result<Ve
 }
 
 /// Steps from `start` to `end`, but returns at most one value more than a series may have.
+/// `direction` is the order of a value and the next one.
 fn until<T: Copy + Ord>(
     start: T,
     end: T,
     has_end: bool,
+    direction: Ordering,
     next: impl Fn(T) -> Option<T>,
 ) -> Result<impl Iterator<Item = T>> {
-    let direction = next(start).map_or(start.cmp(&end), |second| start.cmp(&second));
-    if next(start) == Some(start) {
+    if direction.is_eq() {
         return Err(out_of_range("the step of a series must not be 0"));
     }
     let all = iter::successors(Some(start), move |own| next(*own));
