@@ -173,12 +173,18 @@ pub fn call(name: &str, operands: Vec<Operand>, zone: Option<&Zone>) -> Result<E
 
 /// The error for a name that no function has.
 fn unknown(name: &str) -> Error {
+    /// The functions that have no signature.
+    const SPECIAL: &str = "ADDDATE COALESCE COSINE_DISTANCE CUME_DIST DATE_ADD DATE_DIFF DATE_SUB \
+        DATE_TRUNC DENSE_RANK DOT_PRODUCT EUCLIDEAN_DISTANCE EXTRACT FIRST_VALUE \
+        GENERATE_DATE_ARRAY GREATEST IF IFNULL LAG LAST_VALUE LEAD LEAST NTH_VALUE NTILE NULLIF \
+        PERCENT_RANK RANK ROW_NUMBER SAFE_CAST SUBDATE TIMESTAMP_ADD TIMESTAMP_DIFF TIMESTAMP_SUB \
+        TIMESTAMP_TRUNC";
     let written = name.to_lowercase();
     let message = format!("function `{written}` does not exist");
     let error = Error::new(Code::UnknownFunction, message).with_object("function", &written);
     let is_legacy = |name: &str| super::legacy::SIGNATURES.iter().any(|own| own.name == name);
     let scalars = super::functions().map(|own| own.name).filter(|name| !is_legacy(name));
-    let known = scalars.chain(super::aggregates().map(|own| own.name));
+    let known = scalars.chain(super::aggregates().map(|own| own.name)).chain(SPECIAL.split(' '));
     match tables::nearest(name, known.filter(|name| name.starts_with(char::is_alphabetic))) {
         Some(meant) => error.with_hint(format!("did you mean `{meant}`?")),
         None => error,

@@ -114,7 +114,7 @@ fn positional<'c>(function: &str, argument: &'c FunctionArg) -> Result<&'c ast::
         FunctionArg::Named { name, .. } => {
             Err(Error::type_error(format!("{function} has no optional argument `{name}`")))
         }
-        other => Err(Error::type_error(format!("{function} does not accept `{other}`"))),
+        other => Err(Error::unsupported(format!("`{other}` is not supported in {function}"))),
     }
 }
 

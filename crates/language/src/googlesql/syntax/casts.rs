@@ -1,5 +1,6 @@
 //! `CAST`, `SAFE_CAST`, and the names of types.
 
+use super::literals;
 use crate::bind::{Binder, Form, Operand};
 use crate::googlesql::conversions::{construct, number};
 use engine::tree::{Expr, ExprKind};
@@ -16,16 +17,40 @@ pub(super) fn bind(
     of: &ast::Expr,
     to: &DataType,
 ) -> Result<Operand> {
-    let operand = binder.expr(of)?;
     // `ARRAY<INTERVAL>[…]` is the only place where this type has a name.
-    if operand.expr.of.element() == Some(&Type::Interval) && to.to_string() == "ARRAY<INTERVAL>" {
-        return Ok(operand);
+    let is_intervals = matches!(of, ast::Expr::Array(_)) && to.to_string() == "ARRAY<INTERVAL>";
+    let to = if is_intervals { Type::Interval.array() } else { named(to)? };
+    bind_as(binder, of, &to, *kind != CastKind::Cast)
+}
+
+/// Binds an expression and casts it. The elements of an array literal need no common type.
+pub(super) fn bind_as(
+    binder: &mut Binder<'_>,
+    of: &ast::Expr,
+    to: &Type,
+    is_safe: bool,
+) -> Result<Operand> {
+    match (of, to) {
+        (ast::Expr::Nested(inner), _) => bind_as(binder, inner, to, is_safe),
+        (ast::Expr::Array(array), Type::Array(element)) if is_by_parts(element, is_safe) => {
+            let parts = array.elem.iter().map(|part| bind_as(binder, part, element, is_safe));
+            Ok(of_parts(parts.collect::<Result<_>>()?, to))
+        }
+        _ => cast(binder.expr(of)?, to, is_safe),
     }
-    cast(operand, &named(to)?, *kind != CastKind::Cast)
+}
+
+/// Whether each element of an array literal is cast by itself. `SAFE_CAST` makes a whole array
+/// NULL, but only single fields of a STRUCT.
+fn is_by_parts(element: &Type, is_safe: bool) -> bool {
+    !is_safe || matches!(element, Type::Struct(_))
 }
 
 /// Converts an operand as `CAST` does, or as `SAFE_CAST`.
-pub(crate) fn cast(operand: Operand, to: &Type, is_safe: bool) -> Result<Operand> {
+pub(super) fn cast(operand: Operand, to: &Type, is_safe: bool) -> Result<Operand> {
+    if literals::is_too_large(&operand) && *to != Type::Int64 {
+        return call(operand.expr.operands()[0].clone(), to, is_safe).map(Operand::from);
+    }
     let Operand { expr, form } = operand;
     match (form, to) {
         // The gateway writes a NULL parameter in this way, and a string parameter can be a date.
@@ -43,10 +68,8 @@ pub(crate) fn cast(operand: Operand, to: &Type, is_safe: bool) -> Result<Operand
                 return Ok(Expr::literal(value, to.clone()).into());
             }
         }
-        // `SAFE_CAST` makes a whole array NULL, but only single fields of a STRUCT.
         (Form::Parts(parts), Type::Array(element))
-            if expr.of.element().is_some()
-                && (!is_safe || matches!(**element, Type::Struct(_))) =>
+            if expr.of.element().is_some() && is_by_parts(element, is_safe) =>
         {
             let parts = parts.into_iter().map(|part| cast(part, element, is_safe));
             return Ok(of_parts(parts.collect::<Result<_>>()?, to));

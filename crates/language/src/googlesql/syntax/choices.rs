@@ -7,6 +7,7 @@ use crate::googlesql::conversions::{combined_type, convert, convert_all};
 use crate::googlesql::signature::misuse;
 use engine::tree::{Expr, ExprKind};
 use scalar::Type;
+use scalar::functions::casts::TRUTH;
 use scalar::functions::operators::{GREATEST, LEAST, NULLIF};
 use scalar::order::Comparison;
 use sqlparser::ast::{self, CaseWhen};
@@ -99,7 +100,8 @@ fn condition(operand: Operand) -> Result<Expr> {
             let float = casts::cast(operand, &Type::Float64, false)?.expr;
             Ok(Expr::compare(Comparison::NotEqual, float, Expr::literal(0.0, Type::Float64)))
         }
-        (Type::Bool | Type::Int64 | Type::String, _) | (_, Form::Null) => {
+        (Type::String, _) => Ok(Expr::call(&TRUTH, vec![operand.expr], Type::Bool)),
+        (Type::Bool | Type::Int64, _) | (_, Form::Null) => {
             Ok(casts::cast(operand, &Type::Bool, false)?.expr)
         }
         (other, _) => Err(Error::type_error(format!("a condition must be a BOOL, not {other}"))),

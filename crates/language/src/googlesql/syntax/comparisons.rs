@@ -1,11 +1,11 @@
-//! Comparisons: `=` and `<`, `IS`, `BETWEEN`, `IN`, `ANY` and `ALL`.
+//! Comparisons: `=` and `<`, `IS`, `BETWEEN`, `IN` and `ANY`.
 
 use super::{bind_all, literals, sharing};
 use crate::bind::{Binder, Form, Operand};
 use crate::googlesql::conversions::{Mismatch, construct, convert, convert_all, find_common};
 use engine::tree::Expr;
 use scalar::Type;
-use scalar::functions::operators::{ALL, ANY, IS_NOT_DISTINCT};
+use scalar::functions::operators::{ANY, IS_NOT_DISTINCT};
 use scalar::order::Comparison;
 use sqlparser::ast::{self, BinaryOperator};
 use std::iter::once;
@@ -114,24 +114,22 @@ pub(crate) fn is_in(binder: &mut Binder<'_>, value: Operand, array: Operand) -> 
     Ok(value.is_in(array))
 }
 
-/// Binds `value < ANY(array)`. `quantifier` is `ANY` or `ALL`.
-pub(super) fn quantified(
+/// Binds `value < ANY(array)`.
+pub(super) fn any(
     binder: &mut Binder<'_>,
-    quantifier: &str,
     value: &ast::Expr,
     operator: &BinaryOperator,
     array: &ast::Expr,
 ) -> Result<Expr> {
     let is_query = matches!(array, ast::Expr::Subquery(_));
     let Some(comparison) = comparison(operator).filter(|_| !is_query) else {
-        return Err(Error::unsupported(format!("{operator} {quantifier} is not supported here")));
+        return Err(Error::unsupported(format!("{operator} ANY is not supported here")));
     };
     let value = binder.expr(value)?;
     let array = binder.expr(array)?;
     let [value, array] = value_and_array(binder, value, array, None)?;
     let symbol = Expr::literal(comparison.symbol(), Type::String);
-    let function = if quantifier == "ANY" { &ANY } else { &ALL };
-    Ok(Expr::call(function, vec![value, array, symbol], Type::Bool))
+    Ok(Expr::call(&ANY, vec![value, array, symbol], Type::Bool))
 }
 
 /// Converts a value and the elements of a list to their common type.

@@ -5,7 +5,7 @@ use crate::bind::{Binder, Form, Operand};
 use crate::googlesql::conversions::{self, convert};
 use crate::parse::position;
 use engine::tree::{Expr, ExprKind};
-use scalar::functions::casts::{CAST, cast, is_possible};
+use scalar::functions::casts::{CAST, TRUTH, cast, is_possible};
 use scalar::{Datum, Type, Zone};
 use sqlparser::ast::{self, Spanned, TypedString, UnaryOperator, Value as Literal};
 use tables::internal::Result;
@@ -63,6 +63,10 @@ pub(super) fn typed(typed: &TypedString, zone: Option<&Zone>) -> Result<Operand>
         return Err(Error::type_error(format!("{value} is not a literal of type {of}")));
     };
     let read = match of {
+        Type::Bool => {
+            let text = Expr::literal(text, Type::String);
+            return Ok(Expr::call(&TRUTH, vec![text], of).into());
+        }
         // A cast would round, and it reads no documents.
         Type::Numeric | Type::Float32 | Type::Json => strictly(&text, &of),
         _ => cast(&text.into(), &of, zone),

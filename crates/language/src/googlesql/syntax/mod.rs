@@ -9,7 +9,6 @@ mod literals;
 mod operators;
 mod patterns;
 
-pub(crate) use casts::cast;
 pub(crate) use comparisons::{compare, is_in};
 pub(crate) use constructors::{access, member};
 pub(crate) use literals::for_column;
@@ -75,10 +74,7 @@ fn predicate(binder: &mut Binder<'_>, expr: &ast::Expr) -> Result<Expr> {
             (comparisons::in_array(binder, expr, array_expr), *negated)
         }
         E::AnyOp { left, compare_op, right, is_some: _ } => {
-            (comparisons::quantified(binder, "ANY", left, compare_op, right), false)
-        }
-        E::AllOp { left, compare_op, right } => {
-            (comparisons::quantified(binder, "ALL", left, compare_op, right), false)
+            (comparisons::any(binder, left, compare_op, right), false)
         }
         E::Like { negated, any: false, expr, pattern, escape_char } => {
             (patterns::bind(binder, Kind::Like, expr, pattern, escape_char.as_ref()), *negated)

@@ -162,23 +162,19 @@ pub(super) fn arithmetic(
     operator: &BinaryOperator,
     mut both: [Operand; 2],
 ) -> Result<Expr> {
-    // A string literal stands for a date or a time only beside another such operand.
-    let is_time =
-        |of: &Operand| matches!(of.expr.of, Type::Date | Type::Timestamp | Type::Interval);
-    if !both.iter().any(is_time) {
-        let texts = both.iter_mut().filter(|of| matches!(of.form, Form::Text));
-        texts.for_each(|text| text.form = Form::Fixed);
-    }
+    // Here a string literal never stands for a date or a time.
+    let texts = both.iter_mut().filter(|of| matches!(of.form, Form::Text));
+    texts.for_each(|text| text.form = Form::Fixed);
     let types = both.each_ref().map(Operand::type_name);
     signature::call(&operator.to_string(), both.into(), binder.zone()).map_err(|error| {
         if error.code() == Code::Type { mismatch(operator, &types) } else { error }
     })
 }
 
-/// Binds `||`. BYTES beside a STRING count as its UTF-8 form.
+/// Binds `||`. Beside a STRING, BYTES and an INTERVAL become one.
 fn concatenated(binder: &Binder<'_>, both: [Operand; 2]) -> Result<Expr> {
     let has = |wanted: Type| both.iter().any(|of| of.expr.of == wanted);
-    let both = if has(Type::String) && has(Type::Bytes) {
+    let both = if has(Type::String) && (has(Type::Bytes) || has(Type::Interval)) {
         both.into_iter().map(|of| casts::cast(of, &Type::String, false)).collect::<Result<_>>()?
     } else {
         Vec::from(both)

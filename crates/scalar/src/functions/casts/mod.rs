@@ -29,6 +29,20 @@ pub static CAST: Function =
 pub static READ: Function =
     Function::new("READ", |call, of| cast(&of[0], call.result, call.context.zone));
 
+/// Reads a text as a condition. Unlike [`CAST`], it also accepts words such as `yes` and `off`.
+pub static TRUTH: Function = Function::new("TRUTH", |_, of| {
+    let word = of[0].text()?.trim().to_ascii_lowercase();
+    let begins =
+        |words: [&str; 2]| !word.is_empty() && words.iter().any(|of| of.starts_with(&word));
+    match &word[..] {
+        "1" | "on" => Ok(Datum::Bool(true)),
+        "0" | "of" | "off" => Ok(Datum::Bool(false)),
+        _ if begins(["true", "yes"]) => Ok(Datum::Bool(true)),
+        _ if begins(["false", "no"]) => Ok(Datum::Bool(false)),
+        _ => cast(&of[0], &Type::Bool, None),
+    }
+});
+
 /// Whether at least some values of the type `from` can be cast to the type `to`.
 pub fn is_possible(from: &Type, to: &Type) -> bool {
     use Type as T;

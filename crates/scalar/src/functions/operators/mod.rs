@@ -60,25 +60,6 @@ pub static ANY: Function = Function::new("ANY", |_, of| {
 .taking_null()
 .infallible();
 
-/// `value < ALL(array)`. The third argument is the symbol of the comparison.
-pub static ALL: Function = Function::new("ALL", |_, of| {
-    let comparison = comparison(&of[2])?;
-    if of[1].is_null() {
-        return Ok(Datum::Null);
-    }
-    let mut result = Datum::Bool(true);
-    for element in of[1].parts()? {
-        match comparison.holds(&of[0], element) {
-            Some(true) => {}
-            Some(false) => return Ok(Datum::Bool(false)),
-            None => result = Datum::Null,
-        }
-    }
-    Ok(result)
-})
-.taking_null()
-.infallible();
-
 /// `NULLIF`.
 pub static NULLIF: Function = Function::new("NULLIF", |_, of| {
     let is_equal = Comparison::Equal.holds(&of[0], &of[1]) == Some(true);
