@@ -2,11 +2,13 @@
 
 use super::signature::Pattern::{Any, Array, Bool, Bytes, Int64, String, Uuid};
 use super::signature::{self, Signature, signature};
-use crate::bind::{Binder, Operand};
+use super::syntax::cast;
+use crate::bind::{Binder, Form, Operand};
 use engine::tree::Expr;
+use scalar::functions::legacy::arrow::CAST_TO_TYPE;
 use scalar::functions::strings::*;
 use scalar::{Function, Type};
-use sqlparser::ast::{self, TrimWhereField};
+use sqlparser::ast::{self, FunctionArg, FunctionArgExpr, TrimWhereField};
 use tables::Error;
 use tables::internal::Result;
 
@@ -118,13 +120,43 @@ pub(super) static SIGNATURES: &[Signature<Function>] = &[
     signature("UPPER", &[Bytes], Bytes, &UPPER),
 ];
 
+/// The functions that convert other values to text, and the positions at which they do. GoogleSQL
+/// refuses such calls, but stored expressions may contain them.
+const LENIENT: [(&str, &[usize]); 8] = [
+    ("CHARACTER_LENGTH", &[0]),
+    ("CHAR_LENGTH", &[0]),
+    ("OVERLAY", &[0, 1]),
+    ("REGEXP_INSTR", &[0, 1, 4]),
+    ("REVERSE", &[0]),
+    ("SUBSTR", &[0]),
+    ("SUBSTRING", &[0]),
+    ("TRANSLATE", &[0, 1, 2]),
+];
+
 /// Binds a call that no signature can describe. `name` is in upper case.
 pub(super) fn special(
-    _binder: &mut Binder<'_>,
-    _name: &str,
-    _call: &ast::Function,
+    binder: &mut Binder<'_>,
+    name: &str,
+    call: &ast::Function,
 ) -> Result<Option<Operand>> {
-    Ok(None)
+    let has_form = matches!(name, "NORMALIZE" | "NORMALIZE_AND_CASEFOLD");
+    let ast::FunctionArguments::List(list) = &call.args else { return Ok(None) };
+    if !has_form && name != "CONCAT" && LENIENT.iter().all(|(own, _)| *own != name) {
+        return Ok(None);
+    }
+    let mut operands = Vec::with_capacity(list.args.len());
+    for argument in &list.args {
+        let FunctionArg::Unnamed(FunctionArgExpr::Expr(value)) = argument else {
+            return Err(Error::type_error(format!("{name} does not accept `{argument}`")));
+        };
+        operands.push(match value {
+            ast::Expr::Identifier(form) if has_form && operands.len() == 1 => {
+                Expr::literal(&form.value[..], Type::String).into()
+            }
+            _ => binder.expr(value)?,
+        });
+    }
+    apply(binder, name, operands).map(Some)
 }
 
 /// Binds `SUBSTRING`, `TRIM`, `POSITION` or `OVERLAY`, for which the parser has own nodes.
@@ -161,7 +193,50 @@ pub(super) fn node(binder: &mut Binder<'_>, expr: &ast::Expr) -> Result<Operand>
         }
         _ => return Err(Error::internal("the expression is not a string function")),
     };
+    apply(binder, name, operands)
+}
+
+/// Binds a call, with the conversions to text that its function allows.
+fn apply(binder: &Binder<'_>, name: &str, operands: Vec<Operand>) -> Result<Operand> {
+    if name == "CONCAT" {
+        return concatenate(binder, operands);
+    }
+    let positions = LENIENT.iter().find(|(own, _)| *own == name).map_or(&[][..], |(_, all)| all);
+    let converted = |(position, operand): (usize, Operand)| {
+        let is_lenient = positions.contains(&position) && !matches!(operand.form, Form::Null);
+        if is_lenient { as_text(name, operand) } else { Ok(operand) }
+    };
+    let operands = operands.into_iter().enumerate().map(converted).collect::<Result<_>>()?;
     Ok(signature::call(name, operands, binder.zone())?.into())
+}
+
+/// Converts an operand of a [lenient](LENIENT) function, if the function does so for its type.
+fn as_text(name: &str, operand: Operand) -> Result<Operand> {
+    let is_substr = name.starts_with("SUBSTR");
+    let function = match &operand.expr.of {
+        Type::Float32 if !is_substr => return as_text(name, cast(operand, &Type::Float64, false)?),
+        Type::Bool | Type::Int64 | Type::Float32 | Type::Float64 => &CAST_TO_TYPE,
+        Type::Date | Type::Timestamp | Type::Interval => &CAST_TO_TYPE,
+        Type::Bytes if !is_substr && name != "REVERSE" => &CAST_TO_TYPE,
+        Type::Numeric | Type::Json if is_substr => &CAST_TO_TYPE,
+        Type::Array(of) if is_substr && !matches!(**of, Type::Uuid | Type::Struct(_)) => {
+            &ARRAY_TEXT
+        }
+        _ => return Ok(operand),
+    };
+    Ok(Expr::call(function, vec![operand.expr], Type::String).into())
+}
+
+/// Binds `CONCAT`. Other values than BYTES and UUID become text as in `CAST`. BYTES become text if
+/// another operand is text.
+fn concatenate(binder: &Binder<'_>, mut operands: Vec<Operand>) -> Result<Operand> {
+    let is_bytes = |of: &Operand| of.expr.of == Type::Bytes || matches!(of.form, Form::Null);
+    let has_text = |of: &Operand| of.expr.of.has_order() && of.expr.of != Type::Uuid;
+    if !operands.iter().all(is_bytes) && operands.iter().all(has_text) {
+        let text = |operand| cast(operand, &Type::String, false);
+        operands = operands.into_iter().map(text).collect::<Result<_>>()?;
+    }
+    Ok(signature::call("CONCAT", operands, binder.zone())?.into())
 }
 
 /// Binds the operands that are present.

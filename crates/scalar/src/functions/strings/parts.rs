@@ -1,6 +1,7 @@
 //! Functions that measure, cut or join values by position.
 
-use super::sequence::{Sequence, count, skipped};
+use super::sequence::{Sequence, append, count, skipped};
+use crate::functions::legacy::arrow::CAST_TO_TYPE;
 use crate::functions::{check_size, out_of_range};
 use crate::{Datum, Function};
 use tables::internal::Result;
@@ -20,6 +21,22 @@ pub static SUBSTR: Function = Function::new("SUBSTR", |_, of| {
     let whole = Sequence::of(&of[0])?;
     let length = of.get(2).map_or(Ok(usize::MAX), |length| count("SUBSTR", "length", length))?;
     whole.with(whole.skip(skipped(of[1].int()?, || whole.length())).take(length).bytes)
+});
+
+/// The text that `SUBSTR` cuts if its argument is an array, such as `[1, , 3]`.
+pub static ARRAY_TEXT: Function = Function::new("ARRAY_TEXT", |call, of| {
+    let mut text = b"[".to_vec();
+    for (index, element) in of[0].parts()?.iter().enumerate() {
+        append("SUBSTR", &mut text, if index == 0 { b"" } else { b", " })?;
+        let element = match element {
+            Datum::Null => continue,
+            Datum::Bytes(bytes) => hex::encode(bytes).into(),
+            other => CAST_TO_TYPE.call(call, std::slice::from_ref(other))?,
+        };
+        append("SUBSTR", &mut text, element.bytes()?)?;
+    }
+    text.push(b']');
+    Sequence { bytes: &[], is_text: true }.with(&text)
 });
 
 /// `LEFT(value, length)`.
