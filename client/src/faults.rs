@@ -5,6 +5,7 @@ use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use proto::layout::ROOT_PREFIX;
 use proto::request::{Body, Outcome, Receipt, Reply, ReplyBody, Request};
+use proto::terms::Call;
 use proto::universe::Descriptor;
 use proto::{Error, GroupId, NodeId, TxnId};
 use std::collections::{BTreeMap, VecDeque};
@@ -186,6 +187,15 @@ impl<T: Transport> Transport for Faulty<T> {
             }
             (Some((txn, fault)), _) => self.commit(txn, fault, node, request),
         }
+    }
+
+    fn accepts_terms(&self, node: NodeId) -> bool {
+        self.inner.accepts_terms(node)
+    }
+
+    /// Only reads have terms, and no fault applies to a read.
+    fn send(&self, node: NodeId, call: Call) -> Attempt {
+        self.inner.send(node, call)
     }
 
     fn cast(&self, node: NodeId, request: Request) {

@@ -8,6 +8,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use proto::control::{ControlReply, ControlRequest};
 use proto::request::{Body, Reply, Request};
+use proto::terms::Call;
 use proto::universe::{NodeState, UniverseMap};
 use proto::{Error, GroupId, NodeId, codec};
 use rpc::Hello;
@@ -30,9 +31,13 @@ pub(crate) struct Service {
 
 #[async_trait]
 impl Handler for Service {
-    async fn ask(&self, request: Request, _within: Option<Duration>) -> Result<Reply, Error> {
-        let group = request.group;
-        let answer = self.inner.node.ask(request).await;
+    async fn ask(&self, request: Request, within: Option<Duration>) -> Result<Reply, Error> {
+        self.serve(request.into(), within).await
+    }
+
+    async fn serve(&self, call: Call, _within: Option<Duration>) -> Result<Reply, Error> {
+        let group = call.base().group;
+        let answer = self.inner.node.serve(call).await;
         // No answer means that the node is stopping and leads no group, so the client must try
         // another node.
         let answer = answer.unwrap_or(Err(Error::NotLeader { hint: None }));

@@ -7,6 +7,7 @@ use futures::future::BoxFuture;
 use proto::control::{ControlReply, ControlRequest};
 use proto::level::NEWEST;
 use proto::request::{Reply, Request};
+use proto::terms::{self, Call};
 use proto::universe::Descriptor;
 use proto::{Error, GroupId, NodeId};
 use rpc::{CallError, Connections, Target};
@@ -75,8 +76,16 @@ impl Transport for NodeTransport {
         to: NodeId,
         request: Request,
     ) -> BoxFuture<'static, Option<Result<Reply, Error>>> {
+        self.send(to, request.into())
+    }
+
+    fn accepts_terms(&self, node: NodeId) -> bool {
+        self.level(node) >= terms::LEVEL
+    }
+
+    fn send(&self, to: NodeId, call: Call) -> BoxFuture<'static, Option<Result<Reply, Error>>> {
         if to == self.node.id() {
-            let answer = self.node.ask(request);
+            let answer = self.node.serve(call);
             // If this node has stopped, it leads no group. So reply `NotLeader`, which makes the
             // client ask another node.
             let stopped = Error::NotLeader { hint: None };
@@ -86,8 +95,8 @@ impl Transport for NodeTransport {
             return futures::future::ready(Some(Err(Error::NotLeader { hint: None }))).boxed();
         };
         let now = self.node.clock().now();
-        let within = now.map_or(TIMEOUT_DEFAULT, |now| request.deadline.since(now.earliest()));
-        self.connections.attempt(&target, &request, within)
+        let within = now.map_or(TIMEOUT_DEFAULT, |now| call.base().deadline.since(now.earliest()));
+        self.connections.send(&target, &call, within)
     }
 
     fn cast(&self, to: NodeId, request: Request) {

@@ -53,8 +53,13 @@ impl CodecError {
 
 /// Encodes a value.
 pub fn encode<T: Serialize>(value: &T) -> Vec<u8> {
+    encode_as(VERSION, value)
+}
+
+/// Encodes a value behind the given version byte.
+pub(crate) fn encode_as<T: Serialize>(version: u8, value: &T) -> Vec<u8> {
     // The types of this crate can always be serialized, so a failure is a bug.
-    postcard::to_extend(value, vec![VERSION]).expect("a type of this crate can be serialized")
+    postcard::to_extend(value, vec![version]).expect("a type of this crate can be serialized")
 }
 
 /// Decodes a value.
@@ -62,8 +67,13 @@ pub fn encode<T: Serialize>(value: &T) -> Vec<u8> {
 /// # Errors
 /// Returns [`CodecError`] if the bytes are not a `T` written by [`encode`].
 pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, CodecError> {
+    decode_as(VERSION, bytes)
+}
+
+/// Decodes a value behind the version byte `expected`.
+pub(crate) fn decode_as<T: DeserializeOwned>(expected: u8, bytes: &[u8]) -> Result<T, CodecError> {
     let (&version, rest) = bytes.split_first().ok_or(CodecError::Empty)?;
-    if version != VERSION {
+    if version != expected {
         return Err(CodecError::Version(version));
     }
     let (value, rest) = postcard::take_from_bytes(rest).map_err(|error| match error {

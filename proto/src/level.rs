@@ -17,13 +17,22 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 /// The newest level that this program reads.
-pub const NEWEST: u32 = 4;
+pub const NEWEST: u32 = 5;
 
 /// A message that other programs read.
 pub trait Word: Serialize {
     /// Returns the level that a program must support to decode the message and all values in it.
     fn level(&self) -> u32 {
         1
+    }
+
+    /// Encodes the message.
+    #[doc(hidden)]
+    fn encoded(&self) -> Vec<u8>
+    where
+        Self: Sized,
+    {
+        codec::encode(self)
     }
 }
 
@@ -137,7 +146,7 @@ pub struct TooNew {
 /// [`TooNew`] if the message needs a newer level.
 pub fn encode_for<W: Word>(word: &W, reads: u32) -> Result<Vec<u8>, TooNew> {
     let needs = word.level();
-    if needs > reads { Err(TooNew { needs, reads }) } else { Ok(codec::encode(word)) }
+    if needs > reads { Err(TooNew { needs, reads }) } else { Ok(word.encoded()) }
 }
 
 /// Checks that data at level `needs` may be written in a universe at level `universe` (E2).

@@ -8,6 +8,7 @@
 //!   display form (`n3`, `g17`, `b4.n2`, `t5.12`).
 //! - [`keys`]: keys, half-open ranges, spans (a key or a range), and rows. [`page`]: pages of rows.
 //! - [`request`]: client requests to a group, and the replies (X1–X9, R1–R5, X12).
+//! - `terms`: additions to a request (X14). `ranges`: the reads that they describe (R7, R8).
 //! - [`stamp`]: placeholders in written values and keys that the group fills with the commit
 //!   timestamp (C3).
 //! - [`locks`]: a group's locks, for display.
@@ -49,6 +50,8 @@ pub mod request;
 pub mod root_rows;
 pub mod seal;
 pub mod stamp;
+#[doc(hidden)]
+pub mod terms;
 pub mod universe;
 
 pub use command::Command;

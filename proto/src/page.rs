@@ -128,6 +128,16 @@ impl Rows {
         }
     }
 
+    /// Appends rows.
+    #[doc(hidden)]
+    pub fn append(&mut self, more: Rows) {
+        if self.is_empty() {
+            *self = more;
+        } else {
+            more.iter().for_each(|row| self.push(row.key, row.value, row.written));
+        }
+    }
+
     /// Returns the rows in the opposite order.
     #[doc(hidden)]
     #[must_use]

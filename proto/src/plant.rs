@@ -208,15 +208,56 @@ impl Plant {
     }
 }
 
+/// Further faults that can be planted. [`Plant`] cannot get new variants.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[repr(u8)]
+#[non_exhaustive]
+pub enum Fault {
+    /// The router sends terms to a node that cannot read them (breaks X14).
+    TermSentToOlder = 1,
+    /// The router removes required terms for an older node (breaks X15).
+    RequiredTermDropped = 2,
+    /// A backward page names its next row as `resume`, so that the row is skipped (breaks R7).
+    BackwardResumeInclusive = 3,
+    /// Locks, ownership and safe time cover only the first range of a read (breaks R8).
+    LaterRangeUnchecked = 4,
+    /// A read returns the rows that it found before it had its locks (breaks X21).
+    ProbeReturned = 5,
+}
+
+impl Fault {
+    /// All faults.
+    pub const ALL: &[Fault] = &[
+        Fault::TermSentToOlder,
+        Fault::RequiredTermDropped,
+        Fault::BackwardResumeInclusive,
+        Fault::LaterRangeUnchecked,
+        Fault::ProbeReturned,
+    ];
+
+    /// The fault's name.
+    pub fn name(self) -> &'static str {
+        match self {
+            Fault::TermSentToOlder => "term-sent-to-older",
+            Fault::RequiredTermDropped => "required-term-dropped",
+            Fault::BackwardResumeInclusive => "backward-resume-inclusive",
+            Fault::LaterRangeUnchecked => "later-range-unchecked",
+            Fault::ProbeReturned => "probe-returned",
+        }
+    }
+}
+
 /// Whether this build can plant faults.
 pub const AVAILABLE: bool = cfg!(feature = "plants");
 
 #[cfg(feature = "plants")]
 mod chosen {
-    use super::Plant;
+    use super::{Fault, Plant};
     use std::sync::atomic::{AtomicU8, Ordering};
 
     static CHOSEN: AtomicU8 = AtomicU8::new(0);
+    static CHOSEN_FAULT: AtomicU8 = AtomicU8::new(0);
 
     /// Plants a fault in this process, or removes the current one if `fault` is `None`.
     pub fn plant(fault: Option<Plant>) {
@@ -227,14 +268,34 @@ mod chosen {
     pub fn planted(fault: Plant) -> bool {
         CHOSEN.load(Ordering::Relaxed) == fault as u8
     }
+
+    /// Like [`plant`], for a [`Fault`].
+    #[doc(hidden)]
+    pub fn plant_fault(fault: Option<Fault>) {
+        CHOSEN_FAULT.store(fault.map_or(0, |fault| fault as u8), Ordering::Relaxed);
+    }
+
+    /// Like [`planted`], for a [`Fault`].
+    #[doc(hidden)]
+    pub fn has_fault(fault: Fault) -> bool {
+        CHOSEN_FAULT.load(Ordering::Relaxed) == fault as u8
+    }
 }
 
 #[cfg(feature = "plants")]
-pub use chosen::{plant, planted};
+pub use chosen::{has_fault, plant, plant_fault, planted};
 
 /// Whether this fault is planted. Always `false`, because this build cannot plant faults.
 #[cfg(not(feature = "plants"))]
 #[inline(always)]
 pub const fn planted(_: Plant) -> bool {
+    false
+}
+
+/// Like [`planted`], for a [`Fault`].
+#[doc(hidden)]
+#[cfg(not(feature = "plants"))]
+#[inline(always)]
+pub const fn has_fault(_: Fault) -> bool {
     false
 }

@@ -6,14 +6,19 @@
 //!   backwards          resume├────┤   ├────┤   a page covers the keys from `resume` on
 //! ```
 
-use crate::keys::{Key, KeyRange, Value, key_after};
-use crate::page::Page;
+use crate::error::Error;
+use crate::keys::{Key, KeyRange, Row, Value, key_after};
+use crate::page::{Page, Rows};
+use crate::request::{Body, ReadSet};
+use crate::terms::Term;
+use std::collections::VecDeque;
 use truetime::Timestamp;
 
 /// The maximum number of ranges in one request (R8).
 pub const RANGES_MAX: usize = 1_024;
 
 /// A read of one page from a list of ranges.
+#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RangeRead {
     /// The ranges. They are ascending and disjoint, and none is empty.
@@ -27,12 +32,63 @@ pub struct RangeRead {
 }
 
 impl RangeRead {
-    /// Whether the ranges and the number of rows are as the fields require.
-    pub fn is_valid(&self) -> bool {
+    /// Checks that the ranges and the number of rows are as the fields require.
+    ///
+    /// # Errors
+    /// `InvalidArgument` if they are not.
+    pub fn check(&self) -> Result<(), Error> {
         let is_before = |two: &[KeyRange]| !two[0].end.is_empty() && two[0].end <= two[1].start;
-        self.rows > 0
-            && !self.ranges.iter().any(KeyRange::is_empty)
-            && self.ranges.windows(2).all(is_before)
+        let is_sorted = self.ranges.windows(2).all(is_before);
+        if self.rows > 0 && is_sorted && !self.ranges.iter().any(KeyRange::is_empty) {
+            return Ok(());
+        }
+        let why =
+            "a read needs ascending, disjoint ranges that are not empty, and at least one row";
+        Err(Error::InvalidArgument(why.into()))
+    }
+
+    /// Returns the read set and the terms that ask for this read, or `None` if it has no range.
+    pub fn to_request(&self) -> Option<(ReadSet, Vec<Term>)> {
+        let (first, more) = self.ranges.split_first()?;
+        let terms = [
+            self.locks_page.then_some(Term::LockPage),
+            self.is_backward.then_some(Term::Backward),
+            (!more.is_empty()).then(|| Term::MoreRanges(more.to_vec())),
+        ];
+        let read_set = ReadSet::Range { range: first.clone(), max_rows: self.rows };
+        Some((read_set, terms.into_iter().flatten().collect()))
+    }
+
+    /// Returns the read that a request with terms asks for, or `None` if there are no terms.
+    ///
+    /// # Errors
+    /// `InvalidArgument` if a term does not fit the body (X15), or the read is not valid.
+    pub fn from_request(body: &Body, terms: Vec<Term>) -> Result<Option<RangeRead>, Error> {
+        let invalid = |why: &str| Err(Error::InvalidArgument(why.into()));
+        if terms.is_empty() {
+            return Ok(None);
+        }
+        let (Body::Read { what: ReadSet::Range { range, max_rows }, .. }
+        | Body::Snapshot { what: ReadSet::Range { range, max_rows }, .. }) = body
+        else {
+            return invalid("only a read of a range can have these terms");
+        };
+        let ranges = vec![range.clone()];
+        let mut read = RangeRead { ranges, rows: *max_rows, is_backward: false, locks_page: false };
+        let takes_locks = matches!(body, Body::Read { .. });
+        for term in terms {
+            match term {
+                Term::LockPage if takes_locks && !read.locks_page => read.locks_page = true,
+                Term::Backward if !read.is_backward => read.is_backward = true,
+                Term::MoreRanges(more)
+                    if read.ranges.len() == 1 && (1..=RANGES_MAX).contains(&more.len()) =>
+                {
+                    read.ranges.extend(more);
+                }
+                _ => return invalid("a term occurs twice, or does not fit the request"),
+            }
+        }
+        read.check().map(|()| Some(read))
     }
 
     /// Returns the same read for other ranges.
@@ -118,5 +174,145 @@ impl RangeRead {
             (&self.ranges[count..], KeyRange { start: key.clone(), end: Key::new() })
         };
         ranges.iter().filter_map(move |range| range.common(&side))
+    }
+}
+
+/// Makes a backward page from rows that arrive in ascending order, by keeping the last ones.
+#[derive(Debug)]
+pub struct LastRows {
+    rows_max: usize,
+    bytes_max: usize,
+    /// The rows in descending order.
+    kept: VecDeque<Row>,
+    bytes: usize,
+    has_more: bool,
+}
+
+impl LastRows {
+    /// Starts a page. It has at least one row if any arrives, and its last row may exceed
+    /// `bytes_max`.
+    pub fn new(rows_max: usize, bytes_max: usize) -> LastRows {
+        LastRows { rows_max, bytes_max, kept: VecDeque::new(), bytes: 0, has_more: false }
+    }
+
+    /// Adds rows whose keys are above all earlier ones.
+    pub fn add(&mut self, rows: &Rows) {
+        let size = |row: &Row| row.key.len() + row.value.len();
+        for row in rows.iter() {
+            let row = row.to_row();
+            self.bytes += size(&row);
+            self.kept.push_front(row);
+            while let Some(lowest) = self.kept.back().map(size)
+                && self.kept.len() > 1
+                && (self.kept.len() > self.rows_max || self.bytes - lowest >= self.bytes_max)
+            {
+                self.kept.pop_back();
+                self.bytes -= lowest;
+                self.has_more = true;
+            }
+        }
+    }
+
+    /// Returns the page.
+    pub fn into_page(self) -> Page {
+        let resume = self.kept.back().filter(|_| self.has_more).map(|lowest| lowest.key.clone());
+        Page { rows: self.kept.into_iter().collect(), resume }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::request::{Age, LockMode, ReadAt};
+    use proptest::prelude::*;
+
+    fn range(start: &'static str, end: &'static str) -> KeyRange {
+        KeyRange { start: start.into(), end: end.into() }
+    }
+
+    fn read(ranges: Vec<KeyRange>, is_backward: bool) -> RangeRead {
+        RangeRead { ranges, rows: 2, is_backward, locks_page: false }
+    }
+
+    fn locking(what: ReadSet) -> Body {
+        let age = Age::default();
+        Body::Read { txn: age.first, age, holds_locks: false, mode: LockMode::Shared, what }
+    }
+
+    #[test]
+    fn a_forward_read_of_one_range_has_no_terms() {
+        let plain = ReadSet::Range { range: range("a", ""), max_rows: 2 };
+        assert_eq!(read(vec![range("a", "")], false).to_request(), Some((plain, Vec::new())));
+    }
+
+    #[test]
+    fn a_server_gets_the_read_that_a_client_sends() {
+        let ranges = vec![range("", "b"), range("b", "c"), range("x", "")];
+        let sent = RangeRead { locks_page: true, ..read(ranges, true) };
+        let (what, terms) = sent.to_request().unwrap();
+        assert_eq!(RangeRead::from_request(&locking(what), terms), Ok(Some(sent)));
+    }
+
+    #[test]
+    fn terms_that_do_not_fit_are_refused() {
+        let first = |max_rows| ReadSet::Range { range: range("b", "d"), max_rows };
+        let more = |ranges: &[KeyRange]| vec![Term::MoreRanges(ranges.to_vec())];
+        let snapshot = Body::Snapshot { at: ReadAt::Exactly(Timestamp::MIN), what: first(1) };
+        let key = |n: usize| Key::from(format!("e{n:04}"));
+        let many: Vec<KeyRange> =
+            (0..=RANGES_MAX).map(|n| KeyRange { start: key(n), end: key(n + 1) }).collect();
+        assert!(RangeRead::from_request(&locking(first(1)), more(&many[1..])).is_ok());
+        for (body, terms) in [
+            (Body::Status, vec![Term::Backward]),
+            (Body::SafeTime { what: first(1) }, vec![Term::Backward]),
+            (snapshot, vec![Term::LockPage]),
+            (locking(ReadSet::Keys(Vec::new())), vec![Term::LockPage]),
+            (locking(first(0)), vec![Term::LockPage]),
+            (locking(first(1)), vec![Term::Backward, Term::Backward]),
+            (locking(first(1)), more(&[])),
+            (locking(first(1)), more(&[range("c", "e")])),
+            (locking(first(1)), more(&[range("f", "e")])),
+            (locking(first(1)), more(&[range("e", ""), range("f", "g")])),
+            (locking(first(1)), more(&many)),
+        ] {
+            let refused = RangeRead::from_request(&body, terms.clone());
+            assert!(matches!(refused, Err(Error::InvalidArgument(_))), "{body:?} {terms:?}");
+        }
+    }
+
+    /// An empty end means no end, so the empty key must not become the end of the rest.
+    #[test]
+    fn nothing_remains_below_the_empty_key() {
+        let read = read(vec![KeyRange::all()], true);
+        assert_eq!(read.rest(&Key::new()), []);
+        let page = Page { rows: Rows::default(), resume: Some(Key::new()) };
+        assert_eq!(read.finish(page).resume, None);
+    }
+
+    proptest! {
+        #[test]
+        fn a_resume_divides_the_keys(
+            bounds in proptest::collection::btree_set(0u8..20, 1..8),
+            resume in 0u8..20,
+            is_backward: bool,
+        ) {
+            let key = |n: u8| if n == 0 { Key::new() } else { Key::from(vec![n]) };
+            let bounds: Vec<Key> = bounds.into_iter().map(key).collect();
+            let range = |two: &[Key]| {
+                KeyRange { start: two[0].clone(), end: two.get(1).cloned().unwrap_or_default() }
+            };
+            let read = read(bounds.chunks(2).map(range).collect(), is_backward);
+            let resume = key(resume);
+            let covered = read.of(read.covered(Some(&resume)));
+            let rest = read.of(read.rest(&resume));
+            prop_assert_eq!(covered.check().and(rest.check()), Ok(()));
+            for key in (0..21).map(key) {
+                let has = |read: &RangeRead| read.ranges.iter().any(|range| range.contains(&key));
+                let is_reached = if is_backward { key >= resume } else { key < resume };
+                prop_assert_eq!(read.reaches(Some(&resume), &key), is_reached);
+                prop_assert_eq!(has(&covered), has(&read) && is_reached);
+                prop_assert_eq!(has(&rest), has(&read) && !is_reached);
+            }
+        }
     }
 }

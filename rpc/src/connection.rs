@@ -40,6 +40,7 @@ use proto::Error;
 use proto::control::{ControlReply, ControlRequest};
 use proto::level::{TooNew, Word};
 use proto::request::{Reply, Request};
+use proto::terms::Call;
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use serde::de::DeserializeOwned;
@@ -262,15 +263,18 @@ impl Connections {
         request: &Request,
         within: Duration,
     ) -> BoxFuture<'static, Option<Result<Reply, Error>>> {
-        let call = self.try_ask(to, request, within);
-        async move {
-            match call.await {
-                Ok(reply) => Some(Ok(reply)),
-                Err(CallError::Lost { .. }) => None,
-                Err(error) => Some(Err(error.into())),
-            }
-        }
-        .boxed()
+        self.try_ask(to, request, within).map(unless_lost).boxed()
+    }
+
+    /// Like [`attempt`](Self::attempt), for a request with terms (X14).
+    #[doc(hidden)]
+    pub fn send(
+        &self,
+        to: &Target,
+        call: &Call,
+        within: Duration,
+    ) -> BoxFuture<'static, Option<Result<Reply, Error>>> {
+        self.ask_group(to, call, within).map(unless_lost).boxed()
     }
 
     /// Sends a request to a group's replica on a node, and reports a missing reply as an error.
@@ -283,10 +287,19 @@ impl Connections {
         request: &Request,
         within: Duration,
     ) -> BoxFuture<'static, Result<Reply, CallError>> {
+        self.ask_group(to, request, within).boxed()
+    }
+
+    fn ask_group<W: Word>(
+        &self,
+        to: &Target,
+        request: &W,
+        within: Duration,
+    ) -> impl Future<Output = Result<Reply, CallError>> + use<W> {
         let traceparent = self.inner.traceparent();
         let sealed = self.inner.seal(request).map(|envelope| Envelope { traceparent, ..envelope });
         let needs = Needs { request: request.level(), reply: 1 };
-        self.clone().call(Procedure::Ask, to.clone(), sealed, needs, within).boxed()
+        self.clone().call(Procedure::Ask, to.clone(), sealed, needs, within)
     }
 
     /// Sends a control request.
@@ -393,6 +406,14 @@ impl Connections {
             }
         }
         Err(unreachable("the connection broke repeatedly".into()))
+    }
+}
+
+/// Returns the reply or the error, or `None` if the request may have been executed without a reply.
+fn unless_lost(answer: Result<Reply, CallError>) -> Option<Result<Reply, Error>> {
+    match answer {
+        Err(CallError::Lost { .. }) => None,
+        answer => Some(answer.map_err(Error::from)),
     }
 }
 

@@ -2,7 +2,7 @@
 
 use crate::hello::Versions;
 use crate::wire::Envelope;
-use proto::codec;
+use proto::codec::{self, CodecError};
 use proto::level::{TooNew, Word, encode_for};
 use serde::de::DeserializeOwned;
 use tonic::Status;
@@ -53,6 +53,15 @@ pub(crate) fn speaks(envelope: &Envelope) -> u32 {
 /// `FAILED_PRECONDITION` for an unsupported version, `INVALID_ARGUMENT` for bytes that cannot be
 /// decoded.
 pub(crate) fn open<T: DeserializeOwned>(envelope: &Envelope, ours: Versions) -> Result<T, Status> {
+    open_with(envelope, ours, codec::decode)
+}
+
+/// Like [`open`], with the function that decodes the message.
+pub(crate) fn open_with<T>(
+    envelope: &Envelope,
+    ours: Versions,
+    decode: fn(&[u8]) -> Result<T, CodecError>,
+) -> Result<T, Status> {
     let version = envelope.version;
     if !ours.has(version) {
         return Err(Status::failed_precondition(format!(
@@ -60,7 +69,7 @@ pub(crate) fn open<T: DeserializeOwned>(envelope: &Envelope, ours: Versions) -> 
             ours.min, ours.max
         )));
     }
-    codec::decode(&envelope.body)
+    decode(&envelope.body)
         .map_err(|error| Status::invalid_argument(format!("the envelope's body was {error}")))
 }
 

@@ -4,7 +4,7 @@
 use crate::accept::{Accepted, Plaintext, accept};
 use crate::calls::{self, CALLS_MAX, Procedure};
 use crate::dial::{CONNECTION_WINDOW_BYTES, PING_ANSWER, PING_EVERY, STREAM_WINDOW_BYTES};
-use crate::envelope::{ENVELOPE_BYTES, MESSAGE_BYTES_MAX, SealError, open, seal, speaks};
+use crate::envelope::{ENVELOPE_BYTES, MESSAGE_BYTES_MAX, SealError, open_with, seal, speaks};
 use crate::frames::Protocol;
 use crate::hello::{Hello, Versions};
 use crate::limit::{ConnectionLimit, ExcessConnection};
@@ -15,11 +15,12 @@ use crate::wire::meridian_server::{Meridian, MeridianServer};
 use crate::wire::{Envelope, Frame};
 use bytes::Bytes;
 use futures::StreamExt;
+use proto::codec::{self, CodecError};
 use proto::control::{ControlReply, ControlRequest};
 use proto::level::Word;
 use proto::request::{Reply, Request};
+use proto::terms::{self, Call};
 use proto::{Error, NodeId};
-use serde::de::DeserializeOwned;
 use std::future::ready;
 use std::io;
 use std::net::SocketAddr;
@@ -42,6 +43,13 @@ pub trait Handler: Send + Sync + 'static {
     /// Executes a request to a group. `within` is the caller's timeout, if any. The future is
     /// dropped when the timeout elapses or when the caller gives up.
     async fn ask(&self, request: Request, within: Option<Duration>) -> Result<Reply, Error>;
+
+    /// Like [`ask`](Self::ask), for a request that may have terms (X14). The default refuses terms.
+    #[doc(hidden)]
+    async fn serve(&self, call: Call, within: Option<Duration>) -> Result<Reply, Error> {
+        let (request, terms) = call.into_parts();
+        if terms.is_empty() { self.ask(request, within).await } else { Err(terms::unsupported()) }
+    }
 
     /// Executes a control request. For `Join` and `Heartbeat` the server has checked that the
     /// caller may act as the node named in the request; without TLS, every caller may.
@@ -267,16 +275,16 @@ impl Service {
         envelope: Envelope,
         within: Option<Duration>,
     ) -> Result<Envelope, Status> {
-        let (request, encoder): (Request, _) = self.open(&envelope)?;
+        let (call, encoder) = self.open(&envelope, Call::decode)?;
         if let Some(refusal) = caller.refusal() {
             return Ok(encoder.encode::<Reply>(&Err(refused(refusal))));
         }
         if self.is_foreign(&envelope) {
             return Ok(encoder.wrong_universe::<Reply>());
         }
-        let group = request.group;
+        let group = call.base().group;
         let began = Instant::now();
-        let answer = self.handler.ask(request, within).await;
+        let answer = self.handler.serve(call, within).await;
         let traceparent = &envelope.traceparent;
         if trace::is_valid(traceparent) {
             let took_us = began.elapsed().as_micros() as u64;
@@ -290,7 +298,7 @@ impl Service {
         caller: &Caller,
         envelope: Envelope,
     ) -> Result<Envelope, Status> {
-        let (request, encoder): (ControlRequest, _) = self.open(&envelope)?;
+        let (request, encoder) = self.open(&envelope, codec::decode::<ControlRequest>)?;
         if let Some(refusal) = caller.refusal().filter(|_| !is_from_a_node(&request)) {
             return Ok(encoder.encode::<ControlReply>(&Err(refused(refusal))));
         }
@@ -307,9 +315,13 @@ impl Service {
     }
 
     /// Decodes a request. Also returns the encoder for its reply.
-    fn open<T: DeserializeOwned>(&self, envelope: &Envelope) -> Result<(T, ReplyEncoder), Status> {
+    fn open<T>(
+        &self,
+        envelope: &Envelope,
+        decode: fn(&[u8]) -> Result<T, CodecError>,
+    ) -> Result<(T, ReplyEncoder), Status> {
         let ours = self.links.hello().versions;
-        let request = open(envelope, ours)?;
+        let request = open_with(envelope, ours, decode)?;
         let universe = self.handler.level();
         let theirs = speaks(envelope);
         if theirs < universe && !self.is_foreign(envelope) {
@@ -402,6 +414,7 @@ fn deadline(metadata: &MetadataMap) -> Option<Duration> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::envelope::open;
 
     #[test]
     fn deadlines_are_read_in_every_unit() {

@@ -4,6 +4,7 @@ mod support;
 
 use proto::control::{ControlReply, ControlRequest};
 use proto::request::{Body, Request};
+use proto::terms::{self, Call, Term};
 use proto::{Error, GroupId, KeyRange, NodeId, codec};
 use rpc::wire::Envelope;
 use rpc::wire::meridian_client::MeridianClient;
@@ -96,4 +97,20 @@ async fn a_caller_notices_that_a_server_was_upgraded() {
     until("the level is unknown", || connections.speaks(&target) == 0).await;
     let _new = Node::start(reading(1, 2).listen(address)).await;
     assert_eq!(connections.control(&target, &NEWER, LONG).await, Ok(ControlReply::Done));
+}
+
+/// X14, X15: an older server gets no terms, and a handler that does not know terms refuses them.
+#[tokio::test(flavor = "multi_thread")]
+async fn terms_reach_only_a_server_of_their_level() {
+    let connections = Connections::new(Security::Plaintext, Arc::new(Faults::new(5)), 5);
+    let plain = Call::from(request(GroupId(1)));
+    let backward = Call::new(request(GroupId(1)), vec![Term::Backward]);
+    for newest in [terms::LEVEL - 1, terms::LEVEL] {
+        let node = Node::start(reading(newest, newest)).await;
+        let target = Target::node(node.node, node.address());
+        let refused = connections.send(&target, &backward, LONG).await.expect("an answer");
+        assert!(matches!(refused, Err(Error::FailedPrecondition(_))), "{refused:?}");
+        assert_eq!(refused == Err(terms::unsupported()), newest == terms::LEVEL, "{refused:?}");
+        connections.send(&target, &plain, LONG).await.expect("an answer").expect("no terms");
+    }
 }

@@ -25,6 +25,7 @@ use paxos::{
 use proto::codec::{self, CodecError};
 use proto::plant::{Plant, planted};
 use proto::request::{Body, Found, GroupStatus, Members, Reply, ReplyBody, Request};
+use proto::terms::Call;
 use proto::universe::Descriptor;
 use proto::{Ballot, Command, Error, GroupId, NodeId, Slot};
 use rand::SeedableRng;
@@ -32,7 +33,7 @@ use rand::rngs::SmallRng;
 use safe_time::Questions;
 use std::collections::{BTreeMap, VecDeque};
 use truetime::{Interval, Timestamp};
-use txn::server::{Effects, Manager, ReadTag, Replicated, RequestId};
+use txn::server::{Effects, Manager, ReadTag, Replicated, RequestId, Scan};
 
 /// How far in the future a request's deadline may be. Requests with a later deadline are refused,
 /// because a duplicate commit is recognised only while its outcome is kept, which is a few minutes
@@ -220,14 +221,16 @@ impl Group {
         &mut self,
         now: Interval,
         id: RequestId,
-        request: Request,
+        call: Call,
         out: &mut Output,
         mine: &mut GroupOutput,
     ) {
+        let (request, terms) = call.into_parts();
         let allowed = self.levels.check(&request);
         let proposes = proposes(&request.body);
         let Request { ballot, deadline, body, generation, .. } = request;
         let body = match body {
+            body if !terms.is_empty() => body, // the manager checks that the terms fit
             Body::Status => {
                 let body = ReplyBody::Status(self.status());
                 let reply = Reply { ballot: self.replica.promised(), body };
@@ -250,7 +253,7 @@ impl Group {
         } else if let Some(reason) = self.unservable() {
             Some(Error::FailedPrecondition(reason))
         } else if matches!(body, Body::Snapshot { .. } | Body::SafeTime { .. }) {
-            return self.read(now, id, deadline, body, out, mine);
+            return self.read(now, id, deadline, (body, terms), out, mine);
         } else if !self.serves(now) {
             Some(Error::NotLeader { hint: self.hint() })
         } else if let Err(error) = allowed {
@@ -266,13 +269,18 @@ impl Group {
         }
         let mut fx = Effects::default();
         fx.propose.extend(self.collection_for(now, &body));
-        self.manager.request(now, id, (ballot, deadline), body, &mut fx);
+        self.manager.call(now, id, (ballot, deadline), body, terms, &mut fx);
         self.carry_out(fx, out, mine);
     }
 
     fn hint(&self) -> Option<NodeId> {
         let hint = self.replica.transferring().or(self.replica.leader_hint());
         hint.filter(|leader| *leader != self.node)
+    }
+
+    /// Removes and returns the scans that the manager has requested.
+    pub(crate) fn take_scans(&mut self) -> Vec<Scan> {
+        self.manager.take_scans()
     }
 
     /// Processes the result of a read.

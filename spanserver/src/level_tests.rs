@@ -9,10 +9,13 @@ use crate::meta::{Applied, Identity};
 use paxos::{Base, Configuration, Entry, HardState, Position};
 use proto::command::{Command, PrepareRecord, Retention};
 use proto::control::{ControlReply, ControlRequest};
+use proto::level::Word;
+use proto::ranges::RangeRead;
 use proto::request::{Certificate, Reply, Request};
 use proto::stamp::Stamps;
+use proto::terms::{Call, Term};
 use proto::universe::{Descriptor, Founding, NodeInfo, PlacementOptions, UniverseMap};
-use proto::{Error, GroupId, NodeId, TxnId};
+use proto::{Error, GroupId, KeyRange, NodeId, TxnId};
 use samples::Words;
 use truetime::Timestamp;
 use txn::client::Assignment;
@@ -25,9 +28,11 @@ fn words_keep_their_bytes() {
         include_str!("../../tests/levels/2/words/servers.txt"),
         include_str!("../../tests/levels/3/words/servers.txt"),
         include_str!("../../tests/levels/4/words/servers.txt"),
+        include_str!("../../tests/levels/5/words/servers.txt"),
     ]);
     // Types that processes exchange.
     words.check::<Request>("Request");
+    words.check::<Term>("Term");
     words.check::<Result<Reply, Error>>("Answer");
     words.check::<ControlRequest>("ControlRequest");
     words.check::<Result<ControlReply, Error>>("ControlAnswer");
@@ -62,4 +67,15 @@ fn words_keep_their_bytes() {
     words.check::<bool>("Paused");
     words.check::<UniverseMap>("UniverseMap");
     words.end();
+}
+
+#[test]
+fn a_call_with_terms_keeps_its_bytes() {
+    let bytes = hex::decode(include_str!("../../tests/levels/5/words/call.txt").trim()).unwrap();
+    let call = Call::decode(&bytes).unwrap();
+    assert_eq!((call.encoded(), call.level()), (bytes, 5));
+    let (request, terms) = call.into_parts();
+    let ranges = vec![KeyRange::prefix(b"a"), KeyRange::prefix(b"x")];
+    let read = RangeRead { ranges, rows: 9, is_backward: true, locks_page: true };
+    assert_eq!(RangeRead::from_request(&request.body, terms), Ok(Some(read)));
 }

@@ -51,6 +51,8 @@ mod timers;
 pub use group::collect_request;
 pub use levels::Levels;
 pub use meta::{found, hosted};
+#[doc(hidden)]
+pub use server::{Actions, Input};
 pub use server::{Answer, Beat, BeatTaken, Event, Message, Output, Persist, Places, Server};
 pub use settings::Settings;
 pub use snapshot::Pins;

@@ -23,6 +23,7 @@ use proto::level::Word;
 use proto::peer::PeerMessage;
 use proto::plant::{Plant, planted};
 use proto::request::{Certificate, Found, Provenance, Reply, ReplyBody, Request};
+use proto::terms::Call;
 use proto::{Ballot, Error, GroupId, NodeId, Seat, Slot};
 use relay::Unrelayed;
 use serde::{Deserialize, Serialize};
@@ -30,7 +31,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use truetime::key::Key;
 use truetime::{Interval, Status, Timestamp};
-use txn::server::{MinNext, Purpose, ReadJob, ReadTag, RequestId};
+use txn::server::{MinNext, Purpose, ReadJob, ReadTag, RequestId, Scan};
 
 /// The size at which a write or message counts as *long*, meaning too slow for heartbeats to wait
 /// behind.
@@ -209,6 +210,29 @@ pub enum Event {
     /// timestamps that it assigned have passed (P10, L5). [`Server::has_retired`] then returns
     /// true.
     Retire,
+}
+
+/// An input to [`Server::advance`].
+#[doc(hidden)]
+#[derive(Debug)]
+#[non_exhaustive]
+pub enum Input {
+    /// An event.
+    Event(Event),
+    /// A client's request with its terms (X14), and an id that is echoed in the reply.
+    Call(RequestId, Call),
+}
+
+/// The actions that [`Server::advance`] requests.
+#[doc(hidden)]
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct Actions {
+    /// The actions that a step can request too.
+    pub output: Output,
+    /// Scans to execute together with [`Output::read`]. Return each result as an
+    /// [`Event::ReadDone`].
+    pub scans: Vec<(GroupId, Scan)>,
 }
 
 /// A batch for the log. Write the batch atomically, sync it, then send [`Event::Persisted`].
@@ -398,7 +422,17 @@ impl Server {
 
     /// Processes a batch of events at one instant.
     pub fn step(&mut self, now: Interval, events: impl IntoIterator<Item = Event>) -> Output {
+        let Actions { output, scans } = self.advance(now, events.into_iter().map(Input::Event));
+        assert!(scans.is_empty(), "X16: only calls with terms cause scans");
+        output
+    }
+
+    /// Like [`step`](Self::step), and also accepts calls with terms. After such a call, the driver
+    /// must use only this function.
+    #[doc(hidden)]
+    pub fn advance(&mut self, now: Interval, inputs: impl IntoIterator<Item = Input>) -> Actions {
         let mut out = Output::default();
+        let mut scans = Vec::new();
         let mut touched: BTreeMap<GroupId, GroupOutput> = BTreeMap::new();
         if std::mem::take(&mut self.clock_mended) {
             self.beats.clock_mended();
@@ -411,8 +445,11 @@ impl Server {
                 group.tick(now, &mut out, touched.entry(id).or_default());
             }
         }
-        for event in events {
-            self.event(now, event, &mut out, &mut touched);
+        for input in inputs {
+            match input {
+                Input::Event(event) => self.event(now, event, &mut out, &mut touched),
+                Input::Call(id, call) => self.call(now, id, call, &mut out, &mut touched),
+            }
         }
         self.beats.tick(now, touched.keys(), &mut self.beaten);
         let Outcome { send, send_after, ops, wake } = std::mem::take(&mut self.beaten);
@@ -432,6 +469,7 @@ impl Server {
             if let Some(group) = self.groups.get_mut(&id) {
                 self.wakes.set(id, group.finish(now, &mut out, &mut mine));
                 self.beats.note(now, id, group.replica().asleep());
+                scans.extend(group.take_scans().into_iter().map(|scan| (id, scan)));
             }
             out.apply.extend(mine.apply);
             persisted.extend(mine.log);
@@ -465,7 +503,7 @@ impl Server {
             }
         }
         out.wake_after = self.beats.wake_after().min(self.wakes.first());
-        out
+        Actions { output: out, scans }
     }
 
     /// X13: seals a certificate and adds the clock's provider and status, which the group does not
@@ -524,16 +562,7 @@ impl Server {
         touched: &mut BTreeMap<GroupId, GroupOutput>,
     ) {
         match event {
-            Event::Request { id, request } => match self.awake(request.group) {
-                Some(group) => {
-                    let mine = touched.entry(request.group).or_default();
-                    group.request(now, id, request, out, mine);
-                }
-                None => {
-                    let error = Error::StaleRoute { descriptor: None };
-                    out.reply.push(Answer { id, result: Err(error), lease_end: None });
-                }
-            },
+            Event::Request { id, request } => self.call(now, id, request.into(), out, touched),
             Event::Message { from, message } => self.message(now, from, message, out, touched),
             Event::Persisted { batch } => {
                 while self.held.front().is_some_and(|(waits_for, _)| *waits_for <= batch) {
@@ -556,6 +585,24 @@ impl Server {
                 }
             }
             Event::Retire => self.retire(now, out, touched),
+        }
+    }
+
+    fn call(
+        &mut self,
+        now: Interval,
+        id: RequestId,
+        call: Call,
+        out: &mut Output,
+        touched: &mut BTreeMap<GroupId, GroupOutput>,
+    ) {
+        let to = call.base().group;
+        match self.awake(to) {
+            Some(group) => group.request(now, id, call, out, touched.entry(to).or_default()),
+            None => {
+                let error = Error::StaleRoute { descriptor: None };
+                out.reply.push(Answer { id, result: Err(error), lease_end: None });
+            }
         }
     }
 

@@ -5,6 +5,7 @@ use super::wire::Wire;
 use futures::future::{BoxFuture, FutureExt};
 use proto::control::{ControlReply, ControlRequest};
 use proto::request::{Reply, Request};
+use proto::terms::{self, Call};
 use proto::universe::Descriptor;
 use proto::{Error, GroupId, NodeId};
 use rpc::Target;
@@ -68,8 +69,16 @@ impl Transport for Remote {
         node: NodeId,
         request: Request,
     ) -> BoxFuture<'static, Option<Result<Reply, Error>>> {
+        self.send(node, request.into())
+    }
+
+    fn accepts_terms(&self, node: NodeId) -> bool {
+        self.level(node) >= terms::LEVEL
+    }
+
+    fn send(&self, node: NodeId, call: Call) -> BoxFuture<'static, Option<Result<Reply, Error>>> {
         match self.target(node) {
-            Some(to) => self.wire.ask(to, request),
+            Some(to) => self.wire.ask(to, call),
             // Nothing was sent, so the router may ask another node.
             None => async { Some(Err(Error::NotLeader { hint: None })) }.boxed(),
         }
@@ -78,7 +87,7 @@ impl Transport for Remote {
     fn cast(&self, node: NodeId, request: Request) {
         let Some(to) = self.target(node) else { return };
         let Ok(permit) = self.casts.clone().try_acquire_owned() else { return };
-        let asked = self.wire.ask(to, request);
+        let asked = self.wire.ask(to, request.into());
         // Send nothing if there is no runtime. That happens when a transaction is dropped outside a
         // runtime.
         let Ok(runtime) = tokio::runtime::Handle::try_current() else { return };

@@ -3,7 +3,8 @@
 use futures::future::BoxFuture;
 use proto::Error;
 use proto::control::{ControlReply, ControlRequest};
-use proto::request::{Reply, Request};
+use proto::request::Reply;
+use proto::terms::Call;
 use rpc::security::Security;
 use rpc::trace::TraceContext;
 use rpc::{CallError, Connections, Faults, Target};
@@ -19,8 +20,7 @@ pub(super) trait Wire: Send + Sync + 'static {
     /// Sends a request to a group at a node. Returns `None` if the answer is lost; the request may
     /// still have been executed ([`txn::client::Transport::attempt`]). Dropping the future cancels
     /// the request at the server.
-    fn ask(&self, to: Target, request: Request)
-    -> BoxFuture<'static, Option<Result<Reply, Error>>>;
+    fn ask(&self, to: Target, call: Call) -> BoxFuture<'static, Option<Result<Reply, Error>>>;
 
     /// Returns the newest level that a server can read, or 0 if the server has not answered a
     /// request yet.
@@ -54,12 +54,8 @@ impl Grpc {
 }
 
 impl Wire for Grpc {
-    fn ask(
-        &self,
-        to: Target,
-        request: Request,
-    ) -> BoxFuture<'static, Option<Result<Reply, Error>>> {
-        self.0.attempt(&to, &request, REQUEST_TIMEOUT)
+    fn ask(&self, to: Target, call: Call) -> BoxFuture<'static, Option<Result<Reply, Error>>> {
+        self.0.send(&to, &call, REQUEST_TIMEOUT)
     }
 
     fn level(&self, of: &Target) -> u32 {

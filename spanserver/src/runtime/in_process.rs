@@ -4,6 +4,7 @@ use super::node::Node;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use proto::request::{Reply, Request};
+use proto::terms::Call;
 use proto::{Error, NodeId};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -21,18 +22,30 @@ impl InProcess {
     pub fn new(nodes: &[Arc<Node>]) -> InProcess {
         InProcess { nodes: nodes.iter().map(|node| (node.id(), node.clone())).collect() }
     }
-}
 
-impl Transport for InProcess {
-    fn call(&self, node: NodeId, request: Request) -> BoxFuture<'static, Result<Reply, Error>> {
+    fn serve(&self, node: NodeId, call: Call) -> BoxFuture<'static, Result<Reply, Error>> {
         let Some(target) = self.nodes.get(&node) else {
             let error = Error::InvalidArgument(format!("unknown node {node}"));
             return futures::future::ready(Err(error)).boxed();
         };
-        let answer = target.ask(request);
+        let answer = target.serve(call);
         // No reply means that the server has stopped. It is then no longer a leader, so the client
         // must try another server.
         async move { answer.await.unwrap_or(Err(Error::NotLeader { hint: None })) }.boxed()
+    }
+}
+
+impl Transport for InProcess {
+    fn call(&self, node: NodeId, request: Request) -> BoxFuture<'static, Result<Reply, Error>> {
+        self.serve(node, request.into())
+    }
+
+    fn accepts_terms(&self, _: NodeId) -> bool {
+        true
+    }
+
+    fn send(&self, node: NodeId, call: Call) -> BoxFuture<'static, Option<Result<Reply, Error>>> {
+        self.serve(node, call).map(Some).boxed()
     }
 
     fn cast(&self, node: NodeId, request: Request) {

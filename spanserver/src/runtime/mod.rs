@@ -31,6 +31,8 @@ mod version_writer;
 
 pub use in_process::{InProcess, TokioClock};
 pub use node::{Node, NodeConfig, NodeStats};
+#[doc(hidden)]
+pub use reader::execute_scan;
 pub use reader::{PAGE_BYTES_MAX, execute};
 
 use crate::server::Message;

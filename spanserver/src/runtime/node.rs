@@ -11,6 +11,7 @@ use crate::{Event, Places, Settings};
 use crossbeam::channel::{self, Receiver, Sender};
 use parking_lot::{Mutex, RwLock};
 use proto::request::{GroupStatus, Reply, Request};
+use proto::terms::Call;
 use proto::{Error, GroupId, KeyRange, NodeId};
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
@@ -111,7 +112,7 @@ impl Shared {
         self.event(group, Event::Message { from, message });
     }
 
-    pub fn request(&self, request: Request, responder: Responder) {
+    pub fn request(&self, call: Call, responder: Responder) {
         if self.in_flight.fetch_add(1, Ordering::Relaxed) >= REQUESTS_MAX {
             self.in_flight.fetch_sub(1, Ordering::Relaxed);
             let message =
@@ -120,8 +121,8 @@ impl Shared {
             return;
         }
         let id = RequestId(self.next_request.fetch_add(1, Ordering::Relaxed));
-        let group = request.group;
-        let event = ShardEvent::Request { id, request, responder };
+        let group = call.base().group;
+        let event = ShardEvent::Request { id, call, responder };
         if self.inbox(group).send(event).is_err() {
             self.in_flight.fetch_sub(1, Ordering::Relaxed); // the node is stopping
         }
@@ -250,8 +251,14 @@ impl Node {
     /// Sends a client's request. The returned receiver gets the reply, or an error if the node
     /// stops.
     pub fn ask(&self, request: Request) -> oneshot::Receiver<Result<Reply, Error>> {
+        self.serve(request.into())
+    }
+
+    /// Like [`ask`](Self::ask), for a request with terms (X14).
+    #[doc(hidden)]
+    pub fn serve(&self, call: Call) -> oneshot::Receiver<Result<Reply, Error>> {
         let (responder, answer) = oneshot::channel();
-        self.shared.request(request, responder);
+        self.shared.request(call, responder);
         answer
     }
 

@@ -8,11 +8,11 @@ use crate::storage::{Engine, PointReads, StorageError};
 use crossbeam::channel::Receiver;
 use proto::keys::{Version, Versions};
 use proto::request::{Found, ReadSet, Versioned};
-use proto::{GroupId, Key, KeyRange};
+use proto::{GroupId, Key, KeyRange, Page};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::thread::JoinHandle;
-use txn::server::{Purpose, ReadJob, Unapplied};
+use txn::server::{Purpose, ReadJob, Scan, Unapplied};
 
 /// Maximum total size of the rows in a page, in bytes. The last row may exceed it. This bounds the
 /// memory that a read needs on both the server and the client.
@@ -24,6 +24,7 @@ const CHECKED_KEYS_MAX: usize = 256;
 
 pub(super) enum Job {
     Read { group: GroupId, job: Box<ReadJob> },
+    Scan { group: GroupId, scan: Box<Scan> },
     Stop,
 }
 
@@ -34,20 +35,20 @@ pub(super) fn start(
 ) -> JoinHandle<()> {
     let name = format!("{}-reader", shared.node);
     spawn(name, move || {
-        while let Ok(Job::Read { group, job }) = jobs.recv() {
-            let done = run(engine.as_ref(), group, *job);
+        loop {
+            let (group, tag, found) = match jobs.recv() {
+                Ok(Job::Read { group, job }) => (group, job.tag, execute(&*engine, group, &job)),
+                Ok(Job::Scan { group, scan }) => {
+                    (group, scan.tag, execute_scan(&*engine, group, &scan))
+                }
+                Ok(Job::Stop) | Err(_) => return,
+            };
+            // Like a write error, a read error terminates the process.
+            let found = found.unwrap_or_else(|error| fatal("reading versions", &error));
+            let done = Event::ReadDone { group, tag, found };
             let _ = shared.inbox(group).send(ShardEvent::Core(done));
         }
     })
-}
-
-/// Runs a read. Like a write error, a read error terminates the process.
-pub(super) fn run(engine: &dyn Engine, group: GroupId, job: ReadJob) -> Event {
-    let tag = job.tag;
-    match execute(engine, group, &job) {
-        Ok(found) => Event::ReadDone { group, tag, found },
-        Err(error) => fatal("reading versions", &error),
-    }
 }
 
 /// Runs a read. The simulator uses the same function.
@@ -56,6 +57,51 @@ pub(super) fn run(engine: &dyn Engine, group: GroupId, job: ReadJob) -> Event {
 /// I/O errors and corruption.
 pub fn execute(engine: &dyn Engine, group: GroupId, job: &ReadJob) -> Result<Found, StorageError> {
     or_collected(look(engine, group, job))
+}
+
+/// Runs a scan (R7, R8). The simulator uses the same function.
+///
+/// # Errors
+/// I/O errors and corruption.
+pub fn execute_scan(
+    engine: &dyn Engine,
+    group: GroupId,
+    scan: &Scan,
+) -> Result<Found, StorageError> {
+    let read = &scan.read;
+    or_collected(stored_page(engine, group, scan).map(|page| {
+        let resume = page.resume.clone();
+        let newer =
+            scan.unapplied.iter().filter(|new| read.reaches(resume.as_ref(), &new.write.key));
+        let writes = newer.map(|newer| (&newer.write.key, &newer.write.value, newer.at));
+        let page = read.finish(read.overlaid(page, writes));
+        Found::Page(Page { resume: page.resume.or_else(|| scan.until.clone()), ..page })
+    }))
+}
+
+/// Fills one page from the ranges of a scan.
+fn stored_page(engine: &dyn Engine, group: GroupId, scan: &Scan) -> Result<Page, StorageError> {
+    let Scan { read, tag, .. } = scan;
+    let mut page = Page::default();
+    for range in read.in_order() {
+        let rows = (read.rows as usize).saturating_sub(page.rows.len());
+        let bytes = PAGE_BYTES_MAX.saturating_sub(page.rows.bytes());
+        if rows == 0 || bytes == 0 {
+            page.resume = Some(read.before(range));
+            break;
+        }
+        let part = if read.is_backward {
+            engine.scan_backward(group, range, tag.at, rows, bytes)?
+        } else {
+            engine.scan(group, range, tag.at, rows, bytes)?
+        };
+        page.rows.append(part.rows);
+        page.resume = part.resume;
+        if page.resume.is_some() {
+            break;
+        }
+    }
+    Ok(page)
 }
 
 /// Runs a read of a few keys on the calling thread, with that thread's reusable cursor. A read

@@ -4,11 +4,12 @@ use super::in_process::unavailable;
 use super::node::Shared;
 use super::polling::Polling;
 use super::{GROUPS_MAX, Responder, fatal, log_writer, reader, spawn, version_writer};
-use crate::server::{Answer, Horizons, LONG_BYTES, Output};
+use crate::server::{Actions, Answer, Horizons, Input, LONG_BYTES, Output};
 use crate::storage::{Durability, Engine, PointReads, WriteOp};
 use crate::{Event, Pins, Places, Server, Settings};
 use crossbeam::channel::{Receiver, RecvTimeoutError, Sender};
-use proto::request::{ReadSet, Request};
+use proto::request::ReadSet;
+use proto::terms::Call;
 use proto::{Error, GroupId, NodeId};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -36,7 +37,7 @@ pub(super) enum ShardEvent {
     Core(Event),
     Request {
         id: RequestId,
-        request: Request,
+        call: Call,
         responder: Responder,
     },
     /// Updated group locations.
@@ -75,7 +76,7 @@ pub(super) struct Inbox {
 /// The input to one step.
 struct Admitted {
     now: Interval,
-    events: Vec<Event>,
+    inputs: Vec<Input>,
 }
 
 pub(super) struct Shard<'e> {
@@ -95,10 +96,10 @@ pub(super) struct Shard<'e> {
     wake_after: Timestamp,
     /// Partly executed outputs that are waiting for a long write, oldest first. The version writer
     /// is currently writing the oldest output's versions.
-    late: VecDeque<Output>,
+    late: VecDeque<Actions>,
     /// Events that arrived while the clock had no bound (T5), in order. Only disk results, read
     /// results and retire requests are kept. Client requests and messages from other nodes are not.
-    deferred: Vec<Event>,
+    deferred: Vec<Input>,
     /// Whether the clock was found to be wrong since the last step.
     clock_was_wrong: bool,
     /// Callers waiting for the server to retire.
@@ -139,15 +140,15 @@ impl Shard<'_> {
     fn run(&mut self) {
         loop {
             let Some(events) = self.next_events() else { return };
-            let Some(Admitted { now, events }) = self.admit(events) else { continue };
+            let Some(Admitted { now, inputs }) = self.admit(events) else { continue };
             if now.after(self.read_at.plus_micros(READS_REST_US)) {
                 self.points.rest();
             }
-            let mut out = self.server.step(now, events);
+            let mut out = self.server.advance(now, inputs);
             // Short reads finish immediately. A result that does not directly answer a client
             // becomes an event for another step. Loop until no such events are left.
             loop {
-                self.wake_after = out.wake_after;
+                self.wake_after = out.output.wake_after;
                 let done = self.carry_out(out);
                 if done.is_empty() {
                     break;
@@ -156,7 +157,7 @@ impl Shard<'_> {
                     self.deferred = done;
                     break;
                 };
-                out = self.server.step(now, done);
+                out = self.server.advance(now, done);
             }
             if !self.closing.is_empty() && self.server.has_retired() && self.late.is_empty() {
                 for told in self.closing.drain(..) {
@@ -213,7 +214,7 @@ impl Shard<'_> {
                 ShardEvent::Core(Event::Message { .. }) if now.is_err() => {}
                 ShardEvent::Core(event) => {
                     self.open_if_invited(&event);
-                    admitted.push(event);
+                    admitted.push(Input::Event(event));
                 }
                 ShardEvent::Places(places) => self.server.set_places(places),
                 ShardEvent::FolderNames(level) => self.server.folder_names(level),
@@ -230,12 +231,12 @@ impl Shard<'_> {
                 ShardEvent::Written => admitted.extend(self.catch_up()),
                 ShardEvent::Retire(told) => {
                     self.closing.push(told);
-                    admitted.push(Event::Retire);
+                    admitted.push(Input::Event(Event::Retire));
                 }
-                ShardEvent::Request { id, request, responder } => {
+                ShardEvent::Request { id, call, responder } => {
                     self.responders.insert(id, responder);
                     match &now {
-                        Ok(_) => admitted.push(Event::Request { id, request }),
+                        Ok(_) => admitted.push(Input::Call(id, call)),
                         Err(error) => self.answer(id, Err(unavailable(error))),
                     }
                 }
@@ -247,7 +248,7 @@ impl Shard<'_> {
                 if std::mem::take(&mut self.clock_was_wrong) {
                     self.server.clock_mended();
                 }
-                Some(Admitted { now, events: admitted })
+                Some(Admitted { now, inputs: admitted })
             }
             Err(_) => {
                 self.deferred = admitted;
@@ -290,22 +291,24 @@ impl Shard<'_> {
     /// delayed. Its messages and replies are still sent immediately, because they do not depend on
     /// the tablet. Its log writes also start immediately if they may overtake the versions. All
     /// later reads of the tablet wait, so a client that has received a reply still sees its write.
-    fn carry_out(&mut self, mut out: Output) -> Vec<Event> {
-        if self.late.is_empty() && !self.is_long(&out.apply) {
-            return self.execute(out);
+    fn carry_out(&mut self, mut actions: Actions) -> Vec<Input> {
+        if self.late.is_empty() && !self.is_long(&actions.output.apply) {
+            return self.execute(actions);
         }
+        let out = &mut actions.output;
         let send = std::mem::take(&mut out.send);
         let reply = std::mem::take(&mut out.reply);
         // Log batches must be written in sequence order. A batch that removes log entries must also
         // wait until the versions from those entries are written.
-        let in_turn = self.late.iter().all(|late| late.persist.is_none());
+        let in_turn = self.late.iter().all(|late| late.output.persist.is_none());
         let persist =
             out.persist.take_if(|persist| in_turn && persist.ops.iter().all(WriteOp::is_record));
-        let done = self.execute(Output { persist, send, reply, ..Output::default() });
+        let output = Output { persist, send, reply, ..Output::default() };
+        let done = self.execute(Actions { output, scans: Vec::new() });
         if self.late.is_empty() {
-            self.write_versions(&mut out);
+            self.write_versions(out);
         }
-        self.late.push_back(out);
+        self.late.push_back(actions);
         done
     }
 
@@ -325,22 +328,23 @@ impl Shard<'_> {
 
     /// Executes the outputs that were waiting for a long write, stopping at the next one that has
     /// to wait.
-    fn catch_up(&mut self) -> Vec<Event> {
+    fn catch_up(&mut self) -> Vec<Input> {
         let mut done = Vec::new();
-        while let Some(mut out) = self.late.pop_front() {
-            if self.is_long(&out.apply) {
-                self.write_versions(&mut out);
-                self.late.push_front(out);
+        while let Some(mut actions) = self.late.pop_front() {
+            if self.is_long(&actions.output.apply) {
+                self.write_versions(&mut actions.output);
+                self.late.push_front(actions);
                 break;
             }
-            done.extend(self.execute(out));
+            done.extend(self.execute(actions));
         }
         done
     }
 
     /// Executes the parts of an output in the field order of [`Output`]. Returns the events for
     /// another step: snapshot parts and short-read results.
-    fn execute(&mut self, out: Output) -> Vec<Event> {
+    fn execute(&mut self, actions: Actions) -> Vec<Input> {
+        let Actions { output: out, scans } = actions;
         if !out.apply.is_empty()
             && let Err(error) = self.engine.write(&out.apply, Durability::Buffered)
         {
@@ -367,12 +371,15 @@ impl Shard<'_> {
                 Err(error) => fatal("reading a snapshot", &error),
             }
         }
+        for (group, scan) in scans {
+            let _ = self.inbox.reads.send(reader::Job::Scan { group, scan: Box::new(scan) });
+        }
         let mut reply = out.reply;
         done.extend(self.read(out.read, &mut reply));
         if !reply.is_empty() {
             self.reply(reply);
         }
-        done
+        done.into_iter().map(Input::Event).collect()
     }
 
     /// Runs short reads, and passes long ones to the readers. Appends the replies for short reads

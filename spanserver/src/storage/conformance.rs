@@ -5,6 +5,7 @@
 
 use super::{Durability, Engine, Memory, PointReads, Rocks, StorageError, WriteOp};
 use proto::keys::{KeyRange, Row};
+use proto::ranges::LastRows;
 use proto::{GroupId, Key, Page, Slot, Value};
 use truetime::Timestamp;
 
@@ -38,6 +39,7 @@ cases!(
     groups_do_not_leak_into_each_other,
     pages_resume_by_rows,
     pages_resume_by_bytes,
+    backward_pages_have_the_rows_of_forward_pages,
     the_log_is_overwritten_and_read_from_a_slot,
     an_entry_in_two_parts_is_read_as_one,
     truncation_spares_other_groups_and_later_slots,
@@ -94,6 +96,37 @@ fn slots(engine: &dyn Engine, group: GroupId, from: u64) -> Vec<(u64, Vec<u8>)> 
         .into_iter()
         .map(|record| (record.slot.0, record.bytes.expect("no entry is damaged")))
         .collect()
+}
+
+/// Checks a backward page against the last rows of a forward scan (R7).
+fn assert_backward(engine: &dyn Engine, group: GroupId, range: &KeyRange, at: Timestamp) {
+    let forward = engine.scan(group, range, at, FAR, FAR).unwrap();
+    for (rows, bytes) in [(FAR, FAR), (1, FAR), (3, 9), (FAR, 0)] {
+        let mut last = LastRows::new(rows, bytes);
+        last.add(&forward.rows);
+        let page = engine.scan_backward(group, range, at, rows, bytes).unwrap();
+        assert_eq!(page, last.into_page(), "{rows} rows, {bytes} bytes of {range:?} at {at}");
+    }
+}
+
+fn backward_pages_have_the_rows_of_forward_pages(engine: &dyn Engine) {
+    let all: [&[u8]; 6] = [b"", b"a", b"a\0", b"b", b"c", b"\xff\xff"];
+    // A cursor seeks instead of stepping if a key has hundreds of versions.
+    let version = |at: u64| put(G, b"b", at, (at % 3 > 0).then_some(&at.to_be_bytes()[..]));
+    write(engine, &(1..700).map(version).collect::<Vec<_>>());
+    write(engine, &all.map(|key| put(G, key, 700, Some(b"row"))));
+    write(engine, &[put(G, b"c", 701, None), put(GroupId(2), b"", 1, Some(b"other"))]);
+    let page = engine.scan_backward(G, &range(b"", b"c"), s(700), 2, FAR).unwrap();
+    let found: Vec<&[u8]> = page.rows.iter().map(|row| row.key).collect();
+    assert_eq!((&found[..], page.resume), (&[all[3], all[2]][..], Some(Key::from("a\0"))));
+    for at in [0, 1, 300, 301, 699, 700, u64::MAX] {
+        for (start, end) in all.into_iter().flat_map(|start| all.map(|end| (start, end))) {
+            assert_backward(engine, G, &range(start, end), s(at));
+        }
+    }
+    engine.keep_history_from(s(700)).unwrap();
+    let old = engine.scan_backward(G, &KeyRange::all(), s(699), 1, FAR);
+    assert!(matches!(old, Err(StorageError::Collected { .. })), "{old:?}");
 }
 
 fn a_read_sees_the_newest_version_at_its_timestamp(engine: &dyn Engine) {

@@ -23,6 +23,7 @@ use super::{
     WriteOp,
 };
 use parking_lot::Mutex;
+use proto::plant::{Fault, has_fault};
 use proto::request::Versioned;
 use proto::{GroupId, Key, KeyRange, Page, Slot, Value};
 use std::collections::BTreeMap;
@@ -169,19 +170,24 @@ impl Engine for Memory {
     ) -> Result<Page, StorageError> {
         let disk = self.disk.lock();
         disk.check_horizon(at)?;
-        let mut page = Page::default();
-        let Some(tablet) = disk.live.get(&group).filter(|_| !range.is_empty()) else {
-            return Ok(page);
-        };
-        for (key, versions) in rows(tablet, range) {
-            let Some((written, value)) = visible(versions, at) else { continue };
-            if !page.rows.is_empty()
-                && (page.rows.len() >= max_rows || page.rows.bytes() >= max_bytes)
-            {
-                page.resume = Some(key.clone());
-                break;
-            }
-            page.rows.push(key, &value, written);
+        let rows = disk.live.get(&group).into_iter().flat_map(|tablet| rows(tablet, range));
+        Ok(fill(rows, at, max_rows, max_bytes))
+    }
+
+    fn scan_backward(
+        &self,
+        group: GroupId,
+        range: &KeyRange,
+        at: Timestamp,
+        max_rows: usize,
+        max_bytes: usize,
+    ) -> Result<Page, StorageError> {
+        let disk = self.disk.lock();
+        disk.check_horizon(at)?;
+        let rows = disk.live.get(&group).into_iter().flat_map(|tablet| rows(tablet, range).rev());
+        let mut page = fill(rows, at, max_rows, max_bytes);
+        if page.resume.is_some() && !has_fault(Fault::BackwardResumeInclusive) {
+            page.resume = page.rows.last().map(|last| Key::copy_from_slice(last.key));
         }
         Ok(page)
     }
@@ -268,7 +274,7 @@ impl Pinned for View {
 fn rows<'a>(
     tablet: &'a Tablet,
     range: &KeyRange,
-) -> impl Iterator<Item = (&'a Key, &'a Versions)> + use<'a> {
+) -> impl DoubleEndedIterator<Item = (&'a Key, &'a Versions)> + use<'a> {
     let end = if range.end.is_empty() {
         Bound::Unbounded
     } else {
@@ -276,6 +282,26 @@ fn rows<'a>(
         Bound::Excluded(range.end.clone().max(range.start.clone()))
     };
     tablet.range((Bound::Included(range.start.clone()), end))
+}
+
+/// Fills a page with the rows that are visible at `at`. `resume` is the key of the next row.
+fn fill<'a>(
+    rows: impl Iterator<Item = (&'a Key, &'a Versions)>,
+    at: Timestamp,
+    max_rows: usize,
+    max_bytes: usize,
+) -> Page {
+    let mut page = Page::default();
+    for (key, versions) in rows {
+        let Some((written, value)) = visible(versions, at) else { continue };
+        if !page.rows.is_empty() && (page.rows.len() >= max_rows || page.rows.bytes() >= max_bytes)
+        {
+            page.resume = Some(key.clone());
+            break;
+        }
+        page.rows.push(key, &value, written);
+    }
+    page
 }
 
 fn read_versions(

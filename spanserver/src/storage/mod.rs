@@ -45,6 +45,7 @@ pub use rocks::Rocks;
 
 use bytes::Bytes;
 use proto::keys::Value;
+use proto::ranges::LastRows;
 use proto::request::Versioned;
 use proto::{GroupId, Key, KeyRange, Page, Slot};
 use thiserror::Error;
@@ -339,6 +340,34 @@ pub trait Engine: Send + Sync {
         max_rows: usize,
         max_bytes: usize,
     ) -> Result<Page, StorageError>;
+
+    /// Like [`scan`](Self::scan), for the last rows of the range, in descending order (R7). If more
+    /// rows follow, `resume` is the key of the page's last row, which is the exclusive end of the
+    /// remaining range.
+    ///
+    /// The default reads the whole range forwards.
+    ///
+    /// # Errors
+    /// I/O errors and corruption.
+    #[doc(hidden)]
+    fn scan_backward(
+        &self,
+        group: GroupId,
+        range: &KeyRange,
+        at: Timestamp,
+        max_rows: usize,
+        max_bytes: usize,
+    ) -> Result<Page, StorageError> {
+        let mut last = LastRows::new(max_rows, max_bytes);
+        let mut next = Some(range.start.clone());
+        while let Some(start) = next {
+            let rest = KeyRange { start, end: range.end.clone() };
+            let page = self.scan(group, &rest, at, usize::MAX, max_bytes)?;
+            last.add(&page.rows);
+            next = page.resume;
+        }
+        Ok(last.into_page())
+    }
 
     /// Reads a key range of the group's live tablet, returning the versions with
     /// `window.0 < timestamp <= window.1`, deletions included, sorted by key and then by timestamp.

@@ -143,6 +143,13 @@ pub struct Rocks {
     bytes_logged: AtomicU64,
 }
 
+/// The order in which a read visits keys.
+#[derive(Clone, Copy)]
+enum Order {
+    Ascending,
+    Descending,
+}
+
 impl Rocks {
     /// Opens the database in a folder, and creates the folder if it does not exist. Discards staged
     /// tablets and repairs a damaged log (`heal`).
@@ -228,23 +235,32 @@ impl Rocks {
         stored.into_iter().map(find).collect()
     }
 
+    /// Reads a page from one end of a range.
     fn find_rows(
         &self,
         group: GroupId,
         range: &KeyRange,
+        order: Order,
         at: Timestamp,
         max_rows: usize,
         max_bytes: usize,
     ) -> Result<Page, StorageError> {
         let mut page = Page::default();
-        for mut cursor in self.cursors(group, range, |options| options.set_timestamp(timestamp(at)))
-        {
-            cursor.seek_to_first();
+        let choose = |options: &mut ReadOptions| options.set_timestamp(timestamp(at));
+        for mut cursor in self.cursors(group, range, order, choose) {
+            match order {
+                Order::Ascending => cursor.seek_to_first(),
+                Order::Descending => cursor.seek_to_last(),
+            }
             while let Some((stored, value)) = cursor.item() {
                 let key = &stored[TabletId::PREFIX_BYTES..];
                 let is_full = page.rows.len() >= max_rows || page.rows.bytes() >= max_bytes;
                 if is_full && !page.rows.is_empty() {
-                    page.resume = Some(Key::copy_from_slice(key));
+                    let resume = match order {
+                        Order::Ascending => Some(key),
+                        Order::Descending => page.rows.last().map(|last| last.key),
+                    };
+                    page.resume = resume.map(Key::copy_from_slice);
                     return Ok(page);
                 }
                 let (written, value) = split_version(group, value)?;
@@ -256,23 +272,31 @@ impl Rocks {
                     let expected = expected.min(max_bytes).min(RESERVED_BYTES_MAX);
                     page.rows.reserve_total(expected + expected / 8);
                 }
-                cursor.next();
+                match order {
+                    Order::Ascending => cursor.next(),
+                    Order::Descending => cursor.prev(),
+                }
             }
             finish(&cursor, || format!("versions of {group}"))?;
         }
         Ok(page)
     }
 
-    /// Cursors over the versions of a range, one for each part, in key order. All cursors see the
+    /// Cursors over the versions of a range, one for each part, in `order`. All cursors see the
     /// state of the database at the time of the call.
     fn cursors(
         &self,
         group: GroupId,
         range: &KeyRange,
+        order: Order,
         choose: impl Fn(&mut ReadOptions),
     ) -> impl Iterator<Item = Cursor<'_>> {
         let tablets = self.tablets.read();
-        let mut parts = tablets.parts(group, range).into_iter();
+        let mut parts = tablets.parts(group, range);
+        if let Order::Descending = order {
+            parts.reverse();
+        }
+        let mut parts = parts.into_iter();
         // A single cursor has its own view of the data. Multiple cursors need a shared snapshot.
         let snapshot = (parts.len() > 1).then(|| self.db.snapshot());
         let open = move |part: Part| {
@@ -396,7 +420,20 @@ impl Engine for Rocks {
         max_rows: usize,
         max_bytes: usize,
     ) -> Result<Page, StorageError> {
-        self.read_at(at, || self.find_rows(group, range, at, max_rows, max_bytes))
+        self.read_at(at, || self.find_rows(group, range, Order::Ascending, at, max_rows, max_bytes))
+    }
+
+    fn scan_backward(
+        &self,
+        group: GroupId,
+        range: &KeyRange,
+        at: Timestamp,
+        max_rows: usize,
+        max_bytes: usize,
+    ) -> Result<Page, StorageError> {
+        self.read_at(at, || {
+            self.find_rows(group, range, Order::Descending, at, max_rows, max_bytes)
+        })
     }
 
     fn history(
@@ -409,7 +446,7 @@ impl Engine for Rocks {
     ) -> Result<VersionPage, StorageError> {
         let wanted = Wanted::new(range, window, resume);
         wanted.check(self.horizon())?;
-        let cursors = self.cursors(group, &wanted.range, |options| {
+        let cursors = self.cursors(group, &wanted.range, Order::Ascending, |options| {
             versions::find_all(options, window.0, window.1)
         });
         // Read the horizon only after the first cursor exists. This guarantees that no version

@@ -53,6 +53,7 @@ use options::{Limits, too_late};
 use parking_lot::Mutex;
 use proto::level::NEWEST;
 use proto::request::{Age, Receipt, Reply, Request};
+use proto::terms::{self, Call};
 use proto::universe::Descriptor;
 use proto::{Error, GroupId, NodeId, TxnId};
 use rand::rngs::SmallRng;
@@ -82,6 +83,19 @@ pub trait Transport: Send + Sync {
         request: Request,
     ) -> BoxFuture<'static, Option<Result<Reply, Error>>> {
         self.call(node, request).map(Some).boxed()
+    }
+    /// Whether [`send`](Self::send) can deliver terms to a node (X14). If it cannot, the client
+    /// uses plain requests (X15).
+    #[doc(hidden)]
+    fn accepts_terms(&self, node: NodeId) -> bool {
+        let _ = node;
+        false
+    }
+    /// Like [`attempt`](Self::attempt), for a request with terms.
+    #[doc(hidden)]
+    fn send(&self, node: NodeId, call: Call) -> BoxFuture<'static, Option<Result<Reply, Error>>> {
+        let _ = (node, call);
+        futures::future::ready(Some(Err(terms::unsupported()))).boxed()
     }
     /// Sends a request and ignores the answer.
     fn cast(&self, node: NodeId, request: Request);

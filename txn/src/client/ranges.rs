@@ -2,32 +2,47 @@
 //!
 //! A page comes from the group that holds the first keys. It ends at the latest where the keys of
 //! another group begin, so a read locks nothing in groups that its caller may never reach.
+//!
+//! One request with terms reads the page. If the server is too old for them, the client makes the
+//! page from plain reads (X15): one for each range, and a backward read scans its whole range.
 
 use super::Placement;
 use futures::future::try_join_all;
-use proto::keys::Row;
 use proto::page::RowRef;
-use proto::ranges::{RANGES_MAX, RangeRead};
+use proto::ranges::{LastRows, RANGES_MAX, RangeRead};
+use proto::request::ReadSet;
+use proto::terms::{self, Term};
 use proto::{Error, GroupId, Key, KeyRange, Page, Rows};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::future::Future;
 
 /// A request takes no further range once the bounds of its ranges have this many bytes.
 const BOUNDS_BYTES_MAX: usize = 256 << 10;
 /// A page that is made from plain reads takes no further row once it has this many bytes.
-const PAGE_BYTES_MAX: usize = 4 << 20;
+const PAGE_BYTES_MAX: usize = 1 << 20;
 /// The number of plain reads that are sent at a time.
 const PLAIN_READS: usize = 16;
 
 /// A snapshot or a read-write transaction.
 pub(super) trait Source: Sync {
-    /// Reads the first stored rows of one range.
+    /// Reads a page of stored rows. Returns `None` if the server is too old for a required term.
+    fn stored(
+        &self,
+        group: GroupId,
+        what: ReadSet,
+        terms: &[Term],
+    ) -> impl Future<Output = Result<Option<Page>, Error>> + Send;
+
+    /// Reads the first stored rows of one range, without terms.
     fn plain(
         &self,
         group: GroupId,
         range: &KeyRange,
-        rows: u32,
-    ) -> impl Future<Output = Result<Page, Error>> + Send;
+        max_rows: u32,
+    ) -> impl Future<Output = Result<Page, Error>> + Send {
+        let what = ReadSet::Range { range: range.clone(), max_rows };
+        async move { self.stored(group, what, &[]).await?.ok_or_else(terms::unsupported) }
+    }
 
     /// Applies the transaction's own writes to a page of stored rows.
     fn with_own_writes(&self, group: GroupId, read: &RangeRead, page: Page) -> Page;
@@ -48,10 +63,7 @@ impl Plan {
     /// # Errors
     /// `InvalidArgument` if the read is not valid.
     pub fn new(placement: &dyn Placement, read: &RangeRead) -> Result<Plan, Error> {
-        if !read.is_valid() {
-            let what = "a read needs ascending, disjoint ranges and a limit of at least one row";
-            return Err(Error::InvalidArgument(what.into()));
-        }
+        read.check()?;
         let mut groups: BTreeMap<GroupId, Vec<KeyRange>> = BTreeMap::new();
         let mut resume = None;
         let mut bytes = 0;
@@ -86,7 +98,11 @@ impl Plan {
     /// Reads the page.
     pub async fn run(self, source: &impl Source, read: &RangeRead) -> Result<Page, Error> {
         let pages = self.parts.iter().map(|(group, part)| async move {
-            let page = emulate(source, *group, part).await?;
+            let Some((what, terms)) = part.to_request() else { return Ok(Page::default()) };
+            let page = match source.stored(*group, what, &terms).await? {
+                Some(page) => page,
+                None => Box::pin(emulate(source, *group, part)).await?,
+            };
             Ok::<_, Error>(source.with_own_writes(*group, part, page))
         });
         let mut pages = try_join_all(pages).await?;
@@ -127,11 +143,7 @@ async fn emulate(source: &impl Source, group: GroupId, read: &RangeRead) -> Resu
             }
         });
         for page in try_join_all(pages).await? {
-            if rows.is_empty() {
-                rows = page.rows;
-            } else {
-                page.rows.iter().for_each(|row| rows.push(row.key, row.value, row.written));
-            }
+            rows.append(page.rows);
             if page.resume.is_some() {
                 return Ok(read.finish(Page { rows, resume: page.resume }));
             }
@@ -152,24 +164,13 @@ async fn last_rows(
     range: &KeyRange,
     wanted: u32,
 ) -> Result<Page, Error> {
-    let size = |row: &Row| row.key.len() + row.value.len();
-    let mut kept: VecDeque<Row> = VecDeque::new();
-    let mut bytes = 0;
-    let mut has_more = false;
+    let mut last = LastRows::new(wanted as usize, PAGE_BYTES_MAX);
     let mut next = Some(range.start.clone());
     while let Some(start) = next {
         let rest = KeyRange { start, end: range.end.clone() };
         let page = source.plain(group, &rest, u32::MAX).await?;
-        for row in page.rows {
-            bytes += size(&row);
-            kept.push_front(row);
-            while kept.len() > wanted as usize || (bytes > PAGE_BYTES_MAX && kept.len() > 1) {
-                bytes -= kept.pop_back().as_ref().map_or(0, size);
-                has_more = true;
-            }
-        }
+        last.add(&page.rows);
         next = page.resume;
     }
-    let resume = kept.back().filter(|_| has_more).map(|lowest| lowest.key.clone());
-    Ok(Page { rows: kept.into_iter().collect(), resume })
+    Ok(last.into_page())
 }

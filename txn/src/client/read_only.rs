@@ -28,6 +28,7 @@ use proto::keys::{Row, Value};
 use proto::plant::{Plant, planted};
 use proto::ranges::RangeRead;
 use proto::request::{Body, Found, ReadAt, ReadSet, ReplyBody};
+use proto::terms::{self, Term};
 use proto::{Error, GroupId, Key, KeyRange, Page};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
@@ -207,7 +208,8 @@ impl Snapshot {
     pub async fn read_ranges(&self, read: &RangeRead) -> Result<Page, Error> {
         let shared = &self.shared;
         let ask = || async move {
-            let plan = Plan::new(shared.inner.placement.as_ref(), read)?;
+            let mut plan = Plan::new(shared.inner.placement.as_ref(), read)?;
+            plan.parts.iter_mut().for_each(|(_, part)| part.locks_page = false);
             if self.fixed().is_none() && (plan.parts.len() > 1 || plan.resume.is_some()) {
                 self.fix_for(&read.ranges).await?;
             }
@@ -361,8 +363,8 @@ impl Snapshot {
         if let (Some((group, (places, keys))), None) = (groups.next(), groups.next())
             && keys.len() <= KEYS_MAX
         {
-            let found = self.newest(*group, ReadSet::Keys(keys.clone())).await?;
-            let found = values(found)?;
+            let found = self.newest(*group, ReadSet::Keys(keys.clone()), &[]).await?;
+            let found = values(found.ok_or_else(terms::unsupported)?)?;
             if found.len() != keys.len() {
                 return Err(other_kind(&Found::Values(found)));
             }
@@ -374,8 +376,13 @@ impl Snapshot {
     }
 
     /// Reads from one group at the newest timestamp that its nearest replica can serve, and fixes
-    /// the snapshot to that timestamp.
-    async fn newest(&self, group: GroupId, read_set: ReadSet) -> Result<Found, Error> {
+    /// the snapshot to that timestamp. Returns `None` if the servers are too old for a required term.
+    async fn newest(
+        &self,
+        group: GroupId,
+        read_set: ReadSet,
+        terms: &[Term],
+    ) -> Result<Option<Found>, Error> {
         let shared = &self.shared;
         let turn = shared.turn.lock().await;
         let at = match shared.at.get() {
@@ -385,9 +392,11 @@ impl Snapshot {
         if shared.at.get().is_some() {
             drop(turn); // other reads may continue, because the timestamp is fixed
         }
-        let (at, found) = shared.read(group, at, read_set).await?;
+        let Some((at, found)) = shared.call(group, at, read_set, terms).await? else {
+            return Ok(None);
+        };
         shared.at.get_or_init(|| at);
-        Ok(found)
+        Ok(Some(found))
     }
 
     /// Fixes an open bound for reads that span several groups.
@@ -410,14 +419,24 @@ impl Snapshot {
 }
 
 impl Source for Snapshot {
-    async fn plain(&self, group: GroupId, range: &KeyRange, rows: u32) -> Result<Page, Error> {
-        let read_set = ReadSet::Range { range: range.clone(), max_rows: rows };
+    async fn stored(
+        &self,
+        group: GroupId,
+        what: ReadSet,
+        terms: &[Term],
+    ) -> Result<Option<Page>, Error> {
         let found = match self.fixed() {
-            Some(at) => self.shared.read(group, ReadAt::Exactly(at), read_set).await?.1,
-            None => self.newest(group, read_set).await?,
+            Some(at) => {
+                let served = self.shared.call(group, ReadAt::Exactly(at), what, terms).await?;
+                served.map(|(_, found)| found)
+            }
+            None => self.newest(group, what, terms).await?,
         };
-        let Found::Page(page) = found else { return Err(other_kind(&found)) };
-        Ok(page)
+        match found {
+            None => Ok(None),
+            Some(Found::Page(page)) => Ok(Some(page)),
+            Some(other) => Err(other_kind(&other)),
+        }
     }
 
     fn with_own_writes(&self, _: GroupId, _: &RangeRead, page: Page) -> Page {
@@ -460,14 +479,25 @@ impl Shared {
         at: ReadAt,
         what: ReadSet,
     ) -> Result<(Timestamp, Found), Error> {
+        self.call(group, at, what, &[]).await?.ok_or_else(terms::unsupported)
+    }
+
+    /// Like [`read`](Self::read), with terms. Returns `None` if the servers are too old for a
+    /// required term.
+    async fn call(
+        &self,
+        group: GroupId,
+        at: ReadAt,
+        what: ReadSet,
+        terms: &[Term],
+    ) -> Result<Option<(Timestamp, Found)>, Error> {
         let body = Body::Snapshot { at, what };
-        let router = &self.inner.router;
-        let reply = match at {
-            ReadAt::Exactly(at) if self.is_strong => {
-                router.ask_strong(group, body, at, self.limits).await?
-            }
-            _ => router.ask_nearest(group, body, self.limits).await?,
+        let strong_at = match at {
+            ReadAt::Exactly(at) if self.is_strong => Some(at),
+            _ => None,
         };
+        let call = self.inner.router.call_replicas(group, body, terms, strong_at, self.limits);
+        let Some(reply) = call.await? else { return Ok(None) };
         let ReplyBody::Snapshot { at: served, found } = reply.body else {
             return Err(unexpected(&reply.body));
         };
@@ -479,7 +509,7 @@ impl Shared {
             let what = format!("{group} answered a read at {at:?} with data at {served}");
             return Err(Error::FailedPrecondition(what)); // R4: outside the bound
         }
-        Ok((served, found))
+        Ok(Some((served, found)))
     }
 }
 

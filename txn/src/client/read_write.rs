@@ -15,6 +15,7 @@ use proto::command::Handover;
 use proto::keys::{Row, Span, Value};
 use proto::ranges::RangeRead;
 use proto::request::{Age, Body, Found, LockMode, ReadSet, ReplyBody};
+use proto::terms::{self, Term};
 use proto::{Ballot, Error, GroupId, Key, KeyRange, Page, TxnId, stamp};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -414,7 +415,7 @@ impl ReadWrite {
         let limits = self.shared.limits.at_most(within);
         let ask = || async move {
             let read_set = ReadSet::Range { range: range.clone(), max_rows: 0 };
-            self.read_within(group, LockMode::Exclusive, read_set, limits).await.map(drop)
+            self.call(group, LockMode::Exclusive, read_set, &[], limits).await.map(drop)
         };
         self.shared.inner.follow(limits, ask).await
     }
@@ -609,16 +610,19 @@ impl ReadWrite {
         mode: LockMode,
         read_set: ReadSet,
     ) -> Result<ReplyBody, Error> {
-        self.read_within(group, mode, read_set, self.shared.limits).await
+        let body = self.call(group, mode, read_set, &[], self.shared.limits).await?;
+        body.ok_or_else(terms::unsupported)
     }
 
-    async fn read_within(
+    /// Sends a locking read. Returns `None` if the server is too old for a required term.
+    async fn call(
         &self,
         group: GroupId,
         mode: LockMode,
         what: ReadSet,
+        terms: &[Term],
         limits: Limits,
-    ) -> Result<ReplyBody, Error> {
+    ) -> Result<Option<ReplyBody>, Error> {
         let held = {
             let mut state = self.open_state()?;
             state.asked.insert(group);
@@ -632,7 +636,9 @@ impl ReadWrite {
             what,
         };
         let router = &self.shared.inner.router;
-        let reply = router.ask_within(group, body, held, limits).await?;
+        let Some(reply) = router.call_within(group, body, terms, held, limits).await? else {
+            return Ok(None);
+        };
         let mut state = self.shared.state.lock();
         if let ReplyBody::Read { ahead, .. } = &reply.body {
             state.seen = state.seen.max(*ahead);
@@ -642,7 +648,7 @@ impl ReadWrite {
             // X3: the group's leader changed between two reads, so the first read's locks are gone.
             return Err(Error::aborted(format!("{group} changed its leader")));
         }
-        Ok(reply.body)
+        Ok(Some(reply.body))
     }
 
     pub(super) fn open_state(&self) -> Result<parking_lot::MutexGuard<'_, State>, Error> {
@@ -661,11 +667,16 @@ struct Locking<'t> {
 }
 
 impl Source for Locking<'_> {
-    async fn plain(&self, group: GroupId, range: &KeyRange, rows: u32) -> Result<Page, Error> {
-        let what = ReadSet::Range { range: range.clone(), max_rows: rows };
-        match self.txn.read(group, self.mode, what).await? {
-            ReplyBody::Read { found: Found::Page(page), .. } => Ok(page),
-            other => Err(unexpected(&other)),
+    async fn stored(
+        &self,
+        group: GroupId,
+        what: ReadSet,
+        terms: &[Term],
+    ) -> Result<Option<Page>, Error> {
+        match self.txn.call(group, self.mode, what, terms, self.txn.shared.limits).await? {
+            None => Ok(None),
+            Some(ReplyBody::Read { found: Found::Page(page), .. }) => Ok(Some(page)),
+            Some(other) => Err(unexpected(&other)),
         }
     }
 

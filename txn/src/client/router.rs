@@ -14,7 +14,9 @@ use distance::Distances;
 use futures::future::{self, Either};
 use parking_lot::Mutex;
 use proto::level::Word;
+use proto::plant::{Fault, has_fault};
 use proto::request::{Body, Reply, Request};
+use proto::terms::{self, Call, Term};
 use proto::universe::Descriptor;
 use proto::{Ballot, Error, Fragment, GroupId, NodeId};
 use rand::rngs::SmallRng;
@@ -33,6 +35,10 @@ const RETRY_PAUSE_MS: u64 = 5;
 const REQUEST_US_MAX: u64 = 15_000_000;
 /// The maximum delay before retrying an overloaded node.
 const FULL_PAUSE_MS_MAX: u64 = 320;
+
+/// The result of a request with terms. It is `Ok(None)` if the request was not sent, because the
+/// node is too old for a required term (X15).
+pub(crate) type Served = Result<Option<Reply>, Error>;
 
 /// The state of the search for a leader.
 struct Search {
@@ -134,6 +140,18 @@ impl Router {
         pinned: Option<Ballot>,
         limits: Limits,
     ) -> Result<Reply, Error> {
+        self.call_within(group, body, &[], pinned, limits).await?.ok_or_else(terms::unsupported)
+    }
+
+    /// Like [`ask_within`](Self::ask_within), for a request with terms.
+    pub(crate) async fn call_within(
+        &self,
+        group: GroupId,
+        body: Body,
+        terms: &[Term],
+        pinned: Option<Ballot>,
+        limits: Limits,
+    ) -> Served {
         let mut now = self.clock.now()?;
         let give_up = limits.give_up_at(now)?;
         let mut target = self.leader(group);
@@ -156,15 +174,16 @@ impl Router {
             };
             let patience = self.patience(search.silent) + limits.transfer;
             let patience = patience.min(give_up.since(now.latest()));
-            let answer = self.attempt(target.node, request, patience).await;
+            let answer = self.attempt(target.node, request, terms, patience).await;
             search.timeless.remove(&target.node);
             let full = matches!(answer, Some(Err(Error::ResourceExhausted(_))));
             search.full = if full { search.full + 1 } else { 0 };
             match answer {
-                Some(Ok(reply)) => {
+                Some(Ok(Some(reply))) => {
                     self.remember(group, Leader { node: target.node, ballot: Some(reply.ballot) });
-                    return Ok(reply);
+                    return Ok(Some(reply));
                 }
+                Some(Ok(None)) => return Ok(None),
                 Some(Err(Error::StaleBallot { ballot })) if pinned.is_none() => {
                     target.ballot = Some(ballot);
                     self.remember(group, target);
@@ -279,7 +298,7 @@ impl Router {
             let generation = self.generation(group);
             let body = body.clone();
             let request = Request { group, generation, ballot: None, deadline, body };
-            return match self.attempt(node, request, self.attempt).await {
+            return match self.attempt(node, request, &[], self.attempt).await {
                 Some(Err(Error::StaleRoute { descriptor: Some(descriptor) })) => {
                     self.reroute((*descriptor).clone());
                     if self.generation(group) > generation {
@@ -287,7 +306,7 @@ impl Router {
                     }
                     Err(Error::StaleRoute { descriptor: Some(descriptor) })
                 }
-                Some(answer) => answer,
+                Some(answer) => answer?.ok_or_else(terms::unsupported),
                 None => Err(Error::DeadlineExceeded(format!("no answer from {node}"))),
             };
         }
@@ -319,10 +338,11 @@ impl Router {
         &self,
         node: NodeId,
         request: Request,
+        terms: &[Term],
         patience: Duration,
-    ) -> Option<Result<Reply, Error>> {
+    ) -> Option<Served> {
         let call = async {
-            if request.level() > 1 && self.transport.level(node) == 0 {
+            if (request.level() > 1 || !terms.is_empty()) && self.transport.level(node) == 0 {
                 // The transport refuses to send this request while the node's level is unknown
                 // (E2). Every reply includes the node's level, so send a status request first.
                 let Request { group, generation, ballot, deadline, .. } = request;
@@ -334,12 +354,28 @@ impl Router {
                     return Some(Err(error)); // node unreachable; the router tries another
                 }
             }
-            self.transport.attempt(node, request).await
+            self.deliver(node, request, terms).await
         };
         match future::select(pin!(call), self.clock.sleep(patience)).await {
             Either::Left((answer, _)) => answer,
             Either::Right(_) => None,
         }
+    }
+
+    /// Sends a request with its terms, or without them if the node is too old for them (X15).
+    async fn deliver(&self, node: NodeId, request: Request, terms: &[Term]) -> Option<Served> {
+        let accepts = || self.transport.accepts_terms(node) || has_fault(Fault::TermSentToOlder);
+        if !terms.is_empty() && accepts() {
+            return match self.transport.send(node, Call::new(request, terms.to_vec())).await? {
+                // An older program has just replaced the server.
+                Err(Error::FailedPrecondition(_)) if !accepts() => Some(Ok(None)),
+                answer => Some(answer.map(Some)),
+            };
+        }
+        if !terms.iter().all(Term::is_optional) && !has_fault(Fault::RequiredTermDropped) {
+            return Some(Ok(None));
+        }
+        Some(self.transport.attempt(node, request).await?.map(Some))
     }
 
     /// The limits for requests outside transactions.

@@ -9,7 +9,7 @@ use super::reads::Purpose;
 use super::{Effects, Manager, ReadJob, ReadTag, Then};
 use proto::plant::{Plant, planted};
 use proto::request::{Found, ReadSet};
-use proto::{Error, Key, TxnId};
+use proto::{Error, Key, Span, TxnId};
 use truetime::{Interval, Timestamp};
 
 /// The abort reason when a key has a row. The client retries the transaction and reads the key
@@ -31,8 +31,8 @@ impl Manager {
         if keys.is_empty() || planted(Plant::AbsentUnread) {
             return Some(then);
         }
+        let unapplied = self.unapplied_in(|| keys.iter().cloned().map(Span::Key).collect());
         let what = ReadSet::Keys(keys);
-        let unapplied = self.unapplied_in(&what);
         let tablet = self.reads.tablet();
         let leading = self.leading.as_mut()?;
         leading.waiting.insert((txn, ticket), then);

@@ -25,13 +25,13 @@
 
 use super::coordinator::TOO_LATE;
 use super::participant::writes_at;
-use super::reads::{Unapplied, spans};
+use super::reads::Unapplied;
 use super::{Effects, Leading, Manager, RequestId};
 use proto::command::CommitRecord;
 use proto::keys::{Span, Write};
 use proto::peer::{PeerBody, PeerMessage};
 use proto::plant::{Plant, planted};
-use proto::request::{Outcome, ReadSet, Receipt, ReplyBody};
+use proto::request::{Outcome, Receipt, ReplyBody};
 use proto::{Command, Error, GroupId, Key, TxnId};
 use std::collections::BTreeSet;
 use truetime::{Interval, Timestamp};
@@ -149,12 +149,12 @@ impl Manager {
     }
 
     /// The chosen writes that a locking read must see in addition to the stored versions.
-    pub(super) fn unapplied_in(&self, read_set: &ReadSet) -> Vec<Unapplied> {
+    pub(super) fn unapplied_in(&self, spans: impl FnOnce() -> Vec<Span>) -> Vec<Unapplied> {
         let Some(leading) = &self.leading else { return Vec::new() };
         if leading.unapplied.is_empty() {
             return Vec::new();
         }
-        let spans: BTreeSet<Span> = spans(read_set).into_iter().collect();
+        let spans: BTreeSet<Span> = spans().into_iter().collect();
         spans.iter().flat_map(|span| leading.unapplied_in(span)).cloned().collect()
     }
 

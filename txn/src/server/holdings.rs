@@ -17,7 +17,7 @@
 //! 2. No key that the group holds is also in a range that is being copied to the group.
 
 use super::participant::Preparing;
-use super::reads::spans;
+use super::scans::Wanted;
 use super::{Effects, Manager, RequestId, StateChange};
 use proto::command::{CopyPart, Handover, PrepareRecord, Progress};
 use proto::keys::{Span, Write};
@@ -216,13 +216,13 @@ impl Manager {
     ///
     /// # Errors
     /// Returns `Moved` if the group does not hold all of them.
-    pub(super) fn holds(&self, read_set: &ReadSet) -> Result<(), Error> {
-        match read_set {
-            ReadSet::Keys(keys) => self.judge(keys.iter(), None),
-            ReadSet::Range { range, .. }
-            | ReadSet::History { range, .. }
-            | ReadSet::Size(range) => self.judge(std::iter::empty(), Some(range)),
-            ReadSet::Cuts { .. } => Ok(()),
+    pub(super) fn holds(&self, what: &Wanted) -> Result<(), Error> {
+        match what {
+            Wanted::Plain(ReadSet::Keys(keys)) => self.judge(keys.iter(), None),
+            _ => what
+                .ranges()
+                .iter()
+                .try_for_each(|range| self.judge(std::iter::empty(), Some(range))),
         }
     }
 
@@ -232,9 +232,9 @@ impl Manager {
     ///
     /// # Errors
     /// `Moved` if the group does not hold all of the keys, and none of them is about to arrive.
-    pub(super) fn may_lock(&self, read_set: &ReadSet) -> Result<(), Error> {
-        self.holds(read_set).or_else(|moved| {
-            let spans = spans(read_set);
+    pub(super) fn may_lock(&self, what: &Wanted) -> Result<(), Error> {
+        self.holds(what).or_else(|moved| {
+            let spans = what.spans();
             let coming = self.replicated.prepared.values().any(|record| match &record.handover {
                 Some(Handover::Take { range, .. }) => {
                     let range = Span::Range(range.clone());

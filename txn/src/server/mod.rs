@@ -28,6 +28,7 @@ mod participant;
 mod reads;
 mod retention;
 mod safe_time;
+mod scans;
 #[cfg(test)]
 mod tests;
 mod usage;
@@ -37,6 +38,8 @@ pub use config::Config;
 pub use holdings::{Holdings, Origin};
 pub use reads::{Purpose, ReadJob, ReadTag, Unapplied};
 pub use safe_time::MinNext;
+#[doc(hidden)]
+pub use scans::Scan;
 pub use usage::Usage;
 
 use coordinator::{Deciding, Ready};
@@ -47,10 +50,13 @@ use proto::command::{PrepareRecord, Progress, Retention};
 use proto::keys::{Span, Write};
 use proto::peer::{PeerBody, PeerMessage};
 use proto::plant::{Plant, planted};
+use proto::ranges::RangeRead;
 use proto::request::{Age, Body, Outcome, ReplyBody};
 use proto::stamp::{self, Stamps};
+use proto::terms::Term;
 use proto::{Ballot, Command, Error, GroupId, Key, KeyRange, TxnId};
-use reads::Reads;
+use reads::{LockedRead, Reads};
+use scans::Wanted;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::RangeInclusive;
 use truetime::{Interval, Timestamp};
@@ -117,7 +123,7 @@ impl Active {
 /// What to do once a transaction has acquired its locks.
 #[derive(Debug)]
 enum Then {
-    Read(reads::LockedRead),
+    Read(LockedRead),
     Prepare(participant::Preparing),
     Decide,
 }
@@ -133,7 +139,7 @@ struct Leading {
     locks: LockTable,
     ticket: Ticket,
     /// The next step of each lock request. It runs after the locks are granted, and after the keys
-    /// that must have no rows were read.
+    /// that must have no rows were read. A read also waits here for its probe (X21).
     waiting: BTreeMap<(TxnId, Ticket), Then>,
     active: BTreeMap<TxnId, Active>,
     /// The timestamps that this leader assigned to entries that are not applied yet, in log order.
@@ -325,6 +331,25 @@ impl Manager {
         body: Body,
         out: &mut Effects,
     ) {
+        self.call(now, id, (ballot, deadline), body, Vec::new(), out);
+    }
+
+    /// Like [`request`](Self::request), for a request with terms (X14). From now on, the caller
+    /// must also run the scans that [`take_scans`](Self::take_scans) returns.
+    #[doc(hidden)]
+    pub fn call(
+        &mut self,
+        now: Interval,
+        id: RequestId,
+        (ballot, deadline): (Option<Ballot>, Timestamp),
+        body: Body,
+        terms: Vec<Term>,
+        out: &mut Effects,
+    ) {
+        let extended = match RangeRead::from_request(&body, terms) {
+            Ok(extended) => extended,
+            Err(error) => return out.reply.push((id, Err(error))),
+        };
         let parts = body.split_absent().and_then(|(body, keys)| Ok((body.split_stamps()?, keys)));
         let ((body, stamps), absent) = match parts {
             Ok(parts) => parts,
@@ -333,10 +358,11 @@ impl Manager {
         let body = match body {
             Body::Snapshot { at, what } => {
                 self.note_read(&what);
+                let what = Wanted::new(what, extended);
                 return self.on_snapshot(now, id, at, what, deadline, out);
             }
             Body::SafeTime { what } => {
-                let at = self.safe_time(now, &what);
+                let at = self.safe_time(now, &Wanted::Plain(what));
                 return out.reply.push((id, Ok(ReplyBody::SafeTime(at))));
             }
             body => body,
@@ -361,8 +387,9 @@ impl Manager {
             }
             Body::Read { txn, age, holds_locks, mode, what } => {
                 self.note_read(&what);
-                let read = reads::LockedRead { id, what, mode, deadline };
-                self.on_read(now, read, txn, age, holds_locks, out);
+                let what = Wanted::new(what, extended);
+                let read = LockedRead { id, age, holds_locks, what, mode, deadline, stale: None };
+                self.on_read(now, txn, read, out);
             }
             Body::Prepare { holds_locks: false, .. } if !current => out.reply.push((id, stale)),
             Body::Prepare { txn, age, holds_locks, coordinator, writes, handover } => {

@@ -2,8 +2,9 @@
 
 use super::locks::Ticket;
 use super::safe_time::{MinNext, Words};
+use super::scans::{Scan, Wanted};
 use super::{Effects, Manager, Replicated, RequestId, Then, tickets_of};
-use proto::keys::{Span, Write};
+use proto::keys::Write;
 use proto::plant::{Plant, planted};
 use proto::request::{Age, Found, LockMode, ReadAt, ReadSet, ReplyBody};
 use proto::{Ballot, Error, NodeId, TxnId};
@@ -39,7 +40,8 @@ pub enum Purpose {
     Answer(RequestId),
     /// The read checks whether any of the keys has a row, before the transaction with this ticket
     /// commits or prepares. The result may omit keys, but it contains at least one row if any of
-    /// the keys has one.
+    /// the keys has one. If the result is a page, the read finds out how much a request must lock
+    /// (X21).
     Check(Ticket),
 }
 
@@ -68,9 +70,13 @@ pub struct Unapplied {
 #[derive(Debug)]
 pub(super) struct LockedRead {
     pub id: RequestId,
-    pub what: ReadSet,
+    pub age: Age,
+    pub holds_locks: bool,
+    pub what: Wanted,
     pub mode: LockMode,
     pub deadline: Timestamp,
+    /// The result of the probe. Only a planted fault keeps it.
+    pub stale: Option<Found>,
 }
 
 /// A read that waits for its timestamp to become safe.
@@ -78,7 +84,7 @@ pub(super) struct LockedRead {
 pub(super) struct PendingRead {
     id: RequestId,
     pub at: Timestamp,
-    what: ReadSet,
+    what: Wanted,
     deadline: Timestamp,
 }
 
@@ -89,6 +95,8 @@ pub(super) struct PendingRead {
 pub(super) struct Reads {
     pub pending: Vec<PendingRead>,
     pub words: Words,
+    /// The scans that the caller has not taken yet.
+    pub scans: Vec<Scan>,
     /// The number of times that the tablet was replaced or part of it was dropped. Reads that began
     /// before the last such change are invalid.
     tablet: u64,
@@ -112,33 +120,39 @@ impl Reads {
     }
 }
 
-/// The spans of the rows that a read returns.
-pub(super) fn spans(read_set: &ReadSet) -> Vec<Span> {
-    match read_set {
-        ReadSet::Keys(keys) => keys.iter().cloned().map(Span::Key).collect(),
-        ReadSet::Range { range, .. } | ReadSet::History { range, .. } | ReadSet::Size(range) => {
-            vec![Span::Range(range.clone())]
-        }
-        ReadSet::Cuts { .. } => Vec::new(),
-    }
-}
-
 impl Manager {
     pub(super) fn on_read(
         &mut self,
         now: Interval,
-        read: LockedRead,
         txn: TxnId,
-        age: Age,
-        holds_locks: bool,
+        read: LockedRead,
         out: &mut Effects,
     ) {
-        let id = read.id;
-        let mode = read.mode;
         if self.supersede(now, txn, &read, out) {
             return;
         }
-        let spans = spans(&read.what).into_iter().map(|span| (span, mode.into())).collect();
+        match &read.what {
+            Wanted::Page { read: ranges, .. } if ranges.locks_page => {
+                let id = read.id;
+                let ranges = ranges.clone();
+                let probing =
+                    self.may_lock(&read.what).and_then(|()| self.probe(txn, read, ranges));
+                out.reply.extend(probing.err().map(|error| (id, Err(error))));
+            }
+            _ => self.lock_read(now, txn, read, out),
+        }
+    }
+
+    /// Requests the locks for a read.
+    pub(super) fn lock_read(
+        &mut self,
+        now: Interval,
+        txn: TxnId,
+        read: LockedRead,
+        out: &mut Effects,
+    ) {
+        let LockedRead { id, age, holds_locks, mode, .. } = read;
+        let spans = read.what.spans().into_iter().map(|span| (span, mode.into())).collect();
         let locked = self
             .may_lock(&read.what)
             .and_then(|()| self.touch(now, txn, holds_locks))
@@ -160,7 +174,7 @@ impl Manager {
         let Some(leading) = &mut self.leading else { return false };
         for (_, then) in leading.waiting.range_mut(tickets_of(txn)) {
             if let Then::Read(old) = then
-                && old.what == read.what
+                && old.what.is_same(&read.what)
                 && old.mode == read.mode
             {
                 old.deadline = read.deadline;
@@ -189,11 +203,13 @@ impl Manager {
         out: &mut Effects,
     ) -> Result<(), Error> {
         let asked = match read.what {
-            ReadSet::History { .. } | ReadSet::Cuts { .. } | ReadSet::Size(_) => {
+            Wanted::Plain(ReadSet::History { .. } | ReadSet::Cuts { .. } | ReadSet::Size(_)) => {
                 let what = "history, cuts and sizes are read at a timestamp, without locks";
                 Err(Error::InvalidArgument(what.into()))
             }
-            ReadSet::Keys(_) | ReadSet::Range { .. } => self.holds(&read.what),
+            Wanted::Plain(ReadSet::Keys(_) | ReadSet::Range { .. }) | Wanted::Page { .. } => {
+                self.holds(&read.what)
+            }
         };
         if let Err(error) = asked {
             out.reply.push((read.id, Err(error.clone())));
@@ -205,19 +221,23 @@ impl Manager {
         let id = read.id;
         let mut what = read.what;
         let tablet = self.reads.tablet;
-        let mut unapplied = self.unapplied_in(&what);
+        let mut unapplied = self.unapplied_in(|| what.spans());
         let mut ahead = unapplied.iter().map(|newer| newer.at).max().unwrap_or_default();
-        if matches!(what, ReadSet::Range { max_rows: 0, .. }) {
+        if let Some(found) = read.stale {
+            out.reply.push((id, Ok(ReplyBody::Read { found, ahead })));
+            return Ok(());
+        }
+        if matches!(what, Wanted::Plain(ReadSet::Range { max_rows: 0, .. })) {
             // This read only locks a range, as a client does before it moves the range. That client
             // waits until `ahead` has passed, and then copies the last versions. With `s_max` as
             // `ahead`, it misses no version, even if its clock is slow.
             ahead = self.s_max().unwrap_or_default();
-            (what, unapplied) = (ReadSet::Keys(Vec::new()), Vec::new());
+            (what, unapplied) = (Wanted::Plain(ReadSet::Keys(Vec::new())), Vec::new());
         }
         let purpose = Purpose::Answer(id);
         let at = Timestamp::MAX;
         let tag = ReadTag { purpose, txn: Some(txn), ballot, at, ahead, tablet };
-        out.read.push(ReadJob { tag, what, unapplied });
+        self.start_read(tag, what, unapplied, out);
         Ok(())
     }
 
@@ -227,7 +247,7 @@ impl Manager {
         now: Interval,
         id: RequestId,
         at: ReadAt,
-        what: ReadSet,
+        what: Wanted,
         deadline: Timestamp,
         out: &mut Effects,
     ) {
@@ -272,7 +292,9 @@ impl Manager {
                 // A read of the changes since `after` needs every deletion in that period. So
                 // `after` must not be older than the horizon, because older deletions may have been
                 // collected.
-                ReadSet::History { after, .. } if *after > Timestamp::MIN => read.at.min(*after),
+                Wanted::Plain(ReadSet::History { after, .. }) if *after > Timestamp::MIN => {
+                    read.at.min(*after)
+                }
                 _ => read.at,
             };
             if begins < horizon {
@@ -290,7 +312,7 @@ impl Manager {
                 let purpose = Purpose::Answer(id);
                 let ahead = Timestamp::MIN;
                 let tag = ReadTag { purpose, txn: None, ballot, at, ahead, tablet };
-                out.read.push(ReadJob { tag, what, unapplied: Vec::new() });
+                self.start_read(tag, what, Vec::new(), out);
             } else if now.after(read.deadline) {
                 let waited = if read.at <= t_paxos {
                     "a prepared transaction that may write these keys is undecided"
@@ -354,7 +376,12 @@ impl Manager {
         let ReadTag { purpose, txn, ballot, at, ahead, tablet } = tag;
         let id = match purpose {
             Purpose::Answer(id) => id,
-            Purpose::Check(ticket) => return self.absent_read(now, tag, ticket, &found, out),
+            Purpose::Check(ticket) => {
+                return match found {
+                    Found::Page(page) => self.probed(now, tag, ticket, page, out),
+                    found => self.absent_read(now, tag, ticket, &found, out),
+                };
+            }
         };
         let horizon = self.horizon(now);
         let answer = match txn {

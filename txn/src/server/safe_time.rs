@@ -43,11 +43,10 @@
 //! have a timestamp at or below T. In that case its prepare timestamp is also at or below T, so its
 //! prepare record is in slot n or earlier, and `t_tm` makes reads wait for the decision.
 
-use super::reads::spans;
+use super::scans::Wanted;
 use super::{Effects, Manager};
 use proto::keys::Span;
 use proto::plant::{Plant, planted};
-use proto::request::ReadSet;
 use proto::stamp;
 use proto::{Command, Slot};
 use serde::{Deserialize, Serialize};
@@ -230,11 +229,11 @@ impl Manager {
 
     /// The lowest prepare timestamp among the transactions that write any of this read's keys. Each
     /// may commit at that timestamp or above, so `t_tm` is just below it (R1).
-    pub(super) fn prepared_in(&self, read_set: &ReadSet) -> Option<Timestamp> {
+    pub(super) fn prepared_in(&self, what: &Wanted) -> Option<Timestamp> {
         if planted(Plant::TmIgnored) || self.replicated.prepared.is_empty() {
             return None;
         }
-        let spans = spans(read_set);
+        let spans = what.spans();
         let conflicts = self.replicated.prepared.values().filter(|record| {
             let stamps = self.replicated.stamps.get(&record.txn).map_or(&[][..], Vec::as_slice);
             let writes = stamp::spans(&record.writes, stamps, record.timestamp);
@@ -247,9 +246,9 @@ impl Manager {
     }
 
     /// The newest timestamp at which this replica can serve the read without waiting (R1).
-    pub(super) fn safe_time(&mut self, now: Interval, read_set: &ReadSet) -> Timestamp {
+    pub(super) fn safe_time(&mut self, now: Interval, what: &Wanted) -> Timestamp {
         let t_paxos = self.t_paxos(self.promise_max(now).map(|max| max.min(now.earliest())));
-        self.prepared_in(read_set).map_or(t_paxos, |prepared| prepared.prev().min(t_paxos))
+        self.prepared_in(what).map_or(t_paxos, |prepared| prepared.prev().min(t_paxos))
     }
 
     /// Returns the timestamp that this follower should ask the leader to promise. It is the newest

@@ -325,7 +325,7 @@ fn a_participant_fills_its_stamps_with_the_decision() {
             bench.manager.peer(now(198), message, &mut out);
             let decide = out.propose.remove(0);
             bench.manager.chosen(now(199), &decide, &mut out);
-            let released = bench.manager.unapplied_in(&ReadSet::Keys(vec![filled(s).key]));
+            let released = bench.manager.unapplied_in(|| vec![Span::Key(filled(s).key)]);
             let released: Vec<Write> = released.into_iter().map(|newer| newer.write).collect();
             assert_eq!(released, if early_release { vec![filled(s)] } else { Vec::new() });
             let changes = bench.manager.apply(now(300), decide, &mut out);
@@ -469,9 +469,13 @@ fn a_participant_adds_one_event_at_a_time() {
             bench.manager.lead(bench.ballot, ms(100), ms(90_000));
         }
         let log = ReadSet::Range { range: KeyRange::prefix(b"e"), max_rows: 100 };
-        assert_eq!(bench.manager.prepared_in(&log), Some(prepared), "R1");
+        assert_eq!(bench.manager.prepared_in(&Wanted::Plain(log)), Some(prepared), "R1");
         let old = ReadSet::Keys(vec![event(prepared.prev())]);
-        assert_eq!(bench.manager.prepared_in(&old), None, "it cannot get this key any more");
+        assert_eq!(
+            bench.manager.prepared_in(&Wanted::Plain(old)),
+            None,
+            "it cannot get this key any more"
+        );
         assert_eq!(appended(&bench.append(120, 2, None)), None, "the first event is undecided");
         let s = ms(200);
         let body = PeerBody::Decided(Outcome::Committed(s));

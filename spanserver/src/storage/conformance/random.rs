@@ -156,6 +156,10 @@ fn assert_same(rocks: &dyn Engine, points: &mut dyn PointReads, memory: &dyn Eng
                 rocks.scan(group, &part, at, 3, 9).unwrap(),
                 memory.scan(group, &part, at, 3, 9).unwrap()
             );
+            for range in [&KeyRange::all(), &part] {
+                assert_backward(rocks, group, range, at);
+                assert_backward(memory, group, range, at);
+            }
             for row in whole.rows {
                 assert_eq!(rocks.get(group, &row.key, at).unwrap(), Some((row.written, row.value)));
             }

@@ -336,7 +336,7 @@ fn a_read_that_the_horizon_overtakes_fails_alone() {
     assert!(matches!(value, Err(StorageError::Collected { .. })), "{value:?}");
     let rows = engine.read_at(at(5), || {
         overtake(6);
-        engine.find_rows(G, &KeyRange::all(), at(5), 10, 1_000)
+        engine.find_rows(G, &KeyRange::all(), Order::Ascending, at(5), 10, 1_000)
     });
     assert!(matches!(rows, Err(StorageError::Collected { .. })), "{rows:?}");
 }

@@ -3,6 +3,7 @@
 use crate::execute::Databases;
 use futures::future::{BoxFuture, pending};
 use proto::request::{Reply, ReplyBody, Request};
+use proto::terms::Call;
 use proto::{Error, NodeId};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -68,6 +69,17 @@ impl Transport for Mortal {
             }
             reply
         })
+    }
+
+    fn accepts_terms(&self, node: NodeId) -> bool {
+        self.inner.accepts_terms(node)
+    }
+
+    fn send(&self, node: NodeId, call: Call) -> BoxFuture<'static, Option<Result<Reply, Error>>> {
+        if self.life.commits_left.load(Ordering::SeqCst) == 0 {
+            return Box::pin(pending());
+        }
+        self.inner.send(node, call)
     }
 
     /// Rollbacks still arrive after a kill. They stand in for the expiry of the process's locks.

@@ -12,10 +12,11 @@
 //! node. A stale ballot is harmless (X12), because any replica replies correctly and an
 //! unresponsive leader is no longer tried first.
 
-use super::{Leader, Limits, Router};
+use super::{Leader, Limits, Router, Served};
 use futures::FutureExt;
 use futures::future::{self, BoxFuture, Either};
 use proto::request::{Body, Reply, Request};
+use proto::terms::{self, Term};
 use proto::{Ballot, Error, GroupId, NodeId};
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -34,13 +35,14 @@ struct Asked {
 }
 
 /// A node's reply, or `None` if it did not reply in time.
-type Answer = (NodeId, Option<Result<Reply, Error>>);
+type Answer = (NodeId, Option<Served>);
 
 /// A read in progress, which may be sent to several nodes.
 struct HedgedRead<'a> {
     router: &'a Router,
     group: GroupId,
     body: Body,
+    terms: &'a [Term],
     give_up: Timestamp,
     /// The nodes not tried yet, nearest first.
     rest: VecDeque<NodeId>,
@@ -61,7 +63,7 @@ impl Router {
         body: Body,
         limits: Limits,
     ) -> Result<Reply, Error> {
-        self.ask_replicas(group, body, None, limits).await
+        self.call_replicas(group, body, &[], None, limits).await?.ok_or_else(terms::unsupported)
     }
 
     /// Like [`ask_nearest`](Router::ask_nearest), for a strong read at timestamp `at`. The leader
@@ -77,16 +79,19 @@ impl Router {
         at: Timestamp,
         limits: Limits,
     ) -> Result<Reply, Error> {
-        self.ask_replicas(group, body, Some(at), limits).await
+        self.call_replicas(group, body, &[], Some(at), limits).await?.ok_or_else(terms::unsupported)
     }
 
-    async fn ask_replicas(
+    /// Like [`ask_nearest`](Router::ask_nearest), or like [`ask_strong`](Router::ask_strong) if
+    /// `strong_at` is set, for a request with terms. Skips replicas that are too old for them.
+    pub(crate) async fn call_replicas(
         &self,
         group: GroupId,
         body: Body,
+        terms: &[Term],
         strong_at: Option<Timestamp>,
         limits: Limits,
-    ) -> Result<Reply, Error> {
+    ) -> Served {
         let now = self.clock.now()?;
         let give_up = limits.give_up_at(now)?;
         let nodes = self.replicas(group);
@@ -103,6 +108,7 @@ impl Router {
             router: self,
             group,
             body,
+            terms,
             give_up,
             rest: rest.into(),
             asked: Vec::new(),
@@ -110,8 +116,8 @@ impl Router {
             hedges: 0,
         };
         match read.run().await? {
-            Ok(reply) => Ok(reply),
-            Err(body) => self.ask_within(group, body, None, limits).await,
+            Ok(reply) => Ok(Some(reply)),
+            Err(body) => self.call_within(group, body, terms, None, limits).await,
         }
     }
 
@@ -152,7 +158,8 @@ impl<'a> HedgedRead<'a> {
                 }
             };
             match answer {
-                Some(Ok(reply)) => {
+                Some(Ok(None)) => {} // the node is too old for the terms, but still serves others
+                Some(Ok(Some(reply))) => {
                     // Ignore a clock error while recording the round trip, because the reply is
                     // valid anyway.
                     let _ = self.learn(node);
@@ -205,7 +212,7 @@ impl<'a> HedgedRead<'a> {
         let generation = router.generation(self.group);
         let body = self.body.clone();
         let request = Request { group: self.group, generation, ballot: None, deadline, body };
-        let call = router.attempt(node, request, deadline.since(since));
+        let call = router.attempt(node, request, self.terms, deadline.since(since));
         self.calls.push(call.map(move |answer| (node, answer)).boxed());
         self.asked.push(Asked { node, since });
         Ok(())

@@ -469,14 +469,15 @@ impl LockTable {
         })
     }
 
-    /// Whether the transaction would hold at most `max` locks after also locking `spans`.
+    /// Whether the transaction would hold at most `max` locks after also locking `spans`. A span
+    /// does not count if one of its locks covers it, in the same mode or a stronger one.
     pub fn fits(&self, txn: TxnId, spans: &[(Span, Mode)], max: usize) -> bool {
         let Some(owner) = self.owners.get(&txn) else { return spans.len() <= max };
         let tickets = owner.tickets.iter().filter_map(|ticket| self.waiting.get(ticket));
-        let awaited: usize = tickets.map(|waiting| waiting.rest.len()).sum();
-        let had = owner.held.len() + awaited;
-        had + spans.len() <= max || {
-            let new = spans.iter().filter(|(span, mode)| !self.holds(txn, span, *mode));
+        let wanted = tickets.map(|waiting| &waiting.rest[..]).chain([spans]);
+        let had = owner.held.len();
+        had + wanted.clone().map(<[_]>::len).sum::<usize>() <= max || {
+            let new = wanted.flatten().filter(|(span, mode)| !self.holds(txn, span, *mode));
             had + new.count() <= max
         }
     }

@@ -467,3 +467,21 @@ fn a_report_has_bounded_room() {
     assert_eq!((waiters.len(), report.waiting), (100, 200));
     assert!(waiters.iter().all(|waiter| waiter.blocked_by.len() == 100));
 }
+
+#[test]
+fn what_a_range_lock_covers_does_not_count() {
+    let mut both = Both::default();
+    let key = |k: &'static str, mode| (Span::Key(Key::from(k)), mode);
+    let range = |prefix: &str, mode| (Span::Range(KeyRange::prefix(prefix.as_bytes())), mode);
+    let who = attempt(2, 2);
+    both.ask(who, vec![range("s", Mode::Shared), range("x", Mode::Exclusive)]);
+    let covered = [key("s1", Mode::Shared), range("s2", Mode::Shared), key("x1", Mode::Shared)];
+    assert!(both.table.fits(who.txn(), &covered, 2));
+    assert!(!both.table.fits(who.txn(), &[key("s1", Mode::Exclusive)], 2));
+    // A request that waits for an older transaction counts only its new span.
+    both.ask(attempt(1, 1), vec![key("a", Mode::Exclusive)]);
+    both.ask(who, [&[key("a", Mode::Shared)], &covered[..]].concat());
+    assert_eq!(both.table.waiting(), 1);
+    assert!(both.table.fits(who.txn(), &covered, 3));
+    assert!(!both.table.fits(who.txn(), &[key("b", Mode::Shared)], 3));
+}

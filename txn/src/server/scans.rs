@@ -1,0 +1,164 @@
+//! Reads with terms: several ranges (R8), backwards (R7), and locks for one page (X21).
+//!
+//! ```text
+//!   LockPage ─► probe: a page, without locks ─► lock up to its last key ─► read that part ─► reply
+//! ```
+//! The probe only decides how much to lock. Its rows may be out of date, so no client gets them.
+
+use super::locks::Ticket;
+use super::reads::LockedRead;
+use super::{Effects, Manager, Purpose, ReadJob, ReadTag, Then, Unapplied};
+use proto::keys::Span;
+use proto::plant::{Fault, has_fault};
+use proto::ranges::RangeRead;
+use proto::request::{Found, ReadSet};
+use proto::{Error, Key, KeyRange, Page, TxnId};
+use truetime::{Interval, Timestamp};
+
+/// A read of stored versions for a call with terms. The caller of the [`Manager`] runs it like a
+/// [`ReadJob`], and passes the page to [`Manager::read_done`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Scan {
+    /// Identifies the read.
+    pub tag: ReadTag,
+    /// The ranges to read.
+    pub read: RangeRead,
+    /// The `resume` of a page that exhausts the ranges.
+    pub until: Option<Key>,
+    /// As in [`ReadJob::unapplied`].
+    pub unapplied: Vec<Unapplied>,
+}
+
+/// What a request reads.
+#[derive(Debug)]
+pub(super) enum Wanted {
+    /// A request without terms.
+    Plain(ReadSet),
+    /// A request with terms. A probe sets `until`, and the request then ignores all further keys.
+    Page { read: RangeRead, until: Option<Key> },
+}
+
+impl Wanted {
+    /// Combines a request's read set with what its terms ask for.
+    pub fn new(read_set: ReadSet, extended: Option<RangeRead>) -> Wanted {
+        extended.map_or(Wanted::Plain(read_set), |read| Wanted::Page { read, until: None })
+    }
+
+    /// The spans of the rows that the read returns.
+    pub fn spans(&self) -> Vec<Span> {
+        match self {
+            Wanted::Plain(ReadSet::Keys(keys)) => keys.iter().cloned().map(Span::Key).collect(),
+            _ => self.ranges().into_iter().map(Span::Range).collect(),
+        }
+    }
+
+    /// The ranges of the rows that the read returns. Empty for a read of single keys.
+    pub fn ranges(&self) -> Vec<KeyRange> {
+        match self {
+            Wanted::Plain(ReadSet::Keys(_) | ReadSet::Cuts { .. }) => Vec::new(),
+            Wanted::Plain(
+                ReadSet::Range { range, .. }
+                | ReadSet::History { range, .. }
+                | ReadSet::Size(range),
+            ) => vec![range.clone()],
+            Wanted::Page { read, until } => {
+                let mut ranges = read.covered(until.as_ref());
+                if has_fault(Fault::LaterRangeUnchecked) {
+                    ranges.truncate(1);
+                }
+                ranges
+            }
+        }
+    }
+
+    /// Whether two requests ask for the same.
+    pub fn is_same(&self, other: &Wanted) -> bool {
+        match (self, other) {
+            (Wanted::Plain(one), Wanted::Plain(other)) => one == other,
+            (Wanted::Page { read: one, .. }, Wanted::Page { read: other, .. }) => one == other,
+            _ => false,
+        }
+    }
+}
+
+impl Manager {
+    /// Removes and returns the scans to run. Only [`call`](Self::call) with terms causes any (X16).
+    #[doc(hidden)]
+    pub fn take_scans(&mut self) -> Vec<Scan> {
+        std::mem::take(&mut self.reads.scans)
+    }
+
+    /// Asks the caller to read stored versions.
+    pub(super) fn start_read(
+        &mut self,
+        tag: ReadTag,
+        what: Wanted,
+        unapplied: Vec<Unapplied>,
+        out: &mut Effects,
+    ) {
+        match what {
+            Wanted::Plain(what) => out.read.push(ReadJob { tag, what, unapplied }),
+            Wanted::Page { mut read, until } => {
+                if until.is_some() {
+                    read.ranges = read.covered(until.as_ref());
+                }
+                self.reads.scans.push(Scan { tag, read, until, unapplied });
+            }
+        }
+    }
+
+    /// Starts the probe of a read with `LockPage`. The read waits under a ticket meanwhile, so a
+    /// rollback, a new leader or its deadline ends it like a read that waits for locks.
+    pub(super) fn probe(
+        &mut self,
+        txn: TxnId,
+        read: LockedRead,
+        ranges: RangeRead,
+    ) -> Result<(), Error> {
+        let unapplied = self.unapplied_in(|| read.what.spans());
+        let tablet = self.reads.tablet();
+        let leading = self.leading.as_mut().ok_or(Error::NotLeader { hint: None })?;
+        leading.ticket += 1;
+        leading.waiting.insert((txn, leading.ticket), Then::Read(read));
+        let tag = ReadTag {
+            purpose: Purpose::Check(leading.ticket),
+            txn: Some(txn),
+            ballot: leading.ballot,
+            at: Timestamp::MAX,
+            ahead: Timestamp::MIN,
+            tablet,
+        };
+        self.reads.scans.push(Scan { tag, read: ranges, until: None, unapplied });
+        Ok(())
+    }
+
+    /// Handles the result of a probe, and requests the locks for its page. The result is only a
+    /// hint, so it stays usable if the tablet has changed.
+    pub(super) fn probed(
+        &mut self,
+        now: Interval,
+        tag: ReadTag,
+        ticket: Ticket,
+        page: Page,
+        out: &mut Effects,
+    ) {
+        let Some(txn) = tag.txn else { return };
+        // Tickets restart with each ballot.
+        let leading = self.leading.as_mut().filter(|leading| leading.ballot == tag.ballot);
+        let waiting = leading.and_then(|leading| leading.waiting.remove(&(txn, ticket)));
+        let Some(Then::Read(mut locked)) = waiting else { return };
+        if let Wanted::Page { read, until } = &mut locked.what {
+            let is_full = page.resume.is_some() || page.rows.len() >= read.rows as usize;
+            let last = page.rows.last().filter(|_| is_full);
+            let resume = last.map(|last| read.past(last.key)).or(page.resume);
+            let page = read.finish(Page { rows: page.rows, resume });
+            until.clone_from(&page.resume);
+            locked.stale = has_fault(Fault::ProbeReturned).then_some(Found::Page(page));
+        }
+        self.lock_read(now, txn, locked, out);
+    }
+}
+
+#[cfg(test)]
+mod tests;
