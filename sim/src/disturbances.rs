@@ -86,7 +86,8 @@ enum CommitMessage {
 
 fn commit_message(action: &Action) -> Option<(NodeId, GroupId, CommitMessage)> {
     match action {
-        Action::Request { to, request, .. } => {
+        Action::Request { to, call, .. } => {
+            let request = call.base();
             let commit_message = match &request.body {
                 Body::Commit { txn, .. }
                 | Body::CommitStamped { txn, .. }

@@ -11,10 +11,10 @@ use proto::request::{Found, Reply, ReplyBody};
 use proto::{Error, GroupId, NodeId, Seat};
 use rand::Rng;
 use spanserver::storage::{Durability, Engine, WriteOp};
-use spanserver::{Answer, Event, Message, Output, Persist};
+use spanserver::{Actions, Answer, Event, Input, Message, Output, Persist};
 use std::collections::VecDeque;
 use truetime::{ClockError, Status};
-use txn::server::{Purpose, ReadJob, ReadTag, RequestId};
+use txn::server::{Purpose, ReadJob, ReadTag, RequestId, Scan};
 
 /// The maximum duration of a sync on a slow disk.
 const SLOW_SYNC_NS: u64 = 300_000_000;
@@ -30,12 +30,14 @@ pub(crate) enum Effect {
     Forget(GroupId, SnapshotId),
     Chunk(GroupId, ChunkWanted),
     Read(GroupId, ReadJob),
+    Scan(GroupId, Scan),
     Reply(Answer),
 }
 
 /// The effects in a server's output, in the order in which they must be carried out.
-pub(crate) fn in_order(out: Output) -> VecDeque<Effect> {
-    let Output { apply, persist, send, forget, chunks, read, reply, wake_after: _ } = out;
+pub(crate) fn in_order(actions: Actions) -> VecDeque<Effect> {
+    let Actions { output, scans, .. } = actions;
+    let Output { apply, persist, send, forget, chunks, read, reply, wake_after: _ } = output;
     let mut effects = VecDeque::new();
     if !apply.is_empty() {
         effects.push_back(Effect::Apply(apply));
@@ -45,6 +47,7 @@ pub(crate) fn in_order(out: Output) -> VecDeque<Effect> {
     effects.extend(forget.into_iter().map(|(group, id)| Effect::Forget(group, id)));
     effects.extend(chunks.into_iter().map(|(group, wanted)| Effect::Chunk(group, wanted)));
     effects.extend(read.into_iter().map(|(group, job)| Effect::Read(group, job)));
+    effects.extend(scans.into_iter().map(|(group, scan)| Effect::Scan(group, scan)));
     effects.extend(reply.into_iter().map(Effect::Reply));
     effects
 }
@@ -121,6 +124,11 @@ impl World {
             Effect::Read(group, job) => {
                 let delay = self.disk.random_range(5_000..200_000);
                 self.schedule(delay, Action::Read { node, life, group, job });
+                Ok(())
+            }
+            Effect::Scan(group, scan) => {
+                let delay = self.disk.random_range(5_000..2_000_000);
+                self.schedule(delay, Action::Scan { node, life, group, scan });
                 Ok(())
             }
             Effect::Reply(answer) => self.reply(node, answer),
@@ -203,11 +211,11 @@ impl World {
     /// Handles events at a node whose clock has no bound. As in production, the node makes no
     /// decisions (T5): clients get an error, messages from other nodes are dropped, and the results
     /// of disk writes and reads are deferred. The node reads its clock again shortly afterwards.
-    pub(crate) fn refuse(&mut self, node: NodeId, events: Vec<Event>, error: &ClockError) {
-        for event in events {
-            match event {
-                Event::Message { .. } => {}
-                Event::Request { id, .. } => self.answer(node, id, Err(unavailable(error))),
+    pub(crate) fn refuse(&mut self, node: NodeId, inputs: Vec<Input>, error: &ClockError) {
+        for input in inputs {
+            match input {
+                Input::Event(Event::Message { .. }) => {}
+                Input::Call(id, _) => self.answer(node, id, Err(unavailable(error))),
                 other => self.node(node).deferred.push(other),
             }
         }

@@ -9,9 +9,10 @@ use futures::future::BoxFuture;
 use futures::task::{ArcWake, waker};
 use parking_lot::Mutex;
 use proto::request::{Reply, Request};
+use proto::terms::Call;
 use proto::{Error, GroupId, NodeId};
 use spanserver::Levels;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -44,10 +45,20 @@ pub struct Wishes {
     pub deaths: u64,
 }
 
+/// What clients and the world share for requests with terms (X14). [`Wishes`] cannot get new fields.
+#[derive(Default)]
+pub(crate) struct Calls {
+    /// The requests that the world has not collected yet.
+    pub sent: Vec<(NodeId, Call, Option<Answer>)>,
+    /// The nodes whose programs read terms.
+    pub accepting: BTreeSet<NodeId>,
+}
+
 /// A client's connection to the world, which provides its transport and its clock.
 #[derive(Clone)]
 pub struct ClientPort {
     pub(crate) wishes: Arc<Mutex<Wishes>>,
+    pub(crate) calls: Arc<Mutex<Calls>>,
     nodes: Vec<NodeId>,
     clock: TrueTime,
     /// Whether the client's process is alive. All clones of the port belong to this process.
@@ -57,7 +68,7 @@ pub struct ClientPort {
 impl ClientPort {
     /// Creates a port with its own clock.
     pub fn new(wishes: Arc<Mutex<Wishes>>, nodes: Vec<NodeId>, clock: TrueTime) -> ClientPort {
-        ClientPort { wishes, nodes, clock, life: Arc::default() }
+        ClientPort { wishes, calls: Arc::default(), nodes, clock, life: Arc::default() }
     }
 
     /// Spawns a task.
@@ -79,13 +90,12 @@ impl ClientPort {
         self.wishes.lock().groups.push((group, founder, sender));
         done.await.unwrap_or(false)
     }
-}
 
-impl Transport for ClientPort {
-    fn call(&self, node: NodeId, request: Request) -> BoxFuture<'static, Result<Reply, Error>> {
+    /// Sends a request by calling `post`, unless the process is dead, and waits for the answer.
+    fn ask(&self, post: impl FnOnce(Answer)) -> BoxFuture<'static, Result<Reply, Error>> {
         let (sender, answer) = oneshot::channel();
         if self.life.lock().goes_on() {
-            self.wishes.lock().calls.push((node, request, Some(sender)));
+            post(sender);
         }
         let life = self.life.clone();
         // A dropped sender means that the message was lost. The future then never completes, and
@@ -97,6 +107,20 @@ impl Transport for ClientPort {
             }
         }
         .boxed()
+    }
+}
+
+impl Transport for ClientPort {
+    fn call(&self, node: NodeId, request: Request) -> BoxFuture<'static, Result<Reply, Error>> {
+        self.ask(|sender| self.wishes.lock().calls.push((node, request, Some(sender))))
+    }
+
+    fn accepts_terms(&self, node: NodeId) -> bool {
+        self.calls.lock().accepting.contains(&node)
+    }
+
+    fn send(&self, node: NodeId, call: Call) -> BoxFuture<'static, Option<Result<Reply, Error>>> {
+        self.ask(|sender| self.calls.lock().sent.push((node, call, Some(sender)))).map(Some).boxed()
     }
 
     fn cast(&self, node: NodeId, request: Request) {

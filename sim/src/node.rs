@@ -4,16 +4,17 @@ use crate::crash_points::Point;
 use crate::disturbances::Disturbance;
 use crate::effects::Effect;
 use crate::timekeeping::NodeTime;
-use proto::request::{Reply, Request};
+use proto::request::Reply;
+use proto::terms::Call;
 use proto::{Error, GroupId, NodeId};
 use spanserver::storage::{Durability, Engine, Memory, WriteOp};
-use spanserver::{Event, Levels, Message, Pins, Server};
+use spanserver::{Event, Input, Levels, Message, Pins, Server};
 use std::collections::VecDeque;
 use std::sync::Arc;
 use truetime::daemon::{Ask, MasterKind};
 use truetime::providers::Simulated;
 use truetime::{Timestamp, TrueTime};
-use txn::server::{ReadJob, RequestId};
+use txn::server::{ReadJob, RequestId, Scan};
 
 use crate::faults::Kind;
 use futures::channel::oneshot;
@@ -28,7 +29,7 @@ pub(crate) enum Action {
     Request {
         to: NodeId,
         id: RequestId,
-        request: Request,
+        call: Call,
     },
     Reply {
         id: RequestId,
@@ -44,6 +45,12 @@ pub(crate) enum Action {
         life: u32,
         group: GroupId,
         job: ReadJob,
+    },
+    Scan {
+        node: NodeId,
+        life: u32,
+        group: GroupId,
+        scan: Scan,
     },
     Come {
         node: NodeId,
@@ -117,6 +124,7 @@ impl Action {
             Action::Deliver { to, .. } | Action::Request { to, .. } => Some(*to),
             Action::DiskDone { node, .. }
             | Action::Read { node, .. }
+            | Action::Scan { node, .. }
             | Action::Come { node, .. }
             | Action::Collect { node, .. }
             | Action::Wake { node, .. } => Some(*node),
@@ -163,7 +171,7 @@ pub(crate) struct SimNode {
     pub wake_ns: u64,
     /// Results of disk writes and reads that arrived while the clock had no bound (T5), oldest
     /// first.
-    pub deferred: Vec<Event>,
+    pub deferred: Vec<Input>,
     /// Whether the clock has been found to be broken since the previous step.
     pub clock_was_wrong: bool,
     /// The events that have arrived during a pause. `None` if the process is not paused.

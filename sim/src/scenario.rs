@@ -208,10 +208,21 @@ pub fn run(scenario: Scenario, seed: u64, trace: bool) -> Result<Report, Violati
     if trace {
         println!("seed {seed}: {options}");
     }
-    let bounds = scenario.bounds(&options);
-    let mut world = World::new(seed, options.clone(), trace);
-    world.listen_to(plants::only(scenario));
     let workload = workloads::of(&options);
+    let mut world = World::new(seed, options, trace);
+    world.listen_to(plants::only(scenario));
+    play(world, seed, workload)
+}
+
+/// Runs a workload in a new world, through all phases of the world's scenario.
+pub(crate) fn play(
+    mut world: World,
+    seed: u64,
+    workload: Arc<dyn Workload>,
+) -> Result<Report, Violation> {
+    let options = world.options.clone();
+    let scenario = options.scenario;
+    let bounds = scenario.bounds(&options);
     let history: History = Arc::new(Mutex::new(Vec::new()));
     let mut workers: Vec<_> = (0..=options.clients)
         .map(|number| Worker::new(seed, number, &mut world, &history))

@@ -2,6 +2,7 @@
 
 use paxos::{Accept, Accepted, Entry, Gap, Message as M, Payload, Prepare, SnapshotId};
 use proto::request::{Body, ReadAt, Request};
+use proto::terms::Call;
 use spanserver::{Beat, BeatTaken, Message};
 use std::fmt::Write;
 
@@ -90,6 +91,14 @@ fn list(entries: &[Entry]) -> String {
 
 fn id(id: &SnapshotId) -> String {
     format!("{}/{}", id.ballot, id.number)
+}
+
+/// Describes a request and its terms.
+pub(crate) fn call(call: &Call) -> String {
+    match call.extras() {
+        [] => request(call.base()),
+        terms => format!("{} {terms:?}", request(call.base())),
+    }
 }
 
 /// Formats a client's request.

@@ -1,9 +1,9 @@
 //! The world's event queue, nodes and event handling.
 
-use crate::checkers::truetime_contains;
+use crate::checkers::{levels, truetime_contains};
 use crate::disturbances::Disturbances;
 use crate::effects::in_order;
-use crate::executor::{Answer, ClientPort, Executor, Wishes};
+use crate::executor::{Answer, Calls, ClientPort, Executor, Wishes};
 use crate::faults::Faults;
 use crate::history::Violation;
 use crate::network::Network;
@@ -18,12 +18,13 @@ use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use proto::plant::{Plant, planted};
 use proto::request::{Body, Reply, ReplyBody};
+use proto::terms::{self, Call};
 use proto::{Error, GroupId, NodeId, TxnId};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
-use spanserver::runtime::execute;
+use spanserver::runtime::{execute, execute_scan};
 use spanserver::storage::{Engine, Memory};
-use spanserver::{Event, Message, Places, Server, Settings};
+use spanserver::{Event, Input, Message, Places, Server, Settings};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -63,6 +64,7 @@ pub struct World {
     clocks: SmallRng,
     executor: Executor,
     wishes: Arc<Mutex<Wishes>>,
+    calls: Arc<Mutex<Calls>>,
     answers: BTreeMap<RequestId, Answer>,
     /// Commits that were requested.
     commits: BTreeMap<RequestId, Commit>,
@@ -167,6 +169,7 @@ impl World {
             clocks,
             executor: Executor::default(),
             wishes: Arc::default(),
+            calls: Arc::default(),
             answers: BTreeMap::new(),
             commits: BTreeMap::new(),
             handled: BTreeMap::new(),
@@ -183,6 +186,7 @@ impl World {
             trace,
         };
         for node in world.node_ids() {
+            world.install(node, world.options.levels.program);
             world.schedule(0, Action::Restart { node });
         }
         world.schedule(0, Action::Map);
@@ -208,7 +212,20 @@ impl World {
     }
 
     pub(crate) fn open_port(&mut self, nodes: Vec<NodeId>, clock: TrueTime) -> ClientPort {
-        ClientPort::new(self.wishes.clone(), nodes, clock)
+        let mut port = ClientPort::new(self.wishes.clone(), nodes, clock);
+        port.calls = self.calls.clone();
+        port
+    }
+
+    /// Gives a node a program that reads levels up to `program`. The node must be down.
+    pub(crate) fn install(&mut self, node: NodeId, program: u32) {
+        self.node(node).levels.program = program;
+        let accepting = &mut self.calls.lock().accepting;
+        if program >= terms::LEVEL {
+            accepting.insert(node);
+        } else {
+            accepting.remove(&node);
+        }
     }
 
     /// Spawns a client task.
@@ -338,16 +355,17 @@ impl World {
                 self.note(|| format!("{from} -> {to} {}", trace::message(&message)));
                 self.step(to, vec![Event::Message { from, message }])
             }
-            Action::Request { to, id, request } if self.up(to) => {
-                let group = request.group;
-                let reason = trace::request(&request);
+            Action::Request { to, id, call } if self.up(to) => {
+                let group = call.base().group;
+                let reason = trace::call(&call);
                 self.note(|| format!("client -> {to} r{} {group} {reason}", id.0));
+                self.judge(levels::readable(to, self.nodes[&to].levels.program, &call))?;
                 if let Some(Commit { txn, .. }) = self.commits.get(&id) {
                     let now_ns = self.now_ns();
                     let handled = Handled { node: to, arrived_ns: now_ns, left_ns: None };
                     self.handled.insert(*txn, handled);
                 }
-                self.step(to, vec![Event::Request { id, request }])
+                self.advance(to, vec![Input::Call(id, call)])
             }
             Action::DiskDone { node, life, batch } if self.alive(node, life) => {
                 self.note(|| format!("{node} disk holds batch {batch}"));
@@ -358,6 +376,11 @@ impl World {
                 let engine = self.node(node).engine.clone();
                 let found = execute(engine.as_ref(), group, &job).expect("memory reads");
                 self.read_done(node, group, job.tag, found)
+            }
+            Action::Scan { node, life, group, scan } if self.alive(node, life) => {
+                let engine = self.node(node).engine.clone();
+                let found = execute_scan(engine.as_ref(), group, &scan).expect("memory reads");
+                self.read_done(node, group, scan.tag, found)
             }
             Action::Come { node, life, event } if self.alive(node, life) => {
                 self.step(node, vec![event])
@@ -382,6 +405,7 @@ impl World {
             | Action::Request { .. }
             | Action::DiskDone { .. }
             | Action::Read { .. }
+            | Action::Scan { .. }
             | Action::Come { .. }
             | Action::Wake { .. }
             | Action::Collect { .. }
@@ -472,10 +496,15 @@ impl World {
 
     /// Runs a server step, checks it, and carries out its effects.
     pub(crate) fn step(&mut self, node: NodeId, events: Vec<Event>) -> Result<(), Violation> {
+        self.advance(node, events.into_iter().map(Input::Event).collect())
+    }
+
+    /// Like [`step`](Self::step), for inputs of any kind.
+    fn advance(&mut self, node: NodeId, inputs: Vec<Input>) -> Result<(), Violation> {
         let now = match self.read_clock(node)? {
             Ok(now) => now,
             Err(error) => {
-                self.refuse(node, events, &error);
+                self.refuse(node, inputs, &error);
                 return Ok(());
             }
         };
@@ -483,21 +512,23 @@ impl World {
         let this = self.nodes.get_mut(&node).expect("the nodes of a world are fixed");
         let Some(server) = this.server.as_mut() else { return Ok(()) };
         let mut admitted = std::mem::take(&mut this.deferred);
-        admitted.extend(events);
+        admitted.extend(inputs);
         if std::mem::take(&mut this.clock_was_wrong) {
             server.clock_mended();
         }
-        let heard = admitted.iter().find_map(|event| match event {
-            Event::Message { message: Message::Txn(message), .. } => Some(message.txn),
+        let heard = admitted.iter().find_map(|input| match input {
+            Input::Event(Event::Message { message: Message::Txn(message), .. }) => {
+                Some(message.txn)
+            }
             _ => None,
         });
-        let out = server.step(now, admitted);
+        let actions = server.advance(now, admitted);
         let leader_events = self.watch.check(now_ns, now, node, server)?;
         for event in leader_events {
             self.ambush(event);
         }
-        self.schedule_wake(node, now, out.wake_after);
-        let mut effects = in_order(out);
+        self.schedule_wake(node, now, actions.output.wake_after);
+        let mut effects = in_order(actions);
         if self.disturb_after_step(node, heard, &mut effects) {
             self.carry_out(node, effects)
         } else {
@@ -624,6 +655,9 @@ impl World {
         loop {
             let wishes = std::mem::take(&mut *self.wishes.lock());
             let Wishes { calls, sleeps, damage, groups, orders, tasks, deaths } = wishes;
+            let plain = calls.into_iter().map(|(to, request, sender)| (to, request.into(), sender));
+            let mut calls: Vec<(NodeId, Call, Option<Answer>)> = plain.collect();
+            calls.append(&mut self.calls.lock().sent);
             self.faults.count_many(Fault::ClientDied, deaths);
             let began = !tasks.is_empty();
             if began {
@@ -638,7 +672,8 @@ impl World {
                 let ns = u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX);
                 self.schedule(ns, Action::Timer(sender));
             }
-            for (to, request, sender) in calls {
+            for (to, call, sender) in calls {
+                let request = call.base();
                 let id = RequestId(self.next_request);
                 self.next_request += 1;
                 if let Body::Commit { txn, writes, participants, .. }
@@ -657,8 +692,7 @@ impl World {
                     self.answers.insert(id, sender);
                 }
                 for delay in self.network.carry(&self.options, None) {
-                    let request = request.clone();
-                    self.schedule(delay, Action::Request { to, id, request });
+                    self.schedule(delay, Action::Request { to, id, call: call.clone() });
                 }
             }
             for (node, what, sender) in damage {

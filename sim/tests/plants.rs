@@ -3,13 +3,24 @@
 //! Run it with `cargo test -p sim --features plants`. There is a single test, because a planted
 //! fault applies to the whole process.
 
-use proto::plant::plant;
+use proto::plant::{plant, plant_fault};
 use sim::plants::{CONTROLS, SEEDS};
-use sim::run;
 use sim::scenario::Scenario;
+use sim::{run, terms};
 
 #[test]
 fn every_planted_fault_is_caught() {
+    for (fault, scenario, checker) in terms::CONTROLS {
+        plant_fault(Some(*fault));
+        let is_caught = |seed: &u64| {
+            terms::run(*scenario, *seed, false).is_err_and(|found| found.checker == *checker)
+        };
+        let seed = (0..SEEDS).find(is_caught);
+        plant_fault(None);
+        let name = fault.name();
+        let seed = seed.unwrap_or_else(|| panic!("{name} within {SEEDS} seeds"));
+        println!("{checker} catches {name} with seed {seed}");
+    }
     for control in CONTROLS {
         let name = control.plant.name();
         plant(Some(control.plant));

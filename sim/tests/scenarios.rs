@@ -7,6 +7,7 @@ use sim::operator::Done;
 use sim::run::{self, Summary};
 use sim::scenario::Scenario;
 use sim::tally::Fault;
+use sim::terms;
 
 const SEEDS: u64 = 50;
 /// How many seeds to run for scenarios that disturb leaders at specific points in a commit. They
@@ -89,5 +90,21 @@ fn every_scenario_holds_all_promises() {
         if scenario == Scenario::FollowerReads {
             assert!(summary.tally.follower_reads > 0, "only leaders were asked");
         }
+    }
+}
+
+#[test]
+fn reads_with_terms_hold_all_promises() {
+    for scenario in terms::Scenario::ALL {
+        let mut summary = Summary::default();
+        for seed in 0..SEEDS {
+            match terms::run(*scenario, seed, false) {
+                Ok(report) => summary.add(&report),
+                Err(violation) => panic!("terms::run({scenario:?}, {seed}, true)\n{violation}"),
+            }
+        }
+        let Summary { committed, snapshots, operator, .. } = summary;
+        assert!(committed > 5 * SEEDS && snapshots > 5 * SEEDS, "{scenario:?}: idle");
+        assert_eq!(operator.moves > 0, *scenario != terms::Scenario::Hashed, "{scenario:?}: moves");
     }
 }

@@ -1,7 +1,10 @@
 //! E2, E4: servers reject a command that needs a newer format level until every data folder records
-//! that level. After that, they never reject the command as too new.
+//! that level. After that, they never reject the command as too new. X14: no node gets terms that
+//! its program cannot read.
 
 use crate::history::Violation;
+use proto::level::Word;
+use proto::terms::Call;
 use proto::{Error, NodeId};
 
 /// A use of a feature that needs a newer level.
@@ -35,6 +38,16 @@ pub fn check(level: u32, uses: &[Use]) -> Result<(), Violation> {
         return Err(Violation::new("levels", rule, message));
     }
     Ok(())
+}
+
+/// Checks that a node whose program reads levels up to `program` can read the terms of a call.
+pub(crate) fn readable(node: NodeId, program: u32, call: &Call) -> Result<(), Violation> {
+    let terms = call.extras();
+    if terms.is_empty() || call.level() <= program {
+        return Ok(());
+    }
+    let message = format!("{node} reads up to level {program}, and got the terms {terms:?}");
+    Err(Violation::new("levels", "X14", message))
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@ use crate::history::{Cell, Ending, Kind, Operation};
 use bytes::Bytes;
 use proto::keys::{Write, key_after};
 use proto::page::RowRef;
+use proto::ranges::RangeRead;
 use proto::request::{Body, Found, Outcome, ReadSet, ReplyBody};
 use proto::{Key, KeyRange, TxnId};
 use std::collections::BTreeMap;
@@ -87,13 +88,20 @@ impl Notes {
         }
     }
 
-    /// Records the answer to a request.
-    pub fn answered(&mut self, client: u32, body: &Body, reply: &ReplyBody, absolute_ns: u64) {
+    /// Records the answer to a request. `extended` is the read that its terms ask for.
+    pub fn answered(
+        &mut self,
+        client: u32,
+        body: &Body,
+        extended: Option<&RangeRead>,
+        reply: &ReplyBody,
+        absolute_ns: u64,
+    ) {
         let now_ns = self.tick(absolute_ns);
         match (body, reply) {
             (Body::Read { txn, what, .. }, ReplyBody::Read { found, .. }) => {
                 if let Some(attempt) = self.attempts.get_mut(txn) {
-                    attempt.reads.extend(seen(what, found));
+                    attempt.reads.extend(seen(what, extended, found));
                 }
             }
             (Body::Snapshot { what, .. }, ReplyBody::Snapshot { at, found }) => {
@@ -106,7 +114,7 @@ impl Notes {
                 };
                 let at = *at;
                 let ended_ns = now_ns;
-                let seen = seen(what, found);
+                let seen = seen(what, extended, found);
                 self.snapshots.push(SnapshotRead { client, kind, began_ns, ended_ns, at, seen });
             }
             (
@@ -169,7 +177,7 @@ impl Notes {
 }
 
 /// The results of a read.
-fn seen(read_set: &ReadSet, found: &Found) -> Vec<Seen> {
+fn seen(read_set: &ReadSet, extended: Option<&RangeRead>, found: &Found) -> Vec<Seen> {
     match (read_set, found) {
         (ReadSet::Keys(keys), Found::Values(values)) => {
             let one = |(key, value): (&Key, &Option<(Timestamp, Bytes)>)| Seen {
@@ -179,10 +187,17 @@ fn seen(read_set: &ReadSet, found: &Found) -> Vec<Seen> {
             keys.iter().zip(values).map(one).collect()
         }
         (ReadSet::Range { range, max_rows: 1.. }, Found::Page(page)) => {
-            let end = page.resume.as_ref().unwrap_or(&range.end).clone();
+            let covered = match extended {
+                Some(read) => read.covered(page.resume.as_ref()),
+                None => {
+                    let end = page.resume.as_ref().unwrap_or(&range.end).clone();
+                    vec![KeyRange { start: range.start.clone(), end }]
+                }
+            };
             let row = |row: RowRef<'_>| (Key::copy_from_slice(row.key), row.written);
-            let rows = page.rows.iter().map(row).collect();
-            vec![Seen { range: KeyRange { start: range.start.clone(), end }, rows }]
+            let mut rows: BTreeMap<Key, Timestamp> = page.rows.iter().map(row).collect();
+            let one = |range: KeyRange| Seen { rows: rows.split_off(&range.start), range };
+            covered.into_iter().rev().map(one).collect()
         }
         _ => Vec::new(),
     }
@@ -276,7 +291,7 @@ mod tests {
             Body::Commit { txn, age, holds_locks: false, writes, participants, before: None };
         notes.asked(1, &body, began_us * 1_000);
         let committed = ReplyBody::Committed(Receipt::plain(at(s), GroupId(1)));
-        notes.answered(1, &body, &committed, (s + 1) * 1_000);
+        notes.answered(1, &body, None, &committed, (s + 1) * 1_000);
     }
 
     /// Records a strong read of all rows that started at `began_us`.
@@ -288,7 +303,7 @@ mod tests {
         let rows = written.map(row).into_iter().collect();
         let found = Found::Page(proto::Page { rows, resume: None });
         let reply = ReplyBody::Snapshot { at: at(s), found };
-        notes.answered(2, &body, &reply, (began_us + 1) * 1_000);
+        notes.answered(2, &body, None, &reply, (began_us + 1) * 1_000);
     }
 
     /// The anomalies in a history where a row is written at 10 µs and deleted at 20 µs.

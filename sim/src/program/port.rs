@@ -6,7 +6,9 @@ use crate::executor::ClientPort;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
+use proto::ranges::RangeRead;
 use proto::request::{Reply, Request};
+use proto::terms::Call;
 use proto::{Error, NodeId};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -37,25 +39,36 @@ impl Port {
     pub fn number(&self) -> u32 {
         self.number
     }
-}
 
-impl Transport for Port {
-    fn call(&self, node: NodeId, request: Request) -> BoxFuture<'static, Result<Reply, Error>> {
+    /// Records a request. Returns the function that records its reply.
+    fn note(&self, request: &Request, extended: Option<RangeRead>) -> impl FnOnce(&Reply) + use<> {
         let number = self.number;
         let body = request.body.clone();
         let absolute_ns = self.absolute_ns.clone();
         let notes = self.notes.clone();
         notes.lock().asked(number, &body, absolute_ns.load(Ordering::Relaxed));
-        let answer = self.port.call(node, request);
-        async move {
-            let answer = answer.await;
-            if let Ok(reply) = &answer {
-                let now_ns = absolute_ns.load(Ordering::Relaxed);
-                notes.lock().answered(number, &body, &reply.body, now_ns);
-            }
-            answer
+        move |reply: &Reply| {
+            let now_ns = absolute_ns.load(Ordering::Relaxed);
+            notes.lock().answered(number, &body, extended.as_ref(), &reply.body, now_ns);
         }
-        .boxed()
+    }
+}
+
+impl Transport for Port {
+    fn call(&self, node: NodeId, request: Request) -> BoxFuture<'static, Result<Reply, Error>> {
+        let answered = self.note(&request, None);
+        self.port.call(node, request).map(|answer| answer.inspect(answered)).boxed()
+    }
+
+    fn accepts_terms(&self, node: NodeId) -> bool {
+        self.port.accepts_terms(node)
+    }
+
+    fn send(&self, node: NodeId, call: Call) -> BoxFuture<'static, Option<Result<Reply, Error>>> {
+        // If the terms are invalid, the server refuses them, so there is no reply to record.
+        let extended = RangeRead::from_request(&call.base().body, call.extras().to_vec());
+        let answered = self.note(call.base(), extended.ok().flatten());
+        self.port.send(node, call).map(|answer| Some(answer?.inspect(answered))).boxed()
     }
 
     fn cast(&self, node: NodeId, request: Request) {

@@ -56,7 +56,7 @@ impl World {
             return Err(Error::FailedPrecondition(message));
         }
         self.note(|| format!("{node} gets a program of level {program}"));
-        self.node(node).levels.program = program;
+        self.install(node, program);
         self.faults.buried.remove(&node);
         self.schedule(0, Action::Restart { node });
         Ok(())

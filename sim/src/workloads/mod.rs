@@ -18,6 +18,7 @@
 //! | [`follower_reads`] | writes, or reads from any replica at any timestamp | safe time (R1, R2, R4) |
 //! | [`hot_row`] | increments a single shared row | lock hand-over, early release, wound-wait |
 //! | [`pinned`] | like `follower_reads`, or reads a pinned snapshot repeatedly | history that is collected too early (R5) |
+//! | `ranges` | reads pages of several ranges, and increments a key | direction, gaps, locks for one page (R7, R8, X21) |
 //!
 //! [`keys()`] assigns keys to groups round-robin, unless keys can move. A transaction on two
 //! neighbouring keys therefore usually spans two groups.
@@ -30,6 +31,7 @@ pub mod list_append;
 pub mod long_fork;
 mod mortal;
 pub mod pinned;
+pub(crate) mod ranges;
 pub mod settling;
 pub(crate) mod stamped;
 pub mod worker;

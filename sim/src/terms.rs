@@ -1,0 +1,71 @@
+//! Scenarios for requests with terms (X14), and the faults that they must expose. They are apart
+//! from [`scenario::Scenario`] and [`plants::CONTROLS`](crate::plants::CONTROLS), which cannot grow.
+
+use crate::history::Violation;
+use crate::run::guarded;
+use crate::scenario::{self, Report};
+use crate::workloads::ranges::Ranges;
+use crate::world::World;
+use proto::plant::{Fault, has_fault};
+use proto::terms::LEVEL;
+use std::sync::Arc;
+
+/// A scenario in which clients read ranges page by page.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Scenario {
+    /// Keys are distributed by hash, so every group has rows of a range.
+    Hashed,
+    /// Key ranges move between groups.
+    Moving,
+    /// Like `Moving`, but every second node is too old for terms.
+    Mixed,
+}
+
+impl Scenario {
+    /// All scenarios.
+    pub const ALL: &[Scenario] = &[Scenario::Hashed, Scenario::Moving, Scenario::Mixed];
+}
+
+/// Each planted fault, the scenario that exposes it, and the checker that must detect it alone.
+pub const CONTROLS: &[(Fault, Scenario, &str)] = &[
+    (Fault::TermSentToOlder, Scenario::Mixed, "levels"),
+    (Fault::RequiredTermDropped, Scenario::Mixed, "snapshot"),
+    (Fault::BackwardResumeInclusive, Scenario::Moving, "snapshot"),
+    (Fault::LaterRangeUnchecked, Scenario::Moving, "snapshot"),
+    (Fault::ProbeReturned, Scenario::Moving, "history"),
+];
+
+/// Runs one seed. A failed protocol assertion counts as a violation.
+///
+/// # Errors
+/// The first violation.
+pub fn run(scenario: Scenario, seed: u64, trace: bool) -> Result<Report, Violation> {
+    let like = match scenario {
+        Scenario::Hashed => scenario::Scenario::FollowerReads,
+        Scenario::Moving | Scenario::Mixed => scenario::Scenario::SplitMerge,
+    };
+    let mut options = scenario::options(like, seed);
+    options.level = LEVEL - 1;
+    let workload = Arc::new(Ranges::new(&options));
+    let mut world = World::new(seed, options, trace);
+    if scenario == Scenario::Mixed {
+        for node in world.node_ids().into_iter().skip(seed as usize % 2).step_by(2) {
+            world.install(node, LEVEL - 1);
+        }
+    }
+    let control = CONTROLS.iter().find(|(fault, ..)| has_fault(*fault));
+    world.listen_to(control.map(|(.., checker)| *checker));
+    guarded(|| scenario::play(world, seed, workload))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_fault_has_a_control() {
+        let faults: Vec<Fault> = CONTROLS.iter().map(|(fault, ..)| *fault).collect();
+        assert_eq!(faults, Fault::ALL);
+    }
+}
