@@ -75,6 +75,13 @@ pub enum SubqueryKind {
     Array(Col),
 }
 
+impl Subquery {
+    /// Whether two runs with the same outer values can differ.
+    pub fn is_volatile(&self) -> bool {
+        self.volatility == Volatility::Volatile
+    }
+}
+
 /// Two subqueries never share their columns, so each equals only itself.
 impl PartialEq for Subquery {
     fn eq(&self, other: &Subquery) -> bool {

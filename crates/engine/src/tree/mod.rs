@@ -12,6 +12,19 @@ pub use rel::{
     AggregateCall, Join, JoinHints, JoinKind, JoinMethod, Rel, Scan, ScanColumn, SortKey,
 };
 
+/// A bound statement.
+#[derive(Clone, Debug)]
+pub struct Tree {
+    /// The rows.
+    pub rel: Rel,
+    /// The columns of the result, with their types.
+    pub outputs: Vec<(Col, scalar::Type)>,
+    /// The name of each column of the statement, for `EXPLAIN`.
+    pub names: Vec<String>,
+    /// The database's default time zone, or `None` for UTC.
+    pub zone: Option<scalar::Zone>,
+}
+
 /// A column. Its number is unique within a statement, and is its position in the list of names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Col(pub u32);

@@ -1,6 +1,7 @@
 //! Relations: the parts of a statement that produce rows.
 
 use super::{Col, Expr};
+use proto::KeyRange;
 use proto::request::LockMode;
 use scalar::aggregates::Aggregate;
 use std::collections::BTreeSet;
@@ -46,8 +47,8 @@ pub struct Scan {
     pub forced: Option<String>,
     /// Whether a forced `NULL_FILTERED` index is passed over, not refused, if it may lack rows.
     pub is_forced_loosely: bool,
-    /// Whether this is the table that the statement changes.
-    pub is_target: bool,
+    /// The only primary keys that the scan sees. Partitioned DML sets this.
+    pub within: Option<KeyRange>,
 }
 
 /// A column of a [`Scan`].

@@ -1,0 +1,265 @@
+//! Describes a plan for `EXPLAIN` and for profiles: one step for each node, with its keys, groups
+//! and locks.
+
+use crate::plan::node::{Access, Code, Hashed, Node, Operator, Scan};
+use crate::run::spans::range_of;
+use crate::run::{Figures, Run};
+use crate::tree::{Col, JoinKind, SortKey};
+use futures::FutureExt;
+use proto::keys::Span;
+use proto::request::LockMode;
+use scalar::Datum;
+use std::collections::BTreeSet;
+use std::fmt::{self, Display};
+use tables::catalog::{Path, Table};
+use tables::read::Way;
+
+/// The most items of a list that are shown.
+const ITEMS_MAX: usize = 8;
+
+/// A step of a plan. Its inputs follow it, one level deeper.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Step {
+    /// The number of steps above it.
+    pub depth: usize,
+    /// The operator.
+    pub name: &'static str,
+    /// What it works on, such as `table=users`.
+    pub fields: Vec<String>,
+    /// What it has done so far. Its `busy` time does not include that of its inputs.
+    pub figures: Figures,
+}
+
+impl Display for Step {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:1$}{2}", "", self.depth * 2, self.name)?;
+        if self.fields.is_empty() { Ok(()) } else { write!(f, ": {}", self.fields.join(", ")) }
+    }
+}
+
+impl Run {
+    /// Describes the plan, with the values of this run. This reads nothing. `shows_locks` is true
+    /// if the plan is meant for a read-write transaction.
+    pub fn steps(&self, shows_locks: bool) -> Vec<Step> {
+        let mut printer = Printer { run: self, shows_locks, steps: Vec::new(), seen: BTreeSet::new() };
+        printer.node(&self.plan.root, 0);
+        printer.steps
+    }
+}
+
+struct Printer<'r> {
+    run: &'r Run,
+    shows_locks: bool,
+    steps: Vec<Step>,
+    /// The subqueries that are shown already.
+    seen: BTreeSet<usize>,
+}
+
+impl Printer<'_> {
+    fn node(&mut self, node: &Node, depth: usize) {
+        let of = |node: &Node| self.run.figures.lock().get(&node.id).copied().unwrap_or_default();
+        let mut figures = of(node);
+        let inputs = node.inputs();
+        let subplans = node.subplans();
+        for below in inputs.iter().copied().chain(subplans.iter().map(|subplan| &*subplan.node)) {
+            figures.busy = figures.busy.saturating_sub(of(below).busy);
+        }
+        let (name, fields) = self.operator(node);
+        self.steps.push(Step { depth, name, fields, figures });
+        inputs.into_iter().for_each(|input| self.node(input, depth + 1));
+        for subplan in subplans {
+            if self.seen.insert(subplan.node.id) {
+                let runs = match &subplan.outer[..] {
+                    [] => "once".to_owned(),
+                    outer => format!("for each ({})", list(outer.iter().map(|of| self.name(*of)))),
+                };
+                let figures = Figures::default();
+                self.steps.push(Step { depth: depth + 1, name: "Subquery", fields: vec![runs], figures });
+                self.node(&subplan.node, depth + 2);
+            }
+        }
+    }
+
+    fn operator(&self, node: &Node) -> (&'static str, Vec<String>) {
+        let named = |slots: &[usize], of: &Node| list(slots.iter().map(|slot| self.name(of.columns[*slot])));
+        match &node.operator {
+            Operator::Scan(scan) => (if scan.is_point() { "PointRead" } else { "TabletScan" }, self.scan(scan)),
+            Operator::Values(rows) => ("Values", vec![format!("count={}", rows.len())]),
+            Operator::Given => ("Given", vec![]),
+            Operator::Unnest(array) => ("Unnest", vec![self.code(array)]),
+            Operator::Filter { condition, .. } => ("Filter", vec![self.code(condition)]),
+            Operator::Map { values, .. } => ("Compute", values.iter().map(|of| self.code(of)).collect()),
+            Operator::LookupJoin { kind, .. } => ("LookupJoin", vec![kind_name(*kind)]),
+            Operator::HashJoin { kind, right, condition, .. } => {
+                let rest = condition.iter().map(|of| format!("filter={}", self.code(of)));
+                let fields = [kind_name(*kind)].into_iter().chain(self.keys(right)).chain(rest);
+                (if right.keys.is_empty() { "LoopJoin" } else { "HashJoin" }, fields.collect())
+            }
+            Operator::Spool { table, .. } => ("Spool", self.keys(table).collect()),
+            Operator::Aggregate(of) => {
+                let calls = of.calls.iter().map(|call| format!("{}({})", call.function.name, self.codes(&call.arguments)));
+                let keys = (!of.keys.is_empty()).then(|| format!("by=[{}]", named(&of.keys, &of.input)));
+                let streams = (!of.presorted.is_empty()).then(|| "streaming".to_owned());
+                ("Aggregate", calls.chain(keys).chain(streams).collect())
+            }
+            Operator::Sort(of) => {
+                let presorted = (of.presorted > 0).then(|| format!("presorted={}", of.presorted));
+                ("Sort", of.keys.iter().map(|(_, key)| self.sort_key(key)).chain(presorted).collect())
+            }
+            Operator::Limit { offset, limit, .. } => {
+                let offset = offset.iter().map(|of| format!("offset={}", self.code(of)));
+                ("Limit", limit.iter().map(|of| self.code(of)).chain(offset).collect())
+            }
+            Operator::Union(_) => ("Union", vec![]),
+        }
+    }
+
+    fn scan(&self, scan: &Scan) -> Vec<String> {
+        let table = &scan.table;
+        let mut fields = vec![format!("table={}", table.name())];
+        let mut groups = BTreeSet::new();
+        for (number, access) in scan.accesses.iter().enumerate() {
+            if let Some(index) = access.way.index(table) {
+                let rows = if scan.is_point() { " and the row" } else { " then rows" };
+                let rows = if matches!(access.way, Way::Rows(_)) { rows } else { "" };
+                fields.push(format!("index={}{rows}", index.name()));
+            }
+            if number == 0 && !scan.is_point() {
+                let positions: BTreeSet<usize> = scan.columns.iter().map(|of| of.position).collect();
+                fields.push(format!("columns=[{}]", list(positions.iter().map(|of| &table.columns()[*of].name))));
+            }
+            let spans = self.spans(scan, access);
+            groups.extend(spans.iter().flatten().flat_map(|span| self.run.host.groups(&range_of(span))));
+            let name = if scan.is_point() { "key" } else { "keys" };
+            fields.push(format!("{name}={}", self.keys_of(table, access, spans.as_deref())));
+        }
+        fields.extend(scan.is_backward.then(|| "backward".to_owned()));
+        fields.extend((!groups.is_empty()).then(|| format!("groups=[{}]", list(groups))));
+        let lock = if scan.lock == LockMode::Exclusive { "exclusive" } else { "shared" };
+        fields.extend(self.shows_locks.then(|| format!("lock={lock}")));
+        fields
+    }
+
+    /// The spans, unless they depend on rows.
+    fn spans(&self, scan: &Scan, access: &Access) -> Option<Vec<Span>> {
+        let mut open: Vec<&Code> = access.values.iter().chain(&scan.gate).collect();
+        while let Some(code) = open.pop() {
+            if matches!(code, Code::Outer(_) | Code::Subquery(..)) {
+                return None;
+            }
+            open.extend(code.operands());
+        }
+        self.run.spans(scan, access, &[]).now_or_never()?.ok()
+    }
+
+    fn keys_of(&self, table: &Table, access: &Access, spans: Option<&[Span]>) -> String {
+        let path = access.way.path(table);
+        let text = |span: &Span| match span {
+            Span::Point(key) => key_text(table, path, key),
+            Span::Range(range) if *range != path.range() => {
+                format!("[{}, {})", key_text(table, path, &range.start), key_text(table, path, &range.end))
+            }
+            Span::Range(_) => if access.way == Way::Table { "whole table" } else { "whole index" }.to_owned(),
+        };
+        match spans {
+            None => format!("({})", self.codes(&access.values)),
+            Some([]) => "none".to_owned(),
+            Some(spans) => shortened(spans.iter().map(text), " "),
+        }
+    }
+
+    fn keys<'h>(&'h self, hashed: &'h Hashed) -> impl Iterator<Item = String> + 'h {
+        let pairs = hashed.probes.iter().zip(&hashed.keys);
+        pairs.map(|(probe, key)| format!("{} = {}", self.code(probe), self.code(key)))
+    }
+
+    fn sort_key(&self, key: &SortKey) -> String {
+        let nulls = match (key.is_descending, key.has_nulls_first) {
+            (true, true) => " NULLS FIRST",
+            (false, false) => " NULLS LAST",
+            _ => "",
+        };
+        format!("{}{}{nulls}", self.name(key.column), if key.is_descending { " DESC" } else { "" })
+    }
+
+    fn name(&self, column: Col) -> &str {
+        self.run.plan.names.get(column.0 as usize).map_or("key", |name| name)
+    }
+
+    fn codes(&self, codes: &[Code]) -> String {
+        list(codes.iter().map(|code| self.code(code)))
+    }
+
+    fn code(&self, code: &Code) -> String {
+        let joined = |all: &[Code], word: &str| shortened(all.iter().map(|of| self.operand(of)), word);
+        match code {
+            Code::Slot(_, column) | Code::Outer(column) => self.name(*column).to_owned(),
+            Code::Parameter(index) => value_text(&self.run.inputs.parameters[*index]),
+            Code::Literal(value) => value_text(value),
+            Code::Once(_, code) => self.code(code),
+            Code::Call(call) => match &call.arguments[..] {
+                [_, _] if !call.function.name.starts_with(char::is_alphabetic) || call.function.name == "LIKE" => {
+                    joined(&call.arguments, &format!(" {} ", call.function.name))
+                }
+                all => format!("{}({})", call.function.name, self.codes(all)),
+            },
+            Code::Compare(comparison, pair) => joined(&pair[..], &format!(" {} ", comparison.symbol())),
+            Code::In(_, pair) => joined(&pair[..], " IN "),
+            Code::IsNull(code) => format!("{} IS NULL", self.operand(code)),
+            Code::Not(code) => format!("NOT {}", self.operand(code)),
+            Code::All(all) if all.len() == 1 => self.code(&all[0]),
+            Code::And(all) | Code::All(all) => joined(all, " AND "),
+            Code::Or(all) => joined(all, " OR "),
+            Code::Case(all) => format!("CASE({})", self.codes(all)),
+            Code::Coalesce(all) => format!("COALESCE({})", self.codes(all)),
+            Code::Let(column, pair) => format!("WITH({} AS {})", self.name(*column), self.codes(&pair[..])),
+            Code::Subquery(..) => "subquery".to_owned(),
+        }
+    }
+
+    fn operand(&self, code: &Code) -> String {
+        match code {
+            Code::And(_) | Code::Or(_) => format!("({})", self.code(code)),
+            Code::Call(call) if !call.function.name.starts_with(char::is_alphabetic) => format!("({})", self.code(code)),
+            _ => self.code(code),
+        }
+    }
+}
+
+fn kind_name(kind: JoinKind) -> String {
+    format!("{kind:?}").to_lowercase()
+}
+
+fn value_text(value: &Datum) -> String {
+    match value {
+        Datum::String(text) => format!("'{}'", text.escape_debug()),
+        Datum::Array(parts) | Datum::Struct(parts) => format!("({})", list(parts.iter().map(value_text))),
+        other => other.to_string(),
+    }
+}
+
+fn list(items: impl IntoIterator<Item = impl Display>) -> String {
+    shortened(items.into_iter().map(|item| item.to_string()), ", ")
+}
+
+fn shortened(mut items: impl Iterator<Item = String>, separator: &str) -> String {
+    let shown = items.by_ref().take(ITEMS_MAX).collect::<Vec<String>>().join(separator);
+    match items.size_hint().0 {
+        0 => shown,
+        more => format!("{shown} and {more} more"),
+    }
+}
+
+/// Formats a key, or a boundary between keys. Only columns that are complete in `bytes` are shown.
+pub fn key_text(table: &Table, path: &Path, bytes: &[u8]) -> String {
+    let Some((last, before)) = bytes.split_last() else { return "∞".into() };
+    // The boundary after all keys with a prefix is that prefix with its last byte incremented.
+    let parts = path.layout().whole_parts(bytes);
+    if !parts.is_empty() {
+        return table.key_text(&parts);
+    }
+    let prefix = last.checked_sub(1).map(|last| [before, &[last]].concat());
+    let parts = prefix.map(|prefix| path.layout().whole_parts(&prefix)).unwrap_or_default();
+    if parts.is_empty() { "…".into() } else { format!("after {}", table.key_text(&parts)) }
+}

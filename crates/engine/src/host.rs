@@ -1,0 +1,85 @@
+//! The engine's only way to the world.
+
+use futures::future::BoxFuture;
+use proto::request::LockMode;
+use proto::{GroupId, Key, KeyRange, Page, Value};
+use std::time::Duration;
+use tables::Error;
+use tables::internal::{RangeRead, Result};
+
+/// What one run of a plan needs: a transaction, memory and a stopwatch. A snapshot ignores the lock
+/// modes.
+pub trait Host: Send + Sync {
+    /// Returns the values of keys, in the same order.
+    fn get<'a>(
+        &'a self,
+        keys: &'a [Key],
+        lock: LockMode,
+    ) -> BoxFuture<'a, Result<Vec<Option<Value>>>>;
+
+    /// Returns a page of rows.
+    fn read<'a>(&'a self, read: &'a RangeRead, lock: LockMode) -> BoxFuture<'a, Result<Page>>;
+
+    /// Locks a range without reading it.
+    fn lock<'a>(&'a self, range: &'a KeyRange, lock: LockMode) -> BoxFuture<'a, Result<()>>;
+
+    /// Whether reads take locks.
+    fn is_locking(&self) -> bool;
+
+    /// The groups that hold a range.
+    fn groups(&self, range: &KeyRange) -> Vec<GroupId>;
+
+    /// Takes memory from the limit that all queries share (Q9).
+    fn reserve(&self, bytes: usize) -> Result<()>;
+
+    /// Gives reserved memory back.
+    fn release(&self, bytes: usize);
+
+    /// The time since some fixed moment. Only a measured run asks for it.
+    fn elapsed(&self) -> Duration;
+
+    /// Reports rows that a scan has read.
+    fn count_rows(&self, rows: usize);
+}
+
+/// The host of expressions over rows that the caller already has.
+pub(crate) struct NoTables;
+
+fn no_tables<'a, T: Send + 'a>() -> BoxFuture<'a, Result<T>> {
+    Box::pin(async { Err(Error::internal("an expression of the schema cannot read tables")) })
+}
+
+impl Host for NoTables {
+    fn get<'a>(&'a self, _: &'a [Key], _: LockMode) -> BoxFuture<'a, Result<Vec<Option<Value>>>> {
+        no_tables()
+    }
+
+    fn read<'a>(&'a self, _: &'a RangeRead, _: LockMode) -> BoxFuture<'a, Result<Page>> {
+        no_tables()
+    }
+
+    fn lock<'a>(&'a self, _: &'a KeyRange, _: LockMode) -> BoxFuture<'a, Result<()>> {
+        no_tables()
+    }
+
+    fn is_locking(&self) -> bool {
+        false
+    }
+
+    fn groups(&self, _: &KeyRange) -> Vec<GroupId> {
+        Vec::new()
+    }
+
+    /// The limit of a commit bounds these rows.
+    fn reserve(&self, _: usize) -> Result<()> {
+        Ok(())
+    }
+
+    fn release(&self, _: usize) {}
+
+    fn elapsed(&self) -> Duration {
+        Duration::ZERO
+    }
+
+    fn count_rows(&self, _: usize) {}
+}

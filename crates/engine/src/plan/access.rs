@@ -1,0 +1,337 @@
+//! Chooses how a scan reads its table: by the primary key, by an index, or by several (O9).
+
+use super::condition::Condition;
+use super::estimate::{Estimate, Goal};
+use super::node::{self, Access, Hashed, Node, Operator, Sorted};
+use super::restriction::{Restriction, Restrictor};
+use super::{Planner, Rule};
+use crate::tree::{Col, Expr, ExprKind, Scan, ScanColumn, SortKey};
+use proto::request::LockMode;
+use scalar::order::Comparison;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use tables::catalog::Path;
+use tables::internal::Result;
+use tables::read::{Constraint, Constraints, Way, choose};
+
+/// One way to read a scan's rows.
+struct Candidate<'e> {
+    /// One, or one for each index of an `OR`.
+    reads: Vec<Read<'e>>,
+    estimate: Estimate,
+    /// The number of conditions that do not narrow the keys.
+    unused: usize,
+    sorted: Sorted,
+    is_backward: bool,
+}
+
+/// An [`Access`] before its values are compiled.
+struct Read<'e> {
+    way: Way,
+    values: Vec<&'e Expr>,
+    restriction: Option<Restriction>,
+    /// The conditions that a whole key makes true, so that they need no second check.
+    ensured: Vec<&'e Expr>,
+}
+
+impl Planner {
+    pub(super) fn scan(
+        &mut self,
+        scan: &Scan,
+        conditions: &[Condition],
+        goal: Goal<'_>,
+    ) -> Result<Arc<Node>> {
+        let own: BTreeSet<Col> = scan.columns.iter().map(|of| of.column).collect();
+        let columns: Vec<ScanColumn> =
+            scan.columns.iter().filter(|of| self.needed.contains(&of.column)).copied().collect();
+        let best = self.cheapest(scan, &columns, conditions, goal)?;
+        let is_correlated = |of: &Condition| of.columns.iter().any(|column| !own.contains(column));
+        if self.is_repeated
+            && self.has(Rule::Spool)
+            && !best.estimate.is_keyed
+            && conditions.iter().any(|of| is_correlated(of) && of.uses_any(&own))
+        {
+            return self.spool(scan, conditions, &own);
+        }
+        let is_gate = |of: &&Condition| of.may_move() && !of.uses_any(&own) && !of.expr.has_subquery();
+        let gates: Vec<Condition> = conditions.iter().filter(is_gate).cloned().collect();
+        let is_ensured =
+            |of: &Condition| best.reads[0].ensured.iter().any(|own| std::ptr::eq(*own, &*of.expr));
+        let checked = conditions.iter().filter(|of| !is_gate(of) && !is_ensured(of));
+        let checked: Vec<Condition> = checked.cloned().collect();
+        let mut accesses = Vec::new();
+        for Read { way, values, restriction, .. } in best.reads {
+            accesses.push(Access { way, values: self.compile_all(values, &[])?, restriction });
+        }
+        let slots = columns.iter().map(|of| of.column).collect();
+        let operator = Operator::Scan(node::Scan {
+            table: scan.table.clone(),
+            accesses,
+            by_id: by_id(scan, &columns),
+            columns,
+            lock: scan.lock,
+            is_backward: best.is_backward,
+            within: scan.within.clone(),
+            gate: self.compile_conditions(&gates, &[])?,
+        });
+        let read = self.node(operator, slots, best.sorted, best.estimate);
+        self.filter_to(read, &checked, best.estimate)
+    }
+
+    fn cheapest<'e>(
+        &mut self,
+        scan: &Scan,
+        columns: &[ScanColumn],
+        conditions: &'e [Condition],
+        goal: Goal<'_>,
+    ) -> Result<Candidate<'e>> {
+        let ways = self.ways(scan, columns, conditions)?;
+        let usable = conditions.iter().filter(|of| !of.is_volatile && self.has(Rule::Spans));
+        let exprs: Vec<&Expr> = usable.map(|of| &*of.expr).collect();
+        let mut candidates = Vec::new();
+        for way in &ways {
+            candidates.push(self.candidate(scan, *way, &exprs, goal)?);
+        }
+        if ways.len() > 1 && self.has(Rule::IndexUnion) {
+            candidates.extend(self.index_union(scan, &ways, &exprs)?);
+        }
+        // The conditions keep the same rows, whichever path reads them.
+        let kept = candidates.iter().map(|of| of.estimate.filtered(of.unused).rows);
+        let rows = kept.fold(f64::INFINITY, f64::min);
+        candidates.iter_mut().for_each(|of| of.estimate.rows = rows);
+        let rank = |of: &Candidate<'_>| goal.rank(of.estimate, of.sorted.prefix_of(goal.order));
+        // A whole key is certain, and all else is a guess.
+        let is_guess = |of: &Candidate<'_>| !of.sorted.is_single();
+        let best = candidates.into_iter().min_by(|one, other| {
+            is_guess(one).cmp(&is_guess(other)).then(rank(one).compare(&rank(other)))
+        });
+        best.ok_or_else(|| tables::Error::internal("a table has no primary key"))
+    }
+
+    /// The paths that have all rows that can meet the conditions (A2), the primary key first.
+    fn ways(&self, scan: &Scan, columns: &[ScanColumn], conditions: &[Condition]) -> Result<Vec<Way>> {
+        let table = &*scan.table;
+        let is_never_null = |of: &&ScanColumn| {
+            conditions.iter().any(|condition| condition.rejects_null(&|column| column == of.column))
+        };
+        let not_null = Constraint { not_null: true, ..Constraint::default() };
+        let mut known = Constraints::new();
+        if table.indexes().iter().any(|index| index.definition().null_filtered) {
+            known.extend(columns.iter().filter(is_never_null).map(|of| (of.position, not_null.clone())));
+        }
+        let positions: Vec<usize> = columns.iter().map(|of| of.position).collect();
+        let by_name = |name: &str| -> Result<Way> {
+            Ok(match choose(table, &known, &positions, Some(name))? {
+                // An exclusive lock is for the row, even if an index has all columns (O23).
+                Way::Entries(index) if scan.lock == LockMode::Exclusive => Way::Rows(index),
+                way => way,
+            })
+        };
+        let short = |name: &'_ str| name.rsplit('.').next().unwrap_or_default().to_owned();
+        let public = table.indexes().iter().filter(|index| index.is_public());
+        let names: Vec<String> = public.map(|index| short(index.name())).collect();
+        if let Some(forced) = &scan.forced {
+            let exists = names.iter().any(|name| name.eq_ignore_ascii_case(forced));
+            match by_name(forced) {
+                Err(_) if scan.is_forced_loosely && exists => {}
+                way => return Ok(vec![way?]),
+            }
+        }
+        let mut ways = vec![Way::Table];
+        if scan.within.is_none() && self.has(Rule::Spans) {
+            ways.extend(names.iter().filter_map(|name| by_name(name).ok()));
+        }
+        Ok(ways)
+    }
+
+    fn candidate<'e>(
+        &mut self,
+        scan: &Scan,
+        way: Way,
+        conditions: &[&'e Expr],
+        goal: Goal<'_>,
+    ) -> Result<Candidate<'e>> {
+        let path = way.path(&scan.table);
+        let mut restrictor = Restrictor::new(scan, path);
+        let equalities = equalities(&restrictor, conditions);
+        let each: Vec<Restriction> = conditions.iter().map(|of| restrictor.restriction(of)).collect();
+        let read = if equalities.len() == path.parts().len() {
+            let (ensured, values) = equalities.values().copied().unzip();
+            Read { way, values, restriction: None, ensured }
+        } else {
+            let restriction = Some(Restriction::and(each.iter().cloned()));
+            Read { way, values: restrictor.values, restriction, ensured: Vec::new() }
+        };
+        let (estimate, parts) = self.estimate(&read, path)?;
+        let (sorted, is_backward) = self.sorted(scan, path, conditions, goal);
+        let unused = each.iter().filter(|of| of.first_part() >= parts).count();
+        Ok(Candidate { reads: vec![read], estimate, unused, sorted, is_backward })
+    }
+
+    /// Estimates a read, and counts the parts of the key that narrow it.
+    fn estimate(&mut self, read: &Read<'_>, path: &Path) -> Result<(Estimate, usize)> {
+        let arrays = read.values.iter().map(|value| self.elements(value));
+        let arrays = arrays.collect::<Result<Vec<Estimate>>>()?;
+        let lengths: Vec<f64> = arrays.iter().map(|of| of.rows).collect();
+        let (mut estimate, parts) = match &read.restriction {
+            Some(of) => Estimate::of_scan((0..path.parts().len()).map(|part| of.narrowing(part, &lengths))),
+            None => (Estimate::of_scan(std::iter::empty()).0, path.parts().len()),
+        };
+        if matches!(read.way, Way::Rows(_)) {
+            estimate = estimate.with_lookups();
+        }
+        let mut leading = Vec::new();
+        match &read.restriction {
+            Some(restriction) => restriction.values_before(parts, &mut leading),
+            None => leading.extend(0..read.values.len()),
+        }
+        estimate.is_keyed = leading.iter().any(|value| read.values[*value].uses(|_| true));
+        Ok((estimate, parts))
+    }
+
+    /// The order of a path's rows, and whether to read it backwards for the goal.
+    fn sorted(&self, scan: &Scan, path: &Path, conditions: &[&Expr], goal: Goal<'_>) -> (Sorted, bool) {
+        let restrictor = Restrictor::new(scan, path);
+        let mut sorted = Sorted::default();
+        if !self.has(Rule::Order) {
+            return (sorted, false);
+        }
+        sorted.fixed = conditions.iter().filter_map(|of| fixed_column(&restrictor, of)).collect();
+        sorted.is_unique = true;
+        for (part, position) in path.parts().iter().enumerate() {
+            let is_part = |of: &&ScanColumn| of.position == *position;
+            let Some(ScanColumn { column, .. }) = scan.columns.iter().find(is_part) else {
+                sorted.is_unique = false;
+                break;
+            };
+            if scan.table.columns()[*position].has_no_null() {
+                sorted.never_null.push(*column);
+            }
+            if !sorted.fixed.contains(column) {
+                sorted.keys.push(SortKey::new(*column, path.layout().is_desc(part)));
+            }
+        }
+        let reverse = |key: &SortKey| SortKey::new(key.column, !key.is_descending);
+        let reversed = Sorted { keys: sorted.keys.iter().map(reverse).collect(), ..sorted.clone() };
+        if reversed.prefix_of(goal.order) > sorted.prefix_of(goal.order) {
+            (reversed, true)
+        } else {
+            (sorted, false)
+        }
+    }
+
+    /// Reads each branch of an `OR` by its own best path.
+    fn index_union<'e>(
+        &mut self,
+        scan: &Scan,
+        ways: &[Way],
+        conditions: &[&'e Expr],
+    ) -> Result<Option<Candidate<'e>>> {
+        let is_or = |of: &&Expr| matches!(of.kind, ExprKind::Or(_));
+        let others: Vec<&Expr> = conditions.iter().copied().filter(|of| !is_or(of)).take(8).collect();
+        for or in conditions.iter().copied().filter(is_or).take(4) {
+            let Some(assigned) = self.assign(scan, ways, or.operands(), &others)? else { continue };
+            let mut reads = Vec::new();
+            let mut estimates = Vec::new();
+            for (way, branches) in assigned.into_iter().map(|(index, all)| (ways[index], all)) {
+                // Only primary keys show which rows two indexes have in common.
+                let way = if let Way::Entries(index) = way { Way::Rows(index) } else { way };
+                let path = way.path(&scan.table);
+                let mut restrictor = Restrictor::new(scan, path);
+                let mut all: Vec<_> = others.iter().map(|of| restrictor.restriction(of)).collect();
+                all.push(Restriction::or(branches.iter().map(|of| restrictor.restriction(of))));
+                let restriction = Some(Restriction::and(all));
+                let read = Read { way, values: restrictor.values, restriction, ensured: Vec::new() };
+                estimates.push(self.estimate(&read, path)?.0);
+                reads.push(read);
+            }
+            let estimate = Estimate::of_union(estimates.into_iter());
+            let sorted = Sorted::default();
+            return Ok(Some(Candidate { reads, estimate, unused: 0, sorted, is_backward: false }));
+        }
+        Ok(None)
+    }
+
+    /// Groups branches by the position of their best way. Returns `None` if one has no key, or if
+    /// all have the same way.
+    fn assign<'e>(
+        &mut self,
+        scan: &Scan,
+        ways: &[Way],
+        branches: &'e [Expr],
+        others: &[&'e Expr],
+    ) -> Result<Option<BTreeMap<usize, Vec<&'e Expr>>>> {
+        let mut assigned: BTreeMap<usize, Vec<&Expr>> = BTreeMap::new();
+        for branch in branches {
+            let conditions = [others, &[branch]].concat();
+            let mut ranks = Vec::new();
+            for way in ways {
+                let estimate = self.candidate(scan, *way, &conditions, Goal::ALL)?.estimate;
+                ranks.push((estimate.whole_scans == 0).then(|| Goal::ALL.rank(estimate, 0)));
+            }
+            let keyed = ranks.into_iter().enumerate().filter_map(|(index, rank)| Some((index, rank?)));
+            let Some((best, _)) = keyed.min_by(|one, other| one.1.compare(&other.1)) else {
+                return Ok(None);
+            };
+            assigned.entry(best).or_default().push(branch);
+        }
+        Ok((assigned.len() > 1).then_some(assigned))
+    }
+
+    /// Reads a scan that no outer column narrows only once, into a hash table (O14).
+    fn spool(&mut self, scan: &Scan, conditions: &[Condition], own: &BTreeSet<Col>) -> Result<Arc<Node>> {
+        let is_own = |column: Col| own.contains(&column);
+        let is_shared = |of: &Condition| of.columns.iter().all(|column| is_own(*column));
+        let (shared, each) = super::condition::split(conditions, is_shared);
+        let input = self.scan(scan, &shared, Goal::ALL)?;
+        let equalities = each.iter().filter_map(|of| of.equality(is_own, |column| !is_own(column)));
+        let (keys, probes): (Vec<&Expr>, Vec<&Expr>) = equalities.unzip();
+        let columns = input.columns.clone();
+        let estimate = Estimate::in_memory(input.estimate.rows.sqrt()).after(input.estimate);
+        let keys = self.compile_all(keys, &input.columns)?;
+        let table = Hashed { input, keys, probes: self.compile_all(probes, &[])? };
+        let operator = Operator::Spool { cell: self.new_cell(), table };
+        let spool = self.node(operator, columns, Sorted::default(), estimate);
+        self.filter(spool, &each)
+    }
+}
+
+fn by_id(scan: &Scan, columns: &[ScanColumn]) -> Vec<(u32, usize)> {
+    let ids = columns.iter().map(|of| scan.table.columns()[of.position].id);
+    let mut by_id: Vec<(u32, usize)> = ids.zip(0..).collect();
+    by_id.sort_unstable();
+    by_id
+}
+
+/// For each part of the key that a condition sets equal to a value: that condition, and the value.
+fn equalities<'e>(
+    restrictor: &Restrictor<'_>,
+    conditions: &[&'e Expr],
+) -> BTreeMap<usize, (&'e Expr, &'e Expr)> {
+    let mut found = BTreeMap::new();
+    for condition in conditions {
+        let ExprKind::Compare(Comparison::Equal, sides) = &condition.kind else { continue };
+        for (key, value) in [(&sides[0], &sides[1]), (&sides[1], &sides[0])] {
+            if let Some(part) = restrictor.part(key)
+                && restrictor.is_known(value)
+            {
+                found.entry(part).or_insert((*condition, value));
+            }
+        }
+    }
+    found
+}
+
+/// The part of the key to which a condition gives one value.
+fn fixed_column(restrictor: &Restrictor<'_>, condition: &Expr) -> Option<Col> {
+    let is_key = |of: &&Expr| restrictor.part(of).is_some();
+    let key = match &condition.kind {
+        ExprKind::Compare(Comparison::Equal, sides) => {
+            let pairs = [(&sides[0], &sides[1]), (&sides[1], &sides[0])];
+            pairs.into_iter().find(|(key, value)| is_key(key) && restrictor.is_known(value))?.0
+        }
+        ExprKind::IsNull(of) | ExprKind::Not(of) => &**of,
+        _ => condition,
+    };
+    Some(key).filter(is_key)?.as_column()
+}

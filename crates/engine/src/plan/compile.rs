@@ -1,0 +1,148 @@
+//! Turns expressions into code for the rows of one node, and plans each subquery once (O13).
+
+use super::Planner;
+use super::condition::Condition;
+use super::estimate::{Estimate, Goal};
+use super::node::{Call, Code, Subplan, SubplanResult};
+use super::order::one;
+use crate::tree::{Col, Expr, ExprKind, Subquery, SubqueryKind};
+use scalar::functions::operators::ARRAY;
+use scalar::{Datum, Volatility};
+use std::sync::Arc;
+use tables::internal::Result;
+
+/// The number of elements that an array is taken for if nothing shows its length.
+const ELEMENTS: f64 = 10.0;
+
+/// A column that is not among the `slots` is an outer one.
+pub(super) fn column(column: Col, slots: &[Col]) -> Code {
+    let slot = slots.iter().position(|own| *own == column);
+    slot.map_or(Code::Outer(column), |slot| Code::Slot(slot, column))
+}
+
+impl Planner {
+    pub(super) fn new_cell(&mut self) -> usize {
+        self.cells += 1;
+        self.cells - 1
+    }
+
+    /// Compiles an expression over rows that have the columns `slots`.
+    pub(super) fn compile(&mut self, expr: &Expr, slots: &[Col]) -> Result<Code> {
+        let (code, is_constant) = self.translate(expr, slots)?;
+        Ok(if is_constant { self.once(code) } else { code })
+    }
+
+    pub(super) fn compile_all<'e>(
+        &mut self,
+        exprs: impl IntoIterator<Item = &'e Expr>,
+        slots: &[Col],
+    ) -> Result<Vec<Code>> {
+        exprs.into_iter().map(|expr| self.compile(expr, slots)).collect()
+    }
+
+    /// Compiles the conditions that are no hints. Those that are cheap and safe come first (O3).
+    pub(super) fn compile_conditions(
+        &mut self,
+        conditions: &[Condition],
+        slots: &[Col],
+    ) -> Result<Option<Code>> {
+        let mut checked: Vec<&Condition> = conditions.iter().filter(|of| !of.is_hint).collect();
+        checked.sort_by_cached_key(|of| !of.may_move() || of.expr.has_subquery());
+        let all = self.compile_all(checked.into_iter().map(|of| &*of.expr), slots)?;
+        Ok((!all.is_empty()).then_some(Code::All(all)))
+    }
+
+    fn once(&mut self, code: Code) -> Code {
+        match code {
+            Code::Literal(_) | Code::Parameter(_) => code,
+            _ => Code::Once(self.new_cell(), Box::new(code)),
+        }
+    }
+
+    /// Returns the code, and whether it has one value for all rows. Only the largest parts of that
+    /// kind get a cell.
+    fn translate(&mut self, expr: &Expr, slots: &[Col]) -> Result<(Code, bool)> {
+        let mut is_constant = match &expr.kind {
+            ExprKind::Column(own) => return Ok((column(*own, slots), false)),
+            ExprKind::Parameter(index) => return Ok((Code::Parameter(*index), true)),
+            ExprKind::Literal(value) => return Ok((Code::Literal(value.clone()), true)),
+            ExprKind::Subquery(subquery) => {
+                let arguments = subquery.outer.iter().map(|own| column(*own, slots)).collect();
+                let code = Code::Subquery(self.subplan(subquery)?, arguments);
+                return Ok((code, subquery.outer.is_empty()));
+            }
+            ExprKind::Call(function, _) | ExprKind::SafeCall(function, _) => {
+                function.volatility != Volatility::Volatile
+            }
+            _ => true,
+        };
+        let operands = expr.operands().iter().map(|operand| self.translate(operand, slots));
+        let operands = operands.collect::<Result<Vec<_>>>()?;
+        is_constant &= operands.iter().all(|(_, own)| *own);
+        let is_last_constant = operands.last().is_some_and(|(_, own)| *own);
+        let kept = |(code, own): (Code, bool)| if own && !is_constant { self.once(code) } else { code };
+        let operands: Vec<Code> = operands.into_iter().map(kept).collect();
+        Ok((self.assemble(expr, operands, is_last_constant)?, is_constant))
+    }
+
+    fn assemble(&mut self, expr: &Expr, mut operands: Vec<Code>, is_last_constant: bool) -> Result<Code> {
+        let malformed = || tables::Error::internal("an operator has the wrong number of operands");
+        let pair = |operands: Vec<Code>| operands.try_into().map_err(|_| malformed());
+        Ok(match &expr.kind {
+            ExprKind::Call(function, of) | ExprKind::SafeCall(function, of) => {
+                Code::Call(Box::new(Call {
+                    function,
+                    arguments: operands,
+                    types: of.iter().map(|argument| argument.of.clone()).collect(),
+                    result: expr.of.clone(),
+                    is_safe: matches!(expr.kind, ExprKind::SafeCall(..)),
+                }))
+            }
+            ExprKind::Compare(comparison, _) => Code::Compare(*comparison, pair(operands)?),
+            ExprKind::In(_) => Code::In(is_last_constant.then(|| self.new_cell()), pair(operands)?),
+            ExprKind::Let(own, _) => Code::Let(*own, pair(operands)?),
+            ExprKind::IsNull(_) => Code::IsNull(Box::new(operands.remove(0))),
+            ExprKind::Not(_) => Code::Not(Box::new(operands.remove(0))),
+            ExprKind::And(_) => Code::And(operands),
+            ExprKind::Or(_) => Code::Or(operands),
+            ExprKind::Case(_) => Code::Case(operands),
+            ExprKind::Coalesce(_) => Code::Coalesce(operands),
+            ExprKind::Column(_) | ExprKind::Parameter(_) | ExprKind::Literal(_) | ExprKind::Subquery(_) => {
+                return Err(malformed());
+            }
+        })
+    }
+
+    fn subplan(&mut self, subquery: &Arc<Subquery>) -> Result<Arc<Subplan>> {
+        let address = Arc::as_ptr(subquery).addr();
+        if let Some((_, known)) = self.subplans.get(&address) {
+            return Ok(known.clone());
+        }
+        let was_repeated = std::mem::replace(&mut self.is_repeated, !subquery.outer.is_empty());
+        let node = match subquery.kind {
+            SubqueryKind::Exists => self.first_rows(&subquery.rel, Vec::new(), &[], None, Some(&one())),
+            _ => self.plan(&subquery.rel, Vec::new(), Goal::ALL),
+        };
+        self.is_repeated = was_repeated;
+        let node = node?;
+        let result = match subquery.kind {
+            SubqueryKind::Exists => SubplanResult::Exists,
+            SubqueryKind::Scalar(column) => SubplanResult::Scalar(node.slot(column)?),
+            SubqueryKind::Array(column) => SubplanResult::Array(node.slot(column)?),
+        };
+        let is_volatile = subquery.is_volatile() && !subquery.outer.is_empty();
+        let subplan = Arc::new(Subplan { node, result, outer: subquery.outer.clone(), is_volatile });
+        self.subplans.insert(address, (subquery.clone(), subplan.clone()));
+        Ok(subplan)
+    }
+
+    /// Estimates the elements of an array, and the work to find them.
+    pub(super) fn elements(&mut self, array: &Expr) -> Result<Estimate> {
+        Ok(Estimate::in_memory(match &array.kind {
+            ExprKind::Subquery(subquery) => return Ok(self.subplan(subquery)?.node.estimate),
+            ExprKind::Literal(Datum::Array(elements)) => elements.len() as f64,
+            ExprKind::Call(function, elements) if **function == ARRAY => elements.len() as f64,
+            _ => ELEMENTS,
+        }))
+    }
+}

@@ -1,0 +1,136 @@
+//! Conditions on their way down the tree (O3).
+//!
+//! `x != 0 AND 10 / x > 1` must not divide by zero. So a condition that can fail stays where it
+//! was written, behind the conditions that protect it. But `id = author + 1` should still find its
+//! row by key. So a copy travels down as a *hint*, which may become a key and is never checked.
+
+use crate::tree::{Col, Expr, ExprKind};
+use scalar::order::Comparison;
+use std::collections::BTreeSet;
+use std::rc::Rc;
+
+#[derive(Clone, Debug)]
+pub(super) struct Condition {
+    pub expr: Rc<Expr>,
+    /// The columns that it uses, in ascending order.
+    pub columns: Rc<[Col]>,
+    /// The number of its nodes.
+    pub size: usize,
+    pub can_fail: bool,
+    pub is_volatile: bool,
+    /// Whether the condition follows from others, and only serves to find keys.
+    pub is_hint: bool,
+}
+
+impl Condition {
+    pub fn new(expr: Expr) -> Condition {
+        let mut columns = BTreeSet::new();
+        expr.each_column(&mut |column| _ = columns.insert(column));
+        Condition {
+            columns: columns.into_iter().collect(),
+            size: size(&expr),
+            can_fail: expr.can_fail(),
+            is_volatile: expr.is_volatile(),
+            is_hint: false,
+            expr: Rc::new(expr),
+        }
+    }
+
+    pub fn hint(&self) -> Condition {
+        Condition { is_hint: true, ..self.clone() }
+    }
+
+    /// Whether the condition may be checked for more rows than it was written for.
+    pub fn may_move(&self) -> bool {
+        self.is_hint || !(self.can_fail || self.is_volatile)
+    }
+
+    pub fn uses_any(&self, columns: &BTreeSet<Col>) -> bool {
+        self.columns.iter().any(|column| columns.contains(column))
+    }
+
+    /// The same condition, with each column of `old` replaced by its counterpart in `new`.
+    pub fn renamed(&self, old: &[Col], new: &[Col]) -> Condition {
+        let mut expr = Expr::clone(&self.expr);
+        let mut open = vec![&mut expr];
+        while let Some(expr) = open.pop() {
+            if let ExprKind::Column(column) = &mut expr.kind
+                && let Some(index) = old.iter().position(|old| old == column)
+            {
+                *column = new[index];
+            }
+            open.extend(expr.operands_mut());
+        }
+        Condition { is_hint: self.is_hint, ..Condition::new(expr) }
+    }
+
+    /// The sides of an equality: first one that `is_inner` describes, and then one that `is_outer`
+    /// does. Both ask about the columns that a side uses.
+    pub fn equality(
+        &self,
+        is_inner: impl Fn(Col) -> bool,
+        is_outer: impl Fn(Col) -> bool,
+    ) -> Option<(&Expr, &Expr)> {
+        let ExprKind::Compare(Comparison::Equal, sides) = &self.expr.kind else { return None };
+        let [left, right] = &**sides;
+        let fits = |(inner, outer): &(&Expr, &Expr)| {
+            inner.uses(&is_inner)
+                && !inner.uses(&is_outer)
+                && outer.uses(&is_outer)
+                && !outer.uses(&is_inner)
+        };
+        [(left, right), (right, left)].into_iter().find(fits).filter(|_| !self.is_volatile)
+    }
+
+    /// Whether the condition is never true for a row in which the columns of `is_null` are NULL.
+    pub fn rejects_null(&self, is_null: &impl Fn(Col) -> bool) -> bool {
+        rejects_null(&self.expr, is_null)
+    }
+}
+
+fn size(expr: &Expr) -> usize {
+    1 + expr.operands().iter().map(size).sum::<usize>()
+}
+
+fn rejects_null(condition: &Expr, is_null: &impl Fn(Col) -> bool) -> bool {
+    match &condition.kind {
+        ExprKind::And(all) => all.iter().any(|of| rejects_null(of, is_null)),
+        ExprKind::Or(all) => all.iter().all(|of| rejects_null(of, is_null)),
+        ExprKind::In(pair) => gives_null(&pair[0], is_null),
+        ExprKind::Not(inner) if matches!(inner.kind, ExprKind::IsNull(_)) => {
+            gives_null(&inner.operands()[0], is_null)
+        }
+        _ => gives_null(condition, is_null),
+    }
+}
+
+fn gives_null(expr: &Expr, is_null: &impl Fn(Col) -> bool) -> bool {
+    let is_strict = match &expr.kind {
+        ExprKind::Column(column) => return is_null(*column),
+        ExprKind::Call(function, _) | ExprKind::SafeCall(function, _) => function.is_strict,
+        ExprKind::Compare(..) | ExprKind::Not(_) => true,
+        _ => false,
+    };
+    is_strict && expr.operands().iter().any(|operand| gives_null(operand, is_null))
+}
+
+/// Divides conditions into those that go below a node, and those that stay above it. `fits` says
+/// whether a condition means the same below.
+pub(super) fn split(
+    conditions: &[Condition],
+    fits: impl Fn(&Condition) -> bool,
+) -> (Vec<Condition>, Vec<Condition>) {
+    let mut below = Vec::new();
+    let mut above = Vec::new();
+    for condition in conditions {
+        if !fits(condition) || condition.is_volatile {
+            above.push(condition.clone());
+        } else if condition.may_move() {
+            below.push(condition.clone());
+        } else {
+            below.push(condition.hint());
+            above.push(condition.clone());
+        }
+    }
+    (below, above)
+}

@@ -1,0 +1,144 @@
+//! Hints: conditions that follow from the written ones, and that can become keys.
+//!
+//! | written | hint | rule |
+//! |---|---|---|
+//! | `a = b AND b = @x` | `a = @x` | O5 |
+//! | `(a = b AND p) OR (a = b AND q)` | `a = b` | O5 |
+//! | `EXISTS (SELECT … FROM t WHERE t.a = b AND p)` | `b IN (SELECT t.a FROM t WHERE p)` | O12 |
+
+use super::condition::Condition;
+use super::{Planner, Rule};
+use crate::tree::{Col, Expr, ExprKind, Rel, Subquery, SubqueryKind};
+use scalar::functions::operators::STRUCT;
+use scalar::order::Comparison;
+use scalar::{Field, Type};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use tables::internal::Result;
+
+/// An `OR` is searched for common conditions only if its first branch has at most this many.
+const FACTORS_MAX: usize = 16;
+
+impl Planner {
+    /// Returns the conditions of a clause, with the hints that each gives by itself.
+    pub(super) fn derived(&mut self, written: &[Expr]) -> Result<Vec<Condition>> {
+        let mut all = Vec::with_capacity(written.len());
+        for expr in written {
+            all.push(Condition::new(expr.clone()));
+            match &expr.kind {
+                ExprKind::Or(branches) if self.has(Rule::Equivalence) => {
+                    all.extend(common_equalities(branches));
+                }
+                ExprKind::Subquery(of) if of.kind == SubqueryKind::Exists => {
+                    all.extend(self.keys_of_exists(of)?);
+                }
+                _ => {}
+            }
+        }
+        Ok(all)
+    }
+
+    /// Returns the hint of an `EXISTS`, unless its subquery would scan a whole table.
+    fn keys_of_exists(&mut self, exists: &Arc<Subquery>) -> Result<Option<Condition>> {
+        let address = Arc::as_ptr(exists).addr();
+        if let Some(known) = self.hints.get(&address) {
+            return Ok(known.clone());
+        }
+        let mut hint = None;
+        if self.has(Rule::ExistsAsKeys)
+            && let Some((outer, inner, rel)) = uncorrelated(exists)
+        {
+            // This column exists only inside the new subquery, and no plan shows its name.
+            let key = inner.as_column().unwrap_or(Col(u32::MAX));
+            self.needed.insert(key);
+            let of = inner.of.clone().array();
+            let rel = if inner.as_column().is_some() { rel } else { rel.map(vec![(key, inner)]) };
+            let keys = Expr::subquery(SubqueryKind::Array(key), rel, of);
+            if self.elements(&keys)?.open_scans == 0 {
+                hint = Some(Condition::new(outer.is_in(keys)).hint());
+            }
+        }
+        self.hints.insert(address, hint.clone());
+        Ok(hint)
+    }
+}
+
+/// Splits a correlated subquery into a key of the outer query, the inner key that equals it, and
+/// rows that contain all inner keys.
+fn uncorrelated(exists: &Subquery) -> Option<(Expr, Expr, Rel)> {
+    let mut rel = &exists.rel;
+    while let Rel::Map { input, .. } | Rel::Order { input, .. } = rel {
+        rel = input;
+    }
+    let Rel::Filter { input, conditions } = rel else { return None };
+    let is_outer = |column: Col| exists.outer.contains(&column);
+    let mut keys = (Vec::new(), Vec::new());
+    let mut rest = Vec::new();
+    for condition in conditions.iter().cloned().map(Condition::new).filter(Condition::may_move) {
+        if let Some((inner, outer)) = condition.equality(|column| !is_outer(column), is_outer) {
+            keys.0.push(outer.clone());
+            keys.1.push(inner.clone());
+        } else if !condition.expr.uses(is_outer) {
+            rest.push(Expr::clone(&condition.expr));
+        }
+    }
+    let mut is_safe = !keys.0.is_empty() && input.outer_columns().is_empty();
+    input.each_expr(&mut |expr| is_safe &= !expr.can_fail() && !expr.is_volatile());
+    is_safe.then(|| (row(keys.0), row(keys.1), Rel::clone(input).filter(rest)))
+}
+
+fn row(mut parts: Vec<Expr>) -> Expr {
+    if parts.len() == 1 {
+        return parts.remove(0);
+    }
+    let fields = parts.iter().map(|part| Field { name: String::new(), of: part.of.clone() });
+    let of = Type::Struct(fields.collect());
+    Expr::call(&STRUCT, parts, of)
+}
+
+fn common_equalities(branches: &[Expr]) -> Vec<Condition> {
+    fn conjuncts(branch: &Expr) -> &[Expr] {
+        if let ExprKind::And(all) = &branch.kind { all } else { std::slice::from_ref(branch) }
+    }
+    let first = branches.first().map(conjuncts).filter(|all| all.len() <= FACTORS_MAX);
+    let is_common = |expr: &&Expr| {
+        matches!(expr.kind, ExprKind::Compare(Comparison::Equal, _))
+            && !expr.is_volatile()
+            && branches.iter().all(|branch| conjuncts(branch).contains(expr))
+    };
+    let common = first.unwrap_or_default().iter().filter(is_common);
+    common.map(|expr| Condition::new(expr.clone()).hint()).collect()
+}
+
+/// Returns `a = value` for each column `a` that equals a column with such a condition. `own` are
+/// the columns of the joined rows, which a value must not use.
+pub(super) fn equivalences(conditions: &[Condition], own: &BTreeSet<Col>) -> Vec<Condition> {
+    let mut partners: BTreeMap<Col, Vec<Col>> = BTreeMap::new();
+    let mut values: BTreeMap<Col, &Expr> = BTreeMap::new();
+    for condition in conditions.iter().filter(|of| !of.is_volatile) {
+        let ExprKind::Compare(Comparison::Equal, sides) = &condition.expr.kind else { continue };
+        for (one, other) in [(&sides[0], &sides[1]), (&sides[1], &sides[0])] {
+            let Some(column) = one.as_column().filter(|of| own.contains(of)) else { continue };
+            if !other.uses(|used| own.contains(&used)) {
+                values.insert(column, other);
+            } else if let Some(partner) = other.as_column() {
+                partners.entry(column).or_default().push(partner);
+            }
+        }
+    }
+    let mut hints = Vec::new();
+    let mut open: Vec<Col> = values.keys().copied().collect();
+    while let Some(column) = open.pop() {
+        let value = values[&column];
+        for partner in partners.remove(&column).unwrap_or_default() {
+            if values.contains_key(&partner) {
+                continue;
+            }
+            values.insert(partner, value);
+            open.push(partner);
+            let partner = Expr::column(partner, value.of.clone());
+            hints.push(Condition::new(Expr::compare(Comparison::Equal, partner, value.clone())).hint());
+        }
+    }
+    hints
+}

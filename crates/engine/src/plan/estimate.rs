@@ -1,0 +1,193 @@
+//! Compares plans without statistics (O18, O19).
+//!
+//! The sizes here are not measurements. They only rank keys: a whole key beats a long prefix, which
+//! beats a short one, which beats a range. A wrong guess can cost any amount in a scan that is open
+//! at one end, so a plan with fewer such scans wins before costs count (O21).
+
+use super::node::Node;
+use super::restriction::Narrowing;
+use crate::tree::SortKey;
+use std::cmp::Ordering;
+
+const TABLE_ROWS: f64 = 1e6;
+/// The rows that share one, two, three or more leading parts of a key.
+const PREFIX_ROWS: [f64; 4] = [1_000.0, 100.0, 10.0, 5.0];
+/// The share of rows that a condition keeps, unless it is a key.
+const KEPT: f64 = 0.25;
+/// The costs of looking up the row of an index entry, and of hashing or sorting a row. Scanning a
+/// row costs 1.
+const LOOKUP: f64 = 3.0;
+const HOLDING: f64 = 0.5;
+
+/// What a consumer wants of its input.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Goal<'g> {
+    pub order: &'g [SortKey],
+    /// About the number of rows after which it stops.
+    pub limit: Option<f64>,
+}
+
+impl Goal<'_> {
+    /// All rows, in any order.
+    pub const ALL: Goal<'static> = Goal { order: &[], limit: None };
+
+    /// Ranks a plan whose rows are sorted by `sorted` keys of the goal.
+    pub fn rank(self, estimate: Estimate, sorted: usize) -> Rank {
+        let mut done = if sorted < self.order.len() { estimate.held(sorted == 0) } else { estimate };
+        if let Some(limit) = self.limit {
+            done = done.limited(limit);
+        }
+        Rank(done.whole_scans, done.open_scans, done.total)
+    }
+
+    pub fn rank_of(self, node: &Node) -> Rank {
+        self.rank(node.estimate, node.sorted.prefix_of(self.order))
+    }
+}
+
+/// The lower rank is the better plan.
+#[derive(Clone, Copy, Debug, PartialEq, PartialOrd)]
+pub(super) struct Rank(u32, u32, f64);
+
+impl Rank {
+    pub fn compare(&self, other: &Rank) -> Ordering {
+        self.partial_cmp(other).unwrap_or(Ordering::Equal)
+    }
+}
+
+/// What the planner expects of one run of a node.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Estimate {
+    pub rows: f64,
+    /// The rows that the leading scan reads. That is the scan whose rows stream to the result.
+    pub read: f64,
+    /// The cost before the first row, and that of all rows.
+    pub startup: f64,
+    pub total: f64,
+    /// The scans with neither a key nor a limit.
+    pub whole_scans: u32,
+    /// The scans whose keys are open at one end, or at both.
+    pub open_scans: u32,
+    /// Whether the leading scan is a whole scan, which a limit would stop.
+    pub leads_whole: bool,
+    /// Whether a scan takes keys from outer columns.
+    pub is_keyed: bool,
+}
+
+impl Estimate {
+    pub(super) fn in_memory(rows: f64) -> Estimate {
+        Estimate { rows, read: rows, total: rows * HOLDING, ..Estimate::default() }
+    }
+
+    /// Estimates a scan from what is known about each part of its key. Also returns the number of
+    /// parts that narrow it.
+    pub(super) fn of_scan(parts: impl Iterator<Item = Narrowing>) -> (Estimate, usize) {
+        let mut spans: f64 = 1.0;
+        let mut fixed = 0;
+        let mut bounds = None;
+        for part in parts {
+            match part {
+                Narrowing::Values(count) => (spans, fixed) = (spans.max(count), fixed + 1),
+                Narrowing::Bounds(lower, upper) => {
+                    bounds = Some(usize::from(lower) + usize::from(upper));
+                    break;
+                }
+            }
+        }
+        let each = match (fixed, bounds) {
+            (_, None) => 1.0,
+            (0, Some(bounds)) => [TABLE_ROWS, 50_000.0, 1_500.0][bounds],
+            (_, Some(bounds)) => PREFIX_ROWS[fixed.min(4) - 1] * [1.0, 0.5, 0.3][bounds],
+        };
+        let rows = spans * each;
+        let is_whole = (fixed, bounds) == (0, Some(0));
+        let estimate = Estimate {
+            total: rows,
+            whole_scans: is_whole.into(),
+            open_scans: (fixed == 0 && matches!(bounds, Some(0 | 1))).into(),
+            leads_whole: is_whole,
+            ..Estimate::in_memory(rows)
+        };
+        (estimate, fixed + bounds.map_or(0, |bounds| bounds.min(1)))
+    }
+
+    /// Adds a lookup for each row.
+    pub(super) fn with_lookups(self) -> Estimate {
+        Estimate { total: self.total + self.rows * LOOKUP, ..self }
+    }
+
+    /// Adds work that ends before the first row.
+    pub(super) fn after(self, first: Estimate) -> Estimate {
+        Estimate {
+            startup: self.startup + first.total,
+            total: self.total + first.total,
+            whole_scans: self.whole_scans + first.whole_scans,
+            open_scans: self.open_scans + first.open_scans,
+            is_keyed: self.is_keyed || first.is_keyed,
+            ..self
+        }
+    }
+
+    pub(super) fn filtered(self, conditions: usize) -> Estimate {
+        Estimate { rows: self.rows * KEPT.powi(conditions.min(3) as i32), ..self }
+    }
+
+    /// Adds the cost of sorting or hashing. `is_blocking` means that all rows are read first.
+    pub(super) fn held(self, is_blocking: bool) -> Estimate {
+        let total = self.total + self.rows * HOLDING;
+        if is_blocking {
+            Estimate { startup: total, total, leads_whole: false, ..self }
+        } else {
+            Estimate { total, ..self }
+        }
+    }
+
+    pub(super) fn limited(self, limit: f64) -> Estimate {
+        // The rows that a filter keeps may all come late.
+        let caution = (self.read / self.rows).clamp(1.0, 10.0);
+        let share = (limit / self.rows * caution).min(1.0);
+        let stops = self.leads_whole && limit < self.rows;
+        Estimate {
+            rows: self.rows.min(limit),
+            read: self.read * share,
+            total: self.startup + (self.total - self.startup) * share,
+            whole_scans: self.whole_scans - u32::from(stops),
+            leads_whole: false,
+            ..self
+        }
+    }
+
+    /// A join that runs `right` for each row.
+    pub(super) fn looking_up(self, right: Estimate) -> Estimate {
+        Estimate {
+            rows: capped(self.rows * right.rows),
+            total: capped(self.total + self.rows.max(1.0) * right.total),
+            whole_scans: self.whole_scans + right.whole_scans,
+            open_scans: self.open_scans + right.open_scans,
+            ..self
+        }
+    }
+
+    /// A join that hashes `right`, or that pairs all rows if it has no keys.
+    pub(super) fn hashing(self, right: Estimate, has_keys: bool) -> Estimate {
+        let rows = if has_keys { self.rows.max(right.rows) } else { capped(self.rows * right.rows) };
+        // The table costs more than the probes do, so the smaller side is hashed.
+        let joined = Estimate { rows, total: capped(self.total + rows * HOLDING), ..self };
+        joined.after(right.held(true))
+    }
+
+    pub(super) fn of_union(inputs: impl Iterator<Item = Estimate>) -> Estimate {
+        let add = |sum: Estimate, input: Estimate| Estimate {
+            rows: sum.rows + input.rows,
+            read: sum.read + input.read,
+            startup: sum.startup,
+            ..sum.after(input)
+        };
+        inputs.fold(Estimate::default(), add)
+    }
+}
+
+/// Keeps the products of many joins finite.
+fn capped(figure: f64) -> f64 {
+    figure.min(1e100)
+}

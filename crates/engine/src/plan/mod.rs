@@ -1,0 +1,271 @@
+//! The planner, which turns a typed tree into a plan. It reads no rows and no parameter values.
+//!
+//! It walks down the tree once. It carries two things: the *conditions* that the rows must meet,
+//! and a *goal*, which is the order and the number of rows that the consumer wants. Each node passes
+//! on what is safe to pass. A scan turns what arrives into keys and a direction.
+//!
+//! | file | job | rules |
+//! |---|---|---|
+//! | `prune` | finds the columns that are needed | O2 |
+//! | `condition` | says which conditions may move | O3 |
+//! | `derive` | adds conditions that follow from the others | O5, O12 |
+//! | `restriction` | finds what conditions say about a key | O7, O8 |
+//! | `access` | chooses a table's primary key or its indexes | O9, O14 |
+//! | `join` | chooses the order and the method of joins | O4, O10, O11 |
+//! | `order` | plans sorts, limits and groups | O15 to O17 |
+//! | `estimate` | compares plans | O18, O19, O21 |
+//! | `compile` | turns expressions into code, and plans subqueries | O2, O13 |
+
+mod access;
+mod compile;
+mod condition;
+mod derive;
+mod estimate;
+mod join;
+pub(crate) mod node;
+mod order;
+mod prune;
+pub(crate) mod restriction;
+mod settings;
+
+pub use settings::{Rule, Settings};
+
+use crate::tree::{Col, Expr, Rel, Subquery, Tree};
+use condition::{Condition, split};
+use estimate::{Estimate, Goal};
+use node::{Node, Operator, Sorted, Subplan};
+use scalar::{Type, Zone};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use tables::internal::Result;
+use tables::{Code, Error};
+
+/// After this many steps the planner stops comparing alternatives (Q10).
+const STEPS_TO_COMPARE: usize = 5_000;
+/// After this many steps it gives up.
+const STEPS_MAX: usize = 500_000;
+
+/// How a statement runs. A plan is immutable, and serves any number of runs at once (Q5).
+#[derive(Debug)]
+pub struct Plan {
+    pub(crate) root: Arc<Node>,
+    /// The position in the root's rows, and the type, of each result column.
+    pub(crate) outputs: Vec<(usize, Type)>,
+    pub(crate) names: Vec<String>,
+    pub(crate) zone: Option<Zone>,
+    /// The number of values that a run computes only once.
+    pub(crate) cells: usize,
+    pub(crate) settings: Settings,
+    scans_whole_table: bool,
+}
+
+impl Plan {
+    /// Plans a statement.
+    ///
+    /// # Errors
+    /// A forced index cannot be used, or the statement is too complex (`Limit`).
+    pub fn new(tree: Tree, settings: Settings) -> Result<Plan> {
+        let mut planner = Planner {
+            needed: prune::needed(&tree),
+            settings,
+            subplans: BTreeMap::new(),
+            hints: BTreeMap::new(),
+            nodes: 0,
+            cells: 0,
+            steps: 0,
+            is_repeated: false,
+        };
+        let root = planner.plan(&tree.rel, Vec::new(), Goal::ALL)?;
+        let output = |(column, of): (Col, Type)| Ok((root.slot(column)?, of));
+        Ok(Plan {
+            outputs: tree.outputs.into_iter().map(output).collect::<Result<_>>()?,
+            scans_whole_table: root.scans_whole_table(),
+            root,
+            names: tree.names,
+            zone: tree.zone,
+            cells: planner.cells,
+            settings,
+        })
+    }
+
+    /// Whether a scan has neither a condition on its key nor a limit.
+    pub fn scans_whole_table(&self) -> bool {
+        self.scans_whole_table
+    }
+
+    /// Whether the plan reads one key of a table, or one key of a `UNIQUE` index and its row. Such
+    /// a read may choose the timestamp of a snapshot (R4).
+    pub fn reads_single_key(&self) -> bool {
+        self.root.reads_single_key()
+    }
+}
+
+struct Planner {
+    needed: BTreeSet<Col>,
+    settings: Settings,
+    /// The plan of each subquery, by its address. The entry keeps that address taken.
+    subplans: BTreeMap<usize, (Arc<Subquery>, Arc<Subplan>)>,
+    /// What [`derive`] has found for each `EXISTS`, by its address.
+    hints: BTreeMap<usize, Option<Condition>>,
+    nodes: usize,
+    cells: usize,
+    steps: usize,
+    /// Whether the relation runs for each row of another one, whatever that costs.
+    is_repeated: bool,
+}
+
+impl Planner {
+    /// Plans the rows of `rel` that meet the conditions. The result may lack the goal's order.
+    fn plan(&mut self, rel: &Rel, conditions: Vec<Condition>, goal: Goal<'_>) -> Result<Arc<Node>> {
+        self.count_steps(1 + conditions.iter().map(|of| of.size).sum::<usize>() / 64)?;
+        if !conditions.is_empty() && !self.has(Rule::Pushdown) {
+            let input = self.plan(rel, Vec::new(), goal)?;
+            return self.filter(input, &conditions);
+        }
+        match rel {
+            Rel::Scan(scan) => self.scan(scan, &conditions, goal),
+            Rel::Filter { input, conditions: own } => {
+                let mut all = self.derived(own)?;
+                all.extend(conditions);
+                self.plan(input, all, goal)
+            }
+            Rel::Map { input, columns } => self.map(input, columns, &conditions, goal),
+            Rel::Join(join) => self.join(join, conditions, goal),
+            Rel::Aggregate { input, keys, calls } => {
+                self.aggregate(input, keys, calls, &conditions, goal)
+            }
+            Rel::Order { input, keys, offset, limit } => {
+                self.order(input, keys, [offset.as_ref(), limit.as_ref()], conditions)
+            }
+            Rel::Union { columns, inputs } => self.union(columns, inputs, &conditions),
+            Rel::Values { columns, rows } => {
+                let values = self.values(columns, rows)?;
+                self.filter(values, &conditions)
+            }
+            Rel::Given { columns } => {
+                let given = self.source(Operator::Given, columns.clone(), 1);
+                self.filter(given, &conditions)
+            }
+            Rel::Unnest { array, element, offset } => {
+                let operator = Operator::Unnest(self.compile(array, &[])?);
+                let rows = self.elements(array)?.rows as usize;
+                let elements = self.source(operator, vec![*element, *offset], rows);
+                self.filter(elements, &conditions)
+            }
+        }
+    }
+
+    fn has(&self, rule: Rule) -> bool {
+        self.settings.has(rule)
+    }
+
+    fn count_steps(&mut self, steps: usize) -> Result<()> {
+        self.steps += steps;
+        if self.steps <= STEPS_MAX {
+            return Ok(());
+        }
+        let message = format!("planning the statement takes more than {STEPS_MAX} steps");
+        Err(Error::new(Code::Limit, message).with_hint("nest fewer joins and subqueries"))
+    }
+
+    fn may_compare(&self) -> bool {
+        self.steps < STEPS_TO_COMPARE
+    }
+
+    fn node(
+        &mut self,
+        operator: Operator,
+        columns: Vec<Col>,
+        sorted: Sorted,
+        estimate: Estimate,
+    ) -> Arc<Node> {
+        self.nodes += 1;
+        Arc::new(Node { id: self.nodes, operator, columns, sorted, estimate })
+    }
+
+    /// A node that reads no table.
+    fn source(&mut self, operator: Operator, columns: Vec<Col>, rows: usize) -> Arc<Node> {
+        let is_single = rows <= 1 && matches!(operator, Operator::Values(_));
+        let sorted = Sorted { is_unique: is_single, ..Sorted::default() };
+        self.node(operator, columns, sorted, Estimate::in_memory(rows as f64))
+    }
+
+    fn values(&mut self, columns: &[Col], rows: &[Vec<Expr>]) -> Result<Arc<Node>> {
+        let rows = rows.iter().map(|row| self.compile_all(row, &[])).collect::<Result<Vec<_>>>()?;
+        let count = rows.len();
+        Ok(self.source(Operator::Values(rows), columns.to_vec(), count))
+    }
+
+    /// Checks conditions on the rows of a node.
+    fn filter(&mut self, input: Arc<Node>, conditions: &[Condition]) -> Result<Arc<Node>> {
+        let estimate = input.estimate.filtered(conditions.iter().filter(|of| !of.is_hint).count());
+        self.filter_to(input, conditions, estimate)
+    }
+
+    fn filter_to(
+        &mut self,
+        input: Arc<Node>,
+        conditions: &[Condition],
+        estimate: Estimate,
+    ) -> Result<Arc<Node>> {
+        let Some(condition) = self.compile_conditions(conditions, &input.columns)? else {
+            return Ok(input);
+        };
+        let columns = input.columns.clone();
+        let sorted = input.sorted.clone();
+        Ok(self.node(Operator::Filter { input, condition }, columns, sorted, estimate))
+    }
+
+    fn map(
+        &mut self,
+        input: &Rel,
+        added: &[(Col, Expr)],
+        conditions: &[Condition],
+        goal: Goal<'_>,
+    ) -> Result<Arc<Node>> {
+        let added: Vec<_> = added.iter().filter(|(own, _)| self.needed.contains(own)).collect();
+        let own: BTreeSet<Col> = added.iter().map(|(column, _)| *column).collect();
+        let (below, above) = split(conditions, |of| !of.uses_any(&own));
+        let input = self.plan(input, below, goal)?;
+        if added.is_empty() {
+            return self.filter(input, &above);
+        }
+        let values = self.compile_all(added.iter().map(|(_, expr)| expr), &input.columns)?;
+        let columns = input.columns.iter().chain(added.iter().map(|(own, _)| own)).copied().collect();
+        let sorted = input.sorted.clone();
+        let estimate = input.estimate;
+        let mapped = self.node(Operator::Map { input, values }, columns, sorted, estimate);
+        self.filter(mapped, &above)
+    }
+
+    fn union(
+        &mut self,
+        columns: &[Col],
+        inputs: &[(Rel, Vec<Col>)],
+        conditions: &[Condition],
+    ) -> Result<Arc<Node>> {
+        // A subquery names the columns of the union, and its plan cannot be renamed.
+        let (below, above) = split(conditions, |of| !of.expr.has_subquery());
+        let mut planned = Vec::with_capacity(inputs.len());
+        for (input, own) in inputs {
+            let renamed = below.iter().map(|of| of.renamed(columns, own)).collect();
+            planned.push((self.plan(input, renamed, Goal::ALL)?, &own[..]));
+        }
+        let union = self.concatenate(columns, planned)?;
+        self.filter(union, &above)
+    }
+
+    /// Returns the rows of all inputs. Each input names its counterparts of the columns.
+    fn concatenate(&mut self, columns: &[Col], inputs: Vec<(Arc<Node>, &[Col])>) -> Result<Arc<Node>> {
+        let kept: Vec<usize> =
+            (0..columns.len()).filter(|index| self.needed.contains(&columns[*index])).collect();
+        let estimate = Estimate::of_union(inputs.iter().map(|(input, _)| input.estimate));
+        let with_slots = |(input, own): (Arc<Node>, &[Col])| {
+            let slots = kept.iter().map(|index| input.slot(own[*index])).collect::<Result<_>>()?;
+            Ok((input, slots))
+        };
+        let operator = Operator::Union(inputs.into_iter().map(with_slots).collect::<Result<_>>()?);
+        let columns = kept.iter().map(|index| columns[*index]).collect();
+        Ok(self.node(operator, columns, Sorted::default(), estimate))
+    }
+}

@@ -1,0 +1,335 @@
+//! The parts of a plan.
+
+use super::estimate::Estimate;
+use super::restriction::Restriction;
+use crate::tree::{Col, JoinKind, ScanColumn, SortKey};
+use proto::KeyRange;
+use proto::request::LockMode;
+use scalar::aggregates::Aggregate;
+use scalar::order::Comparison;
+use scalar::{Datum, Function, Type};
+use std::sync::Arc;
+use tables::Error;
+use tables::catalog::Table;
+use tables::internal::Result;
+use tables::read::Way;
+
+/// A step of a plan, with what the planner knows about its rows.
+#[derive(Debug)]
+pub(crate) struct Node {
+    /// Identifies the step in the figures of a run.
+    pub id: usize,
+    pub operator: Operator,
+    /// The columns of each row. The position of a column is its *slot*.
+    pub columns: Vec<Col>,
+    pub sorted: Sorted,
+    pub estimate: Estimate,
+}
+
+#[derive(Debug)]
+pub(crate) enum Operator {
+    Scan(Scan),
+    Values(Vec<Vec<Code>>),
+    Given,
+    Unnest(Code),
+    Filter {
+        input: Arc<Node>,
+        condition: Code,
+    },
+    /// Appends values to each row.
+    Map {
+        input: Arc<Node>,
+        values: Vec<Code>,
+    },
+    /// Runs the right side for each left row. That side checks the conditions of the join.
+    LookupJoin {
+        kind: JoinKind,
+        left: Arc<Node>,
+        right: Dependent,
+    },
+    HashJoin {
+        kind: JoinKind,
+        left: Arc<Node>,
+        right: Hashed,
+        condition: Option<Code>,
+    },
+    /// A hash table that all runs of a subquery share. Its probes use only outer columns (O14).
+    Spool {
+        cell: usize,
+        table: Hashed,
+    },
+    Aggregate(Grouping),
+    Sort(Sort),
+    Limit {
+        input: Arc<Node>,
+        offset: Option<Code>,
+        limit: Option<Code>,
+    },
+    /// Each input with the slots that it contributes.
+    Union(Vec<(Arc<Node>, Vec<usize>)>),
+}
+
+/// Reads a table.
+#[derive(Debug)]
+pub(crate) struct Scan {
+    pub table: Arc<Table>,
+    /// One access, or one for each index of an `OR`.
+    pub accesses: Vec<Access>,
+    pub columns: Vec<ScanColumn>,
+    /// The id and the slot of each column, in the order of a stored row.
+    pub by_id: Vec<(u32, usize)>,
+    pub lock: LockMode,
+    pub is_backward: bool,
+    pub within: Option<KeyRange>,
+    /// The conditions without a column of the table. Unless they hold, nothing is read.
+    pub gate: Option<Code>,
+}
+
+/// The *span template* of one path: expressions that become keys when the scan starts (O7).
+#[derive(Debug)]
+pub(crate) struct Access {
+    pub way: Way,
+    pub values: Vec<Code>,
+    /// What the values mean. `None` means that they are the parts of one whole key.
+    pub restriction: Option<Restriction>,
+}
+
+/// A plan that runs for rows of another one.
+#[derive(Debug)]
+pub(crate) struct Dependent {
+    pub node: Arc<Node>,
+    /// The outer columns of the plan.
+    pub outer: Vec<Col>,
+    /// The code that gives their values.
+    pub arguments: Vec<Code>,
+}
+
+/// Rows in a hash table.
+#[derive(Debug)]
+pub(crate) struct Hashed {
+    pub input: Arc<Node>,
+    /// The key of each row of the input.
+    pub keys: Vec<Code>,
+    /// The key to look for.
+    pub probes: Vec<Code>,
+}
+
+/// Groups rows. A result row has the keys, and then the values of the calls.
+#[derive(Debug)]
+pub(crate) struct Grouping {
+    pub input: Arc<Node>,
+    pub keys: Vec<usize>,
+    /// The keys by which the input is sorted. A change in them completes all groups.
+    pub presorted: Vec<usize>,
+    pub calls: Vec<Accumulation>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Accumulation {
+    pub function: &'static Aggregate,
+    pub arguments: Vec<Code>,
+    pub types: Vec<Type>,
+    pub is_distinct: bool,
+    pub skips_null: bool,
+    pub order: Vec<(usize, SortKey)>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Sort {
+    pub input: Arc<Node>,
+    pub keys: Vec<(usize, SortKey)>,
+    /// The number of leading keys by which the input is sorted already.
+    pub presorted: usize,
+}
+
+/// The plan of a subquery.
+#[derive(Debug)]
+pub(crate) struct Subplan {
+    pub node: Arc<Node>,
+    pub result: SubplanResult,
+    /// The outer columns of the plan.
+    pub outer: Vec<Col>,
+    /// Whether equal arguments must not share a run.
+    pub is_volatile: bool,
+}
+
+/// See [`SubqueryKind`](crate::tree::SubqueryKind). The numbers are slots.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum SubplanResult {
+    Exists,
+    Scalar(usize),
+    Array(usize),
+}
+
+/// An expression whose columns have slots. See [`ExprKind`](crate::tree::ExprKind).
+#[derive(Debug)]
+pub(crate) enum Code {
+    Slot(usize, Col),
+    /// An outer column, or that of a `Let`.
+    Outer(Col),
+    Parameter(usize),
+    Literal(Datum),
+    /// A value that is the same for all rows. A run computes it when it first needs it (O2).
+    Once(usize, Box<Code>),
+    Call(Box<Call>),
+    Compare(Comparison, Box<[Code; 2]>),
+    /// An array that is the same for all rows has a cell, which holds it as a hash set.
+    In(Option<usize>, Box<[Code; 2]>),
+    IsNull(Box<Code>),
+    Not(Box<Code>),
+    And(Vec<Code>),
+    /// The conditions of a filter. Unlike `AND`, they stop at NULL too.
+    All(Vec<Code>),
+    Or(Vec<Code>),
+    Case(Vec<Code>),
+    Coalesce(Vec<Code>),
+    Let(Col, Box<[Code; 2]>),
+    /// A subquery, with the values of its outer columns.
+    Subquery(Arc<Subplan>, Vec<Code>),
+}
+
+#[derive(Debug)]
+pub(crate) struct Call {
+    pub function: &'static Function,
+    pub arguments: Vec<Code>,
+    pub types: Vec<Type>,
+    pub result: Type,
+    pub is_safe: bool,
+}
+
+/// The order of a node's rows. Only scans and sorts create it (O15).
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Sorted {
+    pub keys: Vec<SortKey>,
+    /// The columns that have one value in all rows.
+    pub fixed: Vec<Col>,
+    /// The keys that are never NULL, so that the place of NULL does not matter.
+    pub never_null: Vec<Col>,
+    /// Whether no two rows agree in all keys.
+    pub is_unique: bool,
+}
+
+impl Sorted {
+    /// Whether there is at most one row.
+    pub fn is_single(&self) -> bool {
+        self.is_unique && self.keys.is_empty()
+    }
+
+    /// The number of leading keys of `wanted` by which the rows are sorted.
+    pub fn prefix_of(&self, wanted: &[SortKey]) -> usize {
+        let mut own = self.keys.iter().peekable();
+        for (index, key) in wanted.iter().enumerate() {
+            if self.is_unique && own.peek().is_none() {
+                break;
+            }
+            let is_same = |own: &&SortKey| {
+                (own.column, own.is_descending) == (key.column, key.is_descending)
+                    && (*own == key || self.never_null.contains(&key.column))
+            };
+            if !self.fixed.contains(&key.column) && own.next_if(is_same).is_none() {
+                return index;
+            }
+        }
+        wanted.len()
+    }
+}
+
+impl Node {
+    pub fn slot(&self, column: Col) -> Result<usize> {
+        let slot = self.columns.iter().position(|own| *own == column);
+        slot.ok_or_else(|| Error::internal("a plan lacks a column that its consumer needs"))
+    }
+
+    pub fn inputs(&self) -> Vec<&Node> {
+        match &self.operator {
+            Operator::Scan(_) | Operator::Values(_) | Operator::Given | Operator::Unnest(_) => vec![],
+            Operator::Filter { input, .. }
+            | Operator::Map { input, .. }
+            | Operator::Spool { table: Hashed { input, .. }, .. }
+            | Operator::Aggregate(Grouping { input, .. })
+            | Operator::Sort(Sort { input, .. })
+            | Operator::Limit { input, .. } => vec![input],
+            Operator::LookupJoin { left, right, .. } => vec![left, &right.node],
+            Operator::HashJoin { left, right, .. } => vec![left, &right.input],
+            Operator::Union(inputs) => inputs.iter().map(|(input, _)| &**input).collect(),
+        }
+    }
+
+    fn codes(&self) -> Vec<&Code> {
+        match &self.operator {
+            Operator::Scan(scan) => scan.accesses.iter().flat_map(|of| &of.values).collect(),
+            Operator::Values(rows) => rows.iter().flatten().collect(),
+            Operator::Unnest(code) | Operator::Filter { condition: code, .. } => vec![code],
+            Operator::Map { values, .. } => values.iter().collect(),
+            Operator::HashJoin { right, condition, .. } => {
+                right.keys.iter().chain(&right.probes).chain(condition).collect()
+            }
+            Operator::Spool { table, .. } => table.keys.iter().chain(&table.probes).collect(),
+            Operator::Aggregate(of) => of.calls.iter().flat_map(|call| &call.arguments).collect(),
+            Operator::Limit { offset, limit, .. } => offset.iter().chain(limit).collect(),
+            Operator::Given | Operator::LookupJoin { .. } | Operator::Sort(_) | Operator::Union(_) => {
+                vec![]
+            }
+        }
+    }
+
+    /// The subqueries in this node's own expressions.
+    pub fn subplans(&self) -> Vec<&Subplan> {
+        let mut found = Vec::new();
+        let mut open = self.codes();
+        while let Some(code) = open.pop() {
+            if let Code::Subquery(subplan, _) = code {
+                found.push(&**subplan);
+            }
+            open.extend(code.operands());
+        }
+        found.reverse();
+        found
+    }
+
+    pub(super) fn scans_whole_table(&self) -> bool {
+        let mut seen = std::collections::BTreeSet::new();
+        let mut open = vec![self];
+        while let Some(node) = open.pop() {
+            for Subplan { node, .. } in node.subplans() {
+                if node.estimate.whole_scans > 0 {
+                    return true;
+                }
+                open.extend(seen.insert(node.id).then_some(&**node));
+            }
+            open.extend(node.inputs());
+        }
+        self.estimate.whole_scans > 0
+    }
+
+    pub(super) fn reads_single_key(&self) -> bool {
+        self.subplans().is_empty()
+            && match &self.operator {
+                Operator::Scan(scan) => scan.is_point(),
+                Operator::Filter { input, .. }
+                | Operator::Map { input, .. }
+                | Operator::Limit { input, .. } => input.reads_single_key(),
+                _ => false,
+            }
+    }
+}
+
+impl Scan {
+    /// Whether the scan reads one whole key.
+    pub fn is_point(&self) -> bool {
+        matches!(self.accesses[..], [Access { restriction: None, .. }])
+    }
+}
+
+impl Code {
+    pub fn operands(&self) -> &[Code] {
+        match self {
+            Code::Slot(..) | Code::Outer(_) | Code::Parameter(_) | Code::Literal(_) => &[],
+            Code::Once(_, one) | Code::IsNull(one) | Code::Not(one) => std::slice::from_ref(one),
+            Code::Call(call) => &call.arguments,
+            Code::Compare(_, pair) | Code::In(_, pair) | Code::Let(_, pair) => &pair[..],
+            Code::And(all) | Code::All(all) | Code::Or(all) => all,
+            Code::Case(all) | Code::Coalesce(all) | Code::Subquery(_, all) => all,
+        }
+    }
+}

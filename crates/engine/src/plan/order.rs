@@ -1,0 +1,211 @@
+//! Plans sorts, limits and groups, which all gain from rows that arrive in order (O15 to O17).
+
+use super::condition::{Condition, split};
+use super::estimate::{Estimate, Goal};
+use super::node::{Accumulation, Grouping, Node, Operator, Sort, Sorted};
+use super::{Planner, Rule};
+use crate::tree::{AggregateCall, Col, Expr, ExprKind, Rel, SortKey};
+use scalar::aggregates::{MAX, MIN};
+use scalar::{Datum, Type};
+use std::sync::Arc;
+use tables::internal::Result;
+
+/// The number of rows that a limit is taken for if it is a parameter.
+const PAGE_ROWS: f64 = 20.0;
+/// The number of `MIN` and `MAX` calls that may each get their own read.
+const EXTREMES_MAX: usize = 4;
+
+impl Planner {
+    pub(super) fn order(
+        &mut self,
+        input: &Rel,
+        keys: &[SortKey],
+        [offset, limit]: [Option<&Expr>; 2],
+        conditions: Vec<Condition>,
+    ) -> Result<Arc<Node>> {
+        if offset.is_none() && limit.is_none() {
+            let input = self.plan(input, conditions, Goal { order: keys, limit: None })?;
+            return self.sort(input, keys);
+        }
+        // No condition passes a limit (O3).
+        let limited = self.first_rows(input, Vec::new(), keys, offset, limit)?;
+        self.filter(limited, &conditions)
+    }
+
+    /// Plans the first rows in an order.
+    pub(super) fn first_rows(
+        &mut self,
+        input: &Rel,
+        conditions: Vec<Condition>,
+        keys: &[SortKey],
+        offset: Option<&Expr>,
+        limit: Option<&Expr>,
+    ) -> Result<Arc<Node>> {
+        let rows = limit.map(|limit| count(limit) + offset.map_or(0.0, count));
+        let input = match input {
+            Rel::Union { columns, inputs }
+                if offset.is_none() && conditions.is_empty() && self.has(Rule::Order) =>
+            {
+                self.first_rows_of_each(columns, inputs, keys, limit)?
+            }
+            _ => self.plan(input, conditions, Goal { order: keys, limit: rows })?,
+        };
+        let input = self.sort(input, keys)?;
+        let estimate = rows.map_or(input.estimate, |rows| input.estimate.limited(rows));
+        let columns = input.columns.clone();
+        let sorted = if limit == Some(&one()) {
+            Sorted { is_unique: true, ..Sorted::default() }
+        } else {
+            input.sorted.clone()
+        };
+        let offset = offset.map(|of| self.compile(of, &[])).transpose()?;
+        let limit = limit.map(|of| self.compile(of, &[])).transpose()?;
+        Ok(self.node(Operator::Limit { input, offset, limit }, columns, sorted, estimate))
+    }
+
+    /// The first rows of a union are among the first rows of its inputs.
+    fn first_rows_of_each(
+        &mut self,
+        columns: &[Col],
+        inputs: &[(Rel, Vec<Col>)],
+        keys: &[SortKey],
+        limit: Option<&Expr>,
+    ) -> Result<Arc<Node>> {
+        let mut planned = Vec::with_capacity(inputs.len());
+        for (input, own) in inputs {
+            let renamed = |key: &SortKey| {
+                let index = columns.iter().position(|column| *column == key.column)?;
+                Some(SortKey { column: own[index], ..*key })
+            };
+            let keys: Vec<SortKey> = keys.iter().filter_map(renamed).collect();
+            planned.push((self.first_rows(input, Vec::new(), &keys, None, limit)?, &own[..]));
+        }
+        self.concatenate(columns, planned)
+    }
+
+    fn sort(&mut self, input: Arc<Node>, keys: &[SortKey]) -> Result<Arc<Node>> {
+        let presorted = if self.has(Rule::Order) { input.sorted.prefix_of(keys) } else { 0 };
+        if presorted == keys.len() {
+            return Ok(input);
+        }
+        // Rows that agree in fixed columns alone are not sorted by anything.
+        let is_fixed = |key: &SortKey| input.sorted.fixed.contains(&key.column);
+        let presorted = if keys[..presorted].iter().all(is_fixed) { 0 } else { presorted };
+        let columns = input.columns.clone();
+        let estimate = input.estimate.held(presorted == 0);
+        let sorted = Sorted { keys: keys.to_vec(), ..Sorted::default() };
+        let sort = Sort { keys: with_slots(keys, &input)?, input, presorted };
+        Ok(self.node(Operator::Sort(sort), columns, sorted, estimate))
+    }
+
+    pub(super) fn aggregate(
+        &mut self,
+        input: &Rel,
+        keys: &[Col],
+        calls: &[(Col, AggregateCall)],
+        conditions: &[Condition],
+        goal: Goal<'_>,
+    ) -> Result<Arc<Node>> {
+        let calls: Vec<_> = calls.iter().filter(|(own, _)| self.needed.contains(own)).collect();
+        let is_result = |column: &Col| calls.iter().any(|(own, _)| own == column);
+        // A group has one value for both zeros of a float, which a condition can tell apart (O3).
+        let (below, above) = split(conditions, |of| {
+            !keys.is_empty() && !of.columns.iter().any(is_result) && !tells_zeros_apart(&of.expr)
+        });
+        let grouped = goal.order.iter().take_while(|key| keys.contains(&key.column));
+        let mut order: Vec<SortKey> = grouped.copied().collect();
+        if goal.order.is_empty() && goal.limit.is_some() {
+            order.extend(keys.first().map(|key| SortKey::new(*key, false)));
+        }
+        let goal = if order.is_empty() { Goal::ALL } else { Goal { order: &order, ..goal } };
+        let mut rows = self.plan(input, below, goal)?;
+        if keys.is_empty()
+            && let Some(extremes) = self.extremes(input, &calls)?
+            && Goal::ALL.rank_of(&extremes) < Goal::ALL.rank_of(&rows)
+        {
+            rows = extremes;
+        }
+        let grouped = self.group(rows, keys, &calls)?;
+        self.filter(grouped, &above)
+    }
+
+    fn group(
+        &mut self,
+        input: Arc<Node>,
+        keys: &[Col],
+        calls: &[&(Col, AggregateCall)],
+    ) -> Result<Arc<Node>> {
+        let mut sorted = input.sorted.clone();
+        let leading = sorted.keys.iter().take_while(|key| keys.contains(&key.column)).count();
+        sorted.keys.truncate(leading);
+        let is_settled = |key: &Col| {
+            sorted.fixed.contains(key) || sorted.keys.iter().any(|own| own.column == *key)
+        };
+        sorted.is_unique = keys.iter().all(is_settled);
+        let estimate = input.estimate.held(leading == 0);
+        let estimate = Estimate { rows: if sorted.is_single() { 1.0 } else { estimate.rows }, ..estimate };
+        let mut accumulations = Vec::with_capacity(calls.len());
+        for (_, call) in calls {
+            accumulations.push(Accumulation {
+                function: call.function,
+                arguments: self.compile_all(&call.arguments, &input.columns)?,
+                types: call.arguments.iter().map(|argument| argument.of.clone()).collect(),
+                is_distinct: call.is_distinct,
+                skips_null: call.skips_null,
+                order: with_slots(&call.order, &input)?,
+            });
+        }
+        let grouping = Grouping {
+            keys: keys.iter().map(|key| input.slot(*key)).collect::<Result<_>>()?,
+            presorted: sorted.keys.iter().map(|key| input.slot(key.column)).collect::<Result<_>>()?,
+            calls: accumulations,
+            input,
+        };
+        let columns = keys.iter().chain(calls.iter().map(|(own, _)| own)).copied().collect();
+        Ok(self.node(Operator::Aggregate(grouping), columns, sorted, estimate))
+    }
+
+    /// If all calls are `MIN` or `MAX` of a column, plans the one row that decides each (O16). NaN
+    /// is the least float in a key but wins both functions, so floats are left out.
+    fn extremes(&mut self, input: &Rel, calls: &[&(Col, AggregateCall)]) -> Result<Option<Arc<Node>>> {
+        let extreme = |(_, call): &'_ &(Col, AggregateCall)| {
+            let [argument] = &call.arguments[..] else { return None };
+            let is_extreme = [&MIN, &MAX].contains(&call.function) && !argument.of.is_float();
+            let key = SortKey::new(argument.as_column()?, *call.function == MAX);
+            (is_extreme && call.order.is_empty()).then(|| (key, argument.clone()))
+        };
+        let mut is_usable = self.has(Rule::Extremes) && (1..=EXTREMES_MAX).contains(&calls.len());
+        input.each_expr(&mut |expr| is_usable &= !expr.is_volatile());
+        let Some(all) = calls.iter().map(extreme).collect::<Option<Vec<_>>>() else { return Ok(None) };
+        if !is_usable || !self.may_compare() {
+            return Ok(None);
+        }
+        let columns: Vec<Col> = all.iter().map(|(key, _)| key.column).collect();
+        let mut firsts = Vec::new();
+        for (key, argument) in all {
+            let is_value = vec![Condition::new(argument.is_null().negated())];
+            firsts.push((self.first_rows(input, is_value, &[key], None, Some(&one()))?, &columns[..]));
+        }
+        Ok(Some(if firsts.len() == 1 { firsts.remove(0).0 } else { self.concatenate(&columns, firsts)? }))
+    }
+}
+
+pub(super) fn one() -> Expr {
+    Expr::literal(1, Type::Int64)
+}
+
+fn count(of: &Expr) -> f64 {
+    if let ExprKind::Literal(Datum::Int64(rows)) = of.kind { rows as f64 } else { PAGE_ROWS }
+}
+
+fn with_slots(keys: &[SortKey], input: &Node) -> Result<Vec<(usize, SortKey)>> {
+    keys.iter().map(|key| Ok((input.slot(key.column)?, *key))).collect()
+}
+
+fn tells_zeros_apart(condition: &Expr) -> bool {
+    condition.any(&|part| match &part.kind {
+        ExprKind::Column(_) => part.of.is_float() || !part.of.has_order(),
+        ExprKind::Subquery(subquery) => !subquery.outer.is_empty(),
+        _ => false,
+    })
+}

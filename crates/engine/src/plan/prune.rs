@@ -1,0 +1,59 @@
+//! Finds the columns that a statement needs. The others are neither decoded nor computed (O2).
+
+use crate::tree::{Col, Expr, ExprKind, Rel, SubqueryKind, Tree};
+use std::collections::BTreeSet;
+
+pub(super) fn needed(tree: &Tree) -> BTreeSet<Col> {
+    let mut needed = tree.outputs.iter().map(|(column, _)| *column).collect();
+    of_rel(&tree.rel, &mut needed);
+    needed
+}
+
+/// Visits every use of a column before the node that produces it.
+fn of_rel(rel: &Rel, needed: &mut BTreeSet<Col>) {
+    match rel {
+        Rel::Map { columns, .. } => {
+            for (column, expr) in columns {
+                if needed.contains(column) {
+                    of_expr(expr, needed);
+                }
+            }
+        }
+        Rel::Aggregate { keys, calls, .. } => {
+            needed.extend(keys);
+            for (column, call) in calls {
+                if needed.contains(column) {
+                    needed.extend(call.order.iter().map(|key| key.column));
+                    call.arguments.iter().for_each(|argument| of_expr(argument, needed));
+                }
+            }
+        }
+        Rel::Union { columns, inputs } => {
+            for (index, column) in columns.iter().enumerate() {
+                if needed.contains(column) {
+                    needed.extend(inputs.iter().map(|(_, own)| own[index]));
+                }
+            }
+        }
+        _ => rel.exprs().into_iter().for_each(|expr| of_expr(expr, needed)),
+    }
+    if let Rel::Order { keys, .. } = rel {
+        needed.extend(keys.iter().map(|key| key.column));
+    }
+    // The right side of a join can use the columns of the left one.
+    rel.inputs().into_iter().rev().for_each(|input| of_rel(input, needed));
+}
+
+fn of_expr(expr: &Expr, needed: &mut BTreeSet<Col>) {
+    match &expr.kind {
+        ExprKind::Column(column) => _ = needed.insert(*column),
+        ExprKind::Subquery(subquery) => {
+            if let SubqueryKind::Scalar(column) | SubqueryKind::Array(column) = subquery.kind {
+                needed.insert(column);
+            }
+            needed.extend(&subquery.outer);
+            of_rel(&subquery.rel, needed);
+        }
+        _ => expr.operands().iter().for_each(|operand| of_expr(operand, needed)),
+    }
+}

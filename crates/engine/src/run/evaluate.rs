@@ -1,0 +1,349 @@
+//! Computes expressions, one row at a time (Q6).
+//!
+//! The evaluator is synchronous, but a subquery has to wait for rows. So a row that reaches a
+//! subquery without an answer is *suspended*. After the whole batch, the missing subqueries run
+//! together, and those rows are evaluated again. A branch that is not taken thus cannot fail or
+//! lock, and the subqueries of many rows share their requests (O13).
+
+use super::batch::{Batch, size};
+use super::members::{self, Members, SHORT};
+use super::{Outer, Run, Start};
+use crate::plan::node::{Call, Code, Subplan, SubplanResult};
+use crate::tree::Col;
+use futures::future::{BoxFuture, try_join_all};
+use futures::TryStreamExt;
+use scalar::order::write_key;
+use scalar::{Context, Datum};
+use std::collections::BTreeMap;
+use std::sync::atomic::Ordering::Relaxed;
+use tables::internal::Result;
+use tables::{Error, ErrorKind};
+
+/// The number of runs of a subquery that proceed together.
+const RUNS_TOGETHER: usize = 64;
+
+/// Why an expression has no value.
+enum Stop {
+    Failed(Error),
+    Suspended,
+}
+
+impl From<Error> for Stop {
+    fn from(error: Error) -> Stop {
+        Stop::Failed(error)
+    }
+}
+
+type Evaluated = Result<Datum, Stop>;
+
+/// What the rows of a batch have asked of one subquery.
+struct Questions<'c> {
+    subplan: &'c Subplan,
+    /// The answers by the key of the arguments.
+    answers: BTreeMap<Vec<u8>, Datum>,
+    /// The arguments without an answer, by their key.
+    open: BTreeMap<Vec<u8>, Vec<(Col, Datum)>>,
+}
+
+/// The questions for each subquery, by the id of its plan.
+type Subqueries<'c> = BTreeMap<usize, Questions<'c>>;
+
+struct Evaluator<'e, 'c> {
+    run: &'e Run,
+    row: &'e [Datum],
+    outer: &'e Outer,
+    /// The seed of this row. A row that is evaluated again gets the same random numbers.
+    seed: u64,
+    context: Context<'e>,
+    /// The columns of the enclosing `Let`s.
+    locals: Vec<(Col, Datum)>,
+    /// The arguments of the enclosing calls.
+    stack: &'e mut Vec<Datum>,
+    subqueries: &'e mut Subqueries<'c>,
+}
+
+impl Run {
+    /// Computes each expression for each row.
+    pub(super) async fn evaluate(&self, codes: &[Code], rows: &Batch, outer: &Outer) -> Result<Batch> {
+        let first_seed = self.seeds.fetch_add(rows.len() as u64, Relaxed);
+        let mut values = vec![Datum::Null; rows.len() * codes.len()];
+        let mut memory = self.reservation();
+        let mut subqueries = Subqueries::new();
+        let mut stack = Vec::new();
+        let mut suspended: Option<Vec<usize>> = None;
+        loop {
+            let mut again = Vec::new();
+            for turn in 0..suspended.as_ref().map_or(rows.len(), Vec::len) {
+                let index = suspended.as_ref().map_or(turn, |rows| rows[turn]);
+                let seed = self.seed(first_seed + index as u64);
+                let results = &mut values[index * codes.len()..][..codes.len()];
+                let evaluator = Evaluator::new(self, rows.row(index), outer, seed, &mut stack, &mut subqueries);
+                match evaluator.fill(codes, results)? {
+                    Some(bytes) => memory.grow(bytes)?,
+                    None => again.push(index),
+                }
+            }
+            if again.is_empty() {
+                return Ok(Batch::from_values(codes.len(), rows.len(), values));
+            }
+            for questions in subqueries.values_mut() {
+                memory.grow(self.answer(questions).await?)?;
+            }
+            suspended = Some(again);
+        }
+    }
+
+    /// Computes expressions without a row.
+    pub(crate) async fn constants(&self, codes: &[Code], outer: &Outer) -> Result<Vec<Datum>> {
+        let unit = Batch::from_values(0, 1, Vec::new());
+        Ok(self.evaluate(codes, &unit, outer).await?.into_values())
+    }
+
+    pub(super) async fn constant(&self, code: &Code, outer: &Outer) -> Result<Datum> {
+        Ok(self.constants(std::slice::from_ref(code), outer).await?.pop().unwrap_or_default())
+    }
+
+    /// The seed of the row with this number.
+    fn seed(&self, number: u64) -> u64 {
+        Context::new(None, 0, self.inputs.seed ^ number.wrapping_mul(0xd134_2543_de82_ef95)).random()
+    }
+
+    /// Runs a subquery for the open questions. Returns the size of the answers.
+    fn answer<'a>(&'a self, questions: &'a mut Questions<'_>) -> BoxFuture<'a, Result<usize>> {
+        let Questions { subplan, answers, open } = questions;
+        let subplan = &**subplan;
+        let (keys, outers): (Vec<_>, Vec<_>) = std::mem::take(open).into_iter().unzip();
+        Box::pin(async move {
+            let mut starts = self.prefetch(&subplan.node, &outers, None).await?.into_iter();
+            let mut keys = keys.into_iter();
+            let mut bytes = 0;
+            for outers in outers.chunks(RUNS_TOGETHER) {
+                let runs = outers.iter().map(|outer| self.subquery(subplan, outer, starts.next()));
+                let values = try_join_all(runs.collect::<Vec<_>>()).await?;
+                self.pause(values.len()).await;
+                bytes += size(&values);
+                answers.extend(values.into_iter().zip(&mut keys).map(|(value, key)| (key, value)));
+            }
+            Ok(bytes)
+        })
+    }
+
+    async fn subquery(&self, subplan: &Subplan, outer: &Outer, prefetched: Option<Batch>) -> Result<Datum> {
+        let mut batches = self.open(&subplan.node, outer, Start { demand: None, prefetched });
+        let mut memory = self.reservation();
+        let mut values = Vec::new();
+        while let Some(batch) = batches.try_next().await? {
+            let slot = match subplan.result {
+                SubplanResult::Exists if batch.len() > 0 => return Ok(true.into()),
+                SubplanResult::Exists => continue,
+                SubplanResult::Scalar(_) if values.len() + batch.len() > 1 => {
+                    let message = "a subquery that is used as a value returned more than one row";
+                    return Err(Error::new(ErrorKind::OutOfRange, message));
+                }
+                SubplanResult::Scalar(slot) | SubplanResult::Array(slot) => slot,
+            };
+            let known = values.len();
+            values.extend(batch.rows().map(|row| row[slot].clone()));
+            memory.grow(size(&values[known..]))?;
+        }
+        Ok(match subplan.result {
+            SubplanResult::Exists => false.into(),
+            SubplanResult::Scalar(_) => values.pop().unwrap_or_default(),
+            SubplanResult::Array(_) => values.into(),
+        })
+    }
+}
+
+impl<'e, 'c> Evaluator<'e, 'c> {
+    fn new(
+        run: &'e Run,
+        row: &'e [Datum],
+        outer: &'e Outer,
+        seed: u64,
+        stack: &'e mut Vec<Datum>,
+        subqueries: &'e mut Subqueries<'c>,
+    ) -> Self {
+        let context = Context::new(run.plan.zone.as_ref(), run.inputs.now, seed);
+        Evaluator { run, row, outer, seed, context, locals: Vec::new(), stack, subqueries }
+    }
+
+    /// Computes the values of the row. Returns the memory that calls have added, or `None` if the
+    /// row is suspended.
+    fn fill(mut self, codes: &'c [Code], results: &mut [Datum]) -> Result<Option<usize>> {
+        let mut bytes = Some(0);
+        for (code, result) in codes.iter().zip(results) {
+            match self.value(code) {
+                Ok(value) => *result = value,
+                Err(Stop::Suspended) => bytes = None,
+                Err(Stop::Failed(error)) => return Err(error),
+            }
+            if matches!(code, Code::Call(_) | Code::Case(_) | Code::Coalesce(_) | Code::Let(..)) {
+                bytes = bytes.map(|bytes| bytes + result.size() - size_of::<Datum>());
+            }
+        }
+        Ok(bytes)
+    }
+
+    fn value(&mut self, code: &'c Code) -> Evaluated {
+        Ok(match code {
+            Code::Slot(slot, _) => self.row[*slot].clone(),
+            Code::Outer(column) => self.outer(*column)?,
+            Code::Parameter(index) => self.run.inputs.parameters[*index].clone(),
+            Code::Literal(value) => value.clone(),
+            Code::Once(cell, code) => self.once(*cell, code)?,
+            Code::Call(call) => self.call(call)?,
+            Code::Compare(comparison, pair) => {
+                let [left, right] = self.both(pair)?;
+                comparison.holds(&left, &right).into()
+            }
+            Code::In(cell, pair) => self.is_in(*cell, pair)?,
+            Code::IsNull(code) => self.value(code)?.is_null().into(),
+            Code::Not(code) => self.truth(code)?.map(|value| !value).into(),
+            Code::And(all) => self.until(false, all)?,
+            Code::Or(all) => self.until(true, all)?,
+            Code::All(all) => self.all(all)?,
+            Code::Case(parts) => self.case(parts)?,
+            Code::Coalesce(all) => self.coalesce(all)?,
+            Code::Let(column, pair) => self.bind(*column, pair)?,
+            Code::Subquery(subplan, arguments) => self.subquery(subplan, arguments)?,
+        })
+    }
+
+    fn truth(&mut self, code: &'c Code) -> Result<Option<bool>, Stop> {
+        Ok(if let Datum::Bool(value) = self.value(code)? { Some(value) } else { None })
+    }
+
+    fn both(&mut self, [left, right]: &'c [Code; 2]) -> Result<[Datum; 2], Stop> {
+        Ok([self.value(left)?, self.value(right)?])
+    }
+
+    fn outer(&self, column: Col) -> Result<Datum> {
+        let found = self.locals.iter().rev().chain(self.outer).find(|(own, _)| *own == column);
+        let missing = || Error::internal("an outer column has no value");
+        found.map(|(_, value)| value.clone()).ok_or_else(missing)
+    }
+
+    fn once(&mut self, cell: usize, code: &'c Code) -> Evaluated {
+        let cell = &self.run.cells[cell];
+        if let Some(value) = cell.value.get() {
+            return Ok(value.clone());
+        }
+        let value = self.value(code)?;
+        let mut memory = self.run.reservation();
+        memory.grow(value.size())?;
+        memory.keep_in(cell);
+        Ok(cell.value.get_or_init(|| value).clone())
+    }
+
+    /// All arguments are evaluated even if one is suspended, so that their subqueries run together.
+    fn call(&mut self, call: &'c Call) -> Evaluated {
+        let base = self.stack.len();
+        for argument in &call.arguments {
+            match self.value(argument) {
+                Ok(value) => self.stack.push(value),
+                Err(Stop::Suspended) => {}
+                failed => return failed,
+            }
+        }
+        let arguments = &self.stack[base..];
+        let result = (arguments.len() == call.arguments.len()).then(|| {
+            let context = &self.context;
+            call.function.call(&scalar::Call { context, arguments: &call.types, result: &call.result }, arguments)
+        });
+        self.stack.truncate(base);
+        match result.ok_or(Stop::Suspended)? {
+            Err(error) if call.is_safe && !matches!(error.kind(), ErrorKind::Limit | ErrorKind::Internal) => {
+                Ok(Datum::Null)
+            }
+            result => Ok(result?),
+        }
+    }
+
+    fn is_in(&mut self, cell: Option<usize>, pair: &'c [Code; 2]) -> Evaluated {
+        let [value, array] = self.both(pair)?;
+        let elements = array.parts().unwrap_or_default();
+        let Some(cell) = cell.filter(|_| elements.len() > SHORT) else {
+            return Ok(members::search(&value, elements).into());
+        };
+        let members = &self.run.cells[cell].members;
+        let members = members.get_or_init(|| Members::new(elements, self.run.inputs.seed));
+        Ok(members.contain(&value, elements).into())
+    }
+
+    /// `OR` if `decisive` is true, and `AND` otherwise.
+    fn until(&mut self, decisive: bool, all: &'c [Code]) -> Evaluated {
+        let mut result = Some(!decisive);
+        for code in all {
+            match self.truth(code)? {
+                Some(value) if value == decisive => return Ok(decisive.into()),
+                Some(_) => {}
+                None => result = None,
+            }
+        }
+        Ok(result.into())
+    }
+
+    fn all(&mut self, all: &'c [Code]) -> Evaluated {
+        for code in all {
+            if !self.value(code)?.is_true() {
+                return Ok(false.into());
+            }
+        }
+        Ok(true.into())
+    }
+
+    fn case(&mut self, parts: &'c [Code]) -> Evaluated {
+        for arm in parts.chunks(2) {
+            match arm {
+                [condition, _] if !self.value(condition)?.is_true() => {}
+                [.., result] => return self.value(result),
+                [] => {}
+            }
+        }
+        Ok(Datum::Null)
+    }
+
+    fn coalesce(&mut self, all: &'c [Code]) -> Evaluated {
+        let mut values = all.iter().map(|code| self.value(code));
+        values.find(|value| !matches!(value, Ok(Datum::Null))).unwrap_or(Ok(Datum::Null))
+    }
+
+    fn bind(&mut self, column: Col, [value, body]: &'c [Code; 2]) -> Evaluated {
+        let value = self.value(value)?;
+        self.locals.push((column, value));
+        let result = self.value(body);
+        self.locals.pop();
+        result
+    }
+
+    fn subquery(&mut self, subplan: &'c Subplan, arguments: &'c [Code]) -> Evaluated {
+        let values = arguments.iter().map(|code| self.value(code)).collect::<Result<Vec<_>, _>>()?;
+        let mut key = Vec::new();
+        values.iter().for_each(|value| write_identity(&mut key, value));
+        if subplan.is_volatile {
+            key.extend(self.seed.to_be_bytes());
+        }
+        let new = || Questions { subplan, answers: BTreeMap::new(), open: BTreeMap::new() };
+        let questions = self.subqueries.entry(subplan.node.id).or_insert_with(new);
+        if let Some(answer) = questions.answers.get(&key) {
+            return Ok(answer.clone());
+        }
+        questions.open.insert(key, subplan.outer.iter().copied().zip(values).collect());
+        Err(Stop::Suspended)
+    }
+}
+
+/// Like [`write_key`], but values that only compare as equal get different keys.
+fn write_identity(key: &mut Vec<u8>, value: &Datum) {
+    write_key(key, value);
+    let mut open = vec![value];
+    while let Some(value) = open.pop() {
+        match value {
+            Datum::Float32(float) => key.push(float.is_sign_negative().into()),
+            Datum::Float64(float) => key.push(float.is_sign_negative().into()),
+            Datum::Interval(of) => key.extend([of.months, of.days].map(i32::to_be_bytes).concat()),
+            Datum::Array(parts) | Datum::Struct(parts) => open.extend(parts.iter()),
+            _ => {}
+        }
+    }
+}

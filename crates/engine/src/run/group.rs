@@ -1,0 +1,168 @@
+//! Groups rows in a hash table, and feeds their aggregate functions. Groups leave in the order in
+//! which they first appeared.
+
+use super::batch::{Batch, size};
+use super::hash::ENTRY_BYTES;
+use super::memory::Reservation;
+use super::sort::{Keyed, size_of_keyed, sort, sort_key};
+use super::{Batches, Outer, Run, Start};
+use crate::plan::node::{Accumulation, Grouping};
+use async_stream::try_stream;
+use foldhash::fast::FixedState;
+use futures::TryStreamExt;
+use indexmap::IndexMap;
+use scalar::Datum;
+use scalar::aggregates::Accumulator;
+use scalar::order::write_key;
+use std::collections::BTreeSet;
+use tables::internal::Result;
+
+/// The groups that are still open.
+struct Groups<'r> {
+    of: &'r Grouping,
+    open: IndexMap<Vec<u8>, Group, FixedState>,
+    /// The presorted keys of the open groups.
+    presorted: Vec<u8>,
+    /// The groups that no later row can belong to.
+    complete: Vec<Group>,
+    memory: Reservation<'r>,
+}
+
+struct Group {
+    keys: Vec<Datum>,
+    states: Vec<State>,
+}
+
+/// One call for one group.
+struct State {
+    accumulator: Box<dyn Accumulator>,
+    /// The arguments so far, for `DISTINCT`.
+    seen: BTreeSet<Vec<u8>>,
+    /// The arguments that wait for the sort of `ORDER BY`.
+    held: Vec<Keyed>,
+}
+
+impl Run {
+    pub(super) fn group<'r>(&'r self, of: &'r Grouping, outer: &'r Outer, start: Start) -> Batches<'r> {
+        let demand = start.demand.filter(|_| !of.presorted.is_empty()).map(|rows| rows.saturating_add(1));
+        let mut batches = self.open(&of.input, outer, Start { demand, ..start });
+        Box::pin(try_stream! {
+            let mut groups = Groups::new(self, of);
+            let mut is_done = false;
+            while !is_done {
+                match batches.try_next().await? {
+                    Some(batch) => self.feed(&mut groups, &batch, outer).await?,
+                    None => {
+                        groups.close();
+                        is_done = true;
+                    }
+                }
+                let mut complete = std::mem::take(&mut groups.complete).into_iter().peekable();
+                while complete.peek().is_some() {
+                    let rows = complete.by_ref().take(self.batch_rows()).map(Group::finish);
+                    yield Batch::of(of.keys.len() + of.calls.len(), rows.collect::<Result<Vec<_>>>()?);
+                }
+            }
+        })
+    }
+
+    async fn feed(&self, groups: &mut Groups<'_>, batch: &Batch, outer: &Outer) -> Result<()> {
+        let mut arguments = Vec::with_capacity(groups.of.calls.len());
+        for call in &groups.of.calls {
+            arguments.push(self.evaluate(&call.arguments, batch, outer).await?);
+        }
+        let mut key = Vec::new();
+        for (index, row) in batch.rows().enumerate() {
+            groups.add(row, arguments.iter().map(|of| of.row(index)), &mut key)?;
+        }
+        Ok(())
+    }
+}
+
+impl<'r> Groups<'r> {
+    fn new(run: &'r Run, of: &'r Grouping) -> Groups<'r> {
+        let mut open = IndexMap::with_hasher(FixedState::with_seed(run.inputs.seed));
+        if of.keys.is_empty() {
+            open.insert(Vec::new(), Group::new(of, &[]));
+        }
+        Groups { of, open, presorted: Vec::new(), complete: Vec::new(), memory: run.reservation() }
+    }
+
+    /// Adds a row, with the arguments of each call. `key` is a buffer.
+    fn add<'a>(&mut self, row: &[Datum], arguments: impl Iterator<Item = &'a [Datum]>, key: &mut Vec<u8>) -> Result<()> {
+        write_keys(key, row, &self.of.presorted);
+        if *key != self.presorted {
+            self.presorted.clone_from(key);
+            self.close();
+            self.memory.set(0)?;
+        }
+        write_keys(key, row, &self.of.keys);
+        let mut bytes = 0;
+        let index = self.open.get_index_of(key).unwrap_or_else(|| {
+            let group = Group::new(self.of, row);
+            bytes += key.len() + size(&group.keys) + ENTRY_BYTES * (1 + group.states.len());
+            self.open.insert_full(key.clone(), group).0
+        });
+        let calls = self.open[index].states.iter_mut().zip(&self.of.calls);
+        for ((state, call), arguments) in calls.zip(arguments) {
+            bytes += state.add(call, row, arguments)?;
+        }
+        self.memory.grow(bytes)
+    }
+
+    fn close(&mut self) {
+        self.complete.extend(self.open.drain(..).map(|(_, group)| group));
+    }
+}
+
+fn write_keys(key: &mut Vec<u8>, row: &[Datum], slots: &[usize]) {
+    key.clear();
+    slots.iter().for_each(|slot| write_key(key, &row[*slot]));
+}
+
+impl Group {
+    fn new(of: &Grouping, row: &[Datum]) -> Group {
+        let state = |call: &Accumulation| State {
+            accumulator: (call.function.start)(&call.types),
+            seen: BTreeSet::new(),
+            held: Vec::new(),
+        };
+        let keys = of.keys.iter().map(|slot| row[*slot].clone()).collect();
+        Group { keys, states: of.calls.iter().map(state).collect() }
+    }
+
+    fn finish(self) -> Result<Vec<Datum>> {
+        let mut row = self.keys;
+        for State { mut accumulator, mut held, .. } in self.states {
+            sort(&mut held);
+            held.iter().try_for_each(|(_, arguments)| accumulator.add(arguments).map(drop))?;
+            row.push(accumulator.finish()?);
+        }
+        Ok(row)
+    }
+}
+
+impl State {
+    /// Returns the number of bytes by which the state has grown.
+    fn add(&mut self, call: &Accumulation, row: &[Datum], arguments: &[Datum]) -> Result<usize> {
+        if call.skips_null && arguments.first().is_some_and(Datum::is_null) {
+            return Ok(0);
+        }
+        let mut bytes = 0;
+        if call.is_distinct {
+            let mut key = Vec::new();
+            arguments.iter().for_each(|argument| write_key(&mut key, argument));
+            bytes += key.len() + ENTRY_BYTES;
+            if !self.seen.insert(key) {
+                return Ok(0);
+            }
+        }
+        if call.order.is_empty() {
+            return Ok(bytes + self.accumulator.add(arguments)?);
+        }
+        let keyed = (sort_key(row, &call.order), arguments.to_vec());
+        bytes += size_of_keyed(&keyed);
+        self.held.push(keyed);
+        Ok(bytes)
+    }
+}

@@ -1,0 +1,140 @@
+//! Runs one plan for many rows: the right side of a lookup join, or a subquery (O10, O13).
+//!
+//! The runs would each send their own requests. So the spans of their leading scan are read
+//! together first, and each run then starts from its share of those rows.
+
+use super::batch::Batch;
+use super::scan::Cursor;
+use super::spans::{merged, range_of};
+use super::{Batches, Outer, Run, Start};
+use crate::plan::Rule;
+use crate::plan::node::{Dependent, Grouping, Node, Operator, Scan, Sort};
+use crate::tree::{Col, JoinKind};
+use async_stream::try_stream;
+use futures::TryStreamExt;
+use proto::Key;
+use proto::keys::Span;
+use scalar::Datum;
+use tables::internal::Result;
+
+/// The most rows that are read, or handed out, for one batch of runs. Beyond that each run reads
+/// its own rows, which then fill its pages anyway.
+const PREFETCH_ROWS_MAX: usize = 32_768;
+/// Under a limit, the most rows that are read for each row that is demanded.
+const PREFETCH_PER_DEMAND: usize = 8;
+
+type Outers = Vec<Vec<(Col, Datum)>>;
+
+impl Run {
+    pub(super) fn lookup_join<'r>(
+        &'r self,
+        kind: JoinKind,
+        left: &'r Node,
+        right: &'r Dependent,
+        outer: &'r Outer,
+        start: Start,
+    ) -> Batches<'r> {
+        let demand = start.demand;
+        let mut lefts = self.open(left, outer, start);
+        let mut joined = Batch::new(left.columns.len() + right.node.columns.len());
+        let full = demand.unwrap_or(usize::MAX).clamp(1, self.batch_rows());
+        Box::pin(try_stream! {
+            while let Some(batch) = lefts.try_next().await? {
+                let outers = self.outers(right, &batch, outer).await?;
+                let mut shares = self.prefetch(&right.node, &outers, demand).await?.into_iter();
+                for (row, own) in batch.rows().zip(&outers) {
+                    let mut rights = self.open(&right.node, own, Start { demand, prefetched: shares.next() });
+                    let mut is_alone = kind == JoinKind::Left;
+                    while let Some(partners) = rights.try_next().await? {
+                        is_alone &= partners.len() == 0;
+                        partners.rows().for_each(|partner| joined.push_pair(row, partner));
+                        self.pause(partners.len()).await;
+                        if joined.len() >= full {
+                            yield joined.take();
+                        }
+                    }
+                    if is_alone {
+                        joined.push_pair(row, &[]);
+                    }
+                }
+                yield joined.take();
+            }
+        })
+    }
+
+    async fn outers(&self, dependent: &Dependent, rows: &Batch, outer: &Outer) -> Result<Outers> {
+        let values = self.evaluate(&dependent.arguments, rows, outer).await?;
+        let own = |row: &[Datum]| dependent.outer.iter().copied().zip(row.iter().cloned()).collect();
+        Ok(values.rows().map(own).collect())
+    }
+
+    /// Reads the leading scan of a plan for several runs. Returns the rows of each run, or nothing
+    /// if the runs must read for themselves.
+    pub(super) async fn prefetch(&self, plan: &Node, outers: &Outers, demand: Option<usize>) -> Result<Vec<Batch>> {
+        let Some((node, scan)) = leading_scan(plan) else { return Ok(Vec::new()) };
+        let [access] = &scan.accesses[..] else { return Ok(Vec::new()) };
+        if outers.len() < 2 || !self.plan.settings.has(Rule::Prefetch) {
+            return Ok(Vec::new());
+        }
+        let mut each = Vec::with_capacity(outers.len());
+        let mut count = 0;
+        for outer in outers {
+            each.push(self.spans(scan, access, outer).await?);
+            count += each.last().map_or(0, Vec::len);
+            if count > PREFETCH_ROWS_MAX {
+                return Ok(Vec::new());
+            }
+        }
+        let most = demand.map(|rows| rows.saturating_mul(PREFETCH_PER_DEMAND).max(count));
+        let mut cursor = Cursor::new(self, node, scan, access.way, merged(each.concat()), most);
+        let most = most.unwrap_or(usize::MAX).min(PREFETCH_ROWS_MAX);
+        cursor.keys = Some(Vec::new());
+        let mut memory = self.reservation();
+        let mut rows = Batch::new(node.columns.len());
+        while let Some(batch) = cursor.next().await? {
+            self.record(node, |figures| figures.rows += batch.len());
+            memory.grow(batch.size())?;
+            rows.append(batch);
+            if rows.len() >= most && !cursor.is_done() {
+                return Ok(Vec::new());
+            }
+        }
+        Ok(shares(&rows, cursor.keys.unwrap_or_default(), &each, node, scan).unwrap_or_default())
+    }
+}
+
+/// The scan that every run of a plan reads first, and to its end. Under a limit a run may stop
+/// early, so only a single key is certain to be needed.
+fn leading_scan(node: &Node) -> Option<(&Node, &Scan)> {
+    match &node.operator {
+        Operator::Scan(scan) => Some((node, scan)),
+        Operator::Filter { input, .. }
+        | Operator::Map { input, .. }
+        | Operator::LookupJoin { left: input, .. }
+        | Operator::Aggregate(Grouping { input, .. })
+        | Operator::Sort(Sort { input, .. }) => leading_scan(input),
+        Operator::Limit { input, .. } => leading_scan(input).filter(|(_, scan)| scan.is_point()),
+        _ => None,
+    }
+}
+
+/// Gives each run the rows in its spans, in the order of the scan. Returns `None` if they are too
+/// many.
+fn shares(rows: &Batch, mut keys: Vec<Key>, each: &[Vec<Span>], node: &Node, scan: &Scan) -> Option<Vec<Batch>> {
+    if scan.is_backward {
+        keys.reverse();
+    }
+    let before = |bound: &Key| keys.partition_point(|key| key < bound);
+    let mut total = 0;
+    let share = |spans: &Vec<Span>| {
+        let ranges = spans.iter().map(range_of);
+        let mut positions: Vec<usize> = ranges.flat_map(|of| before(&of.start)..before(&of.end)).collect();
+        if scan.is_backward {
+            positions = positions.iter().rev().map(|position| keys.len() - 1 - position).collect();
+        }
+        total += positions.len();
+        let own = positions.iter().map(|position| rows.row(*position).iter().cloned());
+        (total <= PREFETCH_ROWS_MAX * 8).then(|| Batch::of(node.columns.len(), own))
+    };
+    each.iter().map(share).collect()
+}

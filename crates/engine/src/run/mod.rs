@@ -1,0 +1,329 @@
+//! The executor. Each node of a plan becomes a stream of batches, which pulls from its inputs.
+//!
+//! A stream reads nothing until it is polled, and nothing ahead. So dropping it ends the query
+//! (Q10), and a transaction locks only what the statement has asked for (O21).
+//!
+//! | file | job |
+//! |---|---|
+//! | `evaluate` | computes expressions, and runs their subqueries |
+//! | `spans` | turns the values of a scan into keys and ranges |
+//! | `scan`, `decode` | read pages, and decode the columns that are needed |
+//! | `lookup`, `hash` | join |
+//! | `group`, `sort` | aggregate and sort |
+
+mod batch;
+mod decode;
+mod evaluate;
+mod group;
+mod hash;
+mod lookup;
+mod members;
+mod memory;
+mod scan;
+mod sort;
+pub(crate) mod spans;
+
+use crate::host::{Host, NoTables};
+use crate::plan::Plan;
+use crate::plan::node::{Code, Node, Operator};
+use crate::tree::Col;
+use async_stream::try_stream;
+use batch::Batch;
+use futures::stream::{self, BoxStream};
+use futures::{StreamExt, TryStreamExt, future};
+use parking_lot::Mutex;
+use scalar::Datum;
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
+use std::sync::{Arc, OnceLock};
+use std::task::{Context, Poll, Waker};
+use std::time::Duration;
+use tables::internal::Result;
+use tables::{Error, ErrorKind, Row};
+
+/// A run lets other tasks work after this many rows (Q10).
+const ROWS_PER_TURN: usize = 8_192;
+
+type Batches<'r> = BoxStream<'r, Result<Batch>>;
+
+/// The values of the outer columns.
+type Outer = [(Col, Datum)];
+
+/// What differs between two runs of a plan.
+#[derive(Clone, Debug, Default)]
+pub struct Inputs {
+    /// The values of the parameters.
+    pub parameters: Vec<Datum>,
+    /// The rows of [`Rel::Given`](crate::tree::Rel::Given).
+    pub given: Vec<Vec<Datum>>,
+    /// The time at which the statement began, in microseconds since 1970.
+    pub now: i64,
+    /// The seed of the random numbers.
+    pub seed: u64,
+    /// Whether the run keeps [`Figures`].
+    pub is_measured: bool,
+}
+
+/// What one step of a plan has done, in all its runs together.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Figures {
+    /// The rows that it has returned.
+    pub rows: usize,
+    /// The requests that it has sent.
+    pub requests: usize,
+    /// The time that it has worked, with its inputs and without waits.
+    pub busy: Duration,
+    /// The time from its first call to its last result.
+    pub latency: Duration,
+    /// The time that it has waited for requests, and so for locks.
+    pub waited: Duration,
+    started: Option<Duration>,
+}
+
+/// One run of a plan.
+pub struct Run {
+    pub(crate) plan: Arc<Plan>,
+    pub(crate) host: Box<dyn Host>,
+    pub(crate) inputs: Inputs,
+    cells: Box<[Cell]>,
+    /// The number of seeds that have been drawn.
+    seeds: AtomicU64,
+    /// The rows since the last pause.
+    work: AtomicUsize,
+    /// The number of spans that have been locked in each table, by the table's id.
+    locked: Mutex<BTreeMap<u32, usize>>,
+    pub(crate) figures: Mutex<BTreeMap<usize, Figures>>,
+}
+
+/// What a run computes only once. A cell uses one of its fields.
+#[derive(Default)]
+struct Cell {
+    value: OnceLock<Datum>,
+    members: OnceLock<members::Members>,
+    table: futures::lock::Mutex<Option<Arc<hash::Table>>>,
+    /// The memory that the value holds until the run ends, in bytes.
+    reserved: AtomicUsize,
+}
+
+/// What the consumer of a stream knows when it opens it.
+#[derive(Default)]
+struct Start {
+    /// The number of rows after which the consumer may stop (O17).
+    demand: Option<usize>,
+    /// The rows of the leading scan, if they have been read already.
+    prefetched: Option<Batch>,
+}
+
+impl Plan {
+    /// Runs a plan that reads no table, such as the expressions of a schema.
+    ///
+    /// # Errors
+    /// An expression fails.
+    pub fn evaluate(self: &Arc<Plan>, inputs: Inputs) -> Result<Vec<Row>> {
+        let mut rows = Run::new(self.clone(), Box::new(NoTables), inputs).rows().try_concat();
+        // Without tables, a run waits for nothing. It only pauses.
+        loop {
+            if let Poll::Ready(rows) = future::FutureExt::poll_unpin(&mut rows, &mut Context::from_waker(Waker::noop())) {
+                return rows;
+            }
+        }
+    }
+}
+
+impl Run {
+    /// Prepares a run.
+    pub fn new(plan: Arc<Plan>, host: Box<dyn Host>, inputs: Inputs) -> Arc<Run> {
+        Arc::new(Run {
+            cells: (0..plan.cells).map(|_| Cell::default()).collect(),
+            plan,
+            host,
+            inputs,
+            seeds: AtomicU64::new(0),
+            work: AtomicUsize::new(0),
+            locked: Mutex::default(),
+            figures: Mutex::default(),
+        })
+    }
+
+    /// Returns the result in pages, which may be empty.
+    pub fn rows(self: Arc<Run>) -> BoxStream<'static, Result<Vec<Row>>> {
+        Box::pin(try_stream! {
+            let mut batches = self.open(&self.plan.root, &[], Start::default());
+            while let Some(batch) = batches.try_next().await? {
+                yield batch.rows().map(|row| self.result(row)).collect();
+            }
+        })
+    }
+
+    fn result(&self, row: &[Datum]) -> Row {
+        self.plan.outputs.iter().map(|(slot, of)| row[*slot].to_value(of)).collect()
+    }
+
+    fn open<'r>(&'r self, node: &'r Node, outer: &'r Outer, start: Start) -> Batches<'r> {
+        let is_prefetched = matches!(node.operator, Operator::Scan(_)) && start.prefetched.is_some();
+        let batches = match &node.operator {
+            Operator::Scan(scan) => self.scan(node, scan, outer, start),
+            Operator::Values(rows) => self.values(rows, node.columns.len(), outer),
+            Operator::Given => self.given(node.columns.len()),
+            Operator::Unnest(array) => self.unnest(array, outer),
+            Operator::Filter { input, condition } => {
+                let filter = move |batch| self.filter(condition, batch, outer);
+                self.open(input, outer, start).and_then(filter).boxed()
+            }
+            Operator::Map { input, values } => {
+                let map = move |batch| self.map(values, batch, outer);
+                self.open(input, outer, start).and_then(map).boxed()
+            }
+            Operator::LookupJoin { kind, left, right } => self.lookup_join(*kind, left, right, outer, start),
+            Operator::HashJoin { kind, left, right, condition } => {
+                self.hash_join(*kind, left, right, condition.as_ref(), outer, start)
+            }
+            Operator::Spool { cell, table } => self.spool(*cell, table, outer),
+            Operator::Aggregate(grouping) => self.group(grouping, outer, start),
+            Operator::Sort(sort) => self.sort(sort, outer, start),
+            Operator::Limit { input, offset, limit } => self.limit(input, [offset, limit], outer, start),
+            Operator::Union(inputs) => self.union(inputs, outer, start.demand),
+        };
+        // Prefetched rows were counted when they were read, and several runs may share them.
+        if self.inputs.is_measured && !is_prefetched { self.measured(node, batches) } else { batches }
+    }
+
+    fn measured<'r>(&'r self, node: &'r Node, mut batches: Batches<'r>) -> Batches<'r> {
+        Box::pin(stream::poll_fn(move |context| {
+            let before = self.host.elapsed();
+            let polled = batches.poll_next_unpin(context);
+            let after = self.host.elapsed();
+            self.record(node, |figures| {
+                figures.busy += after.saturating_sub(before);
+                figures.latency = after.saturating_sub(*figures.started.get_or_insert(before));
+                if let Poll::Ready(Some(Ok(batch))) = &polled {
+                    figures.rows += batch.len();
+                }
+            });
+            polled
+        }))
+    }
+
+    fn record(&self, node: &Node, change: impl FnOnce(&mut Figures)) {
+        if self.inputs.is_measured {
+            change(self.figures.lock().entry(node.id).or_default());
+        }
+    }
+
+    /// Counts work, and lets other tasks run after enough of it.
+    async fn pause(&self, rows: usize) {
+        if self.work.fetch_add(rows + 1, Relaxed) < ROWS_PER_TURN {
+            return;
+        }
+        self.work.store(0, Relaxed);
+        let mut has_paused = false;
+        future::poll_fn(|context| {
+            if std::mem::replace(&mut has_paused, true) {
+                return Poll::Ready(());
+            }
+            context.waker().wake_by_ref();
+            Poll::Pending
+        })
+        .await;
+    }
+
+    fn batch_rows(&self) -> usize {
+        self.plan.settings.batch_rows
+    }
+
+    fn values<'r>(&'r self, rows: &'r [Vec<Code>], width: usize, outer: &'r Outer) -> Batches<'r> {
+        Box::pin(stream::iter(rows.chunks(self.batch_rows())).then(move |rows| async move {
+            let mut batch = Batch::new(width);
+            for row in rows {
+                batch.push(self.constants(row, outer).await?);
+            }
+            Ok(batch)
+        }))
+    }
+
+    fn given(&self, width: usize) -> Batches<'_> {
+        let batch = move |rows: &[Vec<Datum>]| Ok(Batch::of(width, rows.iter().map(|row| row.iter().cloned())));
+        Box::pin(stream::iter(self.inputs.given.chunks(self.batch_rows()).map(batch)))
+    }
+
+    fn unnest<'r>(&'r self, array: &'r Code, outer: &'r Outer) -> Batches<'r> {
+        Box::pin(try_stream! {
+            let array = self.constant(array, outer).await?;
+            let mut offsets = 0_i64..;
+            for part in array.parts().unwrap_or_default().chunks(self.batch_rows()) {
+                self.pause(part.len()).await;
+                let rows = part.iter().zip(&mut offsets);
+                yield Batch::of(2, rows.map(|(element, offset)| [element.clone(), offset.into()]));
+            }
+        })
+    }
+
+    async fn filter(&self, condition: &Code, mut batch: Batch, outer: &Outer) -> Result<Batch> {
+        let results = self.evaluate(std::slice::from_ref(condition), &batch, outer).await?;
+        batch.retain(|index| results.row(index)[0].is_true());
+        Ok(batch)
+    }
+
+    async fn map(&self, values: &[Code], batch: Batch, outer: &Outer) -> Result<Batch> {
+        let added = self.evaluate(values, &batch, outer).await?;
+        Ok(batch.beside(added))
+    }
+
+    fn limit<'r>(
+        &'r self,
+        input: &'r Node,
+        [offset, limit]: [&'r Option<Code>; 2],
+        outer: &'r Outer,
+        start: Start,
+    ) -> Batches<'r> {
+        Box::pin(try_stream! {
+            let mut skipped = self.count("OFFSET", offset, outer).await?.unwrap_or(0);
+            let limit = self.count("LIMIT", limit, outer).await?;
+            let mut left = limit.unwrap_or(usize::MAX);
+            // A sort below keeps only this many rows, so it must be the true limit.
+            let demand = limit.map(|limit| limit.saturating_add(skipped));
+            let mut batches = match &input.operator {
+                Operator::Sort(sort) => self.top(input, sort, outer, demand, start.prefetched),
+                _ => self.open(input, outer, Start { demand, ..start }),
+            };
+            while left > 0 {
+                let Some(mut batch) = batches.try_next().await? else { break };
+                let kept = skipped..skipped.saturating_add(left);
+                skipped = skipped.saturating_sub(batch.len());
+                batch.retain(|index| kept.contains(&index));
+                left -= batch.len();
+                yield batch;
+            }
+        })
+    }
+
+    async fn count(&self, clause: &str, code: &Option<Code>, outer: &Outer) -> Result<Option<usize>> {
+        let Some(code) = code else { return Ok(None) };
+        let count = self.constant(code, outer).await?;
+        let rows = count.int().ok().and_then(|rows| usize::try_from(rows).ok());
+        let message = || format!("{clause} must not be negative or NULL, but is {count}");
+        rows.map(Some).ok_or_else(|| Error::new(ErrorKind::OutOfRange, message()))
+    }
+
+    fn union<'r>(
+        &'r self,
+        inputs: &'r [(Arc<Node>, Vec<usize>)],
+        outer: &'r Outer,
+        demand: Option<usize>,
+    ) -> Batches<'r> {
+        Box::pin(stream::iter(inputs).flat_map(move |(input, slots)| {
+            let start = Start { demand, prefetched: None };
+            self.open(input, outer, start).map_ok(|batch| batch.project(slots))
+        }))
+    }
+}
+
+impl Drop for Run {
+    fn drop(&mut self) {
+        let reserved = self.cells.iter_mut().map(|cell| *cell.reserved.get_mut()).sum();
+        if reserved > 0 {
+            self.host.release(reserved);
+        }
+    }
+}

@@ -1,0 +1,99 @@
+//! Sorts rows. Under a limit, only the best rows are kept (O16).
+
+use super::batch::{Batch, size};
+use super::{Batches, Outer, Run, Start};
+use crate::plan::node::{Node, Sort};
+use crate::tree::SortKey;
+use async_stream::try_stream;
+use futures::TryStreamExt;
+use scalar::Datum;
+use scalar::order::write_key;
+
+/// Values with the key by which they sort.
+pub(super) type Keyed = (Vec<u8>, Vec<Datum>);
+
+/// Returns bytes that sort as the row does.
+pub(super) fn sort_key(row: &[Datum], keys: &[(usize, SortKey)]) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    for (slot, key) in keys {
+        let start = bytes.len();
+        write_key(&mut bytes, &row[*slot]);
+        if key.is_descending {
+            bytes[start..].iter_mut().for_each(|byte| *byte = !*byte);
+        }
+        bytes[start] = u8::from(row[*slot].is_null() != key.has_nulls_first);
+    }
+    bytes
+}
+
+/// Sorts rows, and keeps the order of equal ones.
+pub(super) fn sort(rows: &mut [Keyed]) {
+    rows.sort_by(|one, other| one.0.cmp(&other.0));
+}
+
+pub(super) fn size_of_keyed((key, row): &Keyed) -> usize {
+    size_of::<Keyed>() + key.len() + size(row)
+}
+
+impl Run {
+    pub(super) fn sort<'r>(&'r self, of: &'r Sort, outer: &'r Outer, start: Start) -> Batches<'r> {
+        self.sorted(of, outer, None, start)
+    }
+
+    /// Opens a sort of which only the first `limit` rows will be taken.
+    pub(super) fn top<'r>(
+        &'r self,
+        node: &'r Node,
+        of: &'r Sort,
+        outer: &'r Outer,
+        limit: Option<usize>,
+        prefetched: Option<Batch>,
+    ) -> Batches<'r> {
+        let batches = self.sorted(of, outer, limit, Start { demand: limit, prefetched });
+        if self.inputs.is_measured { self.measured(node, batches) } else { batches }
+    }
+
+    fn sorted<'r>(&'r self, of: &'r Sort, outer: &'r Outer, limit: Option<usize>, start: Start) -> Batches<'r> {
+        // One more row shows that the rows with equal presorted keys have ended.
+        let demand = start.demand.filter(|_| of.presorted > 0).map(|rows| rows.saturating_add(1));
+        let mut batches = self.open(&of.input, outer, Start { demand, ..start });
+        let limit = limit.unwrap_or(usize::MAX);
+        Box::pin(try_stream! {
+            let mut memory = self.reservation();
+            let mut held: Vec<Keyed> = Vec::new();
+            let mut is_done = false;
+            while !is_done {
+                let batch = batches.try_next().await?;
+                is_done = batch.is_none();
+                let known = held.len();
+                held.extend(batch.iter().flat_map(Batch::rows).map(|row| (sort_key(row, &of.keys), row.to_vec())));
+                memory.grow(held[known..].iter().map(size_of_keyed).sum())?;
+                let mut complete = if is_done { std::mem::take(&mut held) } else { of.take_complete(&mut held) };
+                let is_pruned = held.len() / 2 > limit.max(self.batch_rows());
+                if is_pruned {
+                    sort(&mut held);
+                    held.truncate(limit);
+                }
+                if !is_done && (is_pruned || !complete.is_empty()) {
+                    memory.set(held.iter().map(size_of_keyed).sum())?;
+                }
+                sort(&mut complete);
+                complete.truncate(limit);
+                let mut rows = complete.into_iter().map(|(_, row)| row).peekable();
+                while rows.peek().is_some() {
+                    yield Batch::of(of.input.columns.len(), rows.by_ref().take(self.batch_rows()));
+                }
+            }
+        })
+    }
+}
+
+impl Sort {
+    /// Takes the rows that come before the last one in the presorted keys.
+    fn take_complete(&self, held: &mut Vec<Keyed>) -> Vec<Keyed> {
+        let Some((_, last)) = held.last().filter(|_| self.presorted > 0) else { return Vec::new() };
+        let prefix = sort_key(last, &self.keys[..self.presorted]);
+        let count = held.iter().take_while(|(key, _)| !key.starts_with(&prefix)).count();
+        held.drain(..count).collect()
+    }
+}
