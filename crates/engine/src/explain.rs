@@ -156,7 +156,7 @@ impl Printer<'_> {
     fn keys_of(&self, table: &Table, access: &Access, spans: Option<&[Span]>) -> String {
         let path = access.way.path(table);
         let text = |span: &Span| match span {
-            Span::Point(key) => key_text(table, path, key),
+            Span::Key(key) => key_text(table, path, key),
             Span::Range(range) if *range != path.range() => {
                 format!("[{}, {})", key_text(table, path, &range.start), key_text(table, path, &range.end))
             }

@@ -114,7 +114,7 @@ impl<'r> Cursor<'r> {
         let count = count.min(self.spans.len());
         let last = self.spans.len() - 1;
         let key = |index: usize| match &self.spans[if self.scan.is_backward { last - index } else { index }] {
-            Span::Point(key) => Some(key.clone()),
+            Span::Key(key) => Some(key.clone()),
             Span::Range(_) => None,
         };
         let keys = (0..count).map(key).collect::<Option<Vec<Key>>>()?;

@@ -53,7 +53,7 @@ pub(crate) fn spans(scan: &Scan, access: &Access, values: &[Datum]) -> Vec<Span>
     };
     if let Some(within) = &scan.within {
         let clip = |span: Span| match span {
-            Span::Point(key) => within.contains(&key).then_some(Span::Point(key)),
+            Span::Key(key) => within.contains(&key).then_some(Span::Key(key)),
             Span::Range(range) => range.common(within).map(Span::Range),
         };
         spans = spans.into_iter().filter_map(clip).collect();
@@ -63,7 +63,7 @@ pub(crate) fn spans(scan: &Scan, access: &Access, values: &[Datum]) -> Vec<Span>
 
 pub(crate) fn range_of(span: &Span) -> KeyRange {
     match span {
-        Span::Point(key) => KeyRange { start: key.clone(), end: key_after(key) },
+        Span::Key(key) => KeyRange { start: key.clone(), end: key_after(key) },
         Span::Range(range) => range.clone(),
     }
 }
@@ -94,7 +94,7 @@ fn stored(value: &Datum) -> Value {
 /// No row has a key that is too long.
 fn point(path: &Path, values: &[Value]) -> Option<Span> {
     let key = path.layout().encode_prefix(values);
-    (key.len() <= KEY_BYTES_MAX).then(|| Span::Point(key.into()))
+    (key.len() <= KEY_BYTES_MAX).then(|| Span::Key(key.into()))
 }
 
 fn span(path: &Path, boxed: &Boxed) -> Option<Span> {

@@ -1,35 +1,193 @@
-//! The binder.
+//! The binder, which resolves the names of a statement and types its expressions.
+//!
+//! | file | job |
+//! |---|---|
+//! | `scope` | finds what a name means (B2) |
+//! | `from` | tables, views, arrays and joins |
+//! | `select` | the clauses of one `SELECT`, in their order (B3) |
+//! | `query` | `WITH`, `UNION`, `ORDER BY`, `LIMIT`, `FOR UPDATE` |
+//! | `expr` | the expressions that need a scope: names, subqueries, aggregates |
+//! | `change` | the rows of a change, and expressions over given rows (B10) |
+//! | `parameters`, `privileges` | what a bound statement needs from each run |
+//!
+//! The binder takes every field of a syntax node apart, and refuses what it does not implement
+//! (B8). `sql` gives a refused query to the engine that is built on DataFusion.
 
+mod change;
+mod expr;
+mod from;
 mod operand;
+mod parameters;
+mod privileges;
+mod query;
+mod scope;
+mod select;
 
+pub use change::{Given, Target, changed_rows, over_rows, values};
 pub use operand::{Form, Operand};
+pub use parameters::{Parameters, Params, parameter_name};
+pub use privileges::Privileges;
+pub use select::implicit_name;
 
-use engine::tree::{Col, Expr};
-use scalar::Zone;
+use crate::parse::hints::StatementHints;
+use engine::tree::{Col, Expr, Rel, Tree};
+use proto::request::LockMode;
+use scalar::{Type, Zone};
+use scope::Level;
 use sqlparser::ast;
+use std::rc::Rc;
+use tables::catalog::Catalog;
 use tables::internal::Result;
+use tables::{Code, Error, Field};
+
+/// The most uses of tables, views and `WITH` queries in a statement. Nesting can multiply them.
+const RELATIONS_MAX: usize = 1_000;
+
+/// What a statement is bound against.
+#[derive(Clone, Copy)]
+pub struct Environment<'e> {
+    /// The schema. Its rights are not checked here; see [`Bound::privileges`].
+    pub catalog: &'e Catalog,
+    /// The database's default time zone, or `None` for UTC.
+    pub zone: Option<&'e Zone>,
+    /// The types of the parameters.
+    pub parameters: &'e Parameters,
+    /// The hints of the statement.
+    pub hints: &'e StatementHints,
+}
+
+/// A bound statement.
+#[derive(Debug)]
+pub struct Bound {
+    /// What the engine plans.
+    pub tree: Tree,
+    /// The columns of the result.
+    pub columns: Vec<ResultColumn>,
+    /// What a session with a role must be allowed to read (B7).
+    pub privileges: Privileges,
+    /// Whether the statement has `FOR UPDATE`.
+    pub is_for_update: bool,
+}
+
+/// A column of a result.
+#[derive(Clone, Debug)]
+pub struct ResultColumn {
+    /// Its name as it was written (B12), and its type.
+    pub field: Field,
+    /// False if the name is only the text of the expression.
+    pub is_named: bool,
+    /// Whether the expression is NULL without a type.
+    pub is_untyped: bool,
+}
+
+/// Binds a query.
+///
+/// # Errors
+/// The query is invalid, or has a part that the binder does not implement.
+pub fn query(environment: Environment<'_>, query: &ast::Query) -> Result<Bound> {
+    let mut binder = Binder::new(environment);
+    let relation = binder.query(query)?;
+    let is_plain = |output: &Output| match output.of.element().unwrap_or(&output.of) {
+        Type::Interval | Type::Array(_) => false,
+        _ => !matches!(output.of, Type::Struct(_)),
+    };
+    refuse_if(relation.is_struct || !relation.outputs.iter().all(is_plain), "this type of result")?;
+    Ok(binder.finish(relation))
+}
+
+/// Whether a query has `FOR UPDATE`, which only this binder implements.
+pub fn is_for_update(part: &impl ast::Visit) -> bool {
+    struct Finder;
+    impl ast::Visitor for Finder {
+        type Break = ();
+        fn pre_visit_query(&mut self, query: &ast::Query) -> std::ops::ControlFlow<()> {
+            query.locks.iter().try_for_each(|_| std::ops::ControlFlow::Break(()))
+        }
+    }
+    part.visit(&mut Finder).is_break()
+}
 
 /// Binds one statement.
 pub(crate) struct Binder<'b> {
-    zone: Option<&'b Zone>,
+    environment: Environment<'b>,
+    /// The name of each column so far.
     names: Vec<String>,
+    /// The enclosing `SELECT`s, the innermost last.
+    levels: Vec<Level>,
+    /// The `WITH` queries that are visible, with their names in lower case.
+    with: Vec<(String, Rc<ast::Query>)>,
+    /// The view that is being bound, if any.
+    view: Option<from::ViewContext>,
+    /// The locks for the tables of the current `FROM` clause.
+    lock: LockMode,
+    is_for_update: bool,
+    privileges: Privileges,
+    relations: usize,
+}
+
+/// Rows with the columns that a query returns.
+struct Relation {
+    rel: Rel,
+    outputs: Vec<Output>,
+    /// `SELECT AS STRUCT`.
+    is_struct: bool,
+}
+
+/// A column that a query returns.
+#[derive(Clone)]
+struct Output {
+    name: String,
+    is_named: bool,
+    column: Col,
+    of: Type,
+    /// The protocol buffer type of the table column that this is.
+    proto: Option<String>,
+    /// The value, if it is a literal or a parameter that can still change its type.
+    flexible: Option<Operand>,
+}
+
+impl Output {
+    fn expr(&self) -> Expr {
+        Expr::column(self.column, self.of.clone())
+    }
+
+    fn operand(&self) -> Operand {
+        self.flexible.clone().unwrap_or_else(|| self.expr().into())
+    }
 }
 
 impl<'b> Binder<'b> {
+    fn new(environment: Environment<'b>) -> Binder<'b> {
+        let mut binder = Binder {
+            environment,
+            names: Vec::new(),
+            levels: Vec::new(),
+            with: Vec::new(),
+            view: None,
+            lock: LockMode::Shared,
+            is_for_update: false,
+            privileges: Privileges::default(),
+            relations: 0,
+        };
+        binder.lock = binder.least_lock();
+        binder
+    }
+
+    fn finish(self, Relation { rel, outputs, .. }: Relation) -> Bound {
+        let described = |output: &Output| ResultColumn {
+            field: Field { proto: output.proto.clone(), ..output.of.described(&output.name) },
+            is_named: output.is_named,
+            is_untyped: matches!(output.flexible, Some(Operand { form: Form::Null, .. })),
+        };
+        let columns = outputs.iter().map(described).collect();
+        let outputs = outputs.into_iter().map(|output| (output.column, output.of)).collect();
+        let tree = Tree { rel, outputs, names: self.names, zone: self.environment.zone.cloned() };
+        Bound { tree, columns, privileges: self.privileges, is_for_update: self.is_for_update }
+    }
+
     /// The database's default time zone, or `None` for UTC.
     pub(crate) fn zone(&self) -> Option<&'b Zone> {
-        self.zone
-    }
-
-    /// Binds an expression. Names, parameters, subqueries and aggregates are bound here, and all
-    /// else by the dialect.
-    pub(crate) fn expr(&mut self, expr: &ast::Expr) -> Result<Operand> {
-        crate::googlesql::syntax::bind(self, expr)
-    }
-
-    /// Binds an expression that must have the type BOOL. `place` names its clause or operator.
-    pub(crate) fn condition(&mut self, expr: &ast::Expr, _place: &str) -> Result<Expr> {
-        Ok(self.expr(expr)?.expr)
+        self.environment.zone
     }
 
     /// Creates a column, such as that of a `Let`. The name appears in plans.
@@ -38,13 +196,37 @@ impl<'b> Binder<'b> {
         Col(self.names.len() as u32 - 1)
     }
 
-    /// Runs `bind` while `name` stands for `value`, which is a column of a `Let`.
-    pub(crate) fn with_name<T>(
-        &mut self,
-        _name: &str,
-        _value: Operand,
-        bind: impl FnOnce(&mut Self) -> Result<T>,
-    ) -> Result<T> {
-        bind(self)
+    /// The locks for tables that nothing else asks locks for (O22, O23).
+    fn least_lock(&self) -> LockMode {
+        if self.environment.hints.locks_exclusively { LockMode::Exclusive } else { LockMode::Shared }
     }
+
+    fn with_lock<T>(&mut self, lock: LockMode, bind: impl FnOnce(&mut Self) -> T) -> T {
+        let before = std::mem::replace(&mut self.lock, lock);
+        let result = bind(self);
+        self.lock = before;
+        result
+    }
+
+    fn count_relation(&mut self) -> Result<()> {
+        self.relations += 1;
+        if self.relations <= RELATIONS_MAX {
+            return Ok(());
+        }
+        let message = format!("the statement uses tables and views more than {RELATIONS_MAX} times");
+        Err(Error::new(Code::Limit, message))
+    }
+}
+
+fn refusal(feature: &str) -> Error {
+    Error::unsupported(format!("{feature} is not supported here"))
+}
+
+fn refuse_if(is_used: bool, feature: &str) -> Result<()> {
+    if is_used { Err(refusal(feature)) } else { Ok(()) }
+}
+
+/// Whether two names are the same. GoogleSQL ignores their case.
+fn is_same(one: &str, other: &str) -> bool {
+    one.eq_ignore_ascii_case(other) || !one.is_ascii() && one.to_lowercase() == other.to_lowercase()
 }

@@ -22,6 +22,11 @@ pub enum Ast {
         analyze: bool,
         query: Box<Query>,
     },
+    /// `EXPLAIN` before a [`Dml`] statement. With `analyze`, the change takes effect.
+    ExplainChange {
+        analyze: bool,
+        change: Box<Ast>,
+    },
     Dml(Dml, Box<Clauses>),
     Show(Show),
     Session(SessionCommand),

@@ -1,10 +1,12 @@
-//! Query hints: `@{FORCE_INDEX=i}`, and others that only affect performance.
+//! Query hints. `FORCE_INDEX`, `JOIN_METHOD`, `FORCE_JOIN_ORDER` and `LOCK_SCANNED_RANGES` take
+//! effect, and the others are ignored.
 //!
 //! The `FORCE_INDEX` index is appended to the table name, separated by a [character](MARK) that
 //! never occurs in names. A table without an alias is aliased to its original name, so that the
 //! rest of the query can still refer to its columns.
 
 use super::position;
+use engine::tree::{JoinHints, JoinMethod};
 use sqlparser::ast::{ObjectName, VisitMut, visit_relations_mut};
 use sqlparser::keywords::{Keyword, RESERVED_FOR_TABLE_ALIAS};
 use sqlparser::tokenizer::{Token, TokenWithSpan, Whitespace, Word};
@@ -12,10 +14,10 @@ use std::ops::ControlFlow;
 use tables::catalog::Table;
 use tables::internal::Result;
 use tables::read::{BASE_TABLE, Constraints, Way, choose};
-use tables::{Code, Error};
+use tables::{Code, Error, Position};
 
 /// Hints that are ignored, because Meridian makes these choices itself or lacks the feature.
-const IGNORED: [&str; 29] = [
+const IGNORED: [&str; 25] = [
     "allow_distributed_merge",
     "allow_search_indexes_in_transaction",
     "allow_timestamp_predicate_pushdown",
@@ -26,16 +28,12 @@ const IGNORED: [&str; 29] = [
     "enhance_query_timeout_ms",
     "execution_method",
     "factorized_mode",
-    "force_join_order",
     "group_method",
     "group_type",
     "groupby_scan_optimization",
     "hash_join_build_side",
     "hash_join_execution",
     "index_strategy",
-    "join_method",
-    "join_type",
-    "lock_scanned_ranges",
     "optimizer_statistics_package",
     "optimizer_version",
     "parameter_sensitive",
@@ -61,6 +59,34 @@ const MARK: char = '\u{2}';
 /// `SQL SECURITY DEFINER`. Such a name also contains `MARK`. Names in user statements cannot
 /// contain this character.
 const DEFINER: char = '\u{5}';
+
+/// The hints of a statement that its syntax tree has no place for.
+#[derive(Clone, Debug, Default)]
+pub struct StatementHints {
+    /// `LOCK_SCANNED_RANGES=exclusive`.
+    pub locks_exclusively: bool,
+    /// The hints for all joins.
+    all_joins: JoinHints,
+    /// The hints of single joins, each with the position of the first word of its right side.
+    joins: Vec<(Position, JoinHints)>,
+}
+
+impl StatementHints {
+    /// The hints of the join whose right side begins at `start`.
+    pub(crate) fn of_join(&self, start: impl FnOnce() -> Option<Position>) -> JoinHints {
+        let start = if self.joins.is_empty() { None } else { start() };
+        let Some((_, own)) = self.joins.iter().find(|(own, _)| Some(*own) == start) else {
+            return self.all_joins;
+        };
+        let keeps_order = own.keeps_order || self.all_joins.keeps_order;
+        JoinHints { method: own.method.or(self.all_joins.method), keeps_order }
+    }
+}
+
+/// Splits an index name from [`split`] into the name, and whether [`UNCHECKED_HINT`] applies.
+pub(crate) fn forced(index: &str) -> (&str, bool) {
+    index.strip_suffix(UNCHECKED).map_or((index, false), |name| (name, true))
+}
 
 /// Splits a name into the table name and the `FORCE_INDEX` index name, if any.
 pub fn split(name: &str) -> (&str, Option<&str>) {
@@ -130,16 +156,21 @@ pub(super) fn refuse_marks(part: &mut impl VisitMut) -> Result<()> {
 }
 
 /// Removes the hints from a statement.
-pub(super) fn take(mut tokens: Vec<TokenWithSpan>) -> Result<Vec<TokenWithSpan>> {
+pub(super) fn take(mut tokens: Vec<TokenWithSpan>) -> Result<(Vec<TokenWithSpan>, StatementHints)> {
     join_starts(&mut tokens);
+    let mut found = StatementHints::default();
     if !tokens.iter().any(|token| begins(&token.token).is_some()) {
-        return Ok(tokens);
+        return Ok((tokens, found));
     }
     let mut kept: Vec<TokenWithSpan> = Vec::with_capacity(tokens.len());
     let mut rest = tokens.into_iter().peekable();
     let mut of_statement = Hints::default();
+    let mut of_next_join = None;
     while let Some(token) = rest.next() {
         let Some(first) = begins(&token.token) else {
+            if matches!(token.token, Token::Word(_)) {
+                found.joins.extend(position(token.span).zip(of_next_join.take()));
+            }
             kept.push(token);
             continue;
         };
@@ -153,9 +184,13 @@ pub(super) fn take(mut tokens: Vec<TokenWithSpan>) -> Result<Vec<TokenWithSpan>>
         // A statement may ask for the primary keys of all its tables. That concerns only speed.
         let is_base = |index: &String| index.eq_ignore_ascii_case(BASE_TABLE);
         if place.is_none() && hints.index.as_ref().is_none_or(is_base) {
+            found.all_joins = hints.join;
+            found.locks_exclusively = hints.locks_exclusively;
             of_statement = hints;
             continue;
         }
+        found.locks_exclusively |= hints.locks_exclusively;
+        of_next_join = (hints.join != JoinHints::default()).then_some(hints.join);
         let Some(mut index) = hints.index else { continue };
         if hints.is_unchecked || of_statement.is_unchecked {
             index.push(UNCHECKED);
@@ -178,7 +213,7 @@ pub(super) fn take(mut tokens: Vec<TokenWithSpan>) -> Result<Vec<TokenWithSpan>>
         }
         kept.extend(blank);
     }
-    Ok(kept)
+    Ok((kept, found))
 }
 
 /// Rewrites `@ {`, with white space between the signs, as `@{`.
@@ -217,6 +252,8 @@ struct Hints {
     index: Option<String>,
     /// Whether [`UNCHECKED_HINT`] is true.
     is_unchecked: bool,
+    join: JoinHints,
+    locks_exclusively: bool,
 }
 
 impl Hints {
@@ -247,6 +284,17 @@ impl Hints {
                 // The schema of an index is that of its table.
                 ("spanner", "force_index") => {
                     hints.index = text(value).rsplit('.').next().map(str::to_owned);
+                }
+                ("spanner", "join_method" | "join_type") => {
+                    hints.join.method = match &text(value)[..] {
+                        "apply_join" | "loop_join" => Some(JoinMethod::Lookup),
+                        "hash_join" | "push_broadcast_hash_join" => Some(JoinMethod::Hash),
+                        _ => None,
+                    };
+                }
+                ("spanner", "force_join_order") => hints.join.keeps_order = text(value) == "true",
+                ("spanner", "lock_scanned_ranges") => {
+                    hints.locks_exclusively = text(value) == "exclusive";
                 }
                 ("spanner", known) if !IGNORED.contains(&known) => {
                     let error =

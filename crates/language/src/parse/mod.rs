@@ -97,27 +97,36 @@ const KINDS_OF_TWO_WORDS: [&str; 5] =
 /// # Errors
 /// `Syntax`, `Unsupported` or `Limit`, with the position if it is known.
 pub fn parse(sql: &str) -> Result<Ast> {
-    let mut tokens = tokens_of(sql)?;
+    parse_with_hints(sql).map(|(statement, _)| statement)
+}
+
+/// Like [`parse`], but also returns the hints that are not part of the tree.
+pub fn parse_with_hints(sql: &str) -> Result<(Ast, hints::StatementHints)> {
+    let (mut tokens, hints) = tokens_of(sql)?;
     let asserted = assertion::take(&mut tokens);
     let mut parser = parser_for(tokens);
     let mut statement = statement(&mut parser)?;
     expect_end(&parser)?;
     complete(&mut statement)?;
-    if let Ast::Dml(_, clauses) = &mut statement {
+    let explained = match &mut statement {
+        Ast::ExplainChange { change, .. } => &mut **change,
+        other => other,
+    };
+    if let Ast::Dml(_, clauses) = explained {
         clauses.asserted = asserted;
     }
-    Ok(statement)
+    Ok((statement, hints))
 }
 
 /// Parses an expression that is not part of the user's text, and therefore has no positions.
 pub fn generated(text: &str) -> Result<Expr> {
-    let mut tokens = tokens_of(text)?;
+    let (mut tokens, _) = tokens_of(text)?;
     tokens.iter_mut().for_each(|token| token.span = Span::empty());
     parser_for(tokens).parse_expr().map_err(from_parser)
 }
 
-fn tokens_of(sql: &str) -> Result<Vec<TokenWithSpan>> {
-    let mut tokens = hints::take(tokens::tokenize(&GoogleSql, sql)?)?;
+fn tokens_of(sql: &str) -> Result<(Vec<TokenWithSpan>, hints::StatementHints)> {
+    let (mut tokens, hints) = hints::take(tokens::tokenize(&GoogleSql, sql)?)?;
     while tokens.last().is_some_and(|t| matches!(t.token, Token::SemiColon | Token::Whitespace(_)))
     {
         tokens.pop();
@@ -125,7 +134,7 @@ fn tokens_of(sql: &str) -> Result<Vec<TokenWithSpan>> {
     if tokens.iter().all(|t| matches!(t.token, Token::Whitespace(_))) {
         return Err(Error::syntax("the statement is empty"));
     }
-    Ok(tokens)
+    Ok((tokens, hints))
 }
 
 fn parser_for(tokens: Vec<TokenWithSpan>) -> Parser<'static> {
@@ -160,6 +169,7 @@ fn expect_end(parser: &Parser<'_>) -> Result<()> {
 fn complete(statement: &mut Ast) -> Result<()> {
     match statement {
         Ast::Query(query) | Ast::Explain { query, .. } => rewrite(&mut **query),
+        Ast::ExplainChange { change, .. } => complete(change),
         Ast::Dml(Dml::Insert(insert), _) => match &mut insert.source {
             InsertSource::Values(rows) => rewrite(rows),
             InsertSource::Query(query) => rewrite(&mut **query),
@@ -205,7 +215,14 @@ fn statement(parser: &mut Parser<'_>) -> Result<Ast> {
         Keyword::EXPLAIN => {
             parser.next_token();
             let analyze = parser.parse_keyword(Keyword::ANALYZE);
-            Ok(Ast::Explain { analyze, query: query(parser)? })
+            let is_change = [Keyword::INSERT, Keyword::UPDATE, Keyword::DELETE]
+                .into_iter()
+                .any(|keyword| parser.peek_keyword(keyword));
+            Ok(if is_change {
+                Ast::ExplainChange { analyze, change: Box::new(statement(parser)?) }
+            } else {
+                Ast::Explain { analyze, query: query(parser)? }
+            })
         }
         Keyword::ANALYZE => {
             parser.next_token();

@@ -1,0 +1,156 @@
+//! Binds the parts of `INSERT`, `UPDATE` and `DELETE`, and the expressions of a schema (B10). Each
+//! becomes a relation, so the engine runs them as it runs queries.
+
+use super::privileges::Origin;
+use super::scope::{Level, Named};
+use super::{Binder, Bound, Environment, Output, Relation};
+use crate::googlesql::syntax;
+use crate::parse::dml::is_default;
+use engine::tree::{Col, Expr, Rel, ScanColumn};
+use proto::KeyRange;
+use proto::request::LockMode;
+use scalar::{Datum, Type};
+use sqlparser::ast::{self, SelectItem};
+use std::sync::Arc;
+use tables::catalog::{Column, Table};
+use tables::internal::Result;
+
+/// The rows that an `UPDATE` or a `DELETE` changes.
+pub struct Target<'t> {
+    /// The table.
+    pub table: &'t Arc<Table>,
+    /// Its name in the statement.
+    pub alias: &'t str,
+    /// The condition.
+    pub filter: &'t ast::Expr,
+    /// The only primary keys that may change.
+    pub within: Option<&'t KeyRange>,
+}
+
+/// Columns of the rows that the caller of a plan supplies.
+pub struct Given<'g> {
+    /// The name that may precede a column, or `None` for any name.
+    pub name: Option<&'g str>,
+    /// The columns.
+    pub columns: &'g [Column],
+    /// The table whose privileges protect the columns, if any do. Without one, the columns that are
+    /// still being filled are visible too.
+    pub table: Option<&'g Arc<Table>>,
+    /// Whether a column needs the name before it, as those of `EXCLUDED` do.
+    pub needs_name: bool,
+}
+
+/// Binds the rows of `INSERT … VALUES`. `DEFAULT` gives NULL. The values keep their own types,
+/// because the row writer converts them, and names the column if it cannot.
+///
+/// # Errors
+/// A value is invalid.
+pub fn values(environment: Environment<'_>, rows: &[Vec<ast::Expr>], types: &[Type]) -> Result<Bound> {
+    let mut binder = Binder::new(environment);
+    let outputs: Vec<Output> = types.iter().map(|of| plain(binder.new_column("value"), of.clone())).collect();
+    let mut value = |(expr, of): (&ast::Expr, &Type)| {
+        if is_default(expr) { Ok(Expr::literal(Datum::Null, of.clone())) } else { syntax::for_column(&mut binder, expr, of) }
+    };
+    let rows = rows.iter().map(|row| row.iter().zip(types).map(&mut value).collect());
+    let rows = rows.collect::<Result<_>>()?;
+    let rel = Rel::Values { columns: outputs.iter().map(|of| of.column).collect(), rows };
+    Ok(binder.finish(Relation { rel, outputs, is_struct: false }))
+}
+
+/// Binds the search for the rows of a change, under exclusive locks (O22). Each result row has the
+/// stored values at the positions `carried`, and then the new `values` for columns of their types.
+///
+/// # Errors
+/// The condition or a value is invalid.
+pub fn changed_rows(
+    environment: Environment<'_>,
+    target: &Target<'_>,
+    carried: &[usize],
+    values: &[(&ast::Expr, Type)],
+) -> Result<Bound> {
+    let mut binder = Binder::new(environment);
+    let read = binder.privileges.add_table(target.table, false);
+    let (mut scan, names) = binder.scan(target.table, target.alias, Some(read));
+    scan.lock = LockMode::Exclusive;
+    scan.within = target.within.cloned();
+    let mut outputs = Vec::with_capacity(carried.len() + values.len());
+    for position in carried.iter().copied() {
+        let declared = &target.table.columns()[position];
+        let column = binder.new_column(&declared.name);
+        scan.columns.push(ScanColumn { column, position, is_carried: true });
+        outputs.push(plain(column, (&declared.data_type).into()));
+    }
+    let mut computed = Vec::new();
+    let (filter, _) = binder.within(Level::of(names), |binder| {
+        outputs.extend(binder.new_values(values, &mut computed)?);
+        binder.condition(target.filter, "WHERE")
+    })?;
+    let rel = Rel::Scan(scan).filter(filter.conjuncts()).map(computed);
+    Ok(binder.finish(Relation { rel, outputs, is_struct: false }))
+}
+
+/// Binds expressions over rows that consist of the `given` columns. The result has the `items`, and
+/// then the new `values` for columns of their types. Also returns the positions that are used, which
+/// are all that a run must be given.
+///
+/// # Errors
+/// An expression is invalid.
+pub fn over_rows(
+    environment: Environment<'_>,
+    given: &[Given<'_>],
+    items: &[SelectItem],
+    values: &[(&ast::Expr, Type)],
+) -> Result<(Bound, Vec<usize>)> {
+    let mut binder = Binder::new(environment);
+    let names = given.iter().flat_map(|given| binder.given(given)).collect();
+    let end = binder.next_column();
+    let level = Level { takes_any_table: given.iter().any(|of| of.name.is_none()), ..Level::of(names) };
+    let mut computed = Vec::new();
+    let (outputs, _) = binder.within(level, |binder| {
+        let items = binder.items(items)?.into_iter();
+        let mut outputs: Vec<Output> = items.map(|item| binder.output(item, end, &mut computed)).collect();
+        outputs.extend(binder.new_values(values, &mut computed)?);
+        Ok(outputs)
+    })?;
+    // The given columns are the first of the statement, so their numbers are their positions.
+    let columns = Rel::unit().map(computed.clone()).outer_columns();
+    let used = columns.iter().map(|column| column.0 as usize).collect();
+    let rel = Rel::Given { columns }.map(computed);
+    Ok((binder.finish(Relation { rel, outputs, is_struct: false }), used))
+}
+
+impl Binder<'_> {
+    fn given(&mut self, given: &Given<'_>) -> Vec<Named> {
+        let read = given.table.map(|table| self.privileges.add_table(table, false));
+        let mut names = Vec::new();
+        for (position, declared) in given.columns.iter().enumerate() {
+            let value = Expr::column(self.new_column(&declared.name), (&declared.data_type).into());
+            if !declared.filling || given.table.is_none() && !given.needs_name {
+                names.push(Named {
+                    is_hidden: declared.hidden,
+                    needs_table: given.needs_name,
+                    proto: declared.proto.clone(),
+                    origin: read.map(|read| Origin { read, position }),
+                    ..Named::new(given.name.unwrap_or_default(), &declared.name, value)
+                });
+            }
+        }
+        names
+    }
+
+    fn new_values(&mut self, values: &[(&ast::Expr, Type)], computed: &mut Vec<(Col, Expr)>) -> Result<Vec<Output>> {
+        let mut outputs = Vec::with_capacity(values.len());
+        for (expr, of) in values {
+            let value = syntax::for_column(self, expr, of)?;
+            let column = self.new_column("value");
+            let is_null = value.kind == engine::tree::ExprKind::Literal(Datum::Null);
+            outputs.push(plain(column, if is_null { of.clone() } else { value.of.clone() }));
+            computed.push((column, value));
+        }
+        Ok(outputs)
+    }
+}
+
+fn plain(column: Col, of: Type) -> Output {
+    Output { name: String::new(), is_named: false, column, of, proto: None, flexible: None }
+}

@@ -1,0 +1,93 @@
+//! The types of parameters. A plan depends on them, and never on the values.
+
+use super::{Form, Operand};
+use engine::tree::{Expr, ExprKind};
+use scalar::Type;
+use std::collections::BTreeMap;
+use tables::internal::Result;
+use tables::{Error, ErrorKind, Value};
+
+/// The values of parameters. The key for `@name` is `name`, in lower case.
+pub type Params = BTreeMap<String, Value>;
+
+/// The names and types of the parameters of a run, in the order of [`Params`].
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Parameters(Vec<(String, Shape)>);
+
+/// What a value shows of its type.
+#[derive(Clone, Debug, PartialEq)]
+enum Shape {
+    Null,
+    /// An array without other elements than NULL.
+    EmptyArray,
+    Typed(Type),
+    /// The parts of the value contradict each other.
+    Mixed,
+}
+
+impl Parameters {
+    /// Describes values.
+    pub fn of(params: &Params) -> Parameters {
+        Parameters(params.iter().map(|(name, value)| (name.clone(), Shape::of(value))).collect())
+    }
+
+    /// Whether a statement that was bound with these types can run with the values.
+    pub fn fit(&self, params: &Params) -> bool {
+        let mut pairs = self.0.iter().zip(params);
+        self.0.len() == params.len()
+            && pairs.all(|((own, shape), (name, value))| own == name && *shape == Shape::of(value))
+    }
+
+    pub(super) fn bind(&self, placeholder: &str) -> Result<Operand> {
+        let name = parameter_name(placeholder).ok_or_else(|| {
+            Error::unsupported(format!("invalid parameter `{placeholder}`; write @name"))
+        })?;
+        let Ok(index) = self.0.binary_search_by(|(own, _)| own.cmp(&name)) else {
+            return Err(Error::new(ErrorKind::Parameter, format!("parameter @{name} has no value")));
+        };
+        let (of, form) = match &self.0[index].1 {
+            Shape::Null => (Type::Int64, Form::Null),
+            Shape::EmptyArray => (Type::Int64.array(), Form::EmptyArray),
+            Shape::Typed(of) if *of.element().unwrap_or(of) == Type::String => (of.clone(), Form::Text),
+            Shape::Typed(of) => (of.clone(), Form::Fixed),
+            Shape::Mixed => {
+                return Err(Error::type_error(format!("the parts of parameter @{name} differ in type")));
+            }
+        };
+        Ok(Operand { expr: Expr { kind: ExprKind::Parameter(index), of }, form })
+    }
+}
+
+/// Converts a placeholder to its key in [`Params`].
+pub fn parameter_name(placeholder: &str) -> Option<String> {
+    placeholder.strip_prefix('@').map(str::to_lowercase)
+}
+
+impl Shape {
+    fn of(value: &Value) -> Shape {
+        let of = match value {
+            Value::Null => return Shape::Null,
+            Value::Array(elements) => match elements.iter().find(|of| !of.is_null()).map(Shape::of) {
+                None => return Shape::EmptyArray,
+                Some(Shape::Typed(element)) if element.element().is_none() => element.array(),
+                Some(_) => return Shape::Mixed,
+            },
+            Value::Struct(of) => Type::of_stored(&tables::Type::Struct, &of.fields),
+            _ => return value.type_of().map_or(Shape::Null, |of| Shape::Typed((&of).into())),
+        };
+        if has_type(value, &of) { Shape::Typed(of) } else { Shape::Mixed }
+    }
+}
+
+fn has_type(value: &Value, of: &Type) -> bool {
+    match (value, of) {
+        (Value::Null, _) => true,
+        (Value::Array(elements), Type::Array(of)) => elements.iter().all(|element| has_type(element, of)),
+        (Value::Struct(own), Type::Struct(fields)) => {
+            own.values.len() == fields.len()
+                && own.values.iter().zip(&**fields).all(|(value, field)| has_type(value, &field.of))
+        }
+        (Value::Array(_) | Value::Struct(_), _) => false,
+        _ => value.type_of() == Some(of.stored()) && *of != Type::Interval,
+    }
+}
