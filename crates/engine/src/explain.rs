@@ -42,7 +42,8 @@ impl Run {
     /// Describes the plan, with the values of this run. This reads nothing. `shows_locks` is true
     /// if the plan is meant for a read-write transaction.
     pub fn steps(&self, shows_locks: bool) -> Vec<Step> {
-        let mut printer = Printer { run: self, shows_locks, steps: Vec::new(), seen: BTreeSet::new() };
+        let mut printer =
+            Printer { run: self, shows_locks, steps: Vec::new(), seen: BTreeSet::new() };
         printer.node(&self.plan.root, 0);
         printer.steps
     }
@@ -75,21 +76,32 @@ impl Printer<'_> {
                     outer => format!("for each ({})", list(outer.iter().map(|of| self.name(*of)))),
                 };
                 let figures = Figures::default();
-                self.steps.push(Step { depth: depth + 1, name: "Subquery", fields: vec![runs], figures });
+                self.steps.push(Step {
+                    depth: depth + 1,
+                    name: "Subquery",
+                    fields: vec![runs],
+                    figures,
+                });
                 self.node(&subplan.node, depth + 2);
             }
         }
     }
 
     fn operator(&self, node: &Node) -> (&'static str, Vec<String>) {
-        let named = |slots: &[usize], of: &Node| list(slots.iter().map(|slot| self.name(of.columns[*slot])));
+        let named = |slots: &[usize], of: &Node| {
+            list(slots.iter().map(|slot| self.name(of.columns[*slot])))
+        };
         match &node.operator {
-            Operator::Scan(scan) => (if scan.is_point() { "PointRead" } else { "TabletScan" }, self.scan(scan)),
+            Operator::Scan(scan) => {
+                (if scan.is_point() { "PointRead" } else { "TabletScan" }, self.scan(scan))
+            }
             Operator::Values(rows) => ("Values", vec![format!("count={}", rows.len())]),
             Operator::Given => ("Given", vec![]),
             Operator::Unnest(array) => ("Unnest", vec![self.code(array)]),
             Operator::Filter { condition, .. } => ("Filter", vec![self.code(condition)]),
-            Operator::Map { values, .. } => ("Compute", values.iter().map(|of| self.code(of)).collect()),
+            Operator::Map { values, .. } => {
+                ("Compute", values.iter().map(|of| self.code(of)).collect())
+            }
             Operator::LookupJoin { kind, .. } => ("LookupJoin", vec![kind_name(*kind)]),
             Operator::HashJoin { kind, right, condition, .. } => {
                 let rest = condition.iter().map(|of| format!("filter={}", self.code(of)));
@@ -98,14 +110,21 @@ impl Printer<'_> {
             }
             Operator::Spool { table, .. } => ("Spool", self.keys(table).collect()),
             Operator::Aggregate(of) => {
-                let calls = of.calls.iter().map(|call| format!("{}({})", call.function.name, self.codes(&call.arguments)));
-                let keys = (!of.keys.is_empty()).then(|| format!("by=[{}]", named(&of.keys, &of.input)));
+                let calls = of
+                    .calls
+                    .iter()
+                    .map(|call| format!("{}({})", call.function.name, self.codes(&call.arguments)));
+                let keys =
+                    (!of.keys.is_empty()).then(|| format!("by=[{}]", named(&of.keys, &of.input)));
                 let streams = (!of.presorted.is_empty()).then(|| "streaming".to_owned());
                 ("Aggregate", calls.chain(keys).chain(streams).collect())
             }
             Operator::Sort(of) => {
                 let presorted = (of.presorted > 0).then(|| format!("presorted={}", of.presorted));
-                ("Sort", of.keys.iter().map(|(_, key)| self.sort_key(key)).chain(presorted).collect())
+                (
+                    "Sort",
+                    of.keys.iter().map(|(_, key)| self.sort_key(key)).chain(presorted).collect(),
+                )
             }
             Operator::Limit { offset, limit, .. } => {
                 let offset = offset.iter().map(|of| format!("offset={}", self.code(of)));
@@ -126,11 +145,17 @@ impl Printer<'_> {
                 fields.push(format!("index={}{rows}", index.name()));
             }
             if number == 0 && !scan.is_point() {
-                let positions: BTreeSet<usize> = scan.columns.iter().map(|of| of.position).collect();
-                fields.push(format!("columns=[{}]", list(positions.iter().map(|of| &table.columns()[*of].name))));
+                let positions: BTreeSet<usize> =
+                    scan.columns.iter().map(|of| of.position).collect();
+                fields.push(format!(
+                    "columns=[{}]",
+                    list(positions.iter().map(|of| &table.columns()[*of].name))
+                ));
             }
             let spans = self.spans(scan, access);
-            groups.extend(spans.iter().flatten().flat_map(|span| self.run.host.groups(&range_of(span))));
+            groups.extend(
+                spans.iter().flatten().flat_map(|span| self.run.host.groups(&range_of(span))),
+            );
             let name = if scan.is_point() { "key" } else { "keys" };
             fields.push(format!("{name}={}", self.keys_of(table, access, spans.as_deref())));
         }
@@ -158,9 +183,15 @@ impl Printer<'_> {
         let text = |span: &Span| match span {
             Span::Key(key) => key_text(table, path, key),
             Span::Range(range) if *range != path.range() => {
-                format!("[{}, {})", key_text(table, path, &range.start), key_text(table, path, &range.end))
+                format!(
+                    "[{}, {})",
+                    key_text(table, path, &range.start),
+                    key_text(table, path, &range.end)
+                )
             }
-            Span::Range(_) => if access.way == Way::Table { "whole table" } else { "whole index" }.to_owned(),
+            Span::Range(_) => {
+                if access.way == Way::Table { "whole table" } else { "whole index" }.to_owned()
+            }
         };
         match spans {
             None => format!("({})", self.codes(&access.values)),
@@ -192,19 +223,25 @@ impl Printer<'_> {
     }
 
     fn code(&self, code: &Code) -> String {
-        let joined = |all: &[Code], word: &str| shortened(all.iter().map(|of| self.operand(of)), word);
+        let joined =
+            |all: &[Code], word: &str| shortened(all.iter().map(|of| self.operand(of)), word);
         match code {
             Code::Slot(_, column) | Code::Outer(column) => self.name(*column).to_owned(),
             Code::Parameter(index) => value_text(&self.run.inputs.parameters[*index]),
             Code::Literal(value) => value_text(value),
             Code::Once(_, code) => self.code(code),
             Code::Call(call) => match &call.arguments[..] {
-                [_, _] if !call.function.name.starts_with(char::is_alphabetic) || call.function.name == "LIKE" => {
+                [_, _]
+                    if !call.function.name.starts_with(char::is_alphabetic)
+                        || call.function.name == "LIKE" =>
+                {
                     joined(&call.arguments, &format!(" {} ", call.function.name))
                 }
                 all => format!("{}({})", call.function.name, self.codes(all)),
             },
-            Code::Compare(comparison, pair) => joined(&pair[..], &format!(" {} ", comparison.symbol())),
+            Code::Compare(comparison, pair) => {
+                joined(&pair[..], &format!(" {} ", comparison.symbol()))
+            }
             Code::In(_, pair) => joined(&pair[..], " IN "),
             Code::IsNull(code) => format!("{} IS NULL", self.operand(code)),
             Code::Not(code) => format!("NOT {}", self.operand(code)),
@@ -213,7 +250,9 @@ impl Printer<'_> {
             Code::Or(all) => joined(all, " OR "),
             Code::Case(all) => format!("CASE({})", self.codes(all)),
             Code::Coalesce(all) => format!("COALESCE({})", self.codes(all)),
-            Code::Let(column, pair) => format!("WITH({} AS {})", self.name(*column), self.codes(&pair[..])),
+            Code::Let(column, pair) => {
+                format!("WITH({} AS {})", self.name(*column), self.codes(&pair[..]))
+            }
             Code::Subquery(..) => "subquery".to_owned(),
         }
     }
@@ -221,7 +260,9 @@ impl Printer<'_> {
     fn operand(&self, code: &Code) -> String {
         match code {
             Code::And(_) | Code::Or(_) => format!("({})", self.code(code)),
-            Code::Call(call) if !call.function.name.starts_with(char::is_alphabetic) => format!("({})", self.code(code)),
+            Code::Call(call) if !call.function.name.starts_with(char::is_alphabetic) => {
+                format!("({})", self.code(code))
+            }
             _ => self.code(code),
         }
     }
@@ -234,7 +275,9 @@ fn kind_name(kind: JoinKind) -> String {
 fn value_text(value: &Datum) -> String {
     match value {
         Datum::String(text) => format!("'{}'", text.escape_debug()),
-        Datum::Array(parts) | Datum::Struct(parts) => format!("({})", list(parts.iter().map(value_text))),
+        Datum::Array(parts) | Datum::Struct(parts) => {
+            format!("({})", list(parts.iter().map(value_text)))
+        }
         other => other.to_string(),
     }
 }

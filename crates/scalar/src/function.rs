@@ -2,6 +2,7 @@
 
 use crate::functions::casts;
 use crate::{Datum, Type, Zone};
+use sha2::{Digest, Sha256};
 use std::cell::Cell;
 use std::fmt;
 use tables::encoding::row::CELL_BYTES_MAX;
@@ -53,7 +54,9 @@ pub struct Context<'c> {
     pub zone: Option<&'c Zone>,
     /// The time at which the statement began, in microseconds since 1970.
     pub now: i64,
-    random: Cell<u64>,
+    secret: u128,
+    seed: u64,
+    draws: Cell<u64>,
 }
 
 impl Function {
@@ -135,15 +138,24 @@ impl fmt::Debug for Function {
 impl<'c> Context<'c> {
     /// Creates a context. Equal seeds give equal random numbers.
     pub fn new(zone: Option<&'c Zone>, now: i64, seed: u64) -> Context<'c> {
-        Context { zone, now, random: Cell::new(seed) }
+        Context { zone, now, secret: 0, seed, draws: Cell::new(0) }
     }
 
-    /// Returns 64 random bits (SplitMix64).
+    /// Makes the random numbers depend on a secret too.
+    #[must_use]
+    pub fn with_secret(self, secret: u128) -> Context<'c> {
+        Context { secret, ..self }
+    }
+
+    /// Returns 64 random bits. They come from SHA-256, because UUIDs serve as keys and as tokens:
+    /// they must neither repeat, nor reveal the next one.
     pub fn random(&self) -> u64 {
-        self.random.set(self.random.get().wrapping_add(0x9e37_79b9_7f4a_7c15));
-        let mut bits = self.random.get();
-        bits = (bits ^ (bits >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        bits = (bits ^ (bits >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        bits ^ (bits >> 31)
+        let draw = self.draws.replace(self.draws.get() + 1);
+        let digest = Sha256::new()
+            .chain_update(self.secret.to_le_bytes())
+            .chain_update(self.seed.to_le_bytes())
+            .chain_update(draw.to_le_bytes())
+            .finalize();
+        digest.iter().take(8).fold(0, |bits, byte| bits << 8 | u64::from(*byte))
     }
 }

@@ -12,14 +12,14 @@ use googleapis_tonic_google_spanner_v1::google::spanner::v1::{
 };
 use prost_types::value::Kind as ValueKind;
 use prost_types::{Struct, Value};
-use sql::internal::Parsed;
+use sql::internal::{CONTINUATION, Parsed};
 use sql::{Params, ProfileStep, ReadOnlyTransaction};
 use std::time::{Duration, Instant};
 use tonic::Status;
 use txn::client::TimestampBound;
 
-/// The name of the step that reads a table or an index.
-const SCAN: &str = "TabletScan";
+/// The names of the steps that read a table or an index.
+const SCANS: [&str; 2] = ["TabletScan", "PointRead"];
 
 /// Describes a statement without running it.
 ///
@@ -43,7 +43,7 @@ pub(super) async fn describe(
             lines(&transaction, parsed, params).await
         }
     };
-    // `EXPLAIN` fails for DML statements, so they get a plan with a single step.
+    // `EXPLAIN` fails for a statement that takes sequence numbers, or that lacks real values.
     let lines = lines.unwrap_or_else(|_| vec!["Change".to_owned()]);
     let stats = ResultSetStats { query_plan: Some(plan(&lines)), ..ResultSetStats::default() };
     let metadata = Some(ResultSetMetadata { row_type, ..ResultSetMetadata::default() });
@@ -62,7 +62,14 @@ pub(super) async fn lines(
     let explained =
         async { transaction.run_parsed(&parsed.explained()?, params).await?.try_collect().await };
     let rows = explained.await.map_err(|error| failure::of_statement(&error, parsed.text()))?;
-    Ok(rows.iter().flatten().map(ToString::to_string).collect())
+    let mut steps: Vec<String> = Vec::new();
+    for line in rows.iter().flatten().map(ToString::to_string) {
+        match (line.trim_start().strip_prefix(CONTINUATION), steps.last_mut()) {
+            (Some(rest), Some(step)) => step.extend([", ", rest]),
+            _ => steps.push(line),
+        }
+    }
+    Ok(steps)
 }
 
 /// Converts plan lines to nodes. A line's parent is the nearest preceding line with less
@@ -126,7 +133,7 @@ fn measured(steps: &[ProfileStep]) -> QueryPlan {
 
 /// Totals across all steps, for the query statistics.
 fn sums(steps: &[ProfileStep]) -> [(&'static str, String); 2] {
-    let scans = steps.iter().filter(|step| name_of(&step.line) == SCAN);
+    let scans = steps.iter().filter(|step| SCANS.contains(&name_of(&step.line)));
     let scanned: usize = scans.filter_map(|step| step.rows).sum();
     let compute: Duration = steps.iter().filter_map(|step| step.compute).sum();
     [

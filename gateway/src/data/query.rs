@@ -153,9 +153,7 @@ impl Statement {
         let mut statement =
             Statement::prepare(session, sql, params.as_ref(), param_types, is_plan).await?;
         if mode == QueryMode::Profile && statement.parsed.kind() == StatementKind::Query {
-            let profiled = statement.parsed.profiled();
-            statement.parsed =
-                Arc::new(profiled.map_err(|error| failure::of_statement(&error, sql))?);
+            statement.parsed = Arc::new(statement.parsed.measured());
         }
         let tags = Tags::of(request.request_options.as_ref());
         Ok(Statement { mode, change: Change::new(number, digest, call), tags, ..statement })

@@ -2,8 +2,8 @@
 
 use super::database::{Database, Options};
 use super::ddl::{self, Ddl};
-use crate::query::formula::SharedEngine;
 use crate::query::functions::zones::Zone;
+use crate::query::native::SharedEngine;
 use futures::future::BoxFuture;
 use proto::keys::Row;
 use proto::request::Receipt;

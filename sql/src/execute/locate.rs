@@ -1,17 +1,17 @@
 //! Adds a position or column name to errors raised by code that has no access to the statement
 //! text.
 
+use crate::execute::dml::columns::insert_columns;
 use crate::parser::Dml;
 use crate::parser::positions::Role;
 use crate::parser::{Ast, InsertSource, positions};
 use crate::query::dialect::syntax::{for_column, typed_value};
 use crate::query::parsed::Parsed;
-use crate::query::point::insert_columns;
-use crate::query::stack;
+use crate::query::{Params, stack};
 use sqlparser::ast::{Expr, visit_expressions};
 use std::ops::ControlFlow;
 use tables::catalog::{Catalog, Table};
-use tables::{Code, Error, ErrorKind};
+use tables::{Code, Error, ErrorKind, Type, Value};
 
 /// If an error has no position, adds the position of its subject.
 pub(super) fn locate(error: Error, parsed: &Parsed) -> Error {
@@ -39,6 +39,20 @@ pub(super) fn locate(error: Error, parsed: &Parsed) -> Error {
         (None, _) => None,
     };
     error.at(position)
+}
+
+/// DataFusion sees a parameter as a literal. But text that is no date or time is an invalid value if
+/// a parameter holds it, as in Cloud Spanner, and does not make the statement invalid.
+pub(super) fn of_parameter(error: Error, params: &Params) -> Error {
+    let causes_it = |value: &Value| {
+        let Value::String(text) = value else { return false };
+        let mut types = [Type::Date, Type::Timestamp, Type::Uuid].into_iter();
+        types.any(|of| Value::try_parse(text, &of).is_err_and(|own| own == error))
+    };
+    if error.code() == Code::InvalidLiteral && params.values().any(causes_it) {
+        return error.with_code(Code::InvalidValue);
+    }
+    error
 }
 
 /// If an `INSERT` or `UPDATE` failed because of an invalid literal, adds the target column's name

@@ -5,7 +5,7 @@
 //! no row is changed twice.
 
 use super::database::Database;
-use super::dml::keys_where;
+use super::dml::generated::keys_where;
 use crate::parser::Dml;
 use crate::parser::{Ast, Name};
 use crate::query::Params;

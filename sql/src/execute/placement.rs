@@ -12,8 +12,8 @@ use crate::parser::{Ast, DefinePlacement, Keys, Move, Name, SetOptions, parse};
 use crate::query::Params;
 use crate::query::dialect::{syntax::for_column, zones};
 use crate::query::functions::zones::{Zone, fit};
+use crate::query::native::constant;
 use crate::query::result::{ResultColumn, ResultSet, RowStream, Tag};
-use crate::query::scalar::Scalar;
 use proto::keys::prefix_end;
 use proto::{GroupId, Key, KeyRange};
 use std::collections::BTreeSet;
@@ -375,7 +375,7 @@ fn range_of(catalog: &Catalog, keys: &Keys, params: &Params) -> Result<KeyRange>
         Keys::Directory(name, values) => (name, values),
     };
     let table = root_table(catalog, name)?;
-    let zone = Zone::of(catalog)?;
+    let zone = scalar::Zone::of(catalog)?;
     let mut key = Vec::new();
     for (index, (expr, position)) in values.iter().enumerate() {
         let Some(part) = table.key().get(index) else {
@@ -383,16 +383,11 @@ fn range_of(catalog: &Catalog, keys: &Keys, params: &Params) -> Result<KeyRange>
             return Err(Error::type_error(message).at(*position));
         };
         let column = &table.columns()[part.column];
-        let mut expr = expr.clone();
-        zones::write(&mut expr, zone.as_ref())?;
-        let expr = for_column(&expr, &column.data_type);
-        let Some(scalar) = Scalar::constant(&expr) else {
+        let value = constant(expr, &column.data_type, zone.as_ref(), params);
+        let Some(mut value) = value.map_err(|error| error.at(*position))? else {
             let message = "a key must consist of constants and parameters";
             return Err(Error::unsupported(message).at(*position));
         };
-        let value = scalar.value(&[], params);
-        let value = value.and_then(|value| fit(zone.as_ref(), value, &column.data_type));
-        let mut value = value.map_err(|error| error.at(*position))?;
         table.try_check_value(column, &mut value).map_err(|error| error.at(*position))?;
         key.push(value);
     }

@@ -2,6 +2,7 @@
 
 use super::database::Database;
 use super::dml::Change;
+use super::dml::search::Statement;
 use super::locate::locate;
 use super::session::Session;
 use super::transaction::{ReadOnlyTransaction, Transaction};
@@ -146,16 +147,9 @@ impl Database {
                 None => catalog,
             };
             let txn = self.client.begin()?;
-            let change = Change {
-                engine: &self.engine,
-                catalog: &catalog,
-                txn: &txn,
-                schema: &self.schema,
-                params,
-                within: None,
-            };
-            let mut columns =
-                change.describe(parsed.statement()).await.map_err(|error| locate(error, parsed))?;
+            let statement = Statement { parsed, catalog: &catalog, params };
+            let change = Change::new(&self.engine, &txn, &self.schema, statement);
+            let mut columns = change.describe().await.map_err(|error| locate(error, parsed))?;
             columns.iter_mut().for_each(|column| parsed.restore_name(&mut column.name));
             Ok(columns)
         })

@@ -1,30 +1,27 @@
 //! `THEN RETURN`, which evaluates expressions over the rows that a statement changed.
 
-use super::dml::Change;
 use super::dml::subqueries::Subqueries;
+use super::dml::{Change, short_name};
 use crate::parser::dml::Returning;
-use crate::query::dialect::names::{implicit, of_column};
 use crate::query::dialect::structs;
-use crate::query::formula::Expressions;
-use crate::query::functions::zones::Zone;
+use crate::query::native::{Part, Program};
 use crate::query::result::{ResultSet, RowStream, Tag};
+use language::bind::{self, Environment, Given, implicit_name};
 use sqlparser::ast::{Expr, Ident, SelectItem, WildcardAdditionalOptions};
 use std::iter::once;
+use std::sync::Arc;
 use tables::catalog::Table;
-use tables::formula::Compiled;
 use tables::internal::Result;
-use tables::{Field, Row, Type, Value};
+use tables::{Error, Field, Row, Type, Value};
 
 /// A compiled `THEN RETURN` clause.
 pub(crate) struct Returned {
-    expressions: Expressions,
-    /// The items that contain subqueries. `expressions` holds placeholder constants for them.
+    program: Arc<Program>,
+    /// The items with subqueries that the binder has refused. `program` has constants for them.
     subqueries: Option<Subqueries>,
-    names: Vec<String>,
+    fields: Vec<Field>,
     /// The positions of the unnamed expressions.
     unnamed: Vec<usize>,
-    /// The protocol buffer type of each expression.
-    protos: Vec<Option<String>>,
     /// The name and value of the extra column that `WITH ACTION` adds. The value is, for example,
     /// `INSERT`.
     action: Option<(String, &'static str)>,
@@ -39,12 +36,40 @@ impl Returned {
     /// An expression is invalid.
     pub(crate) async fn new(
         change: &Change<'_>,
-        table: &Table,
+        table: &Arc<Table>,
         alias: Option<&str>,
         clause: Option<&Returning>,
         action: &'static str,
     ) -> Result<Option<Returned>> {
         let Some(clause) = clause else { return Ok(None) };
+        let bind = |of: Environment<'_>| bind_items(of, table, alias, &clause.items);
+        let returned =
+            match change.parsed.program(Part::Returning, change.catalog, change.params, bind) {
+                Ok(program) => Returned::of(program),
+                Err(refusal) => {
+                    Box::pin(Returned::on_datafusion(change, table, alias, clause, refusal)).await?
+                }
+            };
+        if returned.fields.iter().any(|field| field.data_type == Type::Struct) {
+            return Err(structs::no_column());
+        }
+        Ok(Some(Returned { action: clause.action.clone().map(|name| (name, action)), ..returned }))
+    }
+
+    fn of(program: Arc<Program>) -> Returned {
+        let fields = program.fields();
+        let unnamed = program.unnamed();
+        Returned { program, subqueries: None, fields, unnamed, action: None, updates: Vec::new() }
+    }
+
+    /// Gives the items with subqueries to DataFusion. Without any, the binder's refusal stands.
+    async fn on_datafusion(
+        change: &Change<'_>,
+        table: &Arc<Table>,
+        alias: Option<&str>,
+        clause: &Returning,
+        refusal: Error,
+    ) -> Result<Returned> {
         let mut items = Vec::new();
         for item in &clause.items {
             match item {
@@ -54,33 +79,25 @@ impl Returned {
                 other => items.push(other.clone()),
             }
         }
-        let names = items.iter().map(name_of).collect();
-        let is_unnamed = |index: &usize| matches!(&items[*index], SelectItem::UnnamedExpr(expr) if implicit(expr).is_none());
-        let unnamed = (0..items.len()).filter(is_unnamed).collect();
-        let protos = items.iter().map(|item| proto_of(item, table)).collect();
-        let subqueries = Box::pin(Subqueries::take(change, table, alias, &mut items)).await?;
-        // For `INSERT` and `UPDATE`, the rows are only known after they have been written, so a
-        // subquery on the same table would see those writes.
-        if let (Some(subqueries), "INSERT" | "UPDATE") = (&subqueries, action) {
-            subqueries.refuse_reads_of(table, change.catalog)?;
+        let written = items.clone();
+        let Some(subqueries) = Subqueries::take(change, table, alias, &mut items).await? else {
+            return Err(refusal);
+        };
+        subqueries.check_reads(table, change.catalog)?;
+        let bind = |of: Environment<'_>| bind_items(of, table, alias, &items);
+        let mut returned =
+            Returned::of(change.parsed.program_once(change.catalog, change.params, bind)?);
+        for (index, (field, item)) in returned.fields.iter_mut().zip(&written).enumerate() {
+            let Some(found) = subqueries.field(index) else { continue };
+            let name = match item {
+                SelectItem::UnnamedExpr(expr) => {
+                    implicit_name(expr).map_or(expr.to_string(), |of| of.value.clone())
+                }
+                _ => field.name.clone(),
+            };
+            *field = Field { name, ..found.clone() };
         }
-        let engine = change.engine.clone();
-        let zone = Zone::of(change.catalog)?;
-        let expressions =
-            Expressions::new(engine, table.columns(), items, change.params, zone.as_ref())?;
-        if expressions.results().iter().any(|result| result.data_type == Type::Struct) {
-            return Err(structs::no_column());
-        }
-        let action = clause.action.clone().map(|name| (name, action));
-        Ok(Some(Returned {
-            expressions,
-            subqueries,
-            names,
-            unnamed,
-            protos,
-            action,
-            updates: Vec::new(),
-        }))
+        Ok(Returned { subqueries: Some(subqueries), ..returned })
     }
 
     /// Records which rows an `INSERT` updated.
@@ -90,14 +107,7 @@ impl Returned {
 
     /// The result columns.
     pub(crate) fn columns(&self) -> Vec<Field> {
-        let own = self.names.iter().zip(self.expressions.results()).zip(&self.protos);
-        let own = own.enumerate().map(|(index, ((name, of), proto))| {
-            let of = self.subqueries.as_ref().and_then(|all| all.field(index)).unwrap_or(of);
-            // A JSON member can have the same name as a protocol buffer column, but must not
-            // inherit that column's type.
-            let proto = proto.clone().filter(|_| of.data_type != Type::Json);
-            Field { name: name.clone(), proto, ..of.clone() }
-        });
+        let own = self.fields.iter().cloned();
         let action = self.action.iter();
         own.chain(action.map(|(name, _)| Field::new(name, Type::String(None)))).collect()
     }
@@ -113,7 +123,7 @@ impl Returned {
         rows: Vec<Row>,
     ) -> Result<ResultSet> {
         let affected = rows.len() as u64;
-        let mut values = self.expressions.try_evaluate(&rows)?;
+        let mut values = change.over_rows(&self.program, &rows).await?;
         if let Some(subqueries) = &self.subqueries {
             for (changed, returned) in rows.iter().zip(&mut values) {
                 Box::pin(subqueries.fill(change, changed, returned)).await?;
@@ -152,23 +162,14 @@ fn expand(options: &WildcardAdditionalOptions, table: &Table) -> Result<Vec<Sele
     Ok(items.collect())
 }
 
-/// Returns an item's protocol buffer type if the item is a plain column reference.
-fn proto_of(item: &SelectItem, table: &Table) -> Option<String> {
-    let (SelectItem::UnnamedExpr(expr) | SelectItem::ExprWithAlias { expr, .. }) = item else {
-        return None;
-    };
-    let name = match expr {
-        Expr::Identifier(name) => name,
-        Expr::CompoundIdentifier(names) => names.last()?,
-        _ => return None,
-    };
-    table.definition().column_named(&name.value)?.proto.clone()
-}
-
-fn name_of(item: &SelectItem) -> String {
-    match item {
-        SelectItem::ExprWithAlias { alias, .. } => alias.value.clone(),
-        SelectItem::UnnamedExpr(expr) => of_column(expr),
-        _ => String::new(),
-    }
+fn bind_items(
+    environment: Environment<'_>,
+    table: &Arc<Table>,
+    alias: Option<&str>,
+    items: &[SelectItem],
+) -> Result<(bind::Bound, Vec<usize>)> {
+    let name = alias.unwrap_or(short_name(table));
+    let given =
+        Given { name: Some(name), columns: table.columns(), table: Some(table), needs_name: false };
+    bind::over_rows(environment, &[given], items, &[])
 }

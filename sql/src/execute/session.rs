@@ -244,8 +244,11 @@ impl Session {
             Ast::Schema(_) => self.change_schema(ast).await,
             Ast::Database(command) => self.database_command(command).await,
             Ast::Placement(command) => self.placement_command(command, params).await,
-            Ast::Query(_) | Ast::Explain { .. } | Ast::Dml(..) | Ast::Show(_) => match self.timeout
-            {
+            Ast::Query(_)
+            | Ast::Explain { .. }
+            | Ast::ExplainChange { .. }
+            | Ast::Dml(..)
+            | Ast::Show(_) => match self.timeout {
                 Some(timeout) => Box::pin(self.data_within(timeout, parsed, params)).await,
                 None => Box::pin(self.data(parsed, params)).await,
             },
@@ -623,8 +626,14 @@ fn tag_of(change: &change::Statement) -> Tag {
 
 /// Rejects statements that need full privileges if the session has a role.
 fn check_role(database: &Database, statement: &Ast) -> Result<()> {
-    let is_allowed =
-        matches!(statement, Ast::Query(_) | Ast::Explain { .. } | Ast::Dml(..) | Ast::Session(_));
+    let is_allowed = matches!(
+        statement,
+        Ast::Query(_)
+            | Ast::Explain { .. }
+            | Ast::ExplainChange { .. }
+            | Ast::Dml(..)
+            | Ast::Session(_)
+    );
     match &database.role {
         Some(role) if !is_allowed => {
             let message = format!("role `{role}` can only run queries and changes of rows");

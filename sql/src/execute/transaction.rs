@@ -1,15 +1,17 @@
 //! Transactions for Rust programs.
 
 use super::dml::Change;
-use super::locate::locate;
+use super::dml::search::{Statement, heading};
+use super::locate::{locate, of_parameter};
 use super::show;
+use crate::parser::Show;
 use crate::parser::{Ast, Name};
-use crate::parser::{Dml, Show};
 use crate::query::Params;
 use crate::query::counters;
 use crate::query::dialect;
 use crate::query::engine::Engine;
-use crate::query::explain::explain;
+use crate::query::explain::{self, explain};
+use crate::query::native::Occasion;
 use crate::query::parsed::Parsed;
 use crate::query::profile::Profile;
 use crate::query::result::{ResultSet, Tag};
@@ -18,6 +20,7 @@ use crate::system::activity::{Active, Tag as RequestTag, Work};
 use crate::system::statements::Execution;
 use futures::future::BoxFuture;
 use proto::request::LockMode;
+use sqlparser::ast::Query;
 use std::sync::{Arc, OnceLock};
 use tables::catalog::{Access, Catalog, Statements, Table};
 use tables::internal::Result;
@@ -183,7 +186,7 @@ impl Transaction {
         let activity = &self.engine.activity;
         let database = self.pins.begun.schema().prefix();
         let execution = Execution::begin(activity, database, &parsed.text, true);
-        execution.of(as_written(self.run_newest(parsed, params).await, parsed))
+        execution.of(as_written(self.run_newest(parsed, params).await, parsed, params))
     }
 
     async fn run_newest(&self, parsed: &Parsed, params: &Params) -> Result<ResultSet> {
@@ -214,27 +217,24 @@ impl Transaction {
         if let Some(result) = read.await {
             return result;
         }
-        let undo = Undo::new(&self.txn);
-        let result = match parsed.point(catalog) {
-            Some(point) => {
-                let tag = match parsed.statement() {
-                    Ast::Dml(Dml::Insert(_), _) => Tag::Insert,
-                    Ast::Dml(Dml::Update(_), _) => Tag::Update,
-                    _ => Tag::Delete,
-                };
-                let writer = Writer::new(&self.txn, catalog).with(self.pin().schema());
-                let affected = point.write(&self.txn, writer, params).await;
-                affected.map(|affected| ResultSet::changed(tag, affected))
-            }
-            None => {
-                let _active = begin(engine, catalog, parsed, true, tag);
-                let txn = &self.txn;
-                let schema = self.pin().schema();
-                let within = parsed.within.as_ref();
-                let change = Change { engine: &self.engine, catalog, txn, schema, params, within };
-                Box::pin(change.run(parsed)).await
-            }
+        let Some(change) = parsed.explained_change() else {
+            return self.change(Statement { parsed, catalog, params }).await;
         };
+        let change = change.measured();
+        let result = Box::pin(self.change(Statement { parsed: &change, catalog, params })).await?;
+        let table = change.changed_table().and_then(|(_, name)| catalog.find(&name.text));
+        let first = heading(&change, table.map_or("", |table| table.name()));
+        let first = format!("{first}, rows={}", result.affected.unwrap_or(0));
+        let below = result.profile().map(|profile| profile.lines()).unwrap_or_default();
+        Ok(explain::result_of([vec![first], below].concat()))
+    }
+
+    async fn change(&self, statement: Statement<'_>) -> Result<ResultSet> {
+        let undo = Undo::new(&self.txn);
+        let _active =
+            begin(&self.engine, statement.catalog, statement.parsed, true, &self.request_tag);
+        let result =
+            Change::new(&self.engine, &self.txn, self.pin().schema(), statement).run().await;
         if result.is_ok() {
             undo.keep();
         }
@@ -365,13 +365,15 @@ impl ReadOnlyTransaction {
         let activity = &self.engine.activity;
         let database = self.schema.catalog().prefix;
         let execution = Execution::begin(activity, database, &parsed.text, false);
-        execution.of(as_written(self.run_newest(parsed, params).await, parsed))
+        execution.of(as_written(self.run_newest(parsed, params).await, parsed, params))
     }
 
     async fn run_newest(&self, parsed: &Parsed, params: &Params) -> Result<ResultSet> {
         let schema = &self.schema;
         if let Some(expected) = schema.expected()
-            && parsed.point(expected).is_some()
+            && matches!(parsed.statement(), Ast::Query(_))
+            && let Ok(Some(program)) = parsed.query_program(expected, params, false)
+            && program.plan.reads_single_key()
             && let Some(result) =
                 schema.try_first_read(self.run_under(expected, parsed, params)).await
         {
@@ -410,8 +412,8 @@ impl ReadOnlyTransaction {
 }
 
 /// Makes a result or an error refer to the statement as the user wrote it.
-fn as_written(result: Result<ResultSet>, parsed: &Parsed) -> Result<ResultSet> {
-    let mut result = result.map_err(|error| locate(error, parsed))?;
+fn as_written(result: Result<ResultSet>, parsed: &Parsed, params: &Params) -> Result<ResultSet> {
+    let mut result = result.map_err(|error| locate(of_parameter(error, params), parsed))?;
     result.columns.iter_mut().for_each(|column| parsed.restore_name(&mut column.name));
     Ok(result)
 }
@@ -487,6 +489,30 @@ fn begin(
     engine.activity.begin(catalog.prefix, work, tag.clone())
 }
 
+async fn run_query(
+    occasion: Occasion<'_>,
+    catalog: &Catalog,
+    parsed: &Parsed,
+    query: &Query,
+    tag: &RequestTag,
+) -> Result<ResultSet> {
+    let Occasion { engine, params, .. } = occasion;
+    let is_read_write = matches!(occasion.reader, Reader::ReadWrite(..));
+    let listed = || begin(engine, catalog, parsed, is_read_write, tag);
+    if let Some(program) = parsed.query_program(catalog, params, is_read_write)? {
+        // A read of one key is over before anybody could look for it.
+        let active = (!program.plan.reads_single_key()).then(listed);
+        return program.query(occasion, active).await;
+    }
+    let active = listed();
+    let planned = engine.plan_kept(catalog, &occasion.reader, parsed, query, params).await?;
+    let columns = planned.columns.clone();
+    let profile = parsed.is_profiled.then(|| Profile::of_datafusion(planned.plan.clone()));
+    let rows = planned.stream()?.holding(active);
+    let unnamed = dialect::columns::unnamed(query, catalog, &columns);
+    Ok(ResultSet::of_query(Tag::Select, columns, rows).with_unnamed(unnamed).with_profile(profile))
+}
+
 /// Runs a read-only statement. Returns `None` if the statement changes rows or a sequence.
 pub(crate) async fn read_statement(
     engine: &Engine,
@@ -506,29 +532,19 @@ pub(crate) async fn read_statement(
         Ast::Query(query) if parsed.reads_counters => {
             Box::pin(counters::run(engine, catalog, &reader, parsed, query, params)).await
         }
-        Ast::Query(query) => match parsed.point(catalog) {
-            Some(point) => point.read(&reader, params).await,
-            None => {
-                let is_read_write = matches!(reader, Reader::ReadWrite(..));
-                let active = begin(engine, catalog, parsed, is_read_write, tag);
-                if let Some(range) = parsed.range(catalog)
-                    && let Some(result) = Box::pin(range.read(&reader, params)).await.transpose()
-                {
-                    return Some(result);
-                }
-                let planned = engine.plan_kept(catalog, &reader, parsed, query, params).await;
-                planned.and_then(|planned| {
-                    let columns = planned.columns.clone();
-                    let profile = parsed.is_profiled.then(|| Profile(planned.plan.clone()));
-                    let rows = planned.stream()?.holding(active);
-                    let unnamed = dialect::columns::unnamed(query, catalog, &columns);
-                    let result = ResultSet::of_query(Tag::Select, columns, rows);
-                    Ok(result.with_unnamed(unnamed).with_profile(profile))
-                })
-            }
-        },
+        Ast::Query(query) => {
+            let occasion = Occasion { engine, reader, params, is_measured: parsed.is_profiled };
+            run_query(occasion, catalog, parsed, query, tag).await
+        }
         Ast::Explain { analyze, query } => {
-            explain(engine, catalog, &reader, query, *analyze, params).await
+            let occasion = Occasion { engine, reader, params, is_measured: *analyze };
+            Box::pin(explain(occasion, catalog, parsed, query)).await
+        }
+        Ast::ExplainChange { analyze: false, .. } => {
+            let change = parsed.explained_change()?;
+            let occasion = Occasion { engine, reader, params, is_measured: false };
+            let lines = Statement { parsed: &change, catalog, params }.explain(occasion);
+            Box::pin(lines).await.map(explain::result_of)
         }
         Ast::Show(Show::Tables) => Ok(show::tables(catalog)),
         Ast::Show(Show::Indexes(None)) => Ok(show::indexes(catalog.tables())),

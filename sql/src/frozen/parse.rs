@@ -142,6 +142,7 @@ pub fn parse(sql: &str) -> Result<Statement> {
         Ast::Session(SessionCommand::SetTimeout(_) | SessionCommand::ShowTimeout) => {
             return Err(session::needs_session().into());
         }
+        Ast::ExplainChange { .. } => return Err(needs_session("EXPLAIN of a change")),
         Ast::Query(query) => Statement::Query(query),
         Ast::Explain { analyze, query } => Statement::Explain { analyze, query },
         Ast::Dml(Dml::Insert(statement), _) => Statement::Insert(statement),

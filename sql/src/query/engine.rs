@@ -15,6 +15,7 @@ use super::functions::expressions;
 use super::functions::expressions::GoogleOperators;
 use super::functions::zones::Zone;
 use super::functions::{casts, decimals, documents, forms, lists, pending, values};
+use super::native::Ambient;
 use super::parsed::Parsed;
 use super::result::RowStream;
 use super::rules::{conversions, unnest};
@@ -72,13 +73,6 @@ const BATCHES_AHEAD: usize = 2;
 const PARSED_MAX: usize = 1_024;
 const PARSED_BYTES_MAX: usize = 4_096;
 
-/// The functions that DataFusion cannot evaluate, because it expects its optimiser to replace them.
-const REPLACED: [&str; 7] =
-    ["arrow_cast", "arrow_try_cast", "cast_to_type", "coalesce", "nvl", "nvl2", "try_cast_to_type"];
-
-/// Expressions that DataFusion can evaluate.
-pub(crate) type CompiledExprs = Arc<[Arc<dyn PhysicalExpr>]>;
-
 /// DataFusion's state, hidden behind a trait object. The compiler checks that the values in each
 /// future can move between threads. Without the trait object, it would examine all of DataFusion's
 /// types for every `async` function that holds a database across an `await`. For a crate like
@@ -92,8 +86,7 @@ pub(crate) struct Engine {
     /// A copy of `state` without the hundreds of scalar functions, so that it is cheap to clone.
     /// Each query sets its start time in a clone.
     planner: State,
-    /// The client of a simulated universe. Queries take the current time from its clock.
-    simulated: Option<Client>,
+    pub(crate) ambient: Arc<Ambient>,
     pub(crate) memory: Arc<Memory>,
     types: Arc<dyn TypePlanner>,
     planners: Vec<Arc<dyn ExprPlanner>>,
@@ -101,7 +94,7 @@ pub(crate) struct Engine {
     estimates: Arc<Estimates>,
     pub(crate) activity: Arc<Activity>,
     /// The number of rows that queries have read from tables.
-    rows_read: Arc<AtomicU64>,
+    pub(crate) rows_read: Arc<AtomicU64>,
 }
 
 /// A query, ready to run.
@@ -152,7 +145,7 @@ impl Engine {
         Ok(Engine {
             memory: Arc::default(),
             planner: Box::new(Arc::new(planner)),
-            simulated,
+            ambient: Arc::new(Ambient::new(simulated)?),
             state: Box::new(Arc::new(state)),
             types: Arc::new(GoogleTypes),
             planners,
@@ -167,7 +160,7 @@ impl Engine {
     fn start(&self) -> SessionState {
         let mut planner = self.planner.clone();
         planner.mark_start_execution();
-        if let Some(client) = &self.simulated {
+        if let Some(client) = &self.ambient.simulated {
             let now = client.now().ok().and_then(|now| i64::try_from(now.latest().micros()).ok());
             planner.execution_props_mut().query_execution_start_time =
                 now.and_then(DateTime::from_timestamp_micros);
@@ -236,83 +229,6 @@ impl Engine {
         }
         planners.extend(self.planners.iter().cloned());
         planners
-    }
-
-    /// Plans expressions over the columns of one row. `zone` is the database's default time zone,
-    /// or `None` for UTC.
-    ///
-    /// # Errors
-    /// An expression is invalid.
-    pub(crate) fn expressions(
-        &self,
-        mut all: Vec<ast::Expr>,
-        schema: &DFSchema,
-        zone: Option<&Zone>,
-    ) -> Result<Vec<Expr>> {
-        let catalog = Catalog::default();
-        let named = Mutex::default();
-        let planners = self.planners_for(access::Members::of(&all), zone);
-        folding::fold(&mut all);
-        let tables = Tables {
-            engine: self,
-            catalog: &catalog,
-            reader: None,
-            system: &[],
-            named: &named,
-            planners,
-        };
-        let sql = SqlToRel::new_with_options(&tables, parser_options());
-        let columns: Vec<&str> = schema.fields().iter().map(|field| &field.name()[..]).collect();
-        let plan = |expr: ast::Expr| {
-            let planned = sql.sql_to_expr(expr, schema, &mut PlannerContext::new());
-            let planned = planned.and_then(|expr| conversions::of_expr(expr, schema, zone).data());
-            planned.map_err(|error| from_datafusion(error, &columns))
-        };
-        all.into_iter().map(plan).collect()
-    }
-
-    /// Compiles planned expressions. If `has_time` is set, functions such as `CURRENT_TIMESTAMP`
-    /// are replaced with the time of this call.
-    ///
-    /// # Errors
-    /// The types do not match.
-    pub(crate) fn physical(
-        &self,
-        all: &[Expr],
-        schema: &DFSchema,
-        has_time: bool,
-    ) -> Result<CompiledExprs> {
-        let planner = self.start();
-        let context = SimplifyContext::builder()
-            .with_schema(Arc::new(schema.clone()))
-            .with_config_options(planner.config_options().clone())
-            .with_query_execution_start_time(planner.execution_props().query_execution_start_time)
-            .build();
-        let simplifier = ExprSimplifier::new(context.clone());
-        let compile = |expr: &Expr| {
-            let expr = simplifier.coerce(expr.clone(), schema)?;
-            let expr = if has_time {
-                simplifier.simplify(expr)?
-            } else {
-                expr.transform_up(|part| replaced(part, &context)).data()?
-            };
-            planner.create_physical_expr(expr, schema)
-        };
-        let compiled = all.iter().map(compile).collect::<datafusion::error::Result<_>>();
-        compiled.map_err(|error| from_datafusion(error, &[]))
-    }
-}
-
-/// Replaces a call of a function in [`REPLACED`] with the expression that computes it.
-fn replaced(expr: Expr, context: &SimplifyContext) -> datafusion::error::Result<Transformed<Expr>> {
-    match expr {
-        Expr::ScalarFunction(call) if REPLACED.contains(&call.func.name()) => {
-            Ok(match call.func.simplify(call.args, context)? {
-                ExprSimplifyResult::Simplified(expr) => Transformed::yes(expr),
-                ExprSimplifyResult::Original(args) => Transformed::no(call.func.call(args)),
-            })
-        }
-        other => Ok(Transformed::no(other)),
     }
 }
 

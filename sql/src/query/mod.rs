@@ -3,11 +3,8 @@
 //! ```text
 //! parsed        text → statement, cached by text
 //!   ├─ parameters      the types of parameters without a declared type
-//!   ├─ point    whole key given: one read or write of single rows, without DataFusion
-//!   ├─ range    a short range of keys, without DataFusion
-//!   │    ├─ simple      recognises the queries of both
-//!   │    └─ scalar      simple expressions
-//!   └─ engine   every other query
+//!   ├─ native   Meridian's own engine: statements, and the expressions of schemas
+//!   └─ engine   DataFusion: what the binder refuses, and snapshot queries of whole tables
 //!        ├─ template    logical plans with placeholders, kept between runs
 //!        ├─ dialect     GoogleSQL → syntax that DataFusion plans
 //!        ├─ functions   functions and operators of GoogleSQL
@@ -16,7 +13,6 @@
 //! counters      queries that read the counters of sequences
 //! structs       STRUCT values in Arrow
 //! protos        the protocol buffer types of results
-//! formula       expressions over single rows: DEFAULT, CHECK, generated columns, THEN RETURN
 //! ```
 
 pub(crate) mod counters;
@@ -24,32 +20,34 @@ pub(crate) mod dialect;
 pub(crate) mod engine;
 pub(crate) mod explain;
 pub(crate) mod failures;
-pub(crate) mod formula;
 pub(crate) mod functions;
+pub(crate) mod native;
 pub(crate) mod parameters;
 pub(crate) mod parsed;
-pub(crate) mod point;
 pub(crate) mod profile;
 pub(crate) mod protos;
-pub(crate) mod range;
 pub mod result;
 pub mod rules;
-pub(crate) mod scalar;
 pub mod scan;
-mod simple;
 pub(crate) mod stack;
 pub(crate) mod structs;
 pub(crate) mod template;
 mod typed_parameters;
 
 use std::collections::BTreeMap;
-use tables::Value;
+use tables::{Error, ErrorKind, Value};
 
 /// Query parameter values. The key for `@name` is `name`, in lower case.
 pub type Params = BTreeMap<String, Value>;
 
 /// No parameters.
 pub(crate) static NO_PARAMS: Params = BTreeMap::new();
+
+/// Returns a parameter's value.
+pub(crate) fn param<'p>(name: &str, params: &'p Params) -> tables::internal::Result<&'p Value> {
+    let missing = || Error::new(ErrorKind::Parameter, format!("parameter @{name} has no value"));
+    params.get(name).ok_or_else(missing)
+}
 
 /// Builds parameters from name-value pairs: `params(&[("id", 1.into())])`.
 pub fn params(pairs: &[(&str, Value)]) -> Params {

@@ -11,11 +11,11 @@
 //! | elsewhere | unknown |
 
 use super::parsed::Parsed;
-use super::point::insert_columns;
-use super::scalar::param_name;
+use crate::execute::dml::columns::insert_columns;
 use crate::parser::Dml;
 use crate::parser::dml::Returning;
 use crate::parser::{Ast, InsertSource, Name, hints};
+use language::bind::parameter_name;
 use sqlparser::ast::{
     Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments, LimitClause, Query,
     TableFactor, Value as Literal, Visit, Visitor,
@@ -153,7 +153,7 @@ impl Places<'_> {
             Expr::Nested(inner) => self.note(inner, of),
             Expr::Value(literal) => {
                 if let Literal::Placeholder(name) = &literal.value
-                    && let Some(name) = param_name(name)
+                    && let Some(name) = parameter_name(name)
                 {
                     let known = self.found.entry(name).or_default();
                     *known = known.or(of);

@@ -1,25 +1,33 @@
-//! A parsed statement, with its fast paths and its plan template for one schema.
+//! A parsed statement, with its plans.
 
 use super::counters;
 use super::dialect::sequences;
 use super::engine::Engine;
-use super::functions::zones::Zone;
-use super::point::Point;
-use super::range::Range;
+use super::failures::from_panic;
+use super::native::{Cache, Choice, Part, Program};
+use super::result::Tag;
 use super::stack;
 use super::template::Template;
 use super::{Params, typed_parameters};
 use crate::parser::conflict::OnConflict;
-use crate::parser::{self, Ast, Delete, Dml, PlacementCommand, SessionCommand, Update, pending};
+use crate::parser::hints::StatementHints;
+use crate::parser::{
+    self, Ast, Delete, Dml, InsertSource, Name, PlacementCommand, SessionCommand, Update, pending,
+};
 use crate::system;
+use engine::Settings;
+use language::bind::{self, Bound, Environment, Parameters};
 use parking_lot::Mutex;
 use proto::KeyRange;
+use scalar::Zone;
 use sqlparser::ast::Expr;
 use std::ops::Deref;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use tables::Field;
 use tables::catalog::Catalog;
 use tables::internal::Result;
+use tables::{Code, ErrorKind};
 use tables::{Error, Prefix};
 use truetime::Timestamp;
 
@@ -30,7 +38,7 @@ type SchemaId = (Prefix, Timestamp);
 /// state in [`Engine`](super::engine::Engine).
 type Tree = Arc<dyn Deref<Target = Ast> + Send + Sync>;
 
-/// A parsed statement. It also caches its fast paths and plan for the schema it was last used with.
+/// A parsed statement. It also caches its plans.
 pub struct Parsed {
     tree: Tree,
     /// The columns whose names [`typed`](Self::typed) has changed: the new name, and the written one.
@@ -42,13 +50,15 @@ pub struct Parsed {
     pub(crate) takes_numbers: bool,
     /// Whether the statement is a query that reads the counter of a sequence.
     pub(crate) reads_counters: bool,
-    /// Whether the result keeps its plan for profiling. The fast paths have no plan, so a profiled
-    /// query does not use them.
+    /// Whether the statement has `FOR UPDATE`.
+    pub(crate) is_for_update: bool,
+    /// Whether the result keeps its plan for profiling.
     pub(crate) is_profiled: bool,
+    hints: Arc<StatementHints>,
+    choice: Choice,
     /// The primary key range to which an `UPDATE` or `DELETE` without subqueries is restricted.
     pub(crate) within: Option<KeyRange>,
-    point: Compiled<Point>,
-    range: Compiled<Range>,
+    programs: Arc<Cache>,
     template: Compiled<Template>,
 }
 
@@ -89,9 +99,10 @@ pub enum StatementKind {
 
 impl Parsed {
     pub(crate) fn new(sql: &str) -> Result<Parsed> {
-        let ast = stack::parsing(|| parser::parse(sql))?;
+        let (ast, hints) = stack::parsing(|| parser::parse_with_hints(sql))?;
         check_time_zone(&ast)?;
-        match &ast {
+        let explained = if let Ast::ExplainChange { change, .. } = &ast { change } else { &ast };
+        match explained {
             Ast::Query(query) | Ast::Explain { query, .. } => pending::refuse_in(query)?,
             Ast::Dml(Dml::Update(update), _) => pending::refuse_in(&update.filter)?,
             Ast::Dml(Dml::Delete(delete), _) => pending::refuse_in(&delete.filter)?,
@@ -103,7 +114,7 @@ impl Parsed {
             }
             _ => {}
         }
-        Ok(Parsed::of(ast, sql.into()))
+        Ok(Parsed { hints: Arc::new(hints), ..Parsed::of(ast, sql.into()) })
     }
 
     /// Wraps the tree of a statement with this text.
@@ -112,13 +123,15 @@ impl Parsed {
             shows_schema: shows_schema(&ast),
             takes_numbers: matches!(&ast, Ast::Query(query) if sequences::is_called_by(query)),
             reads_counters: matches!(&ast, Ast::Query(query) if counters::is_read_by(query)),
+            is_for_update: is_for_update(&ast),
+            hints: Arc::default(),
+            choice: Choice::Best,
             tree: Arc::new(Box::new(ast)),
             text,
             is_profiled: false,
             within: None,
             names: Vec::new(),
-            point: Compiled::new(),
-            range: Compiled::new(),
+            programs: Arc::default(),
             template: Compiled::new(),
         }
     }
@@ -130,28 +143,68 @@ impl Parsed {
             text: self.text.clone(),
             within: self.within.clone(),
             names: self.names.clone(),
-            point: Compiled::new(),
-            range: Compiled::new(),
+            hints: self.hints.clone(),
+            programs: Arc::default(),
             template: Compiled::new(),
             ..*self
         }
     }
 
+    /// Wraps another tree for the same text.
+    fn with_tree(&self, ast: Ast) -> Parsed {
+        Parsed {
+            hints: self.hints.clone(),
+            choice: self.choice,
+            ..Parsed::of(ast, self.text.clone())
+        }
+    }
+
+    /// Returns the same statement for another engine.
+    pub(crate) fn on(&self, choice: Choice) -> Parsed {
+        Parsed { choice, ..self.uncached() }
+    }
+
     /// Returns the same query, with a result that keeps its plan.
-    pub fn profiled(&self) -> Result<Parsed> {
+    pub(crate) fn profiled(&self) -> Result<Parsed> {
         if self.kind() != StatementKind::Query {
             return Err(Error::unsupported("profile() accepts only SELECT"));
         }
-        Ok(Parsed { is_profiled: true, ..self.uncached() })
+        Ok(self.measured())
     }
 
-    /// Returns the `EXPLAIN` statement for a query.
+    /// Returns the same query or change, with a result that keeps its plan.
+    pub fn measured(&self) -> Parsed {
+        Parsed { is_profiled: true, programs: self.programs.clone(), ..self.uncached() }
+    }
+
+    /// Returns the `EXPLAIN` statement for a query or a change.
     pub fn explained(&self) -> Result<Parsed> {
-        let Ast::Query(query) = self.statement() else {
-            return Err(Error::unsupported("only queries have a plan"));
-        };
-        let query = stack::parsing(|| query.clone());
-        Ok(Parsed::of(Ast::Explain { analyze: false, query }, self.text.clone()))
+        stack::parsing(|| match self.statement() {
+            Ast::Query(query) => {
+                Ok(self.with_tree(Ast::Explain { analyze: false, query: query.clone() }))
+            }
+            change @ Ast::Dml(..) => Ok(self.with_tree(Ast::ExplainChange {
+                analyze: false,
+                change: Box::new(change.clone()),
+            })),
+            _ => Err(Error::unsupported("only queries and changes of rows have a plan")),
+        })
+    }
+
+    /// The change that an `EXPLAIN` is about.
+    pub(crate) fn explained_change(&self) -> Option<Parsed> {
+        let Ast::ExplainChange { change, .. } = self.statement() else { return None };
+        Some(stack::parsing(|| self.with_tree(Ast::clone(change))))
+    }
+
+    /// The kind of a change, and its table.
+    pub(crate) fn changed_table(&self) -> Option<(Tag, &Name)> {
+        match self.statement() {
+            Ast::Dml(Dml::Insert(of), _) => Some((Tag::Insert, &of.table)),
+            Ast::Dml(Dml::Update(of), _) => Some((Tag::Update, &of.table)),
+            Ast::Dml(Dml::Delete(of), _) => Some((Tag::Delete, &of.table)),
+            _ => None,
+        }
     }
 
     /// Returns the same `UPDATE` or `DELETE`, restricted to a range of primary keys.
@@ -166,7 +219,7 @@ impl Parsed {
             return Ok(self.clone());
         }
         Ok(stack::parsing(|| match typed_parameters::bind(self.statement(), &literals) {
-            Some((ast, names)) => Arc::new(Parsed { names, ..Parsed::of(ast, self.text.clone()) }),
+            Some((ast, names)) => Arc::new(Parsed { names, ..self.with_tree(ast) }),
             None => self.clone(),
         }))
     }
@@ -197,9 +250,9 @@ impl Parsed {
         }
     }
 
-    /// Whether the statement is an `INSERT`, `UPDATE` or `DELETE`.
+    /// Whether the statement is an `INSERT`, `UPDATE` or `DELETE`, or runs one.
     pub fn is_dml(&self) -> bool {
-        matches!(self.statement(), Ast::Dml(..))
+        matches!(self.statement(), Ast::Dml(..) | Ast::ExplainChange { analyze: true, .. })
     }
 
     pub(crate) fn statement(&self) -> &Ast {
@@ -226,7 +279,9 @@ impl Parsed {
     /// Refuses all statements but `SELECT` and `EXPLAIN`.
     pub(crate) fn check_query(&self) -> Result<()> {
         match self.statement() {
-            Ast::Query(_) | Ast::Explain { .. } => Ok(()),
+            Ast::Query(_) | Ast::Explain { .. } | Ast::ExplainChange { analyze: false, .. } => {
+                Ok(())
+            }
             _ => Err(self.refusal("query() accepts only SELECT and EXPLAIN")),
         }
     }
@@ -241,20 +296,94 @@ impl Parsed {
         }
     }
 
-    /// Returns the single-key fast path, compiled for `catalog`, if the session may use it.
-    pub(crate) fn point(&self, catalog: &Catalog) -> Option<Arc<Point>> {
-        let has_clause = self.conflict().is_some() || self.asserted().is_some();
-        if has_clause || self.is_profiled || self.within.is_some() {
-            return None;
+    /// Returns the program of a query, or `None` if DataFusion is to run it.
+    pub(crate) fn query_program(
+        &self,
+        catalog: &Catalog,
+        params: &Params,
+        is_locking: bool,
+    ) -> Result<Option<Arc<Program>>> {
+        let (Ast::Query(query) | Ast::Explain { query, .. }) = self.statement() else {
+            return Ok(None);
+        };
+        let bind =
+            |environment: Environment<'_>| Ok((bind::query(environment, query)?, Vec::new()));
+        let Some(program) =
+            self.unless_refused(|| self.program(Part::Rows, catalog, params, bind))?
+        else {
+            return Ok(None);
+        };
+        if program.is_for_update && !is_locking {
+            let error = Error::new(Code::NotAllowed, "FOR UPDATE needs a read-write transaction");
+            return Err(error.with_hint("run BEGIN first, or leave FOR UPDATE out"));
         }
-        let point = self.point.get(catalog, || Point::compile(self.statement(), catalog));
-        point.filter(|point| point.is_allowed(catalog))
+        // DataFusion scans a table in parallel, but it follows no hint for a join.
+        let is_analytic =
+            !is_locking && program.plan.scans_whole_table() && !self.hints.has_joins();
+        Ok((self.choice != Choice::Best || !is_analytic).then_some(program))
     }
 
-    /// Returns the range fast path, if the session may use it.
-    pub(crate) fn range(&self, catalog: &Catalog) -> Option<Arc<Range>> {
-        let range = self.range.get(catalog, || Range::compile(self.statement(), catalog));
-        range.filter(|range| !self.is_profiled && range.is_allowed(catalog))
+    /// Returns the program of a part, if the session may run it. `bind` also returns the positions
+    /// that the program uses of each given row.
+    pub(crate) fn program(
+        &self,
+        part: Part,
+        catalog: &Catalog,
+        params: &Params,
+        bind: impl FnOnce(Environment<'_>) -> Result<(Bound, Vec<usize>)>,
+    ) -> Result<Arc<Program>> {
+        let program =
+            self.programs.get(part, catalog, params, |types| self.compile(catalog, types, bind))?;
+        program.privileges.check(catalog).map(|()| program)
+    }
+
+    /// Like [`program`](Self::program), for a part that is not kept.
+    pub(crate) fn program_once(
+        &self,
+        catalog: &Catalog,
+        params: &Params,
+        bind: impl FnOnce(Environment<'_>) -> Result<(Bound, Vec<usize>)>,
+    ) -> Result<Arc<Program>> {
+        let program = self.compile(catalog, &Parameters::of(params), bind)?;
+        program.privileges.check(catalog).map(|()| Arc::new(program))
+    }
+
+    fn compile(
+        &self,
+        catalog: &Catalog,
+        parameters: &Parameters,
+        bind: impl FnOnce(Environment<'_>) -> Result<(Bound, Vec<usize>)>,
+    ) -> Result<Program> {
+        let zone = Zone::of(catalog)?;
+        let settings =
+            if let Choice::Native(settings) = self.choice { settings } else { Settings::default() };
+        let compile = AssertUnwindSafe(|| {
+            let (bound, used) =
+                bind(Environment { catalog, zone: zone.as_ref(), parameters, hints: &self.hints })?;
+            Program::new(bound, used, settings)
+        });
+        stack::parsing(|| catch_unwind(compile)).unwrap_or_else(|panic| Err(from_panic(&*panic)))
+    }
+
+    /// Turns a refusal into `None`, so that DataFusion runs the statement or explains its fault. The
+    /// refusal stands if DataFusion lacks what the statement needs, and if it is a bug.
+    pub(crate) fn unless_refused(
+        &self,
+        program: impl FnOnce() -> Result<Arc<Program>>,
+    ) -> Result<Option<Arc<Program>>> {
+        if self.choice == Choice::DataFusion {
+            return Ok(None);
+        }
+        match program() {
+            Err(error)
+                if self.choice == Choice::Best
+                    && !self.is_for_update
+                    && error.kind() != ErrorKind::Internal =>
+            {
+                Ok(None)
+            }
+            program => program.map(Some),
+        }
     }
 
     /// Returns the query's template. Sessions with a role get none, because their plans contain
@@ -275,6 +404,19 @@ pub(crate) fn check_time_zone(ast: &Ast) -> Result<()> {
         Zone::find(&zone.text).map_err(|error| error.at(zone.position))?;
     }
     Ok(())
+}
+
+fn is_for_update(ast: &Ast) -> bool {
+    match ast {
+        Ast::Query(query) | Ast::Explain { query, .. } => bind::is_for_update(query),
+        Ast::Dml(Dml::Insert(insert), _) => {
+            matches!(&insert.source, InsertSource::Query(query) if bind::is_for_update(query))
+        }
+        Ast::Dml(Dml::Update(Update { filter, .. }) | Dml::Delete(Delete { filter, .. }), _) => {
+            bind::is_for_update(filter)
+        }
+        _ => false,
+    }
 }
 
 /// Whether a statement shows the schema, as `SHOW TABLES` and queries on system tables do.

@@ -4,10 +4,10 @@
 //! protocol buffer type only if it returns a table column or a parameter unchanged.
 
 use super::parsed::Parsed;
-use super::scalar::param_name;
 use crate::parser::Ast;
 use datafusion::common::{Column, TableReference};
 use datafusion::logical_expr::{Distinct, Expr, LogicalPlan};
+use language::bind::parameter_name;
 use sqlparser::ast::{self, SelectItem, SetExpr};
 
 impl Parsed {
@@ -25,7 +25,7 @@ impl Parsed {
             if let ast::Expr::Value(literal) = expr
                 && let ast::Value::Placeholder(name) = &literal.value
             {
-                found.extend(param_name(name).map(|name| (index, name)));
+                found.extend(parameter_name(name).map(|name| (index, name)));
             }
         }
         found

@@ -10,14 +10,15 @@
 
 use super::Params;
 use super::dialect::syntax::{literal_of, parameter_of};
+use super::param;
 use super::rules::repeats::Written;
-use super::scalar::{param, param_name};
 use super::scan::Reader;
 use super::scan::provider::TableScan;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
 use datafusion::datasource::{provider_as_source, source_as_provider};
 use datafusion::error::{DataFusionError, Result};
 use datafusion::logical_expr::{Expr, LogicalPlan};
+use language::bind::parameter_name;
 use proto::KeyRange;
 use sqlparser::ast::{
     self, BinaryOperator, LimitClause, Query, Select, UnaryOperator, Visit, Visitor,
@@ -62,7 +63,7 @@ impl Template {
         let external = |error: Error| DataFusionError::External(Box::new(error));
         let with_value = |expr: Expr, written: fn(&Value) -> ast::Expr| {
             let Expr::Placeholder(placeholder) = &expr else { return Ok(Transformed::no(expr)) };
-            let name = param_name(&placeholder.id).unwrap_or_default();
+            let name = parameter_name(&placeholder.id).unwrap_or_default();
             literal(written(param(&name, params).map_err(external)?)).map(Transformed::yes)
         };
         let bound = |node: LogicalPlan| match node {
@@ -187,7 +188,7 @@ fn compared(column: &ast::Expr, value: &ast::Expr) -> usize {
 
 fn is_parameter(expr: &ast::Expr) -> bool {
     let ast::Expr::Value(value) = expr else { return false };
-    matches!(&value.value, ast::Value::Placeholder(name) if param_name(name).is_some())
+    matches!(&value.value, ast::Value::Placeholder(name) if parameter_name(name).is_some())
 }
 
 #[cfg(test)]

@@ -6,8 +6,8 @@
 
 use super::Params;
 use super::dialect::names::of_column;
-use super::scalar::param_name;
 use crate::parser::{self, Ast, Dml, InsertSource};
+use language::bind::parameter_name;
 use sqlparser::ast::{
     Expr, Ident, LimitClause, Query, Select, SelectItem, SetExpr, Value as Literal, VisitMut,
     VisitorMut,
@@ -178,7 +178,7 @@ impl VisitorMut for Binder<'_> {
         if let Expr::Value(value) = expr
             && let Literal::Placeholder(name) = &value.value
             && let Some((literal, is_struct)) =
-                param_name(name).and_then(|name| self.literals.get(&name))
+                parameter_name(name).and_then(|name| self.literals.get(&name))
             && (*is_struct || self.is_result.last() == Some(&true))
         {
             *expr = literal.clone();

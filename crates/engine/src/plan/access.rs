@@ -53,7 +53,8 @@ impl Planner {
         {
             return self.spool(scan, conditions, &own);
         }
-        let is_gate = |of: &&Condition| of.may_move() && !of.uses_any(&own) && !of.expr.has_subquery();
+        let is_gate =
+            |of: &&Condition| of.may_move() && !of.uses_any(&own) && !of.expr.has_subquery();
         let gates: Vec<Condition> = conditions.iter().filter(is_gate).cloned().collect();
         let is_ensured =
             |of: &Condition| best.reads[0].ensured.iter().any(|own| std::ptr::eq(*own, &*of.expr));
@@ -109,7 +110,12 @@ impl Planner {
     }
 
     /// The paths that have all rows that can meet the conditions (A2), the primary key first.
-    fn ways(&self, scan: &Scan, columns: &[ScanColumn], conditions: &[Condition]) -> Result<Vec<Way>> {
+    fn ways(
+        &self,
+        scan: &Scan,
+        columns: &[ScanColumn],
+        conditions: &[Condition],
+    ) -> Result<Vec<Way>> {
         let table = &*scan.table;
         let is_never_null = |of: &&ScanColumn| {
             conditions.iter().any(|condition| condition.rejects_null(&|column| column == of.column))
@@ -117,7 +123,9 @@ impl Planner {
         let not_null = Constraint { not_null: true, ..Constraint::default() };
         let mut known = Constraints::new();
         if table.indexes().iter().any(|index| index.definition().null_filtered) {
-            known.extend(columns.iter().filter(is_never_null).map(|of| (of.position, not_null.clone())));
+            known.extend(
+                columns.iter().filter(is_never_null).map(|of| (of.position, not_null.clone())),
+            );
         }
         let positions: Vec<usize> = columns.iter().map(|of| of.position).collect();
         let by_name = |name: &str| -> Result<Way> {
@@ -154,7 +162,8 @@ impl Planner {
         let path = way.path(&scan.table);
         let mut restrictor = Restrictor::new(scan, path);
         let equalities = equalities(&restrictor, conditions);
-        let each: Vec<Restriction> = conditions.iter().map(|of| restrictor.restriction(of)).collect();
+        let each: Vec<Restriction> =
+            conditions.iter().map(|of| restrictor.restriction(of)).collect();
         let read = if equalities.len() == path.parts().len() {
             let (ensured, values) = equalities.values().copied().unzip();
             Read { way, values, restriction: None, ensured }
@@ -174,7 +183,9 @@ impl Planner {
         let arrays = arrays.collect::<Result<Vec<Estimate>>>()?;
         let lengths: Vec<f64> = arrays.iter().map(|of| of.rows).collect();
         let (mut estimate, parts) = match &read.restriction {
-            Some(of) => Estimate::of_scan((0..path.parts().len()).map(|part| of.narrowing(part, &lengths))),
+            Some(of) => {
+                Estimate::of_scan((0..path.parts().len()).map(|part| of.narrowing(part, &lengths)))
+            }
             None => (Estimate::of_scan(std::iter::empty()).0, path.parts().len()),
         };
         if matches!(read.way, Way::Rows(_)) {
@@ -190,7 +201,13 @@ impl Planner {
     }
 
     /// The order of a path's rows, and whether to read it backwards for the goal.
-    fn sorted(&self, scan: &Scan, path: &Path, conditions: &[&Expr], goal: Goal<'_>) -> (Sorted, bool) {
+    fn sorted(
+        &self,
+        scan: &Scan,
+        path: &Path,
+        conditions: &[&Expr],
+        goal: Goal<'_>,
+    ) -> (Sorted, bool) {
         let restrictor = Restrictor::new(scan, path);
         let mut sorted = Sorted::default();
         if !self.has(Rule::Order) {
@@ -228,7 +245,8 @@ impl Planner {
         conditions: &[&'e Expr],
     ) -> Result<Option<Candidate<'e>>> {
         let is_or = |of: &&Expr| matches!(of.kind, ExprKind::Or(_));
-        let others: Vec<&Expr> = conditions.iter().copied().filter(|of| !is_or(of)).take(8).collect();
+        let others: Vec<&Expr> =
+            conditions.iter().copied().filter(|of| !is_or(of)).take(8).collect();
         for or in conditions.iter().copied().filter(is_or).take(4) {
             let Some(assigned) = self.assign(scan, ways, or.operands(), &others)? else { continue };
             let mut reads = Vec::new();
@@ -241,7 +259,8 @@ impl Planner {
                 let mut all: Vec<_> = others.iter().map(|of| restrictor.restriction(of)).collect();
                 all.push(Restriction::or(branches.iter().map(|of| restrictor.restriction(of))));
                 let restriction = Some(Restriction::and(all));
-                let read = Read { way, values: restrictor.values, restriction, ensured: Vec::new() };
+                let read =
+                    Read { way, values: restrictor.values, restriction, ensured: Vec::new() };
                 estimates.push(self.estimate(&read, path)?.0);
                 reads.push(read);
             }
@@ -269,7 +288,8 @@ impl Planner {
                 let estimate = self.candidate(scan, *way, &conditions, Goal::ALL)?.estimate;
                 ranks.push((estimate.whole_scans == 0).then(|| Goal::ALL.rank(estimate, 0)));
             }
-            let keyed = ranks.into_iter().enumerate().filter_map(|(index, rank)| Some((index, rank?)));
+            let keyed =
+                ranks.into_iter().enumerate().filter_map(|(index, rank)| Some((index, rank?)));
             let Some((best, _)) = keyed.min_by(|one, other| one.1.compare(&other.1)) else {
                 return Ok(None);
             };
@@ -279,7 +299,12 @@ impl Planner {
     }
 
     /// Reads a scan that no outer column narrows only once, into a hash table (O14).
-    fn spool(&mut self, scan: &Scan, conditions: &[Condition], own: &BTreeSet<Col>) -> Result<Arc<Node>> {
+    fn spool(
+        &mut self,
+        scan: &Scan,
+        conditions: &[Condition],
+        own: &BTreeSet<Col>,
+    ) -> Result<Arc<Node>> {
         let is_own = |column: Col| own.contains(&column);
         let is_shared = |of: &Condition| of.columns.iter().all(|column| is_own(*column));
         let (shared, each) = super::condition::split(conditions, is_shared);

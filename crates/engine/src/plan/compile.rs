@@ -80,12 +80,18 @@ impl Planner {
         let operands = operands.collect::<Result<Vec<_>>>()?;
         is_constant &= operands.iter().all(|(_, own)| *own);
         let is_last_constant = operands.last().is_some_and(|(_, own)| *own);
-        let kept = |(code, own): (Code, bool)| if own && !is_constant { self.once(code) } else { code };
+        let kept =
+            |(code, own): (Code, bool)| if own && !is_constant { self.once(code) } else { code };
         let operands: Vec<Code> = operands.into_iter().map(kept).collect();
         Ok((self.assemble(expr, operands, is_last_constant)?, is_constant))
     }
 
-    fn assemble(&mut self, expr: &Expr, mut operands: Vec<Code>, is_last_constant: bool) -> Result<Code> {
+    fn assemble(
+        &mut self,
+        expr: &Expr,
+        mut operands: Vec<Code>,
+        is_last_constant: bool,
+    ) -> Result<Code> {
         let malformed = || tables::Error::internal("an operator has the wrong number of operands");
         let pair = |operands: Vec<Code>| operands.try_into().map_err(|_| malformed());
         Ok(match &expr.kind {
@@ -107,7 +113,10 @@ impl Planner {
             ExprKind::Or(_) => Code::Or(operands),
             ExprKind::Case(_) => Code::Case(operands),
             ExprKind::Coalesce(_) => Code::Coalesce(operands),
-            ExprKind::Column(_) | ExprKind::Parameter(_) | ExprKind::Literal(_) | ExprKind::Subquery(_) => {
+            ExprKind::Column(_)
+            | ExprKind::Parameter(_)
+            | ExprKind::Literal(_)
+            | ExprKind::Subquery(_) => {
                 return Err(malformed());
             }
         })
@@ -120,7 +129,9 @@ impl Planner {
         }
         let was_repeated = std::mem::replace(&mut self.is_repeated, !subquery.outer.is_empty());
         let node = match subquery.kind {
-            SubqueryKind::Exists => self.first_rows(&subquery.rel, Vec::new(), &[], None, Some(&one())),
+            SubqueryKind::Exists => {
+                self.first_rows(&subquery.rel, Vec::new(), &[], None, Some(&one()))
+            }
             _ => self.plan(&subquery.rel, Vec::new(), Goal::ALL),
         };
         self.is_repeated = was_repeated;
@@ -131,7 +142,8 @@ impl Planner {
             SubqueryKind::Array(column) => SubplanResult::Array(node.slot(column)?),
         };
         let is_volatile = subquery.is_volatile() && !subquery.outer.is_empty();
-        let subplan = Arc::new(Subplan { node, result, outer: subquery.outer.clone(), is_volatile });
+        let subplan =
+            Arc::new(Subplan { node, result, outer: subquery.outer.clone(), is_volatile });
         self.subplans.insert(address, (subquery.clone(), subplan.clone()));
         Ok(subplan)
     }

@@ -137,7 +137,9 @@ pub(super) fn equivalences(conditions: &[Condition], own: &BTreeSet<Col>) -> Vec
             values.insert(partner, value);
             open.push(partner);
             let partner = Expr::column(partner, value.of.clone());
-            hints.push(Condition::new(Expr::compare(Comparison::Equal, partner, value.clone())).hint());
+            hints.push(
+                Condition::new(Expr::compare(Comparison::Equal, partner, value.clone())).hint(),
+            );
         }
     }
     hints

@@ -33,7 +33,8 @@ impl Goal<'_> {
 
     /// Ranks a plan whose rows are sorted by `sorted` keys of the goal.
     pub fn rank(self, estimate: Estimate, sorted: usize) -> Rank {
-        let mut done = if sorted < self.order.len() { estimate.held(sorted == 0) } else { estimate };
+        let mut done =
+            if sorted < self.order.len() { estimate.held(sorted == 0) } else { estimate };
         if let Some(limit) = self.limit {
             done = done.limited(limit);
         }
@@ -170,7 +171,8 @@ impl Estimate {
 
     /// A join that hashes `right`, or that pairs all rows if it has no keys.
     pub(super) fn hashing(self, right: Estimate, has_keys: bool) -> Estimate {
-        let rows = if has_keys { self.rows.max(right.rows) } else { capped(self.rows * right.rows) };
+        let rows =
+            if has_keys { self.rows.max(right.rows) } else { capped(self.rows * right.rows) };
         // The table costs more than the probes do, so the smaller side is hashed.
         let joined = Estimate { rows, total: capped(self.total + rows * HOLDING), ..self };
         joined.after(right.held(true))

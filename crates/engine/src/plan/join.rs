@@ -75,7 +75,10 @@ impl Planner {
         goal: Goal<'_>,
     ) -> Result<Arc<Node>> {
         let kind = self.kind_under(join, &conditions);
-        if kind == JoinKind::Inner && join.hints == JoinHints::default() && self.has(Rule::JoinOrder) {
+        if kind == JoinKind::Inner
+            && join.hints == JoinHints::default()
+            && self.has(Rule::JoinOrder)
+        {
             return self.inner_joins(join, conditions, goal);
         }
         let right = Input::new(&join.right);
@@ -90,7 +93,8 @@ impl Planner {
             on = [for_right, rest].concat();
             above = staying;
         }
-        let left = self.plan(&join.left, below, if kind == JoinKind::Full { Goal::ALL } else { goal })?;
+        let left =
+            self.plan(&join.left, below, if kind == JoinKind::Full { Goal::ALL } else { goal })?;
         let joined = self.attach(kind, left, &right, &on, join.hints.method, goal)?;
         self.filter(joined, &above)
     }
@@ -143,7 +147,8 @@ impl Planner {
         let group = Group { inputs, columns, conditions };
         let mut starts = Vec::new();
         for (index, input) in group.inputs.iter().enumerate() {
-            if group.is_ready(input, &BTreeSet::new()) && (starts.is_empty() || self.may_compare()) {
+            if group.is_ready(input, &BTreeSet::new()) && (starts.is_empty() || self.may_compare())
+            {
                 let conditions = group.conditions_of(input, None);
                 starts.push((index, self.plan(input.rel, conditions, goal)?));
             }
@@ -168,11 +173,13 @@ impl Planner {
         goal: Goal<'_>,
     ) -> Result<Arc<Node>> {
         let mut joined = group.inputs[first].columns.clone();
-        let mut rest: Vec<usize> = (0..group.inputs.len()).filter(|index| *index != first).collect();
+        let mut rest: Vec<usize> =
+            (0..group.inputs.len()).filter(|index| *index != first).collect();
         while !rest.is_empty() {
             let ready = rest.iter().map(|index| (*index, &group.inputs[*index]));
             let ready = ready.filter(|(_, input)| group.is_ready(input, &joined));
-            let ready = ready.map(|(index, input)| (index, group.conditions_of(input, Some(&joined))));
+            let ready =
+                ready.map(|(index, input)| (index, group.conditions_of(input, Some(&joined))));
             let (connected, apart): (Vec<_>, Vec<_>) = ready.partition(|(index, conditions)| {
                 conditions.iter().any(|of| of.uses_any(&joined))
                     || group.inputs[*index].outer.iter().any(|column| joined.contains(column))
@@ -181,7 +188,8 @@ impl Planner {
             for (index, on) in if connected.is_empty() { apart } else { connected } {
                 if steps.is_empty() || self.may_compare() {
                     let right = &group.inputs[index];
-                    let step = self.attach(JoinKind::Inner, plan.clone(), right, &on, None, goal)?;
+                    let step =
+                        self.attach(JoinKind::Inner, plan.clone(), right, &on, None, goal)?;
                     steps.push((index, step));
                 }
             }
@@ -273,7 +281,8 @@ impl Planner {
             estimate.rows = estimate.rows.max(left.estimate.rows);
         }
         let columns = [&left.columns[..], &node.columns].concat();
-        let operator = Operator::LookupJoin { kind, left, right: Dependent { node, outer, arguments } };
+        let operator =
+            Operator::LookupJoin { kind, left, right: Dependent { node, outer, arguments } };
         Ok(self.node(operator, columns, sorted, estimate))
     }
 
@@ -287,7 +296,8 @@ impl Planner {
         let is_left = |column: Col| left.columns.contains(&column);
         let is_right = |column: Col| right.columns.contains(&column);
         // A full join keeps the right rows that fail a condition (O4).
-        let is_own = |of: &Condition| kind != JoinKind::Full && !of.columns.iter().copied().any(is_left);
+        let is_own =
+            |of: &Condition| kind != JoinKind::Full && !of.columns.iter().copied().any(is_left);
         let (own, shared) = split(on, is_own);
         let input = self.plan(right.rel, own, Goal::ALL)?;
         let mut sides: (Vec<&Expr>, Vec<&Expr>) = (Vec::new(), Vec::new());
@@ -310,7 +320,12 @@ impl Planner {
         let keys = self.compile_all(sides.0, &input.columns)?;
         let right = Hashed { input, keys, probes: self.compile_all(sides.1, &left.columns)? };
         let condition = self.compile_conditions(&rest, &columns)?;
-        Ok(self.node(Operator::HashJoin { kind, left, right, condition }, columns, sorted, estimate))
+        Ok(self.node(
+            Operator::HashJoin { kind, left, right, condition },
+            columns,
+            sorted,
+            estimate,
+        ))
     }
 }
 

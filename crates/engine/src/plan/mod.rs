@@ -231,7 +231,8 @@ impl Planner {
             return self.filter(input, &above);
         }
         let values = self.compile_all(added.iter().map(|(_, expr)| expr), &input.columns)?;
-        let columns = input.columns.iter().chain(added.iter().map(|(own, _)| own)).copied().collect();
+        let columns =
+            input.columns.iter().chain(added.iter().map(|(own, _)| own)).copied().collect();
         let sorted = input.sorted.clone();
         let estimate = input.estimate;
         let mapped = self.node(Operator::Map { input, values }, columns, sorted, estimate);
@@ -256,7 +257,11 @@ impl Planner {
     }
 
     /// Returns the rows of all inputs. Each input names its counterparts of the columns.
-    fn concatenate(&mut self, columns: &[Col], inputs: Vec<(Arc<Node>, &[Col])>) -> Result<Arc<Node>> {
+    fn concatenate(
+        &mut self,
+        columns: &[Col],
+        inputs: Vec<(Arc<Node>, &[Col])>,
+    ) -> Result<Arc<Node>> {
         let kept: Vec<usize> =
             (0..columns.len()).filter(|index| self.needed.contains(&columns[*index])).collect();
         let estimate = Estimate::of_union(inputs.iter().map(|(input, _)| input.estimate));

@@ -242,7 +242,9 @@ impl Node {
 
     pub fn inputs(&self) -> Vec<&Node> {
         match &self.operator {
-            Operator::Scan(_) | Operator::Values(_) | Operator::Given | Operator::Unnest(_) => vec![],
+            Operator::Scan(_) | Operator::Values(_) | Operator::Given | Operator::Unnest(_) => {
+                vec![]
+            }
             Operator::Filter { input, .. }
             | Operator::Map { input, .. }
             | Operator::Spool { table: Hashed { input, .. }, .. }
@@ -267,7 +269,10 @@ impl Node {
             Operator::Spool { table, .. } => table.keys.iter().chain(&table.probes).collect(),
             Operator::Aggregate(of) => of.calls.iter().flat_map(|call| &call.arguments).collect(),
             Operator::Limit { offset, limit, .. } => offset.iter().chain(limit).collect(),
-            Operator::Given | Operator::LookupJoin { .. } | Operator::Sort(_) | Operator::Union(_) => {
+            Operator::Given
+            | Operator::LookupJoin { .. }
+            | Operator::Sort(_)
+            | Operator::Union(_) => {
                 vec![]
             }
         }

@@ -143,7 +143,8 @@ impl Planner {
         };
         sorted.is_unique = keys.iter().all(is_settled);
         let estimate = input.estimate.held(leading == 0);
-        let estimate = Estimate { rows: if sorted.is_single() { 1.0 } else { estimate.rows }, ..estimate };
+        let estimate =
+            Estimate { rows: if sorted.is_single() { 1.0 } else { estimate.rows }, ..estimate };
         let mut accumulations = Vec::with_capacity(calls.len());
         for (_, call) in calls {
             accumulations.push(Accumulation {
@@ -157,7 +158,11 @@ impl Planner {
         }
         let grouping = Grouping {
             keys: keys.iter().map(|key| input.slot(*key)).collect::<Result<_>>()?,
-            presorted: sorted.keys.iter().map(|key| input.slot(key.column)).collect::<Result<_>>()?,
+            presorted: sorted
+                .keys
+                .iter()
+                .map(|key| input.slot(key.column))
+                .collect::<Result<_>>()?,
             calls: accumulations,
             input,
         };
@@ -167,7 +172,11 @@ impl Planner {
 
     /// If all calls are `MIN` or `MAX` of a column, plans the one row that decides each (O16). NaN
     /// is the least float in a key but wins both functions, so floats are left out.
-    fn extremes(&mut self, input: &Rel, calls: &[&(Col, AggregateCall)]) -> Result<Option<Arc<Node>>> {
+    fn extremes(
+        &mut self,
+        input: &Rel,
+        calls: &[&(Col, AggregateCall)],
+    ) -> Result<Option<Arc<Node>>> {
         let extreme = |(_, call): &'_ &(Col, AggregateCall)| {
             let [argument] = &call.arguments[..] else { return None };
             let is_extreme = [&MIN, &MAX].contains(&call.function) && !argument.of.is_float();
@@ -176,7 +185,9 @@ impl Planner {
         };
         let mut is_usable = self.has(Rule::Extremes) && (1..=EXTREMES_MAX).contains(&calls.len());
         input.each_expr(&mut |expr| is_usable &= !expr.is_volatile());
-        let Some(all) = calls.iter().map(extreme).collect::<Option<Vec<_>>>() else { return Ok(None) };
+        let Some(all) = calls.iter().map(extreme).collect::<Option<Vec<_>>>() else {
+            return Ok(None);
+        };
         if !is_usable || !self.may_compare() {
             return Ok(None);
         }
@@ -184,9 +195,16 @@ impl Planner {
         let mut firsts = Vec::new();
         for (key, argument) in all {
             let is_value = vec![Condition::new(argument.is_null().negated())];
-            firsts.push((self.first_rows(input, is_value, &[key], None, Some(&one()))?, &columns[..]));
+            firsts.push((
+                self.first_rows(input, is_value, &[key], None, Some(&one()))?,
+                &columns[..],
+            ));
         }
-        Ok(Some(if firsts.len() == 1 { firsts.remove(0).0 } else { self.concatenate(&columns, firsts)? }))
+        Ok(Some(if firsts.len() == 1 {
+            firsts.remove(0).0
+        } else {
+            self.concatenate(&columns, firsts)?
+        }))
     }
 }
 

@@ -19,19 +19,45 @@ pub(crate) enum Restriction {
     And(Vec<Restriction>),
     Or(Vec<Restriction>),
     /// The value may have a wider type than the part.
-    Compare { part: usize, comparison: Comparison, value: usize },
+    Compare {
+        part: usize,
+        comparison: Comparison,
+        value: usize,
+    },
     /// The part equals the value, which may be NULL.
-    Same { part: usize, value: usize },
-    IsNull { part: usize },
-    IsNotNull { part: usize },
+    Same {
+        part: usize,
+        value: usize,
+    },
+    IsNull {
+        part: usize,
+    },
+    IsNotNull {
+        part: usize,
+    },
     /// The part is an element of an array.
-    In { part: usize, value: usize },
+    In {
+        part: usize,
+        value: usize,
+    },
     /// The parts are the fields of an element of an array. `None` is a field outside the key.
-    RowIn { parts: Vec<Option<usize>>, value: usize },
+    RowIn {
+        parts: Vec<Option<usize>>,
+        value: usize,
+    },
     /// The part is compared with one field of a row.
-    Field { part: usize, comparison: Comparison, value: usize, field: usize },
+    Field {
+        part: usize,
+        comparison: Comparison,
+        value: usize,
+        field: usize,
+    },
     /// The part begins with the value, or with the fixed start of a `LIKE` pattern.
-    Prefix { part: usize, value: usize, is_pattern: bool },
+    Prefix {
+        part: usize,
+        value: usize,
+        is_pattern: bool,
+    },
 }
 
 /// How far a restriction narrows one part of the key.
@@ -75,7 +101,9 @@ impl Restriction {
         match self {
             R::And(all) => each(all, Narrowing::and),
             R::Or(all) => each(all, Narrowing::or),
-            R::Compare { part, comparison, .. } | R::Field { part, comparison, .. } if *part == of => {
+            R::Compare { part, comparison, .. } | R::Field { part, comparison, .. }
+                if *part == of =>
+            {
                 match comparison {
                     Comparison::Equal => Narrowing::Values(1.0),
                     Comparison::Less | Comparison::LessOrEqual => Narrowing::Bounds(false, true),
@@ -126,7 +154,8 @@ impl Restriction {
 
     /// The leading parts come first, because a run drops what makes too many combinations.
     pub(super) fn and(all: impl IntoIterator<Item = Restriction>) -> Restriction {
-        let mut all: Vec<Restriction> = all.into_iter().filter(|of| *of != Restriction::None).collect();
+        let mut all: Vec<Restriction> =
+            all.into_iter().filter(|of| *of != Restriction::None).collect();
         all.sort_by_cached_key(Restriction::first_part);
         if all.len() > 1 { Restriction::And(all) } else { all.pop().unwrap_or(Restriction::None) }
     }
@@ -174,7 +203,9 @@ impl<'e> Restrictor<'e> {
                     parts.iter().flatten().next()?;
                     Restriction::RowIn { parts, value: self.value(&pair[1])? }
                 }
-                None => Restriction::In { part: self.widened(&pair[0])?, value: self.value(&pair[1])? },
+                None => {
+                    Restriction::In { part: self.widened(&pair[0])?, value: self.value(&pair[1])? }
+                }
             },
             ExprKind::IsNull(of) => Restriction::IsNull { part: self.part(of)? },
             ExprKind::Column(_) => self.is(condition, true)?,
@@ -191,7 +222,11 @@ impl<'e> Restrictor<'e> {
                 if is_pattern && begins_with_wildcard(&of[1]) {
                     return None;
                 }
-                Restriction::Prefix { part: self.part(&of[0])?, value: self.value(&of[1])?, is_pattern }
+                Restriction::Prefix {
+                    part: self.part(&of[0])?,
+                    value: self.value(&of[1])?,
+                    is_pattern,
+                }
             }
             _ => return None,
         })
@@ -208,7 +243,12 @@ impl<'e> Restrictor<'e> {
         Some(Restriction::Same { part, value: self.value(&VALUES[usize::from(value)])? })
     }
 
-    fn compare(&mut self, key: &Expr, comparison: Comparison, other: &'e Expr) -> Option<Restriction> {
+    fn compare(
+        &mut self,
+        key: &Expr,
+        comparison: Comparison,
+        other: &'e Expr,
+    ) -> Option<Restriction> {
         let Some(fields) = fields(key) else {
             let part = self.widened(key)?;
             return Some(Restriction::Compare { part, comparison, value: self.value(other)? });

@@ -22,7 +22,10 @@ impl Batch {
         Batch { width, len, values }
     }
 
-    pub fn of(width: usize, rows: impl IntoIterator<Item = impl IntoIterator<Item = Datum>>) -> Batch {
+    pub fn of(
+        width: usize,
+        rows: impl IntoIterator<Item = impl IntoIterator<Item = Datum>>,
+    ) -> Batch {
         let mut batch = Batch::new(width);
         rows.into_iter().for_each(|row| batch.push(row));
         batch

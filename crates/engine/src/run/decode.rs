@@ -32,7 +32,8 @@ impl<'s> Decoder<'s> {
         self.unpack(value, row)?;
         let mut read = self.scan.columns.iter().zip(&*row).filter(|(own, _)| !own.is_carried);
         if read.any(|(_, value)| *value == Datum::PENDING_COMMIT_TIMESTAMP) {
-            let message = "the commit timestamp of this transaction cannot be read before the commit";
+            let message =
+                "the commit timestamp of this transaction cannot be read before the commit";
             return Err(Error::new(Code::NotAllowed, message));
         }
         Ok(())

@@ -10,8 +10,8 @@ use super::members::{self, Members, SHORT};
 use super::{Outer, Run, Start};
 use crate::plan::node::{Call, Code, Subplan, SubplanResult};
 use crate::tree::Col;
-use futures::future::{BoxFuture, try_join_all};
 use futures::TryStreamExt;
+use futures::future::{BoxFuture, try_join_all};
 use scalar::order::write_key;
 use scalar::{Context, Datum};
 use std::collections::BTreeMap;
@@ -21,6 +21,11 @@ use tables::{Error, ErrorKind};
 
 /// The number of runs of a subquery that proceed together.
 const RUNS_TOGETHER: usize = 64;
+
+/// Chains of operators nest calls thousands deep. With fewer bytes of stack than the first figure, a
+/// call moves to a new stack of the second.
+const STACK_NEEDED: usize = 256 << 10;
+const STACK_STEP: usize = 4 << 20;
 
 /// Why an expression has no value.
 enum Stop {
@@ -64,7 +69,12 @@ struct Evaluator<'e, 'c> {
 
 impl Run {
     /// Computes each expression for each row.
-    pub(super) async fn evaluate(&self, codes: &[Code], rows: &Batch, outer: &Outer) -> Result<Batch> {
+    pub(super) async fn evaluate(
+        &self,
+        codes: &[Code],
+        rows: &Batch,
+        outer: &Outer,
+    ) -> Result<Batch> {
         let first_seed = self.seeds.fetch_add(rows.len() as u64, Relaxed);
         let mut values = vec![Datum::Null; rows.len() * codes.len()];
         let mut memory = self.reservation();
@@ -75,9 +85,10 @@ impl Run {
             let mut again = Vec::new();
             for turn in 0..suspended.as_ref().map_or(rows.len(), Vec::len) {
                 let index = suspended.as_ref().map_or(turn, |rows| rows[turn]);
-                let seed = self.seed(first_seed + index as u64);
+                let seed = first_seed + index as u64;
                 let results = &mut values[index * codes.len()..][..codes.len()];
-                let evaluator = Evaluator::new(self, rows.row(index), outer, seed, &mut stack, &mut subqueries);
+                let evaluator =
+                    Evaluator::new(self, rows.row(index), outer, seed, &mut stack, &mut subqueries);
                 match evaluator.fill(codes, results)? {
                     Some(bytes) => memory.grow(bytes)?,
                     None => again.push(index),
@@ -103,9 +114,9 @@ impl Run {
         Ok(self.constants(std::slice::from_ref(code), outer).await?.pop().unwrap_or_default())
     }
 
-    /// The seed of the row with this number.
-    fn seed(&self, number: u64) -> u64 {
-        Context::new(None, 0, self.inputs.seed ^ number.wrapping_mul(0xd134_2543_de82_ef95)).random()
+    /// The seed of hash tables.
+    pub(super) fn hash_seed(&self) -> u64 {
+        self.inputs.seed as u64
     }
 
     /// Runs a subquery for the open questions. Returns the size of the answers.
@@ -128,7 +139,12 @@ impl Run {
         })
     }
 
-    async fn subquery(&self, subplan: &Subplan, outer: &Outer, prefetched: Option<Batch>) -> Result<Datum> {
+    async fn subquery(
+        &self,
+        subplan: &Subplan,
+        outer: &Outer,
+        prefetched: Option<Batch>,
+    ) -> Result<Datum> {
         let mut batches = self.open(&subplan.node, outer, Start { demand: None, prefetched });
         let mut memory = self.reservation();
         let mut values = Vec::new();
@@ -137,7 +153,7 @@ impl Run {
                 SubplanResult::Exists if batch.len() > 0 => return Ok(true.into()),
                 SubplanResult::Exists => continue,
                 SubplanResult::Scalar(_) if values.len() + batch.len() > 1 => {
-                    let message = "a subquery that is used as a value returned more than one row";
+                    let message = "Scalar subquery returned more than one row";
                     return Err(Error::new(ErrorKind::OutOfRange, message));
                 }
                 SubplanResult::Scalar(slot) | SubplanResult::Array(slot) => slot,
@@ -163,7 +179,8 @@ impl<'e, 'c> Evaluator<'e, 'c> {
         stack: &'e mut Vec<Datum>,
         subqueries: &'e mut Subqueries<'c>,
     ) -> Self {
-        let context = Context::new(run.plan.zone.as_ref(), run.inputs.now, seed);
+        let context =
+            Context::new(run.plan.zone.as_ref(), run.inputs.now, seed).with_secret(run.inputs.seed);
         Evaluator { run, row, outer, seed, context, locals: Vec::new(), stack, subqueries }
     }
 
@@ -191,7 +208,7 @@ impl<'e, 'c> Evaluator<'e, 'c> {
             Code::Parameter(index) => self.run.inputs.parameters[*index].clone(),
             Code::Literal(value) => value.clone(),
             Code::Once(cell, code) => self.once(*cell, code)?,
-            Code::Call(call) => self.call(call)?,
+            Code::Call(call) => stacker::maybe_grow(STACK_NEEDED, STACK_STEP, || self.call(call))?,
             Code::Compare(comparison, pair) => {
                 let [left, right] = self.both(pair)?;
                 comparison.holds(&left, &right).into()
@@ -248,11 +265,17 @@ impl<'e, 'c> Evaluator<'e, 'c> {
         let arguments = &self.stack[base..];
         let result = (arguments.len() == call.arguments.len()).then(|| {
             let context = &self.context;
-            call.function.call(&scalar::Call { context, arguments: &call.types, result: &call.result }, arguments)
+            call.function.call(
+                &scalar::Call { context, arguments: &call.types, result: &call.result },
+                arguments,
+            )
         });
         self.stack.truncate(base);
         match result.ok_or(Stop::Suspended)? {
-            Err(error) if call.is_safe && !matches!(error.kind(), ErrorKind::Limit | ErrorKind::Internal) => {
+            Err(error)
+                if call.is_safe
+                    && !matches!(error.kind(), ErrorKind::Limit | ErrorKind::Internal) =>
+            {
                 Ok(Datum::Null)
             }
             result => Ok(result?),
@@ -266,7 +289,7 @@ impl<'e, 'c> Evaluator<'e, 'c> {
             return Ok(members::search(&value, elements).into());
         };
         let members = &self.run.cells[cell].members;
-        let members = members.get_or_init(|| Members::new(elements, self.run.inputs.seed));
+        let members = members.get_or_init(|| Members::new(elements, self.run.hash_seed()));
         Ok(members.contain(&value, elements).into())
     }
 
@@ -317,7 +340,8 @@ impl<'e, 'c> Evaluator<'e, 'c> {
     }
 
     fn subquery(&mut self, subplan: &'c Subplan, arguments: &'c [Code]) -> Evaluated {
-        let values = arguments.iter().map(|code| self.value(code)).collect::<Result<Vec<_>, _>>()?;
+        let values =
+            arguments.iter().map(|code| self.value(code)).collect::<Result<Vec<_>, _>>()?;
         let mut key = Vec::new();
         values.iter().for_each(|value| write_identity(&mut key, value));
         if subplan.is_volatile {

@@ -43,8 +43,14 @@ struct State {
 }
 
 impl Run {
-    pub(super) fn group<'r>(&'r self, of: &'r Grouping, outer: &'r Outer, start: Start) -> Batches<'r> {
-        let demand = start.demand.filter(|_| !of.presorted.is_empty()).map(|rows| rows.saturating_add(1));
+    pub(super) fn group<'r>(
+        &'r self,
+        of: &'r Grouping,
+        outer: &'r Outer,
+        start: Start,
+    ) -> Batches<'r> {
+        let demand =
+            start.demand.filter(|_| !of.presorted.is_empty()).map(|rows| rows.saturating_add(1));
         let mut batches = self.open(&of.input, outer, Start { demand, ..start });
         Box::pin(try_stream! {
             let mut groups = Groups::new(self, of);
@@ -81,7 +87,7 @@ impl Run {
 
 impl<'r> Groups<'r> {
     fn new(run: &'r Run, of: &'r Grouping) -> Groups<'r> {
-        let mut open = IndexMap::with_hasher(FixedState::with_seed(run.inputs.seed));
+        let mut open = IndexMap::with_hasher(FixedState::with_seed(run.hash_seed()));
         if of.keys.is_empty() {
             open.insert(Vec::new(), Group::new(of, &[]));
         }
@@ -89,7 +95,12 @@ impl<'r> Groups<'r> {
     }
 
     /// Adds a row, with the arguments of each call. `key` is a buffer.
-    fn add<'a>(&mut self, row: &[Datum], arguments: impl Iterator<Item = &'a [Datum]>, key: &mut Vec<u8>) -> Result<()> {
+    fn add<'a>(
+        &mut self,
+        row: &[Datum],
+        arguments: impl Iterator<Item = &'a [Datum]>,
+        key: &mut Vec<u8>,
+    ) -> Result<()> {
         write_keys(key, row, &self.of.presorted);
         if *key != self.presorted {
             self.presorted.clone_from(key);

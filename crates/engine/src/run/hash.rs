@@ -46,9 +46,14 @@ struct Joining<'r> {
 }
 
 impl Run {
-    async fn build(&self, hashed: &Hashed, outer: &Outer, memory: &mut Reservation<'_>) -> Result<Table> {
+    async fn build(
+        &self,
+        hashed: &Hashed,
+        outer: &Outer,
+        memory: &mut Reservation<'_>,
+    ) -> Result<Table> {
         let mut rows = Batch::new(hashed.input.columns.len());
-        let mut positions = IndexMap::with_hasher(FixedState::with_seed(self.inputs.seed));
+        let mut positions = IndexMap::with_hasher(FixedState::with_seed(self.hash_seed()));
         let mut batches = self.open(&hashed.input, outer, Start::default());
         while let Some(batch) = batches.try_next().await? {
             let keys = self.evaluate(&hashed.keys, &batch, outer).await?;
@@ -134,7 +139,12 @@ impl Run {
         Ok(pairs)
     }
 
-    pub(super) fn spool<'r>(&'r self, cell: usize, hashed: &'r Hashed, outer: &'r Outer) -> Batches<'r> {
+    pub(super) fn spool<'r>(
+        &'r self,
+        cell: usize,
+        hashed: &'r Hashed,
+        outer: &'r Outer,
+    ) -> Batches<'r> {
         Box::pin(try_stream! {
             let table = self.spooled(cell, hashed).await?;
             let probe = self.constants(&hashed.probes, outer).await?;
@@ -163,7 +173,15 @@ impl<'r> Joining<'r> {
     fn new(kind: JoinKind, table: Table, condition: Option<&'r Code>, width: usize) -> Joining<'r> {
         let is_matched = vec![false; table.rows.len()];
         let pairs = Batch::new(width);
-        Joining { kind, table, condition, pairs, partners: Vec::new(), has_partner: false, is_matched }
+        Joining {
+            kind,
+            table,
+            condition,
+            pairs,
+            partners: Vec::new(),
+            has_partner: false,
+            is_matched,
+        }
     }
 
     /// Pairs a left row with its partners after the first `done`. If the pairs reach `full` before
@@ -185,7 +203,8 @@ impl<'r> Joining<'r> {
 
     /// The right rows that a full join must pad.
     fn unmatched(&self) -> Vec<usize> {
-        let is_padded = |position: &usize| self.kind == JoinKind::Full && !self.is_matched[*position];
+        let is_padded =
+            |position: &usize| self.kind == JoinKind::Full && !self.is_matched[*position];
         (0..self.is_matched.len()).filter(is_padded).collect()
     }
 }

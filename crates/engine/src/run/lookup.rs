@@ -64,13 +64,19 @@ impl Run {
 
     async fn outers(&self, dependent: &Dependent, rows: &Batch, outer: &Outer) -> Result<Outers> {
         let values = self.evaluate(&dependent.arguments, rows, outer).await?;
-        let own = |row: &[Datum]| dependent.outer.iter().copied().zip(row.iter().cloned()).collect();
+        let own =
+            |row: &[Datum]| dependent.outer.iter().copied().zip(row.iter().cloned()).collect();
         Ok(values.rows().map(own).collect())
     }
 
     /// Reads the leading scan of a plan for several runs. Returns the rows of each run, or nothing
     /// if the runs must read for themselves.
-    pub(super) async fn prefetch(&self, plan: &Node, outers: &Outers, demand: Option<usize>) -> Result<Vec<Batch>> {
+    pub(super) async fn prefetch(
+        &self,
+        plan: &Node,
+        outers: &Outers,
+        demand: Option<usize>,
+    ) -> Result<Vec<Batch>> {
         let Some((node, scan)) = leading_scan(plan) else { return Ok(Vec::new()) };
         let [access] = &scan.accesses[..] else { return Ok(Vec::new()) };
         if outers.len() < 2 || !self.plan.settings.has(Rule::Prefetch) {
@@ -120,7 +126,13 @@ fn leading_scan(node: &Node) -> Option<(&Node, &Scan)> {
 
 /// Gives each run the rows in its spans, in the order of the scan. Returns `None` if they are too
 /// many.
-fn shares(rows: &Batch, mut keys: Vec<Key>, each: &[Vec<Span>], node: &Node, scan: &Scan) -> Option<Vec<Batch>> {
+fn shares(
+    rows: &Batch,
+    mut keys: Vec<Key>,
+    each: &[Vec<Span>],
+    node: &Node,
+    scan: &Scan,
+) -> Option<Vec<Batch>> {
     if scan.is_backward {
         keys.reverse();
     }
@@ -128,7 +140,8 @@ fn shares(rows: &Batch, mut keys: Vec<Key>, each: &[Vec<Span>], node: &Node, sca
     let mut total = 0;
     let share = |spans: &Vec<Span>| {
         let ranges = spans.iter().map(range_of);
-        let mut positions: Vec<usize> = ranges.flat_map(|of| before(&of.start)..before(&of.end)).collect();
+        let mut positions: Vec<usize> =
+            ranges.flat_map(|of| before(&of.start)..before(&of.end)).collect();
         if scan.is_backward {
             positions = positions.iter().rev().map(|position| keys.len() - 1 - position).collect();
         }

@@ -59,7 +59,7 @@ pub struct Inputs {
     /// The time at which the statement began, in microseconds since 1970.
     pub now: i64,
     /// The seed of the random numbers.
-    pub seed: u64,
+    pub seed: u128,
     /// Whether the run keeps [`Figures`].
     pub is_measured: bool,
 }
@@ -124,7 +124,9 @@ impl Plan {
         let mut rows = Run::new(self.clone(), Box::new(NoTables), inputs).rows().try_concat();
         // Without tables, a run waits for nothing. It only pauses.
         loop {
-            if let Poll::Ready(rows) = future::FutureExt::poll_unpin(&mut rows, &mut Context::from_waker(Waker::noop())) {
+            if let Poll::Ready(rows) =
+                future::FutureExt::poll_unpin(&mut rows, &mut Context::from_waker(Waker::noop()))
+            {
                 return rows;
             }
         }
@@ -161,7 +163,8 @@ impl Run {
     }
 
     fn open<'r>(&'r self, node: &'r Node, outer: &'r Outer, start: Start) -> Batches<'r> {
-        let is_prefetched = matches!(node.operator, Operator::Scan(_)) && start.prefetched.is_some();
+        let is_prefetched =
+            matches!(node.operator, Operator::Scan(_)) && start.prefetched.is_some();
         let batches = match &node.operator {
             Operator::Scan(scan) => self.scan(node, scan, outer, start),
             Operator::Values(rows) => self.values(rows, node.columns.len(), outer),
@@ -175,18 +178,26 @@ impl Run {
                 let map = move |batch| self.map(values, batch, outer);
                 self.open(input, outer, start).and_then(map).boxed()
             }
-            Operator::LookupJoin { kind, left, right } => self.lookup_join(*kind, left, right, outer, start),
+            Operator::LookupJoin { kind, left, right } => {
+                self.lookup_join(*kind, left, right, outer, start)
+            }
             Operator::HashJoin { kind, left, right, condition } => {
                 self.hash_join(*kind, left, right, condition.as_ref(), outer, start)
             }
             Operator::Spool { cell, table } => self.spool(*cell, table, outer),
             Operator::Aggregate(grouping) => self.group(grouping, outer, start),
             Operator::Sort(sort) => self.sort(sort, outer, start),
-            Operator::Limit { input, offset, limit } => self.limit(input, [offset, limit], outer, start),
+            Operator::Limit { input, offset, limit } => {
+                self.limit(input, [offset, limit], outer, start)
+            }
             Operator::Union(inputs) => self.union(inputs, outer, start.demand),
         };
         // Prefetched rows were counted when they were read, and several runs may share them.
-        if self.inputs.is_measured && !is_prefetched { self.measured(node, batches) } else { batches }
+        if self.inputs.is_measured && !is_prefetched {
+            self.measured(node, batches)
+        } else {
+            batches
+        }
     }
 
     fn measured<'r>(&'r self, node: &'r Node, mut batches: Batches<'r>) -> Batches<'r> {
@@ -243,7 +254,9 @@ impl Run {
     }
 
     fn given(&self, width: usize) -> Batches<'_> {
-        let batch = move |rows: &[Vec<Datum>]| Ok(Batch::of(width, rows.iter().map(|row| row.iter().cloned())));
+        let batch = move |rows: &[Vec<Datum>]| {
+            Ok(Batch::of(width, rows.iter().map(|row| row.iter().cloned())))
+        };
         Box::pin(stream::iter(self.inputs.given.chunks(self.batch_rows()).map(batch)))
     }
 
@@ -298,7 +311,12 @@ impl Run {
         })
     }
 
-    async fn count(&self, clause: &str, code: &Option<Code>, outer: &Outer) -> Result<Option<usize>> {
+    async fn count(
+        &self,
+        clause: &str,
+        code: &Option<Code>,
+        outer: &Outer,
+    ) -> Result<Option<usize>> {
         let Some(code) = code else { return Ok(None) };
         let count = self.constant(code, outer).await?;
         let rows = count.int().ok().and_then(|rows| usize::try_from(rows).ok());

@@ -38,7 +38,13 @@ pub(super) struct Cursor<'r> {
 }
 
 impl Run {
-    pub(super) fn scan<'r>(&'r self, node: &'r Node, scan: &'r Scan, outer: &'r Outer, start: Start) -> Batches<'r> {
+    pub(super) fn scan<'r>(
+        &'r self,
+        node: &'r Node,
+        scan: &'r Scan,
+        outer: &'r Outer,
+        start: Start,
+    ) -> Batches<'r> {
         if let Some(batch) = start.prefetched {
             return stream::once(future::ok(batch)).boxed();
         }
@@ -55,7 +61,12 @@ impl Run {
         })
     }
 
-    pub(crate) async fn spans(&self, scan: &Scan, access: &Access, outer: &Outer) -> Result<Vec<Span>> {
+    pub(crate) async fn spans(
+        &self,
+        scan: &Scan,
+        access: &Access,
+        outer: &Outer,
+    ) -> Result<Vec<Span>> {
         if let Some(gate) = &scan.gate
             && !self.constant(gate, outer).await?.is_true()
         {
@@ -91,7 +102,10 @@ impl<'r> Cursor<'r> {
         let mut found = Found { batch: Batch::new(self.scan.columns.len()), primary: Vec::new() };
         if let Some(keys) = self.take_points(rows) {
             let values = self.get(&keys).await?;
-            let stored = keys.iter().zip(&values).filter_map(|(key, value)| Some((&key[..], &value.as_ref()?[..])));
+            let stored = keys
+                .iter()
+                .zip(&values)
+                .filter_map(|(key, value)| Some((&key[..], &value.as_ref()?[..])));
             self.accept(stored, &mut found)?;
         } else {
             let page = self.page(rows).await?;
@@ -113,7 +127,9 @@ impl<'r> Cursor<'r> {
     fn take_points(&mut self, count: usize) -> Option<Vec<Key>> {
         let count = count.min(self.spans.len());
         let last = self.spans.len() - 1;
-        let key = |index: usize| match &self.spans[if self.scan.is_backward { last - index } else { index }] {
+        let key = |index: usize| match &self.spans
+            [if self.scan.is_backward { last - index } else { index }]
+        {
             Span::Key(key) => Some(key.clone()),
             Span::Range(_) => None,
         };
@@ -136,7 +152,8 @@ impl<'r> Cursor<'r> {
         let count = self.spans.len().min(SPANS_MAX);
         let first = if is_backward { self.spans.len() - count } else { 0 };
         let ranges = self.spans.range(first..first + count).map(range_of).collect();
-        let read = RangeRead { ranges, rows: rows as u32, is_backward, locks_page: self.demand.is_some() };
+        let read =
+            RangeRead { ranges, rows: rows as u32, is_backward, locks_page: self.demand.is_some() };
         let page = self.request(count, self.run.host.read(&read, self.scan.lock)).await?;
         match &page.resume {
             None => self.skip(count),
@@ -194,7 +211,11 @@ impl<'r> Cursor<'r> {
     }
 
     /// Decodes rows, or collects the primary keys of index entries. Skips those of other tables.
-    fn accept<'p>(&mut self, stored: impl Iterator<Item = (&'p [u8], &'p [u8])>, found: &mut Found) -> Result<()> {
+    fn accept<'p>(
+        &mut self,
+        stored: impl Iterator<Item = (&'p [u8], &'p [u8])>,
+        found: &mut Found,
+    ) -> Result<()> {
         let table = &self.scan.table;
         let path = self.path();
         let decoder = Decoder::new(self.scan, path);
@@ -240,7 +261,10 @@ impl<'r> Cursor<'r> {
         }
         let table = &self.scan.table;
         let index = self.way.index(table).map_or("", |index| index.name());
-        Error::internal(format!("index `{index}` of table `{}` has an entry without a row", table.name()))
+        Error::internal(format!(
+            "index `{index}` of table `{}` has an entry without a row",
+            table.name()
+        ))
     }
 }
 

@@ -53,7 +53,13 @@ impl Run {
         if self.inputs.is_measured { self.measured(node, batches) } else { batches }
     }
 
-    fn sorted<'r>(&'r self, of: &'r Sort, outer: &'r Outer, limit: Option<usize>, start: Start) -> Batches<'r> {
+    fn sorted<'r>(
+        &'r self,
+        of: &'r Sort,
+        outer: &'r Outer,
+        limit: Option<usize>,
+        start: Start,
+    ) -> Batches<'r> {
         // One more row shows that the rows with equal presorted keys have ended.
         let demand = start.demand.filter(|_| of.presorted > 0).map(|rows| rows.saturating_add(1));
         let mut batches = self.open(&of.input, outer, Start { demand, ..start });

@@ -45,7 +45,9 @@ pub(crate) fn spans(scan: &Scan, access: &Access, values: &[Datum]) -> Vec<Span>
     let path = access.way.path(&scan.table);
     let mut spans: Vec<Span> = match &access.restriction {
         None if values.iter().any(|value| value.is_null() || value.is_nan()) => Vec::new(),
-        None => point(path, &values.iter().map(stored).collect::<Vec<Value>>()).into_iter().collect(),
+        None => {
+            point(path, &values.iter().map(stored).collect::<Vec<Value>>()).into_iter().collect()
+        }
         Some(restriction) => {
             let boxes = Parts { path, columns: scan.table.columns(), values }.boxes(restriction);
             boxes.iter().filter_map(|boxed| span(path, boxed)).collect()
@@ -131,7 +133,9 @@ impl Interval {
     }
 
     fn single(&self) -> Option<&Datum> {
-        let ((low, true), (high, true)) = (self.low.as_ref()?, self.high.as_ref()?) else { return None };
+        let ((low, true), (high, true)) = (self.low.as_ref()?, self.high.as_ref()?) else {
+            return None;
+        };
         compare(low, high).is_eq().then_some(low)
     }
 
@@ -147,7 +151,9 @@ impl Interval {
         let low = tighter(&self.low, &other.low, Ordering::Greater);
         let high = tighter(&self.high, &other.high, Ordering::Less);
         let is_empty = low.as_ref().zip(high.as_ref()).is_some_and(|(low, high)| {
-            compare(&low.0, &high.0).then(if low.1 && high.1 { Ordering::Less } else { Ordering::Greater }).is_gt()
+            compare(&low.0, &high.0)
+                .then(if low.1 && high.1 { Ordering::Less } else { Ordering::Greater })
+                .is_gt()
         });
         (!is_empty).then_some(Interval { low, high })
     }
@@ -174,32 +180,47 @@ struct Parts<'p> {
 impl Parts<'_> {
     fn boxes(&self, restriction: &Restriction) -> Vec<Boxed> {
         use Restriction as R;
-        let one = |part: usize, of: Option<Interval>| of.map(|of| vec![(part, of)]).into_iter().collect();
+        let one =
+            |part: usize, of: Option<Interval>| of.map(|of| vec![(part, of)]).into_iter().collect();
         let parts = |value: usize| self.values[value].parts().unwrap_or_default();
         match restriction {
             R::None => vec![Boxed::new()],
             R::Or(all) => all.iter().flat_map(|of| self.boxes(of)).collect(),
-            R::And(all) => all.iter().fold(vec![Boxed::new()], |known, of| and(known, &self.boxes(of))),
+            R::And(all) => {
+                all.iter().fold(vec![Boxed::new()], |known, of| and(known, &self.boxes(of)))
+            }
             R::Compare { part, comparison, value } => {
                 one(*part, self.compared(*part, *comparison, &self.values[*value]))
             }
-            R::Field { part, comparison, value, field } => {
-                one(*part, parts(*value).get(*field).and_then(|of| self.compared(*part, *comparison, of)))
+            R::Field { part, comparison, value, field } => one(
+                *part,
+                parts(*value).get(*field).and_then(|of| self.compared(*part, *comparison, of)),
+            ),
+            R::Same { part, value } => {
+                one(*part, Some(Interval::point(self.values[*value].clone())))
             }
-            R::Same { part, value } => one(*part, Some(Interval::point(self.values[*value].clone()))),
             R::IsNull { part } => one(*part, Some(Interval::point(Datum::Null))),
-            R::IsNotNull { part } => one(*part, Some(Interval { low: self.above_null(*part), high: None })),
+            R::IsNotNull { part } => {
+                one(*part, Some(Interval { low: self.above_null(*part), high: None }))
+            }
             R::In { part, value } => {
-                let equal = |element| Some(vec![(*part, self.compared(*part, Comparison::Equal, element)?)]);
+                let equal = |element| {
+                    Some(vec![(*part, self.compared(*part, Comparison::Equal, element)?)])
+                };
                 parts(*value).iter().filter_map(equal).collect()
             }
-            R::RowIn { parts: own, value } => parts(*value).iter().filter_map(|row| self.row(own, row)).collect(),
-            R::Prefix { part, value, is_pattern } => one(*part, prefixed(&self.values[*value], *is_pattern)),
+            R::RowIn { parts: own, value } => {
+                parts(*value).iter().filter_map(|row| self.row(own, row)).collect()
+            }
+            R::Prefix { part, value, is_pattern } => {
+                one(*part, prefixed(&self.values[*value], *is_pattern))
+            }
         }
     }
 
     fn row(&self, parts: &[Option<usize>], row: &Datum) -> Option<Boxed> {
-        let mut fields = parts.iter().zip(row.parts().ok()?).filter_map(|(part, of)| Some(((*part)?, of)));
+        let mut fields =
+            parts.iter().zip(row.parts().ok()?).filter_map(|(part, of)| Some(((*part)?, of)));
         fields.try_fold(Boxed::new(), |known, (part, field)| {
             intersection(&known, &vec![(part, self.compared(part, Comparison::Equal, field)?)])
         })
@@ -224,7 +245,9 @@ impl Parts<'_> {
             None => (Some((value.clone(), is_included)), Some((value.clone(), is_included))),
         };
         Some(match comparison {
-            Comparison::Less | Comparison::LessOrEqual => Interval { low: self.above_null(part), high },
+            Comparison::Less | Comparison::LessOrEqual => {
+                Interval { low: self.above_null(part), high }
+            }
             Comparison::Greater | Comparison::GreaterOrEqual => Interval { low, high: None },
             Comparison::Equal | Comparison::NotEqual => Interval { low, high },
         })
@@ -235,14 +258,18 @@ fn and(known: Vec<Boxed>, more: &[Boxed]) -> Vec<Boxed> {
     if known.len().saturating_mul(more.len()) > BOXES_MAX.max(known.len()).max(more.len()) {
         return known;
     }
-    known.iter().flat_map(|one| more.iter().filter_map(move |other| intersection(one, other))).collect()
+    known
+        .iter()
+        .flat_map(|one| more.iter().filter_map(move |other| intersection(one, other)))
+        .collect()
 }
 
 /// For a value of a wider type than its column: two values of the column that enclose all those
 /// that convert to it (O8). `None` stands for no bound.
 fn enclosing(value: &Datum, column: &tables::Type) -> Option<[Option<Datum>; 2]> {
     let ints = |low: i128, high: i128| {
-        [low, high].map(|int| Some(Datum::Int64(int.clamp(i64::MIN.into(), i64::MAX.into()) as i64)))
+        [low, high]
+            .map(|int| Some(Datum::Int64(int.clamp(i64::MIN.into(), i64::MAX.into()) as i64)))
     };
     Some(match (value, column) {
         (Datum::Float64(float), tables::Type::Int64) => {
@@ -256,7 +283,11 @@ fn enclosing(value: &Datum, column: &tables::Type) -> Option<[Option<Datum>; 2]>
         }
         (Datum::Float64(float), tables::Type::Float32) => {
             let near = *float as f32;
-            let both = if f64::from(near) == *float { [near; 2] } else { [near.next_down(), near.next_up()] };
+            let both = if f64::from(near) == *float {
+                [near; 2]
+            } else {
+                [near.next_down(), near.next_up()]
+            };
             both.map(|of| Some(Datum::Float32(of)))
         }
         (Datum::Float64(float), tables::Type::Numeric) => {
@@ -264,9 +295,8 @@ fn enclosing(value: &Datum, column: &tables::Type) -> Option<[Option<Datum>; 2]>
             [float - slack, float + slack].map(|of| numeric::from_float(of).map(Datum::Numeric))
         }
         // The start of a day depends on the time zone.
-        (Datum::Timestamp(micros), tables::Type::Date) => {
-            [-1, 1].map(|days| i32::try_from(micros.div_euclid(DAY_MICROS) + days).ok().map(Datum::Date))
-        }
+        (Datum::Timestamp(micros), tables::Type::Date) => [-1, 1]
+            .map(|days| i32::try_from(micros.div_euclid(DAY_MICROS) + days).ok().map(Datum::Date)),
         _ => return None,
     })
 }

@@ -45,11 +45,20 @@ pub struct Given<'g> {
 ///
 /// # Errors
 /// A value is invalid.
-pub fn values(environment: Environment<'_>, rows: &[Vec<ast::Expr>], types: &[Type]) -> Result<Bound> {
+pub fn values(
+    environment: Environment<'_>,
+    rows: &[Vec<ast::Expr>],
+    types: &[Type],
+) -> Result<Bound> {
     let mut binder = Binder::new(environment);
-    let outputs: Vec<Output> = types.iter().map(|of| plain(binder.new_column("value"), of.clone())).collect();
+    let outputs: Vec<Output> =
+        types.iter().map(|of| plain(binder.new_column("value"), of.clone())).collect();
     let mut value = |(expr, of): (&ast::Expr, &Type)| {
-        if is_default(expr) { Ok(Expr::literal(Datum::Null, of.clone())) } else { syntax::for_column(&mut binder, expr, of) }
+        if is_default(expr) {
+            Ok(Expr::literal(Datum::Null, of.clone()))
+        } else {
+            syntax::for_column(&mut binder, expr, of)
+        }
     };
     let rows = rows.iter().map(|row| row.iter().zip(types).map(&mut value).collect());
     let rows = rows.collect::<Result<_>>()?;
@@ -104,11 +113,12 @@ pub fn over_rows(
     let mut binder = Binder::new(environment);
     let names = given.iter().flat_map(|given| binder.given(given)).collect();
     let end = binder.next_column();
-    let level = Level { takes_any_table: given.iter().any(|of| of.name.is_none()), ..Level::of(names) };
+    let level = Level { takes_any_table: given.len() == 1, ..Level::of(names) };
     let mut computed = Vec::new();
     let (outputs, _) = binder.within(level, |binder| {
         let items = binder.items(items)?.into_iter();
-        let mut outputs: Vec<Output> = items.map(|item| binder.output(item, end, &mut computed)).collect();
+        let mut outputs: Vec<Output> =
+            items.map(|item| binder.output(item, end, &mut computed)).collect();
         outputs.extend(binder.new_values(values, &mut computed)?);
         Ok(outputs)
     })?;
@@ -138,13 +148,16 @@ impl Binder<'_> {
         names
     }
 
-    fn new_values(&mut self, values: &[(&ast::Expr, Type)], computed: &mut Vec<(Col, Expr)>) -> Result<Vec<Output>> {
+    fn new_values(
+        &mut self,
+        values: &[(&ast::Expr, Type)],
+        computed: &mut Vec<(Col, Expr)>,
+    ) -> Result<Vec<Output>> {
         let mut outputs = Vec::with_capacity(values.len());
         for (expr, of) in values {
             let value = syntax::for_column(self, expr, of)?;
             let column = self.new_column("value");
-            let is_null = value.kind == engine::tree::ExprKind::Literal(Datum::Null);
-            outputs.push(plain(column, if is_null { of.clone() } else { value.of.clone() }));
+            outputs.push(plain(column, value.of.clone()));
             computed.push((column, value));
         }
         Ok(outputs)

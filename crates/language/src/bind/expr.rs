@@ -9,8 +9,8 @@ use engine::tree::{AggregateCall, Col, Expr, SubqueryKind};
 use scalar::aggregates::COUNT;
 use scalar::{Field, Type};
 use sqlparser::ast::{
-    self, AccessExpr, DuplicateTreatment, FunctionArg, FunctionArgExpr, FunctionArgumentClause, FunctionArguments,
-    Ident, NullTreatment,
+    self, AccessExpr, DuplicateTreatment, FunctionArg, FunctionArgExpr, FunctionArgumentClause,
+    FunctionArguments, Ident, NullTreatment,
 };
 use tables::Error;
 use tables::internal::Result;
@@ -24,7 +24,8 @@ impl Binder<'_> {
         use ast::Expr as E;
         match expr {
             E::Identifier(name) => {
-                let is_function = BARE_FUNCTIONS.iter().any(|own| name.value.eq_ignore_ascii_case(own));
+                let is_function =
+                    BARE_FUNCTIONS.iter().any(|own| name.value.eq_ignore_ascii_case(own));
                 if is_function && self.find(std::slice::from_ref(name))?.is_none() {
                     return syntax::bind(self, expr);
                 }
@@ -40,10 +41,12 @@ impl Binder<'_> {
                 let rel = self.subquery(subquery)?.rel;
                 Ok(negated_if(*negated, Expr::subquery(SubqueryKind::Exists, rel, Type::Bool)))
             }
-            E::InSubquery { expr, subquery, negated } => Ok(negated_if(*negated, self.is_in(expr, subquery)?)),
-            E::Function(ast::Function { name, args: FunctionArguments::Subquery(query), .. })
-                if name.to_string().eq_ignore_ascii_case("ARRAY") =>
-            {
+            E::InSubquery { expr, subquery, negated } => {
+                Ok(negated_if(*negated, self.is_in(expr, subquery)?))
+            }
+            E::Function(ast::Function {
+                name, args: FunctionArguments::Subquery(query), ..
+            }) if name.to_string().eq_ignore_ascii_case("ARRAY") => {
                 self.value_of(query, SubqueryKind::Array)
             }
             E::Function(call) if is_aggregate(expr) => self.aggregate(call).map(Operand::from),
@@ -55,7 +58,10 @@ impl Binder<'_> {
     pub(crate) fn condition(&mut self, expr: &ast::Expr, place: &str) -> Result<Expr> {
         let operand = self.expr(expr)?;
         if operand.expr.of != Type::Bool && !matches!(operand.form, Form::Null) {
-            return Err(Error::type_error(format!("{place} needs a BOOL, not {}", operand.expr.of)));
+            return Err(Error::type_error(format!(
+                "{place} needs a BOOL, not {}",
+                operand.expr.of
+            )));
         }
         convert(operand, &Type::Bool, self.zone())
     }
@@ -102,7 +108,14 @@ impl Binder<'_> {
         let of = Type::Struct(outputs.iter().map(field).collect());
         let row = construct(outputs.iter().map(Output::expr).collect(), of.clone());
         let column = self.new_column("row");
-        let output = Output { name: String::new(), is_named: false, column, of, proto: None, flexible: None };
+        let output = Output {
+            name: String::new(),
+            is_named: false,
+            column,
+            of,
+            proto: None,
+            flexible: None,
+        };
         Ok(Relation { rel: rel.map(vec![(column, row)]), outputs: vec![output], is_struct: false })
     }
 
@@ -132,12 +145,16 @@ impl Binder<'_> {
         let name = call.name.to_string().to_uppercase();
         let level = self.level();
         let Some(mut calls) = level.aggregates.take() else {
-            return Err(Error::syntax(format!("aggregate or window function {name} is not allowed here")));
+            return Err(Error::syntax(format!(
+                "aggregate or window function {name} is not allowed here"
+            )));
         };
         // The arguments see the rows before they are grouped.
         let aliases = std::mem::take(&mut level.aliases);
         let (call, of) = self.aggregate_call(&name, call)?;
-        let is_same = |(_, own): &&(Col, AggregateCall)| *own == call && !call.arguments.iter().any(Expr::is_volatile);
+        let is_same = |(_, own): &&(Col, AggregateCall)| {
+            *own == call && !call.arguments.iter().any(Expr::is_volatile)
+        };
         let column = calls.iter().find(is_same).map(|(column, _)| *column).unwrap_or_else(|| {
             let column = self.new_column(&name.to_lowercase());
             calls.push((column, call));
@@ -148,10 +165,24 @@ impl Binder<'_> {
         Ok(Expr::column(column, of))
     }
 
-    fn aggregate_call(&mut self, name: &str, call: &ast::Function) -> Result<(AggregateCall, Type)> {
+    fn aggregate_call(
+        &mut self,
+        name: &str,
+        call: &ast::Function,
+    ) -> Result<(AggregateCall, Type)> {
         let ast::Function {
-            name: _, uses_odbc_syntax: false, parameters: FunctionArguments::None, filter: None, null_treatment: None, over: None,
-            args: FunctionArguments::List(ast::FunctionArgumentList { duplicate_treatment, args, clauses }),
+            name: _,
+            uses_odbc_syntax: false,
+            parameters: FunctionArguments::None,
+            filter: None,
+            null_treatment: None,
+            over: None,
+            args:
+                FunctionArguments::List(ast::FunctionArgumentList {
+                    duplicate_treatment,
+                    args,
+                    clauses,
+                }),
             within_group,
         } = call
         else {
@@ -160,7 +191,9 @@ impl Binder<'_> {
         refuse_if(!within_group.is_empty(), "WITHIN GROUP")?;
         let is_distinct = *duplicate_treatment == Some(DuplicateTreatment::Distinct);
         let (function, arguments, of) = match &args[..] {
-            [FunctionArg::Unnamed(FunctionArgExpr::Wildcard)] if name == "COUNT" && !is_distinct => {
+            [FunctionArg::Unnamed(FunctionArgExpr::Wildcard)]
+                if name == "COUNT" && !is_distinct =>
+            {
                 (&COUNT, Vec::new(), Type::Int64)
             }
             _ => {
@@ -174,22 +207,39 @@ impl Binder<'_> {
             }
         };
         let needs_order = is_distinct || matches!(name, "MIN" | "MAX");
-        refuse_if(needs_order && !arguments.iter().all(|of| of.of.has_order()), "this type in an aggregate")?;
-        refuse_if(of.element().is_some_and(|element| element.element().is_some()), "an array of arrays")?;
-        let mut call = AggregateCall { function, arguments, is_distinct, skips_null: function.skips_null, order: Vec::new() };
+        refuse_if(
+            needs_order && !arguments.iter().all(|of| of.of.has_order()),
+            "this type in an aggregate",
+        )?;
+        refuse_if(
+            of.element().is_some_and(|element| element.element().is_some()),
+            "an array of arrays",
+        )?;
+        let mut call = AggregateCall {
+            function,
+            arguments,
+            is_distinct,
+            skips_null: function.skips_null,
+            order: Vec::new(),
+        };
         clauses.iter().try_for_each(|clause| self.modify(&mut call, clause))?;
         Ok((call, of))
     }
 
     fn modify(&mut self, call: &mut AggregateCall, clause: &FunctionArgumentClause) -> Result<()> {
         match clause {
-            FunctionArgumentClause::IgnoreOrRespectNulls(treatment) if !call.function.skips_null => {
+            FunctionArgumentClause::IgnoreOrRespectNulls(treatment)
+                if !call.function.skips_null =>
+            {
                 call.skips_null = *treatment == NullTreatment::IgnoreNulls;
             }
             FunctionArgumentClause::OrderBy(order) => {
                 let keys = self.order_by(order, &[])?;
                 let is_argument = |(key, _): &(Expr, _)| call.arguments.first() == Some(key);
-                refuse_if(call.is_distinct && !keys.iter().all(is_argument), "this order with DISTINCT")?;
+                refuse_if(
+                    call.is_distinct && !keys.iter().all(is_argument),
+                    "this order with DISTINCT",
+                )?;
                 let first = self.level().first.unwrap_or(Col(0));
                 let mut computed = Vec::new();
                 call.order = self.sort_keys(keys, first, &mut computed);

@@ -45,7 +45,9 @@ impl Binder<'_> {
         for ast::TableWithJoins { relation, joins } in items {
             let follows_comma = joined.is_some();
             let mut source = match joined {
-                Some(left) => self.join(left, relation, &JoinOperator::CrossJoin(JoinConstraint::None))?,
+                Some(left) => {
+                    self.join(left, relation, &JoinOperator::CrossJoin(JoinConstraint::None))?
+                }
                 None => self.factor(relation, &mut Vec::new())?,
             };
             for ast::Join { relation, global, join_operator } in joins {
@@ -64,20 +66,39 @@ impl Binder<'_> {
         self.count_relation()?;
         match factor {
             TableFactor::Table {
-                name, alias, args: None, with_hints, version: None, with_ordinality: false, partitions,
-                json_path: None, sample: None, index_hints,
-            } if with_hints.is_empty() && partitions.is_empty() && index_hints.is_empty() => {
-                self.named(&name_of(name), alias_of(alias)?).map_err(|error| error.at(position(name.span())))
-            }
+                name,
+                alias,
+                args: None,
+                with_hints,
+                version: None,
+                with_ordinality: false,
+                partitions,
+                json_path: None,
+                sample: None,
+                index_hints,
+            } if with_hints.is_empty() && partitions.is_empty() && index_hints.is_empty() => self
+                .named(&name_of(name), alias_of(alias)?)
+                .map_err(|error| error.at(position(name.span()))),
             TableFactor::Derived { lateral: false, subquery, alias, sample: None } => {
                 source_of(self.query(subquery)?, alias_of(alias)?.unwrap_or_default())
             }
-            TableFactor::NestedJoin { table_with_joins, alias: None } if left.is_empty() || !has_array(table_with_joins) => {
+            TableFactor::NestedJoin { table_with_joins, alias: None }
+                if left.is_empty() || !has_array(table_with_joins) =>
+            {
                 self.from(std::slice::from_ref(table_with_joins))
             }
-            TableFactor::UNNEST { alias, array_exprs, with_offset, with_offset_alias, with_ordinality: false } => {
-                let [array] = &array_exprs[..] else { return Err(refusal("UNNEST of several arrays")) };
-                let (array, level) = self.within(Level::of(std::mem::take(left)), |binder| binder.expr(array))?;
+            TableFactor::UNNEST {
+                alias,
+                array_exprs,
+                with_offset,
+                with_offset_alias,
+                with_ordinality: false,
+            } => {
+                let [array] = &array_exprs[..] else {
+                    return Err(refusal("UNNEST of several arrays"));
+                };
+                let (array, level) =
+                    self.within(Level::of(std::mem::take(left)), |binder| binder.expr(array))?;
                 *left = level.columns;
                 let offset = with_offset_alias.as_ref().map_or("offset", |name| &name.value);
                 self.unnest(array.expr, alias_of(alias)?, with_offset.then_some(offset))
@@ -107,21 +128,41 @@ impl Binder<'_> {
     }
 
     /// Gives each column of a table a new number (B1). `read` numbers the use in the privileges.
-    pub(super) fn scan(&mut self, table: &Arc<Table>, alias: &str, read: Option<usize>) -> (Scan, Vec<Named>) {
+    pub(super) fn scan(
+        &mut self,
+        table: &Arc<Table>,
+        alias: &str,
+        read: Option<usize>,
+    ) -> (Scan, Vec<Named>) {
         let mut columns = Vec::new();
         let mut names = Vec::new();
-        for (position, declared) in table.columns().iter().enumerate().filter(|(_, of)| !of.filling) {
+        for (position, declared) in table.columns().iter().enumerate().filter(|(_, of)| !of.filling)
+        {
             let column = self.new_column(&declared.name);
             columns.push(ScanColumn { column, position, is_carried: false });
             names.push(Named {
                 is_hidden: declared.hidden,
                 proto: declared.proto.clone(),
                 origin: read.map(|read| Origin { read, position }),
-                ..Named::new(alias, &declared.name, Expr::column(column, (&declared.data_type).into()))
+                ..Named::new(
+                    alias,
+                    &declared.name,
+                    Expr::column(column, (&declared.data_type).into()),
+                )
             });
         }
         let table = table.clone();
-        (Scan { table, columns, lock: self.lock, forced: None, is_forced_loosely: false, within: None }, names)
+        (
+            Scan {
+                table,
+                columns,
+                lock: self.lock,
+                forced: None,
+                is_forced_loosely: false,
+                within: None,
+            },
+            names,
+        )
     }
 
     fn has_all_rights(&self) -> bool {
@@ -145,7 +186,12 @@ impl Binder<'_> {
         relation.map_err(Error::without_position)
     }
 
-    fn unnest(&mut self, array: Expr, alias: Option<&str>, offset_name: Option<&str>) -> Result<Source> {
+    fn unnest(
+        &mut self,
+        array: Expr,
+        alias: Option<&str>,
+        offset_name: Option<&str>,
+    ) -> Result<Source> {
         let Some(of) = array.of.element().cloned() else {
             return Err(Error::type_error(format!("UNNEST needs an array, not {}", array.of)));
         };
@@ -153,21 +199,39 @@ impl Binder<'_> {
         let element = self.new_column(name);
         let offset = self.new_column(offset_name.unwrap_or("offset"));
         let value = Expr::column(element, of.clone());
-        let mut names = vec![Named { is_named: alias.is_some(), ..Named::new("", name, value.clone()) }];
+        let mut names =
+            vec![Named { is_named: alias.is_some(), ..Named::new("", name, value.clone()) }];
         if let Type::Struct(fields) = &of {
-            refuse_if(fields.iter().any(|field| field.name.is_empty()) && alias.is_none(), "this array")?;
+            refuse_if(
+                fields.iter().any(|field| field.name.is_empty()) && alias.is_none(),
+                "this array",
+            )?;
             names[0].is_hidden = true;
             for (index, field) in (0_i64..).zip(&**fields) {
-                let value = Expr::call(&FIELD, vec![value.clone(), Expr::literal(index, Type::Int64)], field.of.clone());
+                let value = Expr::call(
+                    &FIELD,
+                    vec![value.clone(), Expr::literal(index, Type::Int64)],
+                    field.of.clone(),
+                );
                 let is_named = !field.name.is_empty();
-                names.push(Named { is_named, ..Named::new(alias.unwrap_or_default(), &field.name, value) });
+                names.push(Named {
+                    is_named,
+                    ..Named::new(alias.unwrap_or_default(), &field.name, value)
+                });
             }
         }
-        names.extend(offset_name.map(|name| Named::new("", name, Expr::column(offset, Type::Int64))));
+        names.extend(
+            offset_name.map(|name| Named::new("", name, Expr::column(offset, Type::Int64))),
+        );
         Ok(Source { rel: Rel::Unnest { array, element, offset }, names })
     }
 
-    fn join(&mut self, mut left: Source, factor: &TableFactor, operator: &JoinOperator) -> Result<Source> {
+    fn join(
+        &mut self,
+        mut left: Source,
+        factor: &TableFactor,
+        operator: &JoinOperator,
+    ) -> Result<Source> {
         use JoinOperator as J;
         let (kind, is_swapped, constraint) = match operator {
             J::Join(of) | J::Inner(of) | J::CrossJoin(of) => (JoinKind::Inner, false, of),
@@ -179,20 +243,26 @@ impl Binder<'_> {
         let is_array = matches!(factor, TableFactor::UNNEST { .. });
         refuse_if(is_array && (is_swapped || kind == JoinKind::Full), "this join with an array")?;
         let right = self.factor(factor, &mut left.names)?;
-        let is_taken = |of: &Named| !of.table.is_empty() && left.names.iter().any(|own| is_same(&own.table, &of.table));
+        let is_taken = |of: &Named| {
+            !of.table.is_empty() && left.names.iter().any(|own| is_same(&own.table, &of.table))
+        };
         refuse_if(right.names.iter().any(is_taken), "the same alias for two tables")?;
         let sides = [left.names, right.names];
         let (on, names) = match constraint {
             JoinConstraint::On(on) => {
-                let (on, level) = self.within(Level::of(sides.concat()), |binder| binder.condition(on, "ON"))?;
+                let (on, level) =
+                    self.within(Level::of(sides.concat()), |binder| binder.condition(on, "ON"))?;
                 (on.conjuncts(), level.columns)
             }
             JoinConstraint::Using(names) => self.using(names, sides, kind, is_swapped)?,
-            JoinConstraint::None if is_array || matches!(operator, J::CrossJoin(_)) => (Vec::new(), sides.concat()),
+            JoinConstraint::None if is_array || matches!(operator, J::CrossJoin(_)) => {
+                (Vec::new(), sides.concat())
+            }
             _ => return Err(refusal("a join without a condition")),
         };
         let all = self.view.as_ref().map_or(self.environment.hints, |view| &view.hints);
-        let hints = if is_array { JoinHints::default() } else { all.of_join(|| position(factor.span())) };
+        let hints =
+            if is_array { JoinHints::default() } else { all.of_join(|| position(factor.span())) };
         let (left, right) = if is_swapped { (right.rel, left.rel) } else { (left.rel, right.rel) };
         Ok(Source { rel: Rel::Join(Box::new(Join { kind, left, right, on, hints })), names })
     }
@@ -208,10 +278,17 @@ impl Binder<'_> {
         let mut on = Vec::new();
         let mut names = Vec::new();
         for key in keys {
-            let [ast::ObjectNamePart::Identifier(key)] = &key.0[..] else { return Err(refusal("a path in USING")) };
+            let [ast::ObjectNamePart::Identifier(key)] = &key.0[..] else {
+                return Err(refusal("a path in USING"));
+            };
             let left = self.take_key(&mut sides[0], key)?;
             let right = self.take_key(&mut sides[1], key)?;
-            on.push(syntax::compare(self, Comparison::Equal, left.value.clone(), right.value.clone())?);
+            on.push(syntax::compare(
+                self,
+                Comparison::Equal,
+                left.value.clone(),
+                right.value.clone(),
+            )?);
             refuse_if(left.value.expr.of != right.value.expr.of, "USING with two types")?;
             let merged = match kind {
                 JoinKind::Full => {
@@ -240,14 +317,17 @@ impl Binder<'_> {
 
 fn has_array(item: &ast::TableWithJoins) -> bool {
     let mut factors = item.joins.iter().map(|join| &join.relation).chain([&item.relation]);
-    factors.any(|factor| matches!(factor, TableFactor::UNNEST { .. } | TableFactor::NestedJoin { .. }))
+    factors
+        .any(|factor| matches!(factor, TableFactor::UNNEST { .. } | TableFactor::NestedJoin { .. }))
 }
 
 pub(super) fn alias_of(alias: &Option<ast::TableAlias>) -> Result<Option<&str>> {
     alias.as_ref().map(name_in).transpose()
 }
 
-pub(super) fn name_in(ast::TableAlias { explicit: _, name, columns, at }: &ast::TableAlias) -> Result<&str> {
+pub(super) fn name_in(
+    ast::TableAlias { explicit: _, name, columns, at }: &ast::TableAlias,
+) -> Result<&str> {
     refuse_if(!columns.is_empty() || at.is_some(), "a list of columns after an alias")?;
     Ok(&name.value)
 }

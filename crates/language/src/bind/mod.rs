@@ -76,8 +76,6 @@ pub struct ResultColumn {
     pub field: Field,
     /// False if the name is only the text of the expression.
     pub is_named: bool,
-    /// Whether the expression is NULL without a type.
-    pub is_untyped: bool,
 }
 
 /// Binds a query.
@@ -177,7 +175,6 @@ impl<'b> Binder<'b> {
         let described = |output: &Output| ResultColumn {
             field: Field { proto: output.proto.clone(), ..output.of.described(&output.name) },
             is_named: output.is_named,
-            is_untyped: matches!(output.flexible, Some(Operand { form: Form::Null, .. })),
         };
         let columns = outputs.iter().map(described).collect();
         let outputs = outputs.into_iter().map(|output| (output.column, output.of)).collect();
@@ -198,7 +195,11 @@ impl<'b> Binder<'b> {
 
     /// The locks for tables that nothing else asks locks for (O22, O23).
     fn least_lock(&self) -> LockMode {
-        if self.environment.hints.locks_exclusively { LockMode::Exclusive } else { LockMode::Shared }
+        if self.environment.hints.locks_exclusively {
+            LockMode::Exclusive
+        } else {
+            LockMode::Shared
+        }
     }
 
     fn with_lock<T>(&mut self, lock: LockMode, bind: impl FnOnce(&mut Self) -> T) -> T {
@@ -213,7 +214,8 @@ impl<'b> Binder<'b> {
         if self.relations <= RELATIONS_MAX {
             return Ok(());
         }
-        let message = format!("the statement uses tables and views more than {RELATIONS_MAX} times");
+        let message =
+            format!("the statement uses tables and views more than {RELATIONS_MAX} times");
         Err(Error::new(Code::Limit, message))
     }
 }

@@ -43,15 +43,22 @@ impl Parameters {
             Error::unsupported(format!("invalid parameter `{placeholder}`; write @name"))
         })?;
         let Ok(index) = self.0.binary_search_by(|(own, _)| own.cmp(&name)) else {
-            return Err(Error::new(ErrorKind::Parameter, format!("parameter @{name} has no value")));
+            return Err(Error::new(
+                ErrorKind::Parameter,
+                format!("parameter @{name} has no value"),
+            ));
         };
         let (of, form) = match &self.0[index].1 {
             Shape::Null => (Type::Int64, Form::Null),
             Shape::EmptyArray => (Type::Int64.array(), Form::EmptyArray),
-            Shape::Typed(of) if *of.element().unwrap_or(of) == Type::String => (of.clone(), Form::Text),
+            Shape::Typed(of) if *of.element().unwrap_or(of) == Type::String => {
+                (of.clone(), Form::Text)
+            }
             Shape::Typed(of) => (of.clone(), Form::Fixed),
             Shape::Mixed => {
-                return Err(Error::type_error(format!("the parts of parameter @{name} differ in type")));
+                return Err(Error::type_error(format!(
+                    "the parts of parameter @{name} differ in type"
+                )));
             }
         };
         Ok(Operand { expr: Expr { kind: ExprKind::Parameter(index), of }, form })
@@ -67,7 +74,8 @@ impl Shape {
     fn of(value: &Value) -> Shape {
         let of = match value {
             Value::Null => return Shape::Null,
-            Value::Array(elements) => match elements.iter().find(|of| !of.is_null()).map(Shape::of) {
+            Value::Array(elements) => match elements.iter().find(|of| !of.is_null()).map(Shape::of)
+            {
                 None => return Shape::EmptyArray,
                 Some(Shape::Typed(element)) if element.element().is_none() => element.array(),
                 Some(_) => return Shape::Mixed,
@@ -82,7 +90,9 @@ impl Shape {
 fn has_type(value: &Value, of: &Type) -> bool {
     match (value, of) {
         (Value::Null, _) => true,
-        (Value::Array(elements), Type::Array(of)) => elements.iter().all(|element| has_type(element, of)),
+        (Value::Array(elements), Type::Array(of)) => {
+            elements.iter().all(|element| has_type(element, of))
+        }
         (Value::Struct(own), Type::Struct(fields)) => {
             own.values.len() == fields.len()
                 && own.values.iter().zip(&**fields).all(|(value, field)| has_type(value, &field.of))

@@ -39,7 +39,9 @@ impl Privileges {
         for view in self.views.iter().filter_map(|name| catalog.objects.find(name)) {
             rights.try_check_view(view)?;
         }
-        for Read { table, columns, .. } in self.reads.iter().filter(|of| of.is_query || !of.columns.is_empty()) {
+        for Read { table, columns, .. } in
+            self.reads.iter().filter(|of| of.is_query || !of.columns.is_empty())
+        {
             let columns: Vec<usize> = columns.iter().copied().collect();
             rights.try_check(table, Access::Select(&columns))?;
         }

@@ -16,13 +16,27 @@ use tables::internal::Result;
 impl Binder<'_> {
     pub(super) fn query(&mut self, query: &ast::Query) -> Result<Relation> {
         let ast::Query {
-            with, body, order_by, limit_clause, fetch, locks, for_clause, settings, format_clause, pipe_operators,
+            with,
+            body,
+            order_by,
+            limit_clause,
+            fetch,
+            locks,
+            for_clause,
+            settings,
+            format_clause,
+            pipe_operators,
         } = query;
-        let is_foreign = fetch.is_some() || for_clause.is_some() || settings.is_some() || format_clause.is_some();
+        let is_foreign = fetch.is_some()
+            || for_clause.is_some()
+            || settings.is_some()
+            || format_clause.is_some();
         refuse_if(is_foreign || !pipe_operators.is_empty(), "this clause")?;
         let order = match order_by {
             None => &[][..],
-            Some(ast::OrderBy { kind: ast::OrderByKind::Expressions(keys), interpolate: None }) => keys,
+            Some(ast::OrderBy { kind: ast::OrderByKind::Expressions(keys), interpolate: None }) => {
+                keys
+            }
             Some(_) => return Err(refusal("this form of ORDER BY")),
         };
         let lock = self.lock_of(locks)?;
@@ -32,7 +46,9 @@ impl Binder<'_> {
         self.with.truncate(visible);
         let (offset, limit) = match limit_clause {
             None => (None, None),
-            Some(ast::LimitClause::LimitOffset { limit, offset, limit_by }) if limit_by.is_empty() => {
+            Some(ast::LimitClause::LimitOffset { limit, offset, limit_by })
+                if limit_by.is_empty() =>
+            {
                 (self.count(offset.as_ref().map(|of| &of.value))?, self.count(limit.as_ref())?)
             }
             Some(_) => return Err(refusal("this form of LIMIT")),
@@ -59,16 +75,24 @@ impl Binder<'_> {
     }
 
     /// Each use of a `WITH` query binds it anew, so that conditions can enter it (O6).
-    fn define(&mut self, ast::With { with_token: _, recursive, cte_tables }: &ast::With) -> Result<()> {
+    fn define(
+        &mut self,
+        ast::With { with_token: _, recursive, cte_tables }: &ast::With,
+    ) -> Result<()> {
         refuse_if(*recursive, "WITH RECURSIVE")?;
         let first = self.with.len();
         for ast::Cte { alias, query, from, materialized, closing_paren_token: _ } in cte_tables {
             let name = name_in(alias)?;
             let is_repeated = self.with[first..].iter().any(|(own, _)| is_same(own, name));
-            refuse_if(is_repeated || from.is_some() || materialized.is_some(), "this form of WITH")?;
+            refuse_if(
+                is_repeated || from.is_some() || materialized.is_some(),
+                "this form of WITH",
+            )?;
             self.with.push((name.to_owned(), Rc::new(ast::Query::clone(query))));
             let mut is_volatile = false;
-            self.with_query(self.with.len() - 1)?.rel.each_expr(&mut |expr| is_volatile |= expr.is_volatile());
+            self.with_query(self.with.len() - 1)?
+                .rel
+                .each_expr(&mut |expr| is_volatile |= expr.is_volatile());
             refuse_if(is_volatile, "a random value in WITH")?;
         }
         Ok(())
@@ -76,7 +100,9 @@ impl Binder<'_> {
 
     pub(super) fn with_query(&mut self, index: usize) -> Result<Relation> {
         let query = self.with[index].1.clone();
-        self.with_lock(self.least_lock(), |binder| binder.apart(index, |binder| binder.query(&query)))
+        self.with_lock(self.least_lock(), |binder| {
+            binder.apart(index, |binder| binder.query(&query))
+        })
     }
 
     /// Runs `bind` without the names of columns, and with only the first `WITH` queries.
@@ -95,7 +121,9 @@ impl Binder<'_> {
         let count = self.apart(0, |binder| binder.expr(count))?;
         let is_count = match count.expr.kind {
             ExprKind::Literal(Datum::Int64(rows)) => rows >= 0,
-            ExprKind::Parameter(_) => count.expr.of == Type::Int64 && !matches!(count.form, Form::Null),
+            ExprKind::Parameter(_) => {
+                count.expr.of == Type::Int64 && !matches!(count.form, Form::Null)
+            }
             _ => false,
         };
         refuse_if(!is_count, "a count of rows that is no number or parameter")?;
@@ -103,12 +131,18 @@ impl Binder<'_> {
     }
 
     /// Binds the body of a query, and the keys of its `ORDER BY`.
-    fn ordered(&mut self, body: &SetExpr, order: &[ast::OrderByExpr]) -> Result<(Relation, Vec<SortKey>)> {
+    fn ordered(
+        &mut self,
+        body: &SetExpr,
+        order: &[ast::OrderByExpr],
+    ) -> Result<(Relation, Vec<SortKey>)> {
         let first = self.next_column();
         let mut relation = match body {
             SetExpr::Select(select) => return self.select(select, order),
             SetExpr::Query(query) => self.query(query)?,
-            SetExpr::SetOperation { op: SetOperator::Union, set_quantifier, .. } => self.union(body, *set_quantifier)?,
+            SetExpr::SetOperation { op: SetOperator::Union, set_quantifier, .. } => {
+                self.union(body, *set_quantifier)?
+            }
             _ => return Err(refusal("this set operation")),
         };
         let level = Level { aliases: aliases(&relation.outputs), ..Level::default() };
@@ -144,10 +178,14 @@ impl Binder<'_> {
         first: Col,
         computed: &mut Vec<(Col, Expr)>,
     ) -> Vec<SortKey> {
-        let key = |(expr, ast::OrderByOptions { asc, nulls_first }): (Expr, &ast::OrderByOptions)| {
-            let key = SortKey::new(self.column_for(expr, "key", first, computed), *asc == Some(false));
-            SortKey { has_nulls_first: nulls_first.unwrap_or(key.has_nulls_first), ..key }
-        };
+        let key =
+            |(expr, ast::OrderByOptions { asc, nulls_first }): (Expr, &ast::OrderByOptions)| {
+                let key = SortKey::new(
+                    self.column_for(expr, "key", first, computed),
+                    *asc == Some(false),
+                );
+                SortKey { has_nulls_first: nulls_first.unwrap_or(key.has_nulls_first), ..key }
+            };
         keys.into_iter().map(key).collect()
     }
 
@@ -156,7 +194,8 @@ impl Binder<'_> {
         use SetQuantifier::{All, Distinct};
         refuse_if(!matches!(quantifier, All | Distinct | SetQuantifier::None), "UNION BY NAME")?;
         let mut bodies = Vec::new();
-        while let SetExpr::SetOperation { left, op: SetOperator::Union, set_quantifier, right } = body
+        while let SetExpr::SetOperation { left, op: SetOperator::Union, set_quantifier, right } =
+            body
             && *set_quantifier == quantifier
         {
             bodies.push(&**right);
@@ -179,7 +218,9 @@ impl Binder<'_> {
         let first = &inputs[0].outputs;
         refuse_if(inputs.iter().any(|input| input.is_struct), "SELECT AS STRUCT in a UNION")?;
         if inputs.iter().any(|input| input.outputs.len() != first.len()) {
-            return Err(Error::type_error("the queries of a UNION differ in their number of columns"));
+            return Err(Error::type_error(
+                "the queries of a UNION differ in their number of columns",
+            ));
         }
         let mut outputs = Vec::with_capacity(first.len());
         for (index, own) in first.iter().enumerate() {
@@ -201,7 +242,11 @@ impl Binder<'_> {
         let mut computed = Vec::new();
         let mut columns = Vec::with_capacity(to.len());
         for (own, to) in input.outputs.iter().zip(to) {
-            let value = if own.of == to.of { own.expr() } else { convert(own.operand(), &to.of, self.zone())? };
+            let value = if own.of == to.of {
+                own.expr()
+            } else {
+                convert(own.operand(), &to.of, self.zone())?
+            };
             columns.push(self.column_for(value, &own.name, Col(0), &mut computed));
         }
         Ok((input.rel.map(computed), columns))

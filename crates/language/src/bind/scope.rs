@@ -108,7 +108,10 @@ impl Level {
 }
 
 /// The one meaning of a name, if it has any.
-pub(super) fn only<'n>(mut found: impl Iterator<Item = &'n Named>, name: &Ident) -> Result<Option<&'n Named>> {
+pub(super) fn only<'n>(
+    mut found: impl Iterator<Item = &'n Named>,
+    name: &Ident,
+) -> Result<Option<&'n Named>> {
     let Some(first) = found.next() else { return Ok(None) };
     if found.next().is_none() {
         return Ok(Some(first));
@@ -143,7 +146,11 @@ impl Binder<'_> {
     }
 
     /// Runs `bind` with one more level, and returns that level too.
-    pub(super) fn within<T>(&mut self, level: Level, bind: impl FnOnce(&mut Self) -> Result<T>) -> Result<(T, Level)> {
+    pub(super) fn within<T>(
+        &mut self,
+        level: Level,
+        bind: impl FnOnce(&mut Self) -> Result<T>,
+    ) -> Result<(T, Level)> {
         self.levels.push(level);
         let result = bind(self);
         let level = self.levels.pop().unwrap_or_default();
@@ -160,13 +167,24 @@ impl Binder<'_> {
     }
 
     /// Runs `bind` while `name` stands for `value`, which is a column of a `Let`.
-    pub(crate) fn with_name<T>(&mut self, name: &str, value: Operand, bind: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
+    pub(crate) fn with_name<T>(
+        &mut self,
+        name: &str,
+        value: Operand,
+        bind: impl FnOnce(&mut Self) -> Result<T>,
+    ) -> Result<T> {
         self.within(Level::of(vec![Named::new("", name, value)]), bind).map(|(result, _)| result)
     }
 
     /// Returns a column with the value of an expression. It is added to `computed`, unless the
     /// expression is a column that was created at `first` or later.
-    pub(super) fn column_for(&mut self, expr: Expr, name: &str, first: Col, computed: &mut Vec<(Col, Expr)>) -> Col {
+    pub(super) fn column_for(
+        &mut self,
+        expr: Expr,
+        name: &str,
+        first: Col,
+        computed: &mut Vec<(Col, Expr)>,
+    ) -> Col {
         expr.as_column().filter(|column| *column >= first).unwrap_or_else(|| {
             let column = self.new_column(name);
             computed.push((column, expr));

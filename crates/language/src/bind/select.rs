@@ -36,12 +36,29 @@ struct Shape<'s> {
 fn shape(select: &ast::Select) -> Result<Shape<'_>> {
     use ast::ValueTableMode::{AsStruct, DistinctAsStruct};
     let ast::Select {
-        select_token: _, top_before_distinct: _, window_before_qualify: _,
-        projection, from: _, selection: _, having: _,
-        optimizer_hints: _, distinct, value_table_mode,
+        select_token: _,
+        top_before_distinct: _,
+        window_before_qualify: _,
+        projection,
+        from: _,
+        selection: _,
+        having: _,
+        optimizer_hints: _,
+        distinct,
+        value_table_mode,
         group_by: ast::GroupByExpr::Expressions(group_by, modifiers),
-        select_modifiers: None, top: None, exclude: None, into: None, prewhere: None, qualify: None,
-        lateral_views, connect_by, cluster_by, distribute_by, sort_by, named_window,
+        select_modifiers: None,
+        top: None,
+        exclude: None,
+        into: None,
+        prewhere: None,
+        qualify: None,
+        lateral_views,
+        connect_by,
+        cluster_by,
+        distribute_by,
+        sort_by,
+        named_window,
         flavor: ast::SelectFlavor::Standard,
     } = select
     else {
@@ -51,20 +68,29 @@ fn shape(select: &ast::Select) -> Result<Shape<'_>> {
     refuse_if(others.iter().sum::<usize>() + sort_by.len() + modifiers.len() > 0, "this clause")?;
     refuse_if(!named_window.is_empty(), "WINDOW")?;
     refuse_if(matches!(distinct, Some(ast::Distinct::On(_))), "DISTINCT ON")?;
-    refuse_if(!matches!(value_table_mode, None | Some(AsStruct | DistinctAsStruct)), "SELECT AS VALUE")?;
+    refuse_if(
+        !matches!(value_table_mode, None | Some(AsStruct | DistinctAsStruct)),
+        "SELECT AS VALUE",
+    )?;
     refuse_if(projection.is_empty(), "an empty select list")?;
-    let is_distinct = *distinct == Some(ast::Distinct::Distinct) || *value_table_mode == Some(DistinctAsStruct);
+    let is_distinct =
+        *distinct == Some(ast::Distinct::Distinct) || *value_table_mode == Some(DistinctAsStruct);
     Ok(Shape { group_by, is_distinct, is_struct: value_table_mode.is_some() })
 }
 
 impl Binder<'_> {
     /// Binds a `SELECT`, and the keys of its `ORDER BY`, which see its tables.
-    pub(super) fn select(&mut self, select: &ast::Select, order: &[ast::OrderByExpr]) -> Result<(Relation, Vec<SortKey>)> {
+    pub(super) fn select(
+        &mut self,
+        select: &ast::Select,
+        order: &[ast::OrderByExpr],
+    ) -> Result<(Relation, Vec<SortKey>)> {
         let shape = shape(select)?;
         let first = self.next_column();
         let source = self.from(&select.from)?;
         let ((filter, mut clauses), level) = self.within(Level::of(source.names), |binder| {
-            let filter = select.selection.as_ref().map(|of| binder.condition(of, "WHERE")).transpose()?;
+            let filter =
+                select.selection.as_ref().map(|of| binder.condition(of, "WHERE")).transpose()?;
             Ok((filter, binder.clauses(select, shape.group_by, order, first)?))
         })?;
         let mut rel = source.rel.filter(filter.map(Expr::conjuncts).unwrap_or_default());
@@ -110,25 +136,49 @@ impl Binder<'_> {
         self.level().aggregates = aggregates;
         let having = select.having.as_ref().map(|of| self.condition(of, "HAVING")).transpose()?;
         // An alias there is a copy of its expression.
-        refuse_if(keys.iter().chain(&having).any(Expr::is_volatile), "a random value in GROUP BY or HAVING")?;
+        refuse_if(
+            keys.iter().chain(&having).any(Expr::is_volatile),
+            "a random value in GROUP BY or HAVING",
+        )?;
         let mut computed = Vec::new();
-        let outputs: Vec<Output> = items.into_iter().map(|item| self.output(item, first, &mut computed)).collect();
+        let outputs: Vec<Output> =
+            items.into_iter().map(|item| self.output(item, first, &mut computed)).collect();
         self.level().aliases = aliases(&outputs);
         let order = self.order_by(order, &outputs)?;
         Ok(Clauses { outputs, computed, keys, having, order })
     }
 
     /// Gives an item of a select list its column. See [`column_for`](Self::column_for).
-    pub(super) fn output(&mut self, item: Named, first: Col, computed: &mut Vec<(Col, Expr)>) -> Output {
+    pub(super) fn output(
+        &mut self,
+        item: Named,
+        first: Col,
+        computed: &mut Vec<(Col, Expr)>,
+    ) -> Output {
         let Named { name, value, is_named, proto, .. } = item;
-        let is_flexible = !matches!(value.form, Form::Fixed) && !value.expr.uses(|_| true) && !value.expr.is_volatile();
+        let is_flexible = !matches!(value.form, Form::Fixed)
+            && !value.expr.uses(|_| true)
+            && !value.expr.is_volatile();
         let flexible = is_flexible.then(|| value.clone());
         let of = value.expr.of.clone();
-        Output { column: self.column_for(value.expr, &name, first, computed), name, is_named, of, proto, flexible }
+        Output {
+            column: self.column_for(value.expr, &name, first, computed),
+            name,
+            is_named,
+            of,
+            proto,
+            flexible,
+        }
     }
 
     /// Groups the rows, and makes the later clauses refer to the groups.
-    fn grouped(&mut self, rows: Rel, calls: Vec<(Col, AggregateCall)>, clauses: &mut Clauses<'_>, first: Col) -> Result<Rel> {
+    fn grouped(
+        &mut self,
+        rows: Rel,
+        calls: Vec<(Col, AggregateCall)>,
+        clauses: &mut Clauses<'_>,
+        first: Col,
+    ) -> Result<Rel> {
         refuse_if(!clauses.keys.iter().all(|key| key.of.has_order()), "this key of GROUP BY")?;
         self.check_columns(&clauses.keys, &rows, first)?;
         let mut computed = Vec::new();
@@ -138,21 +188,34 @@ impl Binder<'_> {
             keys.extend((!keys.contains(&column)).then_some(column));
         }
         let Clauses { outputs, computed: items, having, order, .. } = clauses;
-        let later = items.iter_mut().map(|(_, expr)| expr).chain(order.iter_mut().map(|(key, _)| key));
+        let later =
+            items.iter_mut().map(|(_, expr)| expr).chain(order.iter_mut().map(|(key, _)| key));
         later.chain(having.as_mut()).for_each(|expr| replace(expr, &computed));
         let rel = Rel::Aggregate { input: Box::new(rows.map(computed)), keys, calls };
         let is_computed = |output: &&Output| items.iter().any(|(own, _)| *own == output.column);
-        let plain: Vec<Expr> = outputs.iter().filter(|of| !is_computed(of)).map(Output::expr).collect();
-        self.check_columns(items.iter().map(|(_, expr)| expr).chain(&plain).chain(&*having), &rel, first)?;
+        let plain: Vec<Expr> =
+            outputs.iter().filter(|of| !is_computed(of)).map(Output::expr).collect();
+        self.check_columns(
+            items.iter().map(|(_, expr)| expr).chain(&plain).chain(&*having),
+            &rel,
+            first,
+        )?;
         Ok(rel.filter(having.take().map(Expr::conjuncts).unwrap_or_default()))
     }
 
     /// Checks that the expressions use only outer columns, and those that `rel` has.
-    fn check_columns<'e>(&self, exprs: impl IntoIterator<Item = &'e Expr>, rel: &Rel, first: Col) -> Result<()> {
+    fn check_columns<'e>(
+        &self,
+        exprs: impl IntoIterator<Item = &'e Expr>,
+        rel: &Rel,
+        first: Col,
+    ) -> Result<()> {
         let mut used = BTreeSet::new();
         exprs.into_iter().for_each(|expr| expr.each_column(&mut |column| _ = used.insert(column)));
         let available = if used.is_empty() { BTreeSet::new() } else { rel.columns() };
-        let Some(missing) = used.range(first..).find(|column| !available.contains(column)) else { return Ok(()) };
+        let Some(missing) = used.range(first..).find(|column| !available.contains(column)) else {
+            return Ok(());
+        };
         let name = &self.names[missing.0 as usize];
         Err(Error::syntax(format!("`{name}` is neither grouped nor aggregated")))
     }
@@ -163,10 +226,17 @@ impl Binder<'_> {
         for item in list {
             match item {
                 SelectItem::UnnamedExpr(expr) => items.push(self.item(expr, implicit_name(expr))?),
-                SelectItem::ExprWithAlias { expr, alias } => items.push(self.item(expr, Some(alias))?),
+                SelectItem::ExprWithAlias { expr, alias } => {
+                    items.push(self.item(expr, Some(alias))?)
+                }
                 SelectItem::Wildcard(options) => items.extend(self.star(None, options)?),
-                SelectItem::QualifiedWildcard(SelectItemQualifiedWildcardKind::ObjectName(name), options) => {
-                    items.extend(self.star(Some(&crate::parse::expression::name_of(name)), options)?);
+                SelectItem::QualifiedWildcard(
+                    SelectItemQualifiedWildcardKind::ObjectName(name),
+                    options,
+                ) => {
+                    items.extend(
+                        self.star(Some(&crate::parse::expression::name_of(name)), options)?,
+                    );
                 }
                 _ => return Err(refusal("this item of a select list")),
             }
@@ -176,15 +246,26 @@ impl Binder<'_> {
 
     fn item(&mut self, expr: &ast::Expr, name: Option<&Ident>) -> Result<Named> {
         let value = self.expr(expr)?;
-        let mut columns = self.levels.iter().flat_map(|level| &level.columns).filter(|of| of.proto.is_some());
+        let mut columns =
+            self.levels.iter().flat_map(|level| &level.columns).filter(|of| of.proto.is_some());
         let proto = columns.find(|of| of.value.expr == value.expr).and_then(|of| of.proto.clone());
         let text = name.map_or_else(|| expr.to_string(), |name| name.value.clone());
         Ok(Named { is_named: name.is_some(), proto, ..Named::new("", &text, value) })
     }
 
-    fn star(&mut self, table: Option<&str>, options: &ast::WildcardAdditionalOptions) -> Result<Vec<Named>> {
+    fn star(
+        &mut self,
+        table: Option<&str>,
+        options: &ast::WildcardAdditionalOptions,
+    ) -> Result<Vec<Named>> {
         let ast::WildcardAdditionalOptions {
-            wildcard_token: _, opt_except, opt_replace, opt_ilike: None, opt_exclude: None, opt_rename: None, opt_alias: None,
+            wildcard_token: _,
+            opt_except,
+            opt_replace,
+            opt_ilike: None,
+            opt_exclude: None,
+            opt_rename: None,
+            opt_alias: None,
         } = options
         else {
             return Err(refusal("this form of `*`"));
@@ -194,8 +275,12 @@ impl Binder<'_> {
             Some(table) => is_same(&of.table, table),
             None => !of.needs_table,
         };
-        let mut items: Vec<Named> = columns.iter().filter(is_meant).filter(|of| !of.is_hidden).cloned().collect();
-        for name in opt_except.iter().flat_map(|of| [&of.first_element].into_iter().chain(&of.additional_elements)) {
+        let mut items: Vec<Named> =
+            columns.iter().filter(is_meant).filter(|of| !of.is_hidden).cloned().collect();
+        for name in opt_except
+            .iter()
+            .flat_map(|of| [&of.first_element].into_iter().chain(&of.additional_elements))
+        {
             items.remove(self.position_in(&items, name)?);
         }
         for replaced in opt_replace.iter().flat_map(|of| &of.items) {
@@ -237,7 +322,9 @@ pub(super) fn aliases(outputs: &[Output]) -> Vec<Named> {
 /// `SELECT a, a … ORDER BY a` is not ambiguous.
 fn without_repeats(mut names: Vec<Named>) -> Vec<Named> {
     names.sort_by_cached_key(|of| of.name.to_lowercase());
-    names.dedup_by(|one, other| is_same(&one.name, &other.name) && one.value.expr == other.value.expr);
+    names.dedup_by(|one, other| {
+        is_same(&one.name, &other.name) && one.value.expr == other.value.expr
+    });
     names.iter_mut().for_each(|of| of.needs_table = false);
     names
 }

@@ -23,6 +23,7 @@ pub fn of_name(ast: &Ast, sql: &str, role: Role, name: &str) -> Option<Position>
     let mut finder = Finder { role, name: name.to_lowercase(), found: Vec::new() };
     match ast {
         Ast::Query(query) | Ast::Explain { query, .. } => finder.search(query),
+        Ast::ExplainChange { change, .. } => return of_name(change, sql, role, name),
         Ast::Dml(Dml::Insert(insert), _) => match &insert.source {
             InsertSource::Values(rows) => finder.search(rows),
             InsertSource::Query(query) => finder.search(query),

@@ -1,27 +1,22 @@
 //! Runs `INSERT … ON CONFLICT`.
 //!
 //! `DO UPDATE` expressions are evaluated over a *pair*: a combined row that has the stored row's
-//! columns, followed by the columns of the row that was not inserted. The latter have names such as
-//! `excluded.units`.
+//! columns, followed by the columns of the row that was not inserted.
 
-use super::{Change, key_is_fixed, short_name};
+use super::columns::{key_is_fixed, position_of, twice};
+use super::{Change, short_name};
 use crate::parser::Name;
 use crate::parser::conflict::OnConflict;
 use crate::parser::dml::is_default;
-use crate::query::dialect::syntax::for_column;
-use crate::query::formula::Expressions;
-use crate::query::functions::zones::{Zone, fit};
-use crate::query::point::twice;
-use crate::query::scan::batch::name_in_queries;
-use sqlparser::ast::{AccessExpr, Expr, Ident, SelectItem, visit_expressions_mut};
+use crate::query::native::{Part, Program};
+use language::bind::{self, Given};
+use sqlparser::ast::Expr;
 use std::collections::BTreeSet;
-use std::ops::ControlFlow;
 use std::sync::Arc;
-use tables::catalog::{Access, Column, Table};
-use tables::formula::Compiled;
+use tables::catalog::Table;
 use tables::internal::Result;
 use tables::write::Writer;
-use tables::{Error, ErrorKind, Row, Type, Value};
+use tables::{Error, Row, Type, Value};
 
 /// The name of the row that was not inserted.
 const EXCLUDED: &str = "excluded";
@@ -32,7 +27,7 @@ pub(super) enum Resolution {
     /// `None` for the primary key.
     Skip(Vec<Option<usize>>),
     /// `DO UPDATE`.
-    Update { set: Vec<(usize, Source)>, filter: Option<Box<Expressions>> },
+    Update { set: Vec<(usize, Source)>, filter: Option<Arc<Program>> },
 }
 
 /// The source of a column's new value.
@@ -43,12 +38,16 @@ pub(super) enum Source {
     /// because it may be the pending commit timestamp, which expressions cannot read.
     Excluded(usize),
     /// An expression over the stored row and the row that was not inserted.
-    Computed(Box<Expressions>),
+    Computed(Arc<Program>),
 }
 
 impl Resolution {
     /// Compiles the clause, and checks that the session may read the columns it refers to.
-    pub(super) fn new(change: &Change<'_>, table: &Table, clause: &OnConflict) -> Result<Self> {
+    pub(super) fn new(
+        change: &Change<'_>,
+        table: &Arc<Table>,
+        clause: &OnConflict,
+    ) -> Result<Self> {
         let keys = unique_keys(table, &clause.target)?;
         if clause.set.is_empty() {
             return Ok(Resolution::Skip(keys));
@@ -61,7 +60,7 @@ impl Resolution {
         let mut set = Vec::new();
         let mut seen = BTreeSet::new();
         for (name, value) in &clause.set {
-            let position = place_of(table, name)?;
+            let position = position_of(table, name)?;
             if !seen.insert(position) {
                 return Err(twice(name));
             }
@@ -69,8 +68,14 @@ impl Resolution {
                 Some(from) => Source::Excluded(from),
                 None if is_default(value) => Source::Default,
                 None => {
-                    let value = for_column(value, &table.columns()[position].data_type);
-                    Source::Computed(compile(change, table, &value)?)
+                    let of = &table.columns()[position].data_type;
+                    Source::Computed(compile(
+                        change,
+                        table,
+                        Part::ConflictValue(position),
+                        value,
+                        of,
+                    )?)
                 }
             };
             if table.key_places()[position].is_none() {
@@ -79,8 +84,12 @@ impl Resolution {
                 return Err(key_is_fixed(name));
             }
         }
-        let filter = clause.filter.as_ref().map(|of| compile(change, table, of)).transpose()?;
-        if filter.as_ref().is_some_and(|of| !matches!(of.types(), [None | Some(Type::Bool)])) {
+        let filter = clause
+            .filter
+            .as_ref()
+            .map(|of| compile(change, table, Part::ConflictFilter, of, &Type::Bool))
+            .transpose()?;
+        if filter.as_ref().is_some_and(|of| of.columns[0].field.data_type != Type::Bool) {
             return Err(Error::type_error("the condition of DO UPDATE must have type BOOL"));
         }
         Ok(Resolution::Update { set, filter })
@@ -106,26 +115,26 @@ impl Resolution {
         let mut pairs: Vec<Row> =
             conflicts.into_iter().map(|(stored, excluded)| [stored, excluded].concat()).collect();
         if let Some(filter) = filter {
-            let mut conditions = evaluate(filter, &pairs)?.into_iter();
+            let mut conditions = change.over_rows(filter, &pairs).await?.into_iter().flatten();
             pairs.retain(|_| conditions.next() == Some(Value::Bool(true)));
         }
         let width = table.columns().len();
-        let zone = Zone::of(change.catalog)?;
         let old: Vec<Row> = pairs.iter().map(|pair| pair[..width].to_vec()).collect();
         let mut new = old.clone();
         for (index, source) in set {
-            let values: Vec<Value> = match source {
+            let mut values: Vec<Row> = match source {
                 Source::Default => {
                     writer.try_reset(table, &[*index], &mut new).await?;
                     continue;
                 }
                 Source::Excluded(from) => {
-                    pairs.iter().map(|pair| pair[width + from].clone()).collect()
+                    pairs.iter().map(|pair| vec![pair[width + from].clone()]).collect()
                 }
-                Source::Computed(expression) => evaluate(expression, &pairs)?,
+                Source::Computed(program) => change.over_rows(program, &pairs).await?,
             };
-            for (row, value) in new.iter_mut().zip(values) {
-                row[*index] = fit(zone.as_ref(), value, &table.columns()[*index].data_type)?;
+            change.fit(table, &[*index], &mut values)?;
+            for (row, value) in new.iter_mut().zip(values.into_iter().flatten()) {
+                row[*index] = value;
             }
         }
         let places: Vec<usize> = set.iter().map(|(index, _)| *index).collect();
@@ -134,14 +143,10 @@ impl Resolution {
     }
 }
 
-fn place_of(table: &Table, name: &Name) -> Result<usize> {
-    table.try_column(&name.text).map_err(|error| error.at(name.position))
-}
-
 /// Returns the unique keys that consist of the `target` columns, in any order. If `target` is
 /// empty, returns all unique keys.
 fn unique_keys(table: &Table, target: &[Name]) -> Result<Vec<Option<usize>>> {
-    let named = target.iter().map(|name| place_of(table, name));
+    let named = target.iter().map(|name| position_of(table, name));
     let named = named.collect::<Result<BTreeSet<usize>>>()?;
     let is_meant = |columns: &[usize]| {
         named.is_empty() || named == columns.iter().copied().collect::<BTreeSet<usize>>()
@@ -173,86 +178,18 @@ fn excluded_column(table: &Table, expr: &Expr) -> Option<usize> {
 }
 
 /// Compiles an expression over a pair: the stored row and the row that was not inserted.
-fn compile(change: &Change<'_>, table: &Table, expr: &Expr) -> Result<Box<Expressions>> {
-    let mut expr = expr.clone();
-    let resolved = visit_expressions_mut(&mut expr, |part| match resolve(table, part) {
-        Ok(()) => ControlFlow::Continue(()),
-        Err(error) => ControlFlow::Break(error),
-    });
-    if let ControlFlow::Break(error) = resolved {
-        return Err(error);
-    }
-    let excluded = table.columns().iter().map(|column| Column {
-        name: format!("{EXCLUDED}.{}", name_in_queries(column)),
-        filling: false,
-        ..column.clone()
-    });
-    let pair: Vec<Column> = table.columns().iter().cloned().chain(excluded).collect();
-    let engine = change.engine.clone();
-    let zone = Zone::of(change.catalog)?;
-    let items = vec![SelectItem::UnnamedExpr(expr)];
-    let compiled = Expressions::new(engine, &pair, items, change.params, zone.as_ref())?;
-    let is_stored = |index: &usize| *index < table.columns().len();
-    let read: Vec<usize> = compiled.used().iter().copied().filter(is_stored).collect();
-    if !read.is_empty() {
-        change.catalog.try_check(table, Access::Select(&read))?;
-    }
-    Ok(Box::new(compiled))
-}
-
-/// Replaces `EXCLUDED.column` and `table.column` with the names that these columns have in the
-/// combined row (the pair).
-fn resolve(table: &Table, expr: &mut Expr) -> Result<()> {
-    match expr {
-        Expr::CompoundIdentifier(names) => {
-            if let [row, column, members @ ..] = &names[..]
-                && let Some(name) = name_in_pair(table, row, column)?
-            {
-                *expr = match members {
-                    [] => Expr::Identifier(name),
-                    _ => Expr::CompoundIdentifier([&[name][..], members].concat()),
-                };
-            }
-        }
-        Expr::CompoundFieldAccess { root, access_chain } => {
-            if let Expr::Identifier(row) = &**root
-                && let Some(AccessExpr::Dot(Expr::Identifier(column))) = access_chain.first()
-                && let Some(name) = name_in_pair(table, row, column)?
-            {
-                **root = Expr::Identifier(name);
-                access_chain.remove(0);
-            }
-        }
-        _ => {}
-    }
-    Ok(())
-}
-
-/// Returns the name of `row.column` in the combined row (the pair). Returns `None` if `row` is a
-/// JSON column and `column` is one of its members.
-fn name_in_pair(table: &Table, row: &Ident, column: &Ident) -> Result<Option<Ident>> {
-    let is_document = |index: usize| table.columns()[index].data_type == Type::Json;
-    let prefix = if row.value.eq_ignore_ascii_case(EXCLUDED) {
-        format!("{EXCLUDED}.")
-    } else if row.value.eq_ignore_ascii_case(short_name(table)) {
-        String::new()
-    } else if table.try_column(&row.value).is_ok_and(is_document) {
-        return Ok(None);
-    } else {
-        let message = format!("DO UPDATE has no table `{}`", row.value);
-        let hint = format!("write EXCLUDED or {} before a column", short_name(table));
-        return Err(Error::new(ErrorKind::UnknownTable, message)
-            .with_table(&row.value)
-            .with_hint(hint));
-    };
-    let column = &table.columns()[table.try_column(&column.value)?];
-    Ok(Some(Ident::with_quote('`', prefix + &name_in_queries(column))))
-}
-
-/// Evaluates an expression for each pair (a stored row plus the row that was not inserted).
-fn evaluate(expression: &Expressions, pairs: &[Row]) -> Result<Vec<Value>> {
-    if pairs.is_empty() {
-        return Ok(Vec::new());
-    }
-    Ok(expression.try_evaluate(pairs)?.into_iter().flatten().collect())
+fn compile(
+    change: &Change<'_>,
+    table: &Arc<Table>,
+    part: Part,
+    expr: &Expr,
+    of: &Type,
+) -> Result<Arc<Program>> {
+    let columns = table.columns();
+    let stored =
+        Given { name: Some(short_name(table)), columns, table: Some(table), needs_name: false };
+    let excluded = Given { name: Some(EXCLUDED), columns, table: None, needs_name: true };
+    change.parsed.program(part, change.catalog, change.params, |environment| {
+        bind::over_rows(environment, &[stored, excluded], &[], &[(expr, of.into())])
+    })
 }

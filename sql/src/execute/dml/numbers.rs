@@ -32,7 +32,13 @@ impl Change<'_> {
         let reader = Reader::ReadWrite(self.txn.clone(), mode);
         let planned = self
             .engine
-            .plan_within(self.catalog, &reader, &numbered.query, self.params, self.within)
+            .plan_within(
+                self.catalog,
+                &reader,
+                &numbered.query,
+                self.params,
+                self.parsed.within.as_ref(),
+            )
             .await?;
         let columns = planned.columns.clone();
         let mut rows = planned.collect(|row| written.add(row)).await?;

@@ -1,27 +1,23 @@
-//! `THEN RETURN` items that contain subqueries.
+//! `THEN RETURN` items with subqueries that the binder has refused.
 //!
-//! These items run as one query per changed row, with the row's values as parameters:
+//! These items run on DataFusion, as one query per changed row, with the row's values as parameters:
 //!
 //! ```text
 //!   SELECT item, … FROM (SELECT CAST(@__returned_0 AS INT64) AS id, …) AS t
 //! ```
 
-use super::{Change, aliased, select_of, short_name, template};
-use crate::parser::expression::name_of;
+use super::generated::{aliased, select_of, template};
+use super::{Change, short_name};
 use crate::query::Params;
 use crate::query::dialect::syntax::number;
-use crate::query::dialect::views;
 use crate::query::engine::Planned;
 use crate::query::functions::pending;
 use crate::query::result::{ResultSet, Tag};
-use crate::query::scan::Reader;
 use proto::request::LockMode;
-use sqlparser::ast::{
-    Expr, ObjectName, Query, SelectItem, Visit, Visitor, visit_expressions, visit_relations,
-};
+use sqlparser::ast::{Expr, Query, SelectItem, Visit, Visitor, visit_expressions};
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
-use tables::catalog::{Catalog, Table};
+use tables::catalog::{Access, Catalog, Table};
 use tables::internal::Result;
 use tables::{Error, Field, Value, kind_name};
 
@@ -72,25 +68,13 @@ impl Subqueries {
         Ok(Some(found))
     }
 
-    /// Rejects subqueries that read `table`, because they must not see their own statement's
-    /// writes.
-    ///
-    /// # Errors
-    /// `Unsupported`.
-    pub(crate) fn refuse_reads_of(&self, table: &Table, catalog: &Catalog) -> Result<()> {
-        let mut query = Query::clone(&self.query);
-        views::expand(&mut query, catalog)?;
-        let found =
-            visit_relations(&query, |name: &ObjectName| match catalog.find(&name_of(name)) {
-                Some(read) if read.id() == table.id() => ControlFlow::Break(()),
-                _ => ControlFlow::Continue(()),
-            });
-        if found.is_continue() {
-            return Ok(());
+    /// Checks that the session may read the columns of the changed row that the items may name.
+    pub(crate) fn check_reads(&self, table: &Table, catalog: &Catalog) -> Result<()> {
+        if self.used.is_empty() {
+            Ok(())
+        } else {
+            catalog.try_check(table, Access::Select(&self.used))
         }
-        let message =
-            format!("a subquery in THEN RETURN cannot read the changed table `{}`", table.name());
-        Err(Error::unsupported(message).with_hint("read it in another statement"))
     }
 
     /// The type of the item at position `index` in the clause, or `None` if that item has no
@@ -125,7 +109,7 @@ impl Subqueries {
             pending::refuse_to_read(&row[*index])?;
             params.insert(parameter(*index), row[*index].clone());
         }
-        let reader = Reader::ReadWrite(change.txn.clone(), LockMode::Shared);
+        let reader = change.reader(LockMode::Shared);
         change.engine.plan(change.catalog, &reader, &self.query, &params).await
     }
 }

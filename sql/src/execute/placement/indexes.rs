@@ -2,7 +2,7 @@
 //! interleaved. `MOVE TABLE` and a table's placement also apply to its indexes.
 
 use crate::parser::Name;
-use crate::query::explain::key_text;
+use engine::key_text;
 use proto::{GroupId, Key, KeyRange};
 use std::sync::Arc;
 use tables::catalog::{Catalog, Table, TableIndex};

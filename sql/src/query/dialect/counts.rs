@@ -4,7 +4,7 @@
 
 use super::syntax::literal_of;
 use crate::query::Params;
-use crate::query::scalar::param_name;
+use language::bind::parameter_name;
 use sqlparser::ast::{
     Expr, Function, LimitClause, Query, Value as Literal, WindowFrameBound, WindowSpec, WindowType,
 };
@@ -49,7 +49,7 @@ fn write(count: &mut Expr, params: &Params) {
         Expr::Value(literal) => {
             if let Literal::Placeholder(name) = &literal.value
                 && let Some(value @ Value::Int64(_)) =
-                    param_name(name).and_then(|name| params.get(&name))
+                    parameter_name(name).and_then(|name| params.get(&name))
             {
                 *count = literal_of(value);
             }

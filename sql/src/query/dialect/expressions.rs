@@ -9,9 +9,10 @@ use super::{access, arrays, intervals, structs};
 use crate::query::Params;
 use crate::query::functions::operators::{COMPLEMENT, SHIFT_LEFT, SHIFT_RIGHT};
 use crate::query::functions::{self, decimals, values};
+use crate::query::param;
 use crate::query::rules::operands;
 use crate::query::rules::repairs::{Repair, is_on};
-use crate::query::scalar::{param, param_name};
+use language::bind::parameter_name;
 use sqlparser::ast::{
     BinaryOperator, CastKind, DataType, DateTimeField, Expr, ExtractSyntax, Function,
     FunctionArguments, UnaryOperator, Value as Literal,
@@ -24,7 +25,7 @@ pub(super) fn rewrite(expr: &mut Expr, params: Option<&Params>) -> Result<()> {
     match expr {
         Expr::Value(literal) => {
             if let (Literal::Placeholder(name), Some(params)) = (&literal.value, params) {
-                let name = param_name(name).ok_or_else(|| {
+                let name = parameter_name(name).ok_or_else(|| {
                     Error::unsupported(format!("invalid parameter `{name}`; write @name"))
                 })?;
                 *expr = syntax::parameter_of(param(&name, params)?);

@@ -8,7 +8,7 @@ use super::templates;
 use crate::parser::expression::name_of;
 use crate::query::Params;
 use crate::query::functions::casts;
-use crate::query::scalar::Scalar;
+use crate::query::native::constant;
 use sqlparser::ast::{
     Expr, Ident, TableAlias, TableFactor, TableSample, TableSampleKind, TableSampleMethod,
     TableSampleQuantity, TableSampleUnit,
@@ -81,5 +81,5 @@ fn chosen(of: &TableSample, params: &Params) -> Result<String> {
 /// Returns the sample size, which is a literal or a parameter.
 fn size(value: &Expr, params: &Params) -> Result<Value> {
     let refusal = || Error::unsupported(format!("{value} is not the size of a sample"));
-    Scalar::constant(value).ok_or_else(refusal)?.value(&[], params)
+    constant(value, &tables::Type::Float64, None, params)?.ok_or_else(refusal)
 }

@@ -35,31 +35,6 @@ pub(crate) fn write(part: &mut impl VisitMut, zone: Option<&Zone>) -> Result<()>
     }
 }
 
-/// Returns `statement` with the default time zone made explicit, if it is a query or DML statement.
-///
-/// # Errors
-/// As [`write`].
-pub(crate) fn in_zone<'s>(statement: &'s Ast, zone: Option<&Zone>) -> Result<Cow<'s, Ast>> {
-    if zone.is_none() {
-        return Ok(Cow::Borrowed(statement));
-    }
-    let mut statement = statement.clone();
-    match &mut statement {
-        Ast::Query(query) | Ast::Explain { query, .. } => write(query, zone)?,
-        Ast::Dml(Dml::Insert(insert), _) => match &mut insert.source {
-            InsertSource::Values(rows) => write(rows, zone)?,
-            InsertSource::Query(query) => write(query, zone)?,
-        },
-        Ast::Dml(Dml::Update(update), _) => {
-            update.set.iter_mut().try_for_each(|(_, value)| write(value, zone))?;
-            write(&mut update.filter, zone)?;
-        }
-        Ast::Dml(Dml::Delete(delete), _) => write(&mut delete.filter, zone)?,
-        _ => {}
-    }
-    Ok(Cow::Owned(statement))
-}
-
 struct Writer<'z> {
     zone: &'z Zone,
 }

@@ -14,7 +14,6 @@ use datafusion::arrow::datatypes::{DataType, FieldRef};
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
 use datafusion::error::Result;
 use datafusion::execution::TaskContext;
-use datafusion::execution::memory_pool::MemoryConsumer;
 use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_expr::expressions::Column;
 use datafusion::physical_plan::execution_plan::{
@@ -47,15 +46,12 @@ impl Planned {
         if self.plan.schema().fields().iter().any(can_be_long) {
             self.use_small_batches().map_err(|error| from_datafusion(error, &[]))?;
         }
-        let memory = self.memory.clone();
-        let held = MemoryConsumer::new("change").register(self.context.memory_pool());
+        let held = self.memory.share();
         let mut result = ResultSet::of_query(Tag::Select, Vec::new(), self.stream()?);
         let mut rows = Vec::new();
         while let Some(batch) = result.try_next_batch().await? {
             batch.iter().try_for_each(&mut admit)?;
-            if held.try_grow(batch.iter().map(bytes_of).sum()).is_err() {
-                return Err(memory.exceeded().with_hint("change fewer rows in one statement"));
-            }
+            held.hold_for_change(&batch)?;
             rows.extend(batch);
         }
         Ok(rows)
@@ -87,7 +83,7 @@ impl Planned {
 }
 
 /// The approximate memory that a row takes.
-fn bytes_of(row: &Row) -> usize {
+pub(super) fn bytes_of(row: &Row) -> usize {
     size_of::<Row>() + row.iter().map(|value| size_of::<Value>() + size(value)).sum::<usize>()
 }
 

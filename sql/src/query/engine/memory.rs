@@ -9,7 +9,7 @@ use datafusion::execution::memory_pool::{MemoryPool, MemoryReservation};
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
-use tables::{Error, ErrorKind};
+use tables::{Error, ErrorKind, Row};
 
 /// The default memory limit, in bytes.
 const DEFAULT_LIMIT: usize = 1 << 30;
@@ -42,7 +42,11 @@ impl Memory {
 
     /// Returns the pool for one run of a query.
     pub(super) fn pool(self: &Arc<Self>) -> Arc<dyn MemoryPool> {
-        Arc::new(Share { all: self.clone(), used: AtomicUsize::new(0) })
+        Arc::new(self.share())
+    }
+
+    pub(crate) fn share(self: &Arc<Self>) -> Share {
+        Share { all: self.clone(), used: AtomicUsize::new(0) }
     }
 
     /// The error for a query whose memory request was denied.
@@ -57,11 +61,42 @@ impl Memory {
     }
 }
 
-/// One query's share of the memory.
+/// One query's share of the memory. Dropping it gives back what is left.
 #[derive(Debug)]
-struct Share {
+pub(crate) struct Share {
     all: Arc<Memory>,
     used: AtomicUsize,
+}
+
+impl Share {
+    pub(crate) fn reserve(&self, bytes: usize) -> Result<(), Error> {
+        let limit = self.all.limit.load(Relaxed);
+        let is_small = self.reserved().saturating_add(bytes) <= limit / SMALL_DIVISOR;
+        let most = if is_small { limit.saturating_add(limit / RESERVE_DIVISOR) } else { limit };
+        let grown = |used: usize| used.checked_add(bytes).filter(|grown| *grown <= most);
+        self.all.used.fetch_update(Relaxed, Relaxed, grown).map_err(|_| self.all.exceeded())?;
+        self.used.fetch_add(bytes, Relaxed);
+        Ok(())
+    }
+
+    pub(crate) fn release(&self, bytes: usize) {
+        self.used.fetch_sub(bytes, Relaxed);
+        self.all.used.fetch_sub(bytes, Relaxed);
+    }
+
+    /// Reserves the memory of rows that a statement will write.
+    pub(crate) fn hold_for_change(&self, rows: &[Row]) -> Result<(), Error> {
+        let reserved = self.reserve(rows.iter().map(super::collecting::bytes_of).sum());
+        reserved.map_err(|error| error.with_hint("change fewer rows in one statement"))
+    }
+}
+
+impl Drop for Share {
+    fn drop(&mut self) {
+        if self.reserved() > 0 {
+            self.release(self.reserved());
+        }
+    }
 }
 
 impl fmt::Display for Share {
@@ -81,20 +116,12 @@ impl MemoryPool for Share {
     }
 
     fn shrink(&self, _: &MemoryReservation, bytes: usize) {
-        self.used.fetch_sub(bytes, Relaxed);
-        self.all.used.fetch_sub(bytes, Relaxed);
+        self.release(bytes);
     }
 
     fn try_grow(&self, _: &MemoryReservation, bytes: usize) -> Result<()> {
-        let limit = self.all.limit.load(Relaxed);
-        let is_small = self.reserved().saturating_add(bytes) <= limit / SMALL_DIVISOR;
-        let most = if is_small { limit.saturating_add(limit / RESERVE_DIVISOR) } else { limit };
-        let grown = |used: usize| used.checked_add(bytes).filter(|grown| *grown <= most);
-        if self.all.used.fetch_update(Relaxed, Relaxed, grown).is_err() {
-            return Err(DataFusionError::ResourcesExhausted("the memory of queries".to_owned()));
-        }
-        self.used.fetch_add(bytes, Relaxed);
-        Ok(())
+        let exhausted = |_| DataFusionError::ResourcesExhausted("the memory of queries".to_owned());
+        self.reserve(bytes).map_err(exhausted)
     }
 
     fn reserved(&self) -> usize {

@@ -275,7 +275,7 @@ impl DisplayAs for TabletScan {
             self.projection.schema().fields().iter().map(|field| &field.name()[..]).collect();
         write!(f, "columns=[{}], ", columns.join(", "))?;
         let path = way.path(&self.table);
-        let key = |bytes: &[u8]| crate::query::explain::key_text(&self.table, path, bytes);
+        let key = |bytes: &[u8]| engine::key_text(&self.table, path, bytes);
         let mut groups: BTreeSet<GroupId> = BTreeSet::new();
         for part in &self.parts {
             match part {

@@ -1,0 +1,87 @@
+//! The columns that a change names.
+
+use crate::parser::dml::is_default;
+use crate::parser::{Insert, Name, Update};
+use sqlparser::ast::Expr;
+use tables::catalog::{Column, Path, Table};
+use tables::internal::Result;
+use tables::{Code, Error, ErrorKind};
+
+/// Returns the positions of the columns for which an `INSERT` has values. Without a column list,
+/// these are the columns that `SELECT *` returns, except for generated ones.
+///
+/// # Errors
+/// `UnknownColumn` if a column does not exist or is listed twice.
+pub(crate) fn insert_columns(insert: &Insert, table: &Table) -> Result<Vec<usize>> {
+    let Some(names) = &insert.columns else {
+        let is_given = |c: &Column| !c.hidden && !c.filling && c.generated.is_none();
+        let columns = table.columns().iter().enumerate();
+        return Ok(columns.filter(|(_, c)| is_given(c)).map(|(index, _)| index).collect());
+    };
+    let mut columns = Vec::with_capacity(names.len());
+    for name in names {
+        let position = position_of(table, name)?;
+        if columns.contains(&position) {
+            return Err(twice(name));
+        }
+        columns.push(position);
+    }
+    Ok(columns)
+}
+
+/// The columns of an `UPDATE`, by their positions.
+pub(super) struct Assigned<'u> {
+    /// The columns that get a value.
+    pub(super) set: Vec<usize>,
+    /// The value of each.
+    pub(super) values: Vec<&'u Expr>,
+    /// The columns that get their default.
+    pub(super) reset: Vec<usize>,
+}
+
+pub(super) fn assigned<'u>(update: &'u Update, table: &Table) -> Result<Assigned<'u>> {
+    let mut assigned = Assigned { set: Vec::new(), values: Vec::new(), reset: Vec::new() };
+    for (name, value) in &update.set {
+        let position = position_of(table, name)?;
+        if table.key_places()[position].is_some() {
+            return Err(key_is_fixed(name));
+        }
+        if assigned.set.contains(&position) || assigned.reset.contains(&position) {
+            return Err(twice(name));
+        }
+        if is_default(value) {
+            assigned.reset.push(position);
+        } else {
+            assigned.set.push(position);
+            assigned.values.push(value);
+        }
+    }
+    Ok(assigned)
+}
+
+/// The columns that the writer needs to delete a row and its index entries.
+pub(super) fn key_columns(table: &Table) -> Vec<usize> {
+    let is_key = |position: &usize| {
+        let has_it = |path: &Path| path.places()[*position].is_some();
+        has_it(table.path()) || table.indexes().iter().any(|index| has_it(index.path()))
+    };
+    (0..table.columns().len()).filter(is_key).collect()
+}
+
+pub(super) fn position_of(table: &Table, name: &Name) -> Result<usize> {
+    table.try_column(&name.text).map_err(|error| error.at(name.position))
+}
+
+/// The error for a column that a statement names twice.
+pub(super) fn twice(name: &Name) -> Error {
+    let message = format!("column `{}` is named twice", name.text);
+    Error::new(Code::AmbiguousColumn, message).with_column(&name.text).at(name.position)
+}
+
+/// The error for an attempt to update a primary key column.
+pub(super) fn key_is_fixed(name: &Name) -> Error {
+    let message = format!("`{}` is part of the primary key and cannot be updated", name.text);
+    Error::new(ErrorKind::Schema, message)
+        .at(name.position)
+        .with_hint("delete the row and insert it with the new key")
+}

@@ -1,0 +1,41 @@
+//! The time and the randomness that the pure engine is given.
+
+use crate::query::Params;
+use engine::Inputs;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use tables::Error;
+use tables::internal::Result;
+use txn::client::Client;
+
+pub(crate) struct Ambient {
+    /// The client of a simulated universe, whose clock replaces that of the machine.
+    pub(crate) simulated: Option<Client>,
+    /// Keeps UUIDs from being guessed, and from repeating those of other processes.
+    secret: u128,
+    runs: AtomicU64,
+}
+
+impl Ambient {
+    /// A simulation repeats by its seed, so it has no secret.
+    pub(crate) fn new(simulated: Option<Client>) -> Result<Ambient> {
+        let mut secret = [0; 16];
+        if simulated.is_none() {
+            getrandom::fill(&mut secret).map_err(|error| {
+                Error::internal(format!("the system gives no random bytes: {error}"))
+            })?;
+        }
+        Ok(Ambient { simulated, secret: u128::from_le_bytes(secret), runs: AtomicU64::new(0) })
+    }
+
+    /// The inputs of a run that starts now.
+    pub(crate) fn inputs(&self, params: &Params) -> Inputs {
+        let simulated = self.simulated.as_ref().and_then(|client| client.now().ok());
+        let simulated = simulated.and_then(|now| i64::try_from(now.latest().micros()).ok());
+        Inputs {
+            parameters: params.values().map(Into::into).collect(),
+            now: simulated.unwrap_or_else(|| chrono::Utc::now().timestamp_micros()),
+            seed: self.secret.wrapping_add(self.runs.fetch_add(1, Relaxed).into()),
+            ..Inputs::default()
+        }
+    }
+}

@@ -1,0 +1,79 @@
+//! Gives the engine a transaction to read from.
+
+use crate::query::engine::Engine;
+use crate::query::engine::memory::Share;
+use crate::query::scan::Reader;
+use engine::Host;
+use futures::future::BoxFuture;
+use proto::request::LockMode;
+use proto::{GroupId, Key, KeyRange, Page, Value};
+use std::borrow::Cow;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::time::{Duration, Instant};
+use tables::internal::{RangeRead, Result};
+
+pub(super) struct Transactional {
+    reader: Reader,
+    memory: Share,
+    rows_read: Arc<AtomicU64>,
+    started: Instant,
+}
+
+impl Transactional {
+    pub(super) fn new(engine: &Engine, reader: Reader) -> Transactional {
+        let rows_read = engine.rows_read.clone();
+        Transactional { reader, memory: engine.memory.share(), rows_read, started: Instant::now() }
+    }
+
+    fn reader(&self, lock: LockMode) -> Cow<'_, Reader> {
+        match &self.reader {
+            Reader::ReadWrite(txn, own) if *own != lock => {
+                Cow::Owned(Reader::ReadWrite(txn.clone(), lock))
+            }
+            reader => Cow::Borrowed(reader),
+        }
+    }
+}
+
+impl Host for Transactional {
+    fn get<'a>(
+        &'a self,
+        keys: &'a [Key],
+        lock: LockMode,
+    ) -> BoxFuture<'a, Result<Vec<Option<Value>>>> {
+        Box::pin(async move { Ok(self.reader(lock).get_many(keys).await?) })
+    }
+
+    fn read<'a>(&'a self, read: &'a RangeRead, lock: LockMode) -> BoxFuture<'a, Result<Page>> {
+        Box::pin(async move { self.reader(lock).read_ranges(read).await })
+    }
+
+    fn lock<'a>(&'a self, range: &'a KeyRange, lock: LockMode) -> BoxFuture<'a, Result<()>> {
+        Box::pin(async move { self.reader(lock).lock(range).await })
+    }
+
+    fn is_locking(&self) -> bool {
+        matches!(self.reader, Reader::ReadWrite(..))
+    }
+
+    fn groups(&self, range: &KeyRange) -> Vec<GroupId> {
+        self.reader.pieces_of(range).into_iter().map(|(group, _)| group).collect()
+    }
+
+    fn reserve(&self, bytes: usize) -> Result<()> {
+        self.memory.reserve(bytes)
+    }
+
+    fn release(&self, bytes: usize) {
+        self.memory.release(bytes);
+    }
+
+    fn elapsed(&self) -> Duration {
+        self.started.elapsed()
+    }
+
+    fn count_rows(&self, rows: usize) {
+        self.rows_read.fetch_add(rows as u64, Relaxed);
+    }
+}

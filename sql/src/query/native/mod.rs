@@ -1,0 +1,116 @@
+//! Runs statements on Meridian's own engine: the crates `language`, `engine` and `scalar`.
+//!
+//! A statement is bound and planned once for each schema and each set of parameter types (Q2). If
+//! the binder refuses it, the engine that is built on DataFusion runs it, or reports the error.
+//! Nothing changes engines after a read.
+
+mod ambient;
+mod cache;
+mod host;
+pub(crate) mod lines;
+mod stored;
+
+pub(crate) use ambient::Ambient;
+pub(crate) use cache::{Cache, Part};
+pub(crate) use stored::{SharedEngine, constant, given};
+
+use super::Params;
+use super::engine::Engine;
+use super::failures::from_panic;
+use super::profile::Profile;
+use super::result::{ResultSet, RowStream, Tag};
+use super::scan::Reader;
+use engine::{Inputs, Plan, Run, Settings};
+use futures::stream::{self, BoxStream};
+use futures::{StreamExt, TryStreamExt, future};
+use host::Transactional;
+use language::bind::{Bound, Privileges, ResultColumn};
+use scalar::Datum;
+use std::panic::AssertUnwindSafe;
+use std::sync::Arc;
+use tables::internal::Result;
+use tables::{Field, Row};
+
+/// Which engine runs a statement. Only the checker chooses.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Choice {
+    /// Meridian's own, unless it refuses the statement, or a snapshot query scans a whole table.
+    #[default]
+    Best,
+    /// Meridian's own with these settings. A refusal is an error.
+    Native(Settings),
+    DataFusion,
+}
+
+/// A bound and planned statement, or a part of a change.
+#[derive(Debug)]
+pub(crate) struct Program {
+    pub(crate) plan: Arc<Plan>,
+    pub(crate) columns: Vec<ResultColumn>,
+    pub(crate) privileges: Privileges,
+    pub(crate) is_for_update: bool,
+    /// The positions in a given row that the plan uses.
+    pub(crate) used: Vec<usize>,
+}
+
+/// What one run of a program gets.
+pub(crate) struct Occasion<'o> {
+    pub(crate) engine: &'o Engine,
+    pub(crate) reader: Reader,
+    pub(crate) params: &'o Params,
+    pub(crate) is_measured: bool,
+}
+
+impl Program {
+    pub(crate) fn new(bound: Bound, used: Vec<usize>, settings: Settings) -> Result<Program> {
+        let Bound { tree, columns, privileges, is_for_update } = bound;
+        let plan = Arc::new(Plan::new(tree, settings)?);
+        Ok(Program { plan, columns, privileges, is_for_update, used })
+    }
+
+    pub(crate) fn fields(&self) -> Vec<Field> {
+        self.columns.iter().map(|column| column.field.clone()).collect()
+    }
+
+    /// The positions of the columns whose names are only the text of their expressions.
+    pub(crate) fn unnamed(&self) -> Vec<usize> {
+        (0..self.columns.len()).filter(|index| !self.columns[*index].is_named).collect()
+    }
+
+    /// Prepares a run. `given` are the rows of a plan from `bind::over_rows`.
+    pub(crate) fn start(&self, occasion: Occasion<'_>, given: Vec<Vec<Datum>>) -> Arc<Run> {
+        let Occasion { engine, reader, params, is_measured } = occasion;
+        let inputs = Inputs { given, is_measured, ..engine.ambient.inputs(params) };
+        Run::new(self.plan.clone(), Box::new(Transactional::new(engine, reader)), inputs)
+    }
+
+    /// Runs a query. A short result is complete on return, so its errors and locks are too.
+    pub(crate) async fn query(
+        &self,
+        occasion: Occasion<'_>,
+        held: impl Send + 'static,
+    ) -> Result<ResultSet> {
+        let is_locking = matches!(occasion.reader, Reader::ReadWrite(..));
+        let is_measured = occasion.is_measured;
+        let run = self.start(occasion, Vec::new());
+        let profile = is_measured.then(|| Profile::of_run(run.clone(), is_locking));
+        let mut pages = pages(run);
+        let first = pages.try_next().await?.unwrap_or_default();
+        let second = if first.is_empty() { None } else { pages.try_next().await? };
+        let rows = match second {
+            None => RowStream::Ready(first),
+            Some(second) => {
+                RowStream::Pages(stream::iter([Ok(first), Ok(second)]).chain(pages).boxed())
+            }
+        };
+        let result = ResultSet::of_query(Tag::Select, self.fields(), rows.holding(held));
+        Ok(result.with_unnamed(self.unnamed()).with_profile(profile))
+    }
+}
+
+/// The pages of a run that are not empty. A panic is a bug, and fails only the statement.
+pub(crate) fn pages(run: Arc<Run>) -> BoxStream<'static, Result<Vec<Row>>> {
+    let pages = AssertUnwindSafe(run.rows()).catch_unwind();
+    let pages = pages.map(|page| page.unwrap_or_else(|panic| Err(from_panic(&*panic))));
+    pages.try_filter(|page| future::ready(!page.is_empty())).boxed()
+}

@@ -1,0 +1,208 @@
+//! Expressions without a transaction: those that a schema stores, and constants in commands.
+
+use super::{Ambient, Program};
+use crate::parser::hints::StatementHints;
+use crate::parser::{self, Ast};
+use crate::query::engine::Engine;
+use crate::query::functions::pending;
+use crate::query::{NO_PARAMS, Params, stack};
+use engine::{Inputs, Settings};
+use language::bind::{self, Bound, Environment, Given, Parameters};
+use scalar::{Datum, Zone};
+use sqlparser::ast::{Expr, SelectItem, SetExpr};
+use std::sync::{Arc, OnceLock};
+use tables::catalog::{Catalog, Column};
+use tables::formula::{Compiled, Formulas, Text};
+use tables::internal::Result;
+use tables::{Error, ErrorKind, Row, SqlError, Type, Value};
+use txn::client::Client;
+
+/// The query engines that all databases of a universe share. They are created on first use.
+#[derive(Default)]
+pub(crate) struct SharedEngine {
+    engine: OnceLock<Arc<Engine>>,
+    /// See [`Engine::new`].
+    simulated: Option<Client>,
+}
+
+impl SharedEngine {
+    /// The engine of a simulated universe.
+    pub(crate) fn simulated(client: Client) -> SharedEngine {
+        SharedEngine { engine: OnceLock::new(), simulated: Some(client) }
+    }
+
+    pub(crate) fn get(&self) -> Result<Arc<Engine>> {
+        match self.engine.get() {
+            Some(engine) => Ok(engine.clone()),
+            None => {
+                let engine = Arc::new(Engine::new(self.simulated.clone())?);
+                Ok(self.engine.get_or_init(|| engine).clone())
+            }
+        }
+    }
+}
+
+impl Formulas for SharedEngine {
+    fn compile(
+        &self,
+        columns: &[Column],
+        texts: &[Text<'_>],
+    ) -> Result<Arc<dyn Compiled>, SqlError> {
+        Ok(self.try_compile(None, columns, texts)?)
+    }
+
+    fn compile_in(
+        &self,
+        zone: &str,
+        columns: &[Column],
+        texts: &[Text<'_>],
+    ) -> Result<Arc<dyn Compiled>, SqlError> {
+        Ok(self.try_compile(Some(zone), columns, texts)?)
+    }
+
+    fn try_compile(
+        &self,
+        zone: Option<&str>,
+        columns: &[Column],
+        texts: &[Text<'_>],
+    ) -> Result<Arc<dyn Compiled>> {
+        let zone = zone.map_or(Ok(None), Zone::find)?;
+        let ambient = self.get()?.ambient.clone();
+        stack::parsing(|| Ok(Arc::new(Stored::new(ambient, zone, columns, texts)?) as _))
+    }
+}
+
+/// Defaults, generated columns or checks of one table.
+struct Stored {
+    program: Program,
+    ambient: Arc<Ambient>,
+    types: Vec<Option<Type>>,
+    is_volatile: bool,
+    zone: Option<Zone>,
+    /// The type of the column that receives each value, or `None` for a `CHECK` condition.
+    targets: Vec<Option<Type>>,
+}
+
+impl Stored {
+    fn new(
+        ambient: Arc<Ambient>,
+        zone: Option<Zone>,
+        columns: &[Column],
+        texts: &[Text<'_>],
+    ) -> Result<Stored> {
+        let exprs = texts.iter().map(|text| parse(text.text)).collect::<Result<Vec<Expr>>>()?;
+        let targets: Vec<Option<Type>> = texts.iter().map(|text| text.column).collect();
+        let types = targets.iter().map(|target| (&target.unwrap_or(Type::Bool)).into());
+        let values: Vec<_> = exprs.iter().zip(types).collect();
+        let given = [Given { name: None, columns, table: None, needs_name: false }];
+        let bound = without_tables(zone.as_ref(), &NO_PARAMS, |of| {
+            bind::over_rows(of, &given, &[], &values)
+        });
+        // A position would refer to the stored text, and not to the statement.
+        let (bound, used) = bound.map_err(Error::without_position)?;
+        let mut is_volatile = false;
+        bound.tree.rel.each_expr(&mut |expr| is_volatile |= expr.is_volatile());
+        let types = bound.columns.iter().map(|column| Some(column.field.data_type)).collect();
+        let program = Program::new(bound, used, Settings::default())?;
+        Ok(Stored { program, ambient, types, is_volatile, zone, targets })
+    }
+}
+
+impl Compiled for Stored {
+    fn types(&self) -> &[Option<Type>] {
+        &self.types
+    }
+
+    fn is_volatile(&self) -> bool {
+        self.is_volatile
+    }
+
+    fn evaluate(&self, rows: &[Row]) -> Result<Vec<Row>, SqlError> {
+        Ok(self.try_evaluate(rows)?)
+    }
+
+    fn try_evaluate(&self, rows: &[Row]) -> Result<Vec<Row>> {
+        let inputs =
+            Inputs { given: given(&self.program, rows)?, ..self.ambient.inputs(&NO_PARAMS) };
+        let mut found = self.program.plan.evaluate(inputs)?;
+        let Some(zone) = &self.zone else { return Ok(found) };
+        for (value, target) in found.iter_mut().flat_map(|row| row.iter_mut().zip(&self.targets)) {
+            if let Some(target) = target {
+                *value = zone.fit(std::mem::replace(value, Value::Null), target)?;
+            }
+        }
+        Ok(found)
+    }
+}
+
+/// Returns the values that a program uses of each row.
+///
+/// # Errors
+/// One of them is the pending commit timestamp.
+pub(crate) fn given(program: &Program, rows: &[Row]) -> Result<Vec<Vec<Datum>>> {
+    let value = |value: &Value| pending::refuse_to_read(value).map(|()| value.into());
+    rows.iter()
+        .map(|row| program.used.iter().map(|position| value(&row[*position])).collect())
+        .collect()
+}
+
+/// Computes a value for a column of the type `of`. Returns `None` if the expression is no constant.
+pub(crate) fn constant(
+    expr: &Expr,
+    of: &Type,
+    zone: Option<&Zone>,
+    params: &Params,
+) -> Result<Option<Value>> {
+    let rows = [vec![expr.clone()]];
+    let bound: Bound = match without_tables(zone, params, |environment| {
+        bind::values(environment, &rows, &[of.into()])
+    }) {
+        Err(error)
+            if matches!(error.kind(), ErrorKind::UnknownColumn | ErrorKind::UnknownTable) =>
+        {
+            return Ok(None);
+        }
+        bound => bound?,
+    };
+    let mut is_constant = true;
+    bound
+        .tree
+        .rel
+        .each_expr(&mut |expr| is_constant &= expr.volatility() == scalar::Volatility::Immutable);
+    if !is_constant {
+        return Ok(None);
+    }
+    let inputs =
+        Inputs { parameters: params.values().map(Into::into).collect(), ..Inputs::default() };
+    let value =
+        Program::new(bound, Vec::new(), Settings::default())?.plan.evaluate(inputs)?.concat().pop();
+    match (value, zone) {
+        (Some(value), Some(zone)) => zone.fit(value, of).map(Some),
+        (value, _) => Ok(value),
+    }
+}
+
+fn without_tables<T>(
+    zone: Option<&Zone>,
+    params: &Params,
+    bind: impl FnOnce(Environment<'_>) -> T,
+) -> T {
+    let parameters = &Parameters::of(params);
+    bind(Environment {
+        catalog: &Catalog::default(),
+        zone,
+        parameters,
+        hints: &StatementHints::default(),
+    })
+}
+
+fn parse(text: &str) -> Result<Expr> {
+    if let Ast::Query(query) = parser::parse(&format!("SELECT {text}"))?
+        && let SetExpr::Select(mut select) = *query.body
+        && select.projection.len() == 1
+        && let Some(SelectItem::UnnamedExpr(expr)) = select.projection.pop()
+    {
+        return Ok(expr);
+    }
+    Err(Error::internal(format!("the expression `{text}` cannot be read")))
+}
