@@ -152,7 +152,7 @@ impl Statement {
         let is_plan = mode == QueryMode::Plan;
         let mut statement =
             Statement::prepare(session, sql, params.as_ref(), param_types, is_plan).await?;
-        if mode == QueryMode::Profile && statement.parsed.kind() == StatementKind::Query {
+        if mode == QueryMode::Profile {
             statement.parsed = Arc::new(statement.parsed.measured());
         }
         let tags = Tags::of(request.request_options.as_ref());
@@ -593,6 +593,7 @@ async fn change(
 ) -> Result<Changed, Status> {
     let transaction = tags.apply(guard.transaction()?);
     let before = transaction.inner().savepoint();
+    let started = Instant::now();
     let running = transaction.run_parsed(&statement.parsed, &statement.params);
     let transactions = &gateway.transactions;
     match transactions.free_locks_during(&open.database, Some(open.age), running).await {
@@ -600,7 +601,14 @@ async fn change(
             Err(failure::invalid("ExecuteBatchDml accepts only INSERT, UPDATE and DELETE"))
         }
         Ok(result) => {
-            let head = Head { stats: result.affected.map(exact), ..statement.head(&result, reply) };
+            let mut stats = result.affected.map(exact);
+            if let (QueryMode::Profile, Some(stats)) = (statement.mode, &mut stats) {
+                let rows = if result.columns.is_empty() { 0 } else { result.affected.unwrap_or(0) };
+                let measured = plan::Profile::new(started, None, &result).stats(rows);
+                stats.query_plan = measured.query_plan;
+                stats.query_stats = measured.query_stats;
+            }
+            let head = Head { stats, ..statement.head(&result, reply) };
             let changed = async {
                 let rows = result.try_collect().await;
                 let rows = rows.map_err(|error| failure::status(&error, Request::Sql))?;

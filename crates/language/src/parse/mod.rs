@@ -70,6 +70,7 @@ use sqlparser::tokenizer::{Span, Token, TokenWithSpan};
 
 /// The schemas of the system tables.
 pub const INFORMATION_SCHEMA: &str = "INFORMATION_SCHEMA";
+/// See [`INFORMATION_SCHEMA`].
 pub const SPANNER_SYS: &str = "SPANNER_SYS";
 
 /// Whether a schema consists of system tables.

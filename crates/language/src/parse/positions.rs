@@ -11,6 +11,7 @@ use tables::Position;
 
 /// What a name stands for.
 #[derive(Clone, Copy, PartialEq, Eq)]
+#[allow(missing_docs, reason = "the names say it")]
 pub enum Role {
     Table,
     Column,
