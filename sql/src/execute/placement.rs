@@ -10,8 +10,6 @@ use crate::parser::PlacementCommand;
 use crate::parser::placement::retention_text;
 use crate::parser::{Ast, DefinePlacement, Keys, Move, Name, SetOptions, parse};
 use crate::query::Params;
-use crate::query::dialect::{syntax::for_column, zones};
-use crate::query::functions::zones::{Zone, fit};
 use crate::query::native::constant;
 use crate::query::result::{ResultColumn, ResultSet, RowStream, Tag};
 use proto::keys::prefix_end;

@@ -11,7 +11,6 @@
 //! are known ([`rules::zones`](crate::query::rules::zones)).
 
 use super::syntax::{literal_of, text};
-use crate::parser::Dml;
 use crate::parser::{Ast, InsertSource, position};
 use crate::query::functions::zones::Zone;
 use sqlparser::ast::{

@@ -47,7 +47,7 @@ fn is_by_parts(element: &Type, is_safe: bool) -> bool {
 }
 
 /// Converts an operand as `CAST` does, or as `SAFE_CAST`.
-pub(super) fn cast(operand: Operand, to: &Type, is_safe: bool) -> Result<Operand> {
+pub(crate) fn cast(operand: Operand, to: &Type, is_safe: bool) -> Result<Operand> {
     if literals::is_too_large(&operand) && *to != Type::Int64 {
         return call(operand.expr.operands()[0].clone(), to, is_safe).map(Operand::from);
     }

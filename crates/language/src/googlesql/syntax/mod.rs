@@ -9,7 +9,8 @@ mod literals;
 mod operators;
 mod patterns;
 
-pub(crate) use comparisons::{compare, is_in};
+pub(crate) use casts::cast;
+pub(crate) use comparisons::compare;
 pub(crate) use constructors::{access, member};
 pub(crate) use literals::for_column;
 pub(super) use operators::SIGNATURES;
