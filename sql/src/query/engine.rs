@@ -9,7 +9,6 @@ mod planning;
 mod stopping;
 
 use super::dialect::types::GoogleTypes;
-use super::dialect::{access, folding};
 use super::failures::{from_datafusion, from_panic};
 use super::functions::expressions;
 use super::functions::expressions::GoogleOperators;
@@ -18,7 +17,7 @@ use super::functions::{casts, decimals, documents, forms, lists, pending, values
 use super::native::Ambient;
 use super::parsed::Parsed;
 use super::result::RowStream;
-use super::rules::{conversions, unnest};
+use super::rules::unnest;
 use super::scan::estimates::Estimates;
 use super::scan::provider::TableScan;
 use super::scan::{Reader, batch, convert};
@@ -29,9 +28,8 @@ use crate::system::activity::Activity;
 use crate::system::{self, Loaded};
 use chrono::DateTime;
 use datafusion::arrow::datatypes::DataType;
+use datafusion::common::TableReference;
 use datafusion::common::config::ConfigOptions;
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
-use datafusion::common::{DFSchema, TableReference};
 use datafusion::datasource::{MemTable, provider_as_source};
 use datafusion::error::DataFusionError;
 use datafusion::execution::SendableRecordBatchStream;
@@ -39,22 +37,14 @@ use datafusion::execution::disk_manager::{DiskManagerBuilder, DiskManagerMode};
 use datafusion::execution::runtime_env::{RuntimeEnv, RuntimeEnvBuilder};
 use datafusion::execution::{FunctionRegistry, SessionState, SessionStateBuilder, TaskContext};
 use datafusion::logical_expr::planner::{ExprPlanner, RelationPlanner, TypePlanner};
-use datafusion::logical_expr::simplify::{ExprSimplifyResult, SimplifyContext};
-use datafusion::logical_expr::{
-    AggregateUDF, Expr, HigherOrderUDF, ScalarUDF, TableSource, WindowUDF,
-};
-use datafusion::optimizer::simplify_expressions::ExprSimplifier;
-use datafusion::physical_expr::PhysicalExpr;
+use datafusion::logical_expr::{AggregateUDF, HigherOrderUDF, ScalarUDF, TableSource, WindowUDF};
 use datafusion::physical_plan::stream::RecordBatchReceiverStreamBuilder;
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
 use datafusion::prelude::SessionConfig;
-use datafusion::sql::planner::{
-    ContextProvider, NullOrdering, ParserOptions, PlannerContext, SqlToRel,
-};
+use datafusion::sql::planner::{ContextProvider, NullOrdering, ParserOptions};
 use futures::{StreamExt, stream};
 use memory::Memory;
 use parking_lot::Mutex;
-use sqlparser::ast;
 use std::collections::{BTreeMap, HashMap};
 use std::ops::Deref;
 use std::panic::AssertUnwindSafe;

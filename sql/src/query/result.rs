@@ -10,7 +10,6 @@ use std::fmt;
 use std::sync::Arc;
 use std::task::Poll;
 use tables::Error;
-use tables::catalog::Table;
 use tables::internal::Result;
 use tables::{Field, Row, Type};
 use txn::client::Retryable;
@@ -249,14 +248,6 @@ impl ResultSet {
     /// column of that type unchanged. The values are BYTES for a message, and INT64 for an enum.
     pub fn proto(&self, column: usize) -> Option<&str> {
         self.protos.iter().find(|(index, _)| *index == column).map(|(_, name)| &name[..])
-    }
-
-    /// Records the protocol buffer types for a result made up of the given table columns.
-    pub(crate) fn of_columns(self, table: &Table, columns: &[usize]) -> ResultSet {
-        let proto = |(index, column): (usize, &usize)| {
-            Some((index, table.columns()[*column].proto.clone()?))
-        };
-        ResultSet { protos: columns.iter().enumerate().filter_map(proto).collect(), ..self }
     }
 
     /// Marks the given columns as unnamed.

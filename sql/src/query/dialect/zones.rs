@@ -11,13 +11,12 @@
 //! are known ([`rules::zones`](crate::query::rules::zones)).
 
 use super::syntax::{literal_of, text};
-use crate::parser::{Ast, InsertSource, position};
+use crate::parser::position;
 use crate::query::functions::zones::Zone;
 use sqlparser::ast::{
     DataType, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArgumentList,
     FunctionArguments, ObjectNamePart, Value as Literal, VisitMut, VisitorMut,
 };
-use std::borrow::Cow;
 use std::ops::ControlFlow;
 use tables::Error;
 use tables::internal::Result;

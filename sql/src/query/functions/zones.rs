@@ -17,9 +17,9 @@ use super::times::{from_local, local, text_in, to_date};
 use datafusion::arrow::array::timezone::Tz;
 use datafusion::logical_expr::ScalarUDF;
 use std::sync::Arc;
-use tables::catalog::{Catalog, Table};
+use tables::catalog::Catalog;
 use tables::internal::Result;
-use tables::{Element, Error, Row, Type, Value, unbounded};
+use tables::{Error, Type, Value, unbounded};
 
 const DAY_MICROS: i64 = 86_400_000_000;
 
@@ -135,48 +135,6 @@ pub(crate) fn is_zoned(from: &Type, to: &Type) -> bool {
 /// Whether a timestamp string specifies a time zone.
 pub(crate) fn names_zone(text: &str) -> bool {
     !stamps::split(text).1.is_empty()
-}
-
-/// If `value` is a string for a TIMESTAMP column, parses it in the default time zone. Returns other
-/// values and invalid strings unchanged: the row writer checks them.
-///
-/// # Errors
-/// `OutOfRange` if the time is not in the years 1 to 9999.
-pub(crate) fn fit(zone: Option<&Zone>, value: Value, column: &Type) -> Result<Value> {
-    let Some(zone) = zone else { return Ok(value) };
-    match (value, column) {
-        (Value::String(text), Type::Timestamp) if Value::try_parse(&text, column).is_ok() => {
-            zone.read(&text)
-        }
-        (Value::Array(elements), Type::Array(Element::Timestamp)) => {
-            let elements = elements.into_iter();
-            let elements = elements.map(|value| fit(Some(zone), value, &Type::Timestamp));
-            elements.collect::<Result<Vec<Value>>>().map(Value::Array)
-        }
-        (value, _) => Ok(value),
-    }
-}
-
-/// Applies [`fit`] to each row. The values in a row correspond to the given column positions.
-///
-/// # Errors
-/// As [`fit`].
-pub(crate) fn fit_rows(
-    zone: Option<&Zone>,
-    table: &Table,
-    columns: &[usize],
-    rows: Vec<Row>,
-) -> Result<Vec<Row>> {
-    if zone.is_none() {
-        return Ok(rows);
-    }
-    let fit_row = |row: Row| {
-        let values = row.into_iter().zip(columns);
-        let fitted =
-            values.map(|(value, index)| fit(zone, value, &table.columns()[*index].data_type));
-        fitted.collect::<Result<Row>>()
-    };
-    rows.into_iter().map(fit_row).collect()
 }
 
 #[cfg(test)]

@@ -103,22 +103,6 @@ pub(super) fn in_list(operands: &mut Vec<Expr>, schema: &DFSchema) -> bool {
     has_zero
 }
 
-/// Removes the sign from the zeros in each `column IN (…)` of an expression that is not optimised.
-/// Its list can contain constants that are not computed yet, such as a converted NUMERIC.
-pub(crate) fn in_row(expr: Expr, schema: &DFSchema) -> Result<Expr> {
-    let of_part = |mut part: Expr| {
-        let mut changed = false;
-        if let Expr::InList(found) = &mut part
-            && matches!(*found.expr, Expr::Column(_))
-        {
-            changed |= unsign(from_mut(&mut *found.expr), schema);
-            changed |= unsign(&mut found.list, schema);
-        }
-        Ok(Transformed::new_transformed(part, changed))
-    };
-    Ok(expr.transform_up(of_part)?.data)
-}
-
 /// Adds the missing zero to a list that has only one of `0.0` and `-0.0`.
 fn with_both_zeros(expr: Expr) -> Transformed<Expr> {
     let Expr::InList(mut found) = expr else { return Transformed::no(expr) };

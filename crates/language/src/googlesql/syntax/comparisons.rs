@@ -108,12 +108,6 @@ pub(super) fn in_array(
     Ok(value.is_in(array))
 }
 
-/// Builds `value IN UNNEST(array)` from bound operands.
-pub(crate) fn is_in(binder: &mut Binder<'_>, value: Operand, array: Operand) -> Result<Expr> {
-    let [value, array] = value_and_array(binder, value, array, None)?;
-    Ok(value.is_in(array))
-}
-
 /// Binds `value < ANY(array)`.
 pub(super) fn any(
     binder: &mut Binder<'_>,
