@@ -1,14 +1,15 @@
 //! # SQL
 //!
-//! A thin front end that turns statements into reads, locks, buffered writes and scans in the
-//! transaction layer ([`txn::client`]). `sqlparser` parses expressions and DataFusion runs queries.
-//! The `tables` crate provides the schema, the encodings and the row writer. This crate adds the
-//! statement parser, a single-row fast path, the GoogleSQL functions, and sessions.
+//! Sessions and transactions that run statements in the transaction layer ([`txn::client`]). The
+//! crates `language` and `engine` bind, plan and run a statement, so that it reads and locks only
+//! the rows that it needs. DataFusion runs the snapshot queries that scan a whole table, and what
+//! the binder does not implement. The `tables` crate provides the schema, the encodings and the row
+//! writer.
 //!
 //! ```text
-//! text ─ parser ─> Ast ────── execute ─┬─ query   point, engine (DataFusion) ─ scan ─┐
-//!                                      │                                             ├─> txn::client
-//!                                      └─ dml ─── tables::write ─────────────────────┘
+//! text ─ parse ─> Ast ─ execute ─┬─ query ─┬─ native: bind, plan, run ─┐
+//!                                │         └─ DataFusion ─ scan ───────┼─> txn::client
+//!                                └─ dml ───── tables::write ───────────┘
 //! ```
 //!
 //! ## Concepts

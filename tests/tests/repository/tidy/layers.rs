@@ -14,7 +14,16 @@ const HEADER: &str = "| crate | may use | in its tests also |";
 
 /// All cores except `spanserver`, which needs RocksDB. They must not have heavy dependencies, so
 /// that they build in seconds.
-const CORES: &[&str] = &["truetime", "proto", "paxos", "txn", "placement", "tables"];
+const CORES: &[&str] = &[
+    "truetime",
+    "proto",
+    "paxos",
+    "txn",
+    "placement",
+    "tables",
+    "meridian-scalar",
+    "meridian-engine",
+];
 const HEAVY: &[&str] = &["tokio", "rocksdb", "datafusion", "sqlparser", "crossbeam"];
 
 /// The rows of the table, by package name.
@@ -76,7 +85,10 @@ fn check_manifest(layers: &Layers<'_>, manifest: &toml::Table) -> Result<Vec<Str
     let mut findings = Vec::new();
     for section in ["dependencies", "build-dependencies", "dev-dependencies"] {
         let in_tests = section == "dev-dependencies";
-        for dependency in dependencies(manifest, section) {
+        for key in dependencies(manifest, section) {
+            // The crates of the query engine are imported without the prefix of their packages.
+            let package = format!("meridian-{key}");
+            let dependency = if layers.contains_key(&package[..]) { &package[..] } else { key };
             let is_allowed = allowed.always.contains(&dependency)
                 || in_tests && (dependency == name || allowed.in_tests.contains(&dependency));
             if layers.contains_key(dependency) && !is_allowed {
@@ -119,6 +131,7 @@ fn manifest_rule_fires() -> Result<()> {
     assert_eq!(count("sql", "[target.'cfg(unix)'.dependencies]\npaxos.workspace = true")?, 1);
     assert_eq!(count("sql", "[dependencies]\ntxn.workspace = true\ntokio = '1'")?, 0);
     assert_eq!(count("sql", "[dependencies]\nmeridian-shell.workspace = true")?, 1);
+    assert_eq!(count("sql", "[dependencies]\nshell.workspace = true")?, 1);
     assert_eq!(count("sql", "[dev-dependencies]\nmeridian-shell.workspace = true")?, 0);
     assert_eq!(count("meridian-shell", "[dependencies]\npaxos.workspace = true")?, 0);
     assert!(count("unheard", "").is_err(), "a new crate needs a row");

@@ -13,7 +13,7 @@ use super::{code_of, is_test_module, members, read, report, sources, without_tes
 const READERS: &[(&str, &str)] = &[
     ("tables/src/frozen/error.rs", "the released `SqlError` has no fields for a table or a column"),
     ("sql/src/query/failures.rs", "translates the errors of DataFusion, which are text"),
-    ("sql/src/parser/mod.rs", "translates the errors of sqlparser, which are text"),
+    ("crates/language/src/parse/mod.rs", "translates the errors of sqlparser, which are text"),
     ("spanserver/src/storage/rocks.rs", "translates the errors of RocksDB, which are text"),
     ("sql/src/check/leaked_internals.rs", "checks that messages show no internal names"),
     ("sql/src/check/trial.rs", "checks that messages report no panic"),

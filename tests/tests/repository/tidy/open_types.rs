@@ -7,7 +7,7 @@
 //! The rule takes every `pub` type for a public one, so it need not follow re-exports. A type that
 //! stays in its crate is `pub(crate)`, which the compiler refuses to export. A type that is only
 //! offered through `internal` has `#[doc(hidden)]`. The crates in `crates/` offer no API, so a
-//! library must not export their items.
+//! library must not export their items. The exception is [`PARSER`].
 
 use anyhow::Result;
 
@@ -15,6 +15,10 @@ use super::{code_of, is_test_module, members, read, report, root, sources, witho
 
 /// The workspace members outside `crates/` that are no libraries for programs.
 const WITHOUT_API: &[&str] = &["cli", "tests"];
+
+/// The files of the parser whose types `sql::parse` exports. They count as files of `sql`.
+const PARSER: &[&str] =
+    &["database", "ddl", "dml", "literal", "placement", "schema", "session", "split"];
 
 #[test]
 fn new_public_types_are_open() -> Result<()> {
@@ -26,7 +30,9 @@ fn new_public_types_are_open() -> Result<()> {
         let frozen = format!("tests/api/frozen/{name}.rs");
         let frozen = if root().join(&frozen).exists() { read(&frozen)? } else { String::new() };
         let mut released = released_types(&frozen);
-        for path in sources(&format!("{name}/src"))? {
+        let parser = PARSER.iter().filter(|_| name == "sql");
+        let parser = parser.map(|file| format!("crates/language/src/parse/{file}.rs"));
+        for path in sources(&format!("{name}/src"))?.into_iter().chain(parser) {
             if !is_test_module(&path) {
                 findings.extend(check_types(&path, &read(&path)?, &mut released));
             }

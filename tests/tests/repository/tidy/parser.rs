@@ -4,7 +4,7 @@ use anyhow::Result;
 
 use super::{code_of, is_test_module, read, report, sources, without_tests};
 
-const FOLDER: &str = "sql/src/parser";
+const FOLDER: &str = "crates/language/src/parse";
 
 #[test]
 fn the_parser_stands_alone() -> Result<()> {
@@ -20,7 +20,7 @@ fn check_paths(path: &str, text: &str) -> Vec<String> {
     let module = path.trim_start_matches(FOLDER).trim_end_matches("/mod.rs");
     let to_root = "super::".repeat(module.matches('/').count() + 1);
     let leaves = |line: &str| {
-        let code = code_of(line).replace("crate::parser::", "").replace("crate::parser;", "");
+        let code = code_of(line).replace("crate::parse::", "").replace("crate::parse;", "");
         code.contains("crate::") || code.contains(&to_root)
     };
     let lines = without_tests(text).lines().enumerate().filter(|(_, line)| leaves(line));
@@ -31,10 +31,10 @@ fn check_paths(path: &str, text: &str) -> Vec<String> {
 fn parser_rule_fires() {
     let count = |file: &str, text: &str| check_paths(&format!("{FOLDER}/{file}"), text).len();
     assert_eq!(count("dml.rs", "use crate::query::Params;"), 1);
-    assert_eq!(count("dml.rs", "use crate::{parser::Ast, query};"), 1);
+    assert_eq!(count("dml.rs", "use crate::{parse::Ast, query};"), 1);
     assert_eq!(count("dml.rs", "let name = super::super::system::name();"), 1);
     assert_eq!(count("mod.rs", "use super::execute::Session;"), 1);
-    assert_eq!(count("dml.rs", "use super::Name;\npub(crate) use crate::parser::Ast;"), 0);
+    assert_eq!(count("dml.rs", "use super::Name;\npub(crate) use crate::parse::Ast;"), 0);
     assert_eq!(count("dml/insert.rs", "use super::super::Name;"), 0);
     assert_eq!(count("dml.rs", "/// See [`crate::query`]."), 0);
     assert_eq!(count("dml.rs", "#[cfg(test)]\nmod tests {\n    use crate::query;\n}"), 0);
