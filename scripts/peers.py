@@ -49,6 +49,10 @@ EMULATOR_ROWS = [
     ("create a database with 530 statements", ("create", 1), ("emulator", "create", 1)),
     ("start to the first answer", ("start", 1), ("emulator", "start", 1)),
 ]
+# The statements of `meridian bench statements`.
+STATEMENTS = {"select": "`SELECT` by key", "join": "key join of three tables", "page": "page by index",
+              "update": "`UPDATE` by key with a condition", "insert": "`INSERT`"}
+TPCC_CLIENTS = (1, 8)
 
 VALUE_BYTES = 1_000
 ROWS_READ = 10_000
@@ -60,6 +64,8 @@ TYPES = {"STRING(MAX)": "text", "STRING": "varchar", "INT64": "bigint", "FLOAT64
          "TIMESTAMP": "timestamptz"}
 # What users of PostgreSQL set on a machine of this kind. The rest has its defaults.
 POSTGRES_SETTINGS = {"shared_buffers": "1GB", "work_mem": "64MB", "max_wal_size": "4GB"}
+# With the default, serializable transactions soon lock whole tables, and abort without a conflict.
+POSTGRES_SERIALIZABLE = {"max_pred_locks_per_transaction": 1024}
 # Without this index, PostgreSQL needs minutes for the queries 17 and 20 of TPC-H.
 POSTGRES_INDEX = "CREATE INDEX ON lineitem (l_partkey, l_suppkey)"
 POSTGRES_TABLES = f"""
@@ -154,12 +160,15 @@ class Speeds:
     def add(self, program, work, clients, per_second, p50_ms):
         self.all.setdefault((program, work, clients), []).append((per_second, p50_ms))
 
-    def bench(self, program, *arguments):
-        """Runs `meridian bench`, and adds its results."""
+    def results(self, *arguments):
+        """Runs `meridian bench`, and returns its results."""
         file = self.folder / "results.jsonl"
         run([self.options.meridian, "bench", *arguments, "--results", file])
-        for line in file.read_text().splitlines():
-            one = json.loads(line)
+        return [json.loads(line) for line in file.read_text().splitlines()]
+
+    def bench(self, program, *arguments):
+        """Runs `meridian bench`, and adds its results."""
+        for one in self.results(*arguments):
             self.add(program, one["work"], one["clients"], one["per_second"], one["p50_ms"])
 
     def median(self, program, work, clients):
@@ -217,23 +226,27 @@ def rows_of(file):
 
 
 class Postgres:
-    """A server with two standbys. A commit waits until one of them has it on disk, as a commit of
-    Meridian and etcd waits for two of three servers."""
+    """A server, which may have standbys."""
 
-    def __init__(self, servers, options):
+    def __init__(self, servers, options, name, **settings):
         self.bin, self.ports = pathlib.Path(options.postgres), free_ports(3)
         # PostgreSQL refuses to run as root.
         self.user = {}
         if os.geteuid() == 0:
             names = {entry.pw_name for entry in pwd.getpwall()}
             self.user = {"user": "postgres" if "postgres" in names else "nobody", "cwd": "/"}
-        home = servers.folder / "postgres"
+        home = self.home = servers.folder / name
         home.mkdir()
         if self.user:
             shutil.chown(home, self.user["user"])
         run([self.bin / "initdb", "-D", home / "p0", "-U", "bench", "--auth=trust", "--locale=C",
              "--encoding=UTF8"], **self.user)
-        self.start(servers, home, 0)
+        self.start(servers, home, 0, **settings)
+
+    def add_standbys(self, servers):
+        """Starts two standbys. A commit waits until one of them has it on disk, as a commit of
+        Meridian and etcd waits for two of three servers."""
+        home = self.home
         for number in (1, 2):
             run([self.bin / "pg_basebackup", "-h", "127.0.0.1", "-p", self.ports[0], "-U", "bench",
                  "-D", home / f"p{number}", "-R", "--checkpoint=fast"], **self.user)
@@ -252,6 +265,11 @@ class Postgres:
         servers.start(name, [self.bin / "postgres", "-D", home / name, *flags], **self.user)
         ready = [self.bin / "pg_isready", "-q", "-h", "127.0.0.1", "-p", str(self.ports[number])]
         servers.wait(name, lambda: subprocess.run(ready).returncode == 0)
+
+    def flags(self):
+        """The flags with which `meridian bench` measures this server."""
+        pid = (self.home / "p0" / "postmaster.pid").read_text().split()[0]
+        return ["--postgres", f"postgres://bench@127.0.0.1:{self.ports[0]}/postgres", "--server-pid", pid]
 
     def psql(self, database):
         return [self.bin / "psql", "-h", "127.0.0.1", "-p", self.ports[0], "-U", "bench", "-d", database,
@@ -361,6 +379,54 @@ def same(ours, theirs):
         len(a) == len(b) and all(map(equal, a, b)) for a, b in zip(ours, theirs))
 
 
+# ------------------------------------------------------------------------------------ processor time
+
+
+def compare_processor_time(servers, speeds):
+    """Runs prepared statements and the workload derived from TPC-C in an embedded universe and in one
+    server of PostgreSQL. Returns a table in Markdown."""
+    options = speeds.options
+    postgres = Postgres(servers, options, "postgres-alone", **POSTGRES_SERIALIZABLE)
+    lines = ["| work | Meridian, embedded | PostgreSQL's server | processor time, Meridian to PostgreSQL |",
+             "|---|---|---|---|"]
+    for rows in (options.rows, 10 * options.rows):
+        say(f"prepared statements, {rows:,} rows")
+        row = side_by_side(speeds, postgres, "statements", "--rows", rows)
+        lines += [row(f"{text}, {rows:,} rows", work, 1) for work, text in STATEMENTS.items()]
+    say("transactions derived from TPC-C")
+    row = side_by_side(speeds, postgres, "tpcc", "--warehouses", options.warehouses,
+                       "--clients", ",".join(map(str, TPCC_CLIENTS)))
+    for clients in TPCC_CLIENTS:
+        lines.append(row(f"derived from TPC-C, {clients} client{'s' * (clients > 1)}", "all", clients))
+    servers.stop(1)
+    note = (f"Each cell has the processor time of one operation, operations per second, and the median latency. "
+            f"The workload derived from TPC-C has {options.warehouses} warehouses, and is not comparable with "
+            f"published results. PostgreSQL has no standbys here, and {quoted(POSTGRES_SERIALIZABLE)}.")
+    return [*lines, "", textwrap.fill(note, 120, break_on_hyphens=False)]
+
+
+def side_by_side(speeds, postgres, *workload):
+    """Runs all rounds of a workload on both sides. Returns a function that formats a row of the table."""
+    universe, ours, theirs = speeds.folder / "embedded", [], []
+    workload = [*workload, "--seconds", speeds.options.seconds]
+    for _ in range(speeds.options.rounds):
+        ours += speeds.results(*workload, "--data", universe)
+        theirs += speeds.results(*workload, *postgres.flags())
+    shutil.rmtree(universe)
+
+    def cell(results, field, work, clients):
+        found = sorted((one[field], one["per_second"], one["p50_ms"]) for one in results
+                       if (one["work"], one["clients"]) == (work, clients))
+        cpu_us, per_second, p50_ms = found[(len(found) - 1) // 2]
+        return cpu_us, f"{cpu_us:,.0f} µs, {per_second:,.0f}/s, {p50_ms:.2f} ms"
+
+    def row(text, work, clients):
+        our_us, our_cell = cell(ours, "cpu_us", work, clients)
+        their_us, their_cell = cell(theirs, "server_cpu_us", work, clients)
+        return f"| {text} | {our_cell} | {their_cell} | {our_us / their_us:.2f} |"
+    return row
+
+
 # ------------------------------------------------------------------------------------------ emulator
 
 
@@ -407,6 +473,10 @@ def table(rows, speeds):
     return lines
 
 
+def quoted(settings):
+    return ", ".join(f"`{name} = {value}`" for name, value in settings.items())
+
+
 def versions(options):
     """Names the machine, the programs and their settings."""
     cpu = platform.machine()
@@ -414,7 +484,7 @@ def versions(options):
         found = re.search(r"model name\s*: (.*)", pathlib.Path("/proc/cpuinfo").read_text())
         cpu = found[1] if found else cpu
     memory = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES") / 2**30
-    settings = ", ".join(f"`{name} = {value}`" for name, value in POSTGRES_SETTINGS.items())
+    settings = quoted(POSTGRES_SETTINGS)
     etcd = run([options.etcd, "--version"]).split()[2]
     postgres = run([pathlib.Path(options.postgres) / "postgres", "--version"]).split()[2]
     lines = [
@@ -450,7 +520,8 @@ def measure(servers, options):
     speeds, files = Speeds(options, servers.folder), unpack(options.flights, servers.folder)
     about = versions(options)
     say("starting PostgreSQL, etcd and Meridian")
-    postgres = Postgres(servers, options)
+    postgres = Postgres(servers, options, "postgres")
+    postgres.add_standbys(servers)
     postgres.sql(POSTGRES_TABLES)
     etcd, cluster = start_etcd(servers, options), start_meridian(servers, options)
     loads = ["--seconds", options.seconds, "--value-bytes", VALUE_BYTES]
@@ -473,6 +544,10 @@ def measure(servers, options):
     lines = [*table(ROWS, speeds), ""]
     if different:
         lines += [f"These queries have different answers: {', '.join(different)}.", ""]
+    if sys.platform == "linux":
+        lines += [*compare_processor_time(servers, speeds), ""]
+    else:
+        lines += ["Processor time was not compared, because that needs Linux.", ""]
     if emulator := find_emulator():
         say("Google's emulator of Cloud Spanner")
         compare_emulators(servers, speeds, emulator)
@@ -490,6 +565,8 @@ def main():
     parser.add_argument("--seconds", type=int, default=10)
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--scale", type=float, default=0.1)
+    parser.add_argument("--rows", type=int, default=100_000)
+    parser.add_argument("--warehouses", type=int, default=2)
     parser.add_argument("--flights", default="examples/flights")
     parser.add_argument("--document", type=pathlib.Path, default="docs/internals/performance.md")
     options = parser.parse_args()

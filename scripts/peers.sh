@@ -6,6 +6,8 @@
 #   PEERS_ROUNDS     number of times that each measurement is made; the median counts (3)
 #   PEERS_FLIGHTS    folder with the flights (examples/flights, which has two weeks)
 #   PEERS_SCALE      scale factor of TPC-H (0.1)
+#   PEERS_ROWS       rows for the prepared statements, which also run with ten times as many (100000)
+#   PEERS_WAREHOUSES warehouses of the workload derived from TPC-C (2)
 #   PEERS_DOCUMENT   file with the markers of the table (docs/internals/performance.md)
 #
 # Programs that are missing are installed in the cache, without root and without services. Where
@@ -64,4 +66,5 @@ POSTGRES=$(find_postgres) || missing PostgreSQL "postgresql"
 
 exec python3 scripts/peers.py --meridian "$MERIDIAN" --etcd "$ETCD/etcd" --postgres "$POSTGRES" \
     --seconds "${PEERS_SECONDS:-10}" --rounds "${PEERS_ROUNDS:-3}" --scale "${PEERS_SCALE:-0.1}" \
+    --rows "${PEERS_ROWS:-100000}" --warehouses "${PEERS_WAREHOUSES:-2}" \
     --flights "${PEERS_FLIGHTS:-examples/flights}" --document "${PEERS_DOCUMENT:-docs/internals/performance.md}"

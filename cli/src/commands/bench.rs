@@ -3,7 +3,8 @@
 mod help;
 
 use meridian_bench::{
-    append, databases, endure, indexes, overhead, peers, queries, read, transfer, write,
+    append, databases, endure, indexes, overhead, peers, queries, read, statements, tpcc, transfer,
+    write,
 };
 use meridian_command::exit::Exit;
 
@@ -32,6 +33,14 @@ pub enum Command {
     /// Create and drop databases with many clients.
     #[command(after_help = help::DATABASES)]
     Databases(databases::Arguments),
+    /// Measure the latency and processor time of prepared statements: a key join, a page by index,
+    /// an UPDATE and others.
+    #[command(after_help = help::STATEMENTS)]
+    Statements(statements::Arguments),
+    /// Run the five transactions of a workload derived from TPC-C, and check its consistency
+    /// conditions.
+    #[command(after_help = help::TPCC)]
+    Tpcc(tpcc::Arguments),
     /// Run analytical queries over flights and over the tables of TPC-H.
     #[command(after_help = help::QUERIES)]
     Queries(queries::Arguments),
@@ -60,6 +69,8 @@ pub async fn run(command: Command) -> Result<(), Exit> {
         Command::Overhead(arguments) => overhead::run(arguments).await,
         Command::Indexes(arguments) => indexes::run(arguments).await,
         Command::Databases(arguments) => databases::run(arguments).await,
+        Command::Statements(arguments) => statements::run(arguments).await,
+        Command::Tpcc(arguments) => tpcc::run(arguments).await,
         Command::Queries(arguments) => queries::run(arguments).await,
         Command::Etcd(arguments) => peers::etcd::run(arguments).await,
         Command::Spanner(arguments) => peers::spanner::run(arguments).await,

@@ -7,6 +7,7 @@
 //! |---|---|
 //! | [`transfer`], [`append`], [`endure`] | concurrent transactions; they can record a history for `meridian check` |
 //! | [`read`], [`write`](mod@write), [`overhead`] | reads and commits of single rows |
+//! | [`statements`], [`tpcc`] | prepared statements, and transactions derived from TPC-C; both also run on PostgreSQL |
 //! | [`indexes`], [`databases`] | index builds, and the creation of databases |
 //! | [`queries`] | analytical queries over flights and the tables of TPC-H |
 //! | [`peers`] | etcd, and any server of the Cloud Spanner API, for comparison |
@@ -17,6 +18,7 @@
 extern crate meridian_command;
 
 pub mod append;
+mod backend;
 mod certificate_recorder;
 mod clock_fault;
 pub mod databases;
@@ -27,12 +29,15 @@ pub mod indexes;
 mod load;
 pub mod overhead;
 pub mod peers;
+mod processor;
 pub mod queries;
 pub mod read;
 mod recorded_accounts;
 mod recording;
 mod results;
+pub mod statements;
 mod tally;
+pub mod tpcc;
 pub mod transfer;
 pub mod write;
 
@@ -90,6 +95,11 @@ impl Random {
 
     fn below(&mut self, below: usize) -> usize {
         ((self.next() >> 32) as usize) % below
+    }
+
+    /// Returns a number from `low` to `high`, both included.
+    fn between(&mut self, low: i64, high: i64) -> i64 {
+        low + self.below((high - low + 1) as usize) as i64
     }
 
     fn bytes(&mut self, count: usize) -> Vec<u8> {

@@ -193,7 +193,7 @@ fn check(id: i64, row: Option<&[Value]>) -> Result<(), SqlError> {
 }
 
 fn line(measured: &Measurement) -> String {
-    let Measurement { work, clients, per_second, p50_ms, p99_ms } = measured;
+    let Measurement { work, clients, per_second, p50_ms, p99_ms, .. } = measured;
     format!("{work:<6} {clients:>8} {per_second:>10.0} {p50_ms:>8.2} {p99_ms:>8.2}")
 }
 

@@ -1,5 +1,6 @@
 //! `--results` and `--compare`: saves benchmark results and compares them with an earlier run.
 
+use super::processor::ProcessorTime;
 use super::{millis, percentile};
 use clap::Args;
 use meridian_command::exit::Exit;
@@ -32,6 +33,12 @@ pub struct Measurement {
     pub p50_ms: f64,
     /// The 99th percentile latency.
     pub p99_ms: f64,
+    /// The processor time of this process for one operation, if it was measured.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cpu_us: Option<f64>,
+    /// The processor time of the server for one operation, if it was measured.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub server_cpu_us: Option<f64>,
 }
 
 impl Measurement {
@@ -43,7 +50,22 @@ impl Measurement {
             per_second: latencies.len() as f64 / took.as_secs_f64().max(1e-9),
             p50_ms: millis(percentile(latencies, 0.50)),
             p99_ms: millis(percentile(latencies, 0.99)),
+            cpu_us: None,
+            server_cpu_us: None,
         }
+    }
+
+    /// Adds the processor time that `count` operations used together.
+    pub fn with_processor_time(self, used: ProcessorTime, count: usize) -> Measurement {
+        let each_us = |time: Duration| time.as_secs_f64() * 1e6 / count as f64;
+        let cpu_us = Some(each_us(used.own));
+        Measurement { cpu_us, server_cpu_us: used.server.map(each_us), ..self }
+    }
+
+    /// Formats the columns `cpu µs` and `server µs`.
+    pub fn processor_columns(&self) -> String {
+        let cell = |us: Option<f64>| us.map_or("-".to_owned(), |us| format!("{us:.1}"));
+        format!("{:>10} {:>10}", cell(self.cpu_us), cell(self.server_cpu_us))
     }
 }
 

@@ -139,6 +139,59 @@ Examples:
   meridian bench databases --connect db1:7100,db2:7100 --clients 64
   meridian bench databases --data ./universe --tables 300 --databases 50";
 
+pub const STATEMENTS: &str = "\
+The tables hold the posts, users and teams of a forum. Each client prepares a statement, and runs it
+for one random post after another, each time in its own transaction.
+
+  select          a post by its key
+  join            a post by its key, joined to its author and to the author's team by their keys
+  page            the 20 earlier posts of a topic, newest first, through an index without the titles
+  update          a post by its key, with a condition on its author
+  insert          a comment with a new key
+
+The tables are in the database `bench-statements`, which stays; in PostgreSQL, it is a schema. Later
+runs with the same --rows use it again, and others replace it.
+
+Columns:
+  p50, p99        latency of a statement, including its commit
+  cpu µs          processor time of this process per statement; with --data, it includes the servers
+  server µs       processor time of --server-pid and its children per statement
+
+The exit code is 1 when a statement fails or has a wrong result.
+
+Examples:
+  meridian bench statements --data ./universe
+  meridian bench statements --data ./universe --rows 1000000 --statements join,page
+  meridian bench statements --connect db1:7100,db2:7100 --clients 1,64
+  meridian bench statements --postgres postgres://bench@127.0.0.1/postgres --server-pid 4242";
+
+pub const TPCC: &str = "\
+The workload is derived from TPC-C. Its results are not comparable with published TPC-C results:
+clients do not wait between transactions, and the run follows neither the rules nor the audit.
+
+The clients are spread over the warehouses. Of 23 transactions, ten enter a new order, ten book a
+payment, one reads the status of an order, one delivers orders, and one counts low stock. All are
+serializable, and use prepared statements. One new order in a hundred is rolled back on purpose.
+
+The tables are in the database `bench-tpcc`, which stays; in PostgreSQL, it is a schema. Later runs
+with the same sizes use it again, and others replace it. Only one run may use it at a time.
+
+Columns:
+  aborts          attempts that were aborted by a conflict, and repeated after a short pause
+  p50, p99        latency of a transaction, including all attempts
+  cpu µs          processor time of this process per transaction; with --data, it includes the servers
+  server µs       processor time of --server-pid and its children per transaction
+
+At the end, the command checks the twelve consistency conditions of TPC-C, and compares the numbers
+of orders and payments with the acknowledged commits. The exit code is 1 when a check fails, or when
+a transaction fails for another reason than a conflict.
+
+Examples:
+  meridian bench tpcc --data ./universe
+  meridian bench tpcc --data ./small --customers 100 --items 10000     load fewer rows
+  meridian bench tpcc --connect db1:7100,db2:7100 --warehouses 16 --clients 32 --seconds 60
+  meridian bench tpcc --postgres postgres://bench@127.0.0.1/postgres --server-pid 4242";
+
 pub const QUERIES: &str = "\
 FLIGHTS is a folder with the files of examples/flights: airlines, airports, planes, weather and
 flights, as CSV, plain or compressed with gzip. Ten queries run over them, and the 22 queries of

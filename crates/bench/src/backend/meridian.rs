@@ -1,0 +1,80 @@
+//! Meridian as a backend, through the Rust API. A store is a database.
+
+use super::Batch;
+use super::connection::Answer;
+use client::{Database, Mutation, MutationKind, Params, Prepared, Session, SqlError};
+use meridian_command::target::Opened;
+use sql::{Row, split};
+use std::collections::HashMap;
+use std::collections::hash_map::Entry;
+use std::sync::Arc;
+
+/// Number of rows that one transaction loads.
+const TRANSACTION_ROWS: usize = 500;
+
+/// Opens a database, if it exists.
+pub async fn existing(opened: &Opened, name: &str) -> Result<Option<Arc<Database>>, SqlError> {
+    let databases = opened.database().databases().clone();
+    if !databases.list().await?.iter().any(|other| other == name) {
+        return Ok(None);
+    }
+    databases.open(name).await.map(Some)
+}
+
+/// Creates a database.
+pub async fn create(opened: &Opened, name: &str, schema: &str) -> Result<Arc<Database>, SqlError> {
+    let statements: Vec<&str> = split(schema).iter().map(|found| found.sql).collect();
+    opened.database().databases().create(name, &statements).await
+}
+
+/// Writes rows as mutations.
+pub async fn insert(database: &Database, batches: Vec<Batch>) -> Result<(), SqlError> {
+    let catalog = database.catalog().await;
+    for (table, rows) in batches {
+        let columns = catalog.table(table)?.columns();
+        let names: Vec<&str> = columns.iter().map(|column| &column.name[..]).collect();
+        for rows in rows.chunks(TRANSACTION_ROWS) {
+            let mutation =
+                |row: &Row| Mutation::new(MutationKind::InsertOrUpdate, table, &names, row.clone());
+            let mutations: Vec<Mutation> = rows.iter().map(mutation).collect();
+            database.apply(mutations).await?;
+        }
+    }
+    Ok(())
+}
+
+/// A session with its prepared statements.
+pub struct Connection {
+    session: Session,
+    prepared: HashMap<&'static str, Prepared>,
+}
+
+impl Connection {
+    pub(super) fn new(database: &Arc<Database>) -> Connection {
+        Connection { session: database.session(), prepared: HashMap::new() }
+    }
+
+    pub(super) async fn run(
+        &mut self,
+        sql: &'static str,
+        params: &Params,
+    ) -> Result<Answer, SqlError> {
+        let statement = match self.prepared.entry(sql) {
+            Entry::Occupied(entry) => entry.into_mut(),
+            Entry::Vacant(entry) => {
+                let database = self.session.database().clone();
+                entry.insert(database.prepare(sql, &[]).await?)
+            }
+        };
+        let result = self.session.run(statement, params).await?;
+        let changed = result.affected.unwrap_or(0);
+        Ok(Answer { rows: result.collect().await?, changed })
+    }
+
+    pub(super) async fn rollback(&mut self) -> Result<(), SqlError> {
+        if self.session.in_transaction() {
+            self.run("ROLLBACK", &Params::new()).await?;
+        }
+        Ok(())
+    }
+}

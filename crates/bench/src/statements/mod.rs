@@ -1,0 +1,184 @@
+//! `meridian bench statements`: the latency and the processor time of prepared statements that web
+//! applications send.
+
+mod forum;
+
+use super::backend::{Backend, Connection, Dataset, Flags, Store, integer};
+use super::results::{Files, Measurement, Results};
+use super::{Random, failed};
+use clap::{Args, value_parser};
+use client::{Params, SqlError};
+use forum::{Forum, Statement};
+use meridian_command::exit::Exit;
+use meridian_command::interrupt::{self, or_stopped};
+use std::sync::Arc;
+use std::sync::atomic::AtomicI64;
+use std::time::{Duration, Instant};
+use tokio::task::JoinSet;
+
+/// Arguments for `meridian bench statements`.
+#[derive(Debug, Args)]
+pub struct Arguments {
+    #[command(flatten)]
+    backend: Flags,
+    /// Run this many clients at the same time; several numbers are measured one after another.
+    #[arg(long, value_name = "N,N", default_value = "1", value_delimiter = ',',
+          value_parser = value_parser!(u16).range(1..=4096))]
+    clients: Vec<u16>,
+    /// Measure each statement for this many seconds, per number of clients.
+    #[arg(long, value_name = "S", default_value = "5", value_parser = value_parser!(u32).range(1..))]
+    seconds: u32,
+    /// Fill the largest table with this many rows.
+    #[arg(long, value_name = "N", default_value = "100000",
+          value_parser = value_parser!(i64).range(100..=100_000_000))]
+    rows: i64,
+    /// Measure these statements.
+    #[arg(
+        long,
+        value_name = "NAME,…",
+        default_value = "select,join,page,update,insert",
+        value_delimiter = ','
+    )]
+    statements: Vec<Statement>,
+    #[command(flatten)]
+    files: Files,
+}
+
+/// Number of runs of a statement by each client before the measurement. PostgreSQL plans the first
+/// five runs of a prepared statement one by one.
+const WARM_UP_RUNS: usize = 10;
+const HEADER: &str = "statement  clients  per second   p50 ms   p99 ms     cpu µs  server µs";
+
+/// Runs the command.
+///
+/// # Errors
+/// The database fails, a result is wrong, or Ctrl-C is pressed.
+pub async fn run(arguments: Arguments) -> Result<(), Exit> {
+    interrupt::install_handler();
+    let backend = arguments.backend.open().await?;
+    let result = or_stopped(measure(&backend, &arguments)).await;
+    backend.close();
+    result
+}
+
+async fn measure(backend: &Backend, arguments: &Arguments) -> Result<(), Exit> {
+    let mut results = Results::begin(&arguments.files)?;
+    let forum = Forum { posts: arguments.rows };
+    println!("{}", backend.headline().await?);
+    println!("rows            {}", forum.origin());
+    let store = backend.load(forum).await?;
+    println!();
+    println!("{HEADER}");
+    for count in &arguments.clients {
+        for statement in &arguments.statements {
+            let clients = warm_up(&store, forum, *statement, *count).await.map_err(failed)?;
+            let measured = time(clients, *statement, arguments).await?;
+            println!("{}", line(&measured));
+            results.add(measured);
+        }
+    }
+    results.end()
+}
+
+/// Returns `count` clients that have prepared and run the statement.
+async fn warm_up(
+    store: &Store,
+    forum: Forum,
+    statement: Statement,
+    count: u16,
+) -> Result<Vec<Client>, SqlError> {
+    let sql = "SELECT COALESCE(MAX(id), 0) FROM comments";
+    let [last] = store.connect().await?.row(sql, &Params::new()).await?;
+    let last_comment = Arc::new(AtomicI64::new(integer(&last)?));
+    let mut clients = Vec::new();
+    for number in 0..count {
+        let mut client = Client {
+            connection: store.connect().await?,
+            forum,
+            random: Random(u64::from(number) + 1),
+            last_comment: last_comment.clone(),
+        };
+        for _ in 0..WARM_UP_RUNS {
+            client.run(statement).await?;
+        }
+        clients.push(client);
+    }
+    Ok(clients)
+}
+
+/// Lets the clients repeat the statement until the time is up.
+async fn time(
+    clients: Vec<Client>,
+    statement: Statement,
+    arguments: &Arguments,
+) -> Result<Measurement, Exit> {
+    let count = clients.len() as u16;
+    let before = arguments.backend.processor_time()?;
+    let began = Instant::now();
+    let until = began + Duration::from_secs(u64::from(arguments.seconds));
+    // If this future is dropped, the tasks are aborted.
+    let mut tasks = JoinSet::new();
+    for client in clients {
+        tasks.spawn(client.repeat(statement, until));
+    }
+    let mut latencies = Vec::new();
+    while let Some(ended) = tasks.join_next().await {
+        latencies.extend(ended.map_err(Exit::failed)?.map_err(failed)?);
+    }
+    let took = began.elapsed();
+    let used = arguments.backend.processor_time()?.since(before);
+    latencies.sort_unstable();
+    let measured = Measurement::of(statement.name(), count, &latencies, took);
+    Ok(measured.with_processor_time(used, latencies.len()))
+}
+
+struct Client {
+    connection: Connection,
+    forum: Forum,
+    random: Random,
+    last_comment: Arc<AtomicI64>,
+}
+
+impl Client {
+    async fn run(&mut self, statement: Statement) -> Result<(), SqlError> {
+        self.forum.run(statement, &mut self.connection, &mut self.random, &self.last_comment).await
+    }
+
+    /// Runs the statement at least once, and returns the latencies.
+    async fn repeat(
+        mut self,
+        statement: Statement,
+        until: Instant,
+    ) -> Result<Vec<Duration>, SqlError> {
+        let mut latencies = Vec::new();
+        while latencies.is_empty() || Instant::now() < until {
+            let began = Instant::now();
+            self.run(statement).await?;
+            latencies.push(began.elapsed());
+        }
+        Ok(latencies)
+    }
+}
+
+fn line(measured: &Measurement) -> String {
+    let Measurement { work, clients, per_second, p50_ms, p99_ms, .. } = measured;
+    let processor = measured.processor_columns();
+    format!("{work:<10} {clients:>7} {per_second:>11.0} {p50_ms:>8.3} {p99_ms:>8.3} {processor}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::processor::ProcessorTime;
+
+    #[test]
+    fn a_line_has_the_processor_time_of_one_statement() {
+        let latencies = [Duration::from_micros(250); 1_000];
+        let used = ProcessorTime { own: Duration::from_millis(80), server: None };
+        let measured = Measurement::of("join", 1, &latencies, Duration::from_millis(250));
+        let line = line(&measured.with_processor_time(used, latencies.len()));
+        let words: Vec<&str> = line.split_whitespace().collect();
+        assert_eq!(words, ["join", "1", "4000", "0.250", "0.250", "80.0", "-"]);
+        assert_eq!(line.len(), HEADER.chars().count());
+    }
+}
