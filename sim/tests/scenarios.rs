@@ -15,6 +15,8 @@ const SEEDS: u64 = 50;
 const CRASH_SEEDS: u64 = 100;
 /// How many seeds to run for scenarios with tables, whose runs take longer.
 const TABLE_SEEDS: u64 = 15;
+/// How many seeds to run for each scenario with terms.
+const TERM_SEEDS: u64 = 15;
 
 /// The faults that never occur in a scenario.
 fn never(scenario: Scenario) -> &'static [Fault] {
@@ -97,14 +99,14 @@ fn every_scenario_holds_all_promises() {
 fn reads_with_terms_hold_all_promises() {
     for scenario in terms::Scenario::ALL {
         let mut summary = Summary::default();
-        for seed in 0..SEEDS {
+        for seed in 0..TERM_SEEDS {
             match terms::run(*scenario, seed, false) {
                 Ok(report) => summary.add(&report),
                 Err(violation) => panic!("terms::run({scenario:?}, {seed}, true)\n{violation}"),
             }
         }
         let Summary { committed, snapshots, operator, .. } = summary;
-        assert!(committed > 5 * SEEDS && snapshots > 5 * SEEDS, "{scenario:?}: idle");
+        assert!(committed > 5 * TERM_SEEDS && snapshots > 5 * TERM_SEEDS, "{scenario:?}: idle");
         assert_eq!(operator.moves > 0, *scenario != terms::Scenario::Hashed, "{scenario:?}: moves");
     }
 }

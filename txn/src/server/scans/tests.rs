@@ -1,9 +1,10 @@
 //! Tests what reads with terms lock (R8, X21).
 
-use crate::server::{Config, Effects, Manager, Replicated, RequestId, Scan};
-use proto::keys::{Row, Span};
+use crate::server::{Config, Effects, Manager, Origin, Replicated, RequestId, Scan};
+use proto::command::PrepareRecord;
+use proto::keys::{Row, Span, Write};
 use proto::ranges::RangeRead;
-use proto::request::{Age, Body, Found, LockMode, ReplyBody};
+use proto::request::{Age, Body, Found, LockMode, ReadAt, ReplyBody};
 use proto::{Ballot, Error, GroupId, Key, KeyRange, NodeId, Page, TxnId};
 use std::collections::BTreeSet;
 use truetime::{Interval, Timestamp};
@@ -44,7 +45,10 @@ struct Leader {
 
 impl Leader {
     fn new() -> Leader {
-        let mut manager = Manager::new(GroupId(2), Config::default(), Replicated::default());
+        Leader::of(Manager::new(GroupId(2), Config::default(), Replicated::default()))
+    }
+
+    fn of(mut manager: Manager) -> Leader {
         manager.lead(BALLOT, ms(0), ms(60_000));
         Leader { manager, out: Effects::default() }
     }
@@ -55,6 +59,14 @@ impl Leader {
         let age = Age { start: ms(0), first: TXN };
         let body = Body::Read { txn: TXN, age, holds_locks: false, mode: LockMode::Shared, what };
         self.manager.call(now(1), RequestId(id), (None, ms(1_000)), body, terms, &mut self.out);
+        self.manager.take_scans().pop()
+    }
+
+    /// Like [`ask`](Self::ask), for a read at a timestamp.
+    fn snapshot(&mut self, read: &RangeRead) -> Option<Scan> {
+        let (what, terms) = read.to_request().unwrap();
+        let body = Body::Snapshot { at: ReadAt::Exactly(ms(1)), what };
+        self.manager.call(now(1), RequestId(9), (None, ms(1_000)), body, terms, &mut self.out);
         self.manager.take_scans().pop()
     }
 
@@ -80,6 +92,38 @@ fn each_range_is_locked_but_no_gap() {
     let read = two_rows(true, false);
     assert_eq!(leader.ask(1, &read).unwrap().read, read);
     assert_eq!(leader.locked(), spans(&read.ranges));
+}
+
+#[test]
+fn the_group_must_hold_each_range() {
+    let config = Config { origin: Origin::Layout, ..Config::default() };
+    let mut root = Leader::of(Manager::new(GroupId::ROOT, config, Replicated::default()));
+    let held = KeyRange::prefix(&proto::layout::ROOT_PREFIX);
+    let read = two_rows(true, false).of(vec![held.clone(), range("m", "n")]);
+    assert_eq!((root.ask(1, &read), root.snapshot(&read)), (None, None));
+    let moved =
+        root.out.reply.iter().filter(|(_, reply)| matches!(reply, Err(Error::Moved { .. })));
+    assert_eq!(moved.count(), 2);
+    assert!(root.snapshot(&read.of(vec![held])).is_some());
+}
+
+#[test]
+fn a_snapshot_waits_for_a_prepared_write_in_a_range_but_not_in_a_gap() {
+    for (key, waits) in [("c", true), ("e", false), ("x", true)] {
+        let record = PrepareRecord {
+            txn: TXN,
+            age: Age::default(),
+            coordinator: GroupId(1),
+            timestamp: ms(0),
+            writes: vec![Write { key: key.into(), value: None }],
+            reads: Vec::new(),
+            handover: None,
+        };
+        let replicated = Replicated { prepared: [(TXN, record)].into(), ..Replicated::default() };
+        let mut leader = Leader::of(Manager::new(GroupId(2), Config::default(), replicated));
+        assert_eq!(leader.snapshot(&two_rows(false, false)).is_none(), waits, "{key}");
+        assert_eq!(leader.out.reply, []);
+    }
 }
 
 #[test]
