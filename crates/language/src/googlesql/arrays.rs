@@ -12,6 +12,7 @@ use tables::Error;
 use tables::internal::Result;
 
 const ARRAY: Pattern = Array(&T);
+const VECTOR: Pattern = Array(&Float64);
 
 #[rustfmt::skip]
 pub(super) static SIGNATURES: &[Signature<Function>] = &[
@@ -30,6 +31,9 @@ pub(super) static SIGNATURES: &[Signature<Function>] = &[
     signature("ARRAY_SLICE", &[ARRAY, Int64, Int64], ARRAY, &ARRAY_SLICE),
     signature("ARRAY_TO_STRING", &[Array(&String), String, String], String, &ARRAY_TO_STRING).optional(1),
     signature("ARRAY_TO_STRING", &[Array(&Bytes), Bytes, Bytes], Bytes, &ARRAY_TO_STRING).optional(1),
+    signature("COSINE_DISTANCE", &[VECTOR, VECTOR], Float64, &COSINE_DISTANCE),
+    signature("DOT_PRODUCT", &[VECTOR, VECTOR], Float64, &DOT_PRODUCT),
+    signature("EUCLIDEAN_DISTANCE", &[VECTOR, VECTOR], Float64, &EUCLIDEAN_DISTANCE),
     signature("GENERATE_ARRAY", &[Int64, Int64, Int64], Array(&Int64), &GENERATE_ARRAY).optional(1),
     signature("GENERATE_ARRAY", &[Float64, Float64, Float64], Array(&Float64), &GENERATE_ARRAY).optional(1),
     signature("GENERATE_ARRAY", &[Numeric, Numeric, Numeric], Array(&Numeric), &GENERATE_ARRAY).optional(1),

@@ -1,5 +1,9 @@
 //! Array functions, as specified in the GoogleSQL documentation.
 
+mod vectors;
+
+pub use vectors::{COSINE_DISTANCE, DOT_PRODUCT, EUCLIDEAN_DISTANCE};
+
 use super::{check_size, out_of_range, unchecked};
 use crate::order::{Comparison, compare};
 use crate::{Datum, Function};
