@@ -3,6 +3,7 @@
 use super::literals;
 use crate::bind::{Binder, Form, Operand};
 use crate::googlesql::conversions::{construct, number};
+use crate::googlesql::time;
 use engine::tree::{Expr, ExprKind};
 use scalar::functions::casts::{CAST, is_possible};
 use scalar::{Datum, Field, Type};
@@ -20,7 +21,10 @@ pub(super) fn bind(
     // `ARRAY<INTERVAL>[…]` is the only place where this type has a name.
     let is_intervals = matches!(of, ast::Expr::Array(_)) && to.to_string() == "ARRAY<INTERVAL>";
     let to = if is_intervals { Type::Interval.array() } else { named(to)? };
-    bind_as(binder, of, &to, *kind != CastKind::Cast)
+    let Operand { expr, form } = bind_as(binder, of, &to, *kind != CastKind::Cast)?;
+    // A default time zone takes precedence over `AT TIME ZONE`.
+    let expr = if binder.zone().is_some() { expr } else { time::in_explicit_zone(expr) };
+    Ok(Operand { expr, form })
 }
 
 /// Binds an expression and casts it. The elements of an array literal need no common type.

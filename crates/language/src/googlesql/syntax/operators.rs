@@ -6,6 +6,7 @@ use crate::googlesql::signature::Pattern::{
     Bool, Bytes, Float32, Float64, Int64, Interval, Numeric, String as Text,
 };
 use crate::googlesql::signature::{self, Signature, signature};
+use crate::googlesql::time;
 use engine::tree::Expr;
 use scalar::functions::operators as body;
 use scalar::{Function, Type};
@@ -166,7 +167,8 @@ pub(super) fn arithmetic(
     let texts = both.iter_mut().filter(|of| matches!(of.form, Form::Text));
     texts.for_each(|text| text.form = Form::Fixed);
     let types = both.each_ref().map(Operand::type_name);
-    signature::call(&operator.to_string(), both.into(), binder.zone()).map_err(|error| {
+    let call = signature::call(&operator.to_string(), both.into(), binder.zone());
+    call.map(time::in_explicit_zone).map_err(|error| {
         if error.code() == Code::Type { mismatch(operator, &types) } else { error }
     })
 }

@@ -8,6 +8,7 @@ use super::signature::Pattern::{Date, Int64, Interval, String, Timestamp};
 use super::signature::{self, Signature, misuse, signature};
 use crate::bind::{Binder, Form, Operand};
 use engine::tree::{Expr, ExprKind};
+use scalar::functions::casts::CAST;
 use scalar::functions::time::{arithmetic::*, conversions::*, formats::*, parsing::*, parts};
 use scalar::{Datum, Function, Type};
 use sqlparser::ast::{self, DateTimeField, FunctionArg, FunctionArgExpr, FunctionArguments};
@@ -157,12 +158,33 @@ fn formatted(
     Ok(call)
 }
 
-/// The zone of `value AT TIME ZONE zone`.
+/// If a sum, a difference or a cast to DATE has an operand with `AT TIME ZONE`, makes it count days in
+/// that zone.
+pub(super) fn in_explicit_zone(mut call: Expr) -> Expr {
+    if let ExprKind::Call(function, arguments) = &mut call.kind
+        && let Some(zone) = arguments.iter().find_map(explicit_zone)
+    {
+        if call.of == Type::Timestamp && arguments.len() == 2 && is_move(function) {
+            arguments.push(zone);
+        } else if call.of == Type::Date && **function == CAST {
+            *function = &DATE;
+            arguments.push(zone);
+        }
+    }
+    call
+}
+
+fn is_move(function: &Function) -> bool {
+    *function == ADD || *function == SUBTRACT
+}
+
+/// The zone of `value AT TIME ZONE zone`, also after an interval was added to it.
 pub(super) fn explicit_zone(of: &Expr) -> Option<Expr> {
     match &of.kind {
         ExprKind::Call(function, arguments) if **function == AT_TIME_ZONE => {
             arguments.last().cloned()
         }
+        ExprKind::Call(function, arguments) if is_move(function) => arguments.get(2).cloned(),
         _ => None,
     }
 }

@@ -1,6 +1,6 @@
 //! Calls that name a unit of time, such as `DATE_TRUNC(born, MONTH)`.
 
-use super::{castable, lenient, text};
+use super::{castable, lenient, text, to_date};
 use crate::bind::{Binder, Form};
 use crate::googlesql::conversions::convert;
 use crate::googlesql::signature::misuse;
@@ -89,9 +89,11 @@ fn difference(
         return Err(Error::type_error(format!("TIMESTAMP_DIFF does not accept {unit}"))
             .with_hint("use DAY or a smaller unit, or DATE_DIFF for dates"));
     }
-    let later = lenient(binder.expr(later)?, time)?;
-    let earlier = lenient(binder.expr(earlier)?, time)?;
-    Ok(Expr::call(function, vec![later, earlier, text(&unit)], Type::Int64))
+    let mut bind = |value: &ast::Expr| match time {
+        Type::Date => to_date(binder.expr(value)?),
+        _ => lenient(binder.expr(value)?, time),
+    };
+    Ok(Expr::call(function, vec![bind(later)?, bind(earlier)?, text(&unit)], Type::Int64))
 }
 
 /// `GENERATE_DATE_ARRAY(first, last[, INTERVAL count unit])`.

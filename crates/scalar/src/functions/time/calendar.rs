@@ -2,7 +2,7 @@
 //!
 //! The unit is an argument: a string in upper case, such as `MONTH` or `WEEK(MONDAY)`.
 
-use super::conversions::{lenient_date, lenient_timestamp};
+use super::conversions::lenient_timestamp;
 use super::offsets::Clocks;
 use super::{as_date, as_timestamp, day, in_range, micros_of, outside, to_date, zone_argument};
 use crate::functions::arrays::GENERATED_MAX;
@@ -39,8 +39,8 @@ pub static TIMESTAMP_TRUNC: Function = Function::new("TIMESTAMP_TRUNC", |call, o
 
 /// `DATE_DIFF(later, earlier, unit)`: the number of units that begin between two dates.
 pub static DATE_DIFF: Function = Function::new("DATE_DIFF", |call, of| {
-    let later = lenient_date(&of[0], call.context.zone)?;
-    let earlier = lenient_date(&of[1], call.context.zone)?;
+    let later = as_date(call, &of[0])?;
+    let earlier = as_date(call, &of[1])?;
     let unit = of[2].text()?;
     Ok((number_of(later, unit)? - number_of(earlier, unit)?).into())
 });

@@ -128,7 +128,7 @@ fn from_parts(year: i64, month: i64, day: i64) -> Option<NaiveDate> {
 }
 
 /// Converts more values than `CAST` does: also the text of a timestamp, and days since 1970.
-pub(super) fn lenient_date(of: &Datum, zone: Option<&Zone>) -> Result<i32> {
+fn lenient_date(of: &Datum, zone: Option<&Zone>) -> Result<i32> {
     match of {
         Datum::Date(days) => Ok(*days),
         Datum::Timestamp(micros) => date_of(*micros, zone),
