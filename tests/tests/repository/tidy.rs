@@ -51,6 +51,8 @@ const PURE: &[(&str, &[&str])] = &[
     ("txn", &[]),
     ("placement", &[]),
     ("tables", &[]),
+    ("crates/scalar", &[]),
+    ("crates/engine", &[]),
     ("spanserver", &["runtime", "storage"]),
 ];
 
