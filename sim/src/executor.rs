@@ -45,7 +45,7 @@ pub struct Wishes {
     pub deaths: u64,
 }
 
-/// What clients and the world share for requests with terms (X14). [`Wishes`] cannot get new fields.
+/// What clients and the world share for requests with terms (X14). [`Wishes`] cannot grow.
 #[derive(Default)]
 pub(crate) struct Calls {
     /// The requests that the world has not collected yet.

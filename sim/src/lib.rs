@@ -18,7 +18,7 @@
 //!                        └─ after every event: visibility, leases, agreement, clock bounds
 //! ```
 //!
-//! - [`scenario`]: the named scenarios, and how one is run. `terms`: scenarios for reads with terms.
+//! - [`scenario`]: the named scenarios, and how one is run. `terms`: those for reads with terms.
 //! - [`world`]: the queue, nodes and events. Its parts are in `node`, `effects` and `state`.
 //! - [`faults`], `ambush`, `shutdowns`: the injected faults. [`options`]: fault rates. [`network`]:
 //!   links. [`lines`]: link bandwidth.

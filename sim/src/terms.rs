@@ -1,5 +1,5 @@
 //! Scenarios for requests with terms (X14), and the faults that they must expose. They are apart
-//! from [`scenario::Scenario`] and [`plants::CONTROLS`](crate::plants::CONTROLS), which cannot grow.
+//! from [`scenario::Scenario`] and [`plants::CONTROLS`](crate::plants::CONTROLS), which are frozen.
 
 use crate::history::Violation;
 use crate::run::guarded;
