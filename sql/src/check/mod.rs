@@ -1,7 +1,7 @@
 //! Runs random queries and checks the results against a naive evaluator.
 //!
-//! DataFusion plans and runs the queries, and some of its optimizer rules produce wrong results.
-//! `UPDATE` and `DELETE` select their rows with the same plans, so a wrong plan can destroy data.
+//! A wrong rule of a planner produces wrong results without an error. `UPDATE` and `DELETE` select
+//! their rows with the same plans, so a wrong plan can destroy data.
 //! The checker generates small tables and queries from a seed, and tests relations between the
 //! results ([`relations`]):
 //!
@@ -10,7 +10,8 @@
 //!                └─ generate ─ statement┴─> evaluate ──┴─> relations ─ differ? ─> shrink
 //! ```
 //!
-//! Some queries run over copies of the tables that have other types ([`codings`]).
+//! Each case runs on DataFusion, on Meridian's own engine, and on that engine with its rules off
+//! (`engines`). Some queries run over copies of the tables that have other types ([`codings`]).
 //!
 //! The evaluator does not cover most SQL functions. Instead, [`functions`] calls each function with
 //! literals, parameters and columns, and compares the results. Nor does it cover window frames, so
@@ -32,6 +33,8 @@
 mod calls;
 pub mod codings;
 pub mod edges;
+#[doc(hidden)]
+pub mod engines;
 pub mod evaluate;
 pub mod examples;
 pub mod functions;
@@ -56,6 +59,7 @@ use self::tables::{SCHEMAS, Tables};
 use crate::execute::Session;
 use ::tables::{ErrorKind, Result};
 use codings::{CODINGS, Coding};
+use engines::Engine;
 use functions::Calls;
 use generate::Generator;
 use orders::Sorted;
@@ -94,7 +98,7 @@ const SHRINKS_MAX: usize = 2_000;
 pub struct Summary {
     /// Number of seeds.
     pub seeds: u64,
-    /// Number of cases in which the relation holds.
+    /// Number of cases in which the relation holds. A case counts once for each engine.
     pub agreed: u64,
     /// Number of cases in which a statement was rejected, keyed by error message. [`trial`] uses
     /// the error kind as the key instead.
@@ -235,7 +239,7 @@ pub async fn run(
 ) -> Result<std::result::Result<Summary, Failure>> {
     Ok(match examine(session, seed).await? {
         Ok(summary) => Ok(summary),
-        Err((case, found, tables)) => Err(smallest(session, seed, case, found, tables).await?),
+        Err(violation) => Err(smallest(session, seed, violation).await?),
     })
 }
 
@@ -244,13 +248,21 @@ pub async fn run(
 /// # Errors
 /// Fails if the tables cannot be populated.
 pub async fn first_difference(session: &mut Session, seed: u64) -> Result<Option<Difference>> {
-    Ok(examine(session, seed).await?.err().map(|(_, found, _)| found))
+    Ok(examine(session, seed).await?.err().map(|violation| violation.found))
+}
+
+/// A case that fails on an engine.
+struct Violation {
+    engine: Engine,
+    case: Case,
+    tables: Tables,
+    found: Difference,
 }
 
 async fn examine(
     session: &mut Session,
     seed: u64,
-) -> Result<std::result::Result<Summary, (Case, Difference, Tables)>> {
+) -> Result<std::result::Result<Summary, Violation>> {
     let mut random = Random::new(seed);
     let tables = Tables::random(&mut random);
     let cases = random_cases(&mut random);
@@ -260,11 +272,15 @@ async fn examine(
     for (tables, cases) in [(tables, cases), (coded, coded_cases)] {
         fill(session, &tables).await?;
         for case in cases {
-            match case.judge(session, &tables).await {
-                Verdict::Agrees => summary.agreed += 1,
-                Verdict::Refused(message) => *summary.refused.entry(message).or_default() += 1,
-                Verdict::Invalid => {}
-                Verdict::Differs(found) => return Ok(Err((case, found, tables))),
+            for engine in Engine::all_for(&case, session) {
+                match engine.judge(&case, session, &tables).await {
+                    Verdict::Agrees => summary.agreed += 1,
+                    Verdict::Refused(message) => *summary.refused.entry(message).or_default() += 1,
+                    Verdict::Invalid => {}
+                    Verdict::Differs(found) => {
+                        return Ok(Err(Violation { engine, case, tables, found }));
+                    }
+                }
             }
         }
     }
@@ -303,19 +319,14 @@ fn random_case(relation: Relation, random: &mut Random) -> Case {
 
 /// Simplifies the statement and removes rows from the tables for as long as the failure still
 /// reproduces.
-async fn smallest(
-    session: &mut Session,
-    seed: u64,
-    mut case: Case,
-    found: Difference,
-    mut tables: Tables,
-) -> Result<Failure> {
+async fn smallest(session: &mut Session, seed: u64, violation: Violation) -> Result<Failure> {
+    let Violation { engine, mut case, mut tables, found } = violation;
     let relation = case.relation();
     let mut smallest = found.clone();
     let mut left = SHRINKS_MAX;
     'smaller: loop {
         for simpler in case.simpler() {
-            if let Verdict::Differs(difference) = simpler.judge(session, &tables).await
+            if let Verdict::Differs(difference) = engine.judge(&simpler, session, &tables).await
                 && difference.is_like(&found)
             {
                 (case, smallest) = (simpler, difference);
@@ -328,7 +339,7 @@ async fn smallest(
         }
         for fewer in shrink::fewer_rows(&tables) {
             fill(session, &fewer).await?;
-            if let Verdict::Differs(difference) = case.judge(session, &fewer).await
+            if let Verdict::Differs(difference) = engine.judge(&case, session, &fewer).await
                 && difference.is_like(&found)
             {
                 (tables, smallest) = (fewer, difference);

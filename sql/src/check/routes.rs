@@ -200,16 +200,18 @@ impl Trip<'_> {
     }
 
     /// Casts the value to `target` and then to STRING, and checks that the result is the same for a
-    /// parameter, a literal and a column. Also checks that the value survives a round trip through
-    /// STRING.
+    /// parameter, a literal and a column. A scan of the table runs on DataFusion, and a read by key
+    /// on Meridian's own engine. Also checks that the value survives a round trip through STRING.
     async fn converts(&self, target: Type, literal: &str) -> Result<(), Fault> {
         let own = kind_name(&self.of);
         let target = kind_name(&target);
         let cast = |message: &str| format!("CAST({message} AS {own})");
         let mut texts = Vec::new();
         for from in [cast("@p"), cast(literal), self.column.to_owned()] {
-            let sql = format!("SELECT CAST(CAST({from} AS {target}) AS STRING) FROM plain");
-            texts.push((self.run(&sql).await?.ok().map(|(_, rows)| rows), sql));
+            for source in ["plain", "plain WHERE id = 1"] {
+                let sql = format!("SELECT CAST(CAST({from} AS {target}) AS STRING) FROM {source}");
+                texts.push((self.run(&sql).await?.ok().map(|(_, rows)| rows), sql));
+            }
         }
         if let Some((other, sql)) = texts.iter().find(|(text, _)| *text != texts[0].0) {
             let message = format!("{other:?}, but {:?} for {}", texts[0].0, texts[0].1);

@@ -21,6 +21,7 @@ use super::database::Database;
 use super::locate::locate;
 use super::transaction::{ReadOnlyTransaction, Transaction};
 use super::{placement, show};
+use crate::check::engines::Engine;
 use crate::parser::session::staleness_text;
 use crate::parser::{Ast, Name, TransactionKind, Variable};
 use crate::parser::{DatabaseCommand, PlacementCommand, SchemaCommand, SessionCommand};
@@ -95,6 +96,8 @@ pub struct Session {
     batch: Option<Batch>,
     /// `STATEMENT_TIMEOUT`.
     timeout: Option<Duration>,
+    /// The engine of all statements. Only the checker changes it.
+    pub(crate) engine: Engine,
 }
 
 /// A callback that receives progress updates from a `MOVE`.
@@ -114,6 +117,7 @@ impl Session {
             job_watcher: None,
             batch: None,
             timeout: None,
+            engine: Engine::Picked,
         }
     }
 
@@ -145,6 +149,9 @@ impl Session {
         params: &'a Params,
     ) -> BoxFuture<'a, Result<ResultSet>> {
         Box::pin(async move {
+            let is_pinned = self.engine != Engine::Picked;
+            let pinned = is_pinned.then(|| Box::new(parsed.on(self.engine.choice())));
+            let parsed = pinned.as_deref().unwrap_or(parsed);
             self.dispatch(parsed, params).await.map_err(|error| locate(error, parsed))
         })
     }

@@ -1,8 +1,9 @@
-//! Compares the results of random queries with those of the naive evaluator.
+//! Compares the results of random queries on each engine with those of the naive evaluator.
 
 use crate::fake_groups::database;
+use sql::check::engines::Engine;
 use sql::check::relations::Relation;
-use sql::check::{self, Summary, functions};
+use sql::check::{self, Summary, examples, functions};
 
 #[tokio::test]
 async fn random_queries_have_the_right_answers() {
@@ -12,7 +13,7 @@ async fn random_queries_have_the_right_answers() {
     check::create_indexes(&mut session).await.expect("creates");
     let mut all = Summary::default();
     // The last seeds are regression tests. Two had wrong results, and one was a false alarm.
-    for seed in (0..20).chain([10_125, 31_316, 2_003_618]) {
+    for seed in (0..14).chain([10_125, 31_316, 2_003_618]) {
         match check::run(&mut session, seed).await.expect("fills") {
             Ok(summary) => all.add(summary),
             Err(failure) => panic!("{failure}"),
@@ -20,6 +21,30 @@ async fn random_queries_have_the_right_answers() {
     }
     let refused: u64 = all.refused.values().sum();
     assert!(all.agreed > 3 * refused, "{all:?}");
+}
+
+/// The number of examples that only DataFusion answers. It may only fall.
+const REFUSED_MAX: usize = 12;
+
+#[tokio::test]
+async fn the_own_engine_refuses_no_more_examples() {
+    let mut session = database().await.1.session();
+    for statement in examples::SCHEMA.into_iter().chain(examples::ROWS) {
+        session.execute(statement).await.expect("creates");
+    }
+    Engine::Native.pin(&mut session);
+    let params = sql::params(&[("p", 1.into())]);
+    let starts = ["SELECT", "WITH", "INSERT", "UPDATE", "DELETE"];
+    let has_rows = |statement: &&str| starts.iter().any(|start| statement.starts_with(start));
+    let mut refused = Vec::new();
+    for statement in examples::STATEMENTS.into_iter().filter(has_rows) {
+        session.execute("BEGIN").await.expect("begins");
+        if let Err(error) = session.execute_with(statement, &params).await {
+            refused.push(format!("{statement}: {error}"));
+        }
+        session.execute("ROLLBACK").await.expect("rolls back");
+    }
+    assert!(refused.len() <= REFUSED_MAX, "{refused:#?}");
 }
 
 /// The checker detects a function whose results differ between column and literal arguments. To

@@ -5,6 +5,7 @@ use crate::access_paths;
 use crate::ddl_batches::first_difference;
 use crate::fake_groups::{database, result_text, run_script};
 use sql::check::codings::CODINGS;
+use sql::check::engines::Engine;
 use sql::check::generate::Generator;
 use sql::check::orders::Sorted;
 use sql::check::relations::{Case, Relation, Verdict};
@@ -32,10 +33,16 @@ const CONTROLS: [(Repair, u64); Repair::ALL.len() - STATEMENTS.len()] = [
 /// off.
 const SEEDS_MAX: u64 = 400;
 
+/// Returns a session that runs every statement on DataFusion, whose rules the repairs correct.
+async fn on_datafusion() -> Session {
+    let mut session = database().await.1.session();
+    Engine::DataFusion.pin(&mut session);
+    session
+}
+
 #[tokio::test]
 async fn each_repair_is_needed() {
-    let (_, database) = database().await;
-    let mut session = database.session();
+    let mut session = on_datafusion().await;
     check::create(&mut session).await.expect("creates");
     let mut useless = Vec::new();
     for (repair, seed) in CONTROLS {
@@ -136,8 +143,7 @@ const STATEMENTS: [(Repair, &str, &str); 14] = [
 
 #[tokio::test]
 async fn statements_need_the_other_repairs() {
-    let (_, database) = database().await;
-    let mut session = database.session();
+    let mut session = on_datafusion().await;
     let tables = "
         CREATE TABLE t (id INT64 NOT NULL, x INT64) PRIMARY KEY (id);
         CREATE TABLE u (id INT64 NOT NULL, y INT64, x INT64) PRIMARY KEY (id);
@@ -158,7 +164,7 @@ async fn statements_need_the_other_repairs() {
 /// Queries over the coded tables detect a fault that only floats have: two different zeros.
 #[tokio::test]
 async fn a_fault_of_another_type_is_caught() {
-    let mut session = database().await.1.session();
+    let mut session = on_datafusion().await;
     check::create(&mut session).await.expect("creates");
     let floats = CODINGS.iter().find(|coding| coding.data_type == Type::Float64).expect("floats");
     for seed in 0..20_000 {
@@ -185,7 +191,7 @@ async fn a_fault_of_another_type_is_caught() {
 /// The `order` relation detects a sort that DataFusion omits after a condition on a cast.
 #[tokio::test]
 async fn an_omitted_sort_is_caught() {
-    let mut session = database().await.1.session();
+    let mut session = on_datafusion().await;
     check::create(&mut session).await.expect("creates");
     let rows = "INSERT INTO a (id, x, y, n, f) VALUES
         (0, NULL, 2, 1, true), (1, 3, NULL, 0, NULL), (2, 0, 1, 0, false), (3, 1, -1, 2, true)";
@@ -209,8 +215,7 @@ async fn an_omitted_sort_is_caught() {
 /// `NOT IN` has two repairs. Switching one off breaks only the query that needs that repair.
 #[tokio::test]
 async fn the_faults_of_not_in_have_separate_switches() {
-    let (_, database) = database().await;
-    let mut session = database.session();
+    let mut session = on_datafusion().await;
     let tables = "
         CREATE TABLE t (id INT64 NOT NULL, x INT64) PRIMARY KEY (id);
         CREATE TABLE u (id INT64 NOT NULL, y INT64) PRIMARY KEY (id);
