@@ -40,8 +40,8 @@ pub(super) fn case(
     let whens = convert_all(whens, &common, binder.zone())?;
     let expr = sharing(binder, operand, |operand| {
         let equals = |when| Expr::compare(Comparison::Equal, operand.clone(), when);
-        branches(whens.into_iter().map(equals).collect(), values, of)
-    });
+        Ok(branches(whens.into_iter().map(equals).collect(), values, of))
+    })?;
     Ok(Operand { expr, form })
 }
 

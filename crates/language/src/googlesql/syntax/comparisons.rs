@@ -3,7 +3,7 @@
 use super::{bind_all, literals, sharing};
 use crate::bind::{Binder, Form, Operand};
 use crate::googlesql::conversions::{Mismatch, construct, convert, convert_all, find_common};
-use engine::tree::Expr;
+use engine::tree::{Expr, ExprKind};
 use scalar::Type;
 use scalar::functions::operators::{ANY, IS_NOT_DISTINCT};
 use scalar::order::Comparison;
@@ -72,14 +72,14 @@ pub(super) fn between(
     let [value, low, high] = comparable(binder, all, column_among([value, low, high]))?;
     // NaN is not inside the bounds, but neither is it below or above them.
     let has_nan = value.of.is_float() || matches!(value.of, Type::Struct(_));
-    Ok(sharing(binder, value, |value| {
+    sharing(binder, value, |value| {
         let to = |comparison, bound| Expr::compare(comparison, value.clone(), bound);
         if is_negated && !has_nan {
-            return Expr::or([to(Comparison::Less, low), to(Comparison::Greater, high)]);
+            return Ok(Expr::or([to(Comparison::Less, low), to(Comparison::Greater, high)]));
         }
         let inside = [to(Comparison::GreaterOrEqual, low), to(Comparison::LessOrEqual, high)];
-        if is_negated { Expr::and(inside).negated() } else { Expr::and(inside) }
-    }))
+        Ok(if is_negated { Expr::and(inside).negated() } else { Expr::and(inside) })
+    })
 }
 
 /// Binds `value IN (a, b)`.
@@ -91,8 +91,7 @@ pub(super) fn in_list(
     let column = column_among([value]);
     let value = binder.expr(value)?;
     let list = bind_all(binder, list)?;
-    let [value, array] = value_and_list(binder, value, list, column)?;
-    Ok(value.is_in(array))
+    among(binder, value, list, column)
 }
 
 /// Binds `value IN UNNEST(array)`.
@@ -104,8 +103,12 @@ pub(super) fn in_array(
     let column = column_among([value]);
     let value = binder.expr(value)?;
     let array = binder.expr(array)?;
-    let [value, array] = value_and_array(binder, value, array, column)?;
-    Ok(value.is_in(array))
+    match array.form {
+        Form::Parts(list) if array.expr.of.element().is_some() => {
+            among(binder, value, list, column)
+        }
+        _ => value_and_array(binder, value, array, column).map(|[value, array]| value.is_in(array)),
+    }
 }
 
 /// Binds `value < ANY(array)`.
@@ -126,16 +129,33 @@ pub(super) fn any(
     Ok(Expr::call(&ANY, vec![value, array, symbol], Type::Bool))
 }
 
-/// Converts a value and the elements of a list to their common type.
-fn value_and_list(
-    binder: &Binder<'_>,
+/// Builds `value IN (a, b)`. An element that is computed as a FLOAT64 does not round the others.
+fn among(
+    binder: &mut Binder<'_>,
     value: Operand,
     list: Vec<Operand>,
     column: Option<&str>,
-) -> Result<[Expr; 2]> {
-    let common = compared_type(once(&value).chain(&list), column)?;
-    let value = convert(value, &common, binder.zone())?;
-    Ok([value, construct(convert_all(list, &common, binder.zone())?, common.array())])
+) -> Result<Expr> {
+    let zone = binder.zone();
+    let search = |value: Operand, list: Vec<Operand>| {
+        let common = compared_type(once(&value).chain(&list), column)?;
+        let value = convert(value, &common, zone)?;
+        Ok(value.is_in(construct(convert_all(list, &common, zone)?, common.array())))
+    };
+    let is_rounding = |element: &Operand| {
+        !matches!(element.expr.kind, ExprKind::Literal(_))
+            && find_common([&value, element]) == Ok(Type::Float64)
+    };
+    let is_exact = value.expr.of.is_number() && value.expr.of != Type::Float64;
+    if !is_exact || !list.iter().any(is_rounding) || list.iter().all(is_rounding) {
+        return search(value, list);
+    }
+    let (floats, others) = list.into_iter().partition(is_rounding);
+    let Operand { expr, form } = value;
+    sharing(binder, expr, |expr| {
+        let value = Operand { expr: expr.clone(), form };
+        Ok(Expr::or([search(value.clone(), others)?, search(value, floats)?]))
+    })
 }
 
 /// Converts a value and the elements of an array to their common type.
@@ -148,9 +168,6 @@ fn value_and_array(
     let Some(element) = array.element() else {
         return Err(Error::type_error(format!("UNNEST needs an ARRAY, not {}", array.expr.of)));
     };
-    if let Form::Parts(list) = array.form {
-        return value_and_list(binder, value, list, column);
-    }
     let common = compared_type([&value, &element].into_iter(), column)?;
     Ok([convert(value, &common, binder.zone())?, convert(array, &common.array(), binder.zone())?])
 }

@@ -78,7 +78,9 @@ pub(crate) fn access(
 ) -> Result<Operand> {
     chain.iter().try_fold(of, |of, step| match step {
         AccessExpr::Dot(ast::Expr::Identifier(name)) => member(of, name),
-        AccessExpr::Subscript(Subscript::Index { index }) if of.expr.of == Type::Json => {
+        AccessExpr::Subscript(Subscript::Index { index })
+            if of.expr.of == Type::Json || matches!(of.form, Form::Null) =>
+        {
             json::subscript(binder, of, index)
         }
         AccessExpr::Subscript(subscript) => arrays::subscript(binder, of, subscript),

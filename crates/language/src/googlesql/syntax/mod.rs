@@ -140,14 +140,18 @@ fn bind_all<'e>(
 }
 
 /// Builds an expression that needs a value several times. The value is computed once (B6).
-fn sharing(binder: &mut Binder<'_>, value: Expr, build: impl FnOnce(&Expr) -> Expr) -> Expr {
+fn sharing(
+    binder: &mut Binder<'_>,
+    value: Expr,
+    build: impl FnOnce(&Expr) -> Result<Expr>,
+) -> Result<Expr> {
     if is_plain(&value) {
         return build(&value);
     }
     let column = binder.new_column("value");
-    let body = build(&Expr::column(column, value.of.clone()));
+    let body = build(&Expr::column(column, value.of.clone()))?;
     let of = body.of.clone();
-    Expr { kind: ExprKind::Let(column, Box::new([value, body])), of }
+    Ok(Expr { kind: ExprKind::Let(column, Box::new([value, body])), of })
 }
 
 /// Whether an expression is a column, a parameter or a literal, or a cast of one.
