@@ -96,7 +96,10 @@ impl Function {
             Code::InvalidLiteral if *self != casts::READ => error.with_code(Code::InvalidValue),
             _ => error,
         })?;
-        self.check_growth(&result, arguments)?;
+        // `GENERATE_ARRAY` limits the number of its elements instead.
+        if *self != crate::functions::arrays::GENERATE_ARRAY {
+            self.check_growth(&result, arguments)?;
+        }
         Ok(result)
     }
 

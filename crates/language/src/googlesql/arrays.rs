@@ -77,6 +77,9 @@ pub(super) fn subscript(
         return Err(Error::unsupported(format!("`[{index}]` is not supported")));
     };
     let Some((form, position)) = position(index) else {
+        if of.expr.of.element().is_none() {
+            return Err(misuse("SUBSCRIPT", &[of, binder.expr(index)?]));
+        }
         return Err(Error::type_error("array[position] is not supported")
             .with_hint("use array[OFFSET(n)], which counts from 0, or array[ORDINAL(n)] from 1"));
     };

@@ -32,8 +32,6 @@ pub(super) static SIGNATURES: &[Signature<Function>] = &[
     signature("-", &[Date, Int64], Date, &SUBTRACT),
     signature("-", &[Date, Interval], Date, &SUBTRACT),
     signature("-", &[Timestamp, Interval], Timestamp, &SUBTRACT),
-    signature("*", &[Interval, Int64], Interval, &MULTIPLY),
-    signature("*", &[Int64, Interval], Interval, &MULTIPLY),
 
     signature("CURRENT_DATE", &[String], Date, &CURRENT_DATE).optional(1),
     signature("CURRENT_TIMESTAMP", &[], Timestamp, &CURRENT_TIMESTAMP),
@@ -74,12 +72,9 @@ pub(super) fn special(
         ("FORMAT_TIMESTAMP", [_, _] | [_, _, _]) => {
             formatted(binder, &FORMAT_TIMESTAMP, &arguments, &Type::Timestamp)?
         }
+        ("UNIX_DATE", [_]) => of_time(binder, name, &arguments, Type::Date)?,
         ("DATE" | "STRING", [_, _]) | ("UNIX_SECONDS" | "UNIX_MILLIS" | "UNIX_MICROS", [_]) => {
-            let operands = operands(binder, &arguments)?;
-            if operands[0].expr.of == Type::Date {
-                return Err(misuse(name, &operands));
-            }
-            signature::call(name, operands, binder.zone())?
+            of_time(binder, name, &arguments, Type::Timestamp)?
         }
         _ => return Ok(units::call(binder, name, &arguments)?.map(Operand::from)),
     };
@@ -141,6 +136,21 @@ fn to_string(value: Operand) -> Result<Expr> {
         _ => return signature::call("STRING", vec![value], None),
     };
     Ok(Expr::call(function, vec![value.expr], Type::String))
+}
+
+/// Binds a call whose first argument has the type `time`. A DATE does not stand for a TIMESTAMP here.
+/// A string literal is read while the call runs, so that the prefix `SAFE.` covers it.
+fn of_time(binder: &mut Binder<'_>, name: &str, of: &[&ast::Expr], time: Type) -> Result<Expr> {
+    let mut operands = operands(binder, of)?;
+    let first = &mut operands[0];
+    match (&first.expr.of, &first.form) {
+        (Type::String, Form::Text) => {
+            *first = Expr::call(&CAST, vec![first.expr.clone()], time).into();
+        }
+        (Type::Date, _) if time != Type::Date => return Err(misuse(name, &operands)),
+        _ => {}
+    }
+    signature::call(name, operands, binder.zone())
 }
 
 /// `FORMAT_DATE` and `FORMAT_TIMESTAMP`, which cast their second argument to the type `time`.

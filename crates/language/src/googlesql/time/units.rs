@@ -38,7 +38,9 @@ fn moved(
     takes_days: bool,
 ) -> Result<Expr> {
     let (count, unit) = match of {
-        [_, ast::Expr::Interval(step)] => (&*step.value, unit_of(step)),
+        [_, ast::Expr::Interval(step)] if step.last_field.is_none() => {
+            (&*step.value, unit_of(step))
+        }
         [_, days] if takes_days => (*days, "DAY".to_owned()),
         _ => return Err(malformed(function, "…, INTERVAL 1 DAY")),
     };
@@ -101,7 +103,7 @@ fn generated(binder: &mut Binder<'_>, of: &[&ast::Expr]) -> Result<Expr> {
     let function = &GENERATE_DATE_ARRAY;
     let (count, unit) = match of {
         [_, _] => (Expr::literal(1_i64, Type::Int64), text("DAY")),
-        [_, _, ast::Expr::Interval(step)] => {
+        [_, _, ast::Expr::Interval(step)] if step.last_field.is_none() => {
             let unit = checked(function, &Type::Date, &unit_of(step), Unit::moves_dates)?;
             (castable(binder.expr(&step.value)?, &Type::Int64)?, unit)
         }

@@ -1,4 +1,4 @@
-//! `+`, `-` and `*` with dates, timestamps and intervals.
+//! `+` and `-` with dates, timestamps and intervals.
 //!
 //! These operators ignore the default time zone. They count months and days in UTC.
 
@@ -29,14 +29,6 @@ pub static SUBTRACT: Function = Function::new("-", |call, of| match of {
     }
     [start, step, zone] => moved(start, step, -1, zone_argument(call, Some(zone))?),
     _ => moved(&of[0], &of[1], -1, Clocks::UTC),
-});
-
-/// An interval times an INT64.
-pub static MULTIPLY: Function = Function::new("*", |_, of| match of {
-    [Datum::Interval(interval), factor] | [factor, Datum::Interval(interval)] => {
-        interval.times(factor.int()?).map(Datum::from)
-    }
-    _ => Err(unchecked()),
 });
 
 fn micros(of: &Datum) -> Result<i128> {

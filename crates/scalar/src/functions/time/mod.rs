@@ -6,7 +6,7 @@
 //! | [`calendar`] | `DATE_ADD`, `TIMESTAMP_TRUNC` and others that take a unit |
 //! | [`parts`] | `EXTRACT` |
 //! | [`formats`], [`parsing`] | `FORMAT_DATE`, `PARSE_DATE` and their twins for timestamps |
-//! | [`arithmetic`] | `+`, `-` and `*` |
+//! | [`arithmetic`] | `+` and `-` |
 //!
 //! Many of them accept a string for a date or a timestamp. They convert it themselves, so that the
 //! prefix `SAFE.` also covers the conversion.
