@@ -10,7 +10,7 @@ use scalar::functions::legacy::arrow::CAST_TO_TYPE;
 use tables::Error;
 use tables::internal::Result;
 
-/// The functions of arrays whose names do not begin with `ARRAY`.
+/// The array functions without the prefix `ARRAY`.
 const OF_ARRAYS: [&str; 3] = ["LIST_LENGTH", "LIST_MAX", "LIST_SLICE"];
 
 /// The functions that convert a value of any type for a STRING.

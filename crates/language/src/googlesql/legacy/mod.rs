@@ -11,6 +11,7 @@ mod signatures;
 mod time;
 
 pub(super) use signatures::SIGNATURES;
+pub(super) use time::dated;
 
 use super::conversions::construct;
 use super::signature::{self, misuse};

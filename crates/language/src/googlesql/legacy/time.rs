@@ -3,10 +3,13 @@
 
 use super::conversions::converted;
 use super::{Call, text};
+use crate::bind::Operand;
 use crate::googlesql::time::explicit_zone;
-use engine::tree::Expr;
+use engine::tree::{Expr, ExprKind};
 use scalar::Type;
-use scalar::functions::legacy::time::{TO_LOCAL_TIME, TO_TIMESTAMP_SECONDS};
+use scalar::functions::legacy::time::{
+    CURRENT_TIME, MAKE_TIME, TO_LOCAL_TIME, TO_TIME, TO_TIMESTAMP_SECONDS,
+};
 use scalar::functions::time::conversions::AT_TIME_ZONE;
 use scalar::functions::time::{calendar, parts};
 use tables::internal::Result;
@@ -32,7 +35,7 @@ const PARTS: &[(&str, &str)] = &[
     ("EPOCH", "epoch"),
 ];
 
-/// The functions whose results are in UTC, whatever the default time zone is.
+/// These functions return times in UTC, also in a database with a default time zone.
 pub(super) const IN_UTC: [&str; 7] = [
     "FROM_UNIXTIME",
     "NOW",
@@ -49,8 +52,8 @@ pub(super) fn part(call: Call<'_>) -> Result<Expr> {
     let name = name.trim_matches(['\'', '"']);
     let found = PARTS.iter().find(|(_, names)| names.split(' ').any(|own| own == name));
     let (part, _) = found.ok_or_else(|| unknown(&call, name))?;
-    let zone = zone_of(&call, 1);
-    let time = time_operand(call)?;
+    let time = dated(time_operand(call)?.into()).expr;
+    let zone = explicit_zone(&time);
     let arguments = [text(part), time].into_iter().chain(zone).collect();
     let result = if *part == "EPOCH" { Type::Float64 } else { Type::Int64 };
     Ok(Expr::call(&parts::EXTRACT, arguments, result))
@@ -66,9 +69,29 @@ pub(super) fn truncate(call: Call<'_>) -> Result<Expr> {
         _ => return Err(unknown(&call, &name)),
     };
     let zone = zone_of(&call, 1);
-    let time = converted(time_operand(call)?.into(), &Type::Timestamp).expr;
+    let time = time_operand(call)?;
+    let has_no_date = is_time_of_day(&time);
+    let time = converted(dated(time.into()), &Type::Timestamp).expr;
     let arguments = vec![time, text(unit), zone.clone().unwrap_or_else(utc)];
-    Ok(zoned(Expr::call(&calendar::TIMESTAMP_TRUNC, arguments, Type::Timestamp), zone))
+    let start = Expr::call(&calendar::TIMESTAMP_TRUNC, arguments, Type::Timestamp);
+    Ok(if has_no_date {
+        Expr::call(&TO_TIME, vec![start], Type::String)
+    } else {
+        zoned(start, zone)
+    })
+}
+
+/// Makes a time of day a timestamp of 1970-01-01 in UTC. Returns all other values unchanged.
+pub(in crate::googlesql) fn dated(value: Operand) -> Operand {
+    if !is_time_of_day(&value.expr) {
+        return value;
+    }
+    in_utc(Expr::call(&TO_LOCAL_TIME, vec![value.expr, utc()], Type::Timestamp)).into()
+}
+
+fn is_time_of_day(value: &Expr) -> bool {
+    let makers = [&CURRENT_TIME, &MAKE_TIME, &TO_TIME];
+    matches!(&value.kind, ExprKind::Call(function, _) if makers.contains(function))
 }
 
 /// `DATE_BIN(stride, time [, origin])`.

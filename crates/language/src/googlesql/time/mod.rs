@@ -84,7 +84,9 @@ pub(super) fn special(
 /// Binds `EXTRACT`, `INTERVAL` and `AT TIME ZONE`.
 pub(super) fn node(binder: &mut Binder<'_>, expr: &ast::Expr) -> Result<Operand> {
     Ok(Operand::from(match expr {
-        ast::Expr::Extract { field, expr, .. } => extract(field, binder.expr(expr)?)?,
+        ast::Expr::Extract { field, expr, .. } => {
+            extract(field, super::legacy::dated(binder.expr(expr)?))?
+        }
         ast::Expr::Interval(interval) => intervals::literal(interval)?,
         ast::Expr::AtTimeZone { timestamp, time_zone } => {
             let value = lenient(binder.expr(timestamp)?, &Type::Timestamp)?;

@@ -35,7 +35,7 @@ pub enum Target {
     Half,
     /// A decimal with this many digits in all, and after the point.
     Decimal(i64, i64),
-    /// A date, whose day has this many units.
+    /// A date. A day has this many units.
     Date(i64),
     /// A timestamp. It has a unit of this many nanoseconds, and reads local times in this zone.
     Timestamp(i64, String),
@@ -287,7 +287,7 @@ fn decimal(value: &Datum, digits: i64, scale: i64) -> Option<Datum> {
             let scaled = (float * 10_f64.powi(scale as i32)).round() as i128;
             scaled.checked_mul(10_i128.pow(9 - scale))?
         }
-        other => numeric::from_int(whole(other)?),
+        other => numeric::truncate(numeric::from_int(whole(other)?), scale),
     };
     let units = numeric::round(units, scale)?;
     let limit = 10_u128.pow((digits - scale + numeric::SCALE).clamp(0, 38) as u32);

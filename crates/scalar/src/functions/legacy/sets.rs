@@ -96,8 +96,13 @@ pub static ARRAY_EXCEPT: Function = Function::new("ARRAY_EXCEPT", |_, of| {
 
 /// Compares the keys of two arrays. A NULL array gives NULL only if some elements are wanted.
 fn has(of: &[Datum], test: fn(&Keys, &Keys) -> bool) -> Datum {
-    let wanted = keys(&of[1]);
-    (!of[0].is_null() || wanted.is_empty()).then(|| test(&keys(&of[0]), &wanted)).into()
+    let signed = |element: &Datum| match element {
+        Datum::Float32(float) => float.to_be_bytes().to_vec(),
+        Datum::Float64(float) => float.to_be_bytes().to_vec(),
+        other => key(other),
+    };
+    let [own, wanted] = [&of[0], &of[1]].map(|array| elements(array).iter().map(signed).collect());
+    (!of[0].is_null() || elements(&of[1]).is_empty()).then(|| test(&own, &wanted)).into()
 }
 
 /// The indexes at which the first argument contains the second.

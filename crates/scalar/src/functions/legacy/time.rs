@@ -201,7 +201,10 @@ fn times(start: &Datum, end: &Datum, step: Interval, has_end: bool) -> Result<Ve
         end = moved(end, -1).ok_or_else(|| outside("DATE"))?;
     }
     let start = moment(start)?;
-    let direction = start.cmp(&moved(start, 1).ok_or_else(|| outside("TIMESTAMP"))?);
+    let direction = match moved(start, 1).ok_or_else(|| outside("TIMESTAMP"))? {
+        _ if is_date && step.months.min(step.days) < 0 => Ordering::Greater,
+        second => start.cmp(&second),
+    };
     let all = until(start, end, has_end || is_date, direction, |at| moved(at, 1))?;
     if is_date {
         all.map(|at| to_date(at.date()).map(Datum::Date)).collect()
