@@ -54,7 +54,7 @@ impl Planner {
 
     fn once(&mut self, code: Code) -> Code {
         match code {
-            Code::Literal(_) | Code::Parameter(_) => code,
+            Code::Literal(_) | Code::Parameter(_) | Code::Once(..) => code,
             _ => Code::Once(self.new_cell(), Box::new(code)),
         }
     }
@@ -68,8 +68,13 @@ impl Planner {
             ExprKind::Literal(value) => return Ok((Code::Literal(value.clone()), true)),
             ExprKind::Subquery(subquery) => {
                 let arguments = subquery.outer.iter().map(|own| column(*own, slots)).collect();
-                let code = Code::Subquery(self.subplan(subquery)?, arguments);
-                return Ok((code, subquery.outer.is_empty()));
+                let subplan = self.subplan(subquery)?;
+                let cell = subplan.cell;
+                let code = Code::Subquery(subplan, arguments);
+                return Ok(match cell {
+                    Some(cell) => (Code::Once(cell, Box::new(code)), true),
+                    None => (code, false),
+                });
             }
             ExprKind::Call(function, _) | ExprKind::SafeCall(function, _) => {
                 function.volatility != Volatility::Volatile
@@ -142,8 +147,9 @@ impl Planner {
             SubqueryKind::Array(column) => SubplanResult::Array(node.slot(column)?),
         };
         let is_volatile = subquery.is_volatile() && !subquery.outer.is_empty();
-        let subplan =
-            Arc::new(Subplan { node, result, outer: subquery.outer.clone(), is_volatile });
+        let cell = subquery.outer.is_empty().then(|| self.new_cell());
+        let outer = subquery.outer.clone();
+        let subplan = Arc::new(Subplan { node, result, outer, cell, is_volatile });
         self.subplans.insert(address, (subquery.clone(), subplan.clone()));
         Ok(subplan)
     }

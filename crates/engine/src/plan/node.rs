@@ -149,6 +149,8 @@ pub(crate) struct Subplan {
     pub result: SubplanResult,
     /// The outer columns of the plan.
     pub outer: Vec<Col>,
+    /// The cell of its value, if it has no outer column. A key and its filter share that value.
+    pub cell: Option<usize>,
     /// Whether equal arguments must not share a run.
     pub is_volatile: bool,
 }
