@@ -7,7 +7,7 @@
 
 use super::batch::{Batch, size};
 use super::members::{self, Members, SHORT};
-use super::{Outer, Run, Start};
+use super::{Cell, Outer, Run, Start};
 use crate::plan::node::{Call, Code, Subplan, SubplanResult};
 use crate::tree::Col;
 use futures::TryStreamExt;
@@ -19,7 +19,8 @@ use std::sync::atomic::Ordering::Relaxed;
 use tables::internal::Result;
 use tables::{Error, ErrorKind};
 
-/// The number of runs of a subquery that proceed together.
+/// The number of runs of a subquery that proceed together at a snapshot. Under locks they take
+/// turns, because a group takes a read that equals a waiting one for its retry, and fails the first.
 const RUNS_TOGETHER: usize = 64;
 
 /// Chains of operators nest calls thousands deep. With fewer bytes of stack than the first figure, a
@@ -125,10 +126,14 @@ impl Run {
         let subplan = &**subplan;
         let (keys, outers): (Vec<_>, Vec<_>) = std::mem::take(open).into_iter().unzip();
         Box::pin(async move {
+            if let Some(cell) = subplan.cell {
+                return self.share(subplan, &self.cells[cell]).await.map(|()| 0);
+            }
             let mut starts = self.prefetch(&subplan.node, &outers, None).await?.into_iter();
             let mut keys = keys.into_iter();
             let mut bytes = 0;
-            for outers in outers.chunks(RUNS_TOGETHER) {
+            let together = if self.host.is_locking() { 1 } else { RUNS_TOGETHER };
+            for outers in outers.chunks(together) {
                 let runs = outers.iter().map(|outer| self.subquery(subplan, outer, starts.next()));
                 let values = try_join_all(runs.collect::<Vec<_>>()).await?;
                 self.pause(values.len()).await;
@@ -137,6 +142,22 @@ impl Run {
             }
             Ok(bytes)
         })
+    }
+
+    /// Fills the cell of a subquery without outer columns, unless another run has done so.
+    async fn share(&self, subplan: &Subplan, cell: &Cell) -> Result<()> {
+        let _turn = cell.turn.lock().await;
+        if cell.value.get().is_none() {
+            self.keep(self.subquery(subplan, &[], None).await?, cell)?;
+        }
+        Ok(())
+    }
+
+    fn keep(&self, value: Datum, cell: &Cell) -> Result<Datum> {
+        let mut memory = self.reservation();
+        memory.grow(value.size())?;
+        memory.keep_in(cell);
+        Ok(cell.value.get_or_init(|| value).clone())
     }
 
     async fn subquery(
@@ -245,11 +266,7 @@ impl<'e, 'c> Evaluator<'e, 'c> {
         if let Some(value) = cell.value.get() {
             return Ok(value.clone());
         }
-        let value = self.value(code)?;
-        let mut memory = self.run.reservation();
-        memory.grow(value.size())?;
-        memory.keep_in(cell);
-        Ok(cell.value.get_or_init(|| value).clone())
+        Ok(self.run.keep(self.value(code)?, cell)?)
     }
 
     /// All arguments are evaluated even if one is suspended, so that their subqueries run together.

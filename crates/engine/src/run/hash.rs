@@ -11,7 +11,6 @@ use foldhash::fast::FixedState;
 use futures::TryStreamExt;
 use indexmap::IndexMap;
 use scalar::Datum;
-use std::sync::Arc;
 use tables::internal::Result;
 
 /// The memory of an entry in a hash table, without the bytes of its key.
@@ -156,16 +155,16 @@ impl Run {
         })
     }
 
-    async fn spooled(&self, cell: usize, hashed: &Hashed) -> Result<Arc<Table>> {
+    async fn spooled(&self, cell: usize, hashed: &Hashed) -> Result<&Table> {
         let cell = &self.cells[cell];
-        let mut known = cell.table.lock().await;
-        if let Some(table) = &*known {
-            return Ok(table.clone());
+        let _turn = cell.turn.lock().await;
+        if let Some(table) = cell.table.get() {
+            return Ok(table);
         }
         let mut memory = self.reservation();
-        let table = Arc::new(self.build(hashed, &[], &mut memory).await?);
+        let table = self.build(hashed, &[], &mut memory).await?;
         memory.keep_in(cell);
-        Ok(known.insert(table).clone())
+        Ok(cell.table.get_or_init(|| table))
     }
 }
 

@@ -101,7 +101,9 @@ pub struct Run {
 struct Cell {
     value: OnceLock<Datum>,
     members: OnceLock<members::Members>,
-    table: futures::lock::Mutex<Option<Arc<hash::Table>>>,
+    table: OnceLock<hash::Table>,
+    /// Runs of a subquery proceed together. The one that holds this fills the cell for all.
+    turn: futures::lock::Mutex<()>,
     /// The memory that the value holds until the run ends, in bytes.
     reserved: AtomicUsize,
 }
