@@ -38,6 +38,7 @@ controls: ## planted faults, which checkers must catch
 	@$(ENV) && cargo test $(CARGO_FLAGS) -p sim -p txn -p paxos --features plants \
 		--test plants --test plant_single_step --test plant_own_ballot
 	@$(ENV) && cargo test $(CARGO_FLAGS) -p sql --features plants --test all repairs
+	@$(ENV) && cargo test $(CARGO_FLAGS) -p meridian-language --features plants --test rules plants
 
 installs: ## `cargo install --git`, and a project with a Git dependency, from the last commit
 	@$(ENV) && cargo test $(CARGO_FLAGS) --workspace --test installs

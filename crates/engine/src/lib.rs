@@ -32,10 +32,13 @@
 mod explain;
 mod host;
 pub mod plan;
+mod plant;
 mod run;
 pub mod tree;
 
 pub use explain::{Step, key_text};
 pub use host::Host;
 pub use plan::{Plan, Rule, Settings};
+#[cfg(feature = "plants")]
+pub use plant::{Fault, plant};
 pub use run::{Figures, Inputs, Run};

@@ -5,6 +5,7 @@ use super::estimate::{Estimate, Goal};
 use super::node::{self, Access, Hashed, Node, Operator, Sorted};
 use super::restriction::{Restriction, Restrictor};
 use super::{Planner, Rule};
+use crate::plant::{Fault, planted};
 use crate::tree::{Col, Expr, ExprKind, Scan, ScanColumn, SortKey};
 use proto::request::LockMode;
 use scalar::order::Comparison;
@@ -317,7 +318,7 @@ impl Planner {
         let table = Hashed { input, keys, probes: self.compile_all(probes, &[])? };
         let operator = Operator::Spool { cell: self.new_cell(), table };
         let spool = self.node(operator, columns, Sorted::default(), estimate);
-        self.filter(spool, &each)
+        self.filter(spool, if planted(Fault::Spool) { &[] } else { &each })
     }
 }
 

@@ -8,6 +8,7 @@
 
 use super::condition::Condition;
 use super::{Planner, Rule};
+use crate::plant::{Fault, planted};
 use crate::tree::{Col, Expr, ExprKind, Rel, Subquery, SubqueryKind};
 use scalar::functions::operators::STRUCT;
 use scalar::order::Comparison;
@@ -26,6 +27,9 @@ impl Planner {
         for expr in written {
             all.push(Condition::new(expr.clone()));
             match &expr.kind {
+                ExprKind::Not(inner) if planted(Fault::ExistsAsKeys) => {
+                    all.extend(self.derived(std::slice::from_ref(inner))?.drain(1..));
+                }
                 ExprKind::Or(branches) if self.has(Rule::Equivalence) => {
                     all.extend(common_equalities(branches));
                 }
@@ -104,7 +108,9 @@ fn common_equalities(branches: &[Expr]) -> Vec<Condition> {
     let is_common = |expr: &&Expr| {
         matches!(expr.kind, ExprKind::Compare(Comparison::Equal, _))
             && !expr.is_volatile()
-            && branches.iter().all(|branch| conjuncts(branch).contains(expr))
+            && branches
+                .iter()
+                .all(|branch| conjuncts(branch).contains(expr) || planted(Fault::Equivalence))
     };
     let common = first.unwrap_or_default().iter().filter(is_common);
     common.map(|expr| Condition::new(expr.clone()).hint()).collect()

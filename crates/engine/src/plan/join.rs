@@ -8,6 +8,7 @@ use super::derive::equivalences;
 use super::estimate::Goal;
 use super::node::{Dependent, Hashed, Node, Operator, Sorted};
 use super::{Planner, Rule};
+use crate::plant::{Fault, planted};
 use crate::tree::{Col, Expr, Join, JoinHints, JoinKind, JoinMethod, Rel};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -105,7 +106,10 @@ impl Planner {
             return join.kind;
         }
         let padded = join.right.columns();
-        let rejects = |of: &Condition| of.rejects_null(&|column| padded.contains(&column));
+        let rejects = |of: &Condition| {
+            of.rejects_null(&|column| padded.contains(&column))
+                || planted(Fault::InnerJoin) && of.uses_any(&padded)
+        };
         if conditions.iter().any(rejects) { JoinKind::Inner } else { JoinKind::Left }
     }
 
@@ -121,7 +125,8 @@ impl Planner {
             match side {
                 Rel::Join(inner)
                     if inner.hints == JoinHints::default()
-                        && self.kind_under(inner, conditions) == JoinKind::Inner =>
+                        && (self.kind_under(inner, conditions) == JoinKind::Inner
+                            || planted(Fault::JoinOrder)) =>
                 {
                     self.flatten(inner, inputs, conditions)?;
                 }
@@ -305,6 +310,7 @@ impl Planner {
         for condition in &shared {
             match condition.equality(is_right, is_left).filter(|_| self.has(Rule::Hash)) {
                 Some(pair) => sides.extend([pair]),
+                None if planted(Fault::Hash) && !sides.0.is_empty() => {}
                 None => rest.push(condition.clone()),
             }
         }

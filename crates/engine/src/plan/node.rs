@@ -2,6 +2,7 @@
 
 use super::estimate::Estimate;
 use super::restriction::Restriction;
+use crate::plant::{Fault, planted};
 use crate::tree::{Col, JoinKind, ScanColumn, SortKey};
 use proto::KeyRange;
 use proto::request::LockMode;
@@ -226,7 +227,9 @@ impl Sorted {
             }
             let is_same = |own: &&SortKey| {
                 (own.column, own.is_descending) == (key.column, key.is_descending)
-                    && (*own == key || self.never_null.contains(&key.column))
+                    && (*own == key
+                        || self.never_null.contains(&key.column)
+                        || planted(Fault::Order))
             };
             if !self.fixed.contains(&key.column) && own.next_if(is_same).is_none() {
                 return index;

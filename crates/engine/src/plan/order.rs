@@ -4,6 +4,7 @@ use super::condition::{Condition, split};
 use super::estimate::{Estimate, Goal};
 use super::node::{Accumulation, Grouping, Node, Operator, Sort, Sorted};
 use super::{Planner, Rule};
+use crate::plant::{Fault, planted};
 use crate::tree::{AggregateCall, Col, Expr, ExprKind, Rel, SortKey};
 use scalar::aggregates::{MAX, MIN};
 use scalar::{Datum, Type};
@@ -28,7 +29,8 @@ impl Planner {
             return self.sort(input, keys);
         }
         // No condition passes a limit (O3).
-        let limited = self.first_rows(input, Vec::new(), keys, offset, limit)?;
+        let below = if planted(Fault::Pushdown) { conditions.clone() } else { Vec::new() };
+        let limited = self.first_rows(input, below, keys, offset, limit)?;
         self.filter(limited, &conditions)
     }
 
@@ -179,7 +181,8 @@ impl Planner {
     ) -> Result<Option<Arc<Node>>> {
         let extreme = |(_, call): &'_ &(Col, AggregateCall)| {
             let [argument] = &call.arguments[..] else { return None };
-            let is_extreme = [&MIN, &MAX].contains(&call.function) && !argument.of.is_float();
+            let is_float = argument.of.is_float() && !planted(Fault::Extremes);
+            let is_extreme = [&MIN, &MAX].contains(&call.function) && !is_float;
             let key = SortKey::new(argument.as_column()?, *call.function == MAX);
             (is_extreme && call.order.is_empty()).then(|| (key, argument.clone()))
         };

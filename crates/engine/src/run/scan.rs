@@ -5,9 +5,11 @@ use super::decode::Decoder;
 use super::spans::{range_of, spans};
 use super::{Batches, Outer, Run, Start};
 use crate::plan::node::{Access, Node, Scan};
+use crate::plant::{Fault, planted};
 use async_stream::try_stream;
 use futures::{StreamExt, future, stream};
 use proto::keys::Span;
+use proto::request::LockMode;
 use proto::{Key, KeyRange, Page};
 use std::collections::{BTreeSet, VecDeque};
 use tables::catalog::Path;
@@ -49,7 +51,7 @@ impl Run {
             return stream::once(future::ok(batch)).boxed();
         }
         Box::pin(try_stream! {
-            let mut seen = (scan.accesses.len() > 1).then(BTreeSet::new);
+            let mut seen = (scan.accesses.len() > 1 && !planted(Fault::IndexUnion)).then(BTreeSet::new);
             for access in &scan.accesses {
                 let spans = self.spans(scan, access, outer).await?;
                 let mut cursor = Cursor { seen, ..Cursor::new(self, node, scan, access.way, spans, start.demand) };
@@ -72,7 +74,11 @@ impl Run {
         {
             return Ok(Vec::new());
         }
-        Ok(spans(scan, access, &self.constants(&access.values, outer).await?))
+        let mut spans = spans(scan, access, &self.constants(&access.values, outer).await?);
+        if planted(Fault::SpanUnlocked) && self.host.is_locking() && spans.len() > 1 {
+            spans.pop();
+        }
+        Ok(spans)
     }
 }
 
@@ -184,7 +190,8 @@ impl<'r> Cursor<'r> {
     }
 
     async fn get(&self, keys: &[Key]) -> Result<Vec<Option<proto::Value>>> {
-        self.request(keys.len(), self.run.host.get(keys, self.scan.lock)).await
+        let lock = if planted(Fault::KeysShared) { LockMode::Shared } else { self.scan.lock };
+        self.request(keys.len(), self.run.host.get(keys, lock)).await
     }
 
     /// Waits for a request that names this many spans.

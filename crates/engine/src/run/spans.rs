@@ -12,6 +12,7 @@
 
 use crate::plan::node::{Access, Scan};
 use crate::plan::restriction::Restriction;
+use crate::plant::{Fault, planted};
 use proto::keys::{Span, key_after, prefix_end};
 use proto::{Key, KeyRange};
 use scalar::functions::operators::like_prefix;
@@ -241,7 +242,9 @@ impl Parts<'_> {
         }
         let is_included = !matches!(comparison, Comparison::Less | Comparison::Greater);
         let (low, high) = match enclosing(value, &self.column(part).data_type) {
-            Some([low, high]) => (low.map(|of| (of, true)), high.map(|of| (of, true))),
+            Some([low, high]) => {
+                (low.map(|of| (of, !planted(Fault::Spans))), high.map(|of| (of, true)))
+            }
             None => (Some((value.clone(), is_included)), Some((value.clone(), is_included))),
         };
         Some(match comparison {

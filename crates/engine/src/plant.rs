@@ -1,0 +1,58 @@
+//! Planted faults, which the tests of the rules must detect. Without the `plants` feature they are
+//! compiled out.
+
+/// A fault that a test can plant. There is one for each [`Rule`](crate::Rule), with its name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Fault {
+    /// Conditions pass a limit (breaks O3).
+    Pushdown,
+    /// Any condition on the padded side makes a left join inner (breaks O4).
+    InnerJoin,
+    /// An equality in the first branch of an `OR` counts for all branches (breaks O5).
+    Equivalence,
+    /// A lower bound of another type excludes the value to which it is rounded (breaks O8).
+    Spans,
+    /// A row that two indexes find is returned twice (breaks O9).
+    IndexUnion,
+    /// A lookup pads a left row if only its last batch of partners is empty (breaks O10).
+    Lookup,
+    /// A hash join forgets the conditions that follow its first key (breaks O10).
+    Hash,
+    /// A run gets only the prefetched rows of its first span (breaks O13).
+    Prefetch,
+    /// Outer joins are reordered as if they were inner joins (breaks O11).
+    JoinOrder,
+    /// `NOT EXISTS` supplies keys too (breaks O12).
+    ExistsAsKeys,
+    /// A spool checks only its equalities (breaks O14).
+    Spool,
+    /// The order of a key replaces a sort that puts NULL elsewhere (breaks O16).
+    Order,
+    /// `MAX` of a float reads one row, and misses NaN (breaks O16).
+    Extremes,
+    /// A locking scan neither reads nor locks the last of several spans (breaks O21).
+    SpanUnlocked,
+    /// Reads by key take only shared locks (breaks O22 and O23).
+    KeysShared,
+}
+
+#[cfg(feature = "plants")]
+thread_local! {
+    static PLANTED: std::cell::Cell<Option<Fault>> = const { std::cell::Cell::new(None) };
+}
+
+/// Plants a fault for this thread, or removes it.
+#[cfg(feature = "plants")]
+pub fn plant(fault: Option<Fault>) {
+    PLANTED.set(fault);
+}
+
+#[cfg(feature = "plants")]
+pub(crate) fn planted(fault: Fault) -> bool {
+    PLANTED.get() == Some(fault)
+}
+
+#[cfg(not(feature = "plants"))]
+pub(crate) const fn planted(_: Fault) -> bool {
+    false
+}

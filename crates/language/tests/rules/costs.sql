@@ -1,0 +1,165 @@
+-- What statements may need in a read-write transaction. A line of figures precedes each statement.
+--
+--   answer     rows in the result
+--   rows       rows and index entries that were read
+--   requests   requests to the host
+--   locks      keys and ranges that were locked
+--   locked     stored rows and index entries under those locks
+--   exclusive  those under exclusive locks
+--
+-- A line that begins with `snapshot` is for a run without locks.
+--
+-- The tables are in `schema.sql`. Each has 1,000 rows, numbered from 0:
+--   id, f, g, n = number    x = number / 10    y = number % 100    s = 'k007'    b = number < 10
+-- In `child`, id = 900 + number / 10, and x = number % 10.
+-- The parameters are @seven, @null, and @list, which is [7, 8, NULL].
+-- A DELETE only searches for its rows. `«3|text»` repeats the text, with `#` from 1 to 3.
+
+-- Keys and ranges (O7 to O9)
+
+answer=1 rows<=1 requests<=1 locks<=1 locked<=1 exclusive=0
+SELECT * FROM a WHERE id = @seven;
+
+answer=0 requests=0
+SELECT * FROM a WHERE id = @null;
+
+answer=0 rows=0 locks=1
+SELECT * FROM a WHERE id = -1;
+
+answer=0 requests=0
+SELECT * FROM a WHERE id > 5 AND id < 3;
+
+answer=0 requests=0
+SELECT * FROM a WHERE @seven = 8;
+
+answer=2 rows<=2 requests<=1 locked<=2
+SELECT * FROM a WHERE id IN UNNEST(@list);
+
+answer=3 rows<=5 requests<=1 locked<=5
+SELECT * FROM a WHERE id > 1.5 AND id < NUMERIC '4.5';
+
+answer=4 rows<=4 requests<=1 locked<=4
+SELECT * FROM a WHERE id < 2 OR id BETWEEN 50 AND 51;
+
+answer=2 rows<=2 requests<=1 locked<=2
+SELECT * FROM triples WHERE (x, y, id) IN ((0, 7, 7), (1, 12, 12));
+
+answer=10 rows<=10 requests<=1 locked<=10
+SELECT * FROM pairs WHERE s LIKE 'k01%';
+
+answer=10 rows<=10 requests<=1 locked<=10
+SELECT id, y FROM a WHERE x = @seven;
+
+answer=10 rows<=20 requests<=2 locked<=20
+SELECT * FROM a WHERE x = @seven;
+
+answer=1 rows<=2 requests<=2 locked<=2
+SELECT * FROM pairs WHERE id = @seven;
+
+answer=10 rows<=10 requests<=1 locked<=10
+SELECT id FROM a WHERE y = @seven AND f >= 0;
+
+answer=10 rows<=10 requests<=1 locked<=10
+SELECT id FROM triples WHERE b;
+
+answer=11 rows<=22 requests<=4 locked<=22
+SELECT * FROM a WHERE x = 7 OR s = 'k500';
+
+answer=10 rows<=10 requests<=1 locked<=10
+SELECT * FROM child WHERE id = 950;
+
+-- Order and limits (O15 to O17, O24)
+
+answer=20 rows<=20 requests<=1 locked<=20
+SELECT * FROM triples ORDER BY x DESC LIMIT 20;
+
+answer=5 rows<=5 requests<=1 locked<=5
+SELECT * FROM a WHERE id > 100 ORDER BY id LIMIT 5;
+
+answer=5 rows<=10 requests<=2 locked<=10
+SELECT * FROM a WHERE (x, id) > (7, 75) ORDER BY x, id LIMIT 5;
+
+answer=1 rows<=2 requests<=2 locked<=2
+SELECT MIN(x), MAX(x) FROM triples;
+
+answer=1 rows<=1 requests<=1 locked<=1
+SELECT MAX(x) FROM child WHERE id = 950;
+
+answer=3 rows<=60 requests<=4 locked<=60
+SELECT x, COUNT(*) FROM triples GROUP BY x ORDER BY x LIMIT 3;
+
+answer=2 rows<=4 requests<=2 locked<=4
+SELECT x FROM a UNION ALL SELECT x FROM triples ORDER BY x LIMIT 2;
+
+-- Joins and subqueries (O4, O5, O10 to O14)
+
+answer=1 rows<=2 requests<=2 locked<=2
+SELECT u.s FROM a AS u JOIN a AS p ON u.id = p.x WHERE p.id = 77;
+
+answer=10 rows<=20 requests<=2 locked<=20
+SELECT a.s FROM triples LEFT JOIN a ON a.id = triples.y WHERE triples.x = 7;
+
+answer=10 rows<=11 requests<=2 locked<=11
+SELECT a.s FROM a LEFT JOIN triples ON a.id = triples.x WHERE triples.x = 7;
+
+answer=10 rows<=11 requests<=2 locked<=11
+SELECT * FROM parents WHERE id = 950;
+
+answer=10 rows<=20 requests<=2 locked<=20
+SELECT s FROM a WHERE id IN (SELECT y FROM triples WHERE x = 7);
+
+answer=10 rows<=30 requests<=12 locked<=20
+SELECT s FROM a WHERE EXISTS (SELECT 1 FROM triples AS t WHERE t.y = a.id AND t.x = 7);
+
+answer=10 rows<=110 requests<=2 locked<=110
+SELECT (SELECT COUNT(*) FROM triples WHERE triples.x = a.id) FROM a WHERE id < 10;
+
+answer=10 rows<=1010 requests<=2
+SELECT (SELECT COUNT(*) FROM pairs WHERE pairs.n = a.n) FROM a WHERE id < 10;
+
+answer=0 rows=0 requests<=1
+SELECT 1 FROM a LEFT JOIN pairs ON pairs.n = a.n WHERE a.id = -1;
+
+-- Ten runs proceed together, and share the innermost subquery.
+snapshot answer=10 rows<=30
+SELECT (SELECT s FROM a AS b WHERE b.id = a.id AND b.y < (SELECT SUM(y) FROM triples WHERE x = 7))
+FROM a WHERE id < 10;
+
+-- The modes of locks (O22, O23)
+
+answer=10 locked<=20 exclusive=10
+DELETE FROM a WHERE id IN (SELECT y FROM triples WHERE x = 7);
+
+answer=1 locked<=1 exclusive=1
+SELECT * FROM a WHERE id = 7 FOR UPDATE;
+
+-- The index has all columns, but the rows are locked too.
+answer=10 locked<=20 exclusive=20
+SELECT y FROM a WHERE x = 7 FOR UPDATE;
+
+answer=10 locked<=11 exclusive=11
+SELECT * FROM (SELECT * FROM parents) WHERE id = 950 FOR UPDATE;
+
+answer=1 locked=2 exclusive=1
+SELECT * FROM a WHERE id = (SELECT x FROM a WHERE id = 77) FOR UPDATE;
+
+answer=1 locked=2 exclusive=1
+WITH w AS (SELECT x FROM a WHERE id = 77) SELECT a.s FROM w JOIN a ON a.id = w.x FOR UPDATE;
+
+answer=1 locked=2 exclusive=2
+@{LOCK_SCANNED_RANGES=exclusive} SELECT * FROM a WHERE id = (SELECT x FROM a WHERE id = 77);
+
+-- Long statements
+
+answer=1 rows<=64 requests<=64 locked<=1
+SELECT t0.s FROM a AS t0 «63| JOIN a AS t# ON t#.id = t0.id» WHERE t0.id = 7;
+
+answer=10 rows<=640 requests<=64 locked<=20
+SELECT t0.s FROM a AS t0 «63| LEFT JOIN a AS t# ON t#.id = t0.y» WHERE t0.id < 10;
+
+-- Beyond 20,000 keys, a statement locks the whole table.
+answer=1000 rows<=1000 requests<=100
+SELECT s FROM a WHERE id IN (0«99999|,#»);
+
+answer=1000 rows<=1000 requests<=10 locked<=1000
+SELECT s FROM a WHERE id = 0«9999| OR id = #»;

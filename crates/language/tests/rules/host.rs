@@ -1,0 +1,185 @@
+//! Binds, plans and runs statements over a [`Database`], and records what they read and lock.
+
+use crate::database::{CATALOG, Database};
+use engine::tree::Tree;
+use engine::{Host, Inputs, Plan, Run, Settings};
+use futures::future::{self, BoxFuture};
+use futures::{TryStreamExt, executor};
+use meridian_language::bind::{self, Environment, Parameters, Params, Target};
+use meridian_language::parse::{Ast, Dml, parse_with_hints};
+use proto::keys::key_after;
+use proto::request::LockMode;
+use proto::{GroupId, Key, KeyRange, Page, Value};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::{Arc, Mutex};
+use std::task::Poll;
+use std::time::Duration;
+use tables::Row;
+use tables::internal::{RangeRead, Result};
+use truetime::Timestamp;
+
+/// A bound query, or the search of a `DELETE` for its rows.
+pub struct Statement {
+    tree: Tree,
+    inputs: Inputs,
+}
+
+/// What a run has asked of its host.
+#[derive(Default)]
+pub struct Usage {
+    /// The rows and index entries that it has received.
+    pub rows: usize,
+    pub requests: usize,
+    pub locks: Vec<(KeyRange, LockMode)>,
+    /// The memory that it has not given back, in bytes.
+    reserved: usize,
+}
+
+#[derive(Default)]
+struct Recorder {
+    database: Database,
+    is_locking: bool,
+    /// Whether a request is under way.
+    is_waiting: AtomicBool,
+    usage: Arc<Mutex<Usage>>,
+}
+
+impl Statement {
+    pub fn new(sql: &str, params: &Params) -> Result<Statement> {
+        let (ast, hints) = parse_with_hints(sql)?;
+        let parameters = &Parameters::of(params);
+        let environment = Environment { catalog: &CATALOG, zone: None, parameters, hints: &hints };
+        let bound = match &ast {
+            Ast::Query(query) => bind::query(environment, query)?,
+            Ast::Dml(Dml::Delete(delete), _) => {
+                let alias = &delete.table.text;
+                let table = CATALOG.try_table(alias)?;
+                let target = Target { table, alias, filter: &delete.filter, within: None };
+                bind::changed_rows(environment, &target, table.path().parts(), &[])?
+            }
+            _ => panic!("neither a query nor a DELETE: {sql}"),
+        };
+        let parameters = params.values().map(Into::into).collect();
+        Ok(Statement { tree: bound.tree, inputs: Inputs { parameters, ..Inputs::default() } })
+    }
+
+    /// Returns the rows, and what it took to find them.
+    pub fn run(
+        &self,
+        database: &Database,
+        settings: Settings,
+        is_locking: bool,
+    ) -> Result<(Vec<Row>, Usage)> {
+        let host = Recorder { database: database.clone(), is_locking, ..Recorder::default() };
+        let usage = host.usage.clone();
+        let rows = executor::block_on(self.start(settings, host)?.rows().try_concat());
+        let usage: Usage = std::mem::take(&mut usage.lock().unwrap());
+        assert_eq!(usage.reserved, 0, "a run gives all its memory back");
+        Ok((rows?, usage))
+    }
+
+    /// Returns the plan, as `EXPLAIN` prints it.
+    pub fn explain(&self, settings: Settings) -> String {
+        match self.start(settings, Recorder::default()) {
+            Ok(run) => run.steps(true).iter().map(|step| format!("{step}\n")).collect(),
+            Err(error) => format!("{error}\n"),
+        }
+    }
+
+    fn start(&self, settings: Settings, host: Recorder) -> Result<Arc<Run>> {
+        let plan = Plan::new(self.tree.clone(), settings)?;
+        Ok(Run::new(Arc::new(plan), Box::new(host), self.inputs.clone()))
+    }
+}
+
+impl Recorder {
+    fn answer<T: Send + 'static>(
+        &self,
+        answer: T,
+        rows: usize,
+        locked: impl IntoIterator<Item = KeyRange>,
+        lock: LockMode,
+    ) -> BoxFuture<'_, Result<T>> {
+        let locked: Vec<_> = locked.into_iter().map(|range| (range, lock)).collect();
+        Box::pin(async move {
+            let has_company = self.is_waiting.swap(true, Relaxed);
+            assert!(!(has_company && self.is_locking), "locking reads must take turns");
+            pause().await;
+            self.is_waiting.store(false, Relaxed);
+            let mut usage = self.usage.lock().unwrap();
+            usage.rows += rows;
+            usage.requests += 1;
+            usage.locks.extend(locked);
+            Ok(answer)
+        })
+    }
+}
+
+impl Host for Recorder {
+    fn get<'a>(
+        &'a self,
+        keys: &'a [Key],
+        lock: LockMode,
+    ) -> BoxFuture<'a, Result<Vec<Option<Value>>>> {
+        let values: Vec<_> = keys.iter().map(|key| self.database.0.get(key).cloned()).collect();
+        let rows = values.iter().flatten().count();
+        let locked = keys.iter().map(|key| KeyRange { start: key.clone(), end: key_after(key) });
+        self.answer(values, rows, locked, lock)
+    }
+
+    fn read<'a>(&'a self, read: &'a RangeRead, lock: LockMode) -> BoxFuture<'a, Result<Page>> {
+        read.check().expect("the engine sends only valid reads");
+        let stored = read.in_order().flat_map(|range| {
+            let mut rows = self.database.0.range(range.start.clone()..range.end.clone());
+            std::iter::from_fn(
+                move || if read.is_backward { rows.next_back() } else { rows.next() },
+            )
+        });
+        let mut page = Page::default();
+        for (key, value) in stored.take(read.rows as usize) {
+            page.rows.push(key, value, Timestamp::MIN);
+        }
+        let rows = page.rows.len();
+        let last = page.rows.last().filter(|_| rows == read.rows as usize);
+        page.resume = last.map(|last| read.past(last.key));
+        let locked = read.covered(page.resume.as_ref().filter(|_| read.locks_page));
+        self.answer(read.finish(page), rows, locked, lock)
+    }
+
+    fn lock<'a>(&'a self, range: &'a KeyRange, lock: LockMode) -> BoxFuture<'a, Result<()>> {
+        self.answer((), 0, [range.clone()], lock)
+    }
+
+    fn is_locking(&self) -> bool {
+        self.is_locking
+    }
+
+    fn groups(&self, _: &KeyRange) -> Vec<GroupId> {
+        Vec::new()
+    }
+
+    fn reserve(&self, bytes: usize) -> Result<()> {
+        self.usage.lock().unwrap().reserved += bytes;
+        Ok(())
+    }
+
+    fn release(&self, bytes: usize) {
+        self.usage.lock().unwrap().reserved -= bytes;
+    }
+
+    fn elapsed(&self) -> Duration {
+        Duration::ZERO
+    }
+
+    fn count_rows(&self, _: usize) {}
+}
+
+/// Lets the other parts of a run proceed, as a real request does.
+async fn pause() {
+    let mut has_paused = false;
+    future::poll_fn(|context| {
+        context.waker().wake_by_ref();
+        if std::mem::replace(&mut has_paused, true) { Poll::Ready(()) } else { Poll::Pending }
+    })
+    .await;
+}

@@ -1,0 +1,47 @@
+//! Tests the rules of the planner, over tables in memory. `docs/internals/checking-queries.md`
+//! explains the checks.
+
+mod answers;
+mod conditions;
+mod costs;
+mod database;
+mod host;
+#[cfg(feature = "plants")]
+mod plants;
+mod queries;
+mod values;
+
+use answers::{Case, all_settings};
+use std::ops::Range;
+use std::{env, thread};
+
+/// The seeds of the gate. `RULES_SEEDS=1000..9000` chooses others.
+const SEEDS: Range<u64> = 0..400;
+
+fn seeds() -> Range<u64> {
+    let Ok(text) = env::var("RULES_SEEDS") else { return SEEDS };
+    let (start, end) = text.split_once("..").expect("RULES_SEEDS is a range such as 0..100");
+    start.parse().expect("a number")..end.parse().expect("a number")
+}
+
+#[test]
+fn rules_change_no_answer_and_locks_protect_it() {
+    let all = all_settings();
+    let mut with_rows = 0;
+    for seed in seeds() {
+        let mut case = Case::new(seed);
+        let answers = all.iter().try_for_each(|(name, of)| case.check_answer(name, *of));
+        if let Err(failure) = answers.and_then(|()| case.check_locks()) {
+            panic!("{failure}");
+        }
+        with_rows += usize::from(!case.expected.is_empty());
+    }
+    assert!(2 * with_rows >= seeds().count(), "only {with_rows} queries return rows");
+}
+
+#[test]
+fn statements_stay_within_their_costs() {
+    let check = thread::Builder::new().stack_size(costs::STACK).spawn(|| costs::failures(|_| true));
+    let failures = check.unwrap().join().unwrap();
+    assert!(failures.is_empty(), "{}", failures.join("\n"));
+}

@@ -1,0 +1,70 @@
+//! Shows that the checks detect each planted fault of the engine, within the seeds of the gate.
+
+use crate::answers::{Case, UNLOCKED, with_batches};
+use crate::{SEEDS, costs};
+use engine::{Fault, Rule, plant};
+
+fn fault_of(rule: Rule) -> Fault {
+    match rule {
+        Rule::Pushdown => Fault::Pushdown,
+        Rule::InnerJoin => Fault::InnerJoin,
+        Rule::Equivalence => Fault::Equivalence,
+        Rule::Spans => Fault::Spans,
+        Rule::IndexUnion => Fault::IndexUnion,
+        Rule::Lookup => Fault::Lookup,
+        Rule::Hash => Fault::Hash,
+        Rule::Prefetch => Fault::Prefetch,
+        Rule::JoinOrder => Fault::JoinOrder,
+        Rule::ExistsAsKeys => Fault::ExistsAsKeys,
+        Rule::Spool => Fault::Spool,
+        Rule::Order => Fault::Order,
+        Rule::Extremes => Fault::Extremes,
+    }
+}
+
+fn with<T>(fault: Fault, check: impl FnOnce() -> T) -> T {
+    plant(Some(fault));
+    let result = check();
+    plant(None);
+    result
+}
+
+#[test]
+fn the_fault_of_each_rule_is_caught() {
+    let mut missed = Rule::ALL.to_vec();
+    for seed in SEEDS {
+        let case = Case::new(seed);
+        let check = || case.check_answer("planted", with_batches(2));
+        missed.retain(|rule| {
+            let is_caught = with(fault_of(*rule), check).is_err();
+            if is_caught {
+                assert_eq!(check(), Ok(()), "without the fault");
+                println!("{rule:?}: seed {seed}");
+            }
+            !is_caught
+        });
+        if missed.is_empty() {
+            return;
+        }
+    }
+    panic!("no seed detects the faults of {missed:?}");
+}
+
+/// The seed must have the right answer, so that only a later write shows the fault.
+#[test]
+fn a_span_without_a_lock_is_caught() {
+    let is_caught = |seed: &u64| {
+        let mut case = Case::new(*seed);
+        with(Fault::SpanUnlocked, || case.check_locks()).is_err_and(|why| why.contains(UNLOCKED))
+    };
+    let seed = { SEEDS }.find(is_caught).expect("a seed detects the fault");
+    assert_eq!(Case::new(seed).check_locks(), Ok(()), "without the fault");
+    println!("seed {seed}");
+}
+
+#[test]
+fn a_weak_lock_is_caught() {
+    let failures = || costs::failures(|case| case.contains("FOR UPDATE"));
+    assert!(!with(Fault::KeysShared, failures).is_empty());
+    assert_eq!(failures(), [""; 0], "without the fault");
+}

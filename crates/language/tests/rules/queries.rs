@@ -1,0 +1,289 @@
+//! Random queries that aim at the rules of the planner.
+//!
+//! Each query has one right answer: a `LIMIT` follows only an order in which equal rows look the
+//! same. No query fails without the rules, because each division has a guard.
+
+use crate::database::CATALOG;
+use crate::values::{COLUMNS, Random};
+use meridian_language::bind::Params;
+use std::ops::Range;
+use tables::Value;
+use tables::catalog::{Path, Table};
+
+const TABLES: [&str; 5] = ["a", "a", "child", "pairs", "triples"];
+const JOINS: [&str; 8] =
+    ["JOIN", "JOIN", "JOIN", "LEFT JOIN", "LEFT JOIN", "LEFT JOIN", "RIGHT JOIN", "FULL JOIN"];
+const JOIN_HINTS: [&str; 3] =
+    ["@{JOIN_METHOD=HASH_JOIN}", "@{JOIN_METHOD=APPLY_JOIN}", "@{FORCE_JOIN_ORDER=TRUE}"];
+
+pub struct Query {
+    pub sql: String,
+    pub params: Params,
+    /// Whether the order of the rows is part of the answer.
+    pub is_sorted: bool,
+    /// Whether a division can become a key, which is computed without its guard (O1).
+    pub may_fail: bool,
+}
+
+/// An item of a `FROM` clause.
+#[derive(Clone)]
+pub struct Source {
+    alias: String,
+    /// The table whose keys the conditions aim at.
+    table: &'static Table,
+    /// Whether `x` is never zero.
+    pub is_guarded: bool,
+}
+
+/// Columns, and whether each is descending.
+type Order = Vec<(&'static str, bool)>;
+
+pub struct Generator<'r> {
+    pub random: &'r mut Random,
+    pub params: Params,
+    pub may_fail: bool,
+    /// The levels of subqueries that may still follow.
+    pub depth: usize,
+    aliases: usize,
+}
+
+impl Query {
+    pub fn random(random: &mut Random) -> Query {
+        let depth = random.pick(&[0, 1, 1, 1, 2]);
+        let mut generator =
+            Generator { random, params: Params::new(), may_fail: false, depth, aliases: 0 };
+        let (sql, is_sorted) = generator.query();
+        Query { sql, params: generator.params, is_sorted, may_fail: generator.may_fail }
+    }
+}
+
+impl Source {
+    pub fn column(&self, name: &str) -> String {
+        format!("{}.{name}", self.alias)
+    }
+}
+
+impl Generator<'_> {
+    /// Returns a query, and whether it has `ORDER BY`.
+    fn query(&mut self) -> (String, bool) {
+        let (sources, rows) = self.rows(&[]);
+        let source =
+            if self.random.percent(70) { &sources[0] } else { &sources[sources.len() - 1] };
+        let mut order = self.order(source);
+        let keys = |of: &Source| order.iter().map(|(key, _)| of.column(key)).collect::<Vec<_>>();
+        let mut columns = keys(source);
+        let list = columns.join(", ");
+        let mut sql = match self.random.below(12) {
+            0 | 1 => {
+                let calls = self.several(1..3, ", ", |of| {
+                    let column = of.path(source)[0].0;
+                    format!("{}({})", of.random.pick(&["MIN", "MAX"]), source.column(column))
+                });
+                let rows = if self.random.percent(50) { rows } else { self.whole(source) };
+                return (format!("SELECT {calls} {rows}"), false);
+            }
+            2 => format!("SELECT DISTINCT {list} {rows}"),
+            3 => {
+                let y = self.random.pick(&sources).column("y");
+                format!("SELECT {list}, COUNT(*), SUM({y}), MIN({y}) {rows} GROUP BY {list}")
+            }
+            4 => {
+                let (others, more) = self.rows(&[]);
+                let quantifier = self.random.pick(&["ALL", "DISTINCT"]);
+                let others = keys(&others[0]).join(", ");
+                format!("SELECT {list} {rows} UNION {quantifier} SELECT {others} {more}")
+            }
+            _ => {
+                for _ in 0..self.random.below(3) {
+                    columns.push(self.item(&sources));
+                    order.push(("", self.random.percent(30)));
+                }
+                format!("SELECT {} {rows}", columns.join(", "))
+            }
+        };
+        let is_sorted = self.random.percent(55);
+        if is_sorted {
+            let keys = (1..).zip(order).map(|(place, (_, down))| self.sort_key(place, down));
+            sql += &format!(" ORDER BY {}", keys.collect::<Vec<_>>().join(", "));
+            if self.random.percent(65) {
+                sql += &self.limit();
+            }
+        }
+        (sql, is_sorted)
+    }
+
+    fn whole(&self, source: &Source) -> String {
+        format!("FROM {} AS {}", source.table.name(), source.alias)
+    }
+
+    fn item(&mut self, sources: &[Source]) -> String {
+        let column = self.any_column();
+        if self.depth > 0 && self.random.percent(25) {
+            return self.deeper(|of| of.scalar(column, sources));
+        }
+        self.random.pick(sources).column(column)
+    }
+
+    /// Returns the sources of a `FROM` clause, and its text with a `WHERE` clause.
+    pub fn rows(&mut self, outer: &[Source]) -> (Vec<Source>, String) {
+        let (mut text, first) = self.source();
+        let mut sources = vec![first];
+        let is_nested = self.aliases > 2 || !outer.is_empty();
+        for _ in 0..self.random.pick(if is_nested { &[0, 0, 0, 1] } else { &[0, 0, 1, 1, 2][..] }) {
+            text += &self.join(&mut sources, outer);
+        }
+        let mut conditions = Vec::new();
+        if !outer.is_empty() {
+            let other = self.random.pick(outer);
+            conditions.push(self.link(&sources[0], &other));
+        }
+        for _ in 0..self.random.pick(&[0, 0, 1, 1, 1, 1, 2]) {
+            let mut others = [&sources[..], outer].concat();
+            let own = others.remove(self.random.below(sources.len()));
+            conditions.push(self.condition(&own, &others));
+        }
+        if !conditions.is_empty() {
+            text += &format!(" WHERE {}", conditions.join(" AND "));
+        }
+        (sources, format!("FROM {text}"))
+    }
+
+    fn join(&mut self, sources: &mut Vec<Source>, outer: &[Source]) -> String {
+        let left = self.random.pick(sources);
+        let (text, right) = self.source();
+        let mut on = self.link(&right, &left);
+        if self.random.percent(35) {
+            let (own, other) =
+                if self.random.percent(70) { (&right, &left) } else { (&left, &right) };
+            let others = [outer, std::slice::from_ref(other)].concat();
+            on += &format!(" AND {}", self.condition(own, &others));
+        }
+        sources.push(right);
+        let hint = if self.random.percent(20) { self.random.pick(&JOIN_HINTS) } else { "" };
+        let join = format!(" {}{hint} {text} ON {on}", self.random.pick(&JOINS));
+        match self.random.below(20) {
+            0 => format!(" CROSS JOIN {text}"),
+            1 => {
+                let elements = format!("[{}, 1]", left.column("y"));
+                format!("{join} CROSS JOIN UNNEST({elements}) AS e{}", self.aliases)
+            }
+            _ => join,
+        }
+    }
+
+    fn source(&mut self) -> (String, Source) {
+        if self.depth > 0 && self.random.percent(25) {
+            return self.deeper(Self::derived);
+        }
+        let (text, source) = self.table();
+        let alias = &source.alias;
+        let name = source.table.name();
+        let indexes = source.table.indexes().iter();
+        let whole: Vec<_> = indexes.filter(|of| !of.definition().null_filtered).collect();
+        let text = match self.random.below(20) {
+            0 if name == "a" => format!("parents AS {alias}"),
+            1 => format!("{name}@{{FORCE_INDEX={}}} AS {alias}", self.random.pick(&whole).name()),
+            _ => text,
+        };
+        (text, source)
+    }
+
+    pub fn table(&mut self) -> (String, Source) {
+        let table = CATALOG.try_table(self.random.pick(&TABLES)).unwrap();
+        self.aliases += 1;
+        let alias = format!("t{}", self.aliases);
+        (format!("{} AS {alias}", table.name()), Source { alias, table, is_guarded: false })
+    }
+
+    /// A subquery in `FROM`.
+    fn derived(&mut self) -> (String, Source) {
+        let (table, mut source) = self.table();
+        let mut rows = format!("FROM {table}");
+        if self.random.percent(30) {
+            source.is_guarded = true;
+            rows += " WHERE x != 0";
+        } else if self.random.percent(40) {
+            rows += &format!(" WHERE {}", self.condition(&source, &[]));
+        }
+        let query = match self.random.below(6) {
+            0 | 1 => {
+                let order = [self.order(&source), order_of(source.table, source.table.path())];
+                let keys = order.concat().into_iter().map(|(key, down)| self.sort_key(key, down));
+                let keys = keys.collect::<Vec<_>>().join(", ");
+                format!("SELECT * {rows} ORDER BY {keys}{}", self.limit())
+            }
+            2 => {
+                let other = self.random.pick(&TABLES);
+                format!("SELECT * {rows} UNION ALL SELECT * FROM {other} WHERE x != 0")
+            }
+            3 => {
+                let keys: Vec<&str> = self.order(&source).iter().map(|(key, _)| *key).collect();
+                let item = |(name, _)| match source.column(name) {
+                    key if keys.contains(&name) => key,
+                    other => format!("MAX({other}) AS {name}"),
+                };
+                format!(
+                    "SELECT {} {rows} GROUP BY {}",
+                    COLUMNS.map(item).join(", "),
+                    keys.join(", ")
+                )
+            }
+            4 => format!("SELECT id, x, IFNULL(y, 1) AS y, f, g, n, s, b, d {rows}"),
+            _ => format!("SELECT {}* {rows}", self.random.pick(&["", "DISTINCT "])),
+        };
+        (format!("({query}) AS {}", source.alias), source)
+    }
+
+    /// The columns of the primary key or of an index.
+    pub fn path(&mut self, source: &Source) -> Order {
+        let table = source.table;
+        let index = table.indexes().get(self.random.below(table.indexes().len() + 2));
+        order_of(table, index.map_or(table.path(), |index| index.path()))
+    }
+
+    /// An order that a key usually has, forwards or backwards.
+    fn order(&mut self, source: &Source) -> Order {
+        let mut order = self.path(source);
+        order.truncate(1 + self.random.below(3));
+        if order.len() > 1 && self.random.percent(20) {
+            order.remove(0);
+        }
+        let is_backward = self.random.percent(50);
+        order.iter_mut().for_each(|(_, down)| *down ^= is_backward ^ self.random.percent(10));
+        order
+    }
+
+    fn sort_key(&mut self, key: impl std::fmt::Display, is_descending: bool) -> String {
+        let nulls = self.random.pick(&[" NULLS FIRST", " NULLS LAST", "", "", "", "", "", ""]);
+        format!("{key}{}{nulls}", if is_descending { " DESC" } else { "" })
+    }
+
+    fn limit(&mut self) -> String {
+        let rows = self.random.pick(&[0, 1, 1, 1, 2, 2, 3, 3, 5, 5]);
+        let offset = self.random.pick(&["", "", "", " OFFSET 1"]);
+        format!(" LIMIT {}{offset}", self.written(Value::Int64(rows)))
+    }
+
+    pub fn deeper<T>(&mut self, generate: impl FnOnce(&mut Self) -> T) -> T {
+        self.depth -= 1;
+        let generated = generate(self);
+        self.depth += 1;
+        generated
+    }
+
+    pub fn several(
+        &mut self,
+        count: Range<usize>,
+        separator: &str,
+        generate: impl Fn(&mut Self) -> String,
+    ) -> String {
+        let count = count.start + self.random.below(count.len());
+        (0..count).map(|_| generate(self)).collect::<Vec<_>>().join(separator)
+    }
+}
+
+fn order_of(table: &'static Table, path: &Path) -> Order {
+    let name = |column: usize| &table.columns()[column].name[..];
+    let parts = path.parts().iter().enumerate();
+    parts.map(|(part, column)| (name(*column), path.layout().is_desc(part))).collect()
+}
