@@ -36,13 +36,9 @@ fn hash<D: Digest>(_: &Call<'_>, of: &[Datum]) -> Result<Datum> {
     Ok(Datum::from(&D::digest(of[0].bytes()?)[..]))
 }
 
-/// The random numbers of a statement have a state of only 64 bits, which is too little for keys.
-/// With the time in the hash, two UUIDs can repeat only if their statements began in the same
-/// microsecond. The hash also keeps one UUID from revealing the next.
 fn uuid(context: &Context<'_>) -> Datum {
-    let hash =
-        Sha256::digest([context.now.to_le_bytes(), context.random().to_le_bytes()].as_flattened());
-    let mut bytes: [u8; 16] = std::array::from_fn(|index| hash[index]);
+    let bits = u128::from(context.random()) << 64 | u128::from(context.random());
+    let mut bytes = bits.to_be_bytes();
     bytes[6] = bytes[6] & 0x0f | 0x40; // the version
     bytes[8] = bytes[8] & 0x3f | 0x80; // the variant
     Datum::Uuid(bytes)
@@ -53,11 +49,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn uuids_depend_on_the_seed_the_time_and_the_call() {
+    fn uuids_depend_on_the_seed_and_the_call() {
         let context = Context::new(None, 0, 1);
         let first = uuid(&context);
         assert_eq!(first, uuid(&Context::new(None, 0, 1)));
-        for other in [context, Context::new(None, 1, 1), Context::new(None, 0, 2)] {
+        for other in [context, Context::new(None, 0, 2)] {
             assert_ne!(first, uuid(&other));
         }
         assert_eq!(first.to_string().split('-').nth(2).map(|group| &group[..1]), Some("4"));
