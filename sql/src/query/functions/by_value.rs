@@ -1,10 +1,9 @@
 //! Functions that operate on one row of SQL values at a time.
 //!
 //! DataFusion calls functions with Arrow arrays. [`udf`] converts the arrays to values, and the
-//! results back to an array. In this way the fast path and the query engine can share an
-//! implementation.
+//! results back to an array. [`compute`] calls the body of a function, which is in the crate
+//! `scalar`.
 
-use super::strings::check_size;
 use crate::query::scan::batch::Builder;
 use crate::query::scan::convert::{result_type, values};
 use crate::query::structs;
@@ -15,6 +14,8 @@ use datafusion::error::{DataFusionError, Result as EngineResult};
 use datafusion::logical_expr::{
     ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
 };
+use scalar::functions::check_size;
+use scalar::{Call, Context, Datum};
 use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
@@ -66,6 +67,42 @@ pub(crate) fn udf(name: impl Into<String>, function: impl Function + 'static) ->
     let signature = Signature::user_defined(Volatility::Immutable);
     let function = ByValue { name: name.into(), function: Box::new(function), signature };
     Arc::new(ScalarUDF::new_from_impl(function))
+}
+
+/// Calls a body whose result follows from its arguments. The caller has checked their types.
+/// STRUCTs in the result have no field names.
+pub(super) fn compute(function: &scalar::Function, of: &[Value]) -> Result<Value> {
+    compute_as(function, of, &Type::Int64)
+}
+
+/// As [`compute`], for a body that converts to the type `result`.
+pub(super) fn compute_as(
+    function: &scalar::Function,
+    of: &[Value],
+    result: &Type,
+) -> Result<Value> {
+    if function.is_strict && of.iter().any(Value::is_null) {
+        return Ok(Value::Null);
+    }
+    let types: Vec<scalar::Type> = of.iter().map(type_of).collect();
+    let arguments: Vec<Datum> = of.iter().map(Datum::from).collect();
+    let result = scalar::Type::from(result);
+    // The dialect passes the default time zone and the statement's time as arguments.
+    let context = Context::new(None, 0, 0);
+    let call = Call { context: &context, arguments: &types, result: &result };
+    // `ByValue` limits the size of the result.
+    Ok((function.body)(&call, &arguments)?.to_value(&result))
+}
+
+/// Returns the type of a value, with the fields of its STRUCTs. A NULL counts as an INT64.
+fn type_of(value: &Value) -> scalar::Type {
+    match value {
+        Value::Struct(of) => scalar::Type::of_stored(&Type::Struct, &of.fields),
+        Value::Array(all) => {
+            type_of(all.iter().find(|of| !of.is_null()).unwrap_or(&Value::Null)).array()
+        }
+        other => scalar::Type::from(&other.type_of().unwrap_or(Type::Int64)),
+    }
 }
 
 /// Whether a function was created by [`udf`], and therefore checks its argument types.

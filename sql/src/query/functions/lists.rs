@@ -1,16 +1,18 @@
 //! Array functions, as specified in the GoogleSQL documentation.
 
-use super::by_value::{self, Function, misuse, udf};
-use super::strings::check_size;
+use super::by_value::{Function, compute, misuse, udf};
 use crate::query::dialect::arrays;
 use crate::query::rules::operands;
 use datafusion::logical_expr::{Expr, ScalarUDF};
+use scalar::Datum;
+use scalar::functions::arrays as body;
+use scalar::order::Comparison;
 use std::cmp::Ordering;
 use std::sync::Arc;
 use tables::internal::Result;
-use tables::{Code, Element, Error, ErrorKind, Type, Value, numeric};
+use tables::{Code, Element, Error, ErrorKind, Type, Value};
 
-/// The maximum number of elements that `GENERATE_ARRAY` returns.
+/// The maximum number of elements that a function generates.
 pub(super) const GENERATED_MAX: usize = 1_000_000;
 
 /// The function that concatenates the arrays for `ARRAY_CONCAT_AGG`.
@@ -70,20 +72,6 @@ pub(crate) fn only(array: Expr) -> Expr {
 pub(crate) fn several_rows() -> Error {
     let error = "a subquery that stands for one value returned several rows";
     Error::new(ErrorKind::OutOfRange, error).with_hint("add LIMIT 1, or use ARRAY(SELECT …)")
-}
-
-/// Returns the byte length of the `ARRAY_TO_STRING` result. `rest` holds the separator and,
-/// optionally, the string to use for NULL.
-fn text_length(elements: &[Value], rest: &[Value]) -> usize {
-    let length = |of: &Value| match of {
-        Value::String(text) => Some(text.len()),
-        Value::Bytes(bytes) => Some(bytes.len()),
-        _ => None,
-    };
-    let between = rest.first().and_then(length).unwrap_or(0);
-    let missing = rest.get(1).and_then(length);
-    let parts = elements.iter().filter_map(|element| length(element).or(missing));
-    parts.map(|part| part + between).sum::<usize>().saturating_sub(between)
 }
 
 /// Concatenates arrays, each wrapped in a single-field STRUCT. The second argument is one of the
@@ -151,6 +139,32 @@ enum List {
 }
 
 impl List {
+    /// Returns `None` for the functions that only the dialect and the rules call.
+    fn body(self) -> Option<&'static scalar::Function> {
+        Some(match self {
+            List::Element { first: 0, is_safe: false } => &body::OFFSET,
+            List::Element { first: 0, is_safe: true } => &body::SAFE_OFFSET,
+            List::Element { is_safe: false, .. } => &body::ORDINAL,
+            List::Element { is_safe: true, .. } => &body::SAFE_ORDINAL,
+            List::Length => &body::ARRAY_LENGTH,
+            List::Concatenate => &body::ARRAY_CONCAT,
+            List::Reverse => &body::ARRAY_REVERSE,
+            List::ToText => &body::ARRAY_TO_STRING,
+            List::Includes => &body::ARRAY_INCLUDES,
+            List::IncludesAll => &body::ARRAY_INCLUDES_ALL,
+            List::IncludesAny => &body::ARRAY_INCLUDES_ANY,
+            List::Slice => &body::ARRAY_SLICE,
+            List::Extreme(Ordering::Less) => &body::ARRAY_MIN,
+            List::Extreme(_) => &body::ARRAY_MAX,
+            List::IsDistinct => &body::ARRAY_IS_DISTINCT,
+            List::First => &body::ARRAY_FIRST,
+            List::Last => &body::ARRAY_LAST,
+            List::Generate => &body::GENERATE_ARRAY,
+            List::Of | List::Contains | List::Offsets | List::Only => return None,
+            List::OrEmpty | List::Empty | List::Null => return None,
+        })
+    }
+
     /// Whether an untyped NULL can stand for an `ARRAY<INT64>`.
     fn accepts_untyped_null(self) -> bool {
         use List::{Contains, Extreme, First, IsDistinct, Last, Length, OrEmpty, Reverse, Slice};
@@ -245,128 +259,23 @@ impl Function for Named {
     }
 
     fn value(&self, mut of: Vec<Value>) -> Result<Value> {
-        match self.function {
-            List::Of => return Ok(Value::Array(of)),
-            List::Empty => return Ok(Value::Array(Vec::new())),
-            List::Null => return Ok(Value::Null),
-            List::Generate => return generate(&of),
-            List::Contains => {
-                let Value::Array(elements) = &of[1] else { return Ok(Value::Bool(false)) };
-                return Ok(contains(elements, &of[0]));
-            }
-            List::OrEmpty => {
-                let array = of.swap_remove(0);
-                return Ok(if array.is_null() { Value::Array(Vec::new()) } else { array });
-            }
-            List::Concatenate => {
-                check_size("ARRAY_CONCAT", of.iter().map(by_value::size).sum())?;
-                let mut all = Vec::new();
-                for array in of {
-                    let Value::Array(elements) = array else { return Err(unchecked()) };
-                    all.extend(elements);
-                }
-                return Ok(Value::Array(all));
-            }
-            _ => {}
+        if let Some(body) = self.function.body() {
+            return compute(body, &of);
         }
-        let Value::Array(mut elements) = std::mem::replace(&mut of[0], Value::Null) else {
-            return Err(unchecked());
-        };
-        if self.function == List::ToText {
-            check_size("ARRAY_TO_STRING", text_length(&elements, &of[1..]))?;
-        }
-        let is_in = |expected: &Value| {
-            !expected.is_null() && contains(&elements, expected) == Value::Bool(true)
-        };
-        Ok(match (self.function, &of[1..]) {
-            (List::Length, _) => Value::Int64(elements.len() as i64),
-            (List::Offsets, _) => {
+        Ok(match (self.function, &mut of[..]) {
+            (List::Of, _) => Value::Array(of),
+            (List::Null, _) => Value::Null,
+            (List::Empty, _) | (List::OrEmpty, [Value::Null]) => Value::Array(Vec::new()),
+            (List::OrEmpty, _) => of.swap_remove(0),
+            (List::Contains, [expected, Value::Array(elements)]) => contains(elements, expected),
+            (List::Contains, _) => Value::Bool(false),
+            (List::Offsets, [Value::Array(elements)]) => {
                 Value::Array((0..elements.len() as i64).map(Value::Int64).collect())
             }
-            (List::Reverse, _) => {
-                elements.reverse();
-                Value::Array(elements)
-            }
-            (List::Element { first, is_safe }, [Value::Int64(position)]) => {
-                let place =
-                    position.checked_sub(first).and_then(|place| usize::try_from(place).ok());
-                match place.filter(|place| *place < elements.len()) {
-                    Some(place) => elements.swap_remove(place),
-                    None if is_safe => Value::Null,
-                    None => {
-                        let count = elements.len();
-                        let error =
-                            format!("the array has {count} elements, and none at {position}");
-                        let error = Error::new(ErrorKind::OutOfRange, error);
-                        return Err(error.with_hint("SAFE_OFFSET and SAFE_ORDINAL return NULL"));
-                    }
-                }
-            }
-            (List::Only, _) if elements.len() > 1 => {
+            (List::Only, [Value::Array(elements)]) if elements.len() > 1 => {
                 return Err(several_rows());
             }
-            (List::Only, _) => elements.pop().unwrap_or(Value::Null),
-            (List::First | List::Last, _) => {
-                let is_last = self.function == List::Last;
-                let found = if is_last { elements.pop() } else { elements.drain(..).next() };
-                found.ok_or_else(|| {
-                    Error::new(ErrorKind::OutOfRange, format!("{}: the array is empty", self.name))
-                })?
-            }
-            (List::ToText, [Value::String(between), rest @ ..]) => {
-                let missing = rest.first().map(Value::to_string);
-                let text = |value: Value| {
-                    if value.is_null() { missing.clone() } else { Some(value.to_string()) }
-                };
-                let texts: Vec<String> = elements.into_iter().filter_map(text).collect();
-                Value::String(texts.join(between))
-            }
-            (List::ToText, [Value::Bytes(between), rest @ ..]) => {
-                let bytes = |value: Value| match (value, rest) {
-                    (Value::Bytes(bytes), _) => Some(bytes),
-                    (_, [Value::Bytes(missing)]) => Some(missing.clone()),
-                    _ => None,
-                };
-                let parts: Vec<Vec<u8>> = elements.into_iter().filter_map(bytes).collect();
-                Value::Bytes(parts.join(&between[..]))
-            }
-            (List::Includes, [expected]) => Value::Bool(is_in(expected)),
-            (List::IncludesAll, [Value::Array(expected)]) => {
-                Value::Bool(expected.iter().all(is_in))
-            }
-            (List::IncludesAny, [Value::Array(expected)]) => {
-                Value::Bool(expected.iter().any(is_in))
-            }
-            (List::Slice, [Value::Int64(from), Value::Int64(to)]) => {
-                let count = elements.len() as i64;
-                let place = |position: i64| if position < 0 { position + count } else { position };
-                let from = place(*from).max(0);
-                let to = place(*to).min(count - 1);
-                let length = usize::try_from(to.saturating_sub(from) + 1).unwrap_or(0);
-                let from = usize::try_from(from).unwrap_or(0);
-                Value::Array(elements.into_iter().skip(from).take(length).collect())
-            }
-            (List::Extreme(expected), _) => {
-                let mut found = Value::Null;
-                for element in elements.into_iter().filter(|element| !element.is_null()) {
-                    if is_nan(&element) {
-                        return Ok(element);
-                    }
-                    if found.is_null() || order(&element, &found) == Some(expected) {
-                        found = element;
-                    }
-                }
-                found
-            }
-            (List::IsDistinct, _) => {
-                let is_twin = |(place, one): (usize, &Value)| {
-                    elements[..place].iter().any(|other| {
-                        one.is_null() && other.is_null()
-                            || order(one, other) == Some(Ordering::Equal)
-                    })
-                };
-                Value::Bool(!elements.iter().enumerate().any(is_twin))
-            }
+            (List::Only, [Value::Array(elements)]) => elements.pop().unwrap_or(Value::Null),
             _ => return Err(unchecked()),
         })
     }
@@ -387,28 +296,6 @@ fn unchecked() -> Error {
     Error::internal("the arguments of an array function were not checked")
 }
 
-fn is_nan(value: &Value) -> bool {
-    matches!(value, Value::Float64(float) if float.is_nan())
-        || matches!(value, Value::Float32(float) if float.is_nan())
-}
-
-/// Compares two values of the same type as SQL does.
-fn order(one: &Value, other: &Value) -> Option<Ordering> {
-    match (one, other) {
-        (Value::Bool(a), Value::Bool(b)) => Some(a.cmp(b)),
-        (Value::Int64(a), Value::Int64(b)) => Some(a.cmp(b)),
-        (Value::Float64(a), Value::Float64(b)) => a.partial_cmp(b),
-        (Value::Float32(a), Value::Float32(b)) => a.partial_cmp(b),
-        (Value::Numeric(a), Value::Numeric(b)) => Some(a.cmp(b)),
-        (Value::String(a), Value::String(b)) => Some(a.cmp(b)),
-        (Value::Bytes(a), Value::Bytes(b)) => Some(a.cmp(b)),
-        (Value::Date(a), Value::Date(b)) => Some(a.cmp(b)),
-        (Value::Timestamp(a), Value::Timestamp(b)) => Some(a.cmp(b)),
-        (Value::Uuid(a), Value::Uuid(b)) => Some(a.cmp(b)),
-        _ => None,
-    }
-}
-
 /// Whether two values are equal. Returns `None` if the comparison is NULL because a value or a
 /// field is NULL.
 fn are_equal(one: &Value, other: &Value) -> Option<bool> {
@@ -423,7 +310,9 @@ fn are_equal(one: &Value, other: &Value) -> Option<bool> {
                 fields.all(|is_equal| is_equal.is_some()).then_some(true)
             }
         }
-        _ => Some(order(one, other) == Some(Ordering::Equal)),
+        (Value::Json(_) | Value::Array(_), _) => Some(false),
+        _ if one.type_of() != other.type_of() => Some(false),
+        _ => Comparison::Equal.holds(&Datum::from(one), &Datum::from(other)),
     }
 }
 
@@ -438,57 +327,6 @@ fn contains(elements: &[Value], expected: &Value) -> Value {
         }
     }
     if is_open { Value::Null } else { Value::Bool(false) }
-}
-
-/// `GENERATE_ARRAY`: returns the numbers from the first argument to the second. The third argument
-/// is the step.
-fn generate(of: &[Value]) -> Result<Value> {
-    let one = match of[0] {
-        Value::Float64(_) => Value::Float64(1.0),
-        Value::Numeric(_) => Value::Numeric(numeric::ONE),
-        _ => Value::Int64(1),
-    };
-    let first = &of[0];
-    let last = &of[1];
-    let step = of.get(2).unwrap_or(&one);
-    let direction = match step {
-        Value::Float64(step) => step.partial_cmp(&0.0),
-        Value::Numeric(step) => Some(step.cmp(&0)),
-        Value::Int64(step) => Some(step.cmp(&0)),
-        _ => None,
-    };
-    let Some(direction @ (Ordering::Less | Ordering::Greater)) = direction else {
-        return Err(Error::new(ErrorKind::OutOfRange, "GENERATE_ARRAY needs a step other than 0"));
-    };
-    let mut elements = Vec::new();
-    for count in 0_i64.. {
-        // Multiply the step instead of adding it each time, which would accumulate rounding errors.
-        let next = match (first, step) {
-            (Value::Int64(first), Value::Int64(step)) => {
-                step.checked_mul(count).and_then(|sum| first.checked_add(sum)).map(Value::Int64)
-            }
-            (Value::Numeric(first), Value::Numeric(step)) => step
-                .checked_mul(count.into())
-                .and_then(|sum| numeric::add(*first, sum))
-                .map(Value::Numeric),
-            (Value::Float64(first), Value::Float64(step)) => {
-                Some(Value::Float64(first + step * count as f64))
-            }
-            _ => return Err(unchecked()),
-        };
-        let Some(next) = next else { break };
-        match order(&next, last) {
-            Some(Ordering::Equal) => {}
-            Some(found) if found != direction => {}
-            _ => break,
-        }
-        if elements.len() == GENERATED_MAX {
-            let error = format!("GENERATE_ARRAY returns at most {GENERATED_MAX} elements");
-            return Err(Error::new(ErrorKind::OutOfRange, error));
-        }
-        elements.push(next);
-    }
-    Ok(Value::Array(elements))
 }
 
 #[cfg(test)]
@@ -507,27 +345,6 @@ mod tests {
     }
 
     #[test]
-    fn numbers_are_generated_in_both_directions() {
-        for (of, expected) in [
-            (vec![1.into(), 4.into()], "[1,2,3,4]"),
-            (vec![5.into(), 1.into(), Value::Int64(-2)], "[5,3,1]"),
-            (vec![5.into(), 1.into()], "[]"),
-            (vec![0.0.into(), 1.0.into(), 0.5.into()], "[0.0,0.5,1.0]"),
-            (
-                vec![Value::Int64(i64::MAX - 1), Value::Int64(i64::MAX)],
-                "[9223372036854775806,9223372036854775807]",
-            ),
-            (vec![1.into(), 4.into(), 0.into()], "GENERATE_ARRAY needs a step other than 0"),
-            (
-                vec![0.into(), Value::Int64(i64::MAX)],
-                "GENERATE_ARRAY returns at most 1000000 elements",
-            ),
-        ] {
-            assert_eq!(call(List::Generate, &of), expected);
-        }
-    }
-
-    #[test]
     fn nulls_leave_membership_open() {
         let some = Value::Array(vec![1.into(), Value::Null]);
         for (expected, array, result) in [
@@ -540,23 +357,5 @@ mod tests {
         ] {
             assert_eq!(call(List::Contains, &[expected, array]), result);
         }
-    }
-
-    #[test]
-    fn parts_are_selected() {
-        let array = ints(&[4, 5, 6]);
-        for (from, to, expected) in
-            [(0, 1, "[4,5]"), (-2, 9, "[5,6]"), (2, 1, "[]"), (-9, -3, "[4]"), (3, 3, "[]")]
-        {
-            assert_eq!(call(List::Slice, &[array.clone(), from.into(), to.into()]), expected);
-        }
-        let offset = List::Element { first: 0, is_safe: false };
-        assert_eq!(call(offset, &[array.clone(), 2.into()]), "6");
-        assert_eq!(
-            call(offset, &[array.clone(), 3.into()]),
-            "the array has 3 elements, and none at 3"
-        );
-        let ordinal = List::Element { first: 1, is_safe: true };
-        assert_eq!(call(ordinal, &[array, 0.into()]), "NULL");
     }
 }
