@@ -2,11 +2,11 @@
 
 use super::database::{Database, Options};
 use super::ddl::{self, Ddl};
-use crate::query::functions::zones::Zone;
 use crate::query::native::SharedEngine;
 use futures::future::BoxFuture;
 use proto::keys::Row;
 use proto::request::Receipt;
+use scalar::Zone;
 use std::sync::Arc;
 use std::time::Duration;
 use tables::change;

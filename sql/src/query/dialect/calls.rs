@@ -99,7 +99,8 @@ pub(super) fn translated(function: &Function) -> Result<Option<Expr>> {
         }
         ("DATE_DIFF", [left, right, unit]) => {
             let days = |expr: &Expr| cast(expr.clone(), DataType::Date);
-            Some(call("date_diff", vec![days(left), days(right), text(&unit.to_string())]))
+            let unit = text(&unit.to_string().to_uppercase());
+            Some(call("date_diff", vec![days(left), days(right), unit]))
         }
         ("STRING", [of, zone @ ..]) if zone.len() < 2 && is_timestamp_text(of) => {
             let all = once(arrays::cast(of, &Type::Timestamp, false)).chain(zone.iter().cloned());

@@ -160,7 +160,7 @@ fn date_part(field: &DateTimeField, of: &Expr) -> Result<Option<Expr>> {
 /// The number of a week that starts on the day `first`. The days of a year before its first such
 /// day are in week 0.
 fn week(first: &str, of: &Expr) -> Result<Expr> {
-    let first = functions::calendar::weekday(first)
+    let first = scalar::functions::time::calendar::weekday(first)
         .ok_or_else(|| Error::type_error(format!("`{first}` is not a day of the week")))?;
     let shift = (7 - first.num_days_from_sunday()).to_string();
     let shifted = binary(extract(DateTimeField::Dow, of), BinaryOperator::Plus, number(&shift));

@@ -1,9 +1,9 @@
 //! Converts type names in statements to this crate's types and to DataFusion's.
 
-use crate::query::functions::stamps;
 use crate::query::scan::convert::arrow_type;
 use datafusion::arrow::datatypes::{DataType as ArrowType, Field, FieldRef, TimeUnit};
 use datafusion::logical_expr::planner::TypePlanner;
+use scalar::functions::time::{offset, offsets::Clocks};
 use sqlparser::ast::{
     ArrayElemTypeDef, DataType, ExactNumberInfo, Expr, Ident, ObjectName, StructBracketKind,
     TimezoneInfo, Value as Literal,
@@ -111,7 +111,15 @@ pub(crate) fn zoned(zone: &Expr) -> Result<DataType> {
     {
         let zoned = ObjectName::from(vec![Ident::new(ZONED)]);
         let name = if name == "UTC" { EXPLICIT_UTC } else { &name[..] };
-        let name = stamps::offset(name).unwrap_or_else(|| name.to_owned());
+        let name = match offset(name) {
+            // Arrow reads an offset in the form `+09:00`.
+            Some(Clocks::Fixed(seconds)) => {
+                let sign = if seconds < 0 { '-' } else { '+' };
+                let minutes = seconds.abs() / 60;
+                format!("{sign}{:02}:{:02}", minutes / 60, minutes % 60)
+            }
+            _ => name.to_owned(),
+        };
         return Ok(DataType::Custom(zoned, vec![name]));
     }
     let error = Error::unsupported(format!("AT TIME ZONE {zone} is not supported"));

@@ -12,7 +12,8 @@
 
 use super::syntax::{literal_of, text};
 use crate::parser::position;
-use crate::query::functions::zones::Zone;
+use scalar::Zone;
+use scalar::functions::time::read_timestamp;
 use sqlparser::ast::{
     DataType, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArgumentList,
     FunctionArguments, ObjectNamePart, Value as Literal, VisitMut, VisitorMut,
@@ -44,8 +45,8 @@ impl VisitorMut for Writer<'_> {
         match expr {
             Expr::TypedString(typed) if matches!(typed.data_type, DataType::Timestamp(None, _)) => {
                 if let Literal::SingleQuotedString(text) = &typed.value.value {
-                    match self.zone.read(text) {
-                        Ok(value) => *expr = literal_of(&value),
+                    match read_timestamp(text, Some(self.zone)) {
+                        Ok(micros) => *expr = literal_of(&tables::Value::Timestamp(micros)),
                         Err(error) => {
                             return ControlFlow::Break(error.at(position(typed.value.span)));
                         }

@@ -3,63 +3,15 @@
 //! The unit is encoded in the function name that DataFusion sees: `DATE_TRUNC(born, MONTH)` calls
 //! `$date_trunc_month`. An unsupported unit is therefore rejected before the query runs.
 
-use super::by_value::{Function, misuse, udf};
-use super::forms::{out_of_range, unchecked};
-use super::offsets;
-use super::times::{date_of, from_local, outside, timestamp, to_date, zone};
+use super::by_value::{Function, compute, misuse, udf};
 use crate::query::dialect::arrays::cast;
 use crate::query::dialect::syntax::{call, number};
-use chrono::{DateTime, Datelike, Days, Months, NaiveDate, NaiveTime, TimeDelta, Weekday};
-use datafusion::arrow::array::timezone::Tz;
 use datafusion::logical_expr::ScalarUDF;
+use scalar::functions::time::calendar::{self as body, Unit};
 use sqlparser::ast::{Expr, Interval, Value as Literal};
 use std::sync::Arc;
 use tables::internal::Result;
 use tables::{Element, Error, Type, Value};
-
-/// The maximum number of elements that `GENERATE_DATE_ARRAY` returns.
-const GENERATED_MAX: usize = 1_000_000;
-
-/// A unit of time.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) enum Unit {
-    /// A unit shorter than a day, with its length in nanoseconds.
-    Nanos(i64),
-    Day,
-    /// A week that begins on this day.
-    Week(Weekday),
-    /// A month, quarter or year, with its length in months.
-    Months(u32),
-    IsoYear,
-}
-
-impl Unit {
-    /// Parses a unit such as `MONTH` or `WEEK(MONDAY)`.
-    pub(super) fn parse(text: &str) -> Option<Unit> {
-        Some(match &text.to_uppercase()[..] {
-            "NANOSECOND" => Unit::Nanos(1),
-            "MICROSECOND" => Unit::Nanos(1_000),
-            "MILLISECOND" => Unit::Nanos(1_000_000),
-            "SECOND" => Unit::Nanos(1_000_000_000),
-            "MINUTE" => Unit::Nanos(60_000_000_000),
-            "HOUR" => Unit::Nanos(3_600_000_000_000),
-            "DAY" => Unit::Day,
-            "WEEK" => Unit::Week(Weekday::Sun),
-            "ISOWEEK" => Unit::Week(Weekday::Mon),
-            "MONTH" => Unit::Months(1),
-            "QUARTER" => Unit::Months(3),
-            "YEAR" => Unit::Months(12),
-            "ISOYEAR" => Unit::IsoYear,
-            other => Unit::Week(weekday(other.strip_prefix("WEEK(")?.strip_suffix(')')?)?),
-        })
-    }
-}
-
-/// Returns the weekday with this English name.
-pub(crate) fn weekday(name: &str) -> Option<Weekday> {
-    // Refuse abbreviations such as `Mon`, which chrono accepts.
-    name.parse().ok().filter(|_| name.len() > 3)
-}
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Operation {
@@ -165,7 +117,8 @@ struct Calendar {
     /// The type of the first argument: DATE or TIMESTAMP.
     of: Type,
     operation: Operation,
-    unit: Unit,
+    /// The name of the unit, in upper case.
+    unit: String,
 }
 
 impl Calendar {
@@ -176,15 +129,13 @@ impl Calendar {
         let is_accepted = |unit: &Unit| match (of, operation) {
             (Type::Date, Operation::Truncate) => !matches!(unit, Unit::Nanos(_)),
             (_, Operation::Truncate) => true,
-            (Type::Date, _) => {
-                matches!(unit, Unit::Day | Unit::Week(Weekday::Sun) | Unit::Months(_))
-            }
+            (Type::Date, _) => unit.moves_dates(),
             _ => matches!(unit, Unit::Nanos(_) | Unit::Day),
         };
-        match Unit::parse(unit).filter(is_accepted) {
-            Some(unit) => Ok(Calendar { name, of, operation, unit }),
+        let unit = unit.to_uppercase();
+        match Unit::parse(&unit).filter(is_accepted) {
+            Some(_) => Ok(Calendar { name, of, operation, unit }),
             None => {
-                let unit = unit.to_uppercase();
                 let error = Error::type_error(format!("{name} does not accept {unit}"));
                 Err(error.with_hint(match of {
                     Type::Date => "use DAY, WEEK, MONTH, QUARTER or YEAR",
@@ -212,113 +163,19 @@ impl Function for Calendar {
         }
     }
 
-    fn value(&self, of: Vec<Value>) -> Result<Value> {
-        let count = |count: i64| match self.operation {
-            Operation::Subtract => count.checked_neg(),
-            _ => Some(count),
+    fn value(&self, mut of: Vec<Value>) -> Result<Value> {
+        let body = match (self.operation, self.of) {
+            (Operation::Add, Type::Date) => &body::DATE_ADD,
+            (Operation::Add, _) => &body::TIMESTAMP_ADD,
+            (Operation::Subtract, Type::Date) => &body::DATE_SUB,
+            (Operation::Subtract, _) => &body::TIMESTAMP_SUB,
+            (Operation::Truncate, Type::Date) => &body::DATE_TRUNC,
+            (Operation::Truncate, _) => &body::TIMESTAMP_TRUNC,
+            (Operation::Generate, _) => &body::GENERATE_DATE_ARRAY,
         };
-        match &of[..] {
-            [Value::Date(at)] => {
-                let begin = begin(date_of(*at)?, self.unit);
-                begin.ok_or_else(|| outside("DATE")).and_then(to_date)
-            }
-            [Value::Date(at), Value::Int64(steps)] => {
-                let at = date_of(*at)?;
-                let sum = count(*steps).and_then(|count| add(at, count, self.unit));
-                sum.ok_or_else(|| outside("DATE")).and_then(to_date)
-            }
-            [Value::Date(first), Value::Date(last), Value::Int64(step)] => {
-                dates(date_of(*first)?, date_of(*last)?, *step, self.unit)
-            }
-            [Value::Timestamp(at), Value::Int64(steps)] => {
-                let sum = count(*steps).and_then(|count| add_to_time(*at, count, self.unit));
-                sum.ok_or_else(|| outside("TIMESTAMP")).and_then(|at| timestamp(at, 1))
-            }
-            [Value::Timestamp(at), rest @ ..] => {
-                truncate(*at, self.unit, rest.first().map(zone).transpose()?)
-            }
-            _ => Err(unchecked()),
-        }
+        // Only a time zone follows the unit.
+        let position = if self.operation == Operation::Truncate { 1 } else { of.len() };
+        of.insert(position, Value::from(&self.unit[..]));
+        compute(body, &of)
     }
-}
-
-/// Adds days, weeks or months. If the resulting month has too few days, clamps the date to its last
-/// day.
-fn add(at: NaiveDate, count: i64, unit: Unit) -> Option<NaiveDate> {
-    match unit {
-        Unit::Day => at.checked_add_signed(TimeDelta::try_days(count)?),
-        Unit::Week(_) => at.checked_add_signed(TimeDelta::try_weeks(count)?),
-        Unit::Months(months) => {
-            let count = count.checked_mul(months.into())?;
-            let months = Months::new(u32::try_from(count.unsigned_abs()).ok()?);
-            if count < 0 { at.checked_sub_months(months) } else { at.checked_add_months(months) }
-        }
-        Unit::Nanos(_) | Unit::IsoYear => None,
-    }
-}
-
-/// Adds days or smaller units to a timestamp in microseconds. A day counts as 24 hours.
-fn add_to_time(at: i64, count: i64, unit: Unit) -> Option<i64> {
-    let nanos = match unit {
-        Unit::Nanos(nanos) => nanos,
-        Unit::Day => 86_400_000_000_000,
-        Unit::Week(_) | Unit::Months(_) | Unit::IsoYear => return None,
-    };
-    let micros = (i128::from(count) * i128::from(nanos)).div_euclid(1_000);
-    at.checked_add(i64::try_from(micros).ok()?)
-}
-
-/// Returns the first day of the week, month or other unit that contains a date.
-fn begin(date: NaiveDate, unit: Unit) -> Option<NaiveDate> {
-    match unit {
-        Unit::Nanos(_) | Unit::Day => Some(date),
-        Unit::Week(first) => {
-            date.checked_sub_days(Days::new(date.weekday().days_since(first).into()))
-        }
-        Unit::Months(months) => {
-            let month = date.month0() / months * months;
-            NaiveDate::from_ymd_opt(date.year(), month + 1, 1)
-        }
-        Unit::IsoYear => NaiveDate::from_isoywd_opt(date.iso_week().year(), 1, Weekday::Mon),
-    }
-}
-
-/// Returns the start of the hour, day or other unit that contains a timestamp. The unit is measured
-/// in the local time of `zone`, or in UTC if there is no zone.
-fn truncate(at: i64, unit: Unit, zone: Option<Tz>) -> Result<Value> {
-    let utc = DateTime::from_timestamp_micros(at).ok_or_else(|| outside("TIMESTAMP"))?.naive_utc();
-    let offset = zone.map(|zone| offsets::at_utc(zone, utc).local_minus_utc());
-    let offset = TimeDelta::seconds(offset.unwrap_or(0).into());
-    if let Unit::Nanos(nanos) = unit {
-        // A local time occurs twice when clocks are set back. So subtract from the timestamp
-        // instead of converting the truncated local time to a timestamp.
-        let length = (nanos / 1_000).max(1);
-        let local = at + offset.num_seconds() * 1_000_000;
-        return timestamp(at - local.rem_euclid(length), 1);
-    }
-    let begin = begin((utc + offset).date(), unit).ok_or_else(|| outside("TIMESTAMP"))?;
-    let begin = begin.and_time(NaiveTime::MIN).and_utc().timestamp_micros();
-    match zone {
-        Some(zone) => from_local(begin, zone),
-        None => timestamp(begin, 1),
-    }
-}
-
-/// `GENERATE_DATE_ARRAY`: returns the dates from `first` to `last`, at intervals of `step` units.
-fn dates(first: NaiveDate, last: NaiveDate, step: i64, unit: Unit) -> Result<Value> {
-    if step == 0 {
-        return Err(out_of_range("GENERATE_DATE_ARRAY needs a step other than 0"));
-    }
-    let is_within = |date: &NaiveDate| if step > 0 { *date <= last } else { *date >= last };
-    let mut dates = Vec::new();
-    let mut next = Some(first).filter(is_within);
-    while let Some(date) = next {
-        if dates.len() == GENERATED_MAX {
-            let error = format!("GENERATE_DATE_ARRAY returns at most {GENERATED_MAX} dates");
-            return Err(out_of_range(error));
-        }
-        dates.push(to_date(date)?);
-        next = add(date, step, unit).filter(is_within);
-    }
-    Ok(Value::Array(dates))
 }

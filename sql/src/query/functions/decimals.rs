@@ -1,10 +1,10 @@
 //! NUMERIC functions, and number literals with more digits than a FLOAT64 can hold.
 
-use super::by_value::{Function, misuse, udf};
+use super::by_value::{Function, compute, misuse, udf};
 use datafusion::logical_expr::ScalarUDF;
+use scalar::functions::numbers;
 use std::sync::Arc;
 use tables::internal::Result;
-use tables::numeric::{self, ONE};
 use tables::{Error, Type, Value};
 
 /// The function behind a number literal with many digits. It returns a FLOAT64. Its argument is the
@@ -58,15 +58,12 @@ impl Function for Rounding {
     }
 
     fn value(&self, of: Vec<Value>) -> Result<Value> {
-        let [Value::Numeric(units)] = of[..] else {
-            return Err(Error::internal("the arguments were checked before"));
+        let body = match self {
+            Rounding::Ceil => &numbers::CEIL,
+            Rounding::Floor => &numbers::FLOOR,
+            Rounding::Absolute => &numbers::ABS,
+            Rounding::Sign => &numbers::SIGN,
         };
-        let result = match self {
-            Rounding::Ceil => numeric::ceil(units),
-            Rounding::Floor => numeric::floor(units),
-            Rounding::Absolute => Some(units.abs()),
-            Rounding::Sign => Some(units.signum() * ONE),
-        };
-        result.map(Value::Numeric).ok_or_else(numeric::overflow).map_err(Error::from)
+        compute(body, &of)
     }
 }

@@ -11,7 +11,6 @@ use super::lists;
 use super::nans;
 use super::string_agg;
 use super::sums::{narrow, widen};
-use super::zones::Zone;
 use crate::query::rules::conversions;
 use crate::query::rules::operands::Known;
 use crate::query::scan::convert::NUMERIC;
@@ -30,6 +29,7 @@ use datafusion::logical_expr::{
     ScalarUDFImpl, Signature, Volatility,
 };
 use datafusion::physical_expr_common::datum::apply;
+use scalar::Zone;
 use sqlparser::ast::BinaryOperator;
 use std::sync::{Arc, LazyLock};
 use tables::{Error, ErrorKind, numeric};

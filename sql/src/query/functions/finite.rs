@@ -1,6 +1,6 @@
 //! Rejects infinite or NaN results computed from finite arguments, as GoogleSQL does.
 
-use super::forms::{out_of_range, unchecked};
+use super::forms::out_of_range;
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, BooleanArray, Datum};
 use datafusion::arrow::compute::nullif;
 use datafusion::arrow::datatypes::Float64Type;
@@ -92,29 +92,4 @@ fn overflows(results: &ArrayRef, left: &dyn Datum, right: &dyn Datum) -> Option<
 fn operand(of: &dyn Datum, row: usize) -> f64 {
     let (values, is_scalar) = of.get();
     values.as_primitive::<Float64Type>().value(if is_scalar { 0 } else { row })
-}
-
-/// Evaluates a function of one FLOAT64 argument.
-///
-/// # Errors
-/// `OutOfRange` if the result is infinite or NaN, and the argument is finite.
-pub(super) fn unary(name: &str, of: &[Value], apply: fn(f64) -> f64) -> Result<Value> {
-    let [Value::Float64(x)] = of else { return Err(unchecked()) };
-    let result = positive_nan(apply(*x));
-    let is_valid = result.is_finite() || !x.is_finite();
-    if is_valid { Ok(result.into()) } else { Err(no_result(name, of)) }
-}
-
-/// As [`unary`], for two arguments.
-pub(super) fn binary(name: &str, of: &[Value], apply: fn(f64, f64) -> f64) -> Result<Value> {
-    let [Value::Float64(x), Value::Float64(y)] = of else { return Err(unchecked()) };
-    let result = positive_nan(apply(*x, *y));
-    let is_valid = result.is_finite() || !x.is_finite() || !y.is_finite();
-    if is_valid { Ok(result.into()) } else { Err(no_result(name, of)) }
-}
-
-/// The error for a call whose arguments give no finite result.
-pub(super) fn no_result(name: &str, of: &[Value]) -> Error {
-    let of: Vec<String> = of.iter().map(Value::to_string).collect();
-    out_of_range(format!("{name}({}) has no finite result", of.join(", ")))
 }

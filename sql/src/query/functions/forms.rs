@@ -1,7 +1,7 @@
 //! Functions with fixed types. Modules such as `bytes` and `numbers` list the forms of their
-//! functions. Each form gives the argument types, the result type and an implementation.
+//! functions. Each form gives the argument types, the result type and the body.
 
-use super::by_value::{Function, misuse, udf};
+use super::by_value::{Function, compute, misuse, udf};
 use super::{bytes, network, numbers, operators, texts, times};
 use datafusion::logical_expr::ScalarUDF;
 use std::collections::BTreeMap;
@@ -9,12 +9,12 @@ use std::sync::{Arc, LazyLock};
 use tables::internal::Result;
 use tables::{Element, Error, ErrorKind, Type, Value, numeric};
 
-/// One form of a function. If an argument is NULL, the result is NULL, and `value` is not called.
+/// One form of a function. If an argument is NULL, the result is NULL, and `body` is not called.
 pub(super) struct Form {
     name: &'static str,
     of: &'static [Type],
     result: Type,
-    value: fn(&[Value]) -> Result<Value>,
+    body: &'static scalar::Function,
 }
 
 /// Declares a form: its name, its argument and result types, and the function that evaluates it.
@@ -22,19 +22,9 @@ pub(super) const fn form(
     name: &'static str,
     of: &'static [Type],
     result: Type,
-    value: fn(&[Value]) -> Result<Value>,
+    body: &'static scalar::Function,
 ) -> Form {
-    Form { name, of, result, value }
-}
-
-/// Extracts an INT64 argument.
-pub(super) fn int(of: &Value) -> Result<i64> {
-    if let Value::Int64(int) = of { Ok(*int) } else { Err(unchecked()) }
-}
-
-/// Extracts a STRING argument.
-pub(super) fn text(of: &Value) -> Result<&str> {
-    if let Value::String(text) = of { Ok(text) } else { Err(unchecked()) }
+    Form { name, of, result, body }
 }
 
 /// Short type names for use in the lists of forms.
@@ -106,6 +96,7 @@ fn widened(of: Value, to: &Type) -> Result<Value> {
             let all = all.into_iter().map(|value| widened(value, &element));
             all.collect::<Result<Vec<Value>>>().map(Value::Array)
         }
+        (of @ (Value::String(_) | Value::Bytes(_)), _) => Ok(of),
         (of, to) => of.try_coerce(to),
     }
 }
@@ -125,7 +116,7 @@ impl Function for Forms {
         let missing = || Error::internal("the arguments were checked before");
         let form = self.find(&types).ok_or_else(missing)?;
         let of = of.into_iter().zip(form.of).map(|(of, expected)| widened(of, expected));
-        (form.value)(&of.collect::<Result<Vec<Value>>>()?)
+        compute(form.body, &of.collect::<Result<Vec<Value>>>()?)
     }
 }
 

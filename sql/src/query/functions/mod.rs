@@ -8,11 +8,8 @@ mod coalesce;
 pub(crate) mod decimals;
 pub(crate) mod documents;
 pub(crate) mod expressions;
-mod farm;
 pub(crate) mod finite;
-mod formats;
 pub(crate) mod forms;
-mod hex_floats;
 pub(crate) mod json;
 pub(crate) mod lists;
 pub(crate) mod nans;
@@ -22,11 +19,9 @@ pub(crate) mod offsets;
 pub(crate) mod operators;
 pub(crate) mod outcomes;
 pub(crate) mod pending;
-mod powers;
 pub(crate) mod safe;
 mod sign;
 pub(crate) mod sizes;
-pub(crate) mod stamps;
 pub(crate) mod string_agg;
 pub(crate) mod strings;
 pub(crate) mod structs;
@@ -48,7 +43,7 @@ use datafusion::logical_expr::{
     Volatility,
 };
 use std::sync::{Arc, LazyLock};
-use tables::{Error, ErrorKind};
+use tables::Value;
 
 /// The name of the function that evaluates `SUBSTR`.
 pub(crate) const SUBSTR: &str = "$substr";
@@ -193,16 +188,9 @@ impl ScalarUDFImpl for Part {
 /// Returns a substring. A negative position counts from the end. A position before the start is
 /// treated as the first character.
 fn part(text: &str, position: i64, length: Option<i64>) -> Result<String> {
-    let before = match position {
-        ..0 => (text.chars().count() as i64).saturating_add(position).max(0),
-        _ => (position - 1).max(0),
-    };
-    let length = length.map_or(Ok(usize::MAX), |length| {
-        usize::try_from(length).map_err(|_| {
-            let error =
-                Error::new(ErrorKind::OutOfRange, "SUBSTR does not accept a negative length");
-            DataFusionError::External(Box::new(error))
-        })
-    })?;
-    Ok(text.chars().skip(before as usize).take(length).collect())
+    let of = [Value::from(text), position.into(), length.unwrap_or(i64::MAX).into()];
+    match by_value::compute(&scalar::functions::strings::SUBSTR, &of).map_err(by_value::external)? {
+        Value::String(part) => Ok(part),
+        _ => Err(by_value::external(forms::unchecked())),
+    }
 }

@@ -5,9 +5,9 @@
 
 use super::by_value::{Function, udf};
 use super::forms::{BYTES, STRING, unchecked};
-use super::strings::check_size;
 use datafusion::functions_aggregate::array_agg::array_agg_udaf;
 use datafusion::logical_expr::{AggregateUDF, Expr};
+use scalar::functions::check_size;
 use std::sync::Arc;
 use tables::internal::Result;
 use tables::{Element, Type, Value};

@@ -16,7 +16,7 @@ mod positions;
 use super::operands::{Known, common_type, convert};
 use super::{frames, intervals, multisets, nans, nulls, zeros, zones};
 use crate::query::functions::by_value::external;
-use crate::query::functions::zones::{Zone, is_zoned};
+use crate::query::functions::zones::is_zoned;
 use crate::query::functions::{adapted, expressions, operators};
 use crate::query::scan::convert::result_type;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
@@ -32,6 +32,7 @@ use datafusion::logical_expr::{
     BinaryExpr, Case, Distinct, Expr, LogicalPlan, LogicalPlanBuilder, Operator, Subquery, Union,
     WindowFunctionDefinition,
 };
+use scalar::Zone;
 use std::slice::from_ref;
 use std::sync::Arc;
 use tables::{Error, Type, kind_name};

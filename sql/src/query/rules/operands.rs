@@ -12,12 +12,13 @@
 use crate::query::functions::by_value::{external, literal};
 use crate::query::functions::casts;
 use crate::query::functions::decimals;
-use crate::query::functions::zones::{Zone, is_zoned};
+use crate::query::functions::zones::{cast_function, is_zoned};
 use crate::query::scan::convert::{arrow_type, result_type};
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::{DFSchema, ScalarValue};
 use datafusion::error::Result;
 use datafusion::logical_expr::{Expr, ExprSchemable, cast};
+use scalar::Zone;
 use tables::numeric::{self, Digits};
 use tables::{Type, Value, unbounded};
 
@@ -97,10 +98,7 @@ impl Known {
             }
             Type::Float64 if is_number => Ok(Value::Float64(text.parse().ok()?)),
             Type::Bytes(_) | Type::Date | Type::Timestamp | Type::Uuid if !is_number => {
-                match zone {
-                    Some(zone) => zone.cast(Value::from(&text[..]), to),
-                    None => casts::cast(Value::from(&text[..]), to),
-                }
+                casts::cast_in(zone, Value::from(&text[..]), to)
             }
             _ => return None,
         })
@@ -181,7 +179,7 @@ pub(crate) fn converted(expr: Expr, from: Option<&Type>, to: &Type, zone: Option
     if let Some(zone) = zone
         && from.is_some_and(|from| is_zoned(from, to))
     {
-        return zone.function(to, false).call(vec![expr]);
+        return cast_function(zone, to, false).call(vec![expr]);
     }
     if from.is_some_and(|from| casts::is_native(from, to)) {
         return cast(expr, arrow_type(to));

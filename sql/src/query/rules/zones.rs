@@ -6,7 +6,7 @@
 //! `AT TIME ZONE` have other types.
 
 use crate::query::functions::strings::concat;
-use crate::query::functions::zones::{Zone, is_zoned, names_zone};
+use crate::query::functions::zones::{cast_function, is_zoned};
 use crate::query::functions::{casts, offsets};
 use crate::query::scan::convert::sql_type;
 use datafusion::arrow::array::timezone::Tz;
@@ -14,6 +14,8 @@ use datafusion::arrow::datatypes::{DataType, TimeUnit};
 use datafusion::common::{DFSchema, ScalarValue};
 use datafusion::logical_expr::expr::{Cast, ScalarFunction};
 use datafusion::logical_expr::{Expr, ExprSchemable, cast};
+use scalar::Zone;
+use scalar::functions::time::names_zone;
 use tables::Type;
 
 /// Rewrites an expression so that it uses the zone. Returns `None` if the expression does not
@@ -71,7 +73,7 @@ fn cast_in_zone(of: &Cast, schema: &DFSchema, zone: &Zone) -> Option<Expr> {
         Expr::Literal(ScalarValue::Utf8(Some(text)), _) => Some(text),
         _ => None,
     };
-    let convert = |value: Expr, to: &Type| zone.function(to, false).call(vec![value]);
+    let convert = |value: Expr, to: &Type| cast_function(zone, to, false).call(vec![value]);
     match (from, to) {
         // `DATE(text)` is the date, in the default zone, at the time that the text names.
         (Type::String(_), Type::Date) if literal.is_none_or(|text| names_zone(text)) => {
@@ -89,12 +91,13 @@ fn call_in_zone(call: &ScalarFunction, schema: &DFSchema, zone: &Zone) -> Option
     if let Some((to, is_safe)) = casts::target(name) {
         let [of] = &call.args[..] else { return None };
         let from = type_of(of, schema)?;
-        return is_zoned(&from, &to).then(|| zone.function(&to, is_safe).call(vec![of.clone()]));
+        return is_zoned(&from, &to)
+            .then(|| cast_function(zone, &to, is_safe).call(vec![of.clone()]));
     }
     let is_time = |of: &Expr| type_of(of, schema) == Some(Type::Timestamp);
     match (name, &call.args[..]) {
         ("string" | concat::TEXT, [of]) if is_time(of) => {
-            Some(zone.function(&Type::String(None), false).call(vec![of.clone()]))
+            Some(cast_function(zone, &Type::String(None), false).call(vec![of.clone()]))
         }
         // `EXTRACT`
         ("date_part", [part, of]) if is_time(of) => {
@@ -104,7 +107,7 @@ fn call_in_zone(call: &ScalarFunction, schema: &DFSchema, zone: &Zone) -> Option
         ("date_part", [part, of @ Expr::Literal(ScalarValue::Utf8(Some(text)), _)])
             if names_zone(text) =>
         {
-            let time = zone.function(&Type::Timestamp, false).call(vec![of.clone()]);
+            let time = cast_function(zone, &Type::Timestamp, false).call(vec![of.clone()]);
             let call = ScalarFunction::new_udf(call.func.clone(), vec![part.clone(), time]);
             call_in_zone(&call, schema, zone)
         }

@@ -113,7 +113,7 @@ impl Unit {
 }
 
 /// Returns the weekday with this English name.
-pub(super) fn weekday(name: &str) -> Option<Weekday> {
+pub fn weekday(name: &str) -> Option<Weekday> {
     // Refuse abbreviations such as `Mon`, which chrono accepts.
     name.parse().ok().filter(|_| name.len() > 3)
 }

@@ -15,12 +15,12 @@ pub mod arithmetic;
 pub mod calendar;
 pub mod conversions;
 pub mod formats;
-pub(crate) mod offsets;
+pub mod offsets;
 pub mod parsing;
 pub mod parts;
 pub(crate) mod stamps;
 
-pub use stamps::{read_timestamp, timestamp_text};
+pub use stamps::{names_zone, offset, read_timestamp, timestamp_text};
 
 use super::{casts, out_of_range, unchecked};
 use crate::{Call, Datum, Type, Zone};

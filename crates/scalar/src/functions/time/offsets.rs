@@ -16,7 +16,7 @@ const LAST_YEARS: RangeInclusive<i32> = 2088..=2099;
 
 /// How the clocks of a time zone differ from UTC.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Clocks {
+pub enum Clocks {
     /// As the zone tables say.
     Named(chrono_tz::Tz),
     /// Always by this number of seconds, which is less than a day.
@@ -32,7 +32,7 @@ impl Clocks {
     }
 
     /// Looks up a name, or reads an offset of the form `+09`, `+0930` or `+09:30`.
-    pub(crate) fn find(name: &str) -> Option<Clocks> {
+    pub fn find(name: &str) -> Option<Clocks> {
         let (sign, digits) = match *name.as_bytes() {
             [sign @ (b'+' | b'-'), a, b] => (sign, [a, b, b'0', b'0']),
             [sign @ (b'+' | b'-'), a, b, c, d] | [sign @ (b'+' | b'-'), a, b, b':', c, d] => {
@@ -67,7 +67,7 @@ impl Clocks {
     }
 
     /// Converts a timestamp to the local time.
-    pub(crate) fn local(self, micros: i64) -> Result<NaiveDateTime> {
+    pub fn local(self, micros: i64) -> Result<NaiveDateTime> {
         let utc = utc(micros)?;
         let offset = TimeDelta::seconds(self.at_utc(utc).into());
         utc.checked_add_signed(offset).ok_or_else(|| outside("TIMESTAMP"))

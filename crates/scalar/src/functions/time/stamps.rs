@@ -59,12 +59,12 @@ pub(crate) fn zone(name: &str) -> Option<Clocks> {
 }
 
 /// Whether a timestamp string specifies a time zone.
-pub(super) fn names_zone(text: &str) -> bool {
+pub fn names_zone(text: &str) -> bool {
     !split(text).1.is_empty()
 }
 
 /// Reads the offset of a zone.
-fn offset(zone: &str) -> Option<Clocks> {
+pub fn offset(zone: &str) -> Option<Clocks> {
     let (sign, digits) = zone.strip_prefix("UTC").unwrap_or(zone).split_at_checked(1)?;
     let (hours, minutes) = match digits.split_once(':') {
         Some(parts) => parts,

@@ -8,7 +8,6 @@ mod growth;
 mod measures;
 
 use super::by_value::{BATCH_BYTES_MAX, external};
-use super::strings::check_size;
 use crate::query::failures::batch_too_large;
 use datafusion::arrow::array::ArrayRef;
 use datafusion::arrow::datatypes::{DataType, FieldRef};
@@ -22,6 +21,7 @@ use datafusion::logical_expr::{
     ColumnarValue, Expr, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature,
 };
 use growth::Growth;
+use scalar::functions::check_size;
 use std::sync::Arc;
 use tables::{Error, ErrorKind};
 
@@ -163,7 +163,7 @@ impl ScalarUDFImpl for Checked {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::query::functions::strings;
+    use crate::query::functions::{forms, strings};
     use datafusion::execution::SessionStateDefaults;
     use std::collections::BTreeSet;
 
@@ -212,7 +212,8 @@ mod tests {
             if REPLACED.split_whitespace().any(|name| name == function.name()) {
                 let aliases = function.aliases().iter().map(String::as_str);
                 for name in aliases.chain([function.name()]) {
-                    assert!(strings::function(name).is_some(), "{name} has no size check");
+                    let own = strings::function(name).or_else(|| forms::function(name));
+                    assert!(own.is_some(), "{name} has no size check");
                 }
             }
         }

@@ -1,7 +1,6 @@
 //! Converts the arguments of `CONCAT`. GoogleSQL converts them as `CAST(… AS STRING)` does.
 //! DataFusion would format times and floats differently.
 
-use super::sequence::check_size;
 use crate::query::failures::batch_too_large;
 use crate::query::functions::by_value::{BATCH_BYTES_MAX, external};
 use crate::query::functions::casts;
@@ -12,6 +11,7 @@ use datafusion::error::Result;
 use datafusion::logical_expr::{
     ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
 };
+use scalar::functions::check_size;
 use std::sync::Arc;
 use tables::Type;
 

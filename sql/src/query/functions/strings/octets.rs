@@ -1,9 +1,8 @@
 //! String functions that GoogleSQL also defines for BYTES. DataFusion evaluates them for STRING,
-//! and this module for BYTES. This module also evaluates `REPLACE` for STRING, because DataFusion
+//! and the crate `scalar` for BYTES. It also evaluates `REPLACE` for STRING, because DataFusion
 //! does not limit the size of its result.
 
-use super::sequence::{Sequence, append};
-use crate::query::functions::by_value::{Function, external, known_type, misuse, udf};
+use crate::query::functions::by_value::{Function, compute, external, known_type, misuse, udf};
 use crate::query::functions::forms::unchecked;
 use datafusion::arrow::datatypes::{DataType, FieldRef};
 use datafusion::error::Result as EngineResult;
@@ -12,6 +11,7 @@ use datafusion::logical_expr::{
     ColumnarValue, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature,
     Volatility,
 };
+use scalar::functions::{operators, strings as body};
 use std::sync::Arc;
 use tables::internal::Result;
 use tables::{Type, Value};
@@ -148,77 +148,18 @@ impl Function for Octets {
     }
 
     fn value(&self, of: Vec<Value>) -> Result<Value> {
-        if let (Octets::Replace, [whole, old, new]) = (self, &of[..]) {
-            return replaced(whole, old, new);
-        }
-        let of: Vec<&[u8]> = of.iter().map(bytes).collect::<Result<_>>()?;
-        Ok(match (self, &of[..]) {
-            (Octets::Length, [whole]) => Value::Int64(whole.len() as i64),
-            (Octets::StartsWith, [whole, start]) => whole.starts_with(start).into(),
-            (Octets::EndsWith, [whole, end]) => whole.ends_with(end).into(),
-            (Octets::Position, [whole, part]) => {
-                Value::Int64(find(whole, part).map_or(0, |index| index as i64 + 1))
-            }
-            (Octets::Lower, [whole]) => whole.to_ascii_lowercase().into(),
-            (Octets::Upper, [whole]) => whole.to_ascii_uppercase().into(),
-            (Octets::Trim, [whole, set]) => trimmed(whole, set, true, true).to_vec().into(),
-            (Octets::TrimLeft, [whole, set]) => trimmed(whole, set, true, false).to_vec().into(),
-            (Octets::TrimRight, [whole, set]) => trimmed(whole, set, false, true).to_vec().into(),
-            _ => return Err(unchecked()),
-        })
+        let body = match self {
+            Octets::Length => &body::LENGTH,
+            Octets::StartsWith => &operators::STARTS_WITH,
+            Octets::EndsWith => &body::ENDS_WITH,
+            Octets::Position => &body::STRPOS,
+            Octets::Lower => &body::LOWER,
+            Octets::Upper => &body::UPPER,
+            Octets::Trim => &body::TRIM,
+            Octets::TrimLeft => &body::LTRIM,
+            Octets::TrimRight => &body::RTRIM,
+            Octets::Replace => &body::REPLACE,
+        };
+        compute(body, &of)
     }
-}
-
-fn bytes(of: &Value) -> Result<&[u8]> {
-    if let Value::Bytes(bytes) = of { Ok(bytes) } else { Err(unchecked()) }
-}
-
-fn find(of: &[u8], part: &[u8]) -> Option<usize> {
-    if part.is_empty() { Some(0) } else { of.windows(part.len()).position(|window| window == part) }
-}
-
-/// Trims the bytes in `set` from the left end, the right end, or both.
-fn trimmed<'b>(of: &'b [u8], set: &[u8], is_left: bool, is_right: bool) -> &'b [u8] {
-    let is_kept = |byte: &u8| !set.contains(byte);
-    let start = if is_left { of.iter().position(is_kept).unwrap_or(of.len()) } else { 0 };
-    let rest = &of[start..];
-    let end = rest.iter().rposition(is_kept).map_or(0, |last| last + 1);
-    if is_right { &rest[..end] } else { rest }
-}
-
-/// Replaces each occurrence of `old` in a STRING or BYTES value. An empty `old` never matches.
-fn replaced(whole: &Value, old: &Value, new: &Value) -> Result<Value> {
-    let (of, new) = (Sequence::of(whole)?, Sequence::of(new)?.bytes);
-    of.with(match (whole, old) {
-        (Value::String(whole), Value::String(old)) if !old.is_empty() => {
-            joined(whole.split(old.as_str()).map(str::as_bytes), new)?
-        }
-        (Value::Bytes(whole), Value::Bytes(old)) if !old.is_empty() => {
-            joined(split(whole, old), new)?
-        }
-        _ => of.bytes.to_vec(),
-    })
-}
-
-/// Returns the parts between the occurrences of a separator, which must not be empty.
-fn split<'b>(whole: &'b [u8], by: &'b [u8]) -> impl Iterator<Item = &'b [u8]> {
-    let mut rest = Some(whole);
-    std::iter::from_fn(move || {
-        let part = rest?;
-        let Some(index) = find(part, by) else { return rest.take() };
-        rest = Some(&part[index + by.len()..]);
-        Some(&part[..index])
-    })
-}
-
-/// Joins parts with a separator.
-fn joined<'b>(parts: impl Iterator<Item = &'b [u8]>, by: &[u8]) -> Result<Vec<u8>> {
-    let mut joined = Vec::new();
-    for (index, part) in parts.enumerate() {
-        if index > 0 {
-            append("REPLACE", &mut joined, by)?;
-        }
-        append("REPLACE", &mut joined, part)?;
-    }
-    Ok(joined)
 }

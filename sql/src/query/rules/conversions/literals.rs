@@ -2,11 +2,11 @@
 //! side. DataFusion plans both operations as joins.
 
 use super::known_column;
-use crate::query::functions::zones::Zone;
 use crate::query::rules::operands::{Known, common_type, convert};
 use datafusion::common::NullEquality;
 use datafusion::error::Result;
 use datafusion::logical_expr::{Distinct, Join, JoinType, LogicalPlan, Projection};
+use scalar::Zone;
 use std::sync::Arc;
 
 /// Converts the literals on both sides, if the join is a set operation. Returns whether it changed.

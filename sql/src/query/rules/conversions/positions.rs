@@ -5,7 +5,6 @@ use super::refusal;
 use crate::query::functions::by_value::external;
 use crate::query::functions::casts;
 use crate::query::functions::structs::field;
-use crate::query::functions::zones::Zone;
 use crate::query::rules::operands::{Known, common_type};
 use crate::query::scan::convert::{arrow_type, result_type, values};
 use crate::query::structs::{array, has_fields};
@@ -16,6 +15,7 @@ use datafusion::logical_expr::{
     ColumnarValue, Expr, LogicalPlan, LogicalPlanBuilder, ScalarFunctionArgs, ScalarUDF,
     ScalarUDFImpl, Signature, Volatility,
 };
+use scalar::Zone;
 use std::sync::Arc;
 use tables::{Struct, Value};
 
@@ -179,9 +179,6 @@ fn convert(value: Value, to: &DataType, zone: Option<&Zone>) -> tables::internal
             let elements = elements.into_iter().map(|value| convert(value, of.data_type(), zone));
             elements.collect::<tables::internal::Result<_>>().map(Value::Array)
         }
-        (value, _) => match zone {
-            Some(zone) => zone.cast(value, &result_type(to)),
-            None => casts::cast(value, &result_type(to)),
-        },
+        (value, _) => casts::cast_in(zone, value, &result_type(to)),
     }
 }
