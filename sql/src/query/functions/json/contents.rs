@@ -1,14 +1,12 @@
 //! `JSON_KEYS` and `JSON_CONTAINS`: functions that search a document.
 
 use super::options;
-use crate::query::functions::by_value::{Function, misuse, udf};
-use crate::query::functions::forms::{out_of_range, unchecked};
+use crate::query::functions::by_value::{Function, compute, misuse, udf};
 use datafusion::logical_expr::ScalarUDF;
-use std::collections::BTreeSet;
+use scalar::functions::json::contents::{JSON_CONTAINS, JSON_KEYS};
 use std::sync::Arc;
 use tables::internal::Result;
-use tables::json::{Json, Numbers};
-use tables::{Element, Error, Type, Value};
+use tables::{Element, Type, Value};
 
 /// Looks up one of this module's functions by name.
 pub(super) fn function(name: &str) -> Option<Arc<ScalarUDF>> {
@@ -17,10 +15,6 @@ pub(super) fn function(name: &str) -> Option<Arc<ScalarUDF>> {
         "json_contains" => Some(udf(name, Contains)),
         _ => None,
     }
-}
-
-fn read(text: &str) -> Result<Json> {
-    Json::parse(text, Numbers::AsWritten).map_err(Error::internal)
 }
 
 /// `JSON_KEYS(document [, max_depth] [, mode => …])`
@@ -37,76 +31,11 @@ impl Function for Keys {
     }
 
     fn value(&self, of: Vec<Value>) -> Result<Value> {
-        let [Value::String(mode), Value::Json(text), depth @ ..] = &of[..] else {
-            return Ok(Value::Null);
-        };
-        let depth_max = match depth {
-            [Value::Int64(depth)] if *depth < 1 => {
-                let error = format!("max_depth of JSON_KEYS must be positive, not {depth}");
-                return Err(out_of_range(error));
-            }
-            [Value::Int64(depth)] => usize::try_from(*depth).unwrap_or(usize::MAX),
-            _ => usize::MAX,
-        };
-        let arrays_max = match &mode.to_lowercase()[..] {
-            "strict" => 0,
-            "lax" => 1,
-            "lax recursive" => usize::MAX,
-            _ => {
-                let error = format!("mode is 'strict', 'lax' or 'lax recursive', not '{mode}'");
-                return Err(Error::type_error(error));
-            }
-        };
-        let mut search = Search { depth_max, arrays_max, found: BTreeSet::new() };
-        search.add(&read(text)?, "", 0, 0);
-        Ok(Value::Array(search.found.into_iter().map(Value::String).collect()))
+        compute(&JSON_KEYS, &of)
     }
 
     fn is_strict(&self) -> bool {
         false
-    }
-}
-
-struct Search {
-    /// The maximum number of names in a path.
-    depth_max: usize,
-    /// The maximum depth of directly nested arrays to search.
-    arrays_max: usize,
-    found: BTreeSet<String>,
-}
-
-impl Search {
-    /// Adds the paths below a value. `path` leads to the value and has `depth` names. `arrays` is
-    /// the number of arrays between the last name and the value.
-    fn add(&mut self, json: &Json, path: &str, depth: usize, arrays: usize) {
-        match json {
-            Json::Object(members) if depth < self.depth_max => {
-                for (name, member) in members {
-                    let name = quoted(name);
-                    let path = if depth == 0 { name } else { format!("{path}.{name}") };
-                    self.add(member, &path, depth + 1, 0);
-                    self.found.insert(path);
-                }
-            }
-            Json::Array(elements) if arrays < self.arrays_max => {
-                for element in elements {
-                    self.add(element, path, depth, arrays + 1);
-                }
-            }
-            _ => {}
-        }
-    }
-}
-
-/// Formats a name for use in a path, quoting it if it contains special characters.
-fn quoted(name: &str) -> String {
-    let is_plain = |char: char| {
-        char.is_alphanumeric() || char.is_whitespace() || matches!(char, '_' | '-' | ':')
-    };
-    if !name.is_empty() && name.chars().all(is_plain) {
-        name.to_owned()
-    } else {
-        Json::String(name.to_owned()).to_string()
     }
 }
 
@@ -122,50 +51,6 @@ impl Function for Contains {
     }
 
     fn value(&self, of: Vec<Value>) -> Result<Value> {
-        let [Value::Json(whole), Value::Json(part)] = &of[..] else { return Err(unchecked()) };
-        let whole = read(whole)?;
-        let part = read(part)?;
-        // `[1, 2]` contains `1`. This rule applies only at the top level: `[[1, 2]]` does not
-        // contain `[1]`.
-        let is_element = match (&whole, &part) {
-            (_, Json::Array(_) | Json::Object(_)) => false,
-            (Json::Array(elements), part) => elements.iter().any(|element| contains(element, part)),
-            _ => false,
-        };
-        Ok(Value::Bool(is_element || contains(&whole, &part)))
-    }
-}
-
-/// Whether `whole` contains `part`. It does in these cases:
-/// - both are objects, and each member of `part` is contained in the member with the same name,
-/// - both are arrays, and each element of `part` is contained in some element,
-/// - both are scalars, and they are equal.
-pub(in crate::query::functions) fn contains(whole: &Json, part: &Json) -> bool {
-    match (whole, part) {
-        (Json::Object(members), Json::Object(parts)) => {
-            let is_in = |(name, part): (&String, &Json)| {
-                members.get(name).is_some_and(|member| contains(member, part))
-            };
-            parts.iter().all(is_in)
-        }
-        (Json::Array(elements), Json::Array(parts)) => {
-            parts.iter().all(|part| elements.iter().any(|element| contains(element, part)))
-        }
-        (Json::Number(one), Json::Number(other)) => is_same_number(one, other),
-        _ => whole == part,
-    }
-}
-
-/// Whether two numbers are exactly equal, such as `1` and `1.0`.
-fn is_same_number(one: &str, other: &str) -> bool {
-    let int = |text: &str| text.parse::<i128>().ok();
-    let float = |text: &str| text.parse::<f64>().unwrap_or(f64::NAN);
-    // An i128 can hold every integer in a document, because none exceeds the largest UINT64.
-    let is_whole = |float: f64, int: i128| float.fract() == 0.0 && float as i128 == int;
-    match (int(one), int(other)) {
-        (Some(one), Some(other)) => one == other,
-        (Some(one), None) => is_whole(float(other), one),
-        (None, Some(other)) => is_whole(float(one), other),
-        (None, None) => float(one) == float(other),
+        compute(&JSON_CONTAINS, &of)
     }
 }

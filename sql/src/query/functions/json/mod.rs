@@ -5,17 +5,14 @@
 //! |---|---|
 //! | [`changes`] | `JSON_SET`, `JSON_REMOVE` and others that return a changed copy |
 //! | [`contents`] | `JSON_KEYS`, `JSON_CONTAINS` |
-//! | [`conversions`] | `INT64_ARRAY` and similar, `SAFE_TO_JSON`, `JSON_OBJECT(names, values)` |
-//! | [`indented`] | pretty-printing |
+//! | [`conversions`] | `INT64_ARRAY` and similar, `SAFE_TO_JSON` |
 //! | [`options`] | named arguments, such as `create_if_missing => FALSE` |
 //!
-//! The [`documents`](super::documents) module contains the other JSON functions and the path
-//! parser.
+//! The [`documents`](super::documents) module contains the other JSON functions.
 
 mod changes;
-pub(super) mod contents;
-pub(super) mod conversions;
-pub(super) mod indented;
+mod contents;
+mod conversions;
 pub(crate) mod options;
 
 use datafusion::logical_expr::ScalarUDF;

@@ -73,11 +73,6 @@ pub(crate) fn rewrite(name: &str, function: &Function) -> Result<Option<Expr>> {
     })))
 }
 
-/// The number of options that a function has.
-pub(super) fn count(function: &str) -> usize {
-    options(function).len()
-}
-
 /// Checks the option types, and returns the types of the other arguments.
 ///
 /// # Errors
