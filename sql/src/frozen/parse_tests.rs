@@ -254,7 +254,7 @@ fn places() {
 
 #[test]
 fn retention_reads_back() {
-    use super::placement::{retention, retention_text};
+    use crate::parse::placement::{retention, retention_text};
     for text in ["7d", "36h", "90m", "1s", "3601s"] {
         assert_eq!(retention(text).map(retention_text), Ok(text.to_owned()));
     }
@@ -267,7 +267,7 @@ fn retention_reads_back() {
 
 #[test]
 fn staleness_reads_back() {
-    use super::session::{staleness, staleness_text};
+    use crate::parse::session::{staleness, staleness_text};
     for text in [
         "STRONG",
         "EXACT_STALENESS 10s",

@@ -94,6 +94,14 @@ impl Level {
     }
 
     fn unknown(&self, path: &[Ident]) -> Error {
+        if let [table, _, ..] = path
+            && !self.takes_any_table
+            && !self.columns.iter().any(|of| is_same(&of.table, &table.value))
+        {
+            let message = format!("the statement has no table `{}`", table.value);
+            let error = Error::new(Code::UnknownTable, message).with_table(&table.value);
+            return error.at(position(table.span));
+        }
         let name = &path[path.len().min(2) - 1];
         let shown = name.value.to_lowercase();
         let error = Error::new(Code::UnknownColumn, format!("column `{shown}` does not exist"));

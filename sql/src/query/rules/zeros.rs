@@ -22,7 +22,6 @@ use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan, lit};
 use datafusion::optimizer::optimizer::ApplyOrder;
 use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
-use std::slice::from_mut;
 
 /// Positive and negative zero, as FLOAT64 and as FLOAT32.
 static ZEROS: [[ScalarValue; 2]; 2] = [
