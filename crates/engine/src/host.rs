@@ -3,8 +3,9 @@
 use futures::future::BoxFuture;
 use proto::request::LockMode;
 use proto::{GroupId, Key, KeyRange, Page, Value};
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
-use tables::Error;
+use tables::{Error, ErrorKind};
 use tables::internal::{RangeRead, Result};
 
 /// What one run of a plan needs: a transaction, memory and a stopwatch. A snapshot ignores the lock
@@ -43,7 +44,13 @@ pub trait Host: Send + Sync {
 }
 
 /// The host of expressions over rows that the caller already has.
-pub(crate) struct NoTables;
+#[derive(Default)]
+pub(crate) struct NoTables {
+    reserved: AtomicUsize,
+}
+
+/// The memory that such expressions may hold, in bytes.
+const NO_TABLES_BYTES_MAX: usize = 1 << 30;
 
 fn no_tables<'a, T: Send + 'a>() -> BoxFuture<'a, Result<T>> {
     Box::pin(async { Err(Error::internal("an expression of the schema cannot read tables")) })
@@ -70,12 +77,16 @@ impl Host for NoTables {
         Vec::new()
     }
 
-    /// The limit of a commit bounds these rows.
-    fn reserve(&self, _: usize) -> Result<()> {
-        Ok(())
+    fn reserve(&self, bytes: usize) -> Result<()> {
+        if self.reserved.fetch_add(bytes, Relaxed) + bytes <= NO_TABLES_BYTES_MAX {
+            return Ok(());
+        }
+        Err(Error::new(ErrorKind::Limit, "the values for one batch of rows are larger than 1 GiB"))
     }
 
-    fn release(&self, _: usize) {}
+    fn release(&self, bytes: usize) {
+        self.reserved.fetch_sub(bytes, Relaxed);
+    }
 
     fn elapsed(&self) -> Duration {
         Duration::ZERO

@@ -1,5 +1,4 @@
-//! Property: the range fast path, cached plans, and plans with literals all give the same results
-//! (Q3).
+//! Property: cached plans and plans with literals give the same results (Q3).
 
 use crate::fake_groups::{database, run_script, text};
 use proptest::prelude::*;
@@ -110,7 +109,6 @@ async fn ranges_kept_plans_and_literals_give_the_same_answers() {
     let mut with_rows = 0;
     for _ in 0..200 {
         let Drawn { with_params, with_literals, params } = query(&mut runner);
-        // An expression in the select list forces the query through DataFusion.
         let planned = format!("SELECT a, b + 0 {with_literals}");
         let expected = answer(&mut session, &planned, &none).await;
         for sql in [format!("SELECT a, b {with_params}"), format!("SELECT a, b + 0 {with_params}")]
@@ -127,17 +125,15 @@ async fn ranges_kept_plans_and_literals_give_the_same_answers() {
 }
 
 #[tokio::test]
-async fn only_a_long_range_needs_a_plan() {
+async fn a_range_reads_only_its_rows() {
     let (database, mut session) = filled().await;
     let many = "INSERT INTO p (a, b) SELECT 'z', b FROM UNNEST(GENERATE_ARRAY(1, 1001)) AS b";
     run_script(&mut session, many).await;
-    for (rest, rows, by_plan) in [("AND b > 1", 1_000, 0), ("LIMIT 3", 3, 0), ("", 1_001, 1_001)] {
-        // `rows_read` counts only rows scanned by DataFusion plans, not those read by the fast
-        // path.
+    for (rest, rows) in [("AND b > 1", 1_000), ("LIMIT 3", 3), ("", 1_001)] {
         let before = database.rows_read();
         let sql = format!("SELECT b FROM p WHERE a = 'z' {rest}");
         let found = session.execute(&sql).await.expect("runs").collect().await.expect("reads");
-        assert_eq!((found.len(), database.rows_read() - before), (rows, by_plan), "{sql}");
+        assert_eq!((found.len(), database.rows_read() - before), (rows, rows as u64), "{sql}");
     }
 }
 

@@ -200,20 +200,21 @@ async fn huge_values_are_refused_before_they_are_built() {
                 &format!("SELECT STRING_AGG(b'a', REPEAT(b'x', 1000000)) FROM {rows}"),
                 &too_long("STRING_AGG"),
             ),
-            (&format!("SELECT {long} || CAST(n AS STRING) FROM {rows}"), too_many),
+            (&format!("SELECT {long} || CAST(n AS STRING) FROM t, {rows}"), too_many),
         ],
     )
     .await;
 }
 
-/// A batch has 8,192 rows, so the copies of each constant would take just over 1 GiB.
+/// A scan of a whole table goes to DataFusion. Its batch has 8,192 rows, so the copies of each
+/// constant would take just over 1 GiB.
 #[tokio::test]
 async fn a_large_constant_is_not_copied_beyond_the_batch_limit() {
     let too_many = "Limit: the values for one batch of rows are larger than 1 GiB";
     let (text, array) = ("REPEAT('x', 140000)", "GENERATE_ARRAY(1, 17000)");
     let subquery = format!("ARRAY(SELECT x FROM UNNEST({array}) AS x)");
     let over = |rows: usize, items: &str| {
-        format!("SELECT {items} FROM UNNEST(GENERATE_ARRAY(1, {rows})) AS n")
+        format!("SELECT {items} FROM UNNEST(GENERATE_ARRAY(1, {rows})) AS n WHERE EXISTS (SELECT COUNT(*) FROM t)")
     };
     let longest = format!("MAX(LENGTH(IF(n > 1, {text}, CAST(n AS STRING))))");
     assert_answers(
@@ -228,4 +229,13 @@ async fn a_large_constant_is_not_copied_beyond_the_batch_limit() {
         ],
     )
     .await;
+}
+
+/// The rows share the constant until they leave the engine, and then come in small pages.
+#[tokio::test]
+async fn a_large_constant_leaves_in_small_pages() {
+    let sql = "SELECT n, GENERATE_ARRAY(1, 17000) FROM UNNEST(GENERATE_ARRAY(1, 10000)) AS n";
+    let mut result = session().await.execute(sql).await.expect("it runs");
+    let first = result.next_batch().await.expect("it reads").expect("it has rows");
+    assert_eq!(first.len(), 2);
 }

@@ -113,3 +113,23 @@ async fn the_position_is_at_the_use_of_an_unknown_name() {
         assert_eq!(offset, marked.find('^'), "{marked}");
     }
 }
+
+/// Cloud Spanner reports `OUT_OF_RANGE` for the parameter, and `INVALID_ARGUMENT` for the literal.
+#[tokio::test]
+async fn text_that_is_no_date_is_a_bad_value_in_a_parameter() {
+    let database = database().await.1;
+    let mut session = database.session();
+    let script = "CREATE TABLE days (id DATE, day DATE) PRIMARY KEY (id);
+                  INSERT INTO days (id, day) VALUES ('2020-01-01', '2020-01-01')";
+    run_script(&mut session, script).await;
+    let text = sql::params(&[("p", "x".into())]);
+    for (filter, code) in [
+        ("id = @p", sql::Code::InvalidValue),
+        ("day = @p", sql::Code::InvalidValue),
+        ("day = 'y'", sql::Code::InvalidLiteral),
+    ] {
+        let parsed = database.parse(&format!("SELECT id FROM days WHERE {filter}")).expect(filter);
+        let rows = async { session.run_parsed(&parsed, &text).await?.try_collect().await };
+        assert_eq!(rows.await.expect_err(filter).code(), code, "{filter}");
+    }
+}

@@ -44,6 +44,9 @@ use tables::{Error, ErrorKind, Row};
 /// A run lets other tasks work after this many rows (Q10).
 const ROWS_PER_TURN: usize = 8_192;
 
+/// A page of the result ends with the row that reaches this size (Q5).
+const PAGE_BYTES: usize = 1 << 20;
+
 type Batches<'r> = BoxStream<'r, Result<Batch>>;
 
 /// The values of the outer columns.
@@ -123,7 +126,7 @@ impl Plan {
     /// # Errors
     /// An expression fails.
     pub fn evaluate(self: &Arc<Plan>, inputs: Inputs) -> Result<Vec<Row>> {
-        let mut rows = Run::new(self.clone(), Box::new(NoTables), inputs).rows().try_concat();
+        let mut rows = Run::new(self.clone(), Box::new(NoTables::default()), inputs).rows().try_concat();
         // Without tables, a run waits for nothing. It only pauses.
         loop {
             if let Poll::Ready(rows) =
@@ -150,14 +153,41 @@ impl Run {
         })
     }
 
-    /// Returns the result in pages, which may be empty.
+    /// Returns the result in pages. None is empty.
     pub fn rows(self: Arc<Run>) -> BoxStream<'static, Result<Vec<Row>>> {
         Box::pin(try_stream! {
             let mut batches = self.open(&self.plan.root, &[], Start::default());
+            let mut memory = self.reservation();
             while let Some(batch) = batches.try_next().await? {
-                yield batch.rows().map(|row| self.result(row)).collect();
+                let mut rows = batch.rows().peekable();
+                while rows.peek().is_some() {
+                    yield self.page(&mut rows, &mut memory)?;
+                }
             }
         })
+    }
+
+    /// Converts the next rows. They share their long values until now, so a page is cut by size.
+    fn page<'b>(
+        &self,
+        rows: &mut impl Iterator<Item = &'b [Datum]>,
+        memory: &mut memory::Reservation<'_>,
+    ) -> Result<Vec<Row>> {
+        // Whoever gives rows keeps all results.
+        if self.inputs.given.is_empty() {
+            memory.set(0)?;
+        }
+        let mut page = Vec::new();
+        let mut bytes = 0;
+        while bytes < PAGE_BYTES
+            && let Some(row) = rows.next()
+        {
+            let size: usize = self.plan.outputs.iter().map(|(slot, _)| row[*slot].size()).sum();
+            memory.grow(size)?;
+            bytes += size;
+            page.push(self.result(row));
+        }
+        Ok(page)
     }
 
     fn result(&self, row: &[Datum]) -> Row {

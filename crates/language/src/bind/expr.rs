@@ -1,7 +1,7 @@
 //! Binds the expressions that need a scope: names, parameters, subqueries and aggregates. The
 //! dialect binds all others.
 
-use super::{Binder, Form, Operand, Output, Relation, refusal, refuse_if};
+use super::{Binder, Form, Operand, Output, Relation, SUBQUERY_DEPTH_MAX, refusal, refuse_if};
 use crate::googlesql::conversions::{common_type, construct, convert};
 use crate::googlesql::{self, signature, syntax};
 use crate::parse::aggregates::is_aggregate;
@@ -12,7 +12,7 @@ use sqlparser::ast::{
     self, AccessExpr, DuplicateTreatment, FunctionArg, FunctionArgExpr, FunctionArgumentClause,
     FunctionArguments, Ident, NullTreatment,
 };
-use tables::Error;
+use tables::{Error, ErrorKind};
 use tables::internal::Result;
 
 /// The functions that may be called without parentheses.
@@ -88,7 +88,14 @@ impl Binder<'_> {
 
     /// `FOR UPDATE` does not reach a subquery in an expression (O23).
     fn subquery(&mut self, query: &ast::Query) -> Result<Relation> {
-        self.with_lock(self.least_lock(), |binder| binder.query(query))
+        if self.subquery_depth == SUBQUERY_DEPTH_MAX {
+            let message = format!("subqueries in expressions are nested more than {SUBQUERY_DEPTH_MAX} deep");
+            return Err(Error::new(ErrorKind::Limit, message));
+        }
+        self.subquery_depth += 1;
+        let relation = self.with_lock(self.least_lock(), |binder| binder.query(query));
+        self.subquery_depth -= 1;
+        relation
     }
 
     /// Binds a subquery with one column. Several columns become a STRUCT if the query asks for

@@ -43,6 +43,11 @@ use tables::{Code, Error, Field};
 /// The most uses of tables, views and `WITH` queries in a statement. Nesting can multiply them.
 const RELATIONS_MAX: usize = 1_000;
 
+/// The deepest nesting of subqueries in expressions.
+const SUBQUERY_DEPTH_MAX: usize = 16;
+/// The most parts in the type of a column. STRUCTs of STRUCTs can double them with each subquery.
+const TYPE_PARTS_MAX: usize = 10_000;
+
 /// What a statement is bound against.
 #[derive(Clone, Copy)]
 pub struct Environment<'e> {
@@ -121,6 +126,7 @@ pub(crate) struct Binder<'b> {
     is_for_update: bool,
     privileges: Privileges,
     relations: usize,
+    subquery_depth: usize,
 }
 
 /// Rows with the columns that a query returns.
@@ -166,6 +172,7 @@ impl<'b> Binder<'b> {
             is_for_update: false,
             privileges: Privileges::default(),
             relations: 0,
+            subquery_depth: 0,
         };
         binder.lock = binder.least_lock();
         binder

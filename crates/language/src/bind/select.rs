@@ -9,8 +9,9 @@
 
 use super::query::ordinal;
 use super::scope::{Level, Named};
-use super::{Binder, Form, Output, Relation, is_same, refusal, refuse_if};
+use super::{Binder, Form, Output, Relation, TYPE_PARTS_MAX, is_same, refusal, refuse_if};
 use engine::tree::{AggregateCall, Col, Expr, Rel, SortKey};
+use scalar::Type;
 use sqlparser::ast::{self, AccessExpr, Ident, SelectItem, SelectItemQualifiedWildcardKind};
 use std::collections::BTreeSet;
 use tables::Error;
@@ -246,6 +247,7 @@ impl Binder<'_> {
 
     fn item(&mut self, expr: &ast::Expr, name: Option<&Ident>) -> Result<Named> {
         let value = self.expr(expr)?;
+        refuse_if(parts_of(&value.expr.of) > TYPE_PARTS_MAX, "so large a STRUCT")?;
         let mut columns =
             self.levels.iter().flat_map(|level| &level.columns).filter(|of| of.proto.is_some());
         let proto = columns.find(|of| of.value.expr == value.expr).and_then(|of| of.proto.clone());
@@ -297,6 +299,21 @@ impl Binder<'_> {
         let found = items.iter().position(|of| of.has_name(&name.value));
         found.ok_or_else(|| self.unknown_column(std::slice::from_ref(name)))
     }
+}
+
+/// Counts the parts of a type, but stops soon after [`TYPE_PARTS_MAX`].
+fn parts_of(of: &Type) -> usize {
+    let mut open = vec![of];
+    let mut count = 0;
+    while count <= TYPE_PARTS_MAX
+        && let Some(part) = open.pop()
+    {
+        count += 1;
+        if let Type::Struct(fields) = part.element().unwrap_or(part) {
+            open.extend(fields.iter().map(|field| &field.of));
+        }
+    }
+    count
 }
 
 /// The name that GoogleSQL gives to an expression without an alias: that of its column or field.

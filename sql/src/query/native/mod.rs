@@ -22,7 +22,7 @@ use super::result::{ResultSet, RowStream, Tag};
 use super::scan::Reader;
 use engine::{Inputs, Plan, Run, Settings};
 use futures::stream::{self, BoxStream};
-use futures::{StreamExt, TryStreamExt, future};
+use futures::{StreamExt, TryStreamExt};
 use host::Transactional;
 use language::bind::{Bound, Privileges, ResultColumn};
 use scalar::Datum;
@@ -108,9 +108,8 @@ impl Program {
     }
 }
 
-/// The pages of a run that are not empty. A panic is a bug, and fails only the statement.
+/// The pages of a run. A panic is a bug, and fails only the statement.
 pub(crate) fn pages(run: Arc<Run>) -> BoxStream<'static, Result<Vec<Row>>> {
     let pages = AssertUnwindSafe(run.rows()).catch_unwind();
-    let pages = pages.map(|page| page.unwrap_or_else(|panic| Err(from_panic(&*panic))));
-    pages.try_filter(|page| future::ready(!page.is_empty())).boxed()
+    pages.map(|page| page.unwrap_or_else(|panic| Err(from_panic(&*panic)))).boxed()
 }
