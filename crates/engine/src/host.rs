@@ -5,8 +5,8 @@ use proto::request::LockMode;
 use proto::{GroupId, Key, KeyRange, Page, Value};
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
-use tables::{Error, ErrorKind};
 use tables::internal::{RangeRead, Result};
+use tables::{Error, ErrorKind};
 
 /// What one run of a plan needs: a transaction, memory and a stopwatch. A snapshot ignores the lock
 /// modes.

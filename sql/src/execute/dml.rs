@@ -301,7 +301,7 @@ impl<'c> Change<'c> {
                 }
                 rows
             }
-            search => self.found(&search, LockMode::Shared, written).await?,
+            search => self.found(&search, self.parsed.least_lock(), written).await?,
         };
         if let Some(row) = rows.first().filter(|row| row.len() != columns.len()) {
             return Err(wrong_count(insert, columns, row.len()));

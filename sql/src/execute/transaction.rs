@@ -15,6 +15,7 @@ use crate::query::native::Occasion;
 use crate::query::parsed::Parsed;
 use crate::query::profile::Profile;
 use crate::query::result::{ResultSet, Tag};
+use crate::query::route::{Route, route};
 use crate::query::scan::Reader;
 use crate::system::activity::{Active, Tag as RequestTag, Work};
 use crate::system::statements::Execution;
@@ -496,16 +497,17 @@ async fn run_query(
     query: &Query,
     tag: &RequestTag,
 ) -> Result<ResultSet> {
-    let Occasion { engine, params, .. } = occasion;
     let is_read_write = matches!(occasion.reader, Reader::ReadWrite(..));
-    let listed = || begin(engine, catalog, parsed, is_read_write, tag);
-    if let Some(program) = parsed.query_program(catalog, params, is_read_write)? {
-        // A read of one key is over before anybody could look for it.
-        let active = (!program.plan.reads_single_key()).then(listed);
-        return program.query(occasion, active).await;
-    }
+    let listed = || begin(occasion.engine, catalog, parsed, is_read_write, tag);
+    let planned = match route(&occasion, catalog, parsed, query, is_read_write).await? {
+        Route::Native(program) => {
+            // A read of one key is over before anybody could look for it.
+            let active = (!program.plan.reads_single_key()).then(listed);
+            return program.query(occasion, active).await;
+        }
+        Route::DataFusion(planned) => *planned,
+    };
     let active = listed();
-    let planned = engine.plan_kept(catalog, &occasion.reader, parsed, query, params).await?;
     let columns = planned.columns.clone();
     let profile = parsed.is_profiled.then(|| Profile::of_datafusion(planned.plan.clone()));
     let rows = planned.stream()?.holding(active);

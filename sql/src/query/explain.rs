@@ -1,10 +1,10 @@
 //! `EXPLAIN` for queries.
 
-use super::Params;
-use super::engine::Engine;
+use super::engine::Planned;
 use super::native::{Occasion, lines, pages};
 use super::parsed::Parsed;
 use super::result::{ResultSet, Tag};
+use super::route::{Route, route};
 use super::scan::Reader;
 use datafusion::physical_plan::display::DisplayableExecutionPlan;
 use futures::TryStreamExt;
@@ -21,16 +21,14 @@ pub(crate) async fn explain(
     parsed: &Parsed,
     query: &Query,
 ) -> Result<ResultSet> {
-    let Occasion { engine, reader, params, is_measured: analyze } = occasion;
-    let is_locking = matches!(reader, Reader::ReadWrite(..));
+    let analyze = occasion.is_measured;
     // `FOR UPDATE` runs only under locks, so that is the plan to show.
-    let shows_locks = is_locking || !analyze && parsed.is_for_update;
-    let Some(program) = parsed.query_program(catalog, params, shows_locks)? else {
-        return of_datafusion(engine, catalog, &reader, query, analyze, params)
-            .await
-            .map(result_of);
+    let shows_locks =
+        matches!(occasion.reader, Reader::ReadWrite(..)) || !analyze && parsed.is_for_update;
+    let run = match route(&occasion, catalog, parsed, query, shows_locks).await? {
+        Route::Native(program) => program.start(occasion, Vec::new()),
+        Route::DataFusion(planned) => return of_datafusion(*planned, analyze).await.map(result_of),
     };
-    let run = program.start(Occasion { engine, reader, params, is_measured: analyze }, Vec::new());
     if analyze {
         pages(run.clone()).try_for_each(|_| async { Ok(()) }).await?;
     }
@@ -38,15 +36,7 @@ pub(crate) async fn explain(
 }
 
 /// Returns the lines of DataFusion's plan.
-pub(crate) async fn of_datafusion(
-    engine: &Engine,
-    catalog: &Catalog,
-    reader: &Reader,
-    query: &Query,
-    analyze: bool,
-    params: &Params,
-) -> Result<Vec<String>> {
-    let planned = engine.plan(catalog, reader, query, params).await?;
+pub(crate) async fn of_datafusion(planned: Planned, analyze: bool) -> Result<Vec<String>> {
     let plan = planned.plan.clone();
     let text = if analyze {
         let mut result =

@@ -3,6 +3,7 @@
 //! ```text
 //! parsed        text → statement, cached by text
 //!   ├─ parameters      the types of parameters without a declared type
+//!   ├─ route    chooses the engine of a query
 //!   ├─ native   Meridian's own engine: statements, and the expressions of schemas
 //!   └─ engine   DataFusion: what the binder refuses, and snapshot queries of whole tables
 //!        ├─ template    logical plans with placeholders, kept between runs
@@ -27,6 +28,7 @@ pub(crate) mod parsed;
 pub(crate) mod profile;
 pub(crate) mod protos;
 pub mod result;
+pub(crate) mod route;
 pub mod rules;
 pub mod scan;
 pub(crate) mod stack;

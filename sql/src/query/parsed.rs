@@ -19,6 +19,7 @@ use engine::Settings;
 use language::bind::{self, Bound, Environment, Parameters};
 use parking_lot::Mutex;
 use proto::KeyRange;
+use proto::request::LockMode;
 use scalar::Zone;
 use sqlparser::ast::Expr;
 use std::ops::Deref;
@@ -294,6 +295,11 @@ impl Parsed {
             }
             _ => Error::unsupported(message),
         }
+    }
+
+    /// The locks for tables that the statement only reads.
+    pub(crate) fn least_lock(&self) -> LockMode {
+        if self.hints.locks_exclusively { LockMode::Exclusive } else { LockMode::Shared }
     }
 
     /// Returns the program of a query, or `None` if DataFusion is to run it.

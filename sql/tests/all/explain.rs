@@ -47,17 +47,27 @@ async fn plans_show_keys_and_groups() {
 async fn plans_show_locks_and_fit_a_terminal() {
     let mut s = flights().await;
     run_script(&mut s, "BEGIN").await;
-    let flights = "SELECT f.* FROM airlines a JOIN flights f USING (carrier) WHERE a.carrier = 'AA'";
+    let flights =
+        "SELECT f.* FROM airlines a JOIN flights f USING (carrier) WHERE a.carrier = 'AA'";
     let change = "UPDATE airlines SET name = 'x' WHERE carrier IN (SELECT carrier FROM flights WHERE carrier = 'UA')";
     for (sql, first, locks) in [
         (flights.to_owned(), "LookupJoin: inner", ["shared", "shared"]),
         (format!("{flights} FOR UPDATE"), "LookupJoin: inner", ["exclusive", "exclusive"]),
-        (format!("@{{LOCK_SCANNED_RANGES=exclusive}} {flights}"), "LookupJoin: inner", ["exclusive", "exclusive"]),
-        (flights.replace("JOIN", "JOIN @{JOIN_METHOD=HASH_JOIN}"), "HashJoin: inner", ["shared", "shared"]),
+        (
+            format!("@{{LOCK_SCANNED_RANGES=exclusive}} {flights}"),
+            "LookupJoin: inner",
+            ["exclusive", "exclusive"],
+        ),
+        (
+            flights.replace("JOIN", "JOIN @{JOIN_METHOD=HASH_JOIN}"),
+            "HashJoin: inner",
+            ["shared", "shared"],
+        ),
         (change.to_owned(), "Update: table=Airlines", ["exclusive", "shared"]),
     ] {
         let plan = result_text(&mut s, &format!("EXPLAIN {sql}")).await;
-        let found: Vec<&str> = plan.lines().filter_map(|line| Some(line.split_once("lock=")?.1)).collect();
+        let found: Vec<&str> =
+            plan.lines().filter_map(|line| Some(line.split_once("lock=")?.1)).collect();
         assert_eq!(found, locks, "{plan}");
         assert!(plan.starts_with(first), "{plan}");
         assert!(plan.lines().all(|line| line.chars().count() <= 100), "{plan}");
@@ -65,14 +75,20 @@ async fn plans_show_locks_and_fit_a_terminal() {
     let changed = "SELECT COUNT(*) FROM airlines WHERE name = 'x'";
     assert_eq!(result_text(&mut s, changed).await, "0");
     let plan = result_text(&mut s, &format!("EXPLAIN ANALYZE {change}")).await;
-    assert!(plan.starts_with("Update: table=Airlines, rows=1\n") && plan.contains("requests=1"), "{plan}");
+    assert!(
+        plan.starts_with("Update: table=Airlines, rows=1\n") && plan.contains("requests=1"),
+        "{plan}"
+    );
     assert_eq!(result_text(&mut s, changed).await, "1");
 }
 
 #[tokio::test]
 async fn a_read_only_transaction_refuses_for_update() {
     let refused = result_text(&mut flights().await, "SELECT name FROM airlines FOR UPDATE").await;
-    assert!(refused.starts_with("Unsupported: FOR UPDATE needs a read-write transaction"), "{refused}");
+    assert!(
+        refused.starts_with("Unsupported: FOR UPDATE needs a read-write transaction"),
+        "{refused}"
+    );
 }
 
 const PLAYERS: &str = "

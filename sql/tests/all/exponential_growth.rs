@@ -214,7 +214,9 @@ async fn a_large_constant_is_not_copied_beyond_the_batch_limit() {
     let (text, array) = ("REPEAT('x', 140000)", "GENERATE_ARRAY(1, 17000)");
     let subquery = format!("ARRAY(SELECT x FROM UNNEST({array}) AS x)");
     let over = |rows: usize, items: &str| {
-        format!("SELECT {items} FROM UNNEST(GENERATE_ARRAY(1, {rows})) AS n WHERE EXISTS (SELECT COUNT(*) FROM t)")
+        format!(
+            "SELECT {items} FROM UNNEST(GENERATE_ARRAY(1, {rows})) AS n WHERE EXISTS (SELECT COUNT(*) FROM t)"
+        )
     };
     let longest = format!("MAX(LENGTH(IF(n > 1, {text}, CAST(n AS STRING))))");
     assert_answers(

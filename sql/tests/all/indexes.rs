@@ -37,12 +37,9 @@ async fn queries_use_indexes() {
         ("SELECT id, score FROM users WHERE city = 'Oslo'", "index=ByCity, "),
         ("SELECT note FROM users WHERE city = 'Oslo'", "index=ByCity then rows, "),
         ("SELECT id FROM users WHERE city > 'M'", "index=ByCity, "),
-        ("SELECT note FROM users WHERE city > 'M'", "table=users, columns"),
+        ("SELECT note FROM users WHERE city > 'M'", "index=ByCity then rows, "),
         ("SELECT note FROM users WHERE city BETWEEN 'M' AND 'N'", "index=ByCity then rows, "),
-        (
-            "SELECT id FROM users WHERE city = 'Oslo' AND id = 1",
-            "table=users, columns=[id, city], keys=(1)",
-        ),
+        ("SELECT id FROM users WHERE city = 'Oslo' AND id = 1", "PointRead: table=users, key=(1)"),
         (
             "SELECT score FROM users WHERE city = 'Oslo' AND id > 1",
             "keys=[(Oslo, 2), after (Oslo))",

@@ -12,9 +12,10 @@ async fn a_profile_has_the_figures_of_the_only_run() {
     run_script(&mut database.session(), script).await;
     let snapshot = database.read_only(TimestampBound::Strong).await.expect("it begins");
     let none = params(&[]);
-    for (query, answer, scanned) in
-        [("SELECT SUM(n) FROM t", "60", 3), ("SELECT n FROM t WHERE id = 2", "20", 1)]
-    {
+    for (query, answer, scanned, step) in [
+        ("SELECT SUM(n) FROM t", "60", 3, "  TabletScan: table=t, "),
+        ("SELECT n FROM t WHERE id = 2", "20", 1, "PointRead: table=t, "),
+    ] {
         let before = database.rows_read();
         let result = snapshot.profile(query, &none).await.expect("valid");
         let profile = result.profile().expect("it was asked for");
@@ -22,9 +23,11 @@ async fn a_profile_has_the_figures_of_the_only_run() {
         assert_eq!(database.rows_read() - before, scanned as u64);
         let steps = profile.steps();
         let scan = steps.last().expect("a step");
-        assert!(scan.line.contains("  TabletScan: table=t, "), "{steps:?}");
+        assert!(scan.line.contains(step), "{steps:?}");
         assert_eq!((steps[0].rows, scan.rows), (Some(1), Some(scanned)), "{steps:?}");
-        assert!(scan.latency.is_some() && scan.compute.is_none(), "{steps:?}");
+        assert!(scan.latency.is_some(), "{steps:?}");
+        // DataFusion does not measure the processor time of a scan.
+        assert_eq!(scan.compute.is_some(), step.starts_with("PointRead"), "{steps:?}");
         let plain = snapshot.query(query, &none).await.expect("valid");
         assert!(plain.profile().is_none());
         assert_eq!(text(plain).await.expect("rows"), answer);

@@ -45,8 +45,8 @@ async fn a_join_hashes_the_smaller_table() {
     for join in ["middle JOIN large USING (id)", "large JOIN middle USING (id)"] {
         assert_eq!(hashed(&mut s, join).await, "middle", "{join}");
     }
-    // A filter on the key limits the number of rows.
-    let join = "middle JOIN (SELECT id FROM large WHERE id IN (1, 2)) USING (id)";
+    // A filter on the key limits the number of rows. No key of `middle` serves the join.
+    let join = "middle JOIN (SELECT n FROM large WHERE id IN (1, 2)) USING (n)";
     assert_eq!(hashed(&mut s, join).await, "large");
 }
 

@@ -26,12 +26,12 @@ const STEP: &str = "SubqueryForEachRow";
 const ORDERS_LATER: &str =
     "EXISTS (SELECT day FROM orders WHERE day > c.since EXCEPT DISTINCT SELECT c.id)";
 
-/// Checks the answers, and that each query uses the step.
+/// Checks the answers, and that each query uses the step, or its counterpart in our own engine.
 async fn assert_answers_per_row(session: &mut Session, expected: &[(&str, &str)]) {
     assert_answers(session, expected).await;
     for (query, _) in expected {
         let plan = result_text(session, &format!("EXPLAIN {query}")).await;
-        assert!(plan.contains(STEP), "{query}: {plan}");
+        assert!(plan.contains(STEP) || plan.contains("Subquery: for each"), "{query}: {plan}");
     }
 }
 

@@ -113,9 +113,10 @@ async fn spanner_sys_shows_running_queries_and_transactions() {
     )
     .await;
     assert_answers!(s, transactions => "1");
-    let reading = other.execute("SELECT id + 1 FROM t").await.expect("reads");
+    let long = "SELECT id + n FROM t, UNNEST(GENERATE_ARRAY(1, 5000)) AS n";
+    let reading = other.execute(long).await.expect("reads");
     assert_answers!(s, "SELECT text, transaction_type FROM spanner_sys.oldest_active_queries LIMIT 1" =>
-        "SELECT id + 1 FROM t|READ_WRITE");
+        &format!("{long}|READ_WRITE")[..]);
     drop(reading);
     run_script(&mut other, "ROLLBACK").await;
     assert_answers!(s, transactions => "0", queries => &format!("{queries}|READ_ONLY")[..]);

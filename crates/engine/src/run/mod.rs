@@ -39,7 +39,7 @@ use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 use tables::internal::Result;
-use tables::{Error, ErrorKind, Row};
+use tables::{Error, Row};
 
 /// A run lets other tasks work after this many rows (Q10).
 const ROWS_PER_TURN: usize = 8_192;
@@ -92,7 +92,7 @@ pub struct Run {
     cells: Box<[Cell]>,
     /// The number of seeds that have been drawn.
     seeds: AtomicU64,
-    /// The rows since the last pause.
+    /// The rows that it has worked on.
     work: AtomicUsize,
     /// The number of spans that have been locked in each table, by the table's id.
     locked: Mutex<BTreeMap<u32, usize>>,
@@ -126,7 +126,8 @@ impl Plan {
     /// # Errors
     /// An expression fails.
     pub fn evaluate(self: &Arc<Plan>, inputs: Inputs) -> Result<Vec<Row>> {
-        let mut rows = Run::new(self.clone(), Box::new(NoTables::default()), inputs).rows().try_concat();
+        let mut rows =
+            Run::new(self.clone(), Box::new(NoTables::default()), inputs).rows().try_concat();
         // Without tables, a run waits for nothing. It only pauses.
         loop {
             if let Poll::Ready(rows) =
@@ -151,6 +152,11 @@ impl Run {
             locked: Mutex::default(),
             figures: Mutex::default(),
         })
+    }
+
+    /// Whether the run has worked so long that it has let other tasks work.
+    pub fn is_long(&self) -> bool {
+        self.work.load(Relaxed) >= ROWS_PER_TURN
     }
 
     /// Returns the result in pages. None is empty.
@@ -256,10 +262,10 @@ impl Run {
 
     /// Counts work, and lets other tasks run after enough of it.
     async fn pause(&self, rows: usize) {
-        if self.work.fetch_add(rows + 1, Relaxed) < ROWS_PER_TURN {
+        let before = self.work.fetch_add(rows + 1, Relaxed);
+        if before / ROWS_PER_TURN == (before + rows + 1) / ROWS_PER_TURN {
             return;
         }
-        self.work.store(0, Relaxed);
         let mut has_paused = false;
         future::poll_fn(|context| {
             if std::mem::replace(&mut has_paused, true) {
@@ -353,7 +359,7 @@ impl Run {
         let count = self.constant(code, outer).await?;
         let rows = count.int().ok().and_then(|rows| usize::try_from(rows).ok());
         let message = || format!("{clause} must not be negative or NULL, but is {count}");
-        rows.map(Some).ok_or_else(|| Error::new(ErrorKind::OutOfRange, message()))
+        rows.map(Some).ok_or_else(|| Error::new(tables::Code::InvalidArgument, message()))
     }
 
     fn union<'r>(

@@ -19,6 +19,8 @@ use tables::{Error, ErrorKind};
 
 /// The number of spans in one request.
 const SPANS_MAX: usize = 1_024;
+/// A request counts as the work of this many rows.
+const REQUEST_ROWS: usize = 64;
 /// After a statement has locked this many spans of a table, it locks the whole table. A
 /// transaction may hold only 100,000 locks in a group.
 const LOCKS_TO_ESCALATE: usize = 20_000;
@@ -121,7 +123,7 @@ impl<'r> Cursor<'r> {
             self.look_up(&mut found).await?;
         }
         self.run.host.count_rows(found.batch.len());
-        self.run.pause(rows).await;
+        self.run.pause(found.batch.len() + REQUEST_ROWS).await;
         Ok(Some(found.batch))
     }
 

@@ -12,8 +12,8 @@ use sqlparser::ast::{
     self, AccessExpr, DuplicateTreatment, FunctionArg, FunctionArgExpr, FunctionArgumentClause,
     FunctionArguments, Ident, NullTreatment,
 };
-use tables::{Error, ErrorKind};
 use tables::internal::Result;
+use tables::{Error, ErrorKind};
 
 /// The functions that may be called without parentheses.
 const BARE_FUNCTIONS: [&str; 3] = ["CURRENT_DATE", "CURRENT_TIME", "CURRENT_TIMESTAMP"];
@@ -89,7 +89,8 @@ impl Binder<'_> {
     /// `FOR UPDATE` does not reach a subquery in an expression (O23).
     fn subquery(&mut self, query: &ast::Query) -> Result<Relation> {
         if self.subquery_depth == SUBQUERY_DEPTH_MAX {
-            let message = format!("subqueries in expressions are nested more than {SUBQUERY_DEPTH_MAX} deep");
+            let message =
+                format!("subqueries in expressions are nested more than {SUBQUERY_DEPTH_MAX} deep");
             return Err(Error::new(ErrorKind::Limit, message));
         }
         self.subquery_depth += 1;

@@ -4,7 +4,6 @@ use super::privileges::Origin;
 use super::scope::{Level, Named, only};
 use super::{Binder, Output, Relation, is_same, refusal, refuse_if};
 use crate::googlesql::{conversions, syntax};
-use crate::parse::expression::name_of;
 use crate::parse::hints::{self, StatementHints};
 use crate::parse::{Ast, parse_with_hints, position};
 use engine::tree::{Expr, ExprKind, Join, JoinHints, JoinKind, Rel, Scan, ScanColumn};
@@ -77,7 +76,7 @@ impl Binder<'_> {
                 sample: None,
                 index_hints,
             } if with_hints.is_empty() && partitions.is_empty() && index_hints.is_empty() => self
-                .named(&name_of(name), alias_of(alias)?)
+                .named(&marked_name(name), alias_of(alias)?)
                 .map_err(|error| error.at(position(name.span()))),
             TableFactor::Derived { lateral: false, subquery, alias, sample: None } => {
                 source_of(self.query(subquery)?, alias_of(alias)?.unwrap_or_default())
@@ -313,6 +312,12 @@ impl Binder<'_> {
         self.note_use(&found);
         Ok(found)
     }
+}
+
+/// A dotted name, with the mark of `FORCE_INDEX` if it has one.
+fn marked_name(name: &ast::ObjectName) -> String {
+    let parts = name.0.iter().filter_map(|part| Some(&part.as_ident()?.value[..]));
+    parts.collect::<Vec<&str>>().join(".")
 }
 
 fn has_array(item: &ast::TableWithJoins) -> bool {

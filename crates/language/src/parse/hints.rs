@@ -188,7 +188,11 @@ pub(super) fn take(mut tokens: Vec<TokenWithSpan>) -> Result<(Vec<TokenWithSpan>
         let place = kept.iter().rposition(|token| matches!(token.token, Token::Word(_)));
         // A statement may ask for the primary keys of all its tables. That concerns only speed.
         let is_base = |index: &String| index.eq_ignore_ascii_case(BASE_TABLE);
-        if place.is_none() && hints.index.as_ref().is_none_or(is_base) {
+        let is_prefix = |token: &TokenWithSpan| match &token.token {
+            Token::Word(word) => matches!(word.keyword, Keyword::EXPLAIN | Keyword::ANALYZE),
+            _ => true,
+        };
+        if kept.iter().all(is_prefix) && hints.index.as_ref().is_none_or(is_base) {
             found.all_joins = hints.join;
             found.locks_exclusively = hints.locks_exclusively;
             of_statement = hints;

@@ -159,9 +159,8 @@ impl<'s> Statement<'s> {
             _ if self.catalog.rights.is_some() => Vec::new(),
             Search::DataFusion(query) => {
                 let Occasion { engine, reader, params, .. } = occasion;
-                let lines =
-                    explain::of_datafusion(engine, self.catalog, &reader, &query, false, params)
-                        .await?;
+                let planned = engine.plan(self.catalog, &reader, &query, params).await?;
+                let lines = explain::of_datafusion(planned, false).await?;
                 lines.into_iter().map(|line| format!("  {line}")).collect()
             }
             Search::RowByRow(rows) => vec![format!("  Values: count={}", rows.len())],

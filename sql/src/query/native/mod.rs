@@ -21,13 +21,15 @@ use super::profile::Profile;
 use super::result::{ResultSet, RowStream, Tag};
 use super::scan::Reader;
 use engine::{Inputs, Plan, Run, Settings};
+use futures::StreamExt;
 use futures::stream::{self, BoxStream};
-use futures::{StreamExt, TryStreamExt};
 use host::Transactional;
 use language::bind::{Bound, Privileges, ResultColumn};
 use scalar::Datum;
+use std::future::poll_fn;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
+use std::task::Poll;
 use tables::internal::Result;
 use tables::{Field, Row};
 
@@ -94,18 +96,29 @@ impl Program {
         let is_measured = occasion.is_measured;
         let run = self.start(occasion, Vec::new());
         let profile = is_measured.then(|| Profile::of_run(run.clone(), is_locking));
-        let mut pages = pages(run);
-        let first = pages.try_next().await?.unwrap_or_default();
-        let second = if first.is_empty() { None } else { pages.try_next().await? };
-        let rows = match second {
-            None => RowStream::Ready(first),
-            Some(second) => {
-                RowStream::Pages(stream::iter([Ok(first), Ok(second)]).chain(pages).boxed())
-            }
-        };
+        let rows = begin(run).await?;
         let result = ResultSet::of_query(Tag::Select, self.fields(), rows.holding(held));
         Ok(result.with_unnamed(self.unnamed()).with_profile(profile))
     }
+}
+
+/// Runs a query until it ends, or until it turns out to be long. Its reader then runs the rest, and
+/// can stop it by dropping the rows.
+async fn begin(run: Arc<Run>) -> Result<RowStream> {
+    let mut rest = pages(run.clone());
+    let mut first = Vec::new();
+    while first.len() < 2 {
+        let next = poll_fn(|context| match rest.poll_next_unpin(context) {
+            Poll::Pending if run.is_long() => Poll::Ready(None),
+            polled => polled.map(Some),
+        });
+        match next.await {
+            Some(Some(page)) => first.push(page?),
+            Some(None) => return Ok(RowStream::Ready(first.pop().unwrap_or_default())),
+            None => break,
+        }
+    }
+    Ok(RowStream::Pages(stream::iter(first).map(Ok).chain(rest).boxed()))
 }
 
 /// The pages of a run. A panic is a bug, and fails only the statement.
