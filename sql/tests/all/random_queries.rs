@@ -24,7 +24,7 @@ async fn random_queries_have_the_right_answers() {
 }
 
 /// The number of examples that only DataFusion answers. It may only fall.
-const REFUSED_MAX: usize = 12;
+const REFUSED_MAX: usize = 8;
 
 #[tokio::test]
 async fn the_own_engine_refuses_no_more_examples() {
