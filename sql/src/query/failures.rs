@@ -51,7 +51,7 @@ pub(crate) fn repeats_name(error: &DataFusionError) -> bool {
 }
 
 /// Adds a function's signatures as a hint, if the error is about its arguments and has no hint yet.
-fn with_signatures(error: Error) -> Error {
+pub(crate) fn with_signatures(error: Error) -> Error {
     let name = error.object().map(|(_, name)| name).filter(|_| error.code() == Code::Type);
     match name.and_then(accepted) {
         Some(hint) if error.hint().is_none() => error.with_hint(hint),

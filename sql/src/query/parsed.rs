@@ -3,7 +3,7 @@
 use super::counters;
 use super::dialect::sequences;
 use super::engine::Engine;
-use super::failures::from_panic;
+use super::failures::{from_panic, with_signatures};
 use super::native::{Cache, Choice, Part, Program};
 use super::result::Tag;
 use super::stack;
@@ -368,7 +368,9 @@ impl Parsed {
                 bind(Environment { catalog, zone: zone.as_ref(), parameters, hints: &self.hints })?;
             Program::new(bound, used, settings)
         });
-        stack::parsing(|| catch_unwind(compile)).unwrap_or_else(|panic| Err(from_panic(&*panic)))
+        stack::parsing(|| catch_unwind(compile))
+            .unwrap_or_else(|panic| Err(from_panic(&*panic)))
+            .map_err(with_signatures)
     }
 
     /// Turns a refusal into `None`, so that DataFusion runs the statement or explains its fault. The

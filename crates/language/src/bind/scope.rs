@@ -5,6 +5,7 @@ use super::privileges::Origin;
 use super::{Binder, Operand, is_same};
 use crate::parse::position;
 use engine::tree::{AggregateCall, Col, Expr};
+use scalar::Type;
 use sqlparser::ast::Ident;
 use tables::internal::Result;
 use tables::{Code, Error, nearest};
@@ -76,7 +77,10 @@ impl Level {
                 return Ok(Some((found, 2)));
             }
         }
-        let is_meant = |of: &&Named| !of.needs_table && of.has_name(first);
+        // Only a JSON column has members, so any other name before a column is that of the table.
+        let is_table =
+            |of: &Named| self.takes_any_table && path.len() > 1 && of.value.expr.of != Type::Json;
+        let is_meant = |of: &&Named| !of.needs_table && of.has_name(first) && !is_table(of);
         for names in [&self.aliases, &self.columns] {
             if let Some(found) = only(names.iter().filter(is_meant), &path[0])? {
                 return Ok(Some((found, 1)));

@@ -4,6 +4,7 @@ use super::{Ambient, Program};
 use crate::parser::hints::StatementHints;
 use crate::parser::{self, Ast};
 use crate::query::engine::Engine;
+use crate::query::failures::with_signatures;
 use crate::query::functions::pending;
 use crate::query::{NO_PARAMS, Params, stack};
 use engine::{Inputs, Settings};
@@ -99,7 +100,7 @@ impl Stored {
             bind::over_rows(of, &given, &[], &values)
         });
         // A position would refer to the stored text, and not to the statement.
-        let (bound, used) = bound.map_err(Error::without_position)?;
+        let (bound, used) = bound.map_err(|error| with_signatures(error).without_position())?;
         let mut is_volatile = false;
         bound.tree.rel.each_expr(&mut |expr| is_volatile |= expr.is_volatile());
         let types = bound.columns.iter().map(|column| Some(column.field.data_type)).collect();
