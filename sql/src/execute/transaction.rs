@@ -499,15 +499,17 @@ async fn run_query(
 ) -> Result<ResultSet> {
     let is_read_write = matches!(occasion.reader, Reader::ReadWrite(..));
     let listed = || begin(occasion.engine, catalog, parsed, is_read_write, tag);
+    if let Some(program) = parsed.query_program(catalog, occasion.params, is_read_write)? {
+        // A read of one key is over before anybody could look for it.
+        let active = (!program.plan.reads_single_key()).then(listed);
+        return program.query(occasion, active).await;
+    }
+    // DataFusion reads system tables while it plans, and they list this query too.
+    let active = listed();
     let planned = match route(&occasion, catalog, parsed, query, is_read_write).await? {
-        Route::Native(program) => {
-            // A read of one key is over before anybody could look for it.
-            let active = (!program.plan.reads_single_key()).then(listed);
-            return program.query(occasion, active).await;
-        }
+        Route::Native(program) => return program.query(occasion, active).await,
         Route::DataFusion(planned) => *planned,
     };
-    let active = listed();
     let columns = planned.columns.clone();
     let profile = parsed.is_profiled.then(|| Profile::of_datafusion(planned.plan.clone()));
     let rows = planned.stream()?.holding(active);

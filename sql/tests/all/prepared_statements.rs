@@ -126,6 +126,7 @@ async fn text_that_is_no_date_is_a_bad_value_in_a_parameter() {
     for (filter, code) in [
         ("id = @p", sql::Code::InvalidValue),
         ("day = @p", sql::Code::InvalidValue),
+        ("day = @p AND id = '1999-01-01'", sql::Code::InvalidValue),
         ("day = 'y'", sql::Code::InvalidLiteral),
     ] {
         let parsed = database.parse(&format!("SELECT id FROM days WHERE {filter}")).expect(filter);

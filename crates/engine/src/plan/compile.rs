@@ -6,6 +6,7 @@ use super::estimate::{Estimate, Goal};
 use super::node::{Call, Code, Subplan, SubplanResult};
 use super::order::one;
 use crate::tree::{Col, Expr, ExprKind, Subquery, SubqueryKind};
+use scalar::functions::casts::READ;
 use scalar::functions::operators::ARRAY;
 use scalar::{Datum, Volatility};
 use std::sync::Arc;
@@ -76,7 +77,13 @@ impl Planner {
                     None => (code, false),
                 });
             }
-            ExprKind::Call(function, _) | ExprKind::SafeCall(function, _) => {
+            ExprKind::Call(function, of) | ExprKind::SafeCall(function, of) => {
+                if let [Expr { kind: ExprKind::Parameter(index), .. }] = of[..]
+                    && **function == READ
+                    && matches!(expr.kind, ExprKind::Call(..))
+                {
+                    self.readings.insert(index, expr.clone());
+                }
                 function.volatility != Volatility::Volatile
             }
             _ => true,

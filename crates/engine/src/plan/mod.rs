@@ -33,12 +33,12 @@ pub use settings::{Rule, Settings};
 use crate::tree::{Col, Expr, Rel, Subquery, Tree};
 use condition::{Condition, split};
 use estimate::{Estimate, Goal};
-use node::{Node, Operator, Sorted, Subplan};
+use node::{Code, Node, Operator, Sorted, Subplan};
 use scalar::{Type, Zone};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use tables::internal::Result;
-use tables::{Code, Error};
+use tables::{Error, ErrorKind};
 
 /// After this many steps the planner stops comparing alternatives (Q10).
 const STEPS_TO_COMPARE: usize = 5_000;
@@ -51,6 +51,8 @@ pub struct Plan {
     pub(crate) root: Arc<Node>,
     /// The position in the root's rows, and the type, of each result column.
     pub(crate) outputs: Vec<(usize, Type)>,
+    /// Reads the parameters that are text for another type, so that bad text fails without a row.
+    pub(crate) readings: Vec<Code>,
     pub(crate) names: Vec<String>,
     pub(crate) zone: Option<Zone>,
     /// The number of values that a run computes only once.
@@ -70,17 +72,21 @@ impl Plan {
             settings,
             subplans: BTreeMap::new(),
             hints: BTreeMap::new(),
+            readings: BTreeMap::new(),
             nodes: 0,
             cells: 0,
             steps: 0,
             is_repeated: false,
         };
         let root = planner.plan(&tree.rel, Vec::new(), Goal::ALL)?;
+        let readings = std::mem::take(&mut planner.readings);
+        let readings = planner.compile_all(readings.values(), &[])?;
         let output = |(column, of): (Col, Type)| Ok((root.slot(column)?, of));
         Ok(Plan {
             outputs: tree.outputs.into_iter().map(output).collect::<Result<_>>()?,
             scans_whole_table: root.scans_whole_table(),
             root,
+            readings,
             names: tree.names,
             zone: tree.zone,
             cells: planner.cells,
@@ -107,6 +113,8 @@ struct Planner {
     subplans: BTreeMap<usize, (Arc<Subquery>, Arc<Subplan>)>,
     /// What [`derive`] has found for each `EXISTS`, by its address.
     hints: BTreeMap<usize, Option<Condition>>,
+    /// See [`Plan::readings`]. The key is the position of the parameter.
+    readings: BTreeMap<usize, Expr>,
     nodes: usize,
     cells: usize,
     steps: usize,
@@ -165,7 +173,7 @@ impl Planner {
             return Ok(());
         }
         let message = format!("planning the statement takes more than {STEPS_MAX} steps");
-        Err(Error::new(Code::Limit, message).with_hint("nest fewer joins and subqueries"))
+        Err(Error::new(ErrorKind::Limit, message).with_hint("nest fewer joins and subqueries"))
     }
 
     fn may_compare(&self) -> bool {

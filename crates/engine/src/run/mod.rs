@@ -162,6 +162,7 @@ impl Run {
     /// Returns the result in pages. None is empty.
     pub fn rows(self: Arc<Run>) -> BoxStream<'static, Result<Vec<Row>>> {
         Box::pin(try_stream! {
+            self.constants(&self.plan.readings, &[]).await?;
             let mut batches = self.open(&self.plan.root, &[], Start::default());
             let mut memory = self.reservation();
             while let Some(batch) = batches.try_next().await? {
@@ -359,7 +360,7 @@ impl Run {
         let count = self.constant(code, outer).await?;
         let rows = count.int().ok().and_then(|rows| usize::try_from(rows).ok());
         let message = || format!("{clause} must not be negative or NULL, but is {count}");
-        rows.map(Some).ok_or_else(|| Error::new(tables::Code::InvalidArgument, message()))
+        rows.map(Some).ok_or_else(|| Error::new(tables::ErrorKind::OutOfRange, message()))
     }
 
     fn union<'r>(
