@@ -3,7 +3,7 @@
 
 use crate::functions::out_of_range;
 use crate::{Datum, Function};
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use core::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use tables::Error;
 use tables::internal::Result;
 
