@@ -331,7 +331,7 @@ impl<'c> Change<'c> {
                 let mut query = template("SELECT 1")?;
                 select_of(&mut query)?.projection =
                     values.enumerate().map(|(index, of)| aliased((index, &*of))).collect();
-                Search::DataFusion(std::borrow::Cow::Owned(query))
+                Search::DataFusion(Box::new(std::borrow::Cow::Owned(query)))
             }
         };
         let mut rows = self.found(&search, LockMode::Shared, Written::default()).await?;

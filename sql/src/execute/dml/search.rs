@@ -21,7 +21,7 @@ use tables::internal::Result;
 /// How a change finds its rows.
 pub(super) enum Search<'s> {
     Native(Arc<Program>),
-    DataFusion(Cow<'s, Query>),
+    DataFusion(Box<Cow<'s, Query>>),
     /// Rows of `VALUES`, of which the binder has refused some.
     RowByRow(&'s [Vec<Expr>]),
 }
@@ -62,7 +62,9 @@ impl<'s> Statement<'s> {
         };
         Ok(match (program, &insert.source) {
             (Some(program), _) => Search::Native(program),
-            (None, InsertSource::Query(query)) => Search::DataFusion(Cow::Borrowed(query)),
+            (None, InsertSource::Query(query)) => {
+                Search::DataFusion(Box::new(Cow::Borrowed(query)))
+            }
             (None, InsertSource::Values(rows)) => Search::RowByRow(rows),
         })
     }
@@ -96,7 +98,7 @@ impl<'s> Statement<'s> {
         select_of(&mut query)?
             .projection
             .extend(values.enumerate().map(|(index, expr)| aliased((index, &*expr))));
-        Ok(Search::DataFusion(Cow::Owned(query)))
+        Ok(Search::DataFusion(Box::new(Cow::Owned(query))))
     }
 
     /// Each row has the values of the returned columns.
@@ -118,7 +120,7 @@ impl<'s> Statement<'s> {
             SelectItem::UnnamedExpr(qualified(target.alias, &table.columns()[*position]))
         };
         select_of(&mut query)?.projection = needed.iter().map(column).collect();
-        Ok((Search::DataFusion(Cow::Owned(query)), needed))
+        Ok((Search::DataFusion(Box::new(Cow::Owned(query))), needed))
     }
 
     fn target<'t>(
