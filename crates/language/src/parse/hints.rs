@@ -1,7 +1,7 @@
 //! Query hints. `FORCE_INDEX`, `JOIN_METHOD`, `FORCE_JOIN_ORDER` and `LOCK_SCANNED_RANGES` take
 //! effect, and the others are ignored.
 //!
-//! The `FORCE_INDEX` index is appended to the table name, separated by a [character](MARK) that
+//! The `FORCE_INDEX` index is appended to the table name, separated by a character that
 //! never occurs in names. A table without an alias is aliased to its original name, so that the
 //! rest of the query can still refer to its columns.
 
@@ -135,7 +135,7 @@ pub fn has_all_rights(name: &str) -> bool {
     name.ends_with(DEFINER)
 }
 
-/// Appends [`MARK`] to a table name, unless the name already contains it. A marked name always
+/// Appends `MARK` to a table name, unless the name already contains it. A marked name always
 /// refers to the real table, even if a `WITH` clause defines the same name.
 pub fn plain(name: &str) -> String {
     if name.contains(MARK) { name.to_owned() } else { format!("{name}{MARK}") }
