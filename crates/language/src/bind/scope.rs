@@ -69,7 +69,8 @@ impl Level {
     }
 
     /// Resolves the start of a path. Also returns the number of names that this takes.
-    fn find(&self, path: &[Ident]) -> Result<Option<(&Named, usize)>> {
+    fn find(&self, path: &[Ident], binder: &Binder<'_>) -> Result<Option<(&Named, usize)>> {
+        let takes_any_table = self.takes_any_table && binder.subquery_depth == 0;
         let first = &path[0].value;
         if let Some(second) = path.get(1) {
             let is_meant = |of: &&Named| is_same(&of.table, first) && of.has_name(&second.value);
@@ -79,7 +80,7 @@ impl Level {
         }
         // Only a JSON column has members, so any other name before a column is that of the table.
         let is_table =
-            |of: &Named| self.takes_any_table && path.len() > 1 && of.value.expr.of != Type::Json;
+            |of: &Named| takes_any_table && path.len() > 1 && of.value.expr.of != Type::Json;
         let is_meant = |of: &&Named| !of.needs_table && of.has_name(first) && !is_table(of);
         for names in [&self.aliases, &self.columns] {
             if let Some(found) = only(names.iter().filter(is_meant), &path[0])? {
@@ -87,17 +88,17 @@ impl Level {
             }
         }
         if self.columns.iter().any(|of| is_same(&of.table, first)) {
-            return Err(self.unknown(path));
+            return Err(self.unknown(path, binder));
         }
         match path {
-            [_, rest @ ..] if self.takes_any_table && !rest.is_empty() => {
-                Ok(self.find(rest)?.map(|(found, count)| (found, count + 1)))
+            [_, rest @ ..] if takes_any_table && !rest.is_empty() => {
+                Ok(self.find(rest, binder)?.map(|(found, count)| (found, count + 1)))
             }
             _ => Ok(None),
         }
     }
 
-    fn unknown(&self, path: &[Ident]) -> Error {
+    fn unknown(&self, path: &[Ident], binder: &Binder<'_>) -> Error {
         if let [table, _, ..] = path
             && !self.takes_any_table
             && !self.columns.iter().any(|of| is_same(&of.table, &table.value))
@@ -110,8 +111,9 @@ impl Level {
         let shown = name.value.to_lowercase();
         let error = Error::new(Code::UnknownColumn, format!("column `{shown}` does not exist"));
         let error = error.with_column(&shown).at(position(path[0].span));
-        // A hint must not reveal a column to a role, and the binder does not know the role.
-        let known = self.columns.iter().filter(|of| of.origin.is_none());
+        // A hint must not reveal a column to a role.
+        let has_role = binder.environment.catalog.rights.is_some();
+        let known = self.columns.iter().filter(|of| of.origin.is_none() && !has_role);
         match nearest(&name.value, known.map(|of| &of.name[..])) {
             Some(meant) => error.with_hint(format!("did you mean `{meant}`?")),
             None => error,
@@ -138,7 +140,7 @@ impl Binder<'_> {
     pub(super) fn find(&mut self, path: &[Ident]) -> Result<Option<(Named, usize)>> {
         let mut found = None;
         for level in self.levels.iter().rev() {
-            found = level.find(path)?.map(|(named, count)| (named.clone(), count));
+            found = level.find(path, self)?.map(|(named, count)| (named.clone(), count));
             if found.is_some() {
                 break;
             }
@@ -154,7 +156,7 @@ impl Binder<'_> {
     }
 
     pub(super) fn unknown_column(&self, path: &[Ident]) -> Error {
-        self.levels.last().unwrap_or(&Level::default()).unknown(path)
+        self.levels.last().unwrap_or(&Level::default()).unknown(path, self)
     }
 
     /// Runs `bind` with one more level, and returns that level too.
