@@ -229,7 +229,7 @@ impl Printer<'_> {
             Code::Slot(_, column) | Code::Outer(column) => self.name(*column).to_owned(),
             Code::Parameter(index) => value_text(&self.run.inputs.parameters[*index]),
             Code::Literal(value) => value_text(value),
-            Code::Once(_, code) => self.code(code),
+            Code::Once(_, code) | Code::Try(code) => self.code(code),
             Code::Call(call) => match &call.arguments[..] {
                 [_, _]
                     if !call.function.name.starts_with(char::is_alphabetic)
@@ -259,6 +259,7 @@ impl Printer<'_> {
 
     fn operand(&self, code: &Code) -> String {
         match code {
+            Code::Try(code) => self.operand(code),
             Code::And(_) | Code::Or(_) => format!("({})", self.code(code)),
             Code::Call(call) if !call.function.name.starts_with(char::is_alphabetic) => {
                 format!("({})", self.code(code))

@@ -112,7 +112,8 @@ fn assert_backward(engine: &dyn Engine, group: GroupId, range: &KeyRange, at: Ti
 fn backward_pages_have_the_rows_of_forward_pages(engine: &dyn Engine) {
     let all: [&[u8]; 6] = [b"", b"a", b"a\0", b"b", b"c", b"\xff\xff"];
     // A cursor seeks instead of stepping if a key has hundreds of versions.
-    let version = |at: u64| put(G, b"b", at, (!at.is_multiple_of(3)).then_some(&at.to_be_bytes()[..]));
+    let version =
+        |at: u64| put(G, b"b", at, (!at.is_multiple_of(3)).then_some(&at.to_be_bytes()[..]));
     write(engine, &(1..700).map(version).collect::<Vec<_>>());
     write(engine, &all.map(|key| put(G, key, 700, Some(b"row"))));
     write(engine, &[put(G, b"c", 701, None), put(GroupId(2), b"", 1, Some(b"other"))]);

@@ -57,13 +57,16 @@ impl Planner {
         let is_gate =
             |of: &&Condition| of.may_move() && !of.uses_any(&own) && !of.expr.has_subquery();
         let gates: Vec<Condition> = conditions.iter().filter(is_gate).cloned().collect();
-        let is_ensured =
-            |of: &Condition| best.reads[0].ensured.iter().any(|own| std::ptr::eq(*own, &*of.expr));
+        // One key that fails widens the read to all rows.
+        let is_exact = !best.reads[0].values.iter().any(|value| value.can_fail());
+        let is_ensured = |of: &Condition| {
+            is_exact && best.reads[0].ensured.iter().any(|own| std::ptr::eq(*own, &*of.expr))
+        };
         let checked = conditions.iter().filter(|of| !is_gate(of) && !is_ensured(of));
         let checked: Vec<Condition> = checked.cloned().collect();
         let mut accesses = Vec::new();
         for Read { way, values, restriction, .. } in best.reads {
-            accesses.push(Access { way, values: self.compile_all(values, &[])?, restriction });
+            accesses.push(Access { way, values: self.compile_keys(values, &[])?, restriction });
         }
         let slots = columns.iter().map(|of| of.column).collect();
         let operator = Operator::Scan(node::Scan {
@@ -314,8 +317,8 @@ impl Planner {
         let (keys, probes): (Vec<&Expr>, Vec<&Expr>) = equalities.unzip();
         let columns = input.columns.clone();
         let estimate = Estimate::in_memory(input.estimate.rows.sqrt()).after(input.estimate);
-        let keys = self.compile_all(keys, &input.columns)?;
-        let table = Hashed { input, keys, probes: self.compile_all(probes, &[])? };
+        let keys = self.compile_keys(keys, &input.columns)?;
+        let table = Hashed { input, keys, probes: self.compile_keys(probes, &[])? };
         let operator = Operator::Spool { cell: self.new_cell(), table };
         let spool = self.node(operator, columns, Sorted::default(), estimate);
         self.filter(spool, if planted(Fault::Spool) { &[] } else { &each })

@@ -41,6 +41,15 @@ impl Planner {
         exprs.into_iter().map(|expr| self.compile(expr, slots)).collect()
     }
 
+    /// Compiles the values by which a scan or a hash table finds its rows.
+    pub(super) fn compile_keys(&mut self, keys: Vec<&Expr>, slots: &[Col]) -> Result<Vec<Code>> {
+        let compile = |key: &Expr| {
+            let code = self.compile(key, slots)?;
+            Ok(if key.can_fail() { Code::Try(Box::new(code)) } else { code })
+        };
+        keys.into_iter().map(compile).collect()
+    }
+
     /// Compiles the conditions that are no hints. Those that are cheap and safe come first (O3).
     pub(super) fn compile_conditions(
         &mut self,

@@ -77,6 +77,7 @@ impl Planner {
     ) -> Result<Arc<Node>> {
         let kind = self.kind_under(join, &conditions);
         if kind == JoinKind::Inner
+            && !needs_its_left_side(join)
             && join.hints == JoinHints::default()
             && self.has(Rule::JoinOrder)
         {
@@ -125,6 +126,7 @@ impl Planner {
             match side {
                 Rel::Join(inner)
                     if inner.hints == JoinHints::default()
+                        && !needs_its_left_side(inner)
                         && (self.kind_under(inner, conditions) == JoinKind::Inner
                             || planted(Fault::JoinOrder)) =>
                 {
@@ -314,6 +316,10 @@ impl Planner {
                 None => rest.push(condition.clone()),
             }
         }
+        // One key that fails pairs its row with all others.
+        if sides.0.iter().chain(&sides.1).any(|key| key.can_fail()) {
+            rest.clone_from(&shared);
+        }
         let columns = [&left.columns[..], &input.columns].concat();
         let estimate = left.estimate.hashing(input.estimate, !sides.0.is_empty());
         let sorted = match kind {
@@ -323,8 +329,8 @@ impl Planner {
                 Sorted { is_unique, ..left.sorted.clone() }
             }
         };
-        let keys = self.compile_all(sides.0, &input.columns)?;
-        let right = Hashed { input, keys, probes: self.compile_all(sides.1, &left.columns)? };
+        let keys = self.compile_keys(sides.0, &input.columns)?;
+        let right = Hashed { input, keys, probes: self.compile_keys(sides.1, &left.columns)? };
         let condition = self.compile_conditions(&rest, &columns)?;
         Ok(self.node(
             Operator::HashJoin { kind, left, right, condition },
@@ -333,6 +339,15 @@ impl Planner {
             estimate,
         ))
     }
+}
+
+/// Whether the right side uses the left rows and can fail. It must then see only those rows that
+/// the left side keeps (O3).
+fn needs_its_left_side(join: &Join) -> bool {
+    let mut can_fail = false;
+    join.right.each_expr(&mut |expr| can_fail |= expr.can_fail());
+    let outer = if can_fail { join.right.outer_columns() } else { Vec::new() };
+    !outer.is_empty() && !join.left.columns().is_disjoint(&outer.into_iter().collect())
 }
 
 /// The first of the plans with the lowest rank.

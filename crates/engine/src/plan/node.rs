@@ -174,6 +174,9 @@ pub(crate) enum Code {
     Literal(Datum),
     /// A value that is the same for all rows. A run computes it when it first needs it (O2).
     Once(usize, Box<Code>),
+    /// A key that is computed ahead of the conditions that protect it. If it fails, it matches every
+    /// row, and the condition that it came from decides later (O3).
+    Try(Box<Code>),
     Call(Box<Call>),
     Compare(Comparison, Box<[Code; 2]>),
     /// An array that is the same for all rows has a cell, which holds it as a hash set.
@@ -335,7 +338,9 @@ impl Code {
     pub fn operands(&self) -> &[Code] {
         match self {
             Code::Slot(..) | Code::Outer(_) | Code::Parameter(_) | Code::Literal(_) => &[],
-            Code::Once(_, one) | Code::IsNull(one) | Code::Not(one) => std::slice::from_ref(one),
+            Code::Once(_, one) | Code::Try(one) | Code::IsNull(one) | Code::Not(one) => {
+                std::slice::from_ref(one)
+            }
             Code::Call(call) => &call.arguments,
             Code::Compare(_, pair) | Code::In(_, pair) | Code::Let(_, pair) => &pair[..],
             Code::And(all) | Code::All(all) | Code::Or(all) => all,

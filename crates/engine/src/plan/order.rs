@@ -191,6 +191,8 @@ impl Planner {
         let Some(all) = calls.iter().map(extreme).collect::<Option<Vec<_>>>() else {
             return Ok(None);
         };
+        let own = input.columns();
+        is_usable &= all.iter().all(|(key, _)| own.contains(&key.column));
         if !is_usable || !self.may_compare() {
             return Ok(None);
         }

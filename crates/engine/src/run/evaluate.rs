@@ -16,6 +16,7 @@ use scalar::order::write_key;
 use scalar::{Context, Datum};
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Arc, LazyLock};
 use tables::internal::Result;
 use tables::{Error, ErrorKind};
 
@@ -27,6 +28,14 @@ const RUNS_TOGETHER: usize = 64;
 /// call moves to a new stack of the second.
 const STACK_NEEDED: usize = 256 << 10;
 const STACK_STEP: usize = 4 << 20;
+
+/// The value of a [`Code::Try`] that has failed. Its address tells it from every value of SQL.
+static FAILED_KEY: LazyLock<Arc<[Datum]>> = LazyLock::new(|| Arc::new([Datum::Null]));
+
+/// Whether one of the values is a [`Code::Try`] that has failed.
+pub(super) fn has_failed(keys: &[Datum]) -> bool {
+    keys.iter().any(|key| matches!(key, Datum::Struct(parts) if Arc::ptr_eq(parts, &FAILED_KEY)))
+}
 
 /// Why an expression has no value.
 enum Stop {
@@ -215,7 +224,10 @@ impl<'e, 'c> Evaluator<'e, 'c> {
                 Err(Stop::Suspended) => bytes = None,
                 Err(Stop::Failed(error)) => return Err(error),
             }
-            if matches!(code, Code::Call(_) | Code::Case(_) | Code::Coalesce(_) | Code::Let(..)) {
+            if matches!(
+                code,
+                Code::Call(_) | Code::Try(_) | Code::Case(_) | Code::Coalesce(_) | Code::Let(..)
+            ) {
                 bytes = bytes.map(|bytes| bytes + result.size() - size_of::<Datum>());
             }
         }
@@ -229,6 +241,7 @@ impl<'e, 'c> Evaluator<'e, 'c> {
             Code::Parameter(index) => self.run.inputs.parameters[*index].clone(),
             Code::Literal(value) => value.clone(),
             Code::Once(cell, code) => self.once(*cell, code)?,
+            Code::Try(code) => self.key(code)?,
             Code::Call(call) => stacker::maybe_grow(STACK_NEEDED, STACK_STEP, || self.call(call))?,
             Code::Compare(comparison, pair) => {
                 let [left, right] = self.both(pair)?;
@@ -267,6 +280,17 @@ impl<'e, 'c> Evaluator<'e, 'c> {
             return Ok(value.clone());
         }
         Ok(self.run.keep(self.value(code)?, cell)?)
+    }
+
+    fn key(&mut self, code: &'c Code) -> Evaluated {
+        let base = self.stack.len();
+        match self.value(code) {
+            Err(Stop::Failed(error)) if error.kind() != ErrorKind::Internal => {
+                self.stack.truncate(base);
+                Ok(Datum::Struct(FAILED_KEY.clone()))
+            }
+            result => result,
+        }
     }
 
     /// All arguments are evaluated even if one is suspended, so that their subqueries run together.

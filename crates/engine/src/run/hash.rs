@@ -1,6 +1,7 @@
 //! Hash joins, and the spools of subqueries (O10, O14).
 
 use super::batch::Batch;
+use super::evaluate::has_failed;
 use super::members::equality_key;
 use super::memory::Reservation;
 use super::{Batches, Outer, Run, Start};
@@ -11,6 +12,7 @@ use foldhash::fast::FixedState;
 use futures::TryStreamExt;
 use indexmap::IndexMap;
 use scalar::Datum;
+use std::borrow::Cow;
 use tables::internal::Result;
 
 /// The memory of an entry in a hash table, without the bytes of its key.
@@ -20,11 +22,18 @@ pub(super) const ENTRY_BYTES: usize = 64;
 pub(super) struct Table {
     rows: Batch,
     positions: IndexMap<Vec<u8>, Vec<usize>, FixedState>,
+    /// The positions of the rows whose key has failed. Every probe finds them.
+    failed: Vec<usize>,
 }
 
 impl Table {
-    fn find(&self, probe: &[Datum]) -> &[usize] {
-        equality_key(probe).and_then(|key| self.positions.get(&key)).map_or(&[], |found| found)
+    fn find(&self, probe: &[Datum]) -> Cow<'_, [usize]> {
+        if has_failed(probe) {
+            return (0..self.rows.len()).collect();
+        }
+        let found = equality_key(probe).and_then(|key| self.positions.get(&key));
+        let found: &[usize] = found.map_or(&[], |found| found);
+        if self.failed.is_empty() { found.into() } else { [found, &self.failed].concat().into() }
     }
 }
 
@@ -53,18 +62,21 @@ impl Run {
     ) -> Result<Table> {
         let mut rows = Batch::new(hashed.input.columns.len());
         let mut positions = IndexMap::with_hasher(FixedState::with_seed(self.hash_seed()));
+        let mut failed = Vec::new();
         let mut batches = self.open(&hashed.input, outer, Start::default());
         while let Some(batch) = batches.try_next().await? {
             let keys = self.evaluate(&hashed.keys, &batch, outer).await?;
             memory.grow(batch.size() + keys.size() + batch.len() * ENTRY_BYTES)?;
             for (position, key) in (rows.len()..).zip(keys.rows()) {
-                if let Some(key) = equality_key(key) {
+                if has_failed(key) {
+                    failed.push(position);
+                } else if let Some(key) = equality_key(key) {
                     positions.entry(key).or_insert_with(Vec::new).push(position);
                 }
             }
             rows.append(batch);
         }
-        Ok(Table { rows, positions })
+        Ok(Table { rows, positions, failed })
     }
 
     pub(super) fn hash_join<'r>(

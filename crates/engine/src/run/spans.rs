@@ -10,6 +10,7 @@
 //! b = 2                                  the whole table
 //! ```
 
+use super::evaluate::has_failed;
 use crate::plan::node::{Access, Scan};
 use crate::plan::restriction::Restriction;
 use crate::plant::{Fault, planted};
@@ -45,6 +46,7 @@ type Boxed = Vec<(usize, Interval)>;
 pub(crate) fn spans(scan: &Scan, access: &Access, values: &[Datum]) -> Vec<Span> {
     let path = access.way.path(&scan.table);
     let mut spans: Vec<Span> = match &access.restriction {
+        _ if has_failed(values) => span(path, &Boxed::new()).into_iter().collect(),
         None if values.iter().any(|value| value.is_null() || value.is_nan()) => Vec::new(),
         None => {
             point(path, &values.iter().map(stored).collect::<Vec<Value>>()).into_iter().collect()

@@ -241,32 +241,24 @@ impl Expr {
         self.volatility() == Volatility::Volatile
     }
 
-    /// Whether the expression can fail for some rows and not for others.
+    /// Whether the expression can fail. A constant that fails counts too: its error would show that
+    /// a row has reached it.
     pub fn can_fail(&self) -> bool {
-        self.failure().0
-    }
-
-    /// Whether the expression [can fail](Self::can_fail), and whether it depends on the row.
-    fn failure(&self) -> (bool, bool) {
-        let mut can_fail = false;
-        let mut varies = false;
-        let mut last_varies = false;
-        for operand in self.operands() {
-            let (fails, own_varies) = operand.failure();
-            can_fail |= fails;
-            varies |= own_varies;
-            last_varies = own_varies;
-        }
         let own = match &self.kind {
-            ExprKind::Column(_) => return (false, true),
-            ExprKind::Subquery(subquery) => return (subquery.can_fail, !subquery.outer.is_empty()),
-            ExprKind::Call(function, of) if **function == casts::CAST => {
-                varies && casts::can_fail(&of[0].of, &self.of)
-            }
-            ExprKind::Call(function, _) if **function == operators::LIKE => last_varies,
-            ExprKind::Call(function, _) => varies && function.can_fail,
+            ExprKind::Subquery(subquery) => subquery.can_fail,
+            ExprKind::Call(function, of) => match &of[..] {
+                [value] if **function == casts::CAST => casts::can_fail(&value.of, &self.of),
+                // A run reads its parameters before its first row.
+                [Expr { kind: ExprKind::Parameter(_), .. }] if **function == casts::READ => false,
+                [_, Expr { kind: ExprKind::Literal(pattern), .. }]
+                    if **function == operators::LIKE =>
+                {
+                    pattern.bytes().is_ok_and(|bytes| bytes.ends_with(b"\\"))
+                }
+                _ => function.can_fail,
+            },
             _ => false,
         };
-        (can_fail || own, varies)
+        own || self.operands().iter().any(Expr::can_fail)
     }
 }

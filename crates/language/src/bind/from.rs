@@ -182,7 +182,13 @@ impl Binder<'_> {
         let outer = self.view.replace(ViewContext { depth, has_all_rights, hints });
         let relation = self.apart(0, |binder| binder.query(&query));
         self.view = outer;
-        relation.map_err(Error::without_position)
+        let mut relation = relation.map_err(Error::without_position)?;
+        if view.is_definer {
+            // The planner mixes no other join with those below a filter. So an expression of the
+            // statement never sees a row that a join of the view removes.
+            relation.rel = Rel::Filter { input: Box::new(relation.rel), conditions: Vec::new() };
+        }
+        Ok(relation)
     }
 
     fn unnest(

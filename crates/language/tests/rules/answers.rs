@@ -9,7 +9,7 @@ use engine::{Rule, Settings};
 use meridian_language::parse::Literal;
 use std::fmt::Write;
 use tables::internal::Result;
-use tables::{ErrorKind, Row, Value};
+use tables::{Row, Value};
 
 /// The number of writes that try to get past the locks of a query.
 const WRITES: usize = 24;
@@ -89,7 +89,6 @@ impl Case {
         let Case { seed, query, expected, .. } = self;
         let found = match found {
             Ok(rows) => lines(&rows, query.is_sorted),
-            Err(error) if query.may_fail && error.kind() == ErrorKind::OutOfRange => return Ok(()),
             Err(error) => vec![format!("{:?}: {error}", error.kind())],
         };
         if found == *expected {

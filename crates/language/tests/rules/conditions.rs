@@ -40,7 +40,6 @@ impl Generator<'_> {
             2 | 3 => format!("{key} IN ({value}, {})", self.constant(type_of(column))),
             4 if is_number(type_of(column)) => format!("{key} = {value} + 1"),
             5 if is_number(type_of(column)) => {
-                self.may_fail = true;
                 let divisor = other.column("x");
                 format!("{divisor} != 0 AND {key} = DIV(2, {divisor})")
             }

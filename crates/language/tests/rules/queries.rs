@@ -21,8 +21,6 @@ pub struct Query {
     pub params: Params,
     /// Whether the order of the rows is part of the answer.
     pub is_sorted: bool,
-    /// Whether a division can become a key, which is computed without its guard (O1).
-    pub may_fail: bool,
 }
 
 /// An item of a `FROM` clause.
@@ -41,7 +39,6 @@ type Order = Vec<(&'static str, bool)>;
 pub struct Generator<'r> {
     pub random: &'r mut Random,
     pub params: Params,
-    pub may_fail: bool,
     /// The levels of subqueries that may still follow.
     pub depth: usize,
     aliases: usize,
@@ -50,10 +47,9 @@ pub struct Generator<'r> {
 impl Query {
     pub fn random(random: &mut Random) -> Query {
         let depth = random.pick(&[0, 1, 1, 1, 2]);
-        let mut generator =
-            Generator { random, params: Params::new(), may_fail: false, depth, aliases: 0 };
+        let mut generator = Generator { random, params: Params::new(), depth, aliases: 0 };
         let (sql, is_sorted) = generator.query();
-        Query { sql, params: generator.params, is_sorted, may_fail: generator.may_fail }
+        Query { sql, params: generator.params, is_sorted }
     }
 }
 
