@@ -10,8 +10,8 @@ use super::members::{self, Members, SHORT};
 use super::{Cell, Outer, Run, Start};
 use crate::plan::node::{Call, Code, Subplan, SubplanResult};
 use crate::tree::Col;
-use futures::TryStreamExt;
 use futures::future::{BoxFuture, try_join_all};
+use futures::{FutureExt, TryStreamExt};
 use scalar::order::write_key;
 use scalar::{Context, Datum};
 use std::collections::BTreeMap;
@@ -54,8 +54,9 @@ type Evaluated = Result<Datum, Stop>;
 /// What the rows of a batch have asked of one subquery.
 struct Questions<'c> {
     subplan: &'c Subplan,
-    /// The answers by the key of the arguments.
-    answers: BTreeMap<Vec<u8>, Datum>,
+    /// The answers by the key of the arguments. An error fails only the expressions that ask for
+    /// it, so that a [`Code::Try`] can catch it.
+    answers: BTreeMap<Vec<u8>, Result<Datum>>,
     /// The arguments without an answer, by their key.
     open: BTreeMap<Vec<u8>, Vec<(Col, Datum)>>,
 }
@@ -136,30 +137,33 @@ impl Run {
         let (keys, outers): (Vec<_>, Vec<_>) = std::mem::take(open).into_iter().unzip();
         Box::pin(async move {
             if let Some(cell) = subplan.cell {
-                return self.share(subplan, &self.cells[cell]).await.map(|()| 0);
+                let answer = as_answer(self.share(subplan, &self.cells[cell]).await)?;
+                answers.insert(Vec::new(), answer);
+                return Ok(0);
             }
             let mut starts = self.prefetch(&subplan.node, &outers, None).await?.into_iter();
             let mut keys = keys.into_iter();
             let mut bytes = 0;
             let together = if self.host.is_locking() { 1 } else { RUNS_TOGETHER };
             for outers in outers.chunks(together) {
-                let runs = outers.iter().map(|outer| self.subquery(subplan, outer, starts.next()));
-                let values = try_join_all(runs.collect::<Vec<_>>()).await?;
-                self.pause(values.len()).await;
-                bytes += size(&values);
-                answers.extend(values.into_iter().zip(&mut keys).map(|(value, key)| (key, value)));
+                let run = |outer| self.subquery(subplan, outer, starts.next()).map(as_answer);
+                let runs: Vec<_> = outers.iter().map(Vec::as_slice).map(run).collect();
+                let found = try_join_all(runs).await?;
+                self.pause(found.len()).await;
+                bytes += found.iter().flatten().map(Datum::size).sum::<usize>();
+                answers.extend(found.into_iter().zip(&mut keys).map(|(answer, key)| (key, answer)));
             }
             Ok(bytes)
         })
     }
 
     /// Fills the cell of a subquery without outer columns, unless another run has done so.
-    async fn share(&self, subplan: &Subplan, cell: &Cell) -> Result<()> {
+    async fn share(&self, subplan: &Subplan, cell: &Cell) -> Result<Datum> {
         let _turn = cell.turn.lock().await;
-        if cell.value.get().is_none() {
-            self.keep(self.subquery(subplan, &[], None).await?, cell)?;
+        match cell.value.get() {
+            Some(value) => Ok(value.clone()),
+            None => self.keep(self.subquery(subplan, &[], None).await?, cell),
         }
-        Ok(())
     }
 
     fn keep(&self, value: Datum, cell: &Cell) -> Result<Datum> {
@@ -391,10 +395,21 @@ impl<'e, 'c> Evaluator<'e, 'c> {
         let new = || Questions { subplan, answers: BTreeMap::new(), open: BTreeMap::new() };
         let questions = self.subqueries.entry(subplan.node.id).or_insert_with(new);
         if let Some(answer) = questions.answers.get(&key) {
-            return Ok(answer.clone());
+            return Ok(answer.clone()?);
         }
         questions.open.insert(key, subplan.outer.iter().copied().zip(values).collect());
         Err(Stop::Suspended)
+    }
+}
+
+/// Tells an error that depends on values, which is an answer, from one that ends the run.
+fn as_answer(result: Result<Datum>) -> Result<Result<Datum>> {
+    use ErrorKind::{Limit, OutOfRange, Syntax, Type, Unsupported};
+    match result {
+        Err(error) if !matches!(error.kind(), Limit | OutOfRange | Syntax | Type | Unsupported) => {
+            Err(error)
+        }
+        answer => Ok(answer),
     }
 }
 
