@@ -31,6 +31,7 @@ mod dialect;
 pub mod dml;
 pub mod expression;
 pub mod hints;
+pub mod intervals;
 mod literal;
 mod object;
 mod paths;
