@@ -277,8 +277,10 @@ impl Binder<'_> {
             Some(table) => is_same(&of.table, table),
             None => !of.needs_table,
         };
-        let mut items: Vec<Named> =
-            columns.iter().filter(is_meant).filter(|of| !of.is_hidden).cloned().collect();
+        // In `THEN RETURN`, `EXCEPT` and `REPLACE` may name a hidden column, and may leave none.
+        let is_returned = *takes_any_table;
+        let named = columns.iter().filter(is_meant).filter(|of| is_returned || !of.is_hidden);
+        let mut items: Vec<Named> = named.cloned().collect();
         for name in opt_except
             .iter()
             .flat_map(|of| [&of.first_element].into_iter().chain(&of.additional_elements))
@@ -289,7 +291,8 @@ impl Binder<'_> {
             let index = self.position_in(&items, &replaced.column_name)?;
             items[index] = self.item(&replaced.expr, Some(&Ident::new(&items[index].name)))?;
         }
-        refuse_if(items.is_empty(), "`*` without columns")?;
+        items.retain(|of| !of.is_hidden);
+        refuse_if(items.is_empty() && !is_returned, "`*` without columns")?;
         items.iter().for_each(|item| self.note_use(item));
         Ok(items)
     }

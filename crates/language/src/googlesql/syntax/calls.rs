@@ -12,7 +12,8 @@ use crate::parse::sequence::{NEXT_VALUE, SEQUENCE_STATE};
 use engine::tree::{Expr, ExprKind};
 use scalar::{Datum, Function, Type};
 use sqlparser::ast::{
-    self, BinaryOperator, FunctionArg, FunctionArgExpr, FunctionArgumentList, FunctionArguments,
+    self, BinaryOperator, FunctionArg, FunctionArgExpr, FunctionArgumentClause,
+    FunctionArgumentList, FunctionArguments,
 };
 use tables::internal::Result;
 use tables::{Code, Error};
@@ -68,31 +69,30 @@ fn apply(binder: &Binder<'_>, name: &str, operands: Vec<Operand>) -> Result<Oper
     Ok(Operand { expr, form: if name == "ERROR" { Form::Null } else { Form::Fixed } })
 }
 
-/// Returns the arguments of a call, and refuses all clauses (B8).
+/// Returns the arguments of a call. `DISTINCT`, `ORDER BY` and the treatment of NULL mean nothing for
+/// a single row. Stored expressions may have them, so they are ignored. Other clauses are refused (B8).
 fn arguments<'c>(name: &str, call: &'c ast::Function) -> Result<&'c [FunctionArg]> {
+    use FunctionArgumentClause::{IgnoreOrRespectNulls, OrderBy};
     let ast::Function {
         name: _,
         uses_odbc_syntax: _,
+        null_treatment: _,
+        within_group: _,
         parameters,
         args,
         filter,
-        null_treatment,
         over,
-        within_group,
     } = call;
     let clause = match args {
         _ if *parameters != FunctionArguments::None => "a second list of arguments".to_owned(),
         _ if filter.is_some() => "FILTER".to_owned(),
-        _ if null_treatment.is_some() => "IGNORE NULLS or RESPECT NULLS".to_owned(),
         _ if over.is_some() => "OVER".to_owned(),
-        _ if !within_group.is_empty() => "WITHIN GROUP".to_owned(),
         FunctionArguments::None => return Ok(&[]),
         FunctionArguments::Subquery(_) => "a query without its own parentheses".to_owned(),
-        FunctionArguments::List(FunctionArgumentList { duplicate_treatment, args, clauses }) => {
-            match (duplicate_treatment, clauses.first()) {
-                (Some(treatment), _) => treatment.to_string(),
-                (None, Some(clause)) => clause.to_string(),
-                (None, None) => return Ok(args),
+        FunctionArguments::List(FunctionArgumentList { duplicate_treatment: _, args, clauses }) => {
+            match clauses.iter().find(|of| !matches!(of, IgnoreOrRespectNulls(_) | OrderBy(_))) {
+                Some(clause) => clause.to_string(),
+                None => return Ok(args),
             }
         }
     };
