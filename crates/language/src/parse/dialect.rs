@@ -72,6 +72,25 @@ impl Dialect for GoogleSql {
         sequence::is_next(parser).then(|| sequence::call(parser))
     }
 
+    /// The parser would take all that follows `IS DISTINCT FROM` for its right side, even `AND`.
+    fn parse_infix(
+        &self,
+        parser: &mut Parser<'_>,
+        left: &Expr,
+        precedence: u8,
+    ) -> Option<Result<Expr, ParserError>> {
+        use Keyword::{DISTINCT, FROM, IS, NOT};
+        let operator = if parser.parse_keywords(&[IS, DISTINCT, FROM]) {
+            Expr::IsDistinctFrom
+        } else if parser.parse_keywords(&[IS, NOT, DISTINCT, FROM]) {
+            Expr::IsNotDistinctFrom
+        } else {
+            return None;
+        };
+        let right = parser.parse_subexpr(precedence);
+        Some(right.map(|right| operator(Box::new(left.clone()), Box::new(right))))
+    }
+
     /// After a syntax error inside `CASE`, `CAST` or `NOT`, the parser must not fall back to
     /// treating these keywords as identifiers.
     fn is_reserved_for_identifier(&self, keyword: Keyword) -> bool {

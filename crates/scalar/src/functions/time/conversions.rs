@@ -115,7 +115,8 @@ pub static TIMESTAMP_MICROS: Function =
 
 /// Counts the units since 1970. A unit has `micros` microseconds.
 fn to_units(call: &Call<'_>, time: &Datum, micros: i64) -> Result<Datum> {
-    Ok(as_timestamp(call, time)?.div_euclid(micros).into())
+    // Only a pending commit timestamp is out of range, and no condition can see one.
+    Ok(in_range(as_timestamp(call, time)?)?.div_euclid(micros).into())
 }
 
 /// The inverse of [`to_units`].
