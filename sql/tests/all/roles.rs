@@ -32,6 +32,18 @@ async fn refuses(session: &mut Session, sql: &str, needed: &str) {
 }
 
 #[tokio::test]
+async fn a_hint_names_no_column_to_a_role() {
+    let mut owner = session("GRANT UPDATE(name) ON TABLE staff TO ROLE clerk").await;
+    let mut s = clerk(&owner).await;
+    let sql = "UPDATE staff SET name = 'Al' WHERE id = 1 THEN RETURN salery";
+    for (session, shows) in [(&mut owner, true), (&mut s, false)] {
+        let error = session.execute(sql).await.err().expect("there is no such column");
+        assert_eq!(error.kind, ErrorKind::UnknownColumn);
+        assert_eq!(error.hint.is_some_and(|hint| hint.contains("salary")), shows);
+    }
+}
+
+#[tokio::test]
 async fn queries_read_only_granted_columns() {
     let mut owner = session("").await;
     let mut s = clerk(&owner).await;
