@@ -24,6 +24,8 @@ pub enum Fault {
     JoinOrder,
     /// `NOT EXISTS` supplies keys too (breaks O12).
     ExistsAsKeys,
+    /// `NOT IN` becomes `NOT EXISTS`, whatever is NULL (breaks O13).
+    InAsLookup,
     /// A spool checks only its equalities (breaks O14).
     Spool,
     /// The order of a key replaces a sort that puts NULL elsewhere (breaks O16).

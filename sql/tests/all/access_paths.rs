@@ -59,6 +59,14 @@ async fn every_access_path_gives_the_same_rows() {
     assert_eq!(compared.chosen, names, "the seeds must let the planner choose every index");
 }
 
+#[tokio::test]
+async fn is_not_null_chooses_an_index_without_the_nulls() {
+    let mut session = database().await.1.session();
+    run_script(&mut session, &format!("{TABLES}; CREATE NULL_FILTERED INDEX rare ON t (u)")).await;
+    let plan = result_text(&mut session, "EXPLAIN DELETE FROM t WHERE u IS NOT NULL").await;
+    assert!(plan.contains("index=rare"), "{plan}");
+}
+
 /// Runs the queries for one seed, and describes the first result that differs from the base
 /// table's.
 pub async fn first_difference(seed: u64, compared: &mut Compared) -> Option<String> {

@@ -3,7 +3,7 @@
 use super::condition::Condition;
 use super::estimate::{Estimate, Goal};
 use super::node::{self, Access, Hashed, Node, Operator, Sorted};
-use super::restriction::{Restriction, Restrictor};
+use super::restriction::{Narrowing, Restriction, Restrictor};
 use super::{Planner, Rule};
 use crate::plant::{Fault, planted};
 use crate::tree::{Col, Expr, ExprKind, Scan, ScanColumn, SortKey};
@@ -45,6 +45,14 @@ impl Planner {
         let own: BTreeSet<Col> = scan.columns.iter().map(|of| of.column).collect();
         let columns: Vec<ScanColumn> =
             scan.columns.iter().filter(|of| self.needed.contains(&of.column)).copied().collect();
+        let mut lookups = self.with_lookups(conditions)?;
+        // Lookups pay only if other conditions leave few rows.
+        if let Some(all) = &lookups
+            && self.cheapest(scan, &columns, all, goal)?.estimate.open_scans > 0
+        {
+            lookups = None;
+        }
+        let conditions = lookups.as_deref().unwrap_or(conditions);
         let best = self.cheapest(scan, &columns, conditions, goal)?;
         let is_correlated = |of: &Condition| of.columns.iter().any(|column| !own.contains(column));
         if self.is_repeated
@@ -175,20 +183,25 @@ impl Planner {
             let restriction = Some(Restriction::and(each.iter().cloned()));
             Read { way, values: restrictor.values, restriction, ensured: Vec::new() }
         };
-        let (estimate, parts) = self.estimate(&read, path)?;
+        let (estimate, parts) = self.estimate(scan, &read)?;
         let (sorted, is_backward) = self.sorted(scan, path, conditions, goal);
         let unused = each.iter().filter(|of| of.first_part() >= parts).count();
         Ok(Candidate { reads: vec![read], estimate, unused, sorted, is_backward })
     }
 
     /// Estimates a read, and counts the parts of the key that narrow it.
-    fn estimate(&mut self, read: &Read<'_>, path: &Path) -> Result<(Estimate, usize)> {
+    fn estimate(&mut self, scan: &Scan, read: &Read<'_>) -> Result<(Estimate, usize)> {
+        let path = read.way.path(&scan.table);
+        // A `NULL_FILTERED` index is worth as much as a lower bound: it lacks the rows with NULL.
+        let is_sparse = read.way.index(&scan.table).is_some_and(|of| of.definition().null_filtered);
+        let least = |part: usize| Narrowing::Bounds(is_sparse && part == 0, false);
         let arrays = read.values.iter().map(|value| self.elements(value));
         let arrays = arrays.collect::<Result<Vec<Estimate>>>()?;
         let lengths: Vec<f64> = arrays.iter().map(|of| of.rows).collect();
         let (mut estimate, parts) = match &read.restriction {
             Some(of) => {
-                Estimate::of_scan((0..path.parts().len()).map(|part| of.narrowing(part, &lengths)))
+                let narrowing = |part| of.narrowing(part, &lengths).and(least(part));
+                Estimate::of_scan((0..path.parts().len()).map(narrowing))
             }
             None => (Estimate::of_scan(std::iter::empty()).0, path.parts().len()),
         };
@@ -265,7 +278,7 @@ impl Planner {
                 let restriction = Some(Restriction::and(all));
                 let read =
                     Read { way, values: restrictor.values, restriction, ensured: Vec::new() };
-                estimates.push(self.estimate(&read, path)?.0);
+                estimates.push(self.estimate(scan, &read)?.0);
                 reads.push(read);
             }
             let estimate = Estimate::of_union(estimates.into_iter());

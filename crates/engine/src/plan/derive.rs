@@ -45,7 +45,7 @@ impl Planner {
     /// Returns the hint of an `EXISTS`, unless its subquery would scan a whole table.
     fn keys_of_exists(&mut self, exists: &Arc<Subquery>) -> Result<Option<Condition>> {
         let address = Arc::as_ptr(exists).addr();
-        if let Some(known) = self.hints.get(&address) {
+        if let Some(known) = self.rewritten.get(&address) {
             return Ok(known.clone());
         }
         let mut hint = None;
@@ -62,7 +62,7 @@ impl Planner {
                 hint = Some(Condition::new(outer.is_in(keys)).hint());
             }
         }
-        self.hints.insert(address, hint.clone());
+        self.rewritten.insert(address, hint.clone());
         Ok(hint)
     }
 }

@@ -11,6 +11,7 @@
 //! | `derive` | adds conditions that follow from the others | O5, O12 |
 //! | `restriction` | finds what conditions say about a key | O7, O8 |
 //! | `access` | chooses a table's primary key or its indexes | O9, O14 |
+//! | `membership` | answers `IN` by lookups | O13 |
 //! | `join` | chooses the order and the method of joins | O4, O10, O11 |
 //! | `order` | plans sorts, limits and groups | O15 to O17 |
 //! | `estimate` | compares plans | O18, O19, O21 |
@@ -22,6 +23,7 @@ mod condition;
 mod derive;
 mod estimate;
 mod join;
+mod membership;
 pub(crate) mod node;
 mod order;
 mod prune;
@@ -59,6 +61,7 @@ pub struct Plan {
     pub(crate) cells: usize,
     pub(crate) settings: Settings,
     scans_whole_table: bool,
+    has_subqueries: bool,
 }
 
 impl Plan {
@@ -71,7 +74,7 @@ impl Plan {
             needed: prune::needed(&tree),
             settings,
             subplans: BTreeMap::new(),
-            hints: BTreeMap::new(),
+            rewritten: BTreeMap::new(),
             readings: BTreeMap::new(),
             nodes: 0,
             cells: 0,
@@ -85,6 +88,7 @@ impl Plan {
         Ok(Plan {
             outputs: tree.outputs.into_iter().map(output).collect::<Result<_>>()?,
             scans_whole_table: root.scans_whole_table(),
+            has_subqueries: !planner.subplans.is_empty(),
             root,
             readings,
             names: tree.names,
@@ -99,6 +103,11 @@ impl Plan {
         self.scans_whole_table
     }
 
+    /// Whether an expression has a subquery. Only then can a run have several reads at once.
+    pub fn has_subqueries(&self) -> bool {
+        self.has_subqueries
+    }
+
     /// Whether the plan reads one key of a table, or one key of a `UNIQUE` index and its row. Such
     /// a read may choose the timestamp of a snapshot (R4).
     pub fn reads_single_key(&self) -> bool {
@@ -111,8 +120,8 @@ struct Planner {
     settings: Settings,
     /// The plan of each subquery, by its address. The entry keeps that address taken.
     subplans: BTreeMap<usize, (Arc<Subquery>, Arc<Subplan>)>,
-    /// What [`derive`] has found for each `EXISTS`, by its address.
-    hints: BTreeMap<usize, Option<Condition>>,
+    /// What [`derive`] or [`membership`] has made of each subquery, by its address.
+    rewritten: BTreeMap<usize, Option<Condition>>,
     /// See [`Plan::readings`]. The key is the position of the parameter.
     readings: BTreeMap<usize, Expr>,
     nodes: usize,

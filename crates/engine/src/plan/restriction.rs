@@ -72,7 +72,7 @@ pub(super) enum Narrowing {
 impl Narrowing {
     const FREE: Narrowing = Narrowing::Bounds(false, false);
 
-    fn and(self, other: Narrowing) -> Narrowing {
+    pub fn and(self, other: Narrowing) -> Narrowing {
         use Narrowing::{Bounds, Values};
         match (self, other) {
             (Values(one), Values(other)) => Values(one.min(other)),

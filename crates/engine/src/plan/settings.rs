@@ -24,6 +24,8 @@ pub enum Rule {
     JoinOrder,
     /// `EXISTS` supplies keys (O12).
     ExistsAsKeys,
+    /// A few rows look their value up in the subquery of `IN` (O13).
+    InAsLookup,
     /// A repeated scan is read once (O14).
     Spool,
     /// The order of keys replaces a sort (O15, O16).
@@ -34,7 +36,7 @@ pub enum Rule {
 
 impl Rule {
     /// All rules.
-    pub const ALL: [Rule; 13] = [
+    pub const ALL: [Rule; 14] = [
         Rule::Pushdown,
         Rule::InnerJoin,
         Rule::Equivalence,
@@ -45,6 +47,7 @@ impl Rule {
         Rule::Prefetch,
         Rule::JoinOrder,
         Rule::ExistsAsKeys,
+        Rule::InAsLookup,
         Rule::Spool,
         Rule::Order,
         Rule::Extremes,

@@ -25,6 +25,7 @@ impl Generator<'_> {
                 let column = self.any_column();
                 self.on_column(own, column, others)
             }
+            15 | 16 => self.membership(own),
             _ => self.on_key(own, others),
         }
     }
@@ -141,6 +142,17 @@ impl Generator<'_> {
             1 => format!("{x} IN (SELECT y FROM triples WHERE y != 0) AND {quotient}"),
             _ => format!("{x} != 0 AND {quotient}"),
         }
+    }
+
+    /// A key leaves few rows, which look their value up in a whole table (O13).
+    fn membership(&mut self, own: &Source) -> String {
+        let column = self.path(own)[0].0;
+        let keys = self.several(8..16, ", ", |of| of.constant(type_of(column)));
+        let (table, inner) = self.table();
+        let found = self.path(&inner)[0].0;
+        let not = self.random.pick(&["", "NOT ", "NOT "]);
+        let test = format!("{} {not}IN (SELECT {}", own.column(found), inner.column(found));
+        format!("{} IN ({keys}) AND {test} FROM {table})", own.column(column))
     }
 
     fn with_subquery(&mut self, own: &Source, others: &[Source]) -> String {

@@ -111,6 +111,16 @@ SELECT s FROM a WHERE id IN (SELECT y FROM triples WHERE x = 7);
 answer=10 rows<=30 requests<=12 locked<=20
 SELECT s FROM a WHERE EXISTS (SELECT 1 FROM triples AS t WHERE t.y = a.id AND t.x = 7);
 
+answer=10 rows<=30 locked<=30
+SELECT s FROM a WHERE x = 7 AND id IN (SELECT id FROM pairs);
+
+answer=5 rows<=15 locked<=15
+SELECT id FROM a WHERE id BETWEEN 95 AND 104 AND id NOT IN (SELECT x FROM triples);
+
+-- For all rows of a table, one scan of the subquery is cheaper.
+answer=900 requests<=4
+SELECT s FROM a WHERE id NOT IN (SELECT x FROM triples);
+
 answer=10 rows<=110 requests<=2 locked<=110
 SELECT (SELECT COUNT(*) FROM triples WHERE triples.x = a.id) FROM a WHERE id < 10;
 

@@ -16,6 +16,7 @@ fn fault_of(rule: Rule) -> Fault {
         Rule::Prefetch => Fault::Prefetch,
         Rule::JoinOrder => Fault::JoinOrder,
         Rule::ExistsAsKeys => Fault::ExistsAsKeys,
+        Rule::InAsLookup => Fault::InAsLookup,
         Rule::Spool => Fault::Spool,
         Rule::Order => Fault::Order,
         Rule::Extremes => Fault::Extremes,
