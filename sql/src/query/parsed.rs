@@ -32,6 +32,9 @@ use tables::{Code, ErrorKind};
 use tables::{Error, Prefix};
 use truetime::Timestamp;
 
+/// With more uses of tables, DataFusion plans a query for seconds.
+const ANALYTIC_SCANS_MAX: usize = 64;
+
 /// Identifies a schema by its database and timestamp.
 type SchemaId = (Prefix, Timestamp);
 
@@ -324,8 +327,8 @@ impl Parsed {
             return Err(error.with_hint("run BEGIN first, or leave FOR UPDATE out"));
         }
         // DataFusion scans a table in parallel, but it follows no hint for a join.
-        let is_analytic =
-            !is_locking && program.plan.scans_whole_table() && !self.hints.has_joins();
+        let suits = program.scans <= ANALYTIC_SCANS_MAX && !self.hints.has_joins();
+        let is_analytic = !is_locking && program.plan.scans_whole_table() && suits;
         Ok((self.choice != Choice::Best || !is_analytic).then_some(program))
     }
 

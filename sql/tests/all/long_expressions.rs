@@ -41,3 +41,21 @@ async fn long_chains_of_operators_are_safe_in_every_place_of_an_expression() {
         assert!(actual.contains("more than 100 operators in a row"), "{sql:.40}: {actual:.200}");
     }
 }
+
+/// DataFusion would plan these for minutes. The longest join must also fit the stack of a thread.
+#[tokio::test]
+async fn long_joins_and_unions_are_answered_or_refused() {
+    let mut session = database().await.1.session();
+    let table = "CREATE TABLE t (id INT64) PRIMARY KEY (id); INSERT INTO t (id) VALUES (1), (2)";
+    run_script(&mut session, table).await;
+    let join = |tables: usize| {
+        let more = (1..tables).map(|n| format!(" LEFT JOIN t AS t{n} ON t{n}.id = t0.id"));
+        format!("SELECT COUNT(*) FROM t AS t0{}", more.collect::<String>())
+    };
+    assert_eq!(result_text(&mut session, &join(256)).await, "2");
+    let refusal = result_text(&mut session, &join(257)).await;
+    assert!(refusal.starts_with("Limit: a FROM clause joins more than 256"), "{refusal:.200}");
+    let parts = " UNION ALL SELECT id FROM t".repeat(1_499);
+    let union = format!("SELECT COUNT(*) FROM (SELECT id FROM t{parts})");
+    assert_eq!(result_text(&mut session, &union).await, "3000");
+}

@@ -18,8 +18,6 @@ use tables::internal::Result;
 
 /// The deepest nesting of views.
 const VIEW_DEPTH_MAX: usize = 20;
-/// The most joins in one `FROM` clause. Each is a level of recursion while the plan runs.
-const JOINS_MAX: usize = 128;
 
 /// Rows, and the names of their columns.
 pub(super) struct Source {
@@ -38,8 +36,6 @@ pub(super) struct ViewContext {
 impl Binder<'_> {
     /// Commas are joins too, and all joins bind from left to right.
     pub(super) fn from(&mut self, items: &[ast::TableWithJoins]) -> Result<Source> {
-        let count: usize = items.iter().map(|item| 1 + item.joins.len()).sum();
-        refuse_if(count > JOINS_MAX, &format!("a join of more than {JOINS_MAX} tables"))?;
         let mut joined: Option<Source> = None;
         for ast::TableWithJoins { relation, joins } in items {
             let follows_comma = joined.is_some();
@@ -133,6 +129,7 @@ impl Binder<'_> {
         alias: &str,
         read: Option<usize>,
     ) -> (Scan, Vec<Named>) {
+        self.scans += 1;
         let mut columns = Vec::new();
         let mut names = Vec::new();
         for (position, declared) in table.columns().iter().enumerate().filter(|(_, of)| !of.filling)

@@ -40,7 +40,7 @@ use tables::catalog::Catalog;
 use tables::internal::Result;
 use tables::{Code, Error, Field};
 
-/// The most uses of tables, views and `WITH` queries in a statement. Nesting can multiply them.
+/// The most uses of tables inside views and `WITH` queries. Nesting can multiply them.
 const RELATIONS_MAX: usize = 1_000;
 
 /// The deepest nesting of subqueries in expressions.
@@ -72,6 +72,8 @@ pub struct Bound {
     pub privileges: Privileges,
     /// Whether the statement has `FOR UPDATE`.
     pub is_for_update: bool,
+    /// The number of times that the statement uses a table.
+    pub scans: usize,
 }
 
 /// A column of a result.
@@ -125,7 +127,10 @@ pub(crate) struct Binder<'b> {
     lock: LockMode,
     is_for_update: bool,
     privileges: Privileges,
+    scans: usize,
     relations: usize,
+    /// Whether the current text is that of a view or a `WITH` query, which each use copies.
+    is_copy: bool,
     subquery_depth: usize,
 }
 
@@ -171,7 +176,9 @@ impl<'b> Binder<'b> {
             lock: LockMode::Shared,
             is_for_update: false,
             privileges: Privileges::default(),
+            scans: 0,
             relations: 0,
+            is_copy: false,
             subquery_depth: 0,
         };
         binder.lock = binder.least_lock();
@@ -186,7 +193,8 @@ impl<'b> Binder<'b> {
         let columns = outputs.iter().map(described).collect();
         let outputs = outputs.into_iter().map(|output| (output.column, output.of)).collect();
         let tree = Tree { rel, outputs, names: self.names, zone: self.environment.zone.cloned() };
-        Bound { tree, columns, privileges: self.privileges, is_for_update: self.is_for_update }
+        let Binder { privileges, is_for_update, scans, .. } = self;
+        Bound { tree, columns, privileges, is_for_update, scans }
     }
 
     /// The database's default time zone, or `None` for UTC.
@@ -217,7 +225,7 @@ impl<'b> Binder<'b> {
     }
 
     fn count_relation(&mut self) -> Result<()> {
-        self.relations += 1;
+        self.relations += usize::from(self.is_copy);
         if self.relations <= RELATIONS_MAX {
             return Ok(());
         }

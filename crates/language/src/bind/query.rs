@@ -109,7 +109,9 @@ impl Binder<'_> {
     pub(super) fn apart<T>(&mut self, with: usize, bind: impl FnOnce(&mut Self) -> T) -> T {
         let levels = std::mem::take(&mut self.levels);
         let hidden = self.with.split_off(with);
+        let was_copy = std::mem::replace(&mut self.is_copy, true);
         let result = bind(self);
+        self.is_copy = was_copy;
         self.levels = levels;
         self.with.truncate(with);
         self.with.extend(hidden);

@@ -3,9 +3,9 @@
 //! The parser nests each operator inside the next, so a long chain becomes a deep tree, and any
 //! code that visits it uses stack space for each level. Programs generate AND and OR chains with
 //! thousands of conditions, so this module turns such chains into balanced trees. Chains of other
-//! operators are limited in length.
+//! operators, and of joins, are limited in length.
 
-use sqlparser::ast::{BinaryOperator, Expr, VisitMut, VisitorMut};
+use sqlparser::ast::{BinaryOperator, Expr, Select, VisitMut, VisitorMut};
 use std::ops::ControlFlow;
 use tables::internal::Result;
 use tables::{Error, ErrorKind};
@@ -14,31 +14,42 @@ use tables::{Error, ErrorKind};
 /// chain length.
 const CHAIN_MAX: usize = 100;
 
+/// The most tables in one `FROM` clause. The search for a join order is cubic in their number.
+const TABLES_MAX: usize = 256;
+
 /// AND and OR chains with at most this many operators are left unchanged.
 const SHORT: usize = 16;
 
 /// Rebalances the operator chains in a statement to reduce their depth.
 ///
 /// # Errors
-/// `Limit` if a chain of arithmetic or similar operators is too long.
+/// `Limit` if a chain of joins, or of arithmetic or similar operators, is too long.
 pub(super) fn shorten(part: &mut impl VisitMut) -> Result<()> {
-    match part.visit(&mut Chains) {
-        ControlFlow::Continue(()) => Ok(()),
-        ControlFlow::Break(operator) => Err(Error::new(
-            ErrorKind::Limit,
-            format!("an expression has more than {CHAIN_MAX} operators in a row, the last is `{operator}`"),
-        )
-        .with_hint("put parts of the expression in parentheses")),
-    }
+    part.visit(&mut Chains).break_value().map_or(Ok(()), Err)
+}
+
+fn too_long(operator: &BinaryOperator) -> Error {
+    let message = format!(
+        "an expression has more than {CHAIN_MAX} operators in a row, the last is `{operator}`"
+    );
+    Error::new(ErrorKind::Limit, message).with_hint("put parts of the expression in parentheses")
 }
 
 struct Chains;
 
 impl VisitorMut for Chains {
-    type Break = BinaryOperator;
+    type Break = Error;
+
+    fn pre_visit_select(&mut self, select: &mut Select) -> ControlFlow<Error> {
+        if select.from.iter().map(|item| 1 + item.joins.len()).sum::<usize>() <= TABLES_MAX {
+            return ControlFlow::Continue(());
+        }
+        let message = format!("a FROM clause joins more than {TABLES_MAX} tables");
+        ControlFlow::Break(Error::new(ErrorKind::Limit, message))
+    }
 
     // Parents are visited first, so the visitor never descends into a deep tree.
-    fn pre_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<BinaryOperator> {
+    fn pre_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<Error> {
         let Expr::BinaryOp { op, .. } = expr else { return ControlFlow::Continue(()) };
         let op = op.clone();
         if matches!(op, BinaryOperator::And | BinaryOperator::Or) {
@@ -47,7 +58,7 @@ impl VisitorMut for Chains {
                 *expr = balanced(terms(chain, &op), &op);
             }
         } else if depth(expr) > CHAIN_MAX {
-            return ControlFlow::Break(op);
+            return ControlFlow::Break(too_long(&op));
         }
         ControlFlow::Continue(())
     }

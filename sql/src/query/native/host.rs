@@ -3,11 +3,13 @@
 use crate::query::engine::Engine;
 use crate::query::engine::memory::Share;
 use crate::query::scan::Reader;
-use engine::Host;
+use engine::{Host, Plan};
+use futures::FutureExt;
 use futures::future::BoxFuture;
 use proto::request::LockMode;
 use proto::{GroupId, Key, KeyRange, Page, Value};
 use std::borrow::Cow;
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::{Duration, Instant};
@@ -18,12 +20,19 @@ pub(super) struct Transactional {
     memory: Share,
     rows_read: Arc<AtomicU64>,
     started: Instant,
+    /// Whether other reads of the run may join a read's request.
+    gathers_reads: bool,
 }
 
 impl Transactional {
-    pub(super) fn new(engine: &Engine, reader: Reader) -> Transactional {
-        let rows_read = engine.rows_read.clone();
-        Transactional { reader, memory: engine.memory.share(), rows_read, started: Instant::now() }
+    pub(super) fn new(engine: &Engine, reader: Reader, plan: &Plan) -> Transactional {
+        Transactional {
+            reader,
+            memory: engine.memory.share(),
+            rows_read: engine.rows_read.clone(),
+            started: Instant::now(),
+            gathers_reads: plan.has_subqueries(),
+        }
     }
 
     fn reader(&self, lock: LockMode) -> Cow<'_, Reader> {
@@ -42,7 +51,18 @@ impl Host for Transactional {
         keys: &'a [Key],
         lock: LockMode,
     ) -> BoxFuture<'a, Result<Vec<Option<Value>>>> {
-        Box::pin(async move { Ok(self.reader(lock).get_many(keys).await?) })
+        Box::pin(async move {
+            let reader = self.reader(lock);
+            let mut read = pin!(reader.get_many(keys));
+            // A read first yields, so that others can join it, and a yield wakes another thread of
+            // the runtime. A poll without a waker skips that turn.
+            if !self.gathers_reads
+                && let Some(values) = read.as_mut().now_or_never()
+            {
+                return Ok(values?);
+            }
+            Ok(read.await?)
+        })
     }
 
     fn read<'a>(&'a self, read: &'a RangeRead, lock: LockMode) -> BoxFuture<'a, Result<Page>> {

@@ -51,6 +51,8 @@ pub(crate) struct Program {
     pub(crate) columns: Vec<ResultColumn>,
     pub(crate) privileges: Privileges,
     pub(crate) is_for_update: bool,
+    /// See [`Bound::scans`].
+    pub(crate) scans: usize,
     /// The positions in a given row that the plan uses.
     pub(crate) used: Vec<usize>,
 }
@@ -65,9 +67,9 @@ pub(crate) struct Occasion<'o> {
 
 impl Program {
     pub(crate) fn new(bound: Bound, used: Vec<usize>, settings: Settings) -> Result<Program> {
-        let Bound { tree, columns, privileges, is_for_update } = bound;
+        let Bound { tree, columns, privileges, is_for_update, scans } = bound;
         let plan = Arc::new(Plan::new(tree, settings)?);
-        Ok(Program { plan, columns, privileges, is_for_update, used })
+        Ok(Program { plan, columns, privileges, is_for_update, scans, used })
     }
 
     pub(crate) fn fields(&self) -> Vec<Field> {
@@ -83,7 +85,11 @@ impl Program {
     pub(crate) fn start(&self, occasion: Occasion<'_>, given: Vec<Vec<Datum>>) -> Arc<Run> {
         let Occasion { engine, reader, params, is_measured } = occasion;
         let inputs = Inputs { given, is_measured, ..engine.ambient.inputs(params) };
-        Run::new(self.plan.clone(), Box::new(Transactional::new(engine, reader)), inputs)
+        Run::new(
+            self.plan.clone(),
+            Box::new(Transactional::new(engine, reader, &self.plan)),
+            inputs,
+        )
     }
 
     /// Runs a query. A short result is complete on return, so its errors and locks are too.
