@@ -12,7 +12,7 @@ use std::iter::once;
 use std::sync::Arc;
 use tables::catalog::Table;
 use tables::internal::Result;
-use tables::{Error, Field, Row, Type, Value};
+use tables::{Error, ErrorKind, Field, Row, Type, Value};
 
 /// A compiled `THEN RETURN` clause.
 pub(crate) struct Returned {
@@ -80,8 +80,16 @@ impl Returned {
             }
         }
         let written = items.clone();
-        let Some(subqueries) = Subqueries::take(change, table, alias, &mut items).await? else {
-            return Err(refusal);
+        let subqueries = match Subqueries::take(change, table, alias, &mut items).await {
+            Ok(Some(subqueries)) => subqueries,
+            // DataFusion blames the column for an unknown name before it.
+            Err(error)
+                if (error.kind(), refusal.kind())
+                    != (ErrorKind::UnknownColumn, ErrorKind::UnknownTable) =>
+            {
+                return Err(error);
+            }
+            _ => return Err(refusal),
         };
         subqueries.check_reads(table, change.catalog)?;
         let bind = |of: Environment<'_>| bind_items(of, table, alias, &items);

@@ -88,7 +88,7 @@ async fn nested_conditions_do_not_multiply() {
             (&value("COALESCE($, id > 1)", 9), "true"),
             (&format!("SELECT {} FROM t", nested("IF($ > 0, id, id + 1)", "id", 30)), "1"),
             (&format!("SELECT {} IS NULL FROM t", nested(by_uuid, "NEW_UUID()", 20)), "true"),
-            (&chain("SELECT IF((SELECT id FROM $), b, id > 1) AS id FROM t", 12), TOO_LARGE),
+            (&chain("SELECT IF((SELECT id FROM $), b, id > 1) AS id FROM t", 12), "true"),
             (&value("IF(id > 1, id > 2, $)", 45), "true"),
             ("SELECT IF(IF(b, NULL, b), 1, 2) FROM t", "2"),
             ("SELECT IF(IF(b, id > 1, b), DIV(1, id - 1), 2) FROM t", "2"),

@@ -113,7 +113,7 @@ impl Level {
         let error = error.with_column(&shown).at(position(path[0].span));
         // A hint must not reveal a column to a role.
         let has_role = binder.environment.catalog.rights.is_some();
-        let known = self.columns.iter().filter(|of| of.origin.is_none() && !has_role);
+        let known = self.columns.iter().filter(|_| !has_role);
         match nearest(&name.value, known.map(|of| &of.name[..])) {
             Some(meant) => error.with_hint(format!("did you mean `{meant}`?")),
             None => error,
