@@ -1,9 +1,10 @@
 //! The client's transport for a universe in one process: requests go directly to the shards.
 
 use super::node::Node;
+use super::polling;
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use proto::request::{Reply, Request};
+use proto::request::{Body, ReadSet, Reply, Request};
 use proto::terms::Call;
 use proto::{Error, NodeId};
 use std::collections::BTreeMap;
@@ -28,11 +29,26 @@ impl InProcess {
             let error = Error::InvalidArgument(format!("unknown node {node}"));
             return futures::future::ready(Err(error)).boxed();
         };
-        let answer = target.serve(call);
-        // No reply means that the server has stopped. It is then no longer a leader, so the client
-        // must try another server.
-        async move { answer.await.unwrap_or(Err(Error::NotLeader { hint: None })) }.boxed()
+        // With other requests in progress, the thread has better things to do than to poll.
+        let is_quick = target.in_flight() == 0 && reads_keys(&call.base().body);
+        let mut answer = target.serve(call);
+        Box::pin(async move {
+            let answer = match is_quick.then(|| polling::briefly(&mut answer)).flatten() {
+                Some(early) => early,
+                None => answer.await,
+            };
+            // No reply means that the server has stopped. It is then no longer a leader, so the
+            // client must try another server.
+            answer.unwrap_or(Err(Error::NotLeader { hint: None }))
+        })
     }
+}
+
+fn reads_keys(body: &Body) -> bool {
+    matches!(
+        body,
+        Body::Read { what: ReadSet::Keys(_), .. } | Body::Snapshot { what: ReadSet::Keys(_), .. }
+    )
 }
 
 impl Transport for InProcess {

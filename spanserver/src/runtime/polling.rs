@@ -3,6 +3,7 @@
 //! Waking a thread takes about 10 µs, which is more than half the cost of an embedded point read.
 
 use crossbeam::channel::{Receiver, RecvTimeoutError};
+use futures::FutureExt;
 use std::time::{Duration, Instant};
 
 /// How long the receiver polls before it sleeps.
@@ -28,6 +29,18 @@ impl Polling {
         let received = queue.recv_timeout(timeout.saturating_sub(began.elapsed()));
         self.is_busy = received.is_ok() && began.elapsed() < POLL_MAX;
         received
+    }
+}
+
+/// Polls a future for [`POLL_MAX`], and blocks the thread meanwhile.
+pub(super) fn briefly<F: Future + Unpin>(future: &mut F) -> Option<F::Output> {
+    let began = Instant::now();
+    loop {
+        let output = future.now_or_never();
+        if output.is_some() || began.elapsed() >= POLL_MAX {
+            return output;
+        }
+        std::thread::yield_now();
     }
 }
 
