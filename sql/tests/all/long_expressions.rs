@@ -42,6 +42,17 @@ async fn long_chains_of_operators_are_safe_in_every_place_of_an_expression() {
     }
 }
 
+#[tokio::test]
+async fn long_chains_of_suffixes_are_refused() {
+    let mut session = database().await.1.session();
+    for suffix in [" IS NOT NULL", " IS DISTINCT FROM false", " IN (true)", "::BOOL"] {
+        let chain = |count: usize| format!("SELECT true{}", suffix.repeat(count));
+        assert_eq!(result_text(&mut session, &chain(100)).await, "true", "{suffix}");
+        let refusal = result_text(&mut session, &chain(20_000)).await;
+        assert!(refusal.contains("nested too deeply"), "{suffix}: {refusal:.200}");
+    }
+}
+
 /// DataFusion would plan these for minutes. The longest join must also fit the stack of a thread.
 #[tokio::test]
 async fn long_joins_and_unions_are_answered_or_refused() {

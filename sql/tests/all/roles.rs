@@ -37,7 +37,7 @@ async fn a_hint_names_no_column_to_a_role() {
     let mut s = clerk(&owner).await;
     let sql = "UPDATE staff SET name = 'Al' WHERE id = 1 THEN RETURN salery";
     for (session, shows) in [(&mut owner, true), (&mut s, false)] {
-        let error = session.execute(sql).await.err().expect("there is no such column");
+        let error = session.execute(sql).await.expect_err("there is no such column");
         assert_eq!(error.kind, ErrorKind::UnknownColumn);
         assert_eq!(error.hint.is_some_and(|hint| hint.contains("salary")), shows);
     }

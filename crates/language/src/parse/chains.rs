@@ -14,6 +14,9 @@ use tables::{Error, ErrorKind};
 /// chain length.
 const CHAIN_MAX: usize = 100;
 
+/// The most operators in a chain that has others than binary ones.
+const SUFFIXES_MAX: usize = 500;
+
 /// The most tables in one `FROM` clause. The search for a join order is cubic in their number.
 const TABLES_MAX: usize = 256;
 
@@ -33,6 +36,34 @@ fn too_long(operator: &BinaryOperator) -> Error {
         "an expression has more than {CHAIN_MAX} operators in a row, the last is `{operator}`"
     );
     Error::new(ErrorKind::Limit, message).with_hint("put parts of the expression in parentheses")
+}
+
+/// Whether an expression ends a long chain such as `x IS NULL IS NULL …`. The parser builds one in a
+/// loop, so its own limit on nesting does not see it.
+pub(super) fn has_too_many_suffixes(expr: &Expr) -> bool {
+    !matches!(expr, Expr::BinaryOp { .. })
+        && std::iter::successors(Some(expr), |of| left_operand(of)).nth(SUFFIXES_MAX).is_some()
+}
+
+fn left_operand(expr: &Expr) -> Option<&Expr> {
+    use Expr as E;
+    match expr {
+        E::IsNull(of) | E::IsNotNull(of) | E::IsUnknown(of) | E::IsNotUnknown(of) => Some(of),
+        E::IsTrue(of) | E::IsNotTrue(of) | E::IsFalse(of) | E::IsNotFalse(of) => Some(of),
+        E::IsDistinctFrom(of, _) | E::IsNotDistinctFrom(of, _) => Some(of),
+        E::BinaryOp { left, .. } | E::AnyOp { left, .. } | E::AllOp { left, .. } => Some(left),
+        E::InList { expr, .. } | E::InSubquery { expr, .. } | E::InUnnest { expr, .. } => {
+            Some(expr)
+        }
+        E::Like { expr, .. } | E::ILike { expr, .. } | E::SimilarTo { expr, .. } => Some(expr),
+        E::Between { expr, .. } | E::Cast { expr, .. } | E::UnaryOp { expr, .. } => Some(expr),
+        E::RLike { expr, .. } | E::IsNormalized { expr, .. } | E::Collate { expr, .. } => {
+            Some(expr)
+        }
+        E::AtTimeZone { timestamp: of, .. } | E::JsonAccess { value: of, .. } => Some(of),
+        E::MemberOf(test) => Some(&test.value),
+        _ => None,
+    }
 }
 
 struct Chains;

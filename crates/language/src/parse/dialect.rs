@@ -1,7 +1,7 @@
 //! The dialect that `sqlparser` uses to parse statements. It is the BigQuery dialect plus the `<<`
 //! and `>>` operators, `SEQUENCE name` arguments and `WITH(…)` expressions.
 
-use super::{sequence, variables};
+use super::{chains, sequence, variables};
 use sqlparser::ast::Expr;
 use sqlparser::dialect::{BigQueryDialect, Dialect, Precedence};
 use sqlparser::keywords::Keyword;
@@ -80,6 +80,9 @@ impl Dialect for GoogleSql {
         precedence: u8,
     ) -> Option<Result<Expr, ParserError>> {
         use Keyword::{DISTINCT, FROM, IS, NOT};
+        if chains::has_too_many_suffixes(left) {
+            return Some(Err(ParserError::RecursionLimitExceeded));
+        }
         let operator = if parser.parse_keywords(&[IS, DISTINCT, FROM]) {
             Expr::IsDistinctFrom
         } else if parser.parse_keywords(&[IS, NOT, DISTINCT, FROM]) {
