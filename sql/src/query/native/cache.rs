@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use std::sync::Arc;
 use tables::catalog::Catalog;
 use tables::internal::Result;
-use tables::{ErrorKind, Prefix};
+use tables::{Error, ErrorKind, Prefix};
 use truetime::Timestamp;
 
 /// The most programs that a statement keeps. NULLs among its parameters give it several.
@@ -54,8 +54,10 @@ impl Cache {
         }
         let parameters = Parameters::of(params);
         let program = compile(&parameters).map(Arc::new);
-        // A catalog of the same time may know a table that another client has just created.
-        if !program.as_ref().is_err_and(|error| error.kind() == ErrorKind::UnknownTable) {
+        // A catalog of the same time may know a table that another client has just created. And
+        // the hint for an unknown column must not reach a session with a role.
+        let kind = program.as_ref().err().map(Error::kind);
+        if !matches!(kind, Some(ErrorKind::UnknownTable | ErrorKind::UnknownColumn)) {
             let mut entries = self.0.lock();
             if entries.len() >= ENTRIES_MAX {
                 entries.remove(0);
