@@ -147,7 +147,7 @@ impl Group {
         for State { mut accumulator, mut held, .. } in self.states {
             sort(&mut held);
             held.iter().try_for_each(|(_, arguments)| accumulator.add(arguments).map(drop))?;
-            row.push(accumulator.finish()?);
+            row.push(accumulator.result()?);
         }
         Ok(row)
     }

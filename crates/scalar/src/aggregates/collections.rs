@@ -1,6 +1,6 @@
 //! Aggregates that keep all their values.
 
-use super::{Accumulator, Aggregate};
+use super::{Accumulator, Aggregate, downcast};
 use crate::functions::{check_size, unchecked};
 use crate::{Datum, Type};
 use tables::internal::Result;
@@ -17,7 +17,7 @@ pub static ARRAY_CONCAT_AGG: Aggregate =
 /// `STRING_AGG(value [, separator])`, for STRING and BYTES. The default separator is a comma, and
 /// NULL stands for an empty one.
 pub static STRING_AGG: Aggregate = Aggregate::new("STRING_AGG", |of| {
-    Box::new(Joined { all: None, is_text: of.first() == Some(&Type::String) })
+    Box::new(Joined { all: Vec::new(), start: None, is_text: of.first() == Some(&Type::String) })
 });
 
 struct Elements {
@@ -27,49 +27,73 @@ struct Elements {
     flattens: bool,
 }
 
+impl Elements {
+    fn extend(&mut self, added: &[Datum]) -> usize {
+        self.all.get_or_insert_default().extend_from_slice(added);
+        added.iter().map(Datum::size).sum()
+    }
+}
+
 impl Accumulator for Elements {
     fn add(&mut self, arguments: &[Datum]) -> Result<usize> {
         let added = if self.flattens { arguments[0].parts()? } else { &arguments[..1] };
-        self.all.get_or_insert_default().extend_from_slice(added);
-        Ok(added.iter().map(Datum::size).sum())
+        Ok(self.extend(added))
     }
 
-    fn finish(self: Box<Self>) -> Result<Datum> {
-        Ok(self.all.into())
+    fn merge(&mut self, later: &dyn Accumulator) -> Result<usize> {
+        let Some(added) = &downcast::<Self>(later)?.all else { return Ok(0) };
+        Ok(self.extend(added))
+    }
+
+    fn result(&self) -> Result<Datum> {
+        Ok(self.all.clone().into())
     }
 }
 
 struct Joined {
-    /// `None` before the first row.
-    all: Option<Vec<u8>>,
+    /// Each value, behind its separator. A merge needs the first separator too.
+    all: Vec<u8>,
+    /// The length of the first separator. `None` before the first row.
+    start: Option<usize>,
     is_text: bool,
+}
+
+impl Joined {
+    fn append(&mut self, separator: &[u8], value: &[u8]) -> Result<usize> {
+        let start = *self.start.get_or_insert(separator.len());
+        let growth = separator.len() + value.len();
+        // A STRING is bounded only by the memory limit of the query.
+        if !self.is_text {
+            check_size("STRING_AGG", self.all.len() + growth - start)?;
+        }
+        self.all.extend_from_slice(separator);
+        self.all.extend_from_slice(value);
+        Ok(growth)
+    }
 }
 
 impl Accumulator for Joined {
     fn add(&mut self, arguments: &[Datum]) -> Result<usize> {
-        let separator: &[u8] = match (&self.all, arguments.get(1)) {
-            (None, _) | (_, Some(Datum::Null)) => b"",
-            (_, Some(separator)) => separator.bytes()?,
-            (_, None) => b",",
+        let separator: &[u8] = match arguments.get(1) {
+            Some(Datum::Null) => b"",
+            Some(separator) => separator.bytes()?,
+            None => b",",
         };
-        let value = arguments[0].bytes()?;
-        let growth = separator.len() + value.len();
-        let all = self.all.get_or_insert_default();
-        // A STRING is bounded only by the memory limit of the query.
-        if !self.is_text {
-            check_size("STRING_AGG", all.len() + growth)?;
-        }
-        all.extend_from_slice(separator);
-        all.extend_from_slice(value);
-        Ok(growth)
+        self.append(separator, arguments[0].bytes()?)
     }
 
-    fn finish(self: Box<Self>) -> Result<Datum> {
-        match self.all {
+    fn merge(&mut self, later: &dyn Accumulator) -> Result<usize> {
+        let later = downcast::<Self>(later)?;
+        let Some(start) = later.start else { return Ok(0) };
+        self.append(&later.all[..start], &later.all[start..])
+    }
+
+    fn result(&self) -> Result<Datum> {
+        match self.start.map(|start| &self.all[start..]) {
             Some(all) if self.is_text => {
-                String::from_utf8(all).map(Datum::from).map_err(|_| unchecked())
+                str::from_utf8(all).map(Datum::from).map_err(|_| unchecked())
             }
-            all => Ok(all.into()),
+            all => Ok(all.map(<[u8]>::to_vec).into()),
         }
     }
 }

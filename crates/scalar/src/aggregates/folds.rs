@@ -1,6 +1,6 @@
 //! Aggregates whose state is a count, or one value of the argument's type.
 
-use super::{Accumulator, Aggregate};
+use super::{Accumulator, Aggregate, downcast};
 use crate::{Datum, order};
 use std::cmp::Ordering;
 use tables::internal::Result;
@@ -43,7 +43,12 @@ impl Accumulator for Count {
         Ok(0)
     }
 
-    fn finish(self: Box<Self>) -> Result<Datum> {
+    fn merge(&mut self, later: &dyn Accumulator) -> Result<usize> {
+        self.0 += downcast::<Self>(later)?.0;
+        Ok(0)
+    }
+
+    fn result(&self) -> Result<Datum> {
         Ok(self.0.into())
     }
 }
@@ -56,7 +61,12 @@ impl Accumulator for CountIf {
         Ok(0)
     }
 
-    fn finish(self: Box<Self>) -> Result<Datum> {
+    fn merge(&mut self, later: &dyn Accumulator) -> Result<usize> {
+        self.0 += downcast::<Self>(later)?.0;
+        Ok(0)
+    }
+
+    fn result(&self) -> Result<Datum> {
         Ok(self.0.into())
     }
 }
@@ -88,8 +98,15 @@ impl Accumulator for Fold {
         Ok(growth)
     }
 
-    fn finish(self: Box<Self>) -> Result<Datum> {
-        Ok(self.result)
+    fn merge(&mut self, later: &dyn Accumulator) -> Result<usize> {
+        match &downcast::<Self>(later)?.result {
+            Datum::Null => Ok(0),
+            result => self.add(std::slice::from_ref(result)),
+        }
+    }
+
+    fn result(&self) -> Result<Datum> {
+        Ok(self.result.clone())
     }
 }
 

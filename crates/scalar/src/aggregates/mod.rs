@@ -13,7 +13,9 @@ pub use folds::*;
 pub use statistics::*;
 pub use sums::*;
 
+use crate::functions::unchecked;
 use crate::{Datum, Type};
+use std::any::Any;
 use std::fmt;
 use tables::internal::Result;
 
@@ -28,12 +30,22 @@ pub struct Aggregate {
 }
 
 /// The state of an aggregate function for one group.
-pub trait Accumulator: Send + Sync {
+pub trait Accumulator: Any + Send + Sync {
     /// Adds the arguments of one row. Returns the number of bytes by which the state has grown.
     fn add(&mut self, arguments: &[Datum]) -> Result<usize>;
 
-    /// Returns the result.
-    fn finish(self: Box<Self>) -> Result<Datum>;
+    /// Adds the state of rows that follow its own, for the same function and types. Returns the
+    /// number of bytes by which the state has grown.
+    ///
+    /// The result is that of adding the rows one by one, except for the rounding of floats.
+    fn merge(&mut self, later: &dyn Accumulator) -> Result<usize>;
+
+    /// Returns the result for the rows so far.
+    fn result(&self) -> Result<Datum>;
+}
+
+fn downcast<T: Accumulator>(state: &dyn Accumulator) -> Result<&T> {
+    (state as &dyn Any).downcast_ref().ok_or_else(unchecked)
 }
 
 impl Aggregate {
@@ -64,12 +76,72 @@ mod tests {
     fn of_rows(aggregate: &Aggregate, of: Type, rows: Vec<Vec<Datum>>) -> String {
         let mut state = (aggregate.start)(&[of]);
         let added = rows.iter().try_for_each(|row| state.add(row).map(drop));
-        let result = added.and_then(|()| state.finish());
+        let result = added.and_then(|()| state.result());
         result.map_or_else(|error| error.to_string(), |value| value.to_string())
     }
 
     fn of<T: Into<Datum> + Clone>(aggregate: &Aggregate, of: Type, values: &[T]) -> String {
         of_rows(aggregate, of, values.iter().map(|value| vec![value.clone().into()]).collect())
+    }
+
+    /// Checks each sequence of up to four of `rows`, cut into three parts in each way.
+    fn check_merges(aggregate: &Aggregate, types: &[Type], rows: &[Vec<Datum>]) {
+        let state_of = |rows: &[&Vec<Datum>]| {
+            let mut state = (aggregate.start)(types);
+            rows.iter().try_for_each(|row| state.add(row).map(drop)).unwrap();
+            state
+        };
+        let mut sequences = vec![vec![]];
+        while let Some(all) = sequences.pop() {
+            let expected = state_of(&all).result().ok();
+            for (first, second) in (0..=all.len()).flat_map(|to| (0..=to).map(move |at| (at, to))) {
+                let mut later = state_of(&all[first..second]);
+                later.merge(&*state_of(&all[second..])).unwrap();
+                let mut state = state_of(&all[..first]);
+                state.merge(&*later).unwrap();
+                match (&state.result().ok(), &expected) {
+                    (Some(Datum::Float64(a)), Some(Datum::Float64(b))) if (a - b).abs() < 1e-9 => {}
+                    (found, expected) => assert_eq!(
+                        format!("{found:?}"),
+                        format!("{expected:?}"),
+                        "{aggregate:?} of {all:?}, cut at {first} and {second}"
+                    ),
+                }
+            }
+            if all.len() < 4 {
+                sequences.extend(rows.iter().map(|row| [&all[..], &[row]].concat()));
+            }
+        }
+    }
+
+    fn column<T: Into<Datum>>(values: impl IntoIterator<Item = T>) -> Vec<Vec<Datum>> {
+        values.into_iter().map(|value| vec![value.into()]).collect()
+    }
+
+    #[test]
+    fn merging_equals_adding_in_order() {
+        let integers = column([i64::MAX, i64::MIN, 6]);
+        for of in [&COUNT, &SUM, &AVG, &MIN, &ANY_VALUE, &BIT_AND, &BIT_OR, &BIT_XOR, &ARRAY_AGG] {
+            check_merges(of, &[Type::Int64], &integers);
+        }
+        let numerics = column([NUMERIC_MAX, -NUMERIC_MAX, 7].map(Datum::Numeric));
+        for of in [&SUM, &AVG] {
+            check_merges(of, &[Type::Numeric], &numerics);
+        }
+        for of in [&SUM, &AVG, &MAX, &VAR_POP, &STDDEV_SAMP] {
+            check_merges(of, &[Type::Float64], &column([0.1, -7.0, f64::NAN, f64::INFINITY]));
+        }
+        for of in [&COUNTIF, &LOGICAL_AND, &LOGICAL_OR] {
+            check_merges(of, &[Type::Bool], &column([true, false]));
+        }
+        let pairs = [(1.0, Some(2.5)), (9.0, None), (3.0, Some(-6.0)), (4.0, Some(2.5))];
+        let pairs = pairs.map(|(x, y)| vec![Datum::from(x), Datum::from(y)]);
+        for of in [&COVAR_SAMP, &CORR] {
+            check_merges(of, &[Type::Float64, Type::Float64], &pairs);
+        }
+        let texts = [("a", Some("é")), ("", Some("--")), ("c", None)];
+        let texts = texts.map(|(text, separator)| vec![Datum::from(text), Datum::from(separator)]);
+        check_merges(&STRING_AGG, &[Type::String, Type::String], &texts);
     }
 
     #[test]

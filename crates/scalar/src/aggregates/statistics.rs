@@ -3,7 +3,7 @@
 //! The state holds means, and sums of products of deviations from them (Welford's method). Sums of
 //! squares would lose all precision for values that lie close together.
 
-use super::{Accumulator, Aggregate};
+use super::{Accumulator, Aggregate, downcast};
 use crate::Datum;
 use crate::functions::numbers::float_result;
 use tables::internal::Result;
@@ -27,7 +27,7 @@ pub static CORR: Aggregate = Aggregate::new("CORR", |_| start(Moments::correlati
 
 /// The moments of pairs `(x, y)`. A single argument is paired with itself, because the variance is
 /// the covariance of a value with itself.
-#[derive(Default)]
+#[derive(Clone, Copy, Default)]
 struct Moments {
     count: f64,
     mean_x: f64,
@@ -47,6 +47,24 @@ impl Moments {
         self.sum_xx += from_x * (x - self.mean_x);
         self.sum_xy += from_x * (y - self.mean_y);
         self.sum_yy += from_y * (y - self.mean_y);
+    }
+
+    /// Adds the pairs of `other` (the formula of Chan, Golub and LeVeque).
+    fn merge(&mut self, other: &Moments) {
+        if self.count == 0.0 {
+            *self = *other;
+        } else if other.count > 0.0 {
+            let from_x = other.mean_x - self.mean_x;
+            let from_y = other.mean_y - self.mean_y;
+            let share = other.count / (self.count + other.count);
+            let weight = self.count * share;
+            self.count += other.count;
+            self.mean_x += from_x * share;
+            self.mean_y += from_y * share;
+            self.sum_xx += other.sum_xx + from_x * from_x * weight;
+            self.sum_xy += other.sum_xy + from_x * from_y * weight;
+            self.sum_yy += other.sum_yy + from_y * from_y * weight;
+        }
     }
 
     /// The covariance of a population.
@@ -90,7 +108,12 @@ impl Accumulator for Statistic {
         Ok(0)
     }
 
-    fn finish(self: Box<Self>) -> Result<Datum> {
+    fn merge(&mut self, later: &dyn Accumulator) -> Result<usize> {
+        self.moments.merge(&downcast::<Self>(later)?.moments);
+        Ok(0)
+    }
+
+    fn result(&self) -> Result<Datum> {
         Ok((self.result)(&self.moments).map_or(Datum::Null, float_result))
     }
 }

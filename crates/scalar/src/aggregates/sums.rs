@@ -3,11 +3,12 @@
 //! INT64 is added in 128 bits, and NUMERIC in 256 bits. So only the final result can overflow, and
 //! the order of the rows does not matter.
 
-use super::{Accumulator, Aggregate};
+use super::{Accumulator, Aggregate, downcast};
 use crate::functions::numbers::{float_result, rounded_quotient};
 use crate::functions::out_of_range;
 use crate::{Datum, Type};
 use ethnum::I256;
+use std::ops::Add;
 use tables::internal::Result;
 use tables::numeric::MAX;
 
@@ -31,20 +32,27 @@ struct Sum<T> {
 }
 
 /// The intermediate sum for one type of argument.
-trait Total: Copy + Send + Sync {
-    fn plus(self, term: &Datum) -> Result<Self>;
+trait Total: Copy + Add<Output = Self> + Send + Sync + 'static {
+    fn of(term: &Datum) -> Result<Self>;
     fn sum(self) -> Result<Datum>;
     fn average(self, count: u64) -> Datum;
 }
 
 impl<T: Total> Accumulator for Sum<T> {
     fn add(&mut self, arguments: &[Datum]) -> Result<usize> {
-        self.total = self.total.plus(&arguments[0])?;
+        self.total = self.total + T::of(&arguments[0])?;
         self.count += 1;
         Ok(0)
     }
 
-    fn finish(self: Box<Self>) -> Result<Datum> {
+    fn merge(&mut self, later: &dyn Accumulator) -> Result<usize> {
+        let later = downcast::<Self>(later)?;
+        self.total = self.total + later.total;
+        self.count += later.count;
+        Ok(0)
+    }
+
+    fn result(&self) -> Result<Datum> {
         match self.count {
             0 => Ok(Datum::Null),
             count if self.is_average => Ok(self.total.average(count)),
@@ -54,8 +62,8 @@ impl<T: Total> Accumulator for Sum<T> {
 }
 
 impl Total for i128 {
-    fn plus(self, term: &Datum) -> Result<i128> {
-        Ok(self + i128::from(term.int()?))
+    fn of(term: &Datum) -> Result<i128> {
+        term.int().map(i128::from)
     }
 
     fn sum(self) -> Result<Datum> {
@@ -75,8 +83,8 @@ impl Total for i128 {
 }
 
 impl Total for I256 {
-    fn plus(self, term: &Datum) -> Result<I256> {
-        Ok(self + I256::new(term.numeric()?))
+    fn of(term: &Datum) -> Result<I256> {
+        term.numeric().map(I256::new)
     }
 
     fn sum(self) -> Result<Datum> {
@@ -90,8 +98,8 @@ impl Total for I256 {
 }
 
 impl Total for f64 {
-    fn plus(self, term: &Datum) -> Result<f64> {
-        Ok(self + term.float()?)
+    fn of(term: &Datum) -> Result<f64> {
+        term.float()
     }
 
     fn sum(self) -> Result<Datum> {
