@@ -4,7 +4,7 @@
 use crate::plan::node::{Access, Code, Hashed, Node, Operator, Scan};
 use crate::run::spans::range_of;
 use crate::run::{Figures, Run};
-use crate::tree::{Col, JoinKind, SortKey};
+use crate::tree::{Col, JoinKind, SortKey, Window};
 use futures::FutureExt;
 use proto::keys::Span;
 use proto::request::LockMode;
@@ -97,6 +97,8 @@ impl Printer<'_> {
             }
             Operator::Values(rows) => ("Values", vec![format!("count={}", rows.len())]),
             Operator::Given => ("Given", vec![]),
+            Operator::System { name, .. } => ("SystemScan", vec![format!("table={name}")]),
+            Operator::Window { window, .. } => ("Window", self.window(window)),
             Operator::Unnest(array) => ("Unnest", vec![self.code(array)]),
             Operator::Filter { condition, .. } => ("Filter", vec![self.code(condition)]),
             Operator::Map { values, .. } => {
@@ -132,6 +134,15 @@ impl Printer<'_> {
             }
             Operator::Union(_) => ("Union", vec![]),
         }
+    }
+
+    fn window(&self, window: &Window) -> Vec<String> {
+        let names = |columns: &[Col]| list(columns.iter().map(|column| self.name(*column)));
+        let calls = window.calls.iter();
+        let calls =
+            calls.map(|(_, of)| format!("{}({})", of.function.name(), names(&of.arguments)));
+        let partition = Some(&window.partition).filter(|keys| !keys.is_empty());
+        calls.chain(partition.map(|keys| format!("by=[{}]", names(keys)))).collect()
     }
 
     fn scan(&self, scan: &Scan) -> Vec<String> {

@@ -2,11 +2,10 @@
 
 use super::condition::Condition;
 use super::estimate::{Estimate, Goal};
-use super::node::{self, Access, Hashed, Node, Operator, Sorted};
+use super::node::{self, Access, Node, Operator, Sorted};
 use super::restriction::{Narrowing, Restriction, Restrictor};
 use super::{Planner, Rule};
-use crate::plant::{Fault, planted};
-use crate::tree::{Col, Expr, ExprKind, Scan, ScanColumn, SortKey};
+use crate::tree::{Col, Expr, ExprKind, Rel, Scan, ScanColumn, SortKey};
 use proto::request::LockMode;
 use scalar::order::Comparison;
 use std::collections::{BTreeMap, BTreeSet};
@@ -60,7 +59,7 @@ impl Planner {
             && !best.estimate.is_keyed
             && conditions.iter().any(|of| is_correlated(of) && of.uses_any(&own))
         {
-            return self.spool(scan, conditions, &own);
+            return self.spool(&Rel::Scan(scan.clone()), conditions);
         }
         let is_gate =
             |of: &&Condition| of.may_move() && !of.uses_any(&own) && !of.expr.has_subquery();
@@ -313,28 +312,6 @@ impl Planner {
             assigned.entry(best).or_default().push(branch);
         }
         Ok((assigned.len() > 1).then_some(assigned))
-    }
-
-    /// Reads a scan that no outer column narrows only once, into a hash table (O14).
-    fn spool(
-        &mut self,
-        scan: &Scan,
-        conditions: &[Condition],
-        own: &BTreeSet<Col>,
-    ) -> Result<Arc<Node>> {
-        let is_own = |column: Col| own.contains(&column);
-        let is_shared = |of: &Condition| of.columns.iter().all(|column| is_own(*column));
-        let (shared, each) = super::condition::split(conditions, is_shared);
-        let input = self.scan(scan, &shared, Goal::ALL)?;
-        let equalities = each.iter().filter_map(|of| of.equality(is_own, |column| !is_own(column)));
-        let (keys, probes): (Vec<&Expr>, Vec<&Expr>) = equalities.unzip();
-        let columns = input.columns.clone();
-        let estimate = Estimate::in_memory(input.estimate.rows.sqrt()).after(input.estimate);
-        let keys = self.compile_keys(keys, &input.columns)?;
-        let table = Hashed { input, keys, probes: self.compile_keys(probes, &[])? };
-        let operator = Operator::Spool { cell: self.new_cell(), table };
-        let spool = self.node(operator, columns, Sorted::default(), estimate);
-        self.filter(spool, if planted(Fault::Spool) { &[] } else { &each })
     }
 }
 

@@ -10,10 +10,12 @@
 //! | `condition` | says which conditions may move | O3 |
 //! | `derive` | adds conditions that follow from the others | O5, O12 |
 //! | `restriction` | finds what conditions say about a key | O7, O8 |
-//! | `access` | chooses a table's primary key or its indexes | O9, O14 |
+//! | `access` | chooses a table's primary key or its indexes | O9 |
+//! | `spool` | hashes once what a subquery would read for each row | O14 |
 //! | `membership` | answers `IN` by lookups | O13 |
 //! | `join` | chooses the order and the method of joins | O4, O10, O11 |
 //! | `order` | plans sorts, limits and groups | O15 to O17 |
+//! | `window` | plans window functions | O3 |
 //! | `estimate` | compares plans | O18, O19, O21 |
 //! | `compile` | turns expressions into code, and plans subqueries | O2, O13 |
 
@@ -29,6 +31,8 @@ mod order;
 mod prune;
 pub(crate) mod restriction;
 mod settings;
+mod spool;
+mod window;
 
 pub use settings::{Rule, Settings};
 
@@ -46,6 +50,8 @@ use tables::{Error, ErrorKind};
 const STEPS_TO_COMPARE: usize = 5_000;
 /// After this many steps it gives up.
 const STEPS_MAX: usize = 500_000;
+/// The number of rows that a system table is taken for.
+const SYSTEM_ROWS: usize = 1_000;
 
 /// How a statement runs. A plan is immutable, and serves any number of runs at once (Q5).
 #[derive(Debug)]
@@ -139,6 +145,9 @@ impl Planner {
             let input = self.plan(rel, Vec::new(), goal)?;
             return self.filter(input, &conditions);
         }
+        if self.needs_spool(rel, &conditions) {
+            return self.spool(rel, &conditions);
+        }
         match rel {
             Rel::Scan(scan) => self.scan(scan, &conditions, goal),
             Rel::Filter { input, conditions: own } => {
@@ -154,6 +163,7 @@ impl Planner {
             Rel::Order { input, keys, offset, limit } => {
                 self.order(input, keys, [offset.as_ref(), limit.as_ref()], conditions)
             }
+            Rel::Window { input, window } => self.window(input, window, &conditions, goal),
             Rel::Union { columns, inputs } => self.union(columns, inputs, &conditions),
             Rel::Values { columns, rows } => {
                 let values = self.values(columns, rows)?;
@@ -162,6 +172,10 @@ impl Planner {
             Rel::Given { columns } => {
                 let given = self.source(Operator::Given, columns.clone(), 1);
                 self.filter(given, &conditions)
+            }
+            Rel::System { name, index, columns } => {
+                let system = self.system(name, *index, columns);
+                self.filter(system, &conditions)
             }
             Rel::Unnest { array, element, offset } => {
                 let operator = Operator::Unnest(self.compile(array, &[])?);
@@ -211,6 +225,13 @@ impl Planner {
         let rows = rows.iter().map(|row| self.compile_all(row, &[])).collect::<Result<Vec<_>>>()?;
         let count = rows.len();
         Ok(self.source(Operator::Values(rows), columns.to_vec(), count))
+    }
+
+    fn system(&mut self, name: &str, index: usize, columns: &[Col]) -> Arc<Node> {
+        let needed = columns.iter().enumerate().filter(|(_, column)| self.needed.contains(column));
+        let (positions, columns) = needed.unzip();
+        let operator = Operator::System { name: name.to_owned(), index, positions };
+        self.source(operator, columns, SYSTEM_ROWS)
     }
 
     /// Checks conditions on the rows of a node.

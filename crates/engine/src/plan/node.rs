@@ -3,7 +3,7 @@
 use super::estimate::Estimate;
 use super::restriction::Restriction;
 use crate::plant::{Fault, planted};
-use crate::tree::{Col, JoinKind, ScanColumn, SortKey};
+use crate::tree::{Col, JoinKind, ScanColumn, SortKey, Window};
 use proto::KeyRange;
 use proto::request::LockMode;
 use scalar::aggregates::Aggregate;
@@ -32,6 +32,12 @@ pub(crate) enum Operator {
     Scan(Scan),
     Values(Vec<Vec<Code>>),
     Given,
+    /// The values at these positions in each row of a system table.
+    System {
+        name: String,
+        index: usize,
+        positions: Vec<usize>,
+    },
     Unnest(Code),
     Filter {
         input: Arc<Node>,
@@ -60,6 +66,11 @@ pub(crate) enum Operator {
         table: Hashed,
     },
     Aggregate(Grouping),
+    /// Appends the results of window functions to rows that are sorted for them.
+    Window {
+        input: Arc<Node>,
+        window: Window,
+    },
     Sort(Sort),
     Limit {
         input: Arc<Node>,
@@ -133,6 +144,10 @@ pub(crate) struct Accumulation {
     pub is_distinct: bool,
     pub skips_null: bool,
     pub order: Vec<(usize, SortKey)>,
+    /// See [`AggregateCall`](crate::tree::AggregateCall). The numbers are slots.
+    pub filter: Option<usize>,
+    pub extreme: Option<(usize, SortKey)>,
+    pub limit: Option<usize>,
 }
 
 #[derive(Debug)]
@@ -248,15 +263,24 @@ impl Node {
         slot.ok_or_else(|| Error::internal("a plan lacks a column that its consumer needs"))
     }
 
+    pub fn slots(&self, columns: impl Iterator<Item = Col>) -> Result<Vec<usize>> {
+        columns.map(|column| self.slot(column)).collect()
+    }
+
     pub fn inputs(&self) -> Vec<&Node> {
         match &self.operator {
-            Operator::Scan(_) | Operator::Values(_) | Operator::Given | Operator::Unnest(_) => {
+            Operator::Scan(_)
+            | Operator::Values(_)
+            | Operator::Given
+            | Operator::System { .. }
+            | Operator::Unnest(_) => {
                 vec![]
             }
             Operator::Filter { input, .. }
             | Operator::Map { input, .. }
             | Operator::Spool { table: Hashed { input, .. }, .. }
             | Operator::Aggregate(Grouping { input, .. })
+            | Operator::Window { input, .. }
             | Operator::Sort(Sort { input, .. })
             | Operator::Limit { input, .. } => vec![input],
             Operator::LookupJoin { left, right, .. } => vec![left, &right.node],
@@ -278,6 +302,8 @@ impl Node {
             Operator::Aggregate(of) => of.calls.iter().flat_map(|call| &call.arguments).collect(),
             Operator::Limit { offset, limit, .. } => offset.iter().chain(limit).collect(),
             Operator::Given
+            | Operator::System { .. }
+            | Operator::Window { .. }
             | Operator::LookupJoin { .. }
             | Operator::Sort(_)
             | Operator::Union(_) => {

@@ -85,7 +85,7 @@ impl Planner {
         self.concatenate(columns, planned)
     }
 
-    fn sort(&mut self, input: Arc<Node>, keys: &[SortKey]) -> Result<Arc<Node>> {
+    pub(super) fn sort(&mut self, input: Arc<Node>, keys: &[SortKey]) -> Result<Arc<Node>> {
         let presorted = if self.has(Rule::Order) { input.sorted.prefix_of(keys) } else { 0 };
         if presorted == keys.len() {
             return Ok(input);
@@ -156,6 +156,9 @@ impl Planner {
                 is_distinct: call.is_distinct,
                 skips_null: call.skips_null,
                 order: with_slots(&call.order, &input)?,
+                filter: call.filter.map(|column| input.slot(column)).transpose()?,
+                extreme: with_slots(call.extreme.as_slice(), &input)?.pop(),
+                limit: call.limit.map(|column| input.slot(column)).transpose()?,
             });
         }
         let grouping = Grouping {
@@ -184,7 +187,7 @@ impl Planner {
             let is_float = argument.of.is_float() && !planted(Fault::Extremes);
             let is_extreme = [&MIN, &MAX].contains(&call.function) && !is_float;
             let key = SortKey::new(argument.as_column()?, *call.function == MAX);
-            (is_extreme && call.order.is_empty()).then(|| (key, argument.clone()))
+            (is_extreme && call.clause_columns().next().is_none()).then(|| (key, argument.clone()))
         };
         let mut is_usable = self.has(Rule::Extremes) && (1..=EXTREMES_MAX).contains(&calls.len());
         input.each_expr(&mut |expr| is_usable &= !expr.is_volatile());
@@ -225,7 +228,7 @@ fn with_slots(keys: &[SortKey], input: &Node) -> Result<Vec<(usize, SortKey)>> {
     keys.iter().map(|key| Ok((input.slot(key.column)?, *key))).collect()
 }
 
-fn tells_zeros_apart(condition: &Expr) -> bool {
+pub(super) fn tells_zeros_apart(condition: &Expr) -> bool {
     condition.any(&|part| match &part.kind {
         ExprKind::Column(_) => part.of.is_float() || !part.of.has_order(),
         ExprKind::Subquery(subquery) => !subquery.outer.is_empty(),

@@ -23,8 +23,16 @@ fn of_rel(rel: &Rel, needed: &mut BTreeSet<Col>) {
             needed.extend(keys);
             for (column, call) in calls {
                 if needed.contains(column) {
-                    needed.extend(call.order.iter().map(|key| key.column));
+                    needed.extend(call.clause_columns());
                     call.arguments.iter().for_each(|argument| of_expr(argument, needed));
+                }
+            }
+        }
+        Rel::Window { window, .. } => {
+            for (column, call) in &window.calls {
+                if needed.contains(column) {
+                    needed.extend(call.columns());
+                    needed.extend(window.sort_keys().iter().map(|key| key.column));
                 }
             }
         }
@@ -48,11 +56,15 @@ fn of_expr(expr: &Expr, needed: &mut BTreeSet<Col>) {
     match &expr.kind {
         ExprKind::Column(column) => _ = needed.insert(*column),
         ExprKind::Subquery(subquery) => {
-            if let SubqueryKind::Scalar(column) | SubqueryKind::Array(column) = subquery.kind {
-                needed.insert(column);
-            }
             needed.extend(&subquery.outer);
-            of_rel(&subquery.rel, needed);
+            // The uses of a `WITH` query may share one subquery, which is visited once.
+            let is_new = match subquery.kind {
+                SubqueryKind::Scalar(column) | SubqueryKind::Array(column) => needed.insert(column),
+                SubqueryKind::Exists => true,
+            };
+            if is_new {
+                of_rel(&subquery.rel, needed);
+            }
         }
         _ => expr.operands().iter().for_each(|operand| of_expr(operand, needed)),
     }

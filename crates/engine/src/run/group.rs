@@ -4,17 +4,15 @@
 use super::batch::{Batch, size};
 use super::hash::ENTRY_BYTES;
 use super::memory::Reservation;
-use super::sort::{Keyed, size_of_keyed, sort, sort_key};
+use super::state::State;
 use super::{Batches, Outer, Run, Start};
-use crate::plan::node::{Accumulation, Grouping};
+use crate::plan::node::Grouping;
 use async_stream::try_stream;
 use foldhash::fast::FixedState;
 use futures::TryStreamExt;
 use indexmap::IndexMap;
 use scalar::Datum;
-use scalar::aggregates::Accumulator;
 use scalar::order::write_key;
-use std::collections::BTreeSet;
 use tables::internal::Result;
 
 /// The groups that are still open.
@@ -31,15 +29,6 @@ struct Groups<'r> {
 struct Group {
     keys: Vec<Datum>,
     states: Vec<State>,
-}
-
-/// One call for one group.
-struct State {
-    accumulator: Box<dyn Accumulator>,
-    /// The arguments so far, for `DISTINCT`.
-    seen: BTreeSet<Vec<u8>>,
-    /// The arguments that wait for the sort of `ORDER BY`.
-    held: Vec<Keyed>,
 }
 
 impl Run {
@@ -133,47 +122,15 @@ fn write_keys(key: &mut Vec<u8>, row: &[Datum], slots: &[usize]) {
 
 impl Group {
     fn new(of: &Grouping, row: &[Datum]) -> Group {
-        let state = |call: &Accumulation| State {
-            accumulator: (call.function.start)(&call.types),
-            seen: BTreeSet::new(),
-            held: Vec::new(),
-        };
         let keys = of.keys.iter().map(|slot| row[*slot].clone()).collect();
-        Group { keys, states: of.calls.iter().map(state).collect() }
+        Group { keys, states: of.calls.iter().map(State::new).collect() }
     }
 
     fn finish(self) -> Result<Vec<Datum>> {
         let mut row = self.keys;
-        for State { mut accumulator, mut held, .. } in self.states {
-            sort(&mut held);
-            held.iter().try_for_each(|(_, arguments)| accumulator.add(arguments).map(drop))?;
-            row.push(accumulator.result()?);
+        for state in self.states {
+            row.push(state.finish()?);
         }
         Ok(row)
-    }
-}
-
-impl State {
-    /// Returns the number of bytes by which the state has grown.
-    fn add(&mut self, call: &Accumulation, row: &[Datum], arguments: &[Datum]) -> Result<usize> {
-        if call.skips_null && arguments.first().is_some_and(Datum::is_null) {
-            return Ok(0);
-        }
-        let mut bytes = 0;
-        if call.is_distinct {
-            let mut key = Vec::new();
-            arguments.iter().for_each(|argument| write_key(&mut key, argument));
-            bytes += key.len() + ENTRY_BYTES;
-            if !self.seen.insert(key) {
-                return Ok(0);
-            }
-        }
-        if call.order.is_empty() {
-            return Ok(bytes + self.accumulator.add(arguments)?);
-        }
-        let keyed = (sort_key(row, &call.order), arguments.to_vec());
-        bytes += size_of_keyed(&keyed);
-        self.held.push(keyed);
-        Ok(bytes)
     }
 }

@@ -120,6 +120,7 @@ fn leading_scan(node: &Node) -> Option<(&Node, &Scan)> {
         | Operator::Map { input, .. }
         | Operator::LookupJoin { left: input, .. }
         | Operator::Aggregate(Grouping { input, .. })
+        | Operator::Window { input, .. }
         | Operator::Sort(Sort { input, .. }) => leading_scan(input),
         Operator::Limit { input, .. } => leading_scan(input).filter(|(_, scan)| scan.is_point()),
         _ => None,

@@ -9,7 +9,8 @@
 //! | `spans` | turns the values of a scan into keys and ranges |
 //! | `scan`, `decode` | read pages, and decode the columns that are needed |
 //! | `lookup`, `hash` | join |
-//! | `group`, `sort` | aggregate and sort |
+//! | `group`, `state`, `sort` | aggregate and sort |
+//! | `window` | computes window functions |
 
 mod batch;
 mod decode;
@@ -22,6 +23,8 @@ mod memory;
 mod scan;
 mod sort;
 pub(crate) mod spans;
+mod state;
+mod window;
 
 use crate::host::{Host, NoTables};
 use crate::plan::Plan;
@@ -59,6 +62,8 @@ pub struct Inputs {
     pub parameters: Vec<Datum>,
     /// The rows of [`Rel::Given`](crate::tree::Rel::Given).
     pub given: Vec<Vec<Datum>>,
+    /// The rows of each [`Rel::System`](crate::tree::Rel::System).
+    pub system: Vec<Vec<Vec<Datum>>>,
     /// The time at which the statement began, in microseconds since 1970.
     pub now: i64,
     /// The seed of the random numbers.
@@ -208,6 +213,7 @@ impl Run {
             Operator::Scan(scan) => self.scan(node, scan, outer, start),
             Operator::Values(rows) => self.values(rows, node.columns.len(), outer),
             Operator::Given => self.given(node.columns.len()),
+            Operator::System { index, positions, .. } => self.system(*index, positions),
             Operator::Unnest(array) => self.unnest(array, outer),
             Operator::Filter { input, condition } => {
                 let filter = move |batch| self.filter(condition, batch, outer);
@@ -225,6 +231,7 @@ impl Run {
             }
             Operator::Spool { cell, table } => self.spool(*cell, table, outer),
             Operator::Aggregate(grouping) => self.group(grouping, outer, start),
+            Operator::Window { input, window } => self.window(input, window, outer, start),
             Operator::Sort(sort) => self.sort(sort, outer, start),
             Operator::Limit { input, offset, limit } => {
                 self.limit(input, [offset, limit], outer, start)
@@ -299,6 +306,17 @@ impl Run {
         Box::pin(stream::iter(self.inputs.given.chunks(self.batch_rows()).map(batch)))
     }
 
+    fn system<'r>(&'r self, index: usize, positions: &'r [usize]) -> Batches<'r> {
+        Box::pin(try_stream! {
+            let missing = || Error::internal("a system table was not loaded");
+            for rows in self.inputs.system.get(index).ok_or_else(missing)?.chunks(self.batch_rows()) {
+                self.pause(rows.len()).await;
+                let rows = rows.iter().map(|row| positions.iter().map(|position| row[*position].clone()));
+                yield Batch::of(positions.len(), rows);
+            }
+        })
+    }
+
     fn unnest<'r>(&'r self, array: &'r Code, outer: &'r Outer) -> Batches<'r> {
         Box::pin(try_stream! {
             let array = self.constant(array, outer).await?;
@@ -357,10 +375,7 @@ impl Run {
         outer: &Outer,
     ) -> Result<Option<usize>> {
         let Some(code) = code else { return Ok(None) };
-        let count = self.constant(code, outer).await?;
-        let rows = count.int().ok().and_then(|rows| usize::try_from(rows).ok());
-        let message = || format!("{clause} must not be negative or NULL, but is {count}");
-        rows.map(Some).ok_or_else(|| Error::new(tables::ErrorKind::OutOfRange, message()))
+        state::row_count(clause, &self.constant(code, outer).await?).map(Some)
     }
 
     fn union<'r>(

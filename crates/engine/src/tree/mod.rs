@@ -6,11 +6,13 @@
 
 mod expr;
 mod rel;
+mod window;
 
 pub use expr::{Expr, ExprKind, Subquery, SubqueryKind};
 pub use rel::{
     AggregateCall, Join, JoinHints, JoinKind, JoinMethod, Rel, Scan, ScanColumn, SortKey,
 };
+pub use window::{Distance, Frame, FrameBound, Window, WindowCall, WindowFunction};
 
 /// A bound statement.
 #[derive(Clone, Debug)]

@@ -1,6 +1,6 @@
 //! Relations: the parts of a statement that produce rows.
 
-use super::{Col, Expr};
+use super::{Col, Expr, Window};
 use proto::KeyRange;
 use proto::request::LockMode;
 use scalar::aggregates::Aggregate;
@@ -18,6 +18,9 @@ pub enum Rel {
     Values { columns: Vec<Col>, rows: Vec<Vec<Expr>> },
     /// Rows that the caller supplies, such as those of `THEN RETURN`.
     Given { columns: Vec<Col> },
+    /// The rows of the system table at `index` in [`Inputs::system`](crate::Inputs::system). Each
+    /// of its columns has a counterpart.
+    System { name: String, index: usize, columns: Vec<Col> },
     /// A row for each element of an array, with its position from 0.
     Unnest { array: Expr, element: Col, offset: Col },
     /// The rows for which all conditions are true.
@@ -28,6 +31,8 @@ pub enum Rel {
     Join(Box<Join>),
     /// A row for each group of rows with equal keys. Without keys there is always one group.
     Aggregate { input: Box<Rel>, keys: Vec<Col>, calls: Vec<(Col, AggregateCall)> },
+    /// The rows, with the results of window functions.
+    Window { input: Box<Rel>, window: Window },
     /// A sort with its limit, which no rule may separate. Either may be absent.
     Order { input: Box<Rel>, keys: Vec<SortKey>, offset: Option<Expr>, limit: Option<Expr> },
     /// The rows of all inputs. Each input names its counterparts of the columns.
@@ -115,6 +120,34 @@ pub struct AggregateCall {
     pub skips_null: bool,
     /// `ORDER BY`.
     pub order: Vec<SortKey>,
+    /// `FILTER`: a row is left out unless this column is true.
+    pub filter: Option<Col>,
+    /// `HAVING MAX` if it descends, else `HAVING MIN`: only the rows that sort first count.
+    pub extreme: Option<SortKey>,
+    /// `LIMIT`: the column with the number of rows that count.
+    pub limit: Option<Col>,
+}
+
+impl AggregateCall {
+    /// A call without clauses.
+    pub fn new(function: &'static Aggregate, arguments: Vec<Expr>) -> AggregateCall {
+        AggregateCall {
+            function,
+            arguments,
+            is_distinct: false,
+            skips_null: function.skips_null,
+            order: Vec::new(),
+            filter: None,
+            extreme: None,
+            limit: None,
+        }
+    }
+
+    /// The columns that the clauses read.
+    pub(crate) fn clause_columns(&self) -> impl Iterator<Item = Col> {
+        let keys = self.order.iter().chain(&self.extreme).map(|key| key.column);
+        keys.chain(self.filter).chain(self.limit)
+    }
 }
 
 /// A key of a sort. NaN sorts before all other numbers.
@@ -156,10 +189,15 @@ impl Rel {
     /// The relations directly below this one.
     pub fn inputs(&self) -> Vec<&Rel> {
         match self {
-            Rel::Scan(_) | Rel::Values { .. } | Rel::Given { .. } | Rel::Unnest { .. } => vec![],
+            Rel::Scan(_)
+            | Rel::Values { .. }
+            | Rel::Given { .. }
+            | Rel::System { .. }
+            | Rel::Unnest { .. } => vec![],
             Rel::Filter { input, .. }
             | Rel::Map { input, .. }
             | Rel::Aggregate { input, .. }
+            | Rel::Window { input, .. }
             | Rel::Order { input, .. } => vec![input],
             Rel::Join(join) => vec![&join.left, &join.right],
             Rel::Union { inputs, .. } => inputs.iter().map(|(input, _)| input).collect(),
@@ -169,7 +207,11 @@ impl Rel {
     /// The expressions of this node alone.
     pub fn exprs(&self) -> Vec<&Expr> {
         match self {
-            Rel::Scan(_) | Rel::Given { .. } | Rel::Union { .. } => vec![],
+            Rel::Scan(_)
+            | Rel::Given { .. }
+            | Rel::System { .. }
+            | Rel::Window { .. }
+            | Rel::Union { .. } => vec![],
             Rel::Values { rows, .. } => rows.iter().flatten().collect(),
             Rel::Unnest { array, .. } => vec![array],
             Rel::Filter { conditions, .. } => conditions.iter().collect(),
@@ -197,12 +239,14 @@ impl Rel {
     fn own_columns(&self) -> Vec<Col> {
         match self {
             Rel::Scan(scan) => scan.columns.iter().map(|of| of.column).collect(),
-            Rel::Values { columns, .. } | Rel::Given { columns } | Rel::Union { columns, .. } => {
-                columns.clone()
-            }
+            Rel::Values { columns, .. }
+            | Rel::Given { columns }
+            | Rel::System { columns, .. }
+            | Rel::Union { columns, .. } => columns.clone(),
             Rel::Unnest { element, offset, .. } => vec![*element, *offset],
             Rel::Map { columns, .. } => columns.iter().map(|(column, _)| *column).collect(),
             Rel::Aggregate { calls, .. } => calls.iter().map(|(column, _)| *column).collect(),
+            Rel::Window { window, .. } => window.calls.iter().map(|(column, _)| *column).collect(),
             Rel::Filter { .. } | Rel::Join(_) | Rel::Order { .. } => vec![],
         }
     }

@@ -223,13 +223,7 @@ impl Binder<'_> {
             of.element().is_some_and(|element| element.element().is_some()),
             "an array of arrays",
         )?;
-        let mut call = AggregateCall {
-            function,
-            arguments,
-            is_distinct,
-            skips_null: function.skips_null,
-            order: Vec::new(),
-        };
+        let mut call = AggregateCall { is_distinct, ..AggregateCall::new(function, arguments) };
         clauses.iter().try_for_each(|clause| self.modify(&mut call, clause))?;
         Ok((call, of))
     }

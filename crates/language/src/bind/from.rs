@@ -5,7 +5,7 @@ use super::scope::{Level, Named, only};
 use super::{Binder, Output, Relation, is_same, refusal, refuse_if};
 use crate::googlesql::{conversions, syntax};
 use crate::parse::hints::{self, StatementHints};
-use crate::parse::{Ast, parse_with_hints, position};
+use crate::parse::{Ast, is_system_schema, parse_with_hints, position};
 use engine::tree::{Expr, ExprKind, Join, JoinHints, JoinKind, Rel, Scan, ScanColumn};
 use scalar::Type;
 use scalar::functions::operators::FIELD;
@@ -112,6 +112,9 @@ impl Binder<'_> {
         if let Some(view) = catalog.objects.view(written) {
             return source_of(self.view(written, view)?, alias);
         }
+        if let Some((schema, name)) = name.split_once('.').filter(|(of, _)| is_system_schema(of)) {
+            return self.system_table(schema, name, alias);
+        }
         let table = catalog.try_table(name)?;
         let read = (!self.has_all_rights()).then(|| self.privileges.add_table(table, true));
         let (mut scan, names) = self.scan(table, alias, read);
@@ -122,6 +125,21 @@ impl Binder<'_> {
         Ok(Source { rel: Rel::Scan(scan), names })
     }
 
+    fn system_table(&mut self, schema: &str, name: &str, alias: &str) -> Result<Source> {
+        let declared = (self.environment.system)(schema, name)?;
+        let key = [schema, name].map(str::to_uppercase);
+        let name = key.join(".");
+        let index = self.system.iter().position(|own| *own == key).unwrap_or_else(|| {
+            self.system.push(key);
+            self.system.len() - 1
+        });
+        let columns: Vec<_> = declared.iter().map(|of| self.new_column(&of.name)).collect();
+        let names = declared.iter().zip(&columns).map(|(of, column)| {
+            Named::new(alias, &of.name, Expr::column(*column, (&of.data_type).into()))
+        });
+        Ok(Source { names: names.collect(), rel: Rel::System { name, index, columns } })
+    }
+
     /// Gives each column of a table a new number (B1). `read` numbers the use in the privileges.
     pub(super) fn scan(
         &mut self,
@@ -129,7 +147,6 @@ impl Binder<'_> {
         alias: &str,
         read: Option<usize>,
     ) -> (Scan, Vec<Named>) {
-        self.scans += 1;
         let mut columns = Vec::new();
         let mut names = Vec::new();
         for (position, declared) in table.columns().iter().enumerate().filter(|(_, of)| !of.filling)

@@ -36,7 +36,7 @@ use scalar::{Type, Zone};
 use scope::Level;
 use sqlparser::ast;
 use std::rc::Rc;
-use tables::catalog::Catalog;
+use tables::catalog::{Catalog, Column};
 use tables::internal::Result;
 use tables::{Code, Error, Field};
 
@@ -59,6 +59,8 @@ pub struct Environment<'e> {
     pub parameters: &'e Parameters,
     /// The hints of the statement.
     pub hints: &'e StatementHints,
+    /// Finds the columns of a system table, by its schema and its name.
+    pub system: fn(&str, &str) -> Result<&'static [Column]>,
 }
 
 /// A bound statement.
@@ -72,8 +74,8 @@ pub struct Bound {
     pub privileges: Privileges,
     /// Whether the statement has `FOR UPDATE`.
     pub is_for_update: bool,
-    /// The number of times that the statement uses a table.
-    pub scans: usize,
+    /// The schema and the name of each system table that a run needs in [`engine::Inputs::system`].
+    pub system: Vec<[String; 2]>,
 }
 
 /// A column of a result.
@@ -100,7 +102,16 @@ pub fn query(environment: Environment<'_>, query: &ast::Query) -> Result<Bound> 
     Ok(binder.finish(relation))
 }
 
-/// Whether a query has `FOR UPDATE`, which only this binder implements.
+/// An [`Environment::system`] for statements that may read no system table.
+///
+/// # Errors
+/// Always `UnknownTable`.
+pub fn no_system_tables(schema: &str, name: &str) -> Result<&'static [Column]> {
+    let name = format!("{schema}.{name}");
+    Err(Error::new(Code::UnknownTable, format!("table `{name}` does not exist")).with_table(&name))
+}
+
+/// Whether a part of a statement has `FOR UPDATE`.
 pub fn is_for_update(part: &impl ast::Visit) -> bool {
     struct Finder;
     impl ast::Visitor for Finder {
@@ -127,7 +138,7 @@ pub(crate) struct Binder<'b> {
     lock: LockMode,
     is_for_update: bool,
     privileges: Privileges,
-    scans: usize,
+    system: Vec<[String; 2]>,
     relations: usize,
     /// Whether the current text is that of a view or a `WITH` query, which each use copies.
     is_copy: bool,
@@ -176,7 +187,7 @@ impl<'b> Binder<'b> {
             lock: LockMode::Shared,
             is_for_update: false,
             privileges: Privileges::default(),
-            scans: 0,
+            system: Vec::new(),
             relations: 0,
             is_copy: false,
             subquery_depth: 0,
@@ -193,8 +204,8 @@ impl<'b> Binder<'b> {
         let columns = outputs.iter().map(described).collect();
         let outputs = outputs.into_iter().map(|output| (output.column, output.of)).collect();
         let tree = Tree { rel, outputs, names: self.names, zone: self.environment.zone.cloned() };
-        let Binder { privileges, is_for_update, scans, .. } = self;
-        Bound { tree, columns, privileges, is_for_update, scans }
+        let Binder { privileges, is_for_update, system, .. } = self;
+        Bound { tree, columns, privileges, is_for_update, system }
     }
 
     /// The database's default time zone, or `None` for UTC.

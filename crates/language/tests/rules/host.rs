@@ -48,7 +48,13 @@ impl Statement {
     pub fn new(sql: &str, params: &Params) -> Result<Statement> {
         let (ast, hints) = parse_with_hints(sql)?;
         let parameters = &Parameters::of(params);
-        let environment = Environment { catalog: &CATALOG, zone: None, parameters, hints: &hints };
+        let environment = Environment {
+            catalog: &CATALOG,
+            zone: None,
+            parameters,
+            hints: &hints,
+            system: bind::no_system_tables,
+        };
         let bound = match &ast {
             Ast::Query(query) => bind::query(environment, query)?,
             Ast::Dml(Dml::Delete(delete), _) => {

@@ -143,6 +143,7 @@ mod tests {
             zone: None,
             parameters: &Parameters::default(),
             hints: &StatementHints::default(),
+            system: bind::no_system_tables,
         };
         let rows = [vec![generated(literal).expect(literal)]];
         let bound = bind::values(environment, &rows, &[of]).expect(literal);

@@ -1,0 +1,59 @@
+//! Rows that a subquery would compute again for each outer row are hashed once instead (O14).
+
+use super::condition::{Condition, split};
+use super::estimate::{Estimate, Goal};
+use super::node::{Hashed, Node, Operator, Sorted};
+use super::{Planner, Rule};
+use crate::plant::{Fault, planted};
+use crate::tree::{Col, Expr, Rel};
+use std::sync::Arc;
+use tables::internal::Result;
+
+impl Planner {
+    /// Whether the conditions compare a relation with outer rows, but cannot narrow its work. A
+    /// scan decides this for itself.
+    pub(super) fn needs_spool(&self, rel: &Rel, conditions: &[Condition]) -> bool {
+        if !self.is_repeated || conditions.is_empty() || !self.has(Rule::Spool) {
+            return false;
+        }
+        let passing: &[Col] = match rel {
+            Rel::System { .. } | Rel::Values { .. } | Rel::Unnest { .. } => &[],
+            Rel::Map { input, .. } if matches!(**input, Rel::Unnest { .. }) => &[],
+            Rel::Order { limit: Some(_), .. } => &[],
+            Rel::Aggregate { keys, .. } => keys,
+            Rel::Window { window, .. } => &window.partition,
+            _ => return false,
+        };
+        let own = rel.columns();
+        let is_correlated = |of: &&Condition| {
+            of.uses_any(&own) && of.columns.iter().any(|column| !own.contains(column))
+        };
+        let stays = |of: &Condition| {
+            of.columns.iter().any(|column| own.contains(column) && !passing.contains(column))
+        };
+        let mut correlated = conditions.iter().filter(is_correlated).peekable();
+        let mut is_useful = correlated.peek().is_some() && correlated.all(stays);
+        rel.each_expr(&mut |expr| is_useful &= !expr.is_volatile());
+        is_useful && rel.outer_columns().is_empty()
+    }
+
+    pub(super) fn spool(&mut self, rel: &Rel, conditions: &[Condition]) -> Result<Arc<Node>> {
+        let own = rel.columns();
+        let is_own = |column: Col| own.contains(&column);
+        let is_shared = |of: &Condition| of.columns.iter().all(|column| is_own(*column));
+        let (shared, each) = split(conditions, is_shared);
+        let was_repeated = std::mem::replace(&mut self.is_repeated, false);
+        let input = self.plan(rel, shared, Goal::ALL);
+        self.is_repeated = was_repeated;
+        let input = input?;
+        let equalities = each.iter().filter_map(|of| of.equality(is_own, |column| !is_own(column)));
+        let (keys, probes): (Vec<&Expr>, Vec<&Expr>) = equalities.unzip();
+        let columns = input.columns.clone();
+        let estimate = Estimate::in_memory(input.estimate.rows.sqrt()).after(input.estimate);
+        let keys = self.compile_keys(keys, &input.columns)?;
+        let table = Hashed { input, keys, probes: self.compile_keys(probes, &[])? };
+        let operator = Operator::Spool { cell: self.new_cell(), table };
+        let spool = self.node(operator, columns, Sorted::default(), estimate);
+        self.filter(spool, if planted(Fault::Spool) { &[] } else { &each })
+    }
+}

@@ -1,0 +1,42 @@
+//! Plans window functions: a sort by their partition and their order, and then one pass.
+
+use super::Planner;
+use super::condition::{Condition, split};
+use super::estimate::Goal;
+use super::node::{Node, Operator};
+use super::order::tells_zeros_apart;
+use crate::tree::{Rel, Window};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use tables::internal::Result;
+
+impl Planner {
+    pub(super) fn window(
+        &mut self,
+        input: &Rel,
+        window: &Window,
+        conditions: &[Condition],
+        goal: Goal<'_>,
+    ) -> Result<Arc<Node>> {
+        let mut window = window.clone();
+        window.calls.retain(|(own, _)| self.needed.contains(own));
+        if window.calls.is_empty() {
+            return self.plan(input, conditions.to_vec(), goal);
+        }
+        // Only a condition that removes whole partitions may pass (O3).
+        let mut varying: BTreeSet<_> = input.columns();
+        varying.retain(|column| !window.partition.contains(column));
+        varying.extend(window.calls.iter().map(|(own, _)| *own));
+        let (below, above) =
+            split(conditions, |of| !of.uses_any(&varying) && !tells_zeros_apart(&of.expr));
+        let order = window.sort_keys();
+        let rows = self.plan(input, below, Goal { order: &order, limit: None })?;
+        let input = self.sort(rows, &order)?;
+        let own = window.calls.iter().map(|(own, _)| own);
+        let columns = input.columns.iter().chain(own).copied().collect();
+        let sorted = input.sorted.clone();
+        let estimate = input.estimate.held(window.partition.is_empty());
+        let computed = self.node(Operator::Window { input, window }, columns, sorted, estimate);
+        self.filter(computed, &above)
+    }
+}

@@ -1,0 +1,139 @@
+//! One call of an aggregate function for one group. The clauses of the call apply in this order:
+//!
+//! ```text
+//! FILTER ─ HAVING MAX ─ IGNORE NULLS ─ DISTINCT ─ ORDER BY ─ LIMIT ─ function
+//! ```
+
+use super::hash::ENTRY_BYTES;
+use super::sort::{Keyed, size_of_keyed, sort, sort_key};
+use crate::plan::node::Accumulation;
+use scalar::Datum;
+use scalar::aggregates::Accumulator;
+use scalar::order::{compare, write_key};
+use std::collections::BTreeSet;
+use tables::internal::Result;
+use tables::{Error, ErrorKind};
+
+pub(super) struct State {
+    accumulator: Box<dyn Accumulator>,
+    /// Only a call with one of these clauses has this.
+    clauses: Option<Box<Clauses>>,
+}
+
+#[derive(Default)]
+struct Clauses {
+    /// The best value so far, for `HAVING MAX`.
+    extreme: Datum,
+    /// The arguments so far, for `DISTINCT`.
+    seen: BTreeSet<Vec<u8>>,
+    /// The arguments that wait for `ORDER BY` and `LIMIT`.
+    held: Vec<Keyed>,
+    limit: Option<usize>,
+}
+
+impl State {
+    pub fn new(call: &Accumulation) -> State {
+        let is_plain = !call.is_distinct && !call.holds_rows() && call.extreme.is_none();
+        State {
+            accumulator: (call.function.start)(&call.types),
+            clauses: (!is_plain).then(Box::default),
+        }
+    }
+
+    /// Returns the number of bytes by which the state has grown.
+    pub fn add(
+        &mut self,
+        call: &Accumulation,
+        row: &[Datum],
+        arguments: &[Datum],
+    ) -> Result<usize> {
+        if call.filter.is_some_and(|slot| !row[slot].is_true())
+            || !self.is_extreme(call, row)
+            || call.skips_null && arguments.first().is_some_and(Datum::is_null)
+        {
+            return Ok(0);
+        }
+        let Some(clauses) = &mut self.clauses else { return self.accumulator.add(arguments) };
+        let mut bytes = 0;
+        if call.is_distinct {
+            let mut key = Vec::new();
+            arguments.iter().for_each(|argument| write_key(&mut key, argument));
+            bytes += key.len() + ENTRY_BYTES;
+            if !clauses.seen.insert(key) {
+                return Ok(0);
+            }
+        }
+        if call.holds_rows() {
+            Ok(bytes + clauses.hold(call, row, arguments)?)
+        } else {
+            Ok(bytes + self.accumulator.add(arguments)?)
+        }
+    }
+
+    /// Whether a row has the best value so far. A better one discards the earlier rows. As in
+    /// `y = MAX(y)`, NaN is the best value, and yet no row has it.
+    fn is_extreme(&mut self, call: &Accumulation, row: &[Datum]) -> bool {
+        let (Some((slot, key)), Some(clauses)) = (call.extreme, &mut self.clauses) else {
+            return true;
+        };
+        let value = &row[slot];
+        if value.is_null() || clauses.extreme.is_nan() {
+            return false;
+        }
+        let order = compare(value, &clauses.extreme);
+        let is_better = if key.is_descending { order.is_gt() } else { order.is_lt() };
+        if is_better || clauses.extreme.is_null() || value.is_nan() {
+            **clauses = Clauses { extreme: value.clone(), ..Clauses::default() };
+            self.accumulator = (call.function.start)(&call.types);
+            return !value.is_nan();
+        }
+        order.is_eq()
+    }
+
+    pub fn finish(mut self) -> Result<Datum> {
+        if let Some(mut clauses) = self.clauses {
+            clauses.keep_first();
+            for (_, arguments) in &clauses.held {
+                self.accumulator.add(arguments)?;
+            }
+        }
+        self.accumulator.result()
+    }
+}
+
+impl Clauses {
+    /// Under a limit, at most twice that many rows are held. Returns the growth in bytes.
+    fn hold(&mut self, call: &Accumulation, row: &[Datum], arguments: &[Datum]) -> Result<usize> {
+        let mut is_growing = true;
+        if let Some(slot) = call.limit {
+            let limit = row_count("LIMIT", &row[slot])?;
+            self.limit = Some(limit);
+            if self.held.len() / 2 >= limit {
+                self.keep_first();
+            }
+            is_growing = self.held.len() < limit;
+        }
+        let keyed = (sort_key(row, &call.order), arguments.to_vec());
+        let bytes = size_of_keyed(&keyed) * if call.limit.is_some() { 2 } else { 1 };
+        self.held.push(keyed);
+        Ok(if is_growing { bytes } else { 0 })
+    }
+
+    fn keep_first(&mut self) {
+        sort(&mut self.held);
+        self.held.truncate(self.limit.unwrap_or(usize::MAX));
+    }
+}
+
+impl Accumulation {
+    fn holds_rows(&self) -> bool {
+        !self.order.is_empty() || self.limit.is_some()
+    }
+}
+
+/// The number of rows that the value of `LIMIT` or `OFFSET` stands for.
+pub(super) fn row_count(clause: &str, count: &Datum) -> Result<usize> {
+    let rows = count.int().ok().and_then(|rows| usize::try_from(rows).ok());
+    let message = || format!("{clause} must not be negative or NULL, but is {count}");
+    rows.ok_or_else(|| Error::new(ErrorKind::OutOfRange, message()))
+}
