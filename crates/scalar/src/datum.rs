@@ -1,8 +1,8 @@
 //! The values of expressions, and their conversion to and from stored values.
 
-use crate::Interval;
 use crate::functions::legacy::arrow::nested_text;
 use crate::types::{Type, describe};
+use crate::{Interval, Timestamp};
 use smol_str::SmolStr;
 use std::fmt;
 use std::sync::Arc;
@@ -26,7 +26,7 @@ pub enum Datum {
     String(SmolStr),
     Bytes(Arc<[u8]>),
     Date(i32),
-    Timestamp(i64),
+    Timestamp(Timestamp),
     Interval(Interval),
     Json(SmolStr),
     Uuid([u8; 16]),
@@ -37,7 +37,12 @@ pub enum Datum {
 
 impl Datum {
     /// The placeholder for the commit timestamp. A statement may write it, but not read it (C3).
-    pub const PENDING_COMMIT_TIMESTAMP: Datum = Datum::Timestamp(i64::MAX);
+    pub const PENDING_COMMIT_TIMESTAMP: Datum = Datum::from_micros(i64::MAX);
+
+    /// The TIMESTAMP that is a number of microseconds after the start of 1970.
+    pub const fn from_micros(micros: i64) -> Datum {
+        Datum::Timestamp(Timestamp::from_micros(micros))
+    }
 
     /// Whether the value is NULL.
     pub fn is_null(&self) -> bool {
@@ -70,8 +75,17 @@ impl Datum {
     }
 
     /// Converts a value of the type `of`, which supplies the names of fields. The result has the
-    /// type [`Type::stored`].
+    /// type [`Type::stored`], so a TIMESTAMP loses its nanoseconds.
     pub fn to_value(&self, of: &Type) -> Value {
+        self.converted(of, false)
+    }
+
+    /// As [`to_value`](Self::to_value), but a TIMESTAMP with nanoseconds becomes its text.
+    pub fn to_exact_value(&self, of: &Type) -> Value {
+        self.converted(of, true)
+    }
+
+    fn converted(&self, of: &Type, is_exact: bool) -> Value {
         match self {
             Datum::Null => Value::Null,
             Datum::Bool(value) => Value::Bool(*value),
@@ -82,13 +96,16 @@ impl Datum {
             Datum::String(text) => Value::String(text.as_str().to_owned()),
             Datum::Bytes(bytes) => Value::Bytes(bytes.to_vec()),
             Datum::Date(days) => Value::Date(*days),
-            Datum::Timestamp(micros) => Value::Timestamp(*micros),
+            Datum::Timestamp(at) if is_exact && at.nanos != 0 => {
+                Value::String(at.to_string().trim_end_matches(['Z', '0']).to_owned() + "Z")
+            }
+            Datum::Timestamp(at) => Value::Timestamp(at.micros),
             Datum::Interval(interval) => Value::String(interval.to_string()),
             Datum::Json(text) => Value::Json(text.as_str().to_owned()),
             Datum::Uuid(bytes) => Value::Uuid(*bytes),
             Datum::Array(elements) => {
                 let of = of.element().unwrap_or(of);
-                let element = |element: &Datum| match element.to_value(of) {
+                let element = |element: &Datum| match element.converted(of, is_exact) {
                     Value::Array(_) => Value::String(nested_text(element)),
                     value => value,
                 };
@@ -97,12 +114,13 @@ impl Datum {
             Datum::Struct(values) => match of {
                 Type::Struct(fields) => {
                     let values = values.iter().zip(fields.iter());
-                    let values = values.map(|(value, field)| value.to_value(&field.of)).collect();
-                    Struct { fields: describe(fields), values }.into()
+                    let values = values.map(|(value, field)| value.converted(&field.of, is_exact));
+                    Struct { fields: describe(fields), values: values.collect() }.into()
                 }
-                _ => {
-                    Struct::unnamed(values.iter().map(|value| value.to_value(of)).collect()).into()
-                }
+                _ => Struct::unnamed(
+                    values.iter().map(|value| value.converted(of, is_exact)).collect(),
+                )
+                .into(),
             },
         }
     }
@@ -120,7 +138,7 @@ impl From<&Value> for Datum {
             Value::String(text) => Datum::String(text.into()),
             Value::Bytes(bytes) => Datum::Bytes(bytes[..].into()),
             Value::Date(days) => Datum::Date(*days),
-            Value::Timestamp(micros) => Datum::Timestamp(*micros),
+            Value::Timestamp(micros) => Datum::from_micros(*micros),
             Value::Json(text) => Datum::Json(text.into()),
             Value::Uuid(bytes) => Datum::Uuid(*bytes),
             Value::Array(elements) => Datum::Array(elements.iter().map(Datum::from).collect()),
@@ -154,7 +172,7 @@ macro_rules! datum_from {
 }
 
 datum_from!(bool => Bool, i64 => Int64, f32 => Float32, f64 => Float64, &str => String, String => String,
-    &[u8] => Bytes, Vec<u8> => Bytes, Vec<Datum> => Array, Interval => Interval);
+    &[u8] => Bytes, Vec<u8> => Bytes, Vec<Datum> => Array, Interval => Interval, Timestamp => Timestamp);
 
 impl<T: Into<Datum>> From<Option<T>> for Datum {
     fn from(value: Option<T>) -> Datum {
@@ -165,6 +183,9 @@ impl<T: Into<Datum>> From<Option<T>> for Datum {
 /// Shows a value as results and messages do.
 impl fmt::Display for Datum {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.to_value(&Type::Int64).fmt(f)
+        match self {
+            Datum::Timestamp(at) => at.fmt(f),
+            _ => self.to_exact_value(&Type::Int64).fmt(f),
+        }
     }
 }

@@ -34,11 +34,13 @@ mod function;
 pub mod functions;
 mod interval;
 pub mod order;
+mod timestamp;
 mod types;
 mod zone;
 
 pub use datum::Datum;
 pub use function::{Body, Call, Context, Function, Volatility};
 pub use interval::Interval;
+pub use timestamp::Timestamp;
 pub use types::{Field, Type};
 pub use zone::Zone;

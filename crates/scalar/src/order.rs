@@ -86,7 +86,7 @@ impl Comparison {
 pub fn compare(left: &Datum, right: &Datum) -> Ordering {
     use Datum as D;
     match (left, right) {
-        (D::Int64(a), D::Int64(b)) | (D::Timestamp(a), D::Timestamp(b)) => a.cmp(b),
+        (D::Int64(a), D::Int64(b)) => a.cmp(b),
         (D::String(a), D::String(b)) | (D::Json(a), D::Json(b)) => a.as_str().cmp(b.as_str()),
         (D::Bool(a), D::Bool(b)) => a.cmp(b),
         (D::Float32(a), D::Float32(b)) => float_rank((*a).into()).cmp(&float_rank((*b).into())),
@@ -94,6 +94,7 @@ pub fn compare(left: &Datum, right: &Datum) -> Ordering {
         (D::Numeric(a), D::Numeric(b)) => a.cmp(b),
         (D::Bytes(a), D::Bytes(b)) => a.cmp(b),
         (D::Date(a), D::Date(b)) => a.cmp(b),
+        (D::Timestamp(a), D::Timestamp(b)) => a.cmp(b),
         (D::Interval(a), D::Interval(b)) => a.length().cmp(&b.length()),
         (D::Uuid(a), D::Uuid(b)) => a.cmp(b),
         (D::Array(a), D::Array(b)) | (D::Struct(a), D::Struct(b)) => {
@@ -111,7 +112,11 @@ pub fn write_key(key: &mut Vec<u8>, value: &Datum) {
     match value {
         Datum::Null => {}
         Datum::Bool(value) => key.push(u8::from(*value)),
-        Datum::Int64(int) | Datum::Timestamp(int) => write_int(key, *int),
+        Datum::Int64(int) => write_int(key, *int),
+        Datum::Timestamp(at) => {
+            write_int(key, at.micros);
+            key.extend(at.nanos.to_be_bytes());
+        }
         Datum::Date(days) => write_int(key, (*days).into()),
         Datum::Float32(float) => key.extend(float_rank((*float).into()).to_be_bytes()),
         Datum::Float64(float) => key.extend(float_rank(*float).to_be_bytes()),

@@ -54,7 +54,7 @@ impl Zone {
     pub fn fit(&self, value: Value, column: &Type) -> Result<Value> {
         match (value, column) {
             (Value::String(text), Type::Timestamp) if Value::try_parse(&text, column).is_ok() => {
-                read_timestamp(&text, Some(self)).map(Value::Timestamp)
+                read_timestamp(&text, Some(self)).map(|at| Value::Timestamp(at.micros))
             }
             (Value::Array(elements), Type::Array(Element::Timestamp)) => {
                 let elements = elements.into_iter().map(|value| self.fit(value, &Type::Timestamp));
@@ -72,7 +72,7 @@ mod tests {
     #[test]
     fn only_texts_without_a_zone_have_the_default_one() {
         let zone = Zone::find("America/Los_Angeles").expect("known").expect("not UTC");
-        let read = |text| read_timestamp(text, Some(&zone)).map(Value::Timestamp);
+        let read = |text| read_timestamp(text, Some(&zone));
         for (text, expected) in [
             ("2024-02-29", "2024-02-29T08:00:00.000000Z"),
             ("2024-07-01 12:00:00.5", "2024-07-01T19:00:00.500000Z"),

@@ -47,7 +47,7 @@ pub(crate) fn spans(scan: &Scan, access: &Access, values: &[Datum]) -> Vec<Span>
     let path = access.way.path(&scan.table);
     let mut spans: Vec<Span> = match &access.restriction {
         _ if has_failed(values) => span(path, &Boxed::new()).into_iter().collect(),
-        None if values.iter().any(|value| value.is_null() || value.is_nan()) => Vec::new(),
+        None if values.iter().any(equals_no_key) => Vec::new(),
         None => {
             point(path, &values.iter().map(stored).collect::<Vec<Value>>()).into_iter().collect()
         }
@@ -90,6 +90,11 @@ pub(super) fn merged(mut spans: Vec<Span>) -> Vec<Span> {
         }
     }
     united
+}
+
+/// A column keeps no nanoseconds.
+fn equals_no_key(value: &Datum) -> bool {
+    value.is_null() || value.is_nan() || matches!(value, Datum::Timestamp(at) if at.nanos != 0)
 }
 
 fn stored(value: &Datum) -> Value {
@@ -300,8 +305,12 @@ fn enclosing(value: &Datum, column: &tables::Type) -> Option<[Option<Datum>; 2]>
             [float - slack, float + slack].map(|of| numeric::from_float(of).map(Datum::Numeric))
         }
         // The start of a day depends on the time zone.
-        (Datum::Timestamp(micros), tables::Type::Date) => [-1, 1]
-            .map(|days| i32::try_from(micros.div_euclid(DAY_MICROS) + days).ok().map(Datum::Date)),
+        (Datum::Timestamp(at), tables::Type::Date) => [-1, 1].map(|days| {
+            i32::try_from(at.micros.div_euclid(DAY_MICROS) + days).ok().map(Datum::Date)
+        }),
+        (Datum::Timestamp(at), tables::Type::Timestamp) if at.nanos != 0 => {
+            [at.micros, at.micros + 1].map(|micros| Some(Datum::from_micros(micros)))
+        }
         _ => return None,
     })
 }

@@ -31,7 +31,6 @@ mod dialect;
 pub mod dml;
 pub mod expression;
 pub mod hints;
-pub mod intervals;
 mod literal;
 mod object;
 mod paths;

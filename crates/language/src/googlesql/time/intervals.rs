@@ -1,50 +1,48 @@
-//! Interval literals, such as `INTERVAL 90 MINUTE` and `INTERVAL '1-2 3' YEAR TO DAY`.
+//! Interval literals, such as `INTERVAL 90 MINUTE` and `INTERVAL '1-2 3' YEAR TO DAY`, and
+//! `MAKE_INTERVAL`.
 
-use crate::googlesql::signature;
-use crate::parse::intervals::spelled;
+use crate::bind::{Binder, Operand};
+use crate::googlesql::signature::{self, misuse};
 use engine::tree::Expr;
+use scalar::functions::time::intervals::UNITS;
 use scalar::{Interval, Type};
-use sqlparser::ast::{self, BinaryOperator, UnaryOperator, Value};
+use sqlparser::ast::{self, FunctionArg, FunctionArgExpr, UnaryOperator, Value};
 use tables::Error;
 use tables::internal::Result;
 
-/// Binds an interval outside `DATE_ADD` and the like. Its amount must be written out.
-pub(super) fn literal(interval: &ast::Interval) -> Result<Expr> {
+/// Binds an interval outside `DATE_ADD` and the like.
+pub(super) fn literal(binder: &mut Binder<'_>, interval: &ast::Interval) -> Result<Expr> {
+    let invalid = || Error::syntax(format!("invalid interval: {interval}"));
     if interval.leading_precision.or(interval.fractional_seconds_precision).is_some() {
         return Err(Error::unsupported("an interval with a precision is not supported"));
     }
-    if interval.last_field.is_none() {
-        let unit = interval.leading_field.as_ref().map(|unit| format!(" {unit}"));
-        return sum(&interval.value, &unit.unwrap_or_default());
-    }
-    let invalid = || Error::syntax(format!("invalid interval: {interval}"));
-    parsed(&spelled(interval).ok_or_else(invalid)?)
+    let unit = interval.leading_field.as_ref().ok_or_else(invalid)?.to_string();
+    let Some(last) = &interval.last_field else { return counted(binder, &interval.value, &unit) };
+    let text = written(&interval.value, false).ok_or_else(invalid)?;
+    let read = Interval::from_numbers(&text, &unit, &last.to_string()).ok_or_else(invalid)?;
+    Ok(Expr::literal(read?, Type::Interval))
 }
 
-fn parsed(text: &str) -> Result<Expr> {
-    Ok(Expr::literal(Interval::parse(text)?, Type::Interval))
-}
-
-/// Binds an amount, or a sum of amounts such as that in `INTERVAL 1 + 2 DAY`.
-fn sum(amounts: &ast::Expr, unit: &str) -> Result<Expr> {
-    if let ast::Expr::BinaryOp { left, op, right } = amounts
-        && matches!(op, BinaryOperator::Plus | BinaryOperator::Minus)
-    {
-        let operands = vec![sum(left, unit)?.into(), sum(right, unit)?.into()];
-        return signature::call(&op.to_string(), operands, None);
+/// Binds `INTERVAL count unit`. A count that is written out may have a fraction.
+fn counted(binder: &mut Binder<'_>, count: &ast::Expr, unit: &str) -> Result<Expr> {
+    if let Some(count) = written(count, false) {
+        let read = Interval::from_words(&format!("{} {unit}", count.trim_start_matches('+')))?;
+        return Ok(Expr::literal(read, Type::Interval));
     }
-    let Some(amount) = amount(amounts, false) else {
-        return Err(Error::unsupported(format!("INTERVAL {amounts}{unit} is not supported here"))
-            .with_hint("write a number, or use DATE_ADD or TIMESTAMP_ADD"));
-    };
-    parsed(&(amount + unit))
+    let one = Interval::of_unit(unit)
+        .ok_or_else(|| Error::type_error(format!("INTERVAL does not accept {unit}")))?;
+    let count = binder.expr(count)?;
+    if count.expr.of != Type::Int64 {
+        return Err(misuse("INTERVAL", &[count]));
+    }
+    signature::call("*", vec![Expr::literal(one, Type::Interval).into(), count], None)
 }
 
 /// The text of a number or a string, with its sign.
-fn amount(of: &ast::Expr, is_negated: bool) -> Option<String> {
+fn written(of: &ast::Expr, is_negated: bool) -> Option<String> {
     match of {
-        ast::Expr::UnaryOp { op: UnaryOperator::Minus, expr } => amount(expr, !is_negated),
-        ast::Expr::UnaryOp { op: UnaryOperator::Plus, expr } => amount(expr, is_negated),
+        ast::Expr::UnaryOp { op: UnaryOperator::Minus, expr } => written(expr, !is_negated),
+        ast::Expr::UnaryOp { op: UnaryOperator::Plus, expr } => written(expr, is_negated),
         ast::Expr::Value(literal) => match &literal.value {
             Value::Number(text, _) | Value::SingleQuotedString(text) => {
                 Some(if is_negated { format!("-{text}") } else { text.clone() })
@@ -53,4 +51,27 @@ fn amount(of: &ast::Expr, is_negated: bool) -> Option<String> {
         },
         _ => None,
     }
+}
+
+/// Binds `MAKE_INTERVAL(1, 2, hour => 3)`.
+pub(super) fn make(binder: &mut Binder<'_>, arguments: &[FunctionArg]) -> Result<Expr> {
+    let mut counts: [Option<Operand>; UNITS.len()] = Default::default();
+    let mut has_names = false;
+    for (index, argument) in arguments.iter().enumerate() {
+        let refusal = || Error::type_error(format!("MAKE_INTERVAL does not accept `{argument}`"));
+        let (place, count) = match argument {
+            FunctionArg::Unnamed(FunctionArgExpr::Expr(count)) if !has_names => {
+                (Some(index), count)
+            }
+            FunctionArg::Named { name, arg: FunctionArgExpr::Expr(count), operator: _ } => {
+                has_names = true;
+                (UNITS.iter().position(|unit| name.value.eq_ignore_ascii_case(unit)), count)
+            }
+            _ => return Err(refusal()),
+        };
+        let free = place.and_then(|place| counts.get_mut(place)).filter(|own| own.is_none());
+        *free.ok_or_else(refusal)? = Some(binder.expr(count)?);
+    }
+    let zero = || Expr::literal(0_i64, Type::Int64).into();
+    signature::call("MAKE_INTERVAL", counts.map(|count| count.unwrap_or_else(zero)).into(), None)
 }

@@ -9,6 +9,9 @@ use super::signature::{self, Signature, misuse, signature};
 use crate::bind::{Binder, Form, Operand};
 use engine::tree::{Expr, ExprKind};
 use scalar::functions::casts::CAST;
+use scalar::functions::time::intervals::{
+    DIVIDE, JUSTIFY_DAYS, JUSTIFY_HOURS, JUSTIFY_INTERVAL, MAKE_INTERVAL, MULTIPLY,
+};
 use scalar::functions::time::{arithmetic::*, conversions::*, formats::*, parsing::*, parts};
 use scalar::{Datum, Function, Type};
 use sqlparser::ast::{self, DateTimeField, FunctionArg, FunctionArgExpr, FunctionArguments};
@@ -32,6 +35,9 @@ pub(super) static SIGNATURES: &[Signature<Function>] = &[
     signature("-", &[Date, Int64], Date, &SUBTRACT),
     signature("-", &[Date, Interval], Date, &SUBTRACT),
     signature("-", &[Timestamp, Interval], Timestamp, &SUBTRACT),
+    signature("*", &[Interval, Int64], Interval, &MULTIPLY),
+    signature("*", &[Int64, Interval], Interval, &MULTIPLY),
+    signature("/", &[Interval, Int64], Interval, &DIVIDE),
 
     signature("CURRENT_DATE", &[String], Date, &CURRENT_DATE).optional(1),
     signature("CURRENT_TIMESTAMP", &[], Timestamp, &CURRENT_TIMESTAMP),
@@ -52,6 +58,10 @@ pub(super) static SIGNATURES: &[Signature<Function>] = &[
     signature("FORMAT_TIMESTAMP", &[String, Timestamp, String], String, &FORMAT_TIMESTAMP).optional(1),
     signature("PARSE_DATE", &[String, String], Date, &PARSE_DATE),
     signature("PARSE_TIMESTAMP", &[String, String, String], Timestamp, &PARSE_TIMESTAMP).optional(1),
+    signature("MAKE_INTERVAL", &[Int64; 9], Interval, &MAKE_INTERVAL).optional(9),
+    signature("JUSTIFY_DAYS", &[Interval], Interval, &JUSTIFY_DAYS),
+    signature("JUSTIFY_HOURS", &[Interval], Interval, &JUSTIFY_HOURS),
+    signature("JUSTIFY_INTERVAL", &[Interval], Interval, &JUSTIFY_INTERVAL),
 ];
 
 /// Binds a call that no signature can describe. `name` is in upper case.
@@ -60,6 +70,9 @@ pub(super) fn special(
     name: &str,
     call: &ast::Function,
 ) -> Result<Option<Operand>> {
+    if let ("MAKE_INTERVAL", FunctionArguments::List(list)) = (name, &call.args) {
+        return Ok(Some(intervals::make(binder, &list.args)?.into()));
+    }
     let Some(arguments) = positional(call) else { return Ok(None) };
     let call = match (name, &arguments[..]) {
         ("DATE", [value]) => to_date(binder.expr(value)?)?,
@@ -87,16 +100,15 @@ pub(super) fn node(binder: &mut Binder<'_>, expr: &ast::Expr) -> Result<Operand>
         ast::Expr::Extract { field, expr, .. } => {
             extract(field, super::legacy::dated(binder.expr(expr)?))?
         }
-        ast::Expr::Interval(interval) => intervals::literal(interval)?,
+        ast::Expr::Interval(interval) => intervals::literal(binder, interval)?,
         ast::Expr::AtTimeZone { timestamp, time_zone } => {
             let value = lenient(binder.expr(timestamp)?, &Type::Timestamp)?;
             let zone = binder.expr(time_zone)?;
-            if !matches!(zone.form, Form::Text) || zone.expr.of != Type::String {
-                let error = format!("AT TIME ZONE {time_zone} is not supported");
-                return Err(Error::unsupported(error)
-                    .with_hint("write the zone as a string: AT TIME ZONE 'Europe/Berlin'"));
+            if zone.expr.of != Type::String && !matches!(zone.form, Form::Null) {
+                return Err(misuse("AT TIME ZONE", &[value.into(), zone]));
             }
-            Expr::call(&AT_TIME_ZONE, vec![value, zone.expr], Type::Timestamp)
+            let zone = convert(zone, &Type::String, None)?;
+            Expr::call(&AT_TIME_ZONE, vec![value, zone], Type::Timestamp)
         }
         _ => return Err(Error::unsupported(format!("`{expr}` is not supported"))),
     }))

@@ -15,7 +15,7 @@
 mod hex_floats;
 
 use super::{out_of_range, time};
-use crate::{Datum, Function, Type, Zone};
+use crate::{Datum, Function, Interval, Type, Zone};
 use tables::internal::Result;
 use tables::numeric::{self, Digits};
 use tables::{Code, Error, Value};
@@ -53,7 +53,7 @@ pub fn is_possible(from: &Type, to: &Type) -> bool {
             from.len() == to.len() && pairs.all(|(from, to)| is_possible(&from.of, &to.of))
         }
         _ if from == to || from.is_number() && to.is_number() => true,
-        (T::String, other) => other.has_order() && *other != T::Interval,
+        (T::String, other) => other.has_order(),
         (other, T::String) => other.has_order(),
         (T::Int64, T::Bool) | (T::Bool, T::Int64) => true,
         (T::Date, T::Timestamp) | (T::Timestamp, T::Date) => true,
@@ -91,8 +91,8 @@ pub fn cast(value: &Datum, to: &Type, zone: Option<&Zone>) -> Result<Datum> {
         (D::Bool(value), T::Int64) => D::Int64((*value).into()),
         (_, T::Int64 | T::Float32 | T::Float64 | T::Numeric) => number(value, to)
             .ok_or_else(|| out_of_range(format!("{value} is out of range for {to}")))?,
-        (D::Date(days), T::Timestamp) => D::Timestamp(time::start_of_day(*days, zone)?),
-        (D::Timestamp(micros), T::Date) => D::Date(time::date_of(*micros, zone)?),
+        (D::Date(days), T::Timestamp) => D::from_micros(time::start_of_day(*days, zone)?),
+        (D::Timestamp(at), T::Date) => D::Date(time::date_of(at.micros, zone)?),
         (D::Uuid(bytes), T::Bytes) => bytes[..].into(),
         (D::Bytes(bytes), T::Uuid) => {
             let bytes = bytes[..].try_into();
@@ -158,6 +158,7 @@ fn read(text: &str, to: &Type, zone: Option<&Zone>) -> Result<Datum> {
         }
         Type::Bytes => Some(text.as_bytes().into()),
         Type::Timestamp => Some(Datum::Timestamp(time::read_timestamp(text, zone)?)),
+        Type::Interval => Some(Interval::parse(text)?.into()),
         _ => None,
     };
     read.map_or_else(|| Ok(Datum::from(&Value::try_parse(text, &to.stored())?)), Ok)
@@ -186,7 +187,8 @@ pub fn text(value: &Datum, zone: Option<&Zone>) -> Result<String> {
     Ok(match value {
         Datum::Float64(float) => float_text(*float, 15, 17),
         Datum::Float32(float) => float_text((*float).into(), 6, 9),
-        Datum::Timestamp(micros) => time::timestamp_text(*micros, zone)?,
+        Datum::Timestamp(at) => time::timestamp_text(*at, zone)?,
+        Datum::Interval(interval) => interval.numbers(),
         Datum::Bytes(bytes) => String::from_utf8(bytes.to_vec())
             .map_err(|_| Error::new(Code::InvalidValue, "the BYTES are not a text in UTF-8"))?,
         other => other.to_string(),
@@ -310,7 +312,7 @@ mod tests {
             "the BYTES are not a text in UTF-8"
         );
         assert_eq!(
-            converted(Datum::Timestamp(1_500_000), "STRING(MAX)"),
+            converted(Datum::from_micros(1_500_000), "STRING(MAX)"),
             "1970-01-01 00:00:01.500+00"
         );
         let array = Datum::from(vec![Datum::Int64(1), Datum::Null]);

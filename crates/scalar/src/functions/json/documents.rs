@@ -168,8 +168,8 @@ mod tests {
     #[test]
     fn values_become_documents() {
         for (value, expected) in [
-            (Datum::Timestamp(0), "\"1970-01-01T00:00:00Z\""),
-            (Datum::Timestamp(10_500_000), "\"1970-01-01T00:00:10.500Z\""),
+            (Datum::from_micros(0), "\"1970-01-01T00:00:00Z\""),
+            (Datum::from_micros(10_500_000), "\"1970-01-01T00:00:10.500Z\""),
             (Datum::Bytes(b"Google"[..].into()), "\"R29vZ2xl\""),
             (Datum::Bytes(b"Go"[..].into()), "\"R28=\""),
             (Datum::Bytes([255].into()), "\"/w==\""),

@@ -117,10 +117,10 @@ impl Target {
             Target::Decimal(..) => casts::cast(&text.into(), &Type::Numeric, None).ok()?,
             Target::Date(_) => Datum::Date(to_date(time::read_date(text)?).ok()?),
             Target::Timestamp(_, zone) => {
-                Datum::Timestamp(iso_timestamp(text, stamps::zone(zone)?)?)
+                Datum::from_micros(iso_timestamp(text, stamps::zone(zone)?)?)
             }
             Target::Time(unit) => return time::clock_text(time::read_clock(text)?, *unit),
-            Target::Plain(Type::Interval) => Interval::parse(text).ok()?.into(),
+            Target::Plain(Type::Interval) => Interval::from_words(text).ok()?.into(),
             _ => text.as_bytes().into(),
         };
         self.convert(&value)
@@ -146,14 +146,14 @@ impl Target {
                 let days = time::nanos(value, DAY_NANOS / units)?.div_euclid(DAY_NANOS.into());
                 D::Date(to_date(day(days).ok()?).ok()?)
             }
-            (Target::Timestamp(_, zone), D::Date(days)) => D::Timestamp(
+            (Target::Timestamp(_, zone), D::Date(days)) => D::from_micros(
                 stamps::zone(zone)?.timestamp(micros_of(day(*days).ok()?.into())).ok()?,
             ),
             (Target::Timestamp(unit, _), _) => time::timestamp(time::nanos(value, *unit)?, *unit)?,
             (Target::Time(unit), _) => time::clock_text(time::nanos(value, *unit)?, *unit)?,
             (Target::Duration(_) | Target::Plain(T::Interval), D::Interval(_)) => value.clone(),
             (Target::Duration(unit), _) => {
-                Interval::difference(time::nanos(value, *unit)?).ok()?.into()
+                Interval::new([0, 0, time::nanos(value, *unit)?]).ok()?.into()
             }
             (Target::Plain(T::Bytes), D::Int64(int)) => int.to_le_bytes()[..].into(),
             (Target::Fixed(16), D::Bytes(bytes)) => D::Uuid(bytes[..].try_into().ok()?),
@@ -262,11 +262,12 @@ pub fn name(of: &Type) -> String {
 pub(super) fn whole(value: &Datum) -> Option<i64> {
     match value {
         Datum::Bool(value) => Some((*value).into()),
-        Datum::Int64(int) | Datum::Timestamp(int) => Some(*int),
+        Datum::Int64(int) => Some(*int),
+        Datum::Timestamp(at) => Some(at.micros),
         Datum::Date(days) => Some((*days).into()),
         Datum::Float64(float) if !float.is_nan() => (*float as i128).try_into().ok(),
         Datum::Numeric(units) => (units / numeric::ONE).try_into().ok(),
-        Datum::Interval(of) if of.is_difference => (of.length() / 1_000).try_into().ok(),
+        Datum::Interval(of) if of.months == 0 => (of.length() / 1_000).try_into().ok(),
         _ => None,
     }
 }
@@ -324,8 +325,9 @@ pub(super) fn text(value: &Datum) -> Result<String> {
             let sign = if *units < 0 { "-" } else { "" };
             format!("{sign}{}.{:09}", units.abs() / numeric::ONE, units.abs() % numeric::ONE)
         }
-        Datum::Timestamp(micros) => format!("{:?}Z", utc(*micros)?),
-        Datum::Interval(of) if of.is_difference => time::duration_text(of),
+        Datum::Timestamp(at) => format!("{:?}Z", utc(at.micros)?),
+        Datum::Interval(of) if (of.months, of.days) == (0, 0) => time::duration_text(*of),
+        Datum::Interval(of) => of.words(),
         Datum::Json(text) => text.as_str().to_owned(),
         Datum::Array(_) | Datum::Struct(_) => {
             return Err(Error::type_error("an ARRAY or a STRUCT cannot be converted to STRING"));

@@ -54,7 +54,7 @@ pub static TO_UNIXTIME: Function = Function::new("TO_UNIXTIME", |_, of| match &o
         arrow::whole(number).map(Datum::Int64).ok_or_else(|| unfit(number))
     }
     _ => match to_timestamp(of, SECOND_NANOS)? {
-        Datum::Timestamp(micros) => Ok((micros / 1_000_000).into()),
+        Datum::Timestamp(at) => Ok((at.micros / 1_000_000).into()),
         null => Ok(null),
     },
 })
@@ -68,7 +68,7 @@ pub static TO_DATE: Function = Function::new("TO_DATE", |_, of| {
         [Datum::String(text), formats @ ..] => {
             first_read(text, formats, read_formatted)?.map(|at| at.date())
         }
-        [Datum::Timestamp(micros), ..] => Some(utc(*micros)?.date()),
+        [Datum::Timestamp(at), ..] => Some(utc(at.micros)?.date()),
         _ => Some(day(arrow::whole(&of[0]).ok_or_else(|| unfit(&of[0]))?)?),
     };
     Ok(date.map(to_date).transpose()?.map(Datum::Date).into())
@@ -82,7 +82,7 @@ pub static TO_TIME: Function = Function::new("TO_TIME", |_, of| {
         [Datum::Null, ..] => None,
         [Datum::String(text)] => first_read(text, &["%T%.f".into(), "%R".into()], read)?,
         [Datum::String(text), formats @ ..] => first_read(text, formats, read)?,
-        [Datum::Timestamp(micros), ..] => Some(utc(*micros)?.time()),
+        [Datum::Timestamp(at), ..] => Some(utc(at.micros)?.time()),
         _ => return Err(unfit(&of[0])),
     };
     Ok(time.map(|time| time.to_string()).into())
@@ -103,7 +103,7 @@ pub static CURRENT_TIME: Function =
 
 /// `TO_LOCAL_TIME(timestamp, zone)`: the local time, as if it were a time in UTC.
 pub static TO_LOCAL_TIME: Function = Function::new("TO_LOCAL_TIME", |_, of| {
-    in_range(micros_of(zone(&of[1])?.local(micros_of(moment(&of[0])?))?)).map(Datum::Timestamp)
+    in_range(micros_of(zone(&of[1])?.local(micros_of(moment(&of[0])?))?)).map(Datum::from_micros)
 });
 
 /// `TO_CHAR(time, format, zone)`.
@@ -111,7 +111,12 @@ pub static TO_CHAR: Function = Function::new("TO_CHAR", |_, of| {
     let format = of[1].text()?;
     if let Datum::Interval(duration) = &of[0] {
         let is_iso = format.eq_ignore_ascii_case("ISO8601");
-        return Ok(if is_iso { duration.to_string() } else { duration_text(duration) }.into());
+        return Ok(if is_iso {
+            span(duration.length()).to_string()
+        } else {
+            duration_text(*duration)
+        }
+        .into());
     }
     check_size("TO_CHAR", format.len() + SPECIFIER_BYTES_MAX * format.matches('%').count())?;
     let at = moment(&of[0])?;
@@ -123,12 +128,20 @@ pub static TO_CHAR: Function = Function::new("TO_CHAR", |_, of| {
 });
 
 /// Writes a duration with all its units.
-pub(super) fn duration_text(of: &Interval) -> String {
-    let minutes = of.nanos / SECOND_NANOS / 60;
-    let micros = (of.nanos / 1_000 % 60_000_000).abs();
-    let sign = if of.nanos < 0 && micros > 0 { "-" } else { "" };
+pub(super) fn duration_text(of: Interval) -> String {
+    let whole = span(of.length());
+    let micros = (of.length() / 1_000 % 60_000_000).abs();
+    let sign = if of.length() < 0 && micros > 0 { "-" } else { "" };
     let seconds = format!("{sign}{}.{:06}", micros / 1_000_000, micros % 1_000_000);
-    format!("{} days {} hours {} mins {seconds} secs", of.days, minutes / 60, minutes % 60)
+    let hours = whole.num_hours() % 24;
+    let minutes = whole.num_minutes() % 60;
+    format!("{} days {hours} hours {minutes} mins {seconds} secs", whole.num_days())
+}
+
+/// Converts the nanoseconds of an interval, which are always in range.
+fn span(nanos: i128) -> TimeDelta {
+    let second = i128::from(SECOND_NANOS);
+    TimeDelta::seconds((nanos / second) as i64) + TimeDelta::nanoseconds((nanos % second) as i64)
 }
 
 /// `DATE_BIN(stride, time [, origin])`: the start of the stride that contains the time.
@@ -136,7 +149,7 @@ pub static DATE_BIN: Function = Function::new("DATE_BIN", |_, of| {
     let Datum::Interval(stride) = &of[0] else { return Err(unfit(&of[0])) };
     let at = moment(&of[1])?;
     let origin = of.get(2).map_or(Ok(NaiveDateTime::default()), moment)?;
-    let start = match (stride.months, stride.days, stride.nanos) {
+    let start = match (stride.months, stride.days, stride.nanos()) {
         _ if stride.length() == 0 => return Err(out_of_range("the stride must not be 0")),
         (0, ..) => binned(at, origin, stride.length()),
         (months, 0, 0) => binned_by_months(at, origin, months.into()),
@@ -191,9 +204,9 @@ fn integers(start: i64, end: i64, step: i64, has_end: bool) -> Result<Vec<Datum>
 /// A series of dates without its end stops a whole step before the end.
 fn times(start: &Datum, end: &Datum, step: Interval, has_end: bool) -> Result<Vec<Datum>> {
     let is_date = matches!(start, Datum::Date(_));
-    let nanos = if is_date { step.nanos / DAY_NANOS * DAY_NANOS } else { step.nanos };
+    let nanos = step.nanos() - if is_date { step.nanos() % i128::from(DAY_NANOS) } else { 0 };
     let moved = |at: NaiveDateTime, sign: i32| {
-        let rest = (TimeDelta::days(step.days.into()) + TimeDelta::nanoseconds(nanos)) * sign;
+        let rest = (TimeDelta::days(step.days.into()) + span(nanos)) * sign;
         add_months(at, i64::from(step.months) * i64::from(sign))?.checked_add_signed(rest)
     };
     let mut end = moment(end)?;
@@ -209,7 +222,7 @@ fn times(start: &Datum, end: &Datum, step: Interval, has_end: bool) -> Result<Ve
     if is_date {
         all.map(|at| to_date(at.date()).map(Datum::Date)).collect()
     } else {
-        Ok(all.map(|at| Datum::Timestamp(micros_of(at))).collect())
+        Ok(all.map(|at| Datum::from_micros(micros_of(at))).collect())
     }
 }
 
@@ -266,7 +279,7 @@ pub(super) fn nanos(value: &Datum, unit: i64) -> Option<i128> {
 
 /// Cuts nanoseconds since 1970 to a unit, towards 1970.
 pub(super) fn timestamp(nanos: i128, unit: i64) -> Option<Datum> {
-    in_range((nanos - nanos % i128::from(unit)) / 1_000).ok().map(Datum::Timestamp)
+    in_range((nanos - nanos % i128::from(unit)) / 1_000).ok().map(Datum::from_micros)
 }
 
 /// The text of the time of day, cut to a unit.
@@ -322,7 +335,7 @@ fn read_formatted(text: &str, format: &str) -> Option<NaiveDateTime> {
 /// A timestamp in UTC, the start of a date, or a time of day on 1970-01-01.
 fn moment(of: &Datum) -> Result<NaiveDateTime> {
     match of {
-        Datum::Timestamp(micros) => utc(*micros),
+        Datum::Timestamp(at) => utc(at.micros),
         Datum::Date(days) => Ok(day(*days)?.into()),
         Datum::String(text) => {
             let clock = || (read_clock(text)? / 1_000).try_into().ok();

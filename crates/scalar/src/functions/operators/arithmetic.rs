@@ -5,7 +5,7 @@
 //! - A NUMERIC result has nine digits after the decimal point, rounded half away from zero.
 
 use crate::functions::{out_of_range, unchecked};
-use crate::{Datum, Function, Interval};
+use crate::{Datum, Function};
 use tables::internal::Result;
 use tables::{Code, numeric};
 
@@ -94,14 +94,7 @@ fn negate(of: &[Datum]) -> Result<Datum> {
         Datum::Numeric(units) => Ok(Datum::Numeric(-units)),
         Datum::Float64(float) => Ok(Datum::Float64(-float)),
         Datum::Float32(float) => Ok(Datum::Float32(-float)),
-        Datum::Interval(of) => {
-            let negated = || {
-                let months = of.months.checked_neg()?;
-                let days = of.days.checked_neg()?;
-                Some(Interval { months, days, nanos: of.nanos.checked_neg()?, ..*of })
-            };
-            negated().map(Datum::Interval).ok_or_else(|| out_of_range("INTERVAL overflow"))
-        }
+        Datum::Interval(of) => of.times(-1).map(Datum::Interval),
         _ => Err(unchecked()),
     }
 }

@@ -112,7 +112,7 @@ impl Specifier {
             ('T', of) => self.text(&literal(of)?),
             (_, Datum::Null) => return Ok(None),
             ('s', Datum::String(text)) | ('p', Datum::Json(text)) => self.text(text),
-            ('s', Datum::Interval(_)) => self.text(&of.to_string()),
+            ('s', Datum::Interval(interval)) => self.text(&interval.numbers()),
             ('P', Datum::Json(text)) => self.text(&indented("FORMAT", text)?),
             ('d' | 'i' | 'u' | 'o' | 'x' | 'X', Datum::Int64(int)) => self.int(*int)?,
             ('f' | 'F' | 'e' | 'E' | 'g' | 'G', of) => match Magnitude::of(of) {

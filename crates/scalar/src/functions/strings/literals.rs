@@ -12,7 +12,7 @@ pub(super) fn readable(of: &Datum) -> Result<String> {
         Datum::Bytes(bytes) => bytes.iter().map(|byte| escaped(*byte, &['"', '\''])).collect(),
         Datum::Array(elements) => format!("[{}]", list(elements, readable)?),
         Datum::Struct(fields) => format!("({})", list(fields, readable)?),
-        Datum::Json(_) | Datum::Interval(_) | Datum::Null => of.to_string(),
+        Datum::Json(_) | Datum::Null => of.to_string(),
         other => {
             let text = casts::text(other, None)?;
             if is_float(of) && is_whole(&text) { text + ".0" } else { text }
@@ -28,7 +28,8 @@ pub(super) fn literal(of: &Datum) -> Result<String> {
         Datum::Float64(float) if !float.is_finite() => cast(),
         Datum::Float32(float) if !float.is_finite() => cast(),
         Datum::Uuid(_) => cast(),
-        Datum::String(_) | Datum::Interval(_) => quoted(&text),
+        Datum::String(_) => quoted(&text),
+        Datum::Interval(_) => format!("INTERVAL {} YEAR TO SECOND", quoted(&text)),
         Datum::Bytes(bytes) => {
             let quote = quote(bytes);
             let bytes: String = bytes.iter().map(|byte| escaped(*byte, &[quote])).collect();

@@ -6,6 +6,7 @@
 //! | `search` | `STRPOS`, `SPLIT`, `REPLACE`, `TRIM` and others that look for a value in another |
 //! | `characters` | `UPPER`, `TRANSLATE`, `SOUNDEX`, and code points |
 //! | `normalize` | Unicode normalisation |
+//! | `collation` | the sort keys of `COLLATE` |
 //! | `patterns`, `regexes`, `re2` | regular expressions |
 //! | `formats`, `digits`, `literals` | `FORMAT` |
 //! | `encodings` | hexadecimal digits, Base32 and Base64 |
@@ -15,6 +16,7 @@
 mod sequence;
 
 mod characters;
+mod collation;
 mod normalize;
 mod parts;
 mod search;
@@ -33,6 +35,7 @@ mod hashes;
 mod network;
 
 pub use characters::*;
+pub use collation::*;
 pub use encodings::*;
 pub use formats::*;
 pub use hashes::*;

@@ -4,9 +4,9 @@
 
 use super::calendar::{Unit, add};
 use super::offsets::Clocks;
-use super::{DAY_NANOS, day, in_range, micros_of, outside, start_of_day, to_date, zone_argument};
+use super::{DAY_NANOS, day, micros_of, outside, start_of_day, to_date, zone_argument};
 use crate::functions::unchecked;
-use crate::{Datum, Function, Interval};
+use crate::{Datum, Function, Interval, Timestamp};
 use chrono::NaiveDate;
 use tables::internal::Result;
 
@@ -25,16 +25,16 @@ pub static SUBTRACT: Function = Function::new("-", |call, of| match of {
         Ok((i64::from(*later) - i64::from(*earlier)).into())
     }
     [later, earlier @ (Datum::Date(_) | Datum::Timestamp(_))] => {
-        Interval::difference((micros(later)? - micros(earlier)?) * 1_000).map(Datum::from)
+        Interval::new([0, 0, nanos(later)? - nanos(earlier)?]).map(Datum::from)
     }
     [start, step, zone] => moved(start, step, -1, zone_argument(call, Some(zone))?),
     _ => moved(&of[0], &of[1], -1, Clocks::UTC),
 });
 
-fn micros(of: &Datum) -> Result<i128> {
+fn nanos(of: &Datum) -> Result<i128> {
     match of {
-        Datum::Timestamp(micros) => Ok((*micros).into()),
-        Datum::Date(days) => Ok(start_of_day(*days, None)?.into()),
+        Datum::Timestamp(at) => Ok(at.total_nanos()),
+        Datum::Date(days) => Ok(i128::from(start_of_day(*days, None)?) * 1_000),
         _ => Err(unchecked()),
     }
 }
@@ -48,8 +48,9 @@ fn moved(start: &Datum, step: &Datum, sign: i64, clocks: Clocks) -> Result<Datum
         }
         (Datum::Date(days), Datum::Interval(step)) => {
             let step = step.times(sign)?;
-            let sum = by_calendar(day(*days)?, &step)
-                .and_then(|sum| add(sum, step.nanos / DAY_NANOS, Unit::Day));
+            let whole_days = (step.nanos() / i128::from(DAY_NANOS)) as i64;
+            let sum =
+                by_calendar(day(*days)?, &step).and_then(|sum| add(sum, whole_days, Unit::Day));
             to_date(sum.ok_or_else(|| outside("DATE"))?).map(Datum::Date)
         }
         (Datum::Timestamp(at), Datum::Interval(step)) => {
@@ -62,15 +63,13 @@ fn moved(start: &Datum, step: &Datum, sign: i64, clocks: Clocks) -> Result<Datum
     }
 }
 
-fn moved_time(at: i64, step: &Interval, clocks: Clocks) -> Result<i64> {
-    if step.is_difference || (step.months, step.days) == (0, 0) {
-        return in_range(i128::from(at) + step.length().div_euclid(1_000));
+fn moved_time(mut at: Timestamp, step: &Interval, clocks: Clocks) -> Result<Timestamp> {
+    if (step.months, step.days) != (0, 0) {
+        let local = clocks.local(at.micros)?;
+        let date = by_calendar(local.date(), step).ok_or_else(|| outside("TIMESTAMP"))?;
+        at.micros = clocks.timestamp(micros_of(date.and_time(local.time())))?;
     }
-    let local = clocks.local(at)?;
-    let date = by_calendar(local.date(), step).ok_or_else(|| outside("TIMESTAMP"))?;
-    in_range(
-        clocks.timestamp(micros_of(date.and_time(local.time())))? + step.nanos.div_euclid(1_000),
-    )
+    Timestamp::from_nanos(at.total_nanos() + step.nanos())
 }
 
 /// Adds the months of an interval, and then its days.

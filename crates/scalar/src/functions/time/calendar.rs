@@ -7,7 +7,7 @@ use super::offsets::Clocks;
 use super::{as_date, as_timestamp, day, in_range, micros_of, outside, to_date, zone_argument};
 use crate::functions::arrays::GENERATED_MAX;
 use crate::functions::{casts, out_of_range, unchecked};
-use crate::{Call, Datum, Function, Type};
+use crate::{Call, Datum, Function, Timestamp, Type};
 use chrono::{Datelike, Days, Months, NaiveDate, TimeDelta, Weekday};
 use tables::internal::Result;
 
@@ -34,7 +34,11 @@ pub static DATE_TRUNC: Function = Function::new("DATE_TRUNC", |call, of| {
 /// `TIMESTAMP_TRUNC(time, unit[, zone])`.
 pub static TIMESTAMP_TRUNC: Function = Function::new("TIMESTAMP_TRUNC", |call, of| {
     let at = as_timestamp(call, &of[0])?;
-    truncate(at, unit(&of[1])?, zone_argument(call, of.get(2))?).map(Datum::Timestamp)
+    let clocks = zone_argument(call, of.get(2))?;
+    match unit(&of[1])? {
+        Unit::Nanos(1) => Ok(at.into()),
+        unit => truncate(at.micros, unit, clocks).map(Datum::from_micros),
+    }
 });
 
 /// `DATE_DIFF(later, earlier, unit)`: the number of units that begin between two dates.
@@ -50,7 +54,7 @@ pub static TIMESTAMP_DIFF: Function = Function::new("TIMESTAMP_DIFF", |call, of|
     let later = lenient_timestamp(&of[0], call.context.zone)?;
     let earlier = lenient_timestamp(&of[1], call.context.zone)?;
     let length = unit(&of[2])?.nanos().ok_or_else(unchecked)?;
-    let count = (i128::from(later) - i128::from(earlier)) * 1_000 / i128::from(length);
+    let count = (later.total_nanos() - earlier.total_nanos()) / i128::from(length);
     i64::try_from(count).map(Datum::Int64).map_err(|_| out_of_range("INT64 overflow"))
 });
 
@@ -138,7 +142,7 @@ fn moved_time(call: &Call<'_>, of: &[Datum], sign: i128) -> Result<Datum> {
     let at = as_timestamp(call, &of[0])?;
     let length = unit(&of[2])?.nanos().ok_or_else(unchecked)?;
     let nanos = sign * i128::from(count(&of[1])?) * i128::from(length);
-    in_range(i128::from(at) + nanos.div_euclid(1_000)).map(Datum::Timestamp)
+    Timestamp::from_nanos(at.total_nanos() + nanos).map(Datum::Timestamp)
 }
 
 /// Adds days, weeks or months. If the resulting month has too few days, clamps the date to its last
@@ -177,7 +181,7 @@ fn truncate(at: i64, unit: Unit, clocks: Clocks) -> Result<i64> {
     if let Unit::Nanos(nanos) = unit {
         // A local time occurs twice when clocks are set back. So subtract from the timestamp
         // instead of converting the truncated local time to a timestamp.
-        return in_range(at - micros_of(local).rem_euclid((nanos / 1_000).max(1)));
+        return in_range(at - micros_of(local).rem_euclid(nanos / 1_000));
     }
     let begin = begin(local.date(), unit).ok_or_else(|| outside("TIMESTAMP"))?;
     clocks.timestamp(micros_of(begin.into()))

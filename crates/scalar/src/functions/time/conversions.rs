@@ -7,14 +7,14 @@ use super::{
     timestamp_text, to_date, zone_argument,
 };
 use crate::functions::{casts, out_of_range, unchecked};
-use crate::{Call, Datum, Function, Volatility, Zone};
+use crate::{Call, Datum, Function, Timestamp, Volatility, Zone};
 use chrono::NaiveDate;
 use tables::internal::Result;
 use tables::{Error, Type, Value, numeric};
 
 /// `CURRENT_TIMESTAMP()`.
 pub static CURRENT_TIMESTAMP: Function =
-    Function::new("CURRENT_TIMESTAMP", |call, _| Ok(Datum::Timestamp(call.context.now)))
+    Function::new("CURRENT_TIMESTAMP", |call, _| Ok(Datum::from_micros(call.context.now)))
         .infallible()
         .with_volatility(Volatility::Statement);
 
@@ -32,7 +32,7 @@ pub static DATE: Function = Function::new("DATE", |call, of| {
             to_date(from_parts(*year, *month, *day).ok_or_else(refusal)?)?
         }
         [time, zone] => {
-            let micros = as_timestamp(call, time)?;
+            let micros = as_timestamp(call, time)?.micros;
             to_date(zone_argument(call, Some(zone))?.local(micros)?.date())?
         }
         _ => lenient_date(&of[0], call.context.zone)?,
@@ -42,9 +42,7 @@ pub static DATE: Function = Function::new("DATE", |call, of| {
 /// `TIMESTAMP(value[, zone])`.
 pub static TIMESTAMP: Function = Function::new("TIMESTAMP", |call, of| {
     Ok(Datum::Timestamp(match of {
-        [Datum::Date(days), zone] => {
-            zone_argument(call, Some(zone))?.timestamp(micros_of(day(*days)?.into()))?
-        }
+        [Datum::Date(days), zone] => midnight(*days, zone_argument(call, Some(zone))?)?,
         [text, zone] => read_local(text.text()?, zone_argument(call, Some(zone))?)?,
         _ => lenient_timestamp(&of[0], call.context.zone)?,
     }))
@@ -56,9 +54,11 @@ pub static AT_TIME_ZONE: Function = Function::new("AT TIME ZONE", |call, of| {
     let unknown = || Error::new(tables::Code::InvalidValue, format!("`{name}` is not a time zone"));
     let clocks = super::stamps::zone(name).ok_or_else(unknown)?;
     Ok(Datum::Timestamp(match &of[0] {
-        Datum::Date(days) => clocks.timestamp(micros_of(day(*days)?.into()))?,
+        Datum::Date(days) => midnight(*days, clocks)?,
         Datum::String(text) => {
-            iso_timestamp(text, clocks).ok_or_else(|| unreadable(text, "TIMESTAMP"))?
+            let micros =
+                iso_timestamp(text, clocks).ok_or_else(|| unreadable(text, "TIMESTAMP"))?;
+            Timestamp::from_micros(micros)
         }
         other => lenient_timestamp(other, call.context.zone)?,
     }))
@@ -116,12 +116,16 @@ pub static TIMESTAMP_MICROS: Function =
 /// Counts the units since 1970. A unit has `micros` microseconds.
 fn to_units(call: &Call<'_>, time: &Datum, micros: i64) -> Result<Datum> {
     // Only a pending commit timestamp is out of range, and no condition can see one.
-    Ok(in_range(as_timestamp(call, time)?)?.div_euclid(micros).into())
+    Ok(in_range(as_timestamp(call, time)?.micros)?.div_euclid(micros).into())
 }
 
 /// The inverse of [`to_units`].
 fn from_units(count: &Datum, micros: i64) -> Result<Datum> {
-    in_range(count.int()?.saturating_mul(micros)).map(Datum::Timestamp)
+    in_range(count.int()?.saturating_mul(micros)).map(Datum::from_micros)
+}
+
+fn midnight(days: i32, clocks: Clocks) -> Result<Timestamp> {
+    clocks.timestamp(micros_of(day(days)?.into())).map(Timestamp::from_micros)
 }
 
 fn from_parts(year: i64, month: i64, day: i64) -> Option<NaiveDate> {
@@ -132,39 +136,40 @@ fn from_parts(year: i64, month: i64, day: i64) -> Option<NaiveDate> {
 fn lenient_date(of: &Datum, zone: Option<&Zone>) -> Result<i32> {
     match of {
         Datum::Date(days) => Ok(*days),
-        Datum::Timestamp(micros) => date_of(*micros, zone),
+        Datum::Timestamp(at) => date_of(at.micros, zone),
         Datum::Int64(days) => to_date(day(*days)?),
         Datum::String(text) => match (Value::try_parse(text, &Type::Date), iso_date(text)) {
             (Ok(Value::Date(days)), _) => Ok(days),
             (_, Some(date)) => to_date(date),
-            _ => date_of(read_leniently(text, zone, "DATE")?, zone),
+            _ => date_of(read_leniently(text, zone, "DATE")?.micros, zone),
         },
         _ => Err(unchecked()),
     }
 }
 
 /// Converts more values than `CAST` does: also more forms of text, and microseconds since 1970.
-pub(super) fn lenient_timestamp(of: &Datum, zone: Option<&Zone>) -> Result<i64> {
-    match of {
-        Datum::Timestamp(micros) => Ok(*micros),
+pub(super) fn lenient_timestamp(of: &Datum, zone: Option<&Zone>) -> Result<Timestamp> {
+    let micros = match of {
+        Datum::Timestamp(at) => return Ok(*at),
+        Datum::String(text) => return read_leniently(text, zone, "TIMESTAMP"),
         Datum::Date(days) => start_of_day(*days, zone),
-        Datum::String(text) => read_leniently(text, zone, "TIMESTAMP"),
         Datum::Int64(micros) => in_range(*micros),
         Datum::Numeric(units) => in_range(units / numeric::ONE),
         Datum::Float32(micros) if !micros.is_nan() => in_range(*micros as i64),
         Datum::Float64(micros) if !micros.is_nan() => in_range(*micros as i64),
         _ => Err(super::outside("TIMESTAMP")),
-    }
+    };
+    micros.map(Timestamp::from_micros)
 }
 
 /// Reads a timestamp. `kind` is the type that an error names.
-fn read_leniently(text: &str, zone: Option<&Zone>, kind: &str) -> Result<i64> {
+fn read_leniently(text: &str, zone: Option<&Zone>, kind: &str) -> Result<Timestamp> {
     read_timestamp(text, zone).or_else(|error| {
         let refusal = || if zone.is_some() { error } else { unreadable(text, kind) };
-        iso_timestamp(text, Clocks::of(zone)).ok_or_else(refusal)
+        iso_timestamp(text, Clocks::of(zone)).map(Timestamp::from_micros).ok_or_else(refusal)
     })
 }
 
 fn unreadable(text: &str, kind: &str) -> Error {
-    Error::type_error(format!("cannot read '{text}' as {kind}"))
+    Error::new(tables::Code::InvalidValue, format!("cannot read '{text}' as {kind}"))
 }

@@ -22,8 +22,8 @@ pub static FORMAT_DATE: Function = Function::new("FORMAT_DATE", |call, of| {
 
 /// `FORMAT_TIMESTAMP(format, time[, zone])`.
 pub static FORMAT_TIMESTAMP: Function = Function::new("FORMAT_TIMESTAMP", |call, of| {
-    let micros = as_timestamp(call, &of[1])?;
-    let at = zone_argument(call, of.get(2))?.shown(micros)?;
+    let at = as_timestamp(call, &of[1])?;
+    let at = zone_argument(call, of.get(2))?.shown(at)?;
     Ok(written(of[0].text()?, &at, true).into())
 });
 
@@ -89,7 +89,7 @@ fn fraction(format: &str, at: &DateTime<FixedOffset>, has_time: bool) -> Option<
     let rest = format[2..].trim_start_matches(|char: char| char.is_ascii_digit() || char == '*');
     let end = format.len() - rest.len();
     let count = &format[2..end];
-    let all = format!("{:06}{:012}", at.timestamp_subsec_micros(), 0);
+    let all = format!("{:09}{:09}", at.timestamp_subsec_nanos(), 0);
     let digits = match count {
         "*" => all.trim_end_matches('0'),
         _ => &all[..count.parse::<usize>().ok()?.min(all.len())],

@@ -7,6 +7,7 @@
 //! | [`parts`] | `EXTRACT` |
 //! | [`formats`], [`parsing`] | `FORMAT_DATE`, `PARSE_DATE` and their twins for timestamps |
 //! | [`arithmetic`] | `+` and `-` |
+//! | [`intervals`] | `MAKE_INTERVAL`, `JUSTIFY_DAYS` and the like, `*` and `/` |
 //!
 //! Many of them accept a string for a date or a timestamp. They convert it themselves, so that the
 //! prefix `SAFE.` also covers the conversion.
@@ -15,6 +16,7 @@ pub mod arithmetic;
 pub mod calendar;
 pub mod conversions;
 pub mod formats;
+pub mod intervals;
 pub mod offsets;
 pub mod parsing;
 pub mod parts;
@@ -23,7 +25,7 @@ pub(crate) mod stamps;
 pub use stamps::{names_zone, offset, read_timestamp, timestamp_text};
 
 use super::{casts, out_of_range, unchecked};
-use crate::{Call, Datum, Type, Zone};
+use crate::{Call, Datum, Timestamp, Type, Zone};
 use chrono::{DateTime, Datelike, NaiveDate, NaiveDateTime};
 use offsets::Clocks;
 use tables::Error;
@@ -61,9 +63,9 @@ fn as_date(call: &Call<'_>, of: &Datum) -> Result<i32> {
 }
 
 /// Converts an argument to a TIMESTAMP as `CAST` does.
-fn as_timestamp(call: &Call<'_>, of: &Datum) -> Result<i64> {
+fn as_timestamp(call: &Call<'_>, of: &Datum) -> Result<Timestamp> {
     match casts::cast(of, &Type::Timestamp, call.context.zone)? {
-        Datum::Timestamp(micros) => Ok(micros),
+        Datum::Timestamp(at) => Ok(at),
         _ => Err(unchecked()),
     }
 }

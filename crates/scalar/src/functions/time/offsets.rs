@@ -5,7 +5,7 @@
 //! on the same weekday.
 
 use super::{DAY_MICROS, MICROS_MAX, MICROS_MIN, in_range, outside, utc};
-use crate::Zone;
+use crate::{Timestamp, Zone};
 use chrono::{DateTime, Datelike, FixedOffset, NaiveDateTime, Offset, TimeDelta, TimeZone};
 use std::ops::RangeInclusive;
 use tables::internal::Result;
@@ -75,8 +75,8 @@ impl Clocks {
 
     /// Converts a timestamp to the time that its text shows. Before standard time zones, an offset
     /// could include seconds. GoogleSQL drops them.
-    pub(crate) fn shown(self, micros: i64) -> Result<DateTime<FixedOffset>> {
-        let utc = utc(micros)?;
+    pub(crate) fn shown(self, at: Timestamp) -> Result<DateTime<FixedOffset>> {
+        let utc = utc(at.micros)? + TimeDelta::nanoseconds(at.nanos.into());
         let offset = FixedOffset::east_opt(self.at_utc(utc) / 60 * 60);
         Ok(offset.ok_or_else(|| outside("TIMESTAMP"))?.from_utc_datetime(&utc))
     }

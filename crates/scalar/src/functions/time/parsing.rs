@@ -2,9 +2,9 @@
 
 use super::{in_range, micros_of, stamps, to_date, zone_argument};
 use crate::functions::out_of_range;
-use crate::{Datum, Function};
+use crate::{Datum, Function, Timestamp};
 use chrono::format::{ParseResult, Parsed, StrftimeItems, parse_and_remainder};
-use chrono::{DateTime, NaiveDateTime};
+use chrono::{DateTime, NaiveDateTime, Weekday};
 use tables::internal::Result;
 
 /// `PARSE_DATE(format, text)`.
@@ -15,13 +15,15 @@ pub static PARSE_DATE: Function = Function::new("PARSE_DATE", |_, of| {
 /// `PARSE_TIMESTAMP(format, text[, zone])`.
 pub static PARSE_TIMESTAMP: Function = Function::new("PARSE_TIMESTAMP", |call, of| {
     let (at, offset) = read(of[0].text()?, of[1].text()?, "PARSE_TIMESTAMP")?;
-    Ok(Datum::Timestamp(match offset {
+    let local = Timestamp::from_utc(at);
+    let micros = match offset {
         Some(offset) if offset.abs() > 14 * 3_600 => {
             return Err(out_of_range("a time zone is at most 14 hours from UTC"));
         }
-        Some(offset) => in_range(micros_of(at) - i64::from(offset) * 1_000_000)?,
-        None => zone_argument(call, of.get(2))?.timestamp(micros_of(at))?,
-    }))
+        Some(offset) => in_range(local.micros - i64::from(offset) * 1_000_000)?,
+        None => zone_argument(call, of.get(2))?.timestamp(local.micros)?,
+    };
+    Ok(Timestamp { micros, ..local }.into())
 });
 
 /// Parses a time according to `format`, along with its zone offset if the input has one. Fields
@@ -70,6 +72,12 @@ fn completed(found: &mut Parsed) -> ParseResult<NaiveDateTime> {
         // GoogleSQL ignores the weekday in this case. chrono would refuse one that contradicts the
         // date.
         found.weekday = None;
+    } else if found.weekday().is_none() && found.month().is_none() && found.ordinal().is_none() {
+        found.set_weekday(if found.week_from_sun().is_some() {
+            Weekday::Sun
+        } else {
+            Weekday::Mon
+        })?;
     }
     let has_day =
         found.ordinal().is_some() || found.isoweek().is_some() || found.weekday().is_some();

@@ -2,11 +2,12 @@
 
 use super::calendar::weekday;
 use super::conversions::lenient_timestamp;
+use super::offsets::Clocks;
 use super::stamps::names_zone;
-use super::{day, micros_of, utc, zone_argument};
+use super::zone_argument;
 use crate::functions::out_of_range;
 use crate::{Datum, Function, Interval};
-use chrono::{Datelike, NaiveDateTime, Timelike};
+use chrono::{Datelike, NaiveDateTime, TimeDelta, Timelike};
 use tables::Error;
 use tables::internal::Result;
 
@@ -15,16 +16,18 @@ const SECOND_NANOS: i128 = 1_000_000_000;
 /// `EXTRACT(part FROM value [AT TIME ZONE zone])`. The part is a string in upper case.
 pub static EXTRACT: Function = Function::new("EXTRACT", |call, of| {
     let part = of[0].text()?;
-    let local = match &of[1] {
-        Datum::Interval(interval) => return of_interval(part, interval),
-        Datum::Date(days) => day(*days)?.into(),
-        Datum::String(text) if !names_zone(text) => utc(lenient_timestamp(&of[1], None)?)?,
-        time if part == "EPOCH" => utc(lenient_timestamp(time, None)?)?,
-        time => zone_argument(call, of.get(2))?.local(lenient_timestamp(time, None)?)?,
+    let (at, clocks) = match &of[1] {
+        Datum::Interval(interval) => return of_interval(part, *interval),
+        time @ Datum::String(text) if !names_zone(text) => {
+            (lenient_timestamp(time, None)?, Clocks::UTC)
+        }
+        date @ Datum::Date(_) => (lenient_timestamp(date, None)?, Clocks::UTC),
+        time => (lenient_timestamp(time, None)?, zone_argument(call, of.get(2))?),
     };
     if part == "EPOCH" {
-        return Ok(Datum::Float64(micros_of(local) as f64 / 1e6));
+        return Ok(Datum::Float64(at.micros as f64 / 1e6));
     }
+    let local = clocks.local(at.micros)? + TimeDelta::nanoseconds(at.nanos.into());
     let unknown = || out_of_range(format!("EXTRACT does not accept {part}"));
     of_time(part, local).map(Datum::Int64).ok_or_else(unknown)
 });
@@ -74,24 +77,20 @@ fn fraction(part: &str, nanos: i128) -> Option<i128> {
     }
 }
 
-/// A difference of timestamps counts its whole length in the unit. Another interval returns a field.
-fn of_interval(part: &str, of: &Interval) -> Result<Datum> {
-    let nanos = if of.is_difference { of.length() } else { of.nanos.into() };
-    let within = |count: i128, whole: i128| if of.is_difference { count } else { count % whole };
+fn of_interval(part: &str, of: Interval) -> Result<Datum> {
+    let [months, days, nanos] = of.fields();
+    let seconds = nanos / SECOND_NANOS;
     let number = match part {
-        "EPOCH" => {
-            let days = f64::from(of.months) * 30.0 + f64::from(of.days);
-            return Ok(Datum::Float64(days * 86_400.0 + of.nanos as f64 / 1e9));
-        }
-        "YEAR" | "YEARS" if !of.is_difference => Some((of.months / 12).into()),
-        "MONTH" | "MONTHS" if !of.is_difference => Some((of.months % 12).into()),
-        "ISOWEEK" | "WEEKS" => Some((of.days / 7).into()),
-        "DAY" | "DAYS" => Some(of.days.into()),
-        "HOUR" | "HOURS" => Some(nanos / SECOND_NANOS / 3_600),
-        "MINUTE" | "MINUTES" => Some(within(nanos / SECOND_NANOS / 60, 60)),
-        "SECOND" | "SECONDS" => Some(within(nanos / SECOND_NANOS, 60)),
-        _ => fraction(part, within(nanos, 60 * SECOND_NANOS)),
+        "EPOCH" => return Ok(Datum::Float64((of.length() / 1_000) as f64 / 1e6)),
+        "YEAR" | "YEARS" => Some(months / 12),
+        "MONTH" | "MONTHS" => Some(months % 12),
+        "ISOWEEK" | "WEEKS" => Some(days / 7),
+        "DAY" | "DAYS" => Some(days),
+        "HOUR" | "HOURS" => Some(seconds / 3_600),
+        "MINUTE" | "MINUTES" => Some(seconds / 60 % 60),
+        "SECOND" | "SECONDS" => Some(seconds % 60),
+        _ => fraction(part, nanos % (60 * SECOND_NANOS)),
     };
     let number = number.ok_or_else(|| Error::type_error(format!("the interval has no {part}")))?;
-    i64::try_from(number).map(Datum::Int64).map_err(|_| out_of_range("INT64 overflow"))
+    Ok(Datum::Int64(number as i64))
 }

@@ -8,9 +8,10 @@
 
 use super::offsets::Clocks;
 use super::{in_range, micros_of};
-use crate::Zone;
 use crate::functions::unchecked;
+use crate::{Timestamp, Zone};
 use chrono::NaiveDate;
+use std::borrow::Cow;
 use tables::internal::Result;
 use tables::{Code, Error, Type, Value};
 
@@ -18,23 +19,36 @@ use tables::{Code, Error, Type, Value};
 ///
 /// # Errors
 /// `InvalidLiteral` if the text is no timestamp, `OutOfRange` if it is not in the years 1 to 9999.
-pub fn read_timestamp(text: &str, zone: Option<&Zone>) -> Result<i64> {
-    let in_region = || text.contains('/').then(|| iso_timestamp(text, Clocks::UTC)).flatten();
-    let micros = plain(text).or_else(|error| extended(text).or_else(in_region).ok_or(error))?;
-    if names_zone(text) { Ok(micros) } else { Clocks::of(zone).timestamp(micros) }
+pub fn read_timestamp(text: &str, zone: Option<&Zone>) -> Result<Timestamp> {
+    let (cut, nanos) = without_nanos(text);
+    let in_region = || cut.contains('/').then(|| iso_timestamp(&cut, Clocks::UTC)).flatten();
+    let micros = plain(&cut).or_else(|error| extended(&cut).or_else(in_region).ok_or(error))?;
+    let micros = if names_zone(text) { micros } else { Clocks::of(zone).timestamp(micros)? };
+    Ok(Timestamp { micros, nanos })
+}
+
+/// Takes the last digits out of a fraction that has seven to nine, and returns their value.
+fn without_nanos(text: &str) -> (Cow<'_, str>, u16) {
+    let (whole, rest) = text.split_once('.').unwrap_or_default();
+    let (fraction, zone) = rest.split_at(rest.bytes().take_while(u8::is_ascii_digit).count());
+    if !(7..=9).contains(&fraction.len()) {
+        return (text.into(), 0);
+    }
+    let (micros, nanos) = fraction.split_at(6);
+    (format!("{whole}.{micros}{zone}").into(), format!("{nanos:0<3}").parse().unwrap_or_default())
 }
 
 /// Formats a timestamp as `CAST` does: `2024-01-01 07:30:00+05:30`.
 ///
 /// # Errors
 /// `OutOfRange` if the number is no timestamp.
-pub fn timestamp_text(micros: i64, zone: Option<&Zone>) -> Result<String> {
-    text_in(micros, Clocks::of(zone))
+pub fn timestamp_text(at: Timestamp, zone: Option<&Zone>) -> Result<String> {
+    text_in(at, Clocks::of(zone))
 }
 
-/// Formats a timestamp as a local time with its offset. A fraction has three or six digits.
-pub(super) fn text_in(micros: i64, clocks: Clocks) -> Result<String> {
-    let at = clocks.shown(micros)?;
+/// Formats a timestamp as a local time with its offset. A fraction has three, six or nine digits.
+pub(super) fn text_in(at: Timestamp, clocks: Clocks) -> Result<String> {
+    let at = clocks.shown(at)?;
     let mut text = at.format("%Y-%m-%d %H:%M:%S%.f%:z").to_string();
     if text.ends_with(":00") {
         text.truncate(text.len() - 3);
@@ -43,14 +57,15 @@ pub(super) fn text_in(micros: i64, clocks: Clocks) -> Result<String> {
 }
 
 /// Parses a local time in the zone of `clocks`. The text must not name a zone.
-pub(super) fn read_local(text: &str, clocks: Clocks) -> Result<i64> {
+pub(super) fn read_local(text: &str, clocks: Clocks) -> Result<Timestamp> {
     let (local, rest) = split(text);
     if !rest.trim().is_empty() {
         let error = format!("cannot read '{text}' as a TIMESTAMP without a time zone");
         return Err(Error::new(Code::InvalidValue, error)
             .with_hint("name the zone either in the text or in the second argument"));
     }
-    clocks.timestamp(plain(local).or_else(|error| extended(local).ok_or(error))?)
+    let local = read_timestamp(local, None)?;
+    Ok(Timestamp { micros: clocks.timestamp(local.micros)?, ..local })
 }
 
 /// Looks up a time zone by name or offset.
@@ -162,7 +177,8 @@ mod tests {
 
     #[test]
     fn iso_forms_are_read() {
-        let read = |text| timestamp_text(iso_timestamp(text, Clocks::Fixed(3_600))?, None).ok();
+        let read = |text| iso_timestamp(text, Clocks::Fixed(3_600)).map(Timestamp::from_micros);
+        let read = |text| timestamp_text(read(text)?, None).ok();
         for (text, expected) in [
             ("2024-07-01", Some("2024-06-30 23:00:00+00")),
             ("2024-07-01T120000Z", Some("2024-07-01 12:00:00+00")),
