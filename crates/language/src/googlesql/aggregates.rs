@@ -1,10 +1,30 @@
 //! The signatures of aggregate functions.
 
+use super::legacy::aggregates as legacy;
 use super::signature::Pattern::{
     Any, Array, Bool, Bytes, Date, Float32, Float64, Int64, Numeric, String, T, Timestamp, Uuid,
 };
-use super::signature::{Signature, signature};
+use super::signature::{Signature, resolve, signature};
+use crate::bind::Operand;
+use engine::tree::Expr;
 use scalar::aggregates::*;
+use scalar::{Type, Zone};
+use tables::internal::Result;
+
+/// Binds a call of an aggregate function. `name` is in upper case. Returns the function, the
+/// converted arguments, and the type of the result.
+///
+/// # Errors
+/// No signature of the function takes the operands.
+pub fn aggregate(
+    name: &str,
+    operands: Vec<Operand>,
+    zone: Option<&Zone>,
+) -> Result<(&'static Aggregate, Vec<Expr>, Type)> {
+    let main = legacy::main_name(name);
+    let candidates = SIGNATURES.iter().chain(legacy::SIGNATURES).filter(|own| own.name == main);
+    resolve(name, candidates, legacy::adapted(main, operands), zone)
+}
 
 pub(super) static SIGNATURES: &[Signature<Aggregate>] = &[
     signature("ANY_VALUE", &[T], T, &ANY_VALUE),

@@ -14,6 +14,9 @@ mod time;
 
 mod legacy;
 
+pub use aggregates::aggregate;
+pub use legacy::aggregates::within_group;
+
 use scalar::Function;
 use scalar::aggregates::Aggregate;
 use signature::Signature;

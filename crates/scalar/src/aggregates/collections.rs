@@ -6,11 +6,8 @@ use crate::{Datum, Type};
 use tables::internal::Result;
 
 /// `ARRAY_AGG(value)`. It keeps NULL.
-pub static ARRAY_AGG: Aggregate = Aggregate {
-    name: "ARRAY_AGG",
-    start: |_| Box::new(Elements { all: None, flattens: false }),
-    skips_null: false,
-};
+pub static ARRAY_AGG: Aggregate =
+    Aggregate::with_null("ARRAY_AGG", |_| Box::new(Elements { all: None, flattens: false }));
 /// `ARRAY_CONCAT_AGG(array)`.
 pub static ARRAY_CONCAT_AGG: Aggregate =
     Aggregate::new("ARRAY_CONCAT_AGG", |_| Box::new(Elements { all: None, flattens: true }));

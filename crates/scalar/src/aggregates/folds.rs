@@ -1,14 +1,9 @@
-//! Aggregates whose state is a count, or one value of the argument's type.
+//! Aggregates whose state is one value of the argument's type.
 
 use super::{Accumulator, Aggregate, downcast};
 use crate::{Datum, order};
 use std::cmp::Ordering;
 use tables::internal::Result;
-
-/// `COUNT(value)`. `COUNT(*)` has no arguments.
-pub static COUNT: Aggregate = Aggregate::new("COUNT", |_| Box::new(Count(0)));
-/// `COUNTIF(condition)`.
-pub static COUNTIF: Aggregate = Aggregate::new("COUNTIF", |_| Box::new(CountIf(0)));
 
 /// `ANY_VALUE`. It returns the first value that is not NULL.
 pub static ANY_VALUE: Aggregate = Aggregate::new("ANY_VALUE", |_| fold(|_, _| Ok(None)));
@@ -34,42 +29,6 @@ pub static LOGICAL_AND: Aggregate =
 /// `LOGICAL_OR`.
 pub static LOGICAL_OR: Aggregate =
     Aggregate::new("LOGICAL_OR", |_| fold(|_, new| Ok(new.bool()?.then(|| new.clone()))));
-
-struct Count(i64);
-
-impl Accumulator for Count {
-    fn add(&mut self, _: &[Datum]) -> Result<usize> {
-        self.0 += 1;
-        Ok(0)
-    }
-
-    fn merge(&mut self, later: &dyn Accumulator) -> Result<usize> {
-        self.0 += downcast::<Self>(later)?.0;
-        Ok(0)
-    }
-
-    fn result(&self) -> Result<Datum> {
-        Ok(self.0.into())
-    }
-}
-
-struct CountIf(i64);
-
-impl Accumulator for CountIf {
-    fn add(&mut self, arguments: &[Datum]) -> Result<usize> {
-        self.0 += i64::from(arguments[0].is_true());
-        Ok(0)
-    }
-
-    fn merge(&mut self, later: &dyn Accumulator) -> Result<usize> {
-        self.0 += downcast::<Self>(later)?.0;
-        Ok(0)
-    }
-
-    fn result(&self) -> Result<Datum> {
-        Ok(self.0.into())
-    }
-}
 
 /// Combines the result so far with a further value. `None` keeps the result.
 type Step = fn(&Datum, &Datum) -> Result<Option<Datum>>;

@@ -1,15 +1,21 @@
 //! Aggregate functions. The operator that calls them implements `DISTINCT`, `ORDER BY`, `LIMIT` and
 //! `IGNORE NULLS` once for all.
 //!
-//! A group without values has the result NULL, except in `COUNT` and `COUNTIF`.
+//! A group without values has the result NULL, except in the functions that count.
 
 mod collections;
+mod counts;
 mod folds;
+mod percentiles;
+mod positions;
 mod statistics;
 mod sums;
 
 pub use collections::*;
+pub use counts::*;
 pub use folds::*;
+pub use percentiles::*;
+pub use positions::*;
 pub use statistics::*;
 pub use sums::*;
 
@@ -52,6 +58,14 @@ impl Aggregate {
     /// An aggregate that skips NULL.
     const fn new(name: &'static str, start: fn(&[Type]) -> Box<dyn Accumulator>) -> Aggregate {
         Aggregate { name, start, skips_null: true }
+    }
+
+    /// An aggregate that takes NULL like any other value.
+    const fn with_null(
+        name: &'static str,
+        start: fn(&[Type]) -> Box<dyn Accumulator>,
+    ) -> Aggregate {
+        Aggregate { name, start, skips_null: false }
     }
 }
 
@@ -124,11 +138,18 @@ mod tests {
         for of in [&COUNT, &SUM, &AVG, &MIN, &ANY_VALUE, &BIT_AND, &BIT_OR, &BIT_XOR, &ARRAY_AGG] {
             check_merges(of, &[Type::Int64], &integers);
         }
+        for of in [&COUNT_DISTINCT, &FIRST_VALUE, &LAST_VALUE] {
+            check_merges(of, &[Type::Int64], &integers);
+        }
+        for position in [-3_i64, -1, 2] {
+            let rows = [Some(1_i64), Some(2), None].map(|x| vec![x.into(), position.into()]);
+            check_merges(&NTH_VALUE, &[Type::Int64, Type::Int64], &rows);
+        }
         let numerics = column([NUMERIC_MAX, -NUMERIC_MAX, 7].map(Datum::Numeric));
         for of in [&SUM, &AVG] {
             check_merges(of, &[Type::Numeric], &numerics);
         }
-        for of in [&SUM, &AVG, &MAX, &VAR_POP, &STDDEV_SAMP] {
+        for of in [&SUM, &AVG, &MAX, &VAR_POP, &STDDEV_SAMP, &PERCENTILE] {
             check_merges(of, &[Type::Float64], &column([0.1, -7.0, f64::NAN, f64::INFINITY]));
         }
         for of in [&COUNTIF, &LOGICAL_AND, &LOGICAL_OR] {
@@ -136,7 +157,7 @@ mod tests {
         }
         let pairs = [(1.0, Some(2.5)), (9.0, None), (3.0, Some(-6.0)), (4.0, Some(2.5))];
         let pairs = pairs.map(|(x, y)| vec![Datum::from(x), Datum::from(y)]);
-        for of in [&COVAR_SAMP, &CORR] {
+        for of in [&COVAR_SAMP, &CORR, &REGR_INTERCEPT, &REGR_R2, &COUNT_COMPLETE] {
             check_merges(of, &[Type::Float64, Type::Float64], &pairs);
         }
         let texts = [("a", Some("é")), ("", Some("--")), ("c", None)];

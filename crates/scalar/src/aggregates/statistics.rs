@@ -1,4 +1,4 @@
-//! Variance, covariance and correlation.
+//! Variance, covariance, correlation and linear regression.
 //!
 //! The state holds means, and sums of products of deviations from them (Welford's method). Sums of
 //! squares would lose all precision for values that lie close together.
@@ -24,6 +24,28 @@ pub static COVAR_POP: Aggregate = Aggregate::new("COVAR_POP", |_| start(Moments:
 pub static COVAR_SAMP: Aggregate = Aggregate::new("COVAR_SAMP", |_| start(Moments::of_sample));
 /// `CORR(x, y)`.
 pub static CORR: Aggregate = Aggregate::new("CORR", |_| start(Moments::correlation));
+
+// A regression is written `REGR_…(y, x)`. So its `x` is the `y` of the moments.
+
+/// `REGR_AVGX(y, x)`: the mean of `x`.
+pub static REGR_AVGX: Aggregate = Aggregate::new("REGR_AVGX", |_| start(|of| of.some(of.mean_y)));
+/// `REGR_AVGY(y, x)`: the mean of `y`.
+pub static REGR_AVGY: Aggregate = Aggregate::new("REGR_AVGY", |_| start(|of| of.some(of.mean_x)));
+/// `REGR_SXX(y, x)`: the sum of the squared deviations of `x`.
+pub static REGR_SXX: Aggregate = Aggregate::new("REGR_SXX", |_| start(|of| of.some(of.sum_yy)));
+/// `REGR_SXY(y, x)`: the sum of the products of the deviations.
+pub static REGR_SXY: Aggregate = Aggregate::new("REGR_SXY", |_| start(|of| of.some(of.sum_xy)));
+/// `REGR_SYY(y, x)`: the sum of the squared deviations of `y`.
+pub static REGR_SYY: Aggregate = Aggregate::new("REGR_SYY", |_| start(|of| of.some(of.sum_xx)));
+/// `REGR_SLOPE(y, x)`. It is NULL if `x` is constant.
+pub static REGR_SLOPE: Aggregate = Aggregate::new("REGR_SLOPE", |_| start(Moments::slope));
+/// `REGR_INTERCEPT(y, x)`. It is NULL if `x` is constant.
+pub static REGR_INTERCEPT: Aggregate =
+    Aggregate::new("REGR_INTERCEPT", |_| start(|of| Some(of.mean_x - of.slope()? * of.mean_y)));
+/// `REGR_R2(y, x)`: the coefficient of determination. It is NULL if an argument is constant.
+pub static REGR_R2: Aggregate = Aggregate::new("REGR_R2", |_| {
+    start(|of| Some(of.slope()? * of.sum_xy / of.sum_xx).filter(|_| of.sum_xx != 0.0))
+});
 
 /// The moments of pairs `(x, y)`. A single argument is paired with itself, because the variance is
 /// the covariance of a value with itself.
@@ -67,9 +89,19 @@ impl Moments {
         }
     }
 
+    /// Returns `result` if there are pairs.
+    fn some(&self, result: f64) -> Option<f64> {
+        (self.count > 0.0).then_some(result)
+    }
+
+    /// The slope of the line that predicts `x` from `y`.
+    fn slope(&self) -> Option<f64> {
+        (self.count > 1.0 && self.sum_yy != 0.0).then(|| self.sum_xy / self.sum_yy)
+    }
+
     /// The covariance of a population.
     fn of_population(&self) -> Option<f64> {
-        (self.count > 0.0).then(|| self.sum_xy / self.count)
+        self.some(self.sum_xy / self.count)
     }
 
     /// The covariance of a sample.

@@ -4,6 +4,7 @@
 //! A call either [expands](macros) to GoogleSQL, or runs a body of [`scalar::functions::legacy`].
 //! Its arguments then follow the [conversions] of those releases.
 
+pub(super) mod aggregates;
 mod arrow;
 mod conversions;
 mod macros;

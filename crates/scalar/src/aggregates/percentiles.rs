@@ -1,0 +1,106 @@
+//! Medians and percentiles. They keep all values, so their results are exact. NaN is the largest
+//! value.
+
+use super::{Accumulator, Aggregate, downcast};
+use crate::Datum;
+use crate::functions::numbers::float_result;
+use crate::functions::out_of_range;
+use tables::internal::Result;
+
+/// `PERCENTILE(x [, fraction])`. It interpolates between two values. The default is the median.
+pub static PERCENTILE: Aggregate = Aggregate::new("PERCENTILE", |_| start(false, false));
+/// As [`PERCENTILE`], counted from the largest value.
+pub static PERCENTILE_DESC: Aggregate = Aggregate::new("PERCENTILE_DESC", |_| start(false, true));
+/// `WEIGHTED_PERCENTILE(x, weight, fraction)`: the first value at which the sum of the weights
+/// reaches the fraction of their total. Rows without a positive weight are left out.
+pub static WEIGHTED_PERCENTILE: Aggregate =
+    Aggregate::new("WEIGHTED_PERCENTILE", |_| start(true, false));
+/// As [`WEIGHTED_PERCENTILE`], counted from the largest value.
+pub static WEIGHTED_PERCENTILE_DESC: Aggregate =
+    Aggregate::new("WEIGHTED_PERCENTILE_DESC", |_| start(true, true));
+
+struct Percentile {
+    points: Vec<Point>,
+    /// `None` before the first row.
+    fraction: Option<f64>,
+    is_weighted: bool,
+    is_descending: bool,
+}
+
+#[derive(Clone, Copy)]
+struct Point {
+    value: f64,
+    weight: f64,
+}
+
+fn start(is_weighted: bool, is_descending: bool) -> Box<dyn Accumulator> {
+    Box::new(Percentile { points: Vec::new(), fraction: None, is_weighted, is_descending })
+}
+
+impl Percentile {
+    fn extend(&mut self, points: &[Point], fraction: f64) -> Result<usize> {
+        if *self.fraction.get_or_insert(fraction) != fraction {
+            return Err(out_of_range("the fraction of a percentile must be the same in all rows"));
+        }
+        self.points.extend_from_slice(points);
+        Ok(size_of_val(points))
+    }
+}
+
+impl Accumulator for Percentile {
+    fn add(&mut self, arguments: &[Datum]) -> Result<usize> {
+        let fraction = match arguments.get(1 + usize::from(self.is_weighted)) {
+            None => 0.5,
+            Some(Datum::Float64(fraction)) if (0.0..=1.0).contains(fraction) => *fraction,
+            Some(other) => {
+                let message = format!("the fraction of a percentile is from 0 to 1, not {other}");
+                return Err(out_of_range(message));
+            }
+        };
+        let weight = match arguments.get(1) {
+            _ if !self.is_weighted => 1.0,
+            Some(Datum::Float64(weight)) if *weight > 0.0 => *weight,
+            _ => return Ok(0),
+        };
+        // The sign of NaN decides its place in the order.
+        let value = float_result(arguments[0].float()?).float()?;
+        self.extend(&[Point { value, weight }], fraction)
+    }
+
+    fn merge(&mut self, later: &dyn Accumulator) -> Result<usize> {
+        let later = downcast::<Self>(later)?;
+        later.fraction.map_or(Ok(0), |fraction| self.extend(&later.points, fraction))
+    }
+
+    fn result(&self) -> Result<Datum> {
+        let Some(fraction) = self.fraction else { return Ok(Datum::Null) };
+        let mut points = self.points.clone();
+        points.sort_unstable_by(|left, right| left.value.total_cmp(&right.value));
+        if self.is_descending {
+            points.reverse();
+        }
+        let choose = if self.is_weighted { by_weight } else { interpolated };
+        Ok(float_result(choose(&points, fraction)))
+    }
+}
+
+fn interpolated(points: &[Point], fraction: f64) -> f64 {
+    let position = fraction * (points.len() - 1) as f64;
+    let before = points[position.floor() as usize].value;
+    let after = points[position.ceil() as usize].value;
+    match after - before {
+        step if step.is_finite() => before + step * position.fract(),
+        _ if before == after => before,
+        _ => before * (1.0 - position.fract()) + after * position.fract(),
+    }
+}
+
+fn by_weight(points: &[Point], fraction: f64) -> f64 {
+    let wanted = fraction * points.iter().map(|point| point.weight).sum::<f64>();
+    let mut sum = 0.0;
+    let reached = points.iter().find(|point| {
+        sum += point.weight;
+        sum >= wanted
+    });
+    reached.unwrap_or(&points[0]).value
+}
