@@ -150,6 +150,28 @@ impl Rows {
         rows
     }
 
+    /// Keeps the rows whose value `keep` accepts.
+    #[doc(hidden)]
+    pub fn retain(&mut self, keep: impl Fn(&[u8]) -> bool) {
+        let bytes = &mut self.bytes;
+        let mut start = 0;
+        let mut freed = 0;
+        self.ends.retain_mut(|ends| {
+            let row = std::mem::replace(&mut start, ends.value)..ends.value;
+            if !keep(&bytes[ends.key..ends.value]) {
+                freed += row.len();
+                return false;
+            }
+            if freed > 0 {
+                bytes.copy_within(row.clone(), row.start - freed);
+                ends.key -= freed;
+                ends.value -= freed;
+            }
+            true
+        });
+        bytes.truncate(start - freed);
+    }
+
     /// Keeps the first `length` rows and drops the rest.
     pub fn truncate(&mut self, length: usize) {
         self.ends.truncate(length);

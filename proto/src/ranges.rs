@@ -7,6 +7,7 @@
 //! ```
 
 use crate::error::Error;
+use crate::filter::Filter;
 use crate::keys::{Key, KeyRange, Row, Value, key_after};
 use crate::page::{Page, Rows};
 use crate::request::{Body, ReadSet};
@@ -29,9 +30,17 @@ pub struct RangeRead {
     pub is_backward: bool,
     /// Whether a full page locks only up to its last row (X21). A snapshot ignores this.
     pub locks_page: bool,
+    /// The page may lack the rows that fail this filter, but they count towards `rows`. Only a
+    /// snapshot can have one (R9).
+    pub filter: Filter,
 }
 
 impl RangeRead {
+    /// A forward read that has no filter, and that locks its whole ranges.
+    pub fn new(ranges: Vec<KeyRange>, rows: u32) -> RangeRead {
+        RangeRead { ranges, rows, is_backward: false, locks_page: false, filter: Filter::default() }
+    }
+
     /// Checks that the ranges and the number of rows are as the fields require.
     ///
     /// # Errors
@@ -54,6 +63,7 @@ impl RangeRead {
             self.locks_page.then_some(Term::LockPage),
             self.is_backward.then_some(Term::Backward),
             (!more.is_empty()).then(|| Term::MoreRanges(more.to_vec())),
+            (!self.filter.is_empty()).then(|| Term::Filter(self.filter.clone())),
         ];
         let read_set = ReadSet::Range { range: first.clone(), max_rows: self.rows };
         Some((read_set, terms.into_iter().flatten().collect()))
@@ -73,8 +83,7 @@ impl RangeRead {
         else {
             return invalid("only a read of a range can have these terms");
         };
-        let ranges = vec![range.clone()];
-        let mut read = RangeRead { ranges, rows: *max_rows, is_backward: false, locks_page: false };
+        let mut read = RangeRead::new(vec![range.clone()], *max_rows);
         let takes_locks = matches!(body, Body::Read { .. });
         for term in terms {
             match term {
@@ -85,6 +94,11 @@ impl RangeRead {
                 {
                     read.ranges.extend(more);
                 }
+                Term::Filter(filter)
+                    if !takes_locks && read.filter.is_empty() && filter.is_valid() =>
+                {
+                    read.filter = filter;
+                }
                 _ => return invalid("a term occurs twice, or does not fit the request"),
             }
         }
@@ -94,7 +108,7 @@ impl RangeRead {
     /// Returns the same read for other ranges.
     #[must_use]
     pub fn of(&self, ranges: Vec<KeyRange>) -> RangeRead {
-        RangeRead { ranges, ..*self }
+        RangeRead { ranges, filter: self.filter.clone(), ..*self }
     }
 
     /// Iterates over the ranges in the direction of the read.
@@ -223,6 +237,7 @@ impl LastRows {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::filter::Test;
     use crate::request::{Age, LockMode, ReadAt};
     use proptest::prelude::*;
 
@@ -231,7 +246,7 @@ mod tests {
     }
 
     fn read(ranges: Vec<KeyRange>, is_backward: bool) -> RangeRead {
-        RangeRead { ranges, rows: 2, is_backward, locks_page: false }
+        RangeRead { is_backward, ..RangeRead::new(ranges, 2) }
     }
 
     fn locking(what: ReadSet) -> Body {
@@ -265,6 +280,8 @@ mod tests {
         for (body, terms) in [
             (Body::Status, vec![Term::Backward]),
             (Body::SafeTime { what: first(1) }, vec![Term::Backward]),
+            (snapshot.clone(), vec![Term::Filter(Filter::default())]),
+            (locking(first(1)), vec![Term::Filter(Filter::new([(1, Test::Between(0, 0))]))]),
             (snapshot, vec![Term::LockPage]),
             (locking(ReadSet::Keys(Vec::new())), vec![Term::LockPage]),
             (locking(first(0)), vec![Term::LockPage]),

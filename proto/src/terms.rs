@@ -10,6 +10,7 @@
 
 use crate::codec::{self, CodecError};
 use crate::error::Error;
+use crate::filter::Filter;
 use crate::keys::KeyRange;
 use crate::level::Word;
 use crate::request::Request;
@@ -42,13 +43,15 @@ pub enum Term {
     Backward,
     /// A read of a range also covers these ranges, which follow it in ascending order (R8).
     MoreRanges(Vec<KeyRange>),
+    /// A snapshot's page may lack the rows that fail this filter (R9).
+    Filter(Filter),
 }
 
 impl Term {
     /// Whether the reply is still correct if the server does not get the term (X15).
     pub fn is_optional(&self) -> bool {
         match self {
-            Term::LockPage => true,
+            Term::LockPage | Term::Filter(_) => true,
             Term::Backward | Term::MoreRanges(_) => false,
         }
     }
@@ -56,7 +59,7 @@ impl Term {
     fn level(&self) -> u32 {
         // No wildcard, so that the compiler requires a level for each new variant.
         match self {
-            Term::LockPage | Term::Backward | Term::MoreRanges(_) => LEVEL,
+            Term::LockPage | Term::Backward | Term::MoreRanges(_) | Term::Filter(_) => LEVEL,
         }
     }
 }

@@ -76,6 +76,6 @@ fn a_call_with_terms_keeps_its_bytes() {
     assert_eq!((call.encoded(), call.level()), (bytes, 5));
     let (request, terms) = call.into_parts();
     let ranges = vec![KeyRange::prefix(b"a"), KeyRange::prefix(b"x")];
-    let read = RangeRead { ranges, rows: 9, is_backward: true, locks_page: true };
+    let read = RangeRead { is_backward: true, locks_page: true, ..RangeRead::new(ranges, 9) };
     assert_eq!(RangeRead::from_request(&request.body, terms), Ok(Some(read)));
 }

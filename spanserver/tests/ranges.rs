@@ -3,6 +3,7 @@
 
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
+use proto::filter::{Filter, Test};
 use proto::ranges::{RANGES_MAX, RangeRead};
 use proto::request::{LockMode, Reply, Request};
 use proto::terms::Call;
@@ -125,6 +126,7 @@ fn any_read(rng: &mut SmallRng) -> RangeRead {
         rows: [1, 2, 5, u32::MAX][rng.random_range(0..4)],
         is_backward: rng.random(),
         locks_page: rng.random(),
+        filter: Filter::default(),
     }
 }
 
@@ -167,6 +169,27 @@ async fn pages_have_the_stored_rows_and_the_own_writes() {
 }
 
 #[tokio::test]
+async fn a_filter_leaves_rows_out_unless_the_server_is_too_old() {
+    for (seed, groups, accepts_terms) in [(1, 1, true), (2, 3, true), (3, 3, false)] {
+        println!("seed {seed}");
+        let rng = &mut SmallRng::seed_from_u64(seed);
+        let folder = tempfile::tempdir().unwrap();
+        let (_, client) = start(&folder, groups, accepts_terms);
+        // Column 1 is a DATE from 0 to 9.
+        let row = |n: usize| Value::from(vec![1, 1, 7, n as u8 % 10, 0, 0, 0]);
+        let mut model: Model = (0..40).map(|n| (key(n), row(n))).collect();
+        store(&client, &model).await;
+        model.retain(|_, row| !accepts_terms || (3..=5).contains(&row[3]));
+        for _ in 0..15 {
+            let filter = Filter::new([(1, Test::Between(3, 5))]);
+            let read = RangeRead { filter, ..any_read(rng) };
+            let snapshot = client.snapshot(TimestampBound::Strong).unwrap();
+            compare(&model, &read, async |read| snapshot.read_ranges(read).await).await;
+        }
+    }
+}
+
+#[tokio::test]
 async fn a_page_is_one_request_of_bounded_size() {
     let folder = tempfile::tempdir().unwrap();
     let (wire, client) = start(&folder, 1, true);
@@ -178,8 +201,11 @@ async fn a_page_is_one_request_of_bounded_size() {
     let short = (0..count).map(|n| KeyRange { start: key(2 * n), end: key(2 * n + 1) }).collect();
     let long = vec![KeyRange::prefix(b"large")];
     for (ranges, is_backward) in [(&short, false), (&short, true), (&long, false), (&long, true)] {
-        let read =
-            RangeRead { ranges: Vec::clone(ranges), rows: u32::MAX, is_backward, locks_page: true };
+        let read = RangeRead {
+            is_backward,
+            locks_page: true,
+            ..RangeRead::new(Vec::clone(ranges), u32::MAX)
+        };
         let snapshot = client.snapshot(TimestampBound::Strong).unwrap();
         wire.sent.lock().clear();
         assert_eq!(compare(&model, &read, async |read| snapshot.read_ranges(read).await).await, 3);
@@ -199,7 +225,7 @@ async fn a_writer_passes_behind_a_locked_page() {
     for (is_backward, first, behind) in [(false, 10, 11), (true, 30, 29)] {
         let reader = client.begin().unwrap();
         let read =
-            RangeRead { ranges: vec![KeyRange::all()], rows: 1, is_backward, locks_page: true };
+            RangeRead { is_backward, locks_page: true, ..RangeRead::new(vec![KeyRange::all()], 1) };
         let page = reader.read_ranges(&read, LockMode::Exclusive).await.unwrap();
         assert_eq!(page.rows.first().map(|row| row.key), Some(&key(first)[..]));
         assert_eq!(page.resume, Some(read.past(&key(first))));

@@ -188,6 +188,14 @@ fn seen(read_set: &ReadSet, extended: Option<&RangeRead>, found: &Found) -> Vec<
         }
         (ReadSet::Range { range, max_rows: 1.. }, Found::Page(page)) => {
             let covered = match extended {
+                // A filtered page says nothing about the keys that it lacks (R9).
+                Some(read) if !read.filter.is_empty() => {
+                    let keys = page.rows.iter().map(|row| Key::copy_from_slice(row.key));
+                    let keys = keys.map(|start| KeyRange { end: key_after(&start), start });
+                    let mut keys: Vec<KeyRange> = keys.collect();
+                    keys.sort_by(|one, other| one.start.cmp(&other.start));
+                    keys
+                }
                 Some(read) => read.covered(page.resume.as_ref()),
                 None => {
                     let end = page.resume.as_ref().unwrap_or(&range.end).clone();

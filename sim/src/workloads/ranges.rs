@@ -59,7 +59,7 @@ impl Ranges {
         let is_backward = rng.random_bool(0.5);
         let locks_page = rng.random_bool(0.7);
         let pages = [1, 2, 8][rng.random_range(0..3)];
-        Query { read: RangeRead { ranges, rows, is_backward, locks_page }, pages }
+        Query { read: RangeRead { is_backward, locks_page, ..RangeRead::new(ranges, rows) }, pages }
     }
 
     /// Reads the pages of a query. Returns the keys that they cover, with their cells.
@@ -220,7 +220,7 @@ mod tests {
     #[test]
     fn catches_malformed_pages() {
         let ranges = vec![KeyRange { start: "b".into(), end: "f".into() }];
-        let read = RangeRead { ranges, rows: 2, is_backward: true, locks_page: false };
+        let read = RangeRead { is_backward: true, ..RangeRead::new(ranges, 2) };
         let judge = |keys: &[&'static str], resume: Option<&'static str>| {
             let row = |key| Row { key, value: Key::new(), written: Timestamp::MIN };
             let rows = keys.iter().copied().map(Key::from).map(row).collect();

@@ -59,7 +59,7 @@ pub fn execute(engine: &dyn Engine, group: GroupId, job: &ReadJob) -> Result<Fou
     or_collected(look(engine, group, job))
 }
 
-/// Runs a scan (R7, R8). The simulator uses the same function.
+/// Runs a scan (R7 to R9). The simulator uses the same function.
 ///
 /// # Errors
 /// I/O errors and corruption.
@@ -74,7 +74,10 @@ pub fn execute_scan(
         let newer =
             scan.unapplied.iter().filter(|new| read.reaches(resume.as_ref(), &new.write.key));
         let writes = newer.map(|newer| (&newer.write.key, &newer.write.value, newer.at));
-        let page = read.finish(read.overlaid(page, writes));
+        let mut page = read.finish(read.overlaid(page, writes));
+        if !read.filter.is_empty() {
+            page.rows.retain(|row| read.filter.keeps(row));
+        }
         Found::Page(Page { resume: page.resume.or_else(|| scan.until.clone()), ..page })
     }))
 }

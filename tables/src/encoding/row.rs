@@ -360,6 +360,7 @@ mod tests {
     use super::*;
     use crate::value::tests::values;
     use proptest::prelude::*;
+    use proto::filter::{Filter, Test};
 
     fn decode(row: &[u8]) -> Result<Vec<(u32, Value)>> {
         Cells::new(row)?.map(|cell| cell.map(|(id, cell)| (id, cell.to_value()))).collect()
@@ -386,6 +387,29 @@ mod tests {
             prop_assert_eq!(&decode(&row).expect("own row"), &columns);
             columns.retain(|(id, _)| id % 2 == 1);
             prop_assert_eq!(decode_odd(&row).expect("own row"), columns);
+        }
+
+        /// Servers read rows with their own code (R9).
+        #[test]
+        fn a_filter_finds_the_value_behind_any_other(before in values(), value in values()) {
+            let row = encode([(1, &before), (200, &value)].into_iter()).expect("small");
+            let keeps = |test| Filter::new([(200, test)]).keeps(&row);
+            let integer = |own: i128| Some((Test::Between(own, own), Test::Between(1, 0)));
+            let text = |own: &[u8]| {
+                Some((Test::OneOf(vec![own.to_vec().into()]), Test::OneOf(Vec::new())))
+            };
+            let tests = match &value {
+                Value::Int64(int) | Value::Timestamp(int) => integer((*int).into()),
+                Value::Date(days) => integer((*days).into()),
+                Value::Numeric(units) => integer(*units),
+                Value::String(own) => text(own.as_bytes()),
+                Value::Bytes(own) => text(own),
+                _ => None,
+            };
+            match tests {
+                Some((passed, failed)) => prop_assert!(keeps(passed) && !keeps(failed)),
+                None => prop_assert!(keeps(Test::Between(1, 0)) && keeps(Test::OneOf(Vec::new()))),
+            }
         }
 
         #[test]

@@ -160,8 +160,11 @@ impl<'r> Cursor<'r> {
         let count = self.spans.len().min(SPANS_MAX);
         let first = if is_backward { self.spans.len() - count } else { 0 };
         let ranges = self.spans.range(first..first + count).map(range_of).collect();
-        let read =
-            RangeRead { ranges, rows: rows as u32, is_backward, locks_page: self.demand.is_some() };
+        let read = RangeRead {
+            is_backward,
+            locks_page: self.demand.is_some(),
+            ..RangeRead::new(ranges, rows as u32)
+        };
         let page = self.request(count, self.run.host.read(&read, self.scan.lock)).await?;
         match &page.resume {
             None => self.skip(count),

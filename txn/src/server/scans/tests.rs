@@ -35,7 +35,7 @@ fn page(keys: &[&'static str], resume: Option<&'static str>) -> Page {
 /// A read of two rows from three ranges.
 fn two_rows(is_backward: bool, locks_page: bool) -> RangeRead {
     let ranges = vec![range("b", "d"), range("f", "k"), range("m", "")];
-    RangeRead { ranges, rows: 2, is_backward, locks_page }
+    RangeRead { is_backward, locks_page, ..RangeRead::new(ranges, 2) }
 }
 
 struct Leader {

@@ -1,0 +1,180 @@
+//! Filters, with which a server leaves rows out of a snapshot's page (R9, O25).
+//!
+//! A filter only saves work: the client checks its conditions again. So a row is left out only if
+//! it stores a value that certainly fails a test. A row stays if it lacks the column, if the value
+//! has another type, or if its bytes are not understood. Servers thus need no schema, and no rules
+//! for NULL, NaN or defaults.
+//!
+//! The encoding of a filter is frozen, and so is what it knows of a stored row:
+//!
+//! ```text
+//! 01  (column:varint  tag:u8  value)*      columns in ascending order of id
+//! ```
+
+use crate::keys::Value;
+use serde::{Deserialize, Serialize};
+
+/// The maximum number of tests in a filter, and of texts in a test.
+pub const TESTS_MAX: usize = 16;
+
+/// Tests that a row must all pass. The default has none.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Filter {
+    /// The tests with the ids of their columns, in ascending order of id.
+    tests: Vec<(u32, Test)>,
+}
+
+/// The values that a column may have.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Test {
+    /// An INT64, DATE, TIMESTAMP or NUMERIC is stored as an integer from the first to the second.
+    Between(i128, i128),
+    /// A STRING or BYTES equals one of these texts.
+    OneOf(Vec<Value>),
+}
+
+/// What a test can know of a stored value.
+enum Stored<'r> {
+    Integer(i128),
+    Text(&'r [u8]),
+    Other,
+}
+
+impl Filter {
+    /// Makes a filter of tests and their column ids. It omits those that exceed [`TESTS_MAX`].
+    pub fn new(tests: impl IntoIterator<Item = (u32, Test)>) -> Filter {
+        let tests = tests.into_iter().filter(|(_, test)| test.is_valid());
+        let mut tests: Vec<(u32, Test)> = tests.take(TESTS_MAX).collect();
+        tests.sort_by_key(|(column, _)| *column);
+        Filter { tests }
+    }
+
+    /// Whether the filter has no test.
+    pub fn is_empty(&self) -> bool {
+        self.tests.is_empty()
+    }
+
+    /// Whether a received filter is one that a client may send.
+    pub(crate) fn is_valid(&self) -> bool {
+        (1..=TESTS_MAX).contains(&self.tests.len())
+            && self.tests.is_sorted_by_key(|(column, _)| *column)
+            && self.tests.iter().all(|(_, test)| test.is_valid())
+    }
+
+    /// Whether a row with this stored value stays in its page.
+    pub fn keeps(&self, row: &[u8]) -> bool {
+        self.decide(row).unwrap_or(true)
+    }
+
+    /// Returns `None` if the row ends, or is not understood, before a test has failed.
+    fn decide(&self, row: &[u8]) -> Option<bool> {
+        let mut rest = row.strip_prefix(&[1])?;
+        let mut tests = &self.tests[..];
+        while !tests.is_empty() {
+            let id = take_varint(&mut rest)?;
+            let value = take_value(&mut rest)?;
+            while let [(column, test), later @ ..] = tests
+                && u64::from(*column) <= id
+            {
+                if u64::from(*column) == id && !test.admits(&value) {
+                    return Some(false);
+                }
+                tests = later;
+            }
+        }
+        Some(true)
+    }
+}
+
+impl Test {
+    fn is_valid(&self) -> bool {
+        !matches!(self, Test::OneOf(texts) if texts.len() > TESTS_MAX)
+    }
+
+    fn admits(&self, value: &Stored<'_>) -> bool {
+        match (self, value) {
+            (Test::Between(low, high), Stored::Integer(value)) => (low..=high).contains(&value),
+            (Test::OneOf(texts), Stored::Text(value)) => texts.iter().any(|text| text == value),
+            _ => true,
+        }
+    }
+}
+
+/// Reads a tag and its value. `tables::encoding::row` defines the tags.
+#[inline]
+fn take_value<'r>(rest: &mut &'r [u8]) -> Option<Stored<'r>> {
+    let [tag] = take(rest)?;
+    Some(match tag {
+        0..=2 => Stored::Other,
+        3 | 8 => Stored::Integer(i64::from_le_bytes(take(rest)?).into()),
+        4 => take::<8>(rest).map(|_| Stored::Other)?,
+        7 => Stored::Integer(i32::from_le_bytes(take(rest)?).into()),
+        _ => {
+            let length = usize::try_from(take_varint(rest)?).ok()?;
+            let bytes = rest.split_off(..length)?;
+            match tag {
+                5 | 6 => Stored::Text(bytes),
+                10 => Stored::Integer(i128::from_le_bytes(bytes.try_into().ok()?)),
+                _ => Stored::Other,
+            }
+        }
+    })
+}
+
+#[inline]
+fn take<const N: usize>(rest: &mut &[u8]) -> Option<[u8; N]> {
+    let (taken, later) = rest.split_first_chunk()?;
+    *rest = later;
+    Some(*taken)
+}
+
+#[inline]
+fn take_varint(rest: &mut &[u8]) -> Option<u64> {
+    let mut value = 0;
+    for shift in (0..64).step_by(7) {
+        let [byte] = take(rest)?;
+        value |= u64::from(byte & 0x7f) << shift;
+        if byte < 0x80 {
+            return Some(value);
+        }
+    }
+    None
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::codec;
+    use proptest::prelude::*;
+
+    /// Column 1 is the DATE 5, column 2 is NULL, and column 4 is the STRING `ab`.
+    const ROW: &[u8] = &[1, 1, 7, 5, 0, 0, 0, 2, 0, 4, 5, 2, b'a', b'b'];
+
+    fn one_of(text: &'static str) -> Test {
+        Test::OneOf(vec![text.into()])
+    }
+
+    #[test]
+    fn only_a_stored_value_fails_a_test() {
+        let keeps = |column, test| Filter::new([(column, test)]).keeps(ROW);
+        assert!(keeps(1, Test::Between(5, 5)) && !keeps(1, Test::Between(6, 9)));
+        assert!(keeps(4, one_of("ab")) && !keeps(4, one_of("a")));
+        assert!(keeps(1, one_of("a")), "another type");
+        assert!([2, 3, 5].into_iter().all(|column| keeps(column, one_of("a"))), "no value");
+        assert!(!Filter::new([(4, one_of("a")), (3, one_of("a"))]).keeps(ROW));
+    }
+
+    #[test]
+    fn the_encoding_is_frozen() {
+        let filter = Filter::new([(4, one_of("a")), (1, Test::Between(-1, 2))]);
+        assert_eq!(codec::encode(&filter), [1, 2, 1, 0, 1, 4, 4, 1, 1, 1, b'a']);
+    }
+
+    proptest! {
+        #[test]
+        fn arbitrary_rows_never_panic(row in proptest::collection::vec(any::<u8>(), 0..40)) {
+            Filter::new([(u32::MAX, one_of("a"))]).keeps(&[&[1], &row[..]].concat());
+        }
+    }
+}
