@@ -6,7 +6,7 @@
 use super::relations::{Case, Difference, Verdict};
 use super::tables::Tables;
 use crate::execute::Session;
-use crate::query::native::Choice;
+use crate::query::program::Choice;
 use engine::Settings;
 use std::fmt;
 use std::mem::replace;

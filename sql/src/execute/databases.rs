@@ -2,7 +2,7 @@
 
 use super::database::{Database, Options};
 use super::ddl::{self, Ddl};
-use crate::query::native::SharedEngine;
+use crate::query::stored::SharedEngine;
 use futures::future::BoxFuture;
 use proto::keys::Row;
 use proto::request::Receipt;

@@ -20,11 +20,12 @@ use crate::query::Params;
 use crate::query::dialect::sequences;
 use crate::query::dialect::syntax::for_column;
 use crate::query::engine::Engine;
-use crate::query::native::{self, Occasion, Program};
 use crate::query::parsed::Parsed;
 use crate::query::profile::Profile;
+use crate::query::program::{Occasion, Program, pages};
 use crate::query::result::{ResultSet, Tag};
 use crate::query::scan::Reader;
+use crate::query::stored;
 use columns::{Assigned, assigned, insert_columns};
 use conflict::Resolution;
 use futures::TryStreamExt;
@@ -107,7 +108,7 @@ impl<'c> Change<'c> {
     /// Checks the number of changed rows against the `ASSERT_ROWS_MODIFIED` count.
     fn check_count(&self, count: &Expr, changed: u64) -> Result<()> {
         let Some(Value::Int64(expected)) =
-            native::constant(count, &Type::Int64, None, self.params)?
+            stored::constant(count, &Type::Int64, None, self.params)?
         else {
             return Err(Error::type_error(format!(
                 "{ASSERT_ROWS} needs an INT64 that is not NULL"
@@ -186,9 +187,7 @@ impl<'c> Change<'c> {
 
     /// Computes the expressions of a program for each row.
     pub(super) async fn over_rows(&self, program: &Program, rows: &[Row]) -> Result<Vec<Row>> {
-        native::pages(program.start(self.occasion(false), native::given(program, rows)?))
-            .try_concat()
-            .await
+        pages(program.start(self.occasion(false), stored::given(program, rows)?)).try_concat().await
     }
 
     /// Returns all rows of a search. `written` counts them. DataFusion reads in the mode `mode`.
@@ -208,7 +207,7 @@ impl<'c> Change<'c> {
             self.profile.get_or_init(|| Profile::of_run(run.clone(), true));
         }
         let held = self.engine.memory.share();
-        let mut pages = native::pages(run);
+        let mut pages = pages(run);
         let mut rows = Vec::new();
         while let Some(page) = pages.try_next().await? {
             page.iter().try_for_each(|row| written.add(row))?;

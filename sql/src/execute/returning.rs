@@ -3,8 +3,9 @@
 use super::dml::subqueries::Subqueries;
 use super::dml::{Change, short_name};
 use crate::parser::dml::Returning;
+use crate::query::cache::Part;
 use crate::query::dialect::structs;
-use crate::query::native::{Part, Program};
+use crate::query::program::Program;
 use crate::query::result::{ResultSet, RowStream, Tag};
 use language::bind::{self, Environment, Given, implicit_name};
 use sqlparser::ast::{Expr, Ident, SelectItem, WildcardAdditionalOptions};

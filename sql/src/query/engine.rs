@@ -1,19 +1,19 @@
 //! DataFusion, configured once for all databases of a universe. Each query gets the tables of one
 //! catalog and one reader.
 
-mod collecting;
+pub(super) mod collecting;
 mod each_row;
-pub(crate) mod memory;
 mod optimising;
 mod planning;
 mod stopping;
 
+use super::ambient::Ambient;
 use super::dialect::types::GoogleTypes;
 use super::failures::{from_datafusion, from_panic};
 use super::functions::expressions;
 use super::functions::expressions::GoogleOperators;
 use super::functions::{casts, decimals, documents, forms, lists, pending, values};
-use super::native::Ambient;
+use super::memory::Memory;
 use super::parsed::Parsed;
 use super::result::RowStream;
 use super::rules::unnest;
@@ -42,7 +42,6 @@ use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
 use datafusion::prelude::SessionConfig;
 use datafusion::sql::planner::{ContextProvider, NullOrdering, ParserOptions};
 use futures::{StreamExt, stream};
-use memory::Memory;
 use parking_lot::Mutex;
 use scalar::Zone;
 use std::collections::{BTreeMap, HashMap};

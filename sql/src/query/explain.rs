@@ -1,8 +1,9 @@
 //! `EXPLAIN` for queries.
 
 use super::engine::Planned;
-use super::native::{Occasion, lines, pages};
+use super::lines;
 use super::parsed::Parsed;
+use super::program::{Occasion, pages};
 use super::result::{ResultSet, Tag};
 use super::route::{Route, route};
 use super::scan::Reader;

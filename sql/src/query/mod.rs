@@ -16,22 +16,28 @@
 //! protos        the protocol buffer types of results
 //! ```
 
+mod ambient;
+pub(crate) mod cache;
 pub(crate) mod counters;
 pub(crate) mod dialect;
 pub(crate) mod engine;
 pub(crate) mod explain;
 pub(crate) mod failures;
 pub(crate) mod functions;
-pub(crate) mod native;
+mod host;
+pub(crate) mod lines;
+pub(crate) mod memory;
 pub(crate) mod parameters;
 pub(crate) mod parsed;
 pub(crate) mod profile;
+pub(crate) mod program;
 pub(crate) mod protos;
 pub mod result;
 pub(crate) mod route;
 pub mod rules;
 pub mod scan;
 pub(crate) mod stack;
+pub(crate) mod stored;
 pub(crate) mod structs;
 pub(crate) mod template;
 mod typed_parameters;

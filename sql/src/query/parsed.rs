@@ -1,10 +1,11 @@
 //! A parsed statement, with its plans.
 
+use super::cache::{Cache, Part};
 use super::counters;
 use super::dialect::sequences;
 use super::engine::Engine;
 use super::failures::{from_panic, with_signatures};
-use super::native::{Cache, Choice, Part, Program};
+use super::program::{Choice, Program};
 use super::result::Tag;
 use super::stack;
 use super::template::Template;

@@ -1,6 +1,6 @@
 //! Row counts and timings for each step of a query, measured while the query returns its rows.
 
-use super::native::lines;
+use super::lines;
 use chrono::{DateTime, Utc};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::display::DisplayableExecutionPlan;

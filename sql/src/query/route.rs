@@ -1,8 +1,8 @@
 //! Chooses the engine of a query.
 
 use super::engine::Planned;
-use super::native::{Occasion, Program};
 use super::parsed::Parsed;
+use super::program::{Occasion, Program};
 use super::scan::Reader;
 use sqlparser::ast::Query;
 use std::sync::Arc;

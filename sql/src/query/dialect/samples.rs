@@ -8,7 +8,7 @@ use super::templates;
 use crate::parser::expression::name_of;
 use crate::query::Params;
 use crate::query::functions::casts;
-use crate::query::native::constant;
+use crate::query::stored::constant;
 use sqlparser::ast::{
     Expr, Ident, TableAlias, TableFactor, TableSample, TableSampleKind, TableSampleMethod,
     TableSampleQuantity, TableSampleUnit,

@@ -83,7 +83,7 @@ impl Planned {
 }
 
 /// The approximate memory that a row takes.
-pub(super) fn bytes_of(row: &Row) -> usize {
+pub(crate) fn bytes_of(row: &Row) -> usize {
     size_of::<Row>() + row.iter().map(|value| size_of::<Value>() + size(value)).sum::<usize>()
 }
 

@@ -1,6 +1,6 @@
 //! Keeps the programs of one statement (Q2).
 
-use super::Program;
+use super::program::Program;
 use crate::query::Params;
 use language::bind::Parameters;
 use parking_lot::Mutex;

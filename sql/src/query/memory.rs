@@ -86,7 +86,7 @@ impl Share {
 
     /// Reserves the memory of rows that a statement will write.
     pub(crate) fn hold_for_change(&self, rows: &[Row]) -> Result<(), Error> {
-        let reserved = self.reserve(rows.iter().map(super::collecting::bytes_of).sum());
+        let reserved = self.reserve(rows.iter().map(super::engine::collecting::bytes_of).sum());
         reserved.map_err(|error| error.with_hint("change fewer rows in one statement"))
     }
 }

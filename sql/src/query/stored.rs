@@ -1,6 +1,7 @@
 //! Expressions without a transaction: those that a schema stores, and constants in commands.
 
-use super::{Ambient, Program};
+use super::ambient::Ambient;
+use super::program::Program;
 use crate::parser::hints::StatementHints;
 use crate::parser::{self, Ast};
 use crate::query::engine::Engine;

@@ -1,7 +1,7 @@
 //! Gives the engine a transaction to read from.
 
 use crate::query::engine::Engine;
-use crate::query::engine::memory::Share;
+use crate::query::memory::Share;
 use crate::query::scan::Reader;
 use engine::{Host, Plan};
 use futures::FutureExt;

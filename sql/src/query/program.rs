@@ -4,26 +4,16 @@
 //! the binder refuses it, the engine that is built on DataFusion runs it, or reports the error.
 //! Nothing changes engines after a read.
 
-mod ambient;
-mod cache;
-mod host;
-pub(crate) mod lines;
-mod stored;
-
-pub(crate) use ambient::Ambient;
-pub(crate) use cache::{Cache, Part};
-pub(crate) use stored::{SharedEngine, constant, given};
-
 use super::Params;
 use super::engine::Engine;
 use super::failures::from_panic;
+use super::host::Transactional;
 use super::profile::Profile;
 use super::result::{ResultSet, RowStream, Tag};
 use super::scan::Reader;
 use engine::{Inputs, Plan, Run, Settings};
 use futures::StreamExt;
 use futures::stream::{self, BoxStream};
-use host::Transactional;
 use language::bind::{Bound, Privileges, ResultColumn};
 use scalar::Datum;
 use std::future::poll_fn;
