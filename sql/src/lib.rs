@@ -81,6 +81,7 @@ pub use execute::{
 pub use frozen::{parse, selected_parameters};
 pub use parse::{Literal, Part, PartKind, Scanner, StatementText, parts, quoted, split};
 pub use query::profile::{Profile, ProfileStep};
+#[cfg(feature = "datafusion")]
 pub use query::scan;
 pub use tables::databases::{CopyProgress, MAIN, SavedDatabase};
 pub use tables::encoding::key::{CATALOG_PREFIX, directory_of};

@@ -41,6 +41,17 @@ pub trait Host: Send + Sync {
 
     /// Reports rows that a scan has read.
     fn count_rows(&self, rows: usize);
+
+    /// Takes `count` numbers from the sequence with this id.
+    fn numbers(&self, _sequence: u32, _count: usize) -> BoxFuture<'_, Result<Vec<i64>>> {
+        no_tables()
+    }
+
+    /// Returns the first counter value of a sequence that no process has reserved, or `None` if the
+    /// counter is still at its start.
+    fn counter(&self, _sequence: u32) -> BoxFuture<'_, Result<Option<i64>>> {
+        no_tables()
+    }
 }
 
 /// The host of expressions over rows that the caller already has.

@@ -192,7 +192,7 @@ impl Statement {
             }
         }
         let protos = protos::selected(&parsed, declared);
-        let parsed = parsed.typed(&structs::declared_types(declared)?, &params).map_err(invalid)?;
+        let parsed = parsed.typed(&structs::declared_types(declared)?, &params);
         let mode = QueryMode::Normal;
         let change = Change::default();
         Ok(Statement { parsed, params, undeclared, protos, mode, change, tags: Tags::default() })

@@ -6,7 +6,6 @@
 use super::relations::{Case, Difference, Verdict};
 use super::tables::Tables;
 use crate::execute::Session;
-use crate::query::program::Choice;
 use engine::Settings;
 use std::fmt;
 use std::mem::replace;
@@ -18,8 +17,6 @@ pub enum Engine {
     /// The engine that an ordinary session picks for each statement.
     #[default]
     Picked,
-    /// The engine that is built on DataFusion.
-    DataFusion,
     /// Meridian's own engine. A statement that its binder refuses fails.
     Native,
     /// Meridian's own engine without its optional rules: whole scans, loops and sorts.
@@ -32,12 +29,10 @@ impl Engine {
         session.engine = self;
     }
 
-    pub(crate) fn choice(self) -> Choice {
+    pub(crate) fn settings(self) -> Settings {
         match self {
-            Engine::Picked => Choice::Best,
-            Engine::DataFusion => Choice::DataFusion,
-            Engine::Native => Choice::Native(Settings::default()),
-            Engine::WithoutRules => Choice::Native(Settings::without_rules()),
+            Engine::Picked | Engine::Native => Settings::default(),
+            Engine::WithoutRules => Settings::without_rules(),
         }
     }
 
@@ -47,7 +42,7 @@ impl Engine {
             // An ordinary session computes literals on its own engine, and the columns of a whole
             // table on DataFusion. So it compares the functions of both.
             (Engine::Picked, Case::Calls(_)) => vec![Engine::Picked, Engine::Native],
-            (Engine::Picked, _) => vec![Engine::DataFusion, Engine::Native, Engine::WithoutRules],
+            (Engine::Picked, _) => vec![Engine::Native, Engine::WithoutRules],
             (pinned, _) => vec![pinned],
         }
     }
@@ -75,7 +70,6 @@ impl fmt::Display for Engine {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Engine::Picked => "either engine",
-            Engine::DataFusion => "DataFusion",
             Engine::Native => "own engine",
             Engine::WithoutRules => "own engine, rules off",
         })

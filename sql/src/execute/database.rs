@@ -1,4 +1,4 @@
-//! A database, which combines a schema, DataFusion and a transaction-layer client.
+//! A database, which combines a schema, the query engine and a transaction-layer client.
 
 use super::databases::Databases;
 use super::session::Session;

@@ -1,14 +1,10 @@
 //! Runs `INSERT`, `UPDATE` and `DELETE`. A search returns the rows to change and their new values.
 //! It ends before the first write, so a statement never sees its own writes (B10).
 
-mod aggregates;
 pub(crate) mod columns;
 mod conflict;
-pub(super) mod generated;
-mod numbers;
 pub(super) mod search;
 mod size;
-pub(super) mod subqueries;
 
 use super::locate::name_column;
 use super::returning::Returned;
@@ -17,31 +13,27 @@ use crate::parser::assertion::ASSERT_ROWS;
 use crate::parser::dml::is_default;
 use crate::parser::{Ast, Delete, Insert, InsertSource, Name, Update};
 use crate::query::Params;
-use crate::query::dialect::sequences;
-use crate::query::dialect::syntax::for_column;
 use crate::query::engine::Engine;
 use crate::query::parsed::Parsed;
 use crate::query::profile::Profile;
 use crate::query::program::{Occasion, Program, pages};
 use crate::query::result::{ResultSet, Tag};
-use crate::query::scan::Reader;
 use crate::query::stored;
 use columns::{Assigned, assigned, insert_columns};
 use conflict::Resolution;
 use futures::TryStreamExt;
-use generated::{aliased, select_of, template};
-use language::bind;
 use proto::request::LockMode;
 use scalar::Zone;
-use search::{Search, Statement, types_of, wrong_count};
+use search::Statement;
 use size::Written;
-use sqlparser::ast::{Expr, Query};
+use sqlparser::ast::Expr;
 use std::sync::{Arc, OnceLock};
 use tables::catalog::{Access, Catalog, Table};
 use tables::internal::Result;
 use tables::lease::Schema;
+use tables::read::Reader;
 use tables::write::{InsertKind, Writer};
-use tables::{Code, Error, ErrorKind, Field, Row, Type, Value};
+use tables::{Code, Error, ErrorKind, Row, Type, Value};
 use txn::client::ReadWrite;
 
 /// The number of rows that are handed to the row writer at a time. Defaults, generated columns and
@@ -51,7 +43,7 @@ const WRITE_ROWS: usize = 1_024;
 /// Runs an `INSERT`, `UPDATE` or `DELETE` statement inside a transaction.
 pub(crate) struct Change<'c> {
     pub(crate) engine: &'c Engine,
-    pub(crate) catalog: &'c Catalog,
+    pub(crate) catalog: &'c Arc<Catalog>,
     pub(crate) txn: &'c ReadWrite,
     pub(crate) schema: &'c Arc<Schema>,
     pub(crate) parsed: &'c Parsed,
@@ -86,13 +78,10 @@ impl<'c> Change<'c> {
     }
 
     /// Runs an `INSERT`, `UPDATE` or `DELETE`. The result contains the affected row count and any
-    /// `THEN RETURN` rows. Also runs queries that call `GET_NEXT_SEQUENCE_VALUE`.
+    /// `THEN RETURN` rows.
     pub(crate) async fn run(self) -> Result<ResultSet> {
         let statement = self.parsed.statement();
         let result = match statement {
-            Ast::Query(query) => {
-                Box::pin(self.numbered(query, LockMode::Shared, Written::default())).await
-            }
             Ast::Dml(Dml::Insert(insert), _) => Box::pin(self.insert(insert)).await,
             Ast::Dml(Dml::Update(update), _) => Box::pin(self.update(update)).await,
             Ast::Dml(Dml::Delete(delete), _) => Box::pin(self.delete(delete)).await,
@@ -122,38 +111,6 @@ impl<'c> Change<'c> {
         Err(Error::new(ErrorKind::OutOfRange, message).with_hint("the statement has no effect"))
     }
 
-    /// Returns a statement's result columns without running it.
-    pub(super) async fn describe(&self) -> Result<Vec<Field>> {
-        let statement = self.parsed.statement();
-        let alias = match statement {
-            Ast::Dml(Dml::Update(update), _) => update.alias.as_deref(),
-            Ast::Dml(Dml::Delete(delete), _) => delete.alias.as_deref(),
-            _ => None,
-        };
-        let (table, clause, access) = match statement {
-            Ast::Dml(Dml::Insert(insert), _) => {
-                (&insert.table, &insert.returning, Access::Insert(&[]))
-            }
-            Ast::Dml(Dml::Update(update), _) => {
-                (&update.table, &update.returning, Access::Update(&[]))
-            }
-            Ast::Dml(Dml::Delete(delete), _) => (&delete.table, &delete.returning, Access::Delete),
-            Ast::Query(query) => {
-                if let Some(program) = self.parsed.query_program(self.catalog, self.params, true)? {
-                    return Ok(program.fields());
-                }
-                let reader = self.reader(LockMode::Shared);
-                let query = &sequences::replace(query, &[]).query;
-                let planned = self.engine.plan(self.catalog, &reader, query, self.params).await?;
-                return Ok(planned.columns);
-            }
-            _ => return Err(Error::unsupported("only queries and changes of rows have a plan")),
-        };
-        let table = find(self.catalog, table, access)?;
-        let returned = Returned::new(self, table, alias, clause.as_ref(), "").await?;
-        Ok(returned.map(|returned| returned.columns()).unwrap_or_default())
-    }
-
     /// Applies the database's default time zone to values that will be stored in `columns`.
     fn fit(&self, table: &Table, columns: &[usize], rows: &mut [Row]) -> Result<()> {
         let Some(zone) = Zone::of(self.catalog)? else { return Ok(()) };
@@ -172,14 +129,12 @@ impl<'c> Change<'c> {
         Statement { parsed: self.parsed, catalog: self.catalog, params: self.params }
     }
 
-    pub(super) fn reader(&self, mode: LockMode) -> Reader {
-        Reader::ReadWrite(self.before.clone(), mode)
-    }
-
     fn occasion(&self, is_measured: bool) -> Occasion<'_> {
         Occasion {
             engine: self.engine,
-            reader: self.reader(LockMode::Shared),
+            catalog: self.catalog,
+            schema: Some(self.schema),
+            reader: Reader::ReadWrite(self.before.clone(), LockMode::Shared),
             params: self.params,
             is_measured,
         }
@@ -187,22 +142,13 @@ impl<'c> Change<'c> {
 
     /// Computes the expressions of a program for each row.
     pub(super) async fn over_rows(&self, program: &Program, rows: &[Row]) -> Result<Vec<Row>> {
-        pages(program.start(self.occasion(false), stored::given(program, rows)?)).try_concat().await
+        let run = program.start(self.occasion(false), stored::given(program, rows)?).await?;
+        pages(run).try_concat().await
     }
 
-    /// Returns all rows of a search. `written` counts them. DataFusion reads in the mode `mode`.
-    async fn found(
-        &self,
-        search: &Search<'_>,
-        mode: LockMode,
-        mut written: Written,
-    ) -> Result<Vec<Row>> {
-        let program = match search {
-            Search::Native(program) => program,
-            Search::DataFusion(query) => return Box::pin(self.query(query, mode, written)).await,
-            Search::RowByRow(_) => return Err(Error::internal("only INSERT has VALUES")),
-        };
-        let run = program.start(self.occasion(self.parsed.is_profiled), Vec::new());
+    /// Returns all rows of a search. `written` counts them.
+    async fn found(&self, search: &Program, mut written: Written) -> Result<Vec<Row>> {
+        let run = search.start(self.occasion(self.parsed.is_profiled), Vec::new()).await?;
         if self.parsed.is_profiled {
             self.profile.get_or_init(|| Profile::of_run(run.clone(), true));
         }
@@ -217,27 +163,11 @@ impl<'c> Change<'c> {
         Ok(rows)
     }
 
-    /// Runs a query on DataFusion, and returns all its rows. `written` counts them.
-    async fn query(&self, query: &Query, mode: LockMode, mut written: Written) -> Result<Vec<Row>> {
-        if sequences::is_called_by(query) {
-            return Box::pin(self.numbered(query, mode, written)).await?.try_collect().await;
-        }
-        let within = self.parsed.within.as_ref();
-        let planned = self
-            .engine
-            .plan_within(self.catalog, &self.reader(mode), query, self.params, within)
-            .await?;
-        if self.parsed.is_profiled {
-            self.profile.get_or_init(|| Profile::of_datafusion(planned.plan.clone()));
-        }
-        planned.collect(|row| written.add(row)).await
-    }
-
     async fn insert(&self, insert: &Insert) -> Result<ResultSet> {
         let table = find(self.catalog, &insert.table, Access::Insert(&[]))?;
         let mut columns = insert_columns(insert, table)?;
         let returned =
-            Returned::new(self, table, None, insert.returning.as_ref(), "INSERT").await?;
+            Returned::new(self.statement(), table, None, insert.returning.as_ref(), "INSERT")?;
         let resolution = self
             .parsed
             .conflict()
@@ -292,49 +222,10 @@ impl<'c> Change<'c> {
             }
             _ => Written::default(),
         };
-        let mut rows = match self.statement().inserted(insert, table, columns)? {
-            Search::RowByRow(given) => {
-                let mut rows = Vec::with_capacity(given.len());
-                for row in given {
-                    rows.push(Box::pin(self.one_row(table, columns, row)).await?);
-                }
-                rows
-            }
-            search => self.found(&search, self.parsed.least_lock(), written).await?,
-        };
-        if let Some(row) = rows.first().filter(|row| row.len() != columns.len()) {
-            return Err(wrong_count(insert, columns, row.len()));
-        }
+        let search = self.statement().inserted(insert, table, columns)?;
+        let mut rows = self.found(&search, written).await?;
         self.fit(table, columns, &mut rows)?;
         Ok(rows)
-    }
-
-    /// Computes a row of `VALUES`, on DataFusion if the binder refuses it.
-    async fn one_row(&self, table: &Table, columns: &[usize], row: &Vec<Expr>) -> Result<Row> {
-        let types = types_of(table, columns);
-        let bind = |of: bind::Environment<'_>| {
-            Ok((bind::values(of, std::slice::from_ref(row), &types)?, Vec::new()))
-        };
-        let search = match self
-            .parsed
-            .unless_refused(|| self.parsed.program_once(self.catalog, self.params, bind))?
-        {
-            Some(program) => Search::Native(program),
-            None => {
-                let null = Expr::value(sqlparser::ast::Value::Null);
-                let values =
-                    row.iter().map(|expr| if is_default(expr) { &null } else { expr }).zip(columns);
-                let values = values.map(|(expr, position)| {
-                    for_column(expr, &table.columns()[*position].data_type)
-                });
-                let mut query = template("SELECT 1")?;
-                select_of(&mut query)?.projection =
-                    values.enumerate().map(|(index, of)| aliased((index, &*of))).collect();
-                Search::DataFusion(Box::new(std::borrow::Cow::Owned(query)))
-            }
-        };
-        let mut rows = self.found(&search, LockMode::Shared, Written::default()).await?;
-        rows.pop().ok_or_else(|| Error::internal("a row of values was not returned"))
     }
 
     /// Replaces each `DEFAULT` of `VALUES`. A column's defaults are computed for all rows together,
@@ -373,17 +264,14 @@ impl<'c> Change<'c> {
         let alias = update.alias.as_deref();
         let assigned = assigned(update, table)?;
         let search = self.statement().updated(update, table, &assigned)?;
-        let Assigned { set, values, reset } = assigned;
-        if let Search::DataFusion(_) = search {
-            Box::pin(self.check_reads(table, alias, &values, &update.filter)).await?;
-        }
+        let Assigned { set, reset, .. } = assigned;
         let returned =
-            Returned::new(self, table, alias, update.returning.as_ref(), "UPDATE").await?;
+            Returned::new(self.statement(), table, alias, update.returning.as_ref(), "UPDATE")?;
         let width = table.columns().len();
         let kept = (0..width).filter(|index| !set.contains(index) && !reset.contains(index));
         let stored = kept.map(|index| (index, index)).chain((width..).zip(set.iter().copied()));
         let written = Written::of(table, stored);
-        let rows = self.found(&search, LockMode::Exclusive, written).await?;
+        let rows = self.found(&search, written).await?;
         let count = rows.len() as u64;
         let mut writer = self.writer();
         if returned.is_some() {
@@ -429,16 +317,13 @@ impl<'c> Change<'c> {
         let table = find(self.catalog, &delete.table, Access::Delete)?;
         let alias = delete.alias.as_deref();
         let (search, needed) = self.statement().deleted(delete, table)?;
-        if let Search::DataFusion(_) = search {
-            Box::pin(self.check_reads(table, alias, &[], &delete.filter)).await?;
-        }
         let returned =
-            Returned::new(self, table, alias, delete.returning.as_ref(), "DELETE").await?;
+            Returned::new(self.statement(), table, alias, delete.returning.as_ref(), "DELETE")?;
         let width = table.columns().len();
         let pairs = needed.iter().copied().enumerate();
         let key = pairs.filter(|(_, column)| table.key_places()[*column].is_some());
         let written = Written::of(table, key);
-        let rows = self.found(&search, LockMode::Exclusive, written).await?;
+        let rows = self.found(&search, written).await?;
         // With `THEN RETURN`, the rows have all columns.
         let result = match returned {
             Some(returned) => Some(returned.result(self, Tag::Delete, rows.clone()).await?),

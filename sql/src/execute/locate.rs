@@ -5,11 +5,10 @@ use crate::execute::dml::columns::insert_columns;
 use crate::parser::Dml;
 use crate::parser::positions::Role;
 use crate::parser::{Ast, InsertSource, positions};
-use crate::query::dialect::syntax::{for_column, typed_value};
 use crate::query::parsed::Parsed;
-use crate::query::{Params, stack};
-use sqlparser::ast::{Expr, visit_expressions};
-use std::ops::ControlFlow;
+use crate::query::stored::constant;
+use crate::query::{NO_PARAMS, Params, stack};
+use sqlparser::ast::Expr;
 use tables::catalog::{Catalog, Table};
 use tables::{Code, Error, ErrorKind, Type, Value};
 
@@ -41,8 +40,8 @@ pub(super) fn locate(error: Error, parsed: &Parsed) -> Error {
     error.at(position)
 }
 
-/// DataFusion sees a parameter as a literal. But text that is no date or time is an invalid value if
-/// a parameter holds it, as in Cloud Spanner, and does not make the statement invalid.
+/// Text that is no date or time is an invalid value if a parameter holds it, as in Cloud Spanner.
+/// It does not make the statement invalid, as a literal would.
 pub(super) fn of_parameter(error: Error, params: &Params) -> Error {
     let causes_it = |value: &Value| {
         let Value::String(text) = value else { return false };
@@ -58,10 +57,10 @@ pub(super) fn of_parameter(error: Error, params: &Params) -> Error {
 /// If an `INSERT` or `UPDATE` failed because of an invalid literal, adds the target column's name
 /// to the error.
 pub(super) fn name_column(error: Error, statement: &Ast, catalog: &Catalog) -> Error {
-    if error.kind() != ErrorKind::Type {
+    if error.code() != Code::InvalidLiteral {
         return error;
     }
-    first_invalid(statement, catalog).unwrap_or(error)
+    stack::parsing(|| first_invalid(statement, catalog)).unwrap_or(error)
 }
 
 /// Returns the error for the first invalid literal among a statement's new values.
@@ -88,15 +87,6 @@ fn first_invalid(statement: &Ast, catalog: &Catalog) -> Option<Error> {
 /// Returns the error for the first invalid literal in a column's value expression.
 fn invalid_literal(table: &Table, index: usize, value: &Expr) -> Option<Error> {
     let column = &table.columns()[index];
-    let value = for_column(value, &column.data_type);
-    let found = visit_expressions(&*value, |part: &Expr| {
-        if let Expr::TypedString(typed) = part
-            && let Err(error) = typed_value(typed)
-        {
-            return ControlFlow::Break(error);
-        }
-        ControlFlow::Continue(())
-    });
-    let error = found.break_value()?;
-    Some(error.in_column(table.name(), &column.name))
+    let error = constant(value, &column.data_type, None, &NO_PARAMS).err()?;
+    (error.code() == Code::InvalidLiteral).then(|| error.in_column(table.name(), &column.name))
 }

@@ -5,20 +5,21 @@
 //! no row is changed twice.
 
 use super::database::Database;
-use super::dml::generated::keys_where;
+use super::dml::search::Statement;
 use crate::parser::Dml;
 use crate::parser::{Ast, Name};
 use crate::query::Params;
-use crate::query::dialect::sequences;
 use crate::query::parsed::Parsed;
-use crate::query::result::{ResultSet, Tag};
-use crate::query::scan::Reader;
+use crate::query::program::{Occasion, pages};
+use futures::TryStreamExt;
 use futures::future::BoxFuture;
+use language::bind;
 use proto::{Key, KeyRange};
 use sqlparser::ast::{Expr, visit_relations};
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use tables::internal::Result;
+use tables::read::Reader;
 use tables::{Error, ErrorKind};
 use txn::client::TimestampBound;
 
@@ -86,8 +87,7 @@ impl Database {
 
 impl Partitioned<'_> {
     async fn run(&self) -> Result<u64> {
-        // `divide` reads rows without checking the role's privileges, so first run the statement on
-        // an empty range. That validates both the statement and the privileges.
+        // A run on an empty range validates the statement and the privileges before `divide` reads.
         let key = Key::from_static(&[0]);
         self.change(KeyRange { start: key.clone(), end: key }, false).await?;
         let mut open = self.divide(KeyRange::all(), RANGE_ROWS).await?;
@@ -113,10 +113,13 @@ impl Partitioned<'_> {
         Ok(count)
     }
 
+    fn within(&self, range: &KeyRange) -> Parsed {
+        self.parsed.restricted((*range != KeyRange::all()).then(|| range.clone()))
+    }
+
     /// Runs the statement on one range, in its own transaction.
     async fn change(&self, range: KeyRange, may_divide: bool) -> Result<Outcome> {
-        let parsed = self.parsed.restricted(Some(range).filter(|range| *range != KeyRange::all()));
-        let parsed = &parsed;
+        let parsed = &self.within(&range);
         let params = self.params;
         let run = self.database.run(|txn| async move {
             let before = txn.inner().savepoint();
@@ -137,18 +140,24 @@ impl Partitioned<'_> {
         let snapshot = self.database.read_only(TimestampBound::Strong).await?;
         let catalog = snapshot.current_catalog().await?;
         let table = catalog.try_table(&self.table.text)?;
-        let query = keys_where(table, self.alias, self.filter)?;
-        if sequences::is_called_by(&query) {
+        if bind::refuse_sequences(self.filter).is_err() {
             return Ok(vec![(range, rows)]); // a snapshot read cannot advance a sequence
         }
-        let reader = Reader::Snapshot(snapshot.snapshot.clone());
-        let within = Some(&range).filter(|range| **range != KeyRange::all());
-        let engine = &self.database.engine;
-        let planned = engine.plan_within(&catalog, &reader, &query, self.params, within).await?;
-        let mut keys = ResultSet::of_query(Tag::Select, planned.columns.clone(), planned.stream()?);
+        let parsed = self.within(&range);
+        let statement = Statement { parsed: &parsed, catalog: &catalog, params: self.params };
+        let program = statement.keys(table, self.alias, self.filter)?;
+        let occasion = Occasion {
+            engine: &self.database.engine,
+            catalog: &catalog,
+            schema: None,
+            reader: Reader::Snapshot(snapshot.snapshot.clone()),
+            params: self.params,
+            is_measured: false,
+        };
+        let mut keys = pages(program.start(occasion, Vec::new()).await?);
         let mut starts: BTreeSet<Key> = BTreeSet::from([range.start.clone()]);
         let mut seen: usize = 0;
-        while let Some(page) = keys.try_next_batch().await? {
+        while let Some(page) = keys.try_next().await? {
             for key in page {
                 if seen > 0 && seen.is_multiple_of(rows) {
                     starts.insert(table.layout().encode(&key)?);

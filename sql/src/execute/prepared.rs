@@ -1,7 +1,6 @@
 //! Prepared statements: parsed once, checked against the schema, and described.
 
 use super::database::Database;
-use super::dml::Change;
 use super::dml::search::Statement;
 use super::locate::locate;
 use super::session::Session;
@@ -53,7 +52,7 @@ impl Prepared {
                 *value = converted.map_err(|error| error.within(format!("parameter `@{name}`")))?;
             }
         }
-        Ok((self.parsed.typed(&self.declared, &params)?, params))
+        Ok((self.parsed.typed(&self.declared, &params), params))
     }
 }
 
@@ -104,7 +103,7 @@ impl Database {
         let describe = |example: fn(Type) -> Value| async move {
             let value = |field: &Field| (field.name.clone(), example(field.data_type));
             let params: Params = parameters.iter().map(value).collect();
-            self.result_columns(&*parsed.typed(parameters, &params)?, &params).await
+            self.result_columns(&parsed.typed(parameters, &params), &params).await
         };
         match describe(example_value).await {
             Err(error)
@@ -146,12 +145,8 @@ impl Database {
                 Some(role) => catalog.with_rights(self.schema.rights(role).await?),
                 None => catalog,
             };
-            let txn = self.client.begin()?;
             let statement = Statement { parsed, catalog: &catalog, params };
-            let change = Change::new(&self.engine, &txn, &self.schema, statement);
-            let mut columns = change.describe().await.map_err(|error| locate(error, parsed))?;
-            columns.iter_mut().for_each(|column| parsed.restore_name(&mut column.name));
-            Ok(columns)
+            statement.describe().map_err(|error| locate(error, parsed))
         })
     }
 }

@@ -27,10 +27,10 @@ use crate::parser::{Ast, Name, TransactionKind, Variable};
 use crate::parser::{DatabaseCommand, PlacementCommand, SchemaCommand, SessionCommand};
 use crate::query::parsed::Parsed;
 use crate::query::result::{Aborted, ResultSet, Tag};
-use crate::query::scan::Reader;
-use crate::query::{NO_PARAMS, Params};
+use crate::query::{NO_PARAMS, Params, stack};
 use batch::Batch;
 use futures::future::BoxFuture;
+use language::bind;
 pub use progress::{JobProgress, JobWatcher};
 use proto::request::Receipt;
 use std::sync::Arc;
@@ -150,7 +150,7 @@ impl Session {
     ) -> BoxFuture<'a, Result<ResultSet>> {
         Box::pin(async move {
             let is_pinned = self.engine != Engine::Picked;
-            let pinned = is_pinned.then(|| Box::new(parsed.on(self.engine.choice())));
+            let pinned = is_pinned.then(|| Box::new(parsed.with_settings(self.engine.settings())));
             let parsed = pinned.as_deref().unwrap_or(parsed);
             self.dispatch(parsed, params).await.map_err(|error| locate(error, parsed))
         })
@@ -505,13 +505,13 @@ impl Session {
             }
             _ => error.without_position(),
         };
-        let parsed = self.database.engine.parse(query).map_err(unplaced)?;
+        // The statement is not kept, because a planned catalog has no timestamp of its own.
+        let parsed = Parsed::new(query).map_err(unplaced)?;
         let Ast::Query(query) = parsed.statement() else {
             return Err(Error::internal("a view has a query"));
         };
-        let reader = Reader::Snapshot(transaction.snapshot.clone());
-        let planned = self.database.engine.plan(&catalog, &reader, query, &NO_PARAMS).await;
-        planned.map(drop).map_err(unplaced)
+        stack::parsing(|| bind::refuse_sequences(query))?;
+        parsed.query_program(&catalog, &NO_PARAMS, false).map(drop).map_err(unplaced)
     }
 
     /// Runs a database-level statement.

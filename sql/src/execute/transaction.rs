@@ -7,26 +7,20 @@ use super::show;
 use crate::parser::Show;
 use crate::parser::{Ast, Name};
 use crate::query::Params;
-use crate::query::counters;
-use crate::query::dialect;
 use crate::query::engine::Engine;
 use crate::query::explain::{self, explain};
 use crate::query::parsed::Parsed;
-use crate::query::profile::Profile;
 use crate::query::program::Occasion;
-use crate::query::result::{ResultSet, Tag};
-use crate::query::route::{Route, route};
-use crate::query::scan::Reader;
+use crate::query::result::ResultSet;
 use crate::system::activity::{Active, Tag as RequestTag, Work};
 use crate::system::statements::Execution;
 use futures::future::BoxFuture;
 use proto::request::LockMode;
-use sqlparser::ast::Query;
 use std::sync::{Arc, OnceLock};
 use tables::catalog::{Access, Catalog, Statements, Table};
 use tables::internal::Result;
 use tables::lease::{SchemaPin, SnapshotSchema};
-use tables::read::TableRows;
+use tables::read::{Reader, TableRows};
 use tables::write::{Mutation, Writer};
 use tables::{Error, ErrorKind, SqlError};
 use tables::{Row, Value};
@@ -207,15 +201,19 @@ impl Transaction {
 
     async fn run_under(
         &self,
-        catalog: &Catalog,
+        catalog: &Arc<Catalog>,
         parsed: &Parsed,
         params: &Params,
     ) -> Result<ResultSet> {
-        let engine = &*self.engine;
-        let tag = &self.request_tag;
-        let reader = self.reader(LockMode::Shared);
-        let read = read_statement(engine, catalog, reader, parsed, params, tag);
-        if let Some(result) = read.await {
+        let occasion = Occasion {
+            engine: &self.engine,
+            catalog,
+            schema: Some(self.pin().schema()),
+            reader: self.reader(LockMode::Shared),
+            params,
+            is_measured: parsed.is_profiled,
+        };
+        if let Some(result) = read_statement(occasion, parsed, &self.request_tag).await {
             return result;
         }
         let Some(change) = parsed.explained_change() else {
@@ -373,7 +371,7 @@ impl ReadOnlyTransaction {
         let schema = &self.schema;
         if let Some(expected) = schema.expected()
             && matches!(parsed.statement(), Ast::Query(_))
-            && let Ok(Some(program)) = parsed.query_program(expected, params, false)
+            && let Ok(program) = parsed.query_program(expected, params, false)
             && program.plan.reads_single_key()
             && let Some(result) =
                 schema.try_first_read(self.run_under(expected, parsed, params)).await
@@ -396,13 +394,19 @@ impl ReadOnlyTransaction {
 
     async fn run_under(
         &self,
-        catalog: &Catalog,
+        catalog: &Arc<Catalog>,
         parsed: &Parsed,
         params: &Params,
     ) -> Result<ResultSet> {
-        let engine = &*self.engine;
-        let tag = &self.request_tag;
-        match read_statement(engine, catalog, self.reader(), parsed, params, tag).await {
+        let occasion = Occasion {
+            engine: &self.engine,
+            catalog,
+            schema: None,
+            reader: self.reader(),
+            params,
+            is_measured: parsed.is_profiled,
+        };
+        match read_statement(occasion, parsed, &self.request_tag).await {
             Some(result) => result,
             None => Err(Error::new(
                 ErrorKind::TransactionState,
@@ -412,11 +416,9 @@ impl ReadOnlyTransaction {
     }
 }
 
-/// Makes a result or an error refer to the statement as the user wrote it.
+/// Makes an error refer to the statement as the user wrote it.
 fn as_written(result: Result<ResultSet>, parsed: &Parsed, params: &Params) -> Result<ResultSet> {
-    let mut result = result.map_err(|error| locate(of_parameter(error, params), parsed))?;
-    result.columns.iter_mut().for_each(|column| parsed.restore_name(&mut column.name));
-    Ok(result)
+    result.map_err(|error| locate(of_parameter(error, params), parsed))
 }
 
 /// Reads a whole row by its primary key.
@@ -490,63 +492,31 @@ fn begin(
     engine.activity.begin(catalog.prefix, work, tag.clone())
 }
 
-async fn run_query(
-    occasion: Occasion<'_>,
-    catalog: &Catalog,
-    parsed: &Parsed,
-    query: &Query,
-    tag: &RequestTag,
-) -> Result<ResultSet> {
-    let is_read_write = matches!(occasion.reader, Reader::ReadWrite(..));
-    let listed = || begin(occasion.engine, catalog, parsed, is_read_write, tag);
-    if let Some(program) = parsed.query_program(catalog, occasion.params, is_read_write)? {
-        // A read of one key is over before anybody could look for it.
-        let active = (!program.plan.reads_single_key()).then(listed);
-        return program.query(occasion, active).await;
-    }
-    // DataFusion reads system tables while it plans, and they list this query too.
-    let active = listed();
-    let planned = match route(&occasion, catalog, parsed, query, is_read_write).await? {
-        Route::Native(program) => return program.query(occasion, active).await,
-        Route::DataFusion(planned) => *planned,
-    };
-    let columns = planned.columns.clone();
-    let profile = parsed.is_profiled.then(|| Profile::of_datafusion(planned.plan.clone()));
-    let rows = planned.stream()?.holding(active);
-    let unnamed = dialect::columns::unnamed(query, catalog, &columns);
-    Ok(ResultSet::of_query(Tag::Select, columns, rows).with_unnamed(unnamed).with_profile(profile))
+async fn run_query(occasion: Occasion<'_>, parsed: &Parsed, tag: &RequestTag) -> Result<ResultSet> {
+    let Occasion { engine, catalog, params, .. } = occasion;
+    let program = parsed.query_program(catalog, params, occasion.is_locking())?;
+    // A read of one key is over before anybody could look for it.
+    let active = (!program.plan.reads_single_key())
+        .then(|| begin(engine, catalog, parsed, occasion.is_locking(), tag));
+    program.query(occasion, active).await
 }
 
-/// Runs a read-only statement. Returns `None` if the statement changes rows or a sequence.
-pub(crate) async fn read_statement(
-    engine: &Engine,
-    catalog: &Catalog,
-    reader: Reader,
+/// Runs a read-only statement. Returns `None` if the statement changes rows.
+async fn read_statement(
+    occasion: Occasion<'_>,
     parsed: &Parsed,
-    params: &Params,
     tag: &RequestTag,
 ) -> Option<Result<ResultSet>> {
+    let Occasion { catalog, params, .. } = occasion;
     let table =
         |name: &Name| catalog.try_table(&name.text).map_err(|error| error.at(name.position));
     Some(match parsed.statement() {
-        Ast::Query(_) if parsed.takes_numbers => match reader {
-            Reader::ReadWrite(..) => return None,
-            Reader::Snapshot(_) => Err(dialect::sequences::read_only()),
-        },
-        Ast::Query(query) if parsed.reads_counters => {
-            Box::pin(counters::run(engine, catalog, &reader, parsed, query, params)).await
-        }
-        Ast::Query(query) => {
-            let occasion = Occasion { engine, reader, params, is_measured: parsed.is_profiled };
-            run_query(occasion, catalog, parsed, query, tag).await
-        }
-        Ast::Explain { analyze, query } => {
-            let occasion = Occasion { engine, reader, params, is_measured: *analyze };
-            Box::pin(explain(occasion, catalog, parsed, query)).await
+        Ast::Query(_) => run_query(occasion, parsed, tag).await,
+        Ast::Explain { analyze, .. } => {
+            Box::pin(explain(Occasion { is_measured: *analyze, ..occasion }, parsed)).await
         }
         Ast::ExplainChange { analyze: false, .. } => {
             let change = parsed.explained_change()?;
-            let occasion = Occasion { engine, reader, params, is_measured: false };
             let lines = Statement { parsed: &change, catalog, params }.explain(occasion);
             Box::pin(lines).await.map(explain::result_of)
         }

@@ -9,7 +9,7 @@ use txn::client::Client;
 
 pub(crate) struct Ambient {
     /// The client of a simulated universe, whose clock replaces that of the machine.
-    pub(crate) simulated: Option<Client>,
+    simulated: Option<Client>,
     /// Keeps UUIDs from being guessed, and from repeating those of other processes.
     secret: u128,
     runs: AtomicU64,

@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use std::sync::Arc;
 use tables::catalog::Catalog;
 use tables::internal::Result;
-use tables::{Error, ErrorKind, Prefix};
+use tables::{Error, ErrorKind, Field, Prefix};
 use truetime::Timestamp;
 
 /// The most programs that a statement keeps. NULLs among its parameters give it several.
@@ -43,16 +43,17 @@ impl Cache {
         part: Part,
         catalog: &Catalog,
         params: &Params,
+        declared: &[Field],
         compile: impl FnOnce(&Parameters) -> Result<Program>,
     ) -> Result<Arc<Program>> {
         let schema = (catalog.prefix, catalog.since);
         let fits = |entry: &&Entry| {
-            (entry.part, entry.schema) == (part, schema) && entry.parameters.fit(params)
+            (entry.part, entry.schema) == (part, schema) && entry.parameters.fit(params, declared)
         };
         if let Some(entry) = self.0.lock().iter().find(fits) {
             return entry.program.clone();
         }
-        let parameters = Parameters::of(params);
+        let parameters = Parameters::declared(params, declared);
         let program = compile(&parameters).map(Arc::new);
         // A catalog of the same time may know a table that another client has just created. And
         // the hint for an unknown column must not reach a session with a role.

@@ -1,8 +1,8 @@
 //! Gives the engine a transaction to read from.
 
-use crate::query::engine::Engine;
+use crate::parser::sequence::NEXT_VALUE;
 use crate::query::memory::Share;
-use crate::query::scan::Reader;
+use crate::query::program::Occasion;
 use engine::{Host, Plan};
 use futures::FutureExt;
 use futures::future::BoxFuture;
@@ -13,10 +13,17 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::{Duration, Instant};
+use tables::catalog::{Catalog, Object};
 use tables::internal::{RangeRead, Result};
+use tables::lease::Schema;
+use tables::read::Reader;
+use tables::{Error, ErrorKind};
 
 pub(super) struct Transactional {
     reader: Reader,
+    catalog: Arc<Catalog>,
+    /// See [`Occasion::schema`].
+    schema: Option<Arc<Schema>>,
     memory: Share,
     rows_read: Arc<AtomicU64>,
     started: Instant,
@@ -25,9 +32,12 @@ pub(super) struct Transactional {
 }
 
 impl Transactional {
-    pub(super) fn new(engine: &Engine, reader: Reader, plan: &Plan) -> Transactional {
+    pub(super) fn new(occasion: Occasion<'_>, plan: &Plan) -> Transactional {
+        let Occasion { engine, catalog, schema, reader, .. } = occasion;
         Transactional {
             reader,
+            catalog: catalog.clone(),
+            schema: schema.cloned(),
             memory: engine.memory.share(),
             rows_read: engine.rows_read.clone(),
             started: Instant::now(),
@@ -95,5 +105,37 @@ impl Host for Transactional {
 
     fn count_rows(&self, rows: usize) {
         self.rows_read.fetch_add(rows as u64, Relaxed);
+    }
+
+    fn numbers(&self, sequence: u32, count: usize) -> BoxFuture<'_, Result<Vec<i64>>> {
+        Box::pin(async move {
+            let Some(schema) = &self.schema else {
+                let message = format!("{NEXT_VALUE} needs a read-write transaction");
+                return Err(Error::new(ErrorKind::TransactionState, message));
+            };
+            if self.catalog.rights.is_some() {
+                let message = format!("{NEXT_VALUE} is not supported in a session with a role");
+                let hint = "use it as the DEFAULT of a column";
+                return Err(Error::unsupported(message).with_hint(hint));
+            }
+            Ok(schema.numbers(&self.catalog, sequence, count).await?)
+        })
+    }
+
+    fn counter(&self, sequence: u32) -> BoxFuture<'_, Result<Option<i64>>> {
+        Box::pin(async move {
+            // A lock on a counter would block the transaction that reserves its next numbers.
+            let (Reader::Snapshot(snapshot), None) = (&self.reader, &self.catalog.rights) else {
+                return Err(Error::unsupported(
+                    "only a read-only query without a role can read the counter of a sequence",
+                ));
+            };
+            let counters = tables::sequence::counters(snapshot, &self.catalog).await?;
+            let options = self.catalog.objects.by_id(sequence).and_then(Object::sequence);
+            let start = options.map_or(1, |options| options.start.max(1));
+            let next = counters.get(&sequence).filter(|next| **next > start);
+            // The counter of an exhausted sequence is 2^63.
+            Ok(next.map(|next| i64::try_from(*next).unwrap_or(i64::MAX)))
+        })
     }
 }

@@ -4,12 +4,9 @@
 //! disk. Small queries have a reserve beyond the limit, so that they keep running when a large
 //! query reaches the limit.
 
-use datafusion::error::{DataFusionError, Result};
-use datafusion::execution::memory_pool::{MemoryPool, MemoryReservation};
-use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
-use tables::{Error, ErrorKind, Row};
+use tables::{Error, ErrorKind, Row, Value};
 
 /// The default memory limit, in bytes.
 const DEFAULT_LIMIT: usize = 1 << 30;
@@ -40,17 +37,12 @@ impl Memory {
         self.used.load(Relaxed)
     }
 
-    /// Returns the pool for one run of a query.
-    pub(super) fn pool(self: &Arc<Self>) -> Arc<dyn MemoryPool> {
-        Arc::new(self.share())
-    }
-
     pub(crate) fn share(self: &Arc<Self>) -> Share {
         Share { all: self.clone(), used: AtomicUsize::new(0) }
     }
 
     /// The error for a query whose memory request was denied.
-    pub(super) fn exceeded(&self) -> Error {
+    fn exceeded(&self) -> Error {
         let limit = match self.limit.load(Relaxed) {
             bytes if bytes.is_multiple_of(1 << 20) => format!("{} MiB", bytes >> 20),
             bytes => format!("{bytes} bytes"),
@@ -69,6 +61,10 @@ pub(crate) struct Share {
 }
 
 impl Share {
+    fn reserved(&self) -> usize {
+        self.used.load(Relaxed)
+    }
+
     pub(crate) fn reserve(&self, bytes: usize) -> Result<(), Error> {
         let limit = self.all.limit.load(Relaxed);
         let is_small = self.reserved().saturating_add(bytes) <= limit / SMALL_DIVISOR;
@@ -86,7 +82,7 @@ impl Share {
 
     /// Reserves the memory of rows that a statement will write.
     pub(crate) fn hold_for_change(&self, rows: &[Row]) -> Result<(), Error> {
-        let reserved = self.reserve(rows.iter().map(super::engine::collecting::bytes_of).sum());
+        let reserved = self.reserve(rows.iter().map(bytes_of).sum());
         reserved.map_err(|error| error.with_hint("change fewer rows in one statement"))
     }
 }
@@ -99,55 +95,35 @@ impl Drop for Share {
     }
 }
 
-impl fmt::Display for Share {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.name())
-    }
-}
-
-impl MemoryPool for Share {
-    fn name(&self) -> &str {
-        "query"
-    }
-
-    fn grow(&self, _: &MemoryReservation, bytes: usize) {
-        self.used.fetch_add(bytes, Relaxed);
-        self.all.used.fetch_add(bytes, Relaxed);
-    }
-
-    fn shrink(&self, _: &MemoryReservation, bytes: usize) {
-        self.release(bytes);
-    }
-
-    fn try_grow(&self, _: &MemoryReservation, bytes: usize) -> Result<()> {
-        let exhausted = |_| DataFusionError::ResourcesExhausted("the memory of queries".to_owned());
-        self.reserve(bytes).map_err(exhausted)
-    }
-
-    fn reserved(&self) -> usize {
-        self.used.load(Relaxed)
-    }
+/// The approximate memory that a row takes.
+fn bytes_of(row: &Row) -> usize {
+    let held = |value: &Value| match value {
+        Value::String(text) | Value::Json(text) => text.len(),
+        Value::Bytes(bytes) => bytes.len(),
+        Value::Array(elements) => bytes_of(elements),
+        _ => 0,
+    };
+    size_of::<Row>() + row.iter().map(|value| size_of::<Value>() + held(value)).sum::<usize>()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use datafusion::execution::memory_pool::MemoryConsumer;
 
     #[test]
     fn small_queries_run_while_a_large_one_has_all_memory() {
         let memory = Arc::new(Memory::default());
         memory.set_limit(1_600);
-        let query = || MemoryConsumer::new("sort").register(&memory.pool());
+        let query = || memory.share();
         let large = query();
-        large.try_grow(1_600).expect("it is within the limit");
-        assert!(large.try_grow(1).is_err());
-        assert!(query().try_grow(101).is_err(), "this query is not small");
+        large.reserve(1_600).expect("it is within the limit");
+        assert!(large.reserve(1).is_err());
+        assert!(query().reserve(101).is_err(), "this query is not small");
         let small = [(); 4].map(|()| query());
         for one in &small {
-            one.try_grow(100).expect("it is within the reserve");
+            one.reserve(100).expect("it is within the reserve");
         }
-        assert!(query().try_grow(1).is_err(), "the reserve has a limit too");
+        assert!(query().reserve(1).is_err(), "the reserve has a limit too");
         drop((large, small));
         assert_eq!(memory.used(), 0);
     }

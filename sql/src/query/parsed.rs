@@ -1,92 +1,48 @@
 //! A parsed statement, with its plans.
 
+use super::Params;
 use super::cache::{Cache, Part};
-use super::counters;
-use super::dialect::sequences;
-use super::engine::Engine;
 use super::failures::{from_panic, with_signatures};
-use super::program::{Choice, Program};
+use super::program::Program;
 use super::result::Tag;
 use super::stack;
-use super::template::Template;
-use super::{Params, typed_parameters};
 use crate::parser::conflict::OnConflict;
 use crate::parser::hints::StatementHints;
 use crate::parser::{
-    self, Ast, Delete, Dml, InsertSource, Name, PlacementCommand, SessionCommand, Update, pending,
+    self, Ast, Delete, Dml, Name, PlacementCommand, SessionCommand, Update, pending,
 };
 use crate::system;
 use engine::Settings;
-use language::bind::{self, Bound, Environment, Parameters};
-use parking_lot::Mutex;
+use language::bind::{self, Bound, Environment, Parameters, parameter_name};
 use proto::KeyRange;
-use proto::request::LockMode;
 use scalar::Zone;
-use sqlparser::ast::Expr;
+use sqlparser::ast::{self, Expr, SelectItem, SetExpr};
 use std::ops::Deref;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
-use tables::Field;
 use tables::catalog::Catalog;
 use tables::internal::Result;
-use tables::{Code, ErrorKind};
-use tables::{Error, Prefix};
-use truetime::Timestamp;
+use tables::{Code, Error, ErrorKind, Field};
 
-/// With more uses of tables, DataFusion plans a query for seconds.
-const ANALYTIC_SCANS_MAX: usize = 64;
-
-/// Identifies a schema by its database and timestamp.
-type SchemaId = (Prefix, Timestamp);
-
-/// A statement's syntax tree, behind a trait object to keep compile times short, like DataFusion's
-/// state in [`Engine`](super::engine::Engine).
+/// A statement's syntax tree. The compiler checks that the values of each future can move between
+/// threads, and the trait object keeps it from examining all types of the parser each time.
 type Tree = Arc<dyn Deref<Target = Ast> + Send + Sync>;
 
 /// A parsed statement. It also caches its plans.
 pub struct Parsed {
     tree: Tree,
-    /// The columns whose names [`typed`](Self::typed) has changed: the new name, and the written one.
-    names: Vec<(String, String)>,
     pub(crate) text: Arc<str>,
     /// Whether the statement displays the schema, as `SHOW TABLES` does.
     pub(crate) shows_schema: bool,
-    /// Whether the statement is a query that calls `GET_NEXT_SEQUENCE_VALUE`.
-    pub(crate) takes_numbers: bool,
-    /// Whether the statement is a query that reads the counter of a sequence.
-    pub(crate) reads_counters: bool,
-    /// Whether the statement has `FOR UPDATE`.
-    pub(crate) is_for_update: bool,
     /// Whether the result keeps its plan for profiling.
     pub(crate) is_profiled: bool,
     hints: Arc<StatementHints>,
-    choice: Choice,
+    /// The declared types of parameters.
+    declared: Arc<[Field]>,
+    settings: Settings,
     /// The primary key range to which an `UPDATE` or `DELETE` without subqueries is restricted.
     pub(crate) within: Option<KeyRange>,
     programs: Arc<Cache>,
-    template: Compiled<Template>,
-}
-
-/// Caches a compiled statement together with the id of the schema it was last compiled for. The
-/// inner `None` means that the statement cannot be compiled to a `T`.
-struct Compiled<T>(Mutex<Option<(SchemaId, Option<Arc<T>>)>>);
-
-impl<T> Compiled<T> {
-    fn new() -> Compiled<T> {
-        Compiled(Mutex::new(None))
-    }
-
-    fn get(&self, catalog: &Catalog, compile: impl FnOnce() -> Option<T>) -> Option<Arc<T>> {
-        let schema = (catalog.prefix, catalog.since);
-        if let Some((known, compiled)) = &*self.0.lock()
-            && *known == schema
-        {
-            return compiled.clone();
-        }
-        let compiled = compile().map(Arc::new);
-        *self.0.lock() = Some((schema, compiled.clone()));
-        compiled
-    }
 }
 
 /// What a statement does with rows.
@@ -126,18 +82,14 @@ impl Parsed {
     pub(crate) fn of(ast: Ast, text: Arc<str>) -> Parsed {
         Parsed {
             shows_schema: shows_schema(&ast),
-            takes_numbers: matches!(&ast, Ast::Query(query) if sequences::is_called_by(query)),
-            reads_counters: matches!(&ast, Ast::Query(query) if counters::is_read_by(query)),
-            is_for_update: is_for_update(&ast),
             hints: Arc::default(),
-            choice: Choice::Best,
+            declared: Arc::default(),
+            settings: Settings::default(),
             tree: Arc::new(Box::new(ast)),
             text,
             is_profiled: false,
             within: None,
-            names: Vec::new(),
             programs: Arc::default(),
-            template: Compiled::new(),
         }
     }
 
@@ -147,10 +99,9 @@ impl Parsed {
             tree: self.tree.clone(),
             text: self.text.clone(),
             within: self.within.clone(),
-            names: self.names.clone(),
+            declared: self.declared.clone(),
             hints: self.hints.clone(),
             programs: Arc::default(),
-            template: Compiled::new(),
             ..*self
         }
     }
@@ -159,14 +110,15 @@ impl Parsed {
     fn with_tree(&self, ast: Ast) -> Parsed {
         Parsed {
             hints: self.hints.clone(),
-            choice: self.choice,
+            declared: self.declared.clone(),
+            settings: self.settings,
             ..Parsed::of(ast, self.text.clone())
         }
     }
 
-    /// Returns the same statement for another engine.
-    pub(crate) fn on(&self, choice: Choice) -> Parsed {
-        Parsed { choice, ..self.uncached() }
+    /// Returns the same statement for other settings of the planner.
+    pub(crate) fn with_settings(&self, settings: Settings) -> Parsed {
+        Parsed { settings, ..self.uncached() }
     }
 
     /// Returns the same query, with a result that keeps its plan.
@@ -218,22 +170,35 @@ impl Parsed {
     }
 
     /// Gives parameters their declared `types` where their values have none, as NULL does.
-    pub fn typed(self: &Arc<Self>, types: &[Field], params: &Params) -> Result<Arc<Parsed>> {
-        let literals = typed_parameters::literals(types, params)?;
-        if literals.is_empty() {
-            return Ok(self.clone());
+    pub fn typed(self: &Arc<Self>, types: &[Field], params: &Params) -> Arc<Parsed> {
+        if Parameters::all_show_types(params) {
+            return self.clone();
         }
-        Ok(stack::parsing(|| match typed_parameters::bind(self.statement(), &literals) {
-            Some((ast, names)) => Arc::new(Parsed { names, ..self.with_tree(ast) }),
-            None => self.clone(),
-        }))
+        Arc::new(Parsed {
+            declared: types.into(),
+            programs: self.programs.clone(),
+            ..self.uncached()
+        })
     }
 
-    /// Gives a result column the name that it has in the text.
-    pub(crate) fn restore_name(&self, name: &mut String) {
-        if let Some((_, written)) = self.names.iter().find(|(bound, _)| bound == name) {
-            name.clone_from(written);
+    /// Finds the items of a `SELECT` list that are just a parameter, and returns the index and
+    /// lowercase parameter name of each. Ignores items after a star, and set operations.
+    pub fn selected_parameters(&self) -> Vec<(usize, String)> {
+        let Ast::Query(query) = self.statement() else { return Vec::new() };
+        let SetExpr::Select(select) = &*query.body else { return Vec::new() };
+        let mut found = Vec::new();
+        for (index, item) in select.projection.iter().enumerate() {
+            let (SelectItem::UnnamedExpr(expr) | SelectItem::ExprWithAlias { expr, .. }) = item
+            else {
+                break;
+            };
+            if let Expr::Value(literal) = expr
+                && let ast::Value::Placeholder(name) = &literal.value
+            {
+                found.extend(parameter_name(name).map(|name| (index, name)));
+            }
         }
+        found
     }
 
     /// The text, as the user wrote it.
@@ -301,36 +266,23 @@ impl Parsed {
         }
     }
 
-    /// The locks for tables that the statement only reads.
-    pub(crate) fn least_lock(&self) -> LockMode {
-        if self.hints.locks_exclusively { LockMode::Exclusive } else { LockMode::Shared }
-    }
-
-    /// Returns the program of a query, or `None` if DataFusion is to run it.
+    /// Returns the program of a query. `is_locking` says whether the transaction takes locks.
     pub(crate) fn query_program(
         &self,
         catalog: &Catalog,
         params: &Params,
         is_locking: bool,
-    ) -> Result<Option<Arc<Program>>> {
+    ) -> Result<Arc<Program>> {
         let (Ast::Query(query) | Ast::Explain { query, .. }) = self.statement() else {
-            return Ok(None);
+            return Err(Error::internal("the statement is not a query"));
         };
-        let bind =
-            |environment: Environment<'_>| Ok((bind::query(environment, query)?, Vec::new()));
-        let Some(program) =
-            self.unless_refused(|| self.program(Part::Rows, catalog, params, bind))?
-        else {
-            return Ok(None);
-        };
+        let bind = |of: Environment<'_>| Ok((bind::query(of, query)?, Vec::new()));
+        let program = self.program(Part::Rows, catalog, params, bind)?;
         if program.is_for_update && !is_locking {
             let error = Error::new(Code::NotAllowed, "FOR UPDATE needs a read-write transaction");
             return Err(error.with_hint("run BEGIN first, or leave FOR UPDATE out"));
         }
-        // DataFusion scans a table in parallel, but it follows no hint for a join.
-        let suits = program.scans <= ANALYTIC_SCANS_MAX && !self.hints.has_joins();
-        let is_analytic = !is_locking && program.plan.scans_whole_table() && suits;
-        Ok((self.choice != Choice::Best || !is_analytic).then_some(program))
+        Ok(program)
     }
 
     /// Returns the program of a part, if the session may run it. `bind` also returns the positions
@@ -340,22 +292,17 @@ impl Parsed {
         part: Part,
         catalog: &Catalog,
         params: &Params,
-        bind: impl FnOnce(Environment<'_>) -> Result<(Bound, Vec<usize>)>,
+        bind: impl Fn(Environment<'_>) -> Result<(Bound, Vec<usize>)>,
     ) -> Result<Arc<Program>> {
-        let program =
-            self.programs.get(part, catalog, params, |types| self.compile(catalog, types, bind))?;
+        let compile = |types: &Parameters| match self.compile(catalog, types, &bind) {
+            // Some drivers declare every NULL as a STRING. Such a NULL fits any place.
+            Err(error) if error.kind() == ErrorKind::Type && !self.declared.is_empty() => {
+                self.compile(catalog, &Parameters::of(params), &bind).or(Err(error))
+            }
+            program => program,
+        };
+        let program = self.programs.get(part, catalog, params, &self.declared, compile)?;
         program.privileges.check(catalog).map(|()| program)
-    }
-
-    /// Like [`program`](Self::program), for a part that is not kept.
-    pub(crate) fn program_once(
-        &self,
-        catalog: &Catalog,
-        params: &Params,
-        bind: impl FnOnce(Environment<'_>) -> Result<(Bound, Vec<usize>)>,
-    ) -> Result<Arc<Program>> {
-        let program = self.compile(catalog, &Parameters::of(params), bind)?;
-        program.privileges.check(catalog).map(|()| Arc::new(program))
     }
 
     fn compile(
@@ -365,46 +312,14 @@ impl Parsed {
         bind: impl FnOnce(Environment<'_>) -> Result<(Bound, Vec<usize>)>,
     ) -> Result<Program> {
         let zone = Zone::of(catalog)?;
-        let settings =
-            if let Choice::Native(settings) = self.choice { settings } else { Settings::default() };
         let compile = AssertUnwindSafe(|| {
             let (bound, used) =
                 bind(Environment { catalog, zone: zone.as_ref(), parameters, hints: &self.hints })?;
-            Program::new(bound, used, settings)
+            Program::new(bound, used, self.settings)
         });
         stack::parsing(|| catch_unwind(compile))
             .unwrap_or_else(|panic| Err(from_panic(&*panic)))
             .map_err(with_signatures)
-    }
-
-    /// Turns a refusal into `None`, so that DataFusion runs the statement or explains its fault. The
-    /// refusal stands if DataFusion lacks what the statement needs, and if it is a bug.
-    pub(crate) fn unless_refused(
-        &self,
-        program: impl FnOnce() -> Result<Arc<Program>>,
-    ) -> Result<Option<Arc<Program>>> {
-        if self.choice == Choice::DataFusion {
-            return Ok(None);
-        }
-        match program() {
-            Err(error)
-                if self.choice == Choice::Best
-                    && !self.is_for_update
-                    && error.kind() != ErrorKind::Internal =>
-            {
-                Ok(None)
-            }
-            program => program.map(Some),
-        }
-    }
-
-    /// Returns the query's template. Sessions with a role get none, because their plans contain
-    /// their rights (Q2).
-    pub(crate) fn template(&self, engine: &Engine, catalog: &Catalog) -> Option<Arc<Template>> {
-        let (Ast::Query(query), None) = (self.statement(), &catalog.rights) else {
-            return None;
-        };
-        self.template.get(catalog, || engine.template(catalog, query))
     }
 }
 
@@ -416,19 +331,6 @@ pub(crate) fn check_time_zone(ast: &Ast) -> Result<()> {
         Zone::find(&zone.text).map_err(|error| error.at(zone.position))?;
     }
     Ok(())
-}
-
-fn is_for_update(ast: &Ast) -> bool {
-    match ast {
-        Ast::Query(query) | Ast::Explain { query, .. } => bind::is_for_update(query),
-        Ast::Dml(Dml::Insert(insert), _) => {
-            matches!(&insert.source, InsertSource::Query(query) if bind::is_for_update(query))
-        }
-        Ast::Dml(Dml::Update(Update { filter, .. }) | Dml::Delete(Delete { filter, .. }), _) => {
-            bind::is_for_update(filter)
-        }
-        _ => false,
-    }
 }
 
 /// Whether a statement shows the schema, as `SHOW TABLES` and queries on system tables do.

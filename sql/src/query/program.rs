@@ -1,8 +1,4 @@
-//! Runs statements on Meridian's own engine: the crates `language`, `engine` and `scalar`.
-//!
-//! A statement is bound and planned once for each schema and each set of parameter types (Q2). If
-//! the binder refuses it, the engine that is built on DataFusion runs it, or reports the error.
-//! Nothing changes engines after a read.
+//! A bound and planned statement, and its runs.
 
 use super::Params;
 use super::engine::Engine;
@@ -10,7 +6,6 @@ use super::failures::from_panic;
 use super::host::Transactional;
 use super::profile::Profile;
 use super::result::{ResultSet, RowStream, Tag};
-use super::scan::Reader;
 use engine::{Inputs, Plan, Run, Settings};
 use futures::StreamExt;
 use futures::stream::{self, BoxStream};
@@ -20,19 +15,11 @@ use std::future::poll_fn;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::task::Poll;
+use tables::catalog::Catalog;
 use tables::internal::Result;
+use tables::lease::Schema;
+use tables::read::Reader;
 use tables::{Field, Row};
-
-/// Which engine runs a statement. Only the checker chooses.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Choice {
-    /// Meridian's own, unless it refuses the statement, or a snapshot query scans a whole table.
-    #[default]
-    Best,
-    /// Meridian's own with these settings. A refusal is an error.
-    Native(Settings),
-    DataFusion,
-}
 
 /// A bound and planned statement, or a part of a change.
 #[derive(Debug)]
@@ -41,8 +28,6 @@ pub(crate) struct Program {
     pub(crate) columns: Vec<ResultColumn>,
     pub(crate) privileges: Privileges,
     pub(crate) is_for_update: bool,
-    /// See [`Bound::scans`].
-    pub(crate) scans: usize,
     /// The positions in a given row that the plan uses.
     pub(crate) used: Vec<usize>,
 }
@@ -50,16 +35,25 @@ pub(crate) struct Program {
 /// What one run of a program gets.
 pub(crate) struct Occasion<'o> {
     pub(crate) engine: &'o Engine,
+    pub(crate) catalog: &'o Arc<Catalog>,
+    /// The source of sequence numbers. Only a read-write transaction has one.
+    pub(crate) schema: Option<&'o Arc<Schema>>,
     pub(crate) reader: Reader,
     pub(crate) params: &'o Params,
     pub(crate) is_measured: bool,
 }
 
+impl Occasion<'_> {
+    pub(crate) fn is_locking(&self) -> bool {
+        matches!(self.reader, Reader::ReadWrite(..))
+    }
+}
+
 impl Program {
     pub(crate) fn new(bound: Bound, used: Vec<usize>, settings: Settings) -> Result<Program> {
-        let Bound { tree, columns, privileges, is_for_update, scans } = bound;
+        let Bound { tree, columns, privileges, is_for_update, .. } = bound;
         let plan = Arc::new(Plan::new(tree, settings)?);
-        Ok(Program { plan, columns, privileges, is_for_update, scans, used })
+        Ok(Program { plan, columns, privileges, is_for_update, used })
     }
 
     pub(crate) fn fields(&self) -> Vec<Field> {
@@ -72,14 +66,15 @@ impl Program {
     }
 
     /// Prepares a run. `given` are the rows of a plan from `bind::over_rows`.
-    pub(crate) fn start(&self, occasion: Occasion<'_>, given: Vec<Vec<Datum>>) -> Arc<Run> {
-        let Occasion { engine, reader, params, is_measured } = occasion;
+    pub(crate) async fn start(
+        &self,
+        occasion: Occasion<'_>,
+        given: Vec<Vec<Datum>>,
+    ) -> Result<Arc<Run>> {
+        let Occasion { engine, params, is_measured, .. } = occasion;
         let inputs = Inputs { given, is_measured, ..engine.ambient.inputs(params) };
-        Run::new(
-            self.plan.clone(),
-            Box::new(Transactional::new(engine, reader, &self.plan)),
-            inputs,
-        )
+        let host = Transactional::new(occasion, &self.plan);
+        Ok(Run::new(self.plan.clone(), Box::new(host), inputs))
     }
 
     /// Runs a query. A short result is complete on return, so its errors and locks are too.
@@ -88,9 +83,9 @@ impl Program {
         occasion: Occasion<'_>,
         held: impl Send + 'static,
     ) -> Result<ResultSet> {
-        let is_locking = matches!(occasion.reader, Reader::ReadWrite(..));
+        let is_locking = occasion.is_locking();
         let is_measured = occasion.is_measured;
-        let run = self.start(occasion, Vec::new());
+        let run = self.start(occasion, Vec::new()).await?;
         let profile = is_measured.then(|| Profile::of_run(run.clone(), is_locking));
         let rows = begin(run).await?;
         let result = ResultSet::of_query(Tag::Select, self.fields(), rows.holding(held));

@@ -268,8 +268,7 @@ impl ResultSet {
 
     /// The plan that computes the rows, with its metrics. Only the results of
     /// [`Transaction::profile`](crate::Transaction::profile) and
-    /// [`ReadOnlyTransaction::profile`](crate::ReadOnlyTransaction::profile) have a plan. A query
-    /// that calls `GET_NEXT_SEQUENCE_VALUE` has none.
+    /// [`ReadOnlyTransaction::profile`](crate::ReadOnlyTransaction::profile) have a plan.
     pub fn profile(&self) -> Option<Profile> {
         self.profile.clone()
     }

@@ -6,7 +6,6 @@ use crate::parser::hints::StatementHints;
 use crate::parser::{self, Ast};
 use crate::query::engine::Engine;
 use crate::query::failures::with_signatures;
-use crate::query::functions::pending;
 use crate::query::{NO_PARAMS, Params, stack};
 use engine::{Inputs, Settings};
 use language::bind::{self, Bound, Environment, Given, Parameters};
@@ -16,10 +15,10 @@ use std::sync::{Arc, OnceLock};
 use tables::catalog::{Catalog, Column};
 use tables::formula::{Compiled, Formulas, Text};
 use tables::internal::Result;
-use tables::{Error, ErrorKind, Row, SqlError, Type, Value};
+use tables::{Code, Error, ErrorKind, Row, SqlError, Type, Value};
 use txn::client::Client;
 
-/// The query engines that all databases of a universe share. They are created on first use.
+/// The query engine that all databases of a universe share. It is created on first use.
 #[derive(Default)]
 pub(crate) struct SharedEngine {
     engine: OnceLock<Arc<Engine>>,
@@ -93,6 +92,7 @@ impl Stored {
         texts: &[Text<'_>],
     ) -> Result<Stored> {
         let exprs = texts.iter().map(|text| parse(text.text)).collect::<Result<Vec<Expr>>>()?;
+        bind::refuse_sequences(&exprs)?;
         let targets: Vec<Option<Type>> = texts.iter().map(|text| text.column).collect();
         let types = targets.iter().map(|target| (&target.unwrap_or(Type::Bool)).into());
         let values: Vec<_> = exprs.iter().zip(types).collect();
@@ -142,10 +142,19 @@ impl Compiled for Stored {
 /// # Errors
 /// One of them is the pending commit timestamp.
 pub(crate) fn given(program: &Program, rows: &[Row]) -> Result<Vec<Vec<Datum>>> {
-    let value = |value: &Value| pending::refuse_to_read(value).map(|()| value.into());
+    let value = |value: &Value| refuse_pending(value).map(|()| value.into());
     rows.iter()
         .map(|row| program.used.iter().map(|position| value(&row[*position])).collect())
         .collect()
+}
+
+/// Refuses to read the commit timestamp that this transaction has written, and does not know yet.
+pub(crate) fn refuse_pending(value: &Value) -> Result<()> {
+    if *value != Value::PENDING_COMMIT_TIMESTAMP {
+        return Ok(());
+    }
+    let message = "the commit timestamp of this transaction cannot be read before the commit";
+    Err(Error::new(Code::NotAllowed, message))
 }
 
 /// Computes a value for a column of the type `of`. Returns `None` if the expression is no constant.

@@ -7,6 +7,7 @@
 
 use super::batch::{Batch, size};
 use super::members::{self, Members, SHORT};
+use super::sequences::Requests;
 use super::{Cell, Outer, Run, Start};
 use crate::plan::node::{Call, Code, Subplan, SubplanResult};
 use crate::tree::Col;
@@ -61,8 +62,13 @@ struct Questions<'c> {
     open: BTreeMap<Vec<u8>, Vec<(Col, Datum)>>,
 }
 
-/// The questions for each subquery, by the id of its plan.
-type Subqueries<'c> = BTreeMap<usize, Questions<'c>>;
+/// What the suspended rows of a batch wait for.
+#[derive(Default)]
+struct Awaited<'c> {
+    /// The questions for each subquery, by the id of its plan.
+    subqueries: BTreeMap<usize, Questions<'c>>,
+    sequences: Requests,
+}
 
 struct Evaluator<'e, 'c> {
     run: &'e Run,
@@ -75,7 +81,7 @@ struct Evaluator<'e, 'c> {
     locals: Vec<(Col, Datum)>,
     /// The arguments of the enclosing calls.
     stack: &'e mut Vec<Datum>,
-    subqueries: &'e mut Subqueries<'c>,
+    awaited: &'e mut Awaited<'c>,
 }
 
 impl Run {
@@ -89,7 +95,7 @@ impl Run {
         let first_seed = self.seeds.fetch_add(rows.len() as u64, Relaxed);
         let mut values = vec![Datum::Null; rows.len() * codes.len()];
         let mut memory = self.reservation();
-        let mut subqueries = Subqueries::new();
+        let mut awaited = Awaited::default();
         let mut stack = Vec::new();
         let mut suspended: Option<Vec<usize>> = None;
         loop {
@@ -99,7 +105,7 @@ impl Run {
                 let seed = first_seed + index as u64;
                 let results = &mut values[index * codes.len()..][..codes.len()];
                 let evaluator =
-                    Evaluator::new(self, rows.row(index), outer, seed, &mut stack, &mut subqueries);
+                    Evaluator::new(self, rows.row(index), outer, seed, &mut stack, &mut awaited);
                 match evaluator.fill(codes, results)? {
                     Some(bytes) => memory.grow(bytes)?,
                     None => again.push(index),
@@ -108,7 +114,8 @@ impl Run {
             if again.is_empty() {
                 return Ok(Batch::from_values(codes.len(), rows.len(), values));
             }
-            for questions in subqueries.values_mut() {
+            awaited.sequences.answer(&*self.host).await?;
+            for questions in awaited.subqueries.values_mut() {
                 memory.grow(self.answer(questions).await?)?;
             }
             suspended = Some(again);
@@ -211,11 +218,11 @@ impl<'e, 'c> Evaluator<'e, 'c> {
         outer: &'e Outer,
         seed: u64,
         stack: &'e mut Vec<Datum>,
-        subqueries: &'e mut Subqueries<'c>,
+        awaited: &'e mut Awaited<'c>,
     ) -> Self {
         let context =
             Context::new(run.plan.zone.as_ref(), run.inputs.now, seed).with_secret(run.inputs.seed);
-        Evaluator { run, row, outer, seed, context, locals: Vec::new(), stack, subqueries }
+        Evaluator { run, row, outer, seed, context, locals: Vec::new(), stack, awaited }
     }
 
     /// Computes the values of the row. Returns the memory that calls have added, or `None` if the
@@ -246,6 +253,7 @@ impl<'e, 'c> Evaluator<'e, 'c> {
             Code::Literal(value) => value.clone(),
             Code::Once(cell, code) => self.once(*cell, code)?,
             Code::Try(code) => self.key(code)?,
+            Code::Call(call) if Requests::include(call) => self.sequence(call)?,
             Code::Call(call) => stacker::maybe_grow(STACK_NEEDED, STACK_STEP, || self.call(call))?,
             Code::Compare(comparison, pair) => {
                 let [left, right] = self.both(pair)?;
@@ -327,6 +335,11 @@ impl<'e, 'c> Evaluator<'e, 'c> {
         }
     }
 
+    fn sequence(&mut self, call: &'c Call) -> Evaluated {
+        let id = self.value(&call.arguments[0])?;
+        self.awaited.sequences.ask(call, self.seed, &id)?.ok_or(Stop::Suspended)
+    }
+
     fn is_in(&mut self, cell: Option<usize>, pair: &'c [Code; 2]) -> Evaluated {
         let [value, array] = self.both(pair)?;
         let elements = array.parts().unwrap_or_default();
@@ -393,7 +406,7 @@ impl<'e, 'c> Evaluator<'e, 'c> {
             key.extend(self.seed.to_be_bytes());
         }
         let new = || Questions { subplan, answers: BTreeMap::new(), open: BTreeMap::new() };
-        let questions = self.subqueries.entry(subplan.node.id).or_insert_with(new);
+        let questions = self.awaited.subqueries.entry(subplan.node.id).or_insert_with(new);
         if let Some(answer) = questions.answers.get(&key) {
             return Ok(answer.clone()?);
         }

@@ -21,6 +21,7 @@ mod lookup;
 mod members;
 mod memory;
 mod scan;
+mod sequences;
 mod sort;
 pub(crate) mod spans;
 mod state;

@@ -22,6 +22,9 @@ impl Binder<'_> {
     /// Binds an expression.
     pub(crate) fn expr(&mut self, expr: &ast::Expr) -> Result<Operand> {
         use ast::Expr as E;
+        if let Some(name) = super::sequences::function_of(expr) {
+            return self.sequence_call(name, expr).map(Operand::from);
+        }
         match expr {
             E::Identifier(name) => {
                 let is_function =

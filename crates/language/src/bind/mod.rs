@@ -22,12 +22,14 @@ mod privileges;
 mod query;
 mod scope;
 mod select;
+mod sequences;
 
 pub use change::{Given, Target, changed_rows, over_rows, values};
 pub use operand::{Form, Operand};
 pub use parameters::{Parameters, Params, parameter_name};
 pub use privileges::Privileges;
 pub use select::implicit_name;
+pub use sequences::refuse_sequences;
 
 use crate::parse::hints::StatementHints;
 use engine::tree::{Col, Expr, Rel, Tree};

@@ -5,7 +5,7 @@ use engine::tree::{Expr, ExprKind};
 use scalar::Type;
 use std::collections::BTreeMap;
 use tables::internal::Result;
-use tables::{Error, ErrorKind, Value};
+use tables::{Error, ErrorKind, Field, Value};
 
 /// The values of parameters. The key for `@name` is `name`, in lower case.
 pub type Params = BTreeMap<String, Value>;
@@ -31,11 +31,28 @@ impl Parameters {
         Parameters(params.iter().map(|(name, value)| (name.clone(), Shape::of(value))).collect())
     }
 
+    /// Describes values. One that does not show its type has its `declared` type, if there is one.
+    pub fn declared(params: &Params, declared: &[Field]) -> Parameters {
+        let shape =
+            |(name, value): (&String, _)| (name.clone(), Shape::declared(name, value, declared));
+        Parameters(params.iter().map(shape).collect())
+    }
+
+    /// Whether no value needs a declared type.
+    pub fn all_show_types(params: &Params) -> bool {
+        params.values().all(|value| match value {
+            Value::Array(elements) => !elements.iter().all(Value::is_null),
+            _ => !value.is_null(),
+        })
+    }
+
     /// Whether a statement that was bound with these types can run with the values.
-    pub fn fit(&self, params: &Params) -> bool {
+    pub fn fit(&self, params: &Params, declared: &[Field]) -> bool {
         let mut pairs = self.0.iter().zip(params);
         self.0.len() == params.len()
-            && pairs.all(|((own, shape), (name, value))| own == name && *shape == Shape::of(value))
+            && pairs.all(|((own, shape), (name, value))| {
+                own == name && *shape == Shape::declared(name, value, declared)
+            })
     }
 
     pub(super) fn bind(&self, placeholder: &str) -> Result<Operand> {
@@ -71,6 +88,22 @@ pub fn parameter_name(placeholder: &str) -> Option<String> {
 }
 
 impl Shape {
+    fn declared(name: &str, value: &Value, declared: &[Field]) -> Shape {
+        let shape = Shape::of(value);
+        let field = || declared.iter().find(|field| super::is_same(&field.name, name));
+        let of = || field().map(|field| Type::of_stored(&field.data_type, &field.fields));
+        // A STRUCT without fields is one whose fields were not declared.
+        let is_whole =
+            |of: &Type| !matches!(of.element().unwrap_or(of), Type::Struct(all) if all.is_empty());
+        match shape {
+            Shape::Null => of(),
+            Shape::EmptyArray => of().filter(|of| of.element().is_some()),
+            _ => None,
+        }
+        .filter(is_whole)
+        .map_or(shape, Shape::Typed)
+    }
+
     fn of(value: &Value) -> Shape {
         let of = match value {
             Value::Null => return Shape::Null,

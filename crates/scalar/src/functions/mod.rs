@@ -8,6 +8,7 @@ pub mod strings;
 
 pub mod arrays;
 pub mod json;
+pub mod sequences;
 pub mod time;
 
 pub mod legacy;

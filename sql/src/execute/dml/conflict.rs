@@ -190,7 +190,8 @@ fn compile(
     let stored =
         Given { name: Some(short_name(table)), columns, table: Some(table), needs_name: false };
     let excluded = Given { name: Some(EXCLUDED), columns, table: None, needs_name: true };
+    let given = [stored, excluded];
     change.parsed.program(part, change.catalog, change.params, |environment| {
-        bind::over_rows(environment, &[stored, excluded], &[], &[(expr, of.into())])
+        bind::over_rows(environment, &given, &[], &[(expr, of.into())])
     })
 }

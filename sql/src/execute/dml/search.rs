@@ -1,74 +1,58 @@
-//! Plans the search for the rows of a change. Meridian's own engine runs it, unless the binder
-//! refuses it. A generated `SELECT` then gives it to DataFusion.
+//! Plans the search for the rows of a change.
 
 use super::columns::{Assigned, assigned, insert_columns, key_columns};
-use super::generated::{aliased, qualified, rows_where, select_of};
-use super::{aggregates, find, short_name};
+use super::{find, short_name};
+use crate::execute::returning::Returned;
 use crate::parser::{Ast, Delete, Dml, Insert, InsertSource, Update};
 use crate::query::cache::Part;
-use crate::query::dialect::syntax::for_column;
-use crate::query::lines;
 use crate::query::parsed::Parsed;
 use crate::query::program::{Occasion, Program};
 use crate::query::result::Tag;
-use crate::query::{Params, explain};
+use crate::query::{Params, lines};
+use engine::tree::{Rel, SortKey};
 use language::bind::{self, Bound, Environment, Target};
-use sqlparser::ast::{Expr, Query, SelectItem};
-use std::borrow::Cow;
+use sqlparser::ast::Expr;
 use std::sync::Arc;
-use tables::Error;
 use tables::catalog::{Access, Catalog, Table};
 use tables::internal::Result;
-
-/// How a change finds its rows.
-pub(super) enum Search<'s> {
-    Native(Arc<Program>),
-    DataFusion(Box<Cow<'s, Query>>),
-    /// Rows of `VALUES`, of which the binder has refused some.
-    RowByRow(&'s [Vec<Expr>]),
-}
+use tables::{Error, Field};
 
 /// A change, with what it is planned against.
 #[derive(Clone, Copy)]
 pub(crate) struct Statement<'s> {
     pub(crate) parsed: &'s Parsed,
-    pub(crate) catalog: &'s Catalog,
+    pub(crate) catalog: &'s Arc<Catalog>,
     pub(crate) params: &'s Params,
 }
 
 impl<'s> Statement<'s> {
-    fn native(
-        self,
-        bind: impl FnOnce(Environment<'_>) -> Result<Bound>,
-    ) -> Result<Option<Arc<Program>>> {
+    fn search(self, bind: impl Fn(Environment<'_>) -> Result<Bound>) -> Result<Arc<Program>> {
         let bind = |environment: Environment<'_>| Ok((bind(environment)?, Vec::new()));
-        self.parsed
-            .unless_refused(|| self.parsed.program(Part::Rows, self.catalog, self.params, bind))
+        self.parsed.program(Part::Rows, self.catalog, self.params, bind)
     }
 
     /// Each row has a value for each of the `columns`.
     pub(super) fn inserted(
         self,
-        insert: &'s Insert,
+        insert: &Insert,
         table: &Table,
         columns: &[usize],
-    ) -> Result<Search<'s>> {
-        let program = match &insert.source {
-            InsertSource::Query(query) => self.native(|of| bind::query(of, query))?,
-            InsertSource::Values(rows) => {
-                if let Some(row) = rows.iter().find(|row| row.len() != columns.len()) {
-                    return Err(wrong_count(insert, columns, row.len()));
-                }
-                self.native(|of| bind::values(of, rows, &types_of(table, columns)))?
-            }
+    ) -> Result<Arc<Program>> {
+        let check_count = |found: usize| {
+            let message = || format!("expected {} values, found {found}", columns.len());
+            let wrong = || Error::type_error(message()).at(insert.table.position);
+            (found == columns.len()).then_some(()).ok_or_else(wrong)
         };
-        Ok(match (program, &insert.source) {
-            (Some(program), _) => Search::Native(program),
-            (None, InsertSource::Query(query)) => {
-                Search::DataFusion(Box::new(Cow::Borrowed(query)))
+        match &insert.source {
+            InsertSource::Query(query) => {
+                let program = self.search(|of| bind::query(of, query))?;
+                check_count(program.columns.len()).map(|()| program)
             }
-            (None, InsertSource::Values(rows)) => Search::RowByRow(rows),
-        })
+            InsertSource::Values(rows) => {
+                rows.iter().try_for_each(|row| check_count(row.len()))?;
+                self.search(|of| bind::values(of, rows, &types_of(table, columns)))
+            }
+        }
     }
 
     /// Each row has all old values, and then the new ones.
@@ -77,30 +61,14 @@ impl<'s> Statement<'s> {
         update: &Update,
         table: &Arc<Table>,
         assigned: &Assigned<'_>,
-    ) -> Result<Search<'s>> {
-        let program = self.native(|environment| {
+    ) -> Result<Arc<Program>> {
+        let target = self.target(table, update.alias.as_deref(), &update.filter);
+        self.search(|environment| {
             let all: Vec<usize> = (0..table.columns().len()).collect();
             let values: Vec<_> =
                 assigned.values.iter().copied().zip(types_of(table, &assigned.set)).collect();
-            bind::changed_rows(
-                environment,
-                &self.target(table, &update.alias, &update.filter),
-                &all,
-                &values,
-            )
-        })?;
-        if let Some(program) = program {
-            return Ok(Search::Native(program));
-        }
-        update.set.iter().try_for_each(|(name, value)| aggregates::refuse(name, value))?;
-        let mut query = rows_where(table, update.alias.as_deref(), &update.filter)?;
-        let values = assigned.values.iter().zip(&assigned.set);
-        let values =
-            values.map(|(expr, position)| for_column(expr, &table.columns()[*position].data_type));
-        select_of(&mut query)?
-            .projection
-            .extend(values.enumerate().map(|(index, expr)| aliased((index, &*expr))));
-        Ok(Search::DataFusion(Box::new(Cow::Owned(query))))
+            bind::changed_rows(environment, &target, &all, &values)
+        })
     }
 
     /// Each row has the values of the returned columns.
@@ -108,39 +76,50 @@ impl<'s> Statement<'s> {
         self,
         delete: &Delete,
         table: &Arc<Table>,
-    ) -> Result<(Search<'s>, Vec<usize>)> {
+    ) -> Result<(Arc<Program>, Vec<usize>)> {
         let needed = match delete.returning {
             Some(_) => (0..table.columns().len()).collect(),
             None => key_columns(table),
         };
-        let target = self.target(table, &delete.alias, &delete.filter);
-        if let Some(program) = self.native(|of| bind::changed_rows(of, &target, &needed, &[]))? {
-            return Ok((Search::Native(program), needed));
-        }
-        let mut query = rows_where(table, delete.alias.as_deref(), &delete.filter)?;
-        let column = |position: &usize| {
-            SelectItem::UnnamedExpr(qualified(target.alias, &table.columns()[*position]))
-        };
-        select_of(&mut query)?.projection = needed.iter().map(column).collect();
-        Ok((Search::DataFusion(Box::new(Cow::Owned(query))), needed))
+        let target = self.target(table, delete.alias.as_deref(), &delete.filter);
+        Ok((self.search(|of| bind::changed_rows(of, &target, &needed, &[]))?, needed))
+    }
+
+    /// Each row is the primary key of a row that matches `filter`. The rows are in key order.
+    pub(crate) fn keys(
+        self,
+        table: &Arc<Table>,
+        alias: Option<&str>,
+        filter: &Expr,
+    ) -> Result<Arc<Program>> {
+        let key: Vec<usize> = table.key().iter().map(|part| part.column).collect();
+        self.search(|environment| {
+            let mut bound =
+                bind::changed_rows(environment, &self.target(table, alias, filter), &key, &[])?;
+            let parts = bound.tree.outputs.iter().zip(table.key());
+            let keys = parts.map(|((column, _), part)| SortKey::new(*column, part.desc)).collect();
+            let input = Box::new(bound.tree.rel);
+            bound.tree.rel = Rel::Order { input, keys, offset: None, limit: None };
+            Ok(bound)
+        })
     }
 
     fn target<'t>(
         self,
         table: &'t Arc<Table>,
-        alias: &'t Option<String>,
+        alias: Option<&'t str>,
         filter: &'t Expr,
     ) -> Target<'t>
     where
         's: 't,
     {
-        let alias = alias.as_deref().unwrap_or(short_name(table));
+        let alias = alias.unwrap_or(short_name(table));
         Target { table, alias, filter, within: self.parsed.within.as_ref() }
     }
 
-    /// Returns the lines of `EXPLAIN`. This reads and locks nothing.
-    pub(crate) async fn explain(self, occasion: Occasion<'_>) -> Result<Vec<String>> {
-        let (table, search) = match self.parsed.statement() {
+    /// Returns the table of a change, and the program that finds its rows.
+    fn table_and_search(self) -> Result<(&'s Arc<Table>, Arc<Program>)> {
+        Ok(match self.parsed.statement() {
             Ast::Dml(Dml::Insert(insert), _) => {
                 let table = find(self.catalog, &insert.table, Access::Insert(&[]))?;
                 (table, self.inserted(insert, table, &insert_columns(insert, table)?)?)
@@ -154,22 +133,33 @@ impl<'s> Statement<'s> {
                 (table, self.deleted(delete, table)?.0)
             }
             _ => return Err(Error::internal("the statement is not INSERT, UPDATE or DELETE")),
-        };
-        let below = match search {
-            Search::Native(program) => {
-                lines::of_steps(program.start(occasion, Vec::new()).steps(true), 1, false)
-            }
-            // The generated query reads with all rights, so its plan is not for a role.
-            _ if self.catalog.rights.is_some() => Vec::new(),
-            Search::DataFusion(query) => {
-                let Occasion { engine, reader, params, .. } = occasion;
-                let planned = engine.plan(self.catalog, &reader, &query, params).await?;
-                let lines = explain::of_datafusion(planned, false).await?;
-                lines.into_iter().map(|line| format!("  {line}")).collect()
-            }
-            Search::RowByRow(rows) => vec![format!("  Values: count={}", rows.len())],
-        };
+        })
+    }
+
+    /// Returns the lines of `EXPLAIN`. This reads and locks no rows.
+    pub(crate) async fn explain(self, occasion: Occasion<'_>) -> Result<Vec<String>> {
+        let (table, search) = self.table_and_search()?;
+        let below =
+            lines::of_steps(search.start(occasion, Vec::new()).await?.steps(true), 1, false);
         Ok([vec![heading(self.parsed, table.name())], below].concat())
+    }
+
+    /// Returns the result columns of a query or a change, without running it.
+    pub(crate) fn describe(self) -> Result<Vec<Field>> {
+        let (table, alias, clause, access) = match self.parsed.statement() {
+            Ast::Dml(Dml::Insert(of), _) => (&of.table, &None, &of.returning, Access::Insert(&[])),
+            Ast::Dml(Dml::Update(of), _) => {
+                (&of.table, &of.alias, &of.returning, Access::Update(&[]))
+            }
+            Ast::Dml(Dml::Delete(of), _) => (&of.table, &of.alias, &of.returning, Access::Delete),
+            Ast::Query(_) => {
+                return Ok(self.parsed.query_program(self.catalog, self.params, true)?.fields());
+            }
+            _ => return Err(Error::unsupported("only queries and changes of rows have a plan")),
+        };
+        let table = find(self.catalog, table, access)?;
+        let returned = Returned::new(self, table, alias.as_deref(), clause.as_ref(), "")?;
+        Ok(returned.map(|returned| returned.columns()).unwrap_or_default())
     }
 }
 
@@ -183,11 +173,6 @@ pub(crate) fn heading(parsed: &Parsed, table: &str) -> String {
     format!("{name}: table={table}")
 }
 
-pub(super) fn types_of(table: &Table, columns: &[usize]) -> Vec<scalar::Type> {
+fn types_of(table: &Table, columns: &[usize]) -> Vec<scalar::Type> {
     columns.iter().map(|position| (&table.columns()[*position].data_type).into()).collect()
-}
-
-pub(super) fn wrong_count(insert: &Insert, columns: &[usize], found: usize) -> Error {
-    Error::type_error(format!("expected {} values, found {found}", columns.len()))
-        .at(insert.table.position)
 }

@@ -8,7 +8,6 @@ use crate::bind::{Binder, Form, Operand};
 use crate::googlesql::signature::{self, misuse};
 use crate::googlesql::{arrays, json, legacy, numbers, strings, time};
 use crate::parse::aggregates::is_aggregate;
-use crate::parse::sequence::{NEXT_VALUE, SEQUENCE_STATE};
 use engine::tree::{Expr, ExprKind};
 use scalar::{Datum, Function, Type};
 use sqlparser::ast::{
@@ -34,7 +33,6 @@ pub(super) fn bind(binder: &mut Binder<'_>, call: &ast::Function) -> Result<Oper
         return safe(binder, name, call);
     }
     let arguments = arguments(&name, call)?;
-    refuse_sequences(&name)?;
     let areas = [
         numbers::special,
         strings::special,
@@ -116,21 +114,6 @@ fn positional<'c>(function: &str, argument: &'c FunctionArg) -> Result<&'c ast::
         }
         other => Err(Error::unsupported(format!("`{other}` is not supported in {function}"))),
     }
-}
-
-/// Refuses the functions that read or advance a sequence, which no expression can do.
-fn refuse_sequences(name: &str) -> Result<()> {
-    let hint = match name {
-        NEXT_VALUE => {
-            "write it in VALUES, or as a whole column of the outermost SELECT, \
-             without *, DISTINCT, GROUP BY and ORDER BY"
-        }
-        SEQUENCE_STATE | "GET_TABLE_COLUMN_IDENTITY_STATE" => {
-            "call it in a read-only query, with a name that is not computed"
-        }
-        _ => return Ok(()),
-    };
-    Err(Error::unsupported(format!("{name} is not supported here")).with_hint(hint))
 }
 
 /// Binds `SAFE.name(…)`. A function can bind to several calls, such as conversions, and all of them

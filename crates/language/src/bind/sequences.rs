@@ -1,0 +1,81 @@
+//! Binds the functions that advance a sequence or read its counter.
+
+use super::Binder;
+use crate::parse::sequence::{NEXT_VALUE, SEQUENCE_STATE, argument_of};
+use engine::tree::Expr;
+use scalar::Type;
+use scalar::functions::sequences;
+use sqlparser::ast::{self, FunctionArg, FunctionArgExpr, FunctionArguments, visit_expressions};
+use std::ops::ControlFlow;
+use tables::Error;
+use tables::catalog::Catalog;
+use tables::internal::Result;
+
+/// The function that reads the counter of an identity column.
+const IDENTITY_STATE: &str = "GET_TABLE_COLUMN_IDENTITY_STATE";
+
+/// Returns the name of the function, if the expression calls one of these.
+pub(super) fn function_of(expr: &ast::Expr) -> Option<&'static str> {
+    let ast::Expr::Function(ast::Function { name, .. }) = expr else { return None };
+    let [part] = &name.0[..] else { return None };
+    let name = &part.as_ident()?.value;
+    [NEXT_VALUE, SEQUENCE_STATE, IDENTITY_STATE]
+        .into_iter()
+        .find(|of| of.eq_ignore_ascii_case(name))
+}
+
+/// Refuses these functions in a text that a schema stores.
+///
+/// # Errors
+/// `Unsupported`.
+pub fn refuse_sequences(part: &impl ast::Visit) -> Result<()> {
+    let find = |expr: &_| function_of(expr).map_or(ControlFlow::Continue(()), ControlFlow::Break);
+    visit_expressions(part, find).break_value().map_or(Ok(()), |name| Err(misplaced(name)))
+}
+
+fn misplaced(name: &str) -> Error {
+    let hint = match name {
+        NEXT_VALUE => "call it in a statement, or as the whole DEFAULT of a column",
+        _ => "call it in a read-only query, with a name that is not computed",
+    };
+    Error::unsupported(format!("{name} is not supported here")).with_hint(hint)
+}
+
+impl Binder<'_> {
+    /// Binds a call of the function `name`, from [`function_of`].
+    pub(super) fn sequence_call(&self, name: &str, call: &ast::Expr) -> Result<Expr> {
+        let catalog = self.environment.catalog;
+        let id = match (argument_of(call, name), column_of(call)) {
+            _ if self.view.is_some() => return Err(misplaced(name)),
+            (Some(sequence), _) => catalog.objects.try_sequence(&sequence)?.0,
+            (_, Some(column)) if name == IDENTITY_STATE => {
+                identity(column, catalog).ok_or_else(|| {
+                    Error::schema(format!("`{column}` is not an identity column"))
+                        .with_hint("write its name as 'table.column'")
+                })?
+            }
+            _ => return Err(misplaced(name)),
+        };
+        let function =
+            if name == NEXT_VALUE { &sequences::NEXT_VALUE } else { &sequences::COUNTER };
+        Ok(Expr::call(function, vec![Expr::literal(i64::from(id), Type::Int64)], Type::Int64))
+    }
+}
+
+/// The only argument of a call, if it is a string literal.
+fn column_of(call: &ast::Expr) -> Option<&str> {
+    if let ast::Expr::Function(ast::Function { args: FunctionArguments::List(list), .. }) = call
+        && let [FunctionArg::Unnamed(FunctionArgExpr::Expr(ast::Expr::Value(of)))] = &list.args[..]
+        && let ast::Value::SingleQuotedString(column) = &of.value
+    {
+        return Some(column);
+    }
+    None
+}
+
+/// Returns the id of the sequence behind the identity column `table.column`.
+fn identity(name: &str, catalog: &Catalog) -> Option<u32> {
+    let (table, column) = name.rsplit_once('.')?;
+    let id = catalog.find(table)?.definition().column_named(column)?.sequence?;
+    catalog.objects.by_id(id)?.sequence()?.identity_of.is_some().then_some(id)
+}
