@@ -101,6 +101,7 @@ fn bytes_of(row: &Row) -> usize {
         Value::String(text) | Value::Json(text) => text.len(),
         Value::Bytes(bytes) => bytes.len(),
         Value::Array(elements) => bytes_of(elements),
+        Value::Struct(of) => bytes_of(&of.values),
         _ => 0,
     };
     size_of::<Row>() + row.iter().map(|value| size_of::<Value>() + held(value)).sum::<usize>()

@@ -313,8 +313,13 @@ impl Parsed {
     ) -> Result<Program> {
         let zone = Zone::of(catalog)?;
         let compile = AssertUnwindSafe(|| {
-            let (bound, used) =
-                bind(Environment { catalog, zone: zone.as_ref(), parameters, hints: &self.hints })?;
+            let (bound, used) = bind(Environment {
+                catalog,
+                zone: zone.as_ref(),
+                parameters,
+                hints: &self.hints,
+                system: system::columns,
+            })?;
             Program::new(bound, used, self.settings)
         });
         stack::parsing(|| catch_unwind(compile))

@@ -6,6 +6,7 @@ use super::failures::from_panic;
 use super::host::Transactional;
 use super::profile::Profile;
 use super::result::{ResultSet, RowStream, Tag};
+use crate::system;
 use engine::{Inputs, Plan, Run, Settings};
 use futures::StreamExt;
 use futures::stream::{self, BoxStream};
@@ -28,6 +29,8 @@ pub(crate) struct Program {
     pub(crate) columns: Vec<ResultColumn>,
     pub(crate) privileges: Privileges,
     pub(crate) is_for_update: bool,
+    /// See [`Bound::system`].
+    system: Vec<[String; 2]>,
     /// The positions in a given row that the plan uses.
     pub(crate) used: Vec<usize>,
 }
@@ -51,9 +54,9 @@ impl Occasion<'_> {
 
 impl Program {
     pub(crate) fn new(bound: Bound, used: Vec<usize>, settings: Settings) -> Result<Program> {
-        let Bound { tree, columns, privileges, is_for_update, .. } = bound;
+        let Bound { tree, columns, privileges, is_for_update, system } = bound;
         let plan = Arc::new(Plan::new(tree, settings)?);
-        Ok(Program { plan, columns, privileges, is_for_update, used })
+        Ok(Program { plan, columns, privileges, is_for_update, system, used })
     }
 
     pub(crate) fn fields(&self) -> Vec<Field> {
@@ -71,8 +74,12 @@ impl Program {
         occasion: Occasion<'_>,
         given: Vec<Vec<Datum>>,
     ) -> Result<Arc<Run>> {
-        let Occasion { engine, params, is_measured, .. } = occasion;
-        let inputs = Inputs { given, is_measured, ..engine.ambient.inputs(params) };
+        let Occasion { engine, catalog, params, is_measured, .. } = occasion;
+        let mut system = Vec::new();
+        if !self.system.is_empty() {
+            system = Box::pin(system::load(&self.system, catalog, &engine.activity)).await?;
+        }
+        let inputs = Inputs { given, system, is_measured, ..engine.ambient.inputs(params) };
         let host = Transactional::new(occasion, &self.plan);
         Ok(Run::new(self.plan.clone(), Box::new(host), inputs))
     }

@@ -204,6 +204,7 @@ fn without_tables<T>(
         zone,
         parameters,
         hints: &StatementHints::default(),
+        system: bind::no_system_tables,
     })
 }
 

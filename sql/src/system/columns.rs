@@ -1,7 +1,9 @@
 //! The columns of tables and views.
 
-use super::{Declaration, Describe, TABLES as SYSTEM_TABLES, in_schema, named, yes};
-use tables::catalog::{Catalog, Column, Formula, Sequence, Statements, Table};
+use super::{Declaration, TABLES as SYSTEM_TABLES, in_schema, named, yes};
+use crate::query::NO_PARAMS;
+use crate::query::parsed::Parsed;
+use tables::catalog::{Catalog, Column, Formula, Sequence, Statements, Table, View};
 use tables::{Row, Value};
 
 pub(super) const TABLES: &[Declaration] = &[
@@ -49,7 +51,14 @@ fn columns(catalog: &Catalog) -> Vec<Row> {
 }
 
 /// Returns the `COLUMNS` rows for views.
-pub(super) fn of_views(catalog: &Catalog, describe: Describe<'_>) -> Vec<Row> {
+pub(super) fn of_views(catalog: &Catalog) -> Vec<Row> {
+    // The columns of a view do not depend on the session's rights.
+    let mut unlimited = catalog.clone();
+    unlimited.rights = None;
+    let describe = |view: &View| {
+        let program = Parsed::new(&view.query)?.query_program(&unlimited, &NO_PARAMS, true);
+        program.map(|program| program.fields())
+    };
     let mut rows = Vec::new();
     for object in catalog.objects.iter() {
         // A later schema change can invalidate a view. Skip such a view, so that it does not fail

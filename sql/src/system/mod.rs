@@ -30,13 +30,14 @@ pub(crate) mod statements;
 use crate::parser::{INFORMATION_SCHEMA, SPANNER_SYS, is_system_schema};
 use activity::Activity;
 use futures::future::BoxFuture;
+use scalar::Datum;
 use sqlparser::ast::{ObjectName, Query, visit_relations};
 use std::ops::ControlFlow;
 use std::sync::{Arc, LazyLock};
-use tables::catalog::{Catalog, Column, View};
+use tables::catalog::{Catalog, Column};
 use tables::internal::Result;
 use tables::lease::Schema;
-use tables::{Error, ErrorKind, Field, Prefix, Row, Type, nearest};
+use tables::{Error, ErrorKind, Prefix, Row, Type, nearest};
 
 /// The declaration of an `INFORMATION_SCHEMA` table.
 struct Declaration {
@@ -48,7 +49,7 @@ struct Declaration {
 
 /// A system table.
 #[derive(Debug)]
-pub(crate) struct SystemTable {
+struct SystemTable {
     schema: &'static str,
     name: &'static str,
     columns: Vec<Column>,
@@ -66,13 +67,6 @@ enum Rows {
 
 /// Asks the groups for the rows of a system table.
 type Ask = for<'a> fn(&'a Arc<Schema>, &'a Catalog) -> BoxFuture<'a, Result<Vec<Row>>>;
-
-/// Returns a view's columns. This callback is needed because the catalog stores only the view's
-/// query text.
-pub(crate) type Describe<'a> = &'a (dyn Fn(&View) -> Result<Vec<Field>> + Sync);
-
-/// A system table with its rows.
-pub(crate) type Loaded = (&'static SystemTable, Vec<Row>);
 
 /// All system tables, sorted by schema and name.
 static TABLES: LazyLock<Vec<SystemTable>> = LazyLock::new(|| {
@@ -115,37 +109,24 @@ pub(crate) fn is_read_by(query: &Query) -> bool {
     visit_relations(query, names_one).is_break()
 }
 
-/// Returns the system tables that a query refers to.
-pub(crate) fn named_by(query: &Query) -> Vec<&'static SystemTable> {
-    let mut named: Vec<&'static SystemTable> = Vec::new();
-    let _ = visit_relations(query, |name: &ObjectName| {
-        if let [schema, table] = &name.0[..]
-            && let (Some(schema), Some(table)) = (schema.as_ident(), table.as_ident())
-            && let Ok(found) = find(&schema.value, &table.value)
-            && !named.iter().any(|known| std::ptr::eq(*known, found))
-        {
-            named.push(found);
-        }
-        ControlFlow::<()>::Continue(())
-    });
-    named
+/// Returns the columns of a system table.
+pub(crate) fn columns(schema: &str, name: &str) -> Result<&'static [Column]> {
+    Ok(&find(schema, name)?.columns)
 }
 
-/// Loads the system tables that a query refers to, keeping only the rows that the session may see.
-/// Unknown tables are skipped here, because the planner reports them.
+/// Returns the rows of each of the `named` tables that the session may see.
 ///
 /// # Errors
 /// Fails if a group does not respond, or with `PermissionDenied`.
 pub(crate) async fn load(
-    query: &Query,
+    named: &[[String; 2]],
     catalog: &Catalog,
     activity: &Activity,
-    describe: Describe<'_>,
-) -> Result<Vec<Loaded>> {
-    let named = named_by(query);
+) -> Result<Vec<Vec<Vec<Datum>>>> {
     let mut loaded = Vec::with_capacity(named.len());
     let closed = || Error::internal("the database of this query is not open");
-    for table in named {
+    for [schema, name] in named {
+        let table = find(schema, name)?;
         privileges::check(table, catalog)?;
         let mut rows = match table.rows {
             Rows::Schema(rows) => rows(catalog),
@@ -156,13 +137,14 @@ pub(crate) async fn load(
             }
         };
         if (table.schema, table.name) == (INFORMATION_SCHEMA, "COLUMNS") {
-            rows.extend(columns::of_views(catalog, describe));
+            rows.extend(columns::of_views(catalog));
         }
         if (table.schema, table.name) == (INFORMATION_SCHEMA, "DATABASE_OPTIONS") {
             let schema = activity.schema(catalog.prefix).ok_or_else(closed)?;
             rows.extend(database::retention(&schema).await?);
         }
-        loaded.push((table, privileges::visible(table, rows, catalog)));
+        let visible = privileges::visible(table, rows, catalog);
+        loaded.push(visible.iter().map(|row| row.iter().map(Datum::from).collect()).collect());
     }
     Ok(loaded)
 }
@@ -171,7 +153,7 @@ pub(crate) async fn load(
 ///
 /// # Errors
 /// `UnknownTable`, with the closest matching name as a hint.
-pub(crate) fn find(schema: &str, name: &str) -> Result<&'static SystemTable> {
+fn find(schema: &str, name: &str) -> Result<&'static SystemTable> {
     let tables = || TABLES.iter().filter(move |table| table.schema.eq_ignore_ascii_case(schema));
     let found = tables().find(|table| table.name.eq_ignore_ascii_case(name));
     found.ok_or_else(|| {
@@ -189,16 +171,6 @@ impl SystemTable {
     fn new(schema: &'static str, name: &'static str, columns: &str, rows: Rows) -> SystemTable {
         let columns = columns.split(',').zip(1..).map(|(text, id)| column(id, text)).collect();
         SystemTable { schema, name, columns, rows }
-    }
-
-    /// Looks up a column by name, ignoring case.
-    pub(crate) fn column(&self, name: &str) -> Option<&Column> {
-        self.columns.iter().find(|column| column.name.eq_ignore_ascii_case(name))
-    }
-
-    /// All columns.
-    pub(crate) fn columns(&self) -> &[Column] {
-        &self.columns
     }
 }
 
