@@ -2,7 +2,8 @@
 
 use super::legacy::aggregates as legacy;
 use super::signature::Pattern::{
-    Any, Array, Bool, Bytes, Date, Float32, Float64, Int64, Numeric, String, T, Timestamp, Uuid,
+    Any, Array, Bool, Bytes, Date, Float32, Float64, Int64, Interval, Numeric, String, T,
+    Timestamp, Uuid,
 };
 use super::signature::{Signature, resolve, signature};
 use crate::bind::Operand;
@@ -33,6 +34,7 @@ pub(super) static SIGNATURES: &[Signature<Aggregate>] = &[
     signature("AVG", &[Int64], Float64, &AVG),
     signature("AVG", &[Float64], Float64, &AVG),
     signature("AVG", &[Numeric], Numeric, &AVG),
+    signature("AVG", &[Interval], Interval, &AVG),
     signature("BIT_AND", &[Int64], Int64, &BIT_AND),
     signature("BIT_OR", &[Int64], Int64, &BIT_OR),
     signature("BIT_XOR", &[Int64], Int64, &BIT_XOR),
@@ -47,6 +49,7 @@ pub(super) static SIGNATURES: &[Signature<Aggregate>] = &[
     signature("MAX", &[Float32], Float32, &MAX),
     signature("MAX", &[Float64], Float64, &MAX),
     signature("MAX", &[Numeric], Numeric, &MAX),
+    signature("MAX", &[Interval], Interval, &MAX),
     signature("MAX", &[Bool], Bool, &MAX),
     signature("MAX", &[String], String, &MAX),
     signature("MAX", &[Bytes], Bytes, &MAX),
@@ -57,6 +60,7 @@ pub(super) static SIGNATURES: &[Signature<Aggregate>] = &[
     signature("MIN", &[Float32], Float32, &MIN),
     signature("MIN", &[Float64], Float64, &MIN),
     signature("MIN", &[Numeric], Numeric, &MIN),
+    signature("MIN", &[Interval], Interval, &MIN),
     signature("MIN", &[Bool], Bool, &MIN),
     signature("MIN", &[String], String, &MIN),
     signature("MIN", &[Bytes], Bytes, &MIN),
@@ -64,15 +68,22 @@ pub(super) static SIGNATURES: &[Signature<Aggregate>] = &[
     signature("MIN", &[Timestamp], Timestamp, &MIN),
     signature("MIN", &[Uuid], Uuid, &MIN),
     signature("STDDEV", &[Float64], Float64, &STDDEV_SAMP),
+    signature("STDDEV", &[Numeric], Float64, &STDDEV_SAMP),
     signature("STDDEV_POP", &[Float64], Float64, &STDDEV_POP),
+    signature("STDDEV_POP", &[Numeric], Float64, &STDDEV_POP),
     signature("STDDEV_SAMP", &[Float64], Float64, &STDDEV_SAMP),
+    signature("STDDEV_SAMP", &[Numeric], Float64, &STDDEV_SAMP),
     signature("STRING_AGG", &[String, String], String, &STRING_AGG).optional(1),
     signature("STRING_AGG", &[Bytes, Bytes], Bytes, &STRING_AGG).optional(1),
     signature("STRING_AGG", &[Bytes, String], Bytes, &STRING_AGG),
     signature("SUM", &[Int64], Int64, &SUM),
     signature("SUM", &[Float64], Float64, &SUM),
     signature("SUM", &[Numeric], Numeric, &SUM),
+    signature("SUM", &[Interval], Interval, &SUM),
     signature("VARIANCE", &[Float64], Float64, &VAR_SAMP),
+    signature("VARIANCE", &[Numeric], Float64, &VAR_SAMP),
     signature("VAR_POP", &[Float64], Float64, &VAR_POP),
+    signature("VAR_POP", &[Numeric], Float64, &VAR_POP),
     signature("VAR_SAMP", &[Float64], Float64, &VAR_SAMP),
+    signature("VAR_SAMP", &[Numeric], Float64, &VAR_SAMP),
 ];

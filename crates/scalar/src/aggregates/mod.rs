@@ -149,6 +149,11 @@ mod tests {
         for of in [&SUM, &AVG] {
             check_merges(of, &[Type::Numeric], &numerics);
         }
+        check_merges(
+            &VAR_POP,
+            &[Type::Numeric],
+            &column([1, 3 << 30, -5 << 30].map(Datum::Numeric)),
+        );
         for of in [&SUM, &AVG, &MAX, &VAR_POP, &STDDEV_SAMP, &PERCENTILE] {
             check_merges(of, &[Type::Float64], &column([0.1, -7.0, f64::NAN, f64::INFINITY]));
         }
@@ -169,6 +174,11 @@ mod tests {
     fn only_the_final_sum_can_overflow() {
         assert_eq!(of(&SUM, Type::Int64, &[i64::MAX, i64::MAX, i64::MIN]), "9223372036854775806");
         assert_eq!(of(&SUM, Type::Int64, &[i64::MAX, 1]), "INT64 overflow in SUM");
+        assert_eq!(
+            of(&SUM, Type::Float64, &[f64::MAX, f64::MAX, f64::MIN, f64::MIN]),
+            Datum::from(0.0).to_string()
+        );
+        assert_eq!(of(&SUM, Type::Float64, &[f64::MAX, f64::MAX]), "FLOAT64 overflow in SUM");
         let most = NUMERIC_MAX;
         assert_eq!(of(&SUM, Type::Numeric, &[most, most, -most, -most].map(Datum::Numeric)), "0");
         assert_eq!(

@@ -7,6 +7,7 @@ use super::{Accumulator, Aggregate, downcast};
 use crate::Datum;
 use crate::functions::numbers::float_result;
 use tables::internal::Result;
+use tables::numeric::ONE;
 
 /// `VAR_POP(x)`.
 pub static VAR_POP: Aggregate = Aggregate::new("VAR_POP", |_| start(Moments::of_population));
@@ -123,25 +124,43 @@ impl Moments {
 
 struct Statistic {
     moments: Moments,
+    /// The first NUMERIC argument. The moments hold the distances from it, which keep the digits
+    /// that a FLOAT64 of the whole value would lose.
+    origin: Option<i128>,
     result: fn(&Moments) -> Option<f64>,
 }
 
 fn start(result: fn(&Moments) -> Option<f64>) -> Box<dyn Accumulator> {
-    Box::new(Statistic { moments: Moments::default(), result })
+    Box::new(Statistic { moments: Moments::default(), origin: None, result })
+}
+
+impl Statistic {
+    fn distance(&mut self, units: i128) -> f64 {
+        let origin = *self.origin.get_or_insert(units);
+        let distance = units.abs_diff(origin) as f64 / ONE as f64;
+        if units < origin { -distance } else { distance }
+    }
 }
 
 impl Accumulator for Statistic {
     fn add(&mut self, arguments: &[Datum]) -> Result<usize> {
         let x = &arguments[0];
         let y = arguments.get(1).unwrap_or(x);
-        if !y.is_null() {
+        if let Datum::Numeric(units) = x {
+            let x = self.distance(*units);
+            self.moments.add(x, x);
+        } else if !y.is_null() {
             self.moments.add(x.float()?, y.float()?);
         }
         Ok(0)
     }
 
     fn merge(&mut self, later: &dyn Accumulator) -> Result<usize> {
-        self.moments.merge(&downcast::<Self>(later)?.moments);
+        let Statistic { moments, origin, .. } = *downcast::<Self>(later)?;
+        let shift = origin.map_or(0.0, |origin| self.distance(origin));
+        let mean_x = moments.mean_x + shift;
+        let mean_y = moments.mean_y + shift;
+        self.moments.merge(&Moments { mean_x, mean_y, ..moments });
         Ok(0)
     }
 

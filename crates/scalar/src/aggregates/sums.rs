@@ -5,23 +5,24 @@
 
 use super::{Accumulator, Aggregate, downcast};
 use crate::functions::numbers::{float_result, rounded_quotient};
-use crate::functions::out_of_range;
-use crate::{Datum, Type};
+use crate::functions::{out_of_range, unchecked};
+use crate::{Datum, Interval, Type};
 use ethnum::I256;
 use std::ops::Add;
 use tables::internal::Result;
 use tables::numeric::MAX;
 
-/// `SUM` of INT64, NUMERIC or FLOAT64.
+/// `SUM` of INT64, NUMERIC, FLOAT64 or INTERVAL.
 pub static SUM: Aggregate = Aggregate::new("SUM", |of| start(of, false));
-/// `AVG` of INT64, NUMERIC or FLOAT64. The average of INT64 is a FLOAT64.
+/// `AVG` of INT64, NUMERIC, FLOAT64 or INTERVAL. The average of INT64 is a FLOAT64.
 pub static AVG: Aggregate = Aggregate::new("AVG", |of| start(of, true));
 
 fn start(of: &[Type], is_average: bool) -> Box<dyn Accumulator> {
     match of {
         [Type::Int64] => Box::new(Sum { total: 0_i128, count: 0, is_average }),
         [Type::Numeric] => Box::new(Sum { total: I256::ZERO, count: 0, is_average }),
-        _ => Box::new(Sum { total: 0.0_f64, count: 0, is_average }),
+        [Type::Interval] => Box::new(Sum { total: Fields::default(), count: 0, is_average }),
+        _ => Box::new(Sum { total: Floats::default(), count: 0, is_average }),
     }
 }
 
@@ -35,7 +36,7 @@ struct Sum<T> {
 trait Total: Copy + Add<Output = Self> + Send + Sync + 'static {
     fn of(term: &Datum) -> Result<Self>;
     fn sum(self) -> Result<Datum>;
-    fn average(self, count: u64) -> Datum;
+    fn average(self, count: u64) -> Result<Datum>;
 }
 
 impl<T: Total> Accumulator for Sum<T> {
@@ -55,7 +56,7 @@ impl<T: Total> Accumulator for Sum<T> {
     fn result(&self) -> Result<Datum> {
         match self.count {
             0 => Ok(Datum::Null),
-            count if self.is_average => Ok(self.total.average(count)),
+            count if self.is_average => self.total.average(count),
             _ => self.total.sum(),
         }
     }
@@ -70,7 +71,7 @@ impl Total for i128 {
         i64::try_from(self).map(Datum::Int64).map_err(|_| out_of_range("INT64 overflow in SUM"))
     }
 
-    fn average(self, count: u64) -> Datum {
+    fn average(self, count: u64) -> Result<Datum> {
         // Converting the sum first would round twice. So this divides integers, with more bits than
         // a FLOAT64 has. The lowest bit records whether the division has a remainder.
         let shift = self.unsigned_abs().leading_zeros().min(127);
@@ -78,7 +79,7 @@ impl Total for i128 {
         let count = u128::from(count);
         let quotient = (scaled / count) | u128::from(!scaled.is_multiple_of(count));
         let magnitude = quotient as f64 / (1_u128 << shift) as f64;
-        Datum::Float64(if self < 0 { -magnitude } else { magnitude })
+        Ok(Datum::Float64(if self < 0 { -magnitude } else { magnitude }))
     }
 }
 
@@ -92,21 +93,76 @@ impl Total for I256 {
         units.map(Datum::Numeric).ok_or_else(|| out_of_range("NUMERIC overflow in SUM"))
     }
 
-    fn average(self, count: u64) -> Datum {
-        Datum::Numeric(rounded_quotient(self, count.into()).as_i128())
+    fn average(self, count: u64) -> Result<Datum> {
+        Ok(Datum::Numeric(rounded_quotient(self, count.into()).as_i128()))
     }
 }
 
-impl Total for f64 {
-    fn of(term: &Datum) -> Result<f64> {
-        term.float()
+/// A sum of floats.
+#[derive(Clone, Copy, Default)]
+struct Floats {
+    plain: f64,
+    /// The sum divided by [`SCALE`]. It cannot overflow, and replaces `plain` if that does.
+    scaled: f64,
+}
+
+const SCALE: f64 = (1_u128 << 64) as f64;
+
+impl Add for Floats {
+    type Output = Floats;
+
+    fn add(self, other: Floats) -> Floats {
+        Floats { plain: self.plain + other.plain, scaled: self.scaled + other.scaled }
+    }
+}
+
+impl Floats {
+    fn divided(self, by: f64) -> f64 {
+        if self.plain.is_finite() { self.plain / by } else { self.scaled / by * SCALE }
+    }
+}
+
+impl Total for Floats {
+    fn of(term: &Datum) -> Result<Floats> {
+        term.float().map(|plain| Floats { plain, scaled: plain / SCALE })
     }
 
     fn sum(self) -> Result<Datum> {
-        Ok(float_result(self))
+        match self.divided(1.0) {
+            sum if sum.is_infinite() && self.scaled.is_finite() => {
+                Err(out_of_range("FLOAT64 overflow in SUM"))
+            }
+            sum => Ok(float_result(sum)),
+        }
     }
 
-    fn average(self, count: u64) -> Datum {
-        float_result(self / count as f64)
+    fn average(self, count: u64) -> Result<Datum> {
+        Ok(float_result(self.divided(count as f64)))
+    }
+}
+
+/// The sums of the months, the days and the nanoseconds of intervals.
+#[derive(Clone, Copy, Default)]
+struct Fields([i128; 3]);
+
+impl Add for Fields {
+    type Output = Fields;
+
+    fn add(self, other: Fields) -> Fields {
+        Fields([0, 1, 2].map(|field| self.0[field].saturating_add(other.0[field])))
+    }
+}
+
+impl Total for Fields {
+    fn of(term: &Datum) -> Result<Fields> {
+        if let Datum::Interval(term) = term { Ok(Fields(term.fields())) } else { Err(unchecked()) }
+    }
+
+    fn sum(self) -> Result<Datum> {
+        Interval::new(self.0).map(Datum::from)
+    }
+
+    fn average(self, count: u64) -> Result<Datum> {
+        Interval::quotient(self.0, count.cast_signed()).map(Datum::from)
     }
 }
