@@ -36,7 +36,8 @@ pub trait Host: Send + Sync {
     /// Gives reserved memory back.
     fn release(&self, bytes: usize);
 
-    /// The time since some fixed moment. Only a measured run asks for it.
+    /// The time since the run began. It ends a long turn, so in a simulation it must not follow
+    /// real time.
     fn elapsed(&self) -> Duration;
 
     /// Reports rows that a scan has read.

@@ -7,12 +7,14 @@
 
 use super::batch::{Batch, size};
 use super::members::{self, Members, SHORT};
+use super::memory::{Meter, Reservation};
 use super::sequences::Requests;
 use super::{Cell, Outer, Run, Start};
 use crate::plan::node::{Call, Code, Subplan, SubplanResult};
 use crate::tree::Col;
 use futures::future::{BoxFuture, try_join_all};
 use futures::{FutureExt, TryStreamExt};
+use parking_lot::Mutex;
 use scalar::order::write_key;
 use scalar::{Context, Datum};
 use std::collections::BTreeMap;
@@ -70,7 +72,7 @@ struct Awaited<'c> {
     sequences: Requests,
 }
 
-struct Evaluator<'e, 'c> {
+struct Evaluator<'e, 'c, 'r> {
     run: &'e Run,
     row: &'e [Datum],
     outer: &'e Outer,
@@ -82,6 +84,7 @@ struct Evaluator<'e, 'c> {
     /// The arguments of the enclosing calls.
     stack: &'e mut Vec<Datum>,
     awaited: &'e mut Awaited<'c>,
+    meter: &'e mut Meter<'r>,
 }
 
 impl Run {
@@ -92,9 +95,19 @@ impl Run {
         rows: &Batch,
         outer: &Outer,
     ) -> Result<Batch> {
+        Ok(self.evaluate_held(codes, rows, outer).await?.0)
+    }
+
+    /// Like [`evaluate`](Self::evaluate), and also returns the memory of the results.
+    pub(super) async fn evaluate_held(
+        &self,
+        codes: &[Code],
+        rows: &Batch,
+        outer: &Outer,
+    ) -> Result<(Batch, Reservation<'_>)> {
         let first_seed = self.seeds.fetch_add(rows.len() as u64, Relaxed);
         let mut values = vec![Datum::Null; rows.len() * codes.len()];
-        let mut memory = self.reservation();
+        let mut meter = self.meter();
         let mut awaited = Awaited::default();
         let mut stack = Vec::new();
         let mut suspended: Option<Vec<usize>> = None;
@@ -104,19 +117,24 @@ impl Run {
                 let index = suspended.as_ref().map_or(turn, |rows| rows[turn]);
                 let seed = first_seed + index as u64;
                 let results = &mut values[index * codes.len()..][..codes.len()];
-                let evaluator =
-                    Evaluator::new(self, rows.row(index), outer, seed, &mut stack, &mut awaited);
-                match evaluator.fill(codes, results)? {
-                    Some(bytes) => memory.grow(bytes)?,
-                    None => again.push(index),
+                let row = rows.row(index);
+                let bytes =
+                    Evaluator::new(self, row, outer, seed, &mut stack, &mut awaited, &mut meter)
+                        .fill(codes, results)?;
+                if bytes.is_none() {
+                    results.fill(Datum::Null);
+                    again.push(index);
+                }
+                if let Some(work) = meter.end_row(bytes.unwrap_or(0))? {
+                    self.pause(work).await;
                 }
             }
             if again.is_empty() {
-                return Ok(Batch::from_values(codes.len(), rows.len(), values));
+                return Ok((Batch::from_values(codes.len(), rows.len(), values), meter.kept));
             }
             awaited.sequences.answer(&*self.host).await?;
             for questions in awaited.subqueries.values_mut() {
-                memory.grow(self.answer(questions).await?)?;
+                self.answer(questions, &mut meter.kept).await?;
             }
             suspended = Some(again);
         }
@@ -137,8 +155,12 @@ impl Run {
         self.inputs.seed as u64
     }
 
-    /// Runs a subquery for the open questions. Returns the size of the answers.
-    fn answer<'a>(&'a self, questions: &'a mut Questions<'_>) -> BoxFuture<'a, Result<usize>> {
+    /// Runs a subquery for the open questions. `memory` counts the answers.
+    fn answer<'a>(
+        &'a self,
+        questions: &'a mut Questions<'_>,
+        memory: &'a mut Reservation<'_>,
+    ) -> BoxFuture<'a, Result<()>> {
         let Questions { subplan, answers, open } = questions;
         let subplan = &**subplan;
         let (keys, outers): (Vec<_>, Vec<_>) = std::mem::take(open).into_iter().unzip();
@@ -146,21 +168,24 @@ impl Run {
             if let Some(cell) = subplan.cell {
                 let answer = as_answer(self.share(subplan, &self.cells[cell]).await)?;
                 answers.insert(Vec::new(), answer);
-                return Ok(0);
+                return Ok(());
             }
             let mut starts = self.prefetch(&subplan.node, &outers, None).await?.into_iter();
             let mut keys = keys.into_iter();
-            let mut bytes = 0;
+            let memory = Mutex::new(memory);
+            let count = |answer: Result<Datum>| {
+                memory.lock().grow(answer.as_ref().map_or(0, Datum::size))?;
+                as_answer(answer)
+            };
             let together = if self.host.is_locking() { 1 } else { RUNS_TOGETHER };
             for outers in outers.chunks(together) {
-                let run = |outer| self.subquery(subplan, outer, starts.next()).map(as_answer);
+                let run = |outer| self.subquery(subplan, outer, starts.next()).map(count);
                 let runs: Vec<_> = outers.iter().map(Vec::as_slice).map(run).collect();
                 let found = try_join_all(runs).await?;
                 self.pause(found.len()).await;
-                bytes += found.iter().flatten().map(Datum::size).sum::<usize>();
                 answers.extend(found.into_iter().zip(&mut keys).map(|(answer, key)| (key, answer)));
             }
-            Ok(bytes)
+            Ok(())
         })
     }
 
@@ -211,7 +236,7 @@ impl Run {
     }
 }
 
-impl<'e, 'c> Evaluator<'e, 'c> {
+impl<'e, 'c, 'r> Evaluator<'e, 'c, 'r> {
     fn new(
         run: &'e Run,
         row: &'e [Datum],
@@ -219,10 +244,11 @@ impl<'e, 'c> Evaluator<'e, 'c> {
         seed: u64,
         stack: &'e mut Vec<Datum>,
         awaited: &'e mut Awaited<'c>,
+        meter: &'e mut Meter<'r>,
     ) -> Self {
         let context =
             Context::new(run.plan.zone.as_ref(), run.inputs.now, seed).with_secret(run.inputs.seed);
-        Evaluator { run, row, outer, seed, context, locals: Vec::new(), stack, awaited }
+        Evaluator { run, row, outer, seed, context, locals: Vec::new(), stack, awaited, meter }
     }
 
     /// Computes the values of the row. Returns the memory that calls have added, or `None` if the
@@ -308,6 +334,7 @@ impl<'e, 'c> Evaluator<'e, 'c> {
     /// All arguments are evaluated even if one is suspended, so that their subqueries run together.
     fn call(&mut self, call: &'c Call) -> Evaluated {
         let base = self.stack.len();
+        let mark = self.meter.mark();
         for argument in &call.arguments {
             match self.value(argument) {
                 Ok(value) => self.stack.push(value),
@@ -316,6 +343,7 @@ impl<'e, 'c> Evaluator<'e, 'c> {
             }
         }
         let arguments = &self.stack[base..];
+        self.meter.read(arguments);
         let result = (arguments.len() == call.arguments.len()).then(|| {
             let context = &self.context;
             call.function.call(
@@ -331,7 +359,8 @@ impl<'e, 'c> Evaluator<'e, 'c> {
             {
                 Ok(Datum::Null)
             }
-            result => Ok(result?),
+            Ok(value) => Ok(self.meter.returned(mark, &value).map(|()| value)?),
+            Err(error) => Err(error.into()),
         }
     }
 
@@ -344,10 +373,16 @@ impl<'e, 'c> Evaluator<'e, 'c> {
         let [value, array] = self.both(pair)?;
         let elements = array.parts().unwrap_or_default();
         let Some(cell) = cell.filter(|_| elements.len() > SHORT) else {
+            self.meter.read(std::slice::from_ref(&array));
             return Ok(members::search(&value, elements).into());
         };
-        let members = &self.run.cells[cell].members;
-        let members = members.get_or_init(|| Members::new(elements, self.run.hash_seed()));
+        let cell = &self.run.cells[cell];
+        if cell.members.get().is_none() {
+            let mut memory = self.run.reservation();
+            memory.grow(2 * array.size())?; // each key, and its entry
+            memory.keep_in(cell);
+        }
+        let members = cell.members.get_or_init(|| Members::new(elements, self.run.hash_seed()));
         Ok(members.contain(&value, elements).into())
     }
 
@@ -410,6 +445,7 @@ impl<'e, 'c> Evaluator<'e, 'c> {
         if let Some(answer) = questions.answers.get(&key) {
             return Ok(answer.clone()?);
         }
+        self.meter.kept.grow(key.len())?;
         questions.open.insert(key, subplan.outer.iter().copied().zip(values).collect());
         Err(Stop::Suspended)
     }

@@ -23,6 +23,8 @@ struct Groups<'r> {
     presorted: Vec<u8>,
     /// The groups that no later row can belong to.
     complete: Vec<Group>,
+    /// Their part of `memory`.
+    complete_bytes: usize,
     memory: Reservation<'r>,
 }
 
@@ -54,9 +56,14 @@ impl Run {
                 }
                 let mut complete = std::mem::take(&mut groups.complete).into_iter().peekable();
                 while complete.peek().is_some() {
-                    let rows = complete.by_ref().take(self.batch_rows()).map(Group::finish);
-                    yield Batch::of(of.keys.len() + of.calls.len(), rows.collect::<Result<Vec<_>>>()?);
+                    let mut batch = Batch::new(of.keys.len() + of.calls.len());
+                    for group in complete.by_ref().take(self.batch_rows()) {
+                        batch.push(group.finish(self).await?);
+                    }
+                    self.pause(batch.len()).await;
+                    yield batch;
                 }
+                groups.memory.shrink(std::mem::take(&mut groups.complete_bytes))?;
             }
         })
     }
@@ -64,11 +71,11 @@ impl Run {
     async fn feed(&self, groups: &mut Groups<'_>, batch: &Batch, outer: &Outer) -> Result<()> {
         let mut arguments = Vec::with_capacity(groups.of.calls.len());
         for call in &groups.of.calls {
-            arguments.push(self.evaluate(&call.arguments, batch, outer).await?);
+            arguments.push(self.evaluate_held(&call.arguments, batch, outer).await?);
         }
         let mut key = Vec::new();
         for (index, row) in batch.rows().enumerate() {
-            groups.add(row, arguments.iter().map(|of| of.row(index)), &mut key)?;
+            groups.add(row, arguments.iter().map(|(of, _)| of.row(index)), &mut key)?;
         }
         Ok(())
     }
@@ -80,7 +87,14 @@ impl<'r> Groups<'r> {
         if of.keys.is_empty() {
             open.insert(Vec::new(), Group::new(of, &[]));
         }
-        Groups { of, open, presorted: Vec::new(), complete: Vec::new(), memory: run.reservation() }
+        Groups {
+            of,
+            open,
+            presorted: Vec::new(),
+            complete: Vec::new(),
+            complete_bytes: 0,
+            memory: run.reservation(),
+        }
     }
 
     /// Adds a row, with the arguments of each call. `key` is a buffer.
@@ -94,7 +108,6 @@ impl<'r> Groups<'r> {
         if *key != self.presorted {
             self.presorted.clone_from(key);
             self.close();
-            self.memory.set(0)?;
         }
         write_keys(key, row, &self.of.keys);
         let mut bytes = 0;
@@ -111,6 +124,7 @@ impl<'r> Groups<'r> {
     }
 
     fn close(&mut self) {
+        self.complete_bytes = self.memory.used();
         self.complete.extend(self.open.drain(..).map(|(_, group)| group));
     }
 }
@@ -126,10 +140,10 @@ impl Group {
         Group { keys, states: of.calls.iter().map(State::new).collect() }
     }
 
-    fn finish(self) -> Result<Vec<Datum>> {
+    async fn finish(self, run: &Run) -> Result<Vec<Datum>> {
         let mut row = self.keys;
         for state in self.states {
-            row.push(state.finish()?);
+            row.push(state.finish(run).await?);
         }
         Ok(row)
     }

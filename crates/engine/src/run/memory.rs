@@ -1,7 +1,14 @@
 //! Counts the memory that an operator holds (Q9).
+//!
+//! An operator that keeps rows counts them in full. An operator that passes rows on counts only the
+//! values that it has created, until its consumer asks for the next batch. So a run that waits for
+//! its reader still counts.
 
+use super::pace::{ROW_BYTES, STEP_ROWS};
 use super::{Cell, Run};
 use crate::host::Host;
+use scalar::Datum;
+use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use tables::internal::Result;
 
@@ -16,15 +23,86 @@ pub(super) struct Reservation<'r> {
     taken: usize,
 }
 
+/// The memory and the work of the expressions for one batch.
+pub(super) struct Meter<'r> {
+    /// The results, and the questions and answers of subqueries.
+    pub kept: Reservation<'r>,
+    /// The results of calls that the current row still needs.
+    passing: Reservation<'r>,
+    /// The work that the run has not counted yet, in rows.
+    pub work: usize,
+}
+
 impl Run {
+    pub(super) fn meter(&self) -> Meter<'_> {
+        Meter { kept: self.reservation(), passing: self.reservation(), work: 0 }
+    }
+
     pub(super) fn reservation(&self) -> Reservation<'_> {
         Reservation { host: &*self.host, used: 0, taken: 0 }
+    }
+}
+
+impl Meter<'_> {
+    /// Marks the memory before the arguments of a call are computed.
+    pub fn mark(&self) -> usize {
+        self.passing.used
+    }
+
+    /// Counts the work of reading values.
+    pub fn read(&mut self, values: &[Datum]) {
+        self.work += 1 + values.iter().map(outer_size).sum::<usize>() / ROW_BYTES;
+    }
+
+    /// Replaces what was computed since `mark` by the result of a call.
+    pub fn returned(&mut self, mark: usize, result: &Datum) -> Result<()> {
+        let bytes = own_size(result);
+        self.work += bytes / ROW_BYTES;
+        self.passing.set(mark + bytes)
+    }
+
+    /// Ends a row whose results hold `bytes`. Returns the work for the run to count, if there is
+    /// enough of it.
+    pub fn end_row(&mut self, bytes: usize) -> Result<Option<usize>> {
+        self.passing.set(0)?;
+        self.kept.grow(bytes)?;
+        self.work += 1;
+        Ok((self.work >= STEP_ROWS).then(|| std::mem::take(&mut self.work)))
+    }
+}
+
+/// The bytes of a text, or of the list of an array's elements.
+fn outer_size(value: &Datum) -> usize {
+    match value {
+        Datum::String(text) | Datum::Json(text) => text.len(),
+        Datum::Bytes(bytes) => bytes.len(),
+        Datum::Array(parts) | Datum::Struct(parts) => size_of_val::<[Datum]>(parts),
+        _ => 0,
+    }
+}
+
+/// The memory of a value, without the arrays and structs that it shares with other values.
+pub(super) fn own_size(value: &Datum) -> usize {
+    match value {
+        Datum::Array(parts) | Datum::Struct(parts) if Arc::strong_count(parts) > 1 => 0,
+        Datum::Array(parts) | Datum::Struct(parts) => {
+            outer_size(value) + parts.iter().map(own_size).sum::<usize>()
+        }
+        _ => outer_size(value),
     }
 }
 
 impl Reservation<'_> {
     pub fn grow(&mut self, bytes: usize) -> Result<()> {
         self.set(self.used + bytes)
+    }
+
+    pub fn shrink(&mut self, bytes: usize) -> Result<()> {
+        self.set(self.used - bytes)
+    }
+
+    pub fn used(&self) -> usize {
+        self.used
     }
 
     /// Sets the number of bytes that are in use.

@@ -10,6 +10,7 @@
 //! | `scan`, `decode` | read pages, and decode the columns that are needed |
 //! | `lookup`, `hash` | join |
 //! | `group`, `state`, `sort` | aggregate and sort |
+//! | `memory`, `pace` | count memory and work |
 //! | `window` | computes window functions |
 
 mod batch;
@@ -20,6 +21,7 @@ mod hash;
 mod lookup;
 mod members;
 mod memory;
+mod pace;
 mod scan;
 mod sequences;
 mod sort;
@@ -38,15 +40,12 @@ use futures::{StreamExt, TryStreamExt, future};
 use parking_lot::Mutex;
 use scalar::Datum;
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
+use std::sync::atomic::{AtomicU64, AtomicUsize};
 use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 use tables::internal::Result;
 use tables::{Error, Row};
-
-/// A run lets other tasks work after this many rows (Q10).
-const ROWS_PER_TURN: usize = 8_192;
 
 /// A page of the result ends with the row that reaches this size (Q5).
 const PAGE_BYTES: usize = 1 << 20;
@@ -98,8 +97,7 @@ pub struct Run {
     cells: Box<[Cell]>,
     /// The number of seeds that have been drawn.
     seeds: AtomicU64,
-    /// The rows that it has worked on.
-    work: AtomicUsize,
+    pace: pace::Pace,
     /// The number of spans that have been locked in each table, by the table's id.
     locked: Mutex<BTreeMap<u32, usize>>,
     pub(crate) figures: Mutex<BTreeMap<usize, Figures>>,
@@ -154,15 +152,10 @@ impl Run {
             host,
             inputs,
             seeds: AtomicU64::new(0),
-            work: AtomicUsize::new(0),
+            pace: pace::Pace::default(),
             locked: Mutex::default(),
             figures: Mutex::default(),
         })
-    }
-
-    /// Whether the run has worked so long that it has let other tasks work.
-    pub fn is_long(&self) -> bool {
-        self.work.load(Relaxed) >= ROWS_PER_TURN
     }
 
     /// Returns the result in pages. None is empty.
@@ -174,7 +167,9 @@ impl Run {
             while let Some(batch) = batches.try_next().await? {
                 let mut rows = batch.rows().peekable();
                 while rows.peek().is_some() {
-                    yield self.page(&mut rows, &mut memory)?;
+                    let page = self.page(&mut rows, &mut memory)?;
+                    self.pause(page.len()).await;
+                    yield page;
                 }
             }
         })
@@ -221,8 +216,7 @@ impl Run {
                 self.open(input, outer, start).and_then(filter).boxed()
             }
             Operator::Map { input, values } => {
-                let map = move |batch| self.map(values, batch, outer);
-                self.open(input, outer, start).and_then(map).boxed()
+                self.map(values, self.open(input, outer, start), outer)
             }
             Operator::LookupJoin { kind, left, right } => {
                 self.lookup_join(*kind, left, right, outer, start)
@@ -269,35 +263,22 @@ impl Run {
         }
     }
 
-    /// Counts work, and lets other tasks run after enough of it.
-    async fn pause(&self, rows: usize) {
-        let before = self.work.fetch_add(rows + 1, Relaxed);
-        if before / ROWS_PER_TURN == (before + rows + 1) / ROWS_PER_TURN {
-            return;
-        }
-        let mut has_paused = false;
-        future::poll_fn(|context| {
-            if std::mem::replace(&mut has_paused, true) {
-                return Poll::Ready(());
-            }
-            context.waker().wake_by_ref();
-            Poll::Pending
-        })
-        .await;
-    }
-
     fn batch_rows(&self) -> usize {
         self.plan.settings.batch_rows
     }
 
     fn values<'r>(&'r self, rows: &'r [Vec<Code>], width: usize, outer: &'r Outer) -> Batches<'r> {
-        Box::pin(stream::iter(rows.chunks(self.batch_rows())).then(move |rows| async move {
-            let mut batch = Batch::new(width);
-            for row in rows {
-                batch.push(self.constants(row, outer).await?);
+        Box::pin(try_stream! {
+            for rows in rows.chunks(self.batch_rows()) {
+                let mut batch = Batch::new(width);
+                let mut memory = self.reservation();
+                for row in rows {
+                    batch.push(self.constants(row, outer).await?);
+                    memory.grow(batch::size(batch.row(batch.len() - 1)))?;
+                }
+                yield batch;
             }
-            Ok(batch)
-        }))
+        })
     }
 
     fn given(&self, width: usize) -> Batches<'_> {
@@ -321,6 +302,8 @@ impl Run {
     fn unnest<'r>(&'r self, array: &'r Code, outer: &'r Outer) -> Batches<'r> {
         Box::pin(try_stream! {
             let array = self.constant(array, outer).await?;
+            let mut memory = self.reservation();
+            memory.grow(memory::own_size(&array))?;
             let mut offsets = 0_i64..;
             for part in array.parts().unwrap_or_default().chunks(self.batch_rows()) {
                 self.pause(part.len()).await;
@@ -336,9 +319,19 @@ impl Run {
         Ok(batch)
     }
 
-    async fn map(&self, values: &[Code], batch: Batch, outer: &Outer) -> Result<Batch> {
-        let added = self.evaluate(values, &batch, outer).await?;
-        Ok(batch.beside(added))
+    /// The added values count until the consumer asks for the next batch.
+    fn map<'r>(
+        &'r self,
+        values: &'r [Code],
+        mut input: Batches<'r>,
+        outer: &'r Outer,
+    ) -> Batches<'r> {
+        Box::pin(try_stream! {
+            while let Some(batch) = input.try_next().await? {
+                let (added, _memory) = self.evaluate_held(values, &batch, outer).await?;
+                yield batch.beside(added);
+            }
+        })
     }
 
     fn limit<'r>(

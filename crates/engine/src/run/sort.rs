@@ -71,19 +71,21 @@ impl Run {
             while !is_done {
                 let batch = batches.try_next().await?;
                 is_done = batch.is_none();
-                let known = held.len();
-                held.extend(batch.iter().flat_map(Batch::rows).map(|row| (sort_key(row, &of.keys), row.to_vec())));
-                memory.grow(held[known..].iter().map(size_of_keyed).sum())?;
+                for row in batch.iter().flat_map(Batch::rows) {
+                    let keyed = (sort_key(row, &of.keys), row.to_vec());
+                    memory.grow(size_of_keyed(&keyed))?;
+                    held.push(keyed);
+                }
                 let mut complete = if is_done { std::mem::take(&mut held) } else { of.take_complete(&mut held) };
                 let is_pruned = held.len() / 2 > limit.max(self.batch_rows());
                 if is_pruned {
-                    sort(&mut held);
+                    self.sort_keyed(&mut held).await;
                     held.truncate(limit);
                 }
                 if !is_done && (is_pruned || !complete.is_empty()) {
                     memory.set(held.iter().map(size_of_keyed).sum())?;
                 }
-                sort(&mut complete);
+                self.sort_keyed(&mut complete).await;
                 complete.truncate(limit);
                 let mut rows = complete.into_iter().map(|(_, row)| row).peekable();
                 while rows.peek().is_some() {

@@ -4,6 +4,7 @@
 //! FILTER ─ HAVING MAX ─ IGNORE NULLS ─ DISTINCT ─ ORDER BY ─ LIMIT ─ function
 //! ```
 
+use super::Run;
 use super::hash::ENTRY_BYTES;
 use super::sort::{Keyed, size_of_keyed, sort, sort_key};
 use crate::plan::node::Accumulation;
@@ -90,11 +91,13 @@ impl State {
         order.is_eq()
     }
 
-    pub fn finish(mut self) -> Result<Datum> {
+    pub async fn finish(mut self, run: &Run) -> Result<Datum> {
         if let Some(mut clauses) = self.clauses {
-            clauses.keep_first();
-            for (_, arguments) in &clauses.held {
-                self.accumulator.add(arguments)?;
+            run.sort_keyed(&mut clauses.held).await;
+            for (_, arguments) in clauses.held.into_iter().take(clauses.limit.unwrap_or(usize::MAX))
+            {
+                self.accumulator.add(&arguments)?;
+                run.pause(0).await;
             }
         }
         self.accumulator.result()

@@ -32,7 +32,9 @@ pub struct Usage {
     pub requests: usize,
     pub locks: Vec<(KeyRange, LockMode)>,
     /// The memory that it has not given back, in bytes.
-    reserved: usize,
+    pub reserved: usize,
+    /// The most memory that it has had.
+    pub peak: usize,
 }
 
 #[derive(Default)]
@@ -82,6 +84,13 @@ impl Statement {
         let usage: Usage = std::mem::take(&mut usage.lock().unwrap());
         assert_eq!(usage.reserved, 0, "a run gives all its memory back");
         Ok((rows?, usage))
+    }
+
+    /// Prepares a run without tables, for a caller that polls it.
+    pub fn begin(&self) -> Result<(Arc<Run>, Arc<Mutex<Usage>>)> {
+        let host = Recorder::default();
+        let usage = host.usage.clone();
+        Ok((self.start(Settings::default(), host)?, usage))
     }
 
     /// Returns the plan, as `EXPLAIN` prints it.
@@ -165,7 +174,9 @@ impl Host for Recorder {
     }
 
     fn reserve(&self, bytes: usize) -> Result<()> {
-        self.usage.lock().unwrap().reserved += bytes;
+        let mut usage = self.usage.lock().unwrap();
+        usage.reserved += bytes;
+        usage.peak = usage.peak.max(usage.reserved);
         Ok(())
     }
 

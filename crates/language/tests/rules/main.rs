@@ -2,6 +2,7 @@
 //! explains the checks.
 
 mod answers;
+mod bounds;
 mod conditions;
 mod costs;
 mod database;

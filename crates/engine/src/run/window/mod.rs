@@ -34,6 +34,7 @@ impl Run {
             let mut memory = self.reservation();
             let mut held = Batch::new(input.columns.len());
             let mut out = Batch::new(input.columns.len() + window.calls.len());
+            let mut out_bytes = 0;
             let mut is_done = false;
             while !is_done {
                 let batch = batches.try_next().await?;
@@ -45,7 +46,8 @@ impl Run {
                     if held.len() > 0 && !row.is_some_and(|row| agree(held.row(0), row, &keys)) {
                         let partition = Partition::new(held.take(), input, &window.order)?;
                         let mut pass = Pass::new(self, &partition, window)?;
-                        while pass.fill(&mut out).await? {
+                        while pass.fill(&mut out, &mut out_bytes).await? {
+                            out_bytes = 0;
                             yield out.take();
                         }
                         memory.set(0)?;
@@ -55,6 +57,7 @@ impl Run {
                         held.push(row.iter().cloned());
                     }
                 }
+                out_bytes = 0;
                 yield out.take();
             }
         })
@@ -76,17 +79,17 @@ impl<'p> Pass<'p> {
     }
 
     /// Adds the next rows with their results. Returns true if it stops because `out` is full.
-    async fn fill(&mut self, out: &mut Batch) -> Result<bool> {
+    /// `bytes` is the size of the results in `out`.
+    async fn fill(&mut self, out: &mut Batch, bytes: &mut usize) -> Result<bool> {
         let mut results = Vec::with_capacity(self.calls.len());
-        let mut bytes = 0;
         while self.next < self.partition.len() {
-            if out.len() >= self.run.batch_rows() || bytes >= PAGE_BYTES {
+            if out.len() >= self.run.batch_rows() || *bytes >= PAGE_BYTES {
                 return Ok(true);
             }
             for call in &mut self.calls {
                 results.push(call.value(self.next).await?);
             }
-            bytes += size(&results);
+            *bytes += size(&results);
             out.push(self.partition.row(self.next).iter().cloned().chain(results.drain(..)));
             self.next += 1;
             self.run.pause(0).await;
