@@ -6,7 +6,7 @@
 //!   on_thread_park ──────────────────────── ProgramWorld::turn ◄──┘
 //! ```
 //!
-//! The program, DataFusion and the databases' background tasks run on a single-threaded tokio
+//! The program, its queries and the databases' background tasks run on a single-threaded tokio
 //! runtime. When no task can make progress, the runtime would normally park the thread. Instead,
 //! the simulated world handles its next event, which may be a response for one of the tasks. As a
 //! result, sleeping takes no real time, and the same seed produces the same events.
@@ -74,7 +74,7 @@ impl Builder {
     /// Other clocks measure real time, and are rejected.
     pub fn simulated(mut self, seed: u64) -> Simulation {
         self.replicas.get_or_insert(REPLICAS_DEFAULT);
-        Simulation { universe: self, seed, time_limit: TIME_LIMIT_DEFAULT }
+        Simulation { universe: self, seed, time_limit: TIME_LIMIT_DEFAULT, is_traced: false }
     }
 }
 
@@ -86,6 +86,7 @@ pub struct Simulation {
     universe: Builder,
     seed: u64,
     time_limit: Duration,
+    is_traced: bool,
 }
 
 /// The result of a run.
@@ -127,6 +128,12 @@ impl Simulation {
     pub fn time_limit(mut self, limit: Duration) -> Simulation {
         self.time_limit = limit;
         self
+    }
+
+    /// Chooses whether the run prints one line for each event.
+    #[doc(hidden)]
+    pub fn traced(self, is_traced: bool) -> Simulation {
+        Simulation { is_traced, ..self }
     }
 
     /// Runs a program in the universe, on this thread. The program can spawn tasks with
@@ -184,8 +191,12 @@ impl Simulation {
             ..Options::program(description.replicas, description.groups)
         };
         let world = ProgramWorld::new(self.seed, options, &self.universe.clocks);
+        let mut world = world.map_err(OpenError::Invalid)?;
+        if self.is_traced {
+            world.print_trace();
+        }
         Ok(Processes {
-            world: Arc::new(Mutex::new(world.map_err(OpenError::Invalid)?)),
+            world: Arc::new(Mutex::new(world)),
             seed: self.seed,
             retention: Duration::from_secs(description.retention_s),
             faults: Faults::default(),
@@ -288,6 +299,12 @@ impl SimulatedUniverse {
     /// Returns the simulated time since the start.
     pub fn elapsed(&self) -> Duration {
         elapsed(&self.processes.world.lock())
+    }
+
+    /// Counts the transfers of leadership that the faults have asked for.
+    #[doc(hidden)]
+    pub fn operator_counts(&self) -> sim::operator::Done {
+        self.processes.world.lock().operator_counts()
     }
 
     /// Ends the faults, checks the run for violations and anomalies, and returns its result.

@@ -37,8 +37,9 @@
 //! - [`run`]: runs many seeds in parallel. [`tally`]: counters. [`trace`]: the trace notation.
 //!
 //! ## What is absent, on purpose
-//! The world does not simulate full disks, or network cuts between clients and servers. Only
-//! programs use SQL. Clock errors exceed their bound only in the laboratory and for programs, never
+//! The world does not simulate full disks, or network cuts between clients and servers. This crate
+//! runs no SQL: the scenario `sql` is a [`program`] in the crate `meridian-check`.
+//! Clock errors exceed their bound only in the laboratory and for programs, never
 //! in scenarios.
 
 pub use ::history;

@@ -111,6 +111,18 @@ pub fn many(
     violations_max: usize,
     on_progress: &(dyn Fn(u64, Option<&Violation>) -> bool + Sync),
 ) -> Summary {
+    many_of(&|seed| one(scenario, seed, false), seeds, threads, violations_max, on_progress)
+}
+
+/// Like [`many`], for a scenario of another crate. `run` runs one seed.
+#[doc(hidden)]
+pub fn many_of(
+    run: &(dyn Fn(u64) -> Result<Report, Violation> + Sync),
+    seeds: Range<u64>,
+    threads: usize,
+    violations_max: usize,
+    on_progress: &(dyn Fn(u64, Option<&Violation>) -> bool + Sync),
+) -> Summary {
     let next = AtomicU64::new(seeds.start);
     let stop = AtomicBool::new(false);
     let summary = Mutex::new(Summary::default());
@@ -120,7 +132,7 @@ pub fn many(
             if seed >= seeds.end {
                 return;
             }
-            let result = one(scenario, seed, false);
+            let result = run(seed);
             let mut summary = summary.lock();
             summary.seeds += 1;
             let go_on = on_progress(summary.seeds, result.as_ref().err());

@@ -321,6 +321,11 @@ impl World {
         self.queue.insert((self.now_ns() + after_ns, self.sequence), action);
     }
 
+    /// Prints the rest of the trace.
+    pub(crate) fn print_trace(&mut self) {
+        self.trace = true;
+    }
+
     /// Adds a line to the trace and to its hash.
     pub(crate) fn note(&mut self, line: impl FnOnce() -> String) {
         let line = line();

@@ -41,8 +41,7 @@ async fn transfer(db: &Database, from: i64, to: i64) -> Result<(), SqlError> {
     moved.await.map(drop)
 }
 
-/// Returns each owner's total units. The query uses a join, so that DataFusion has more than a scan
-/// to plan.
+/// Returns each owner's total units.
 async fn sums(db: &Arc<Database>) -> Result<Vec<(String, i64)>, SqlError> {
     let sums = "SELECT a.owner, SUM(b.units) FROM accounts a JOIN accounts b USING (id)
                 GROUP BY a.owner ORDER BY a.owner";

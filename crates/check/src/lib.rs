@@ -10,6 +10,8 @@
 //! | [`indexes`] | a universe that is in use | the tables of the indexes |
 //! | [`queries`], [`schemas`], [`statements`], [`values`] | a range of seeds, in a temporary universe | `sql::check` |
 //!
+//! [`simulation`] is the exception: it is the scenario `sql` of `meridian sim`.
+//!
 //! This crate is a part of the `meridian` command, and offers no API to programs.
 
 #[macro_use]
@@ -22,5 +24,6 @@ pub mod queries;
 pub mod replicas;
 pub mod schemas;
 mod seeds;
+pub mod simulation;
 pub mod statements;
 pub mod values;

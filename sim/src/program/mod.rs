@@ -23,7 +23,7 @@ pub use port::Port;
 pub use rows::NamedCatalog;
 
 use crate::history::{Checker, Story, Violation};
-use crate::operator::{Desk, Operator, Orders};
+use crate::operator::{Desk, Done, Operator, Orders};
 use crate::options::Options;
 use crate::run::guarded;
 use crate::world::{World, stream};
@@ -85,6 +85,8 @@ pub struct ProgramWorld {
     notes: Arc<Mutex<Notes>>,
     /// The orders for the operator, which transfers leadership.
     desk: Desk,
+    /// What the operators have done.
+    done: Arc<Mutex<Done>>,
     /// Whether the next call to `turn` ends the faults.
     heals: bool,
 }
@@ -115,6 +117,7 @@ impl ProgramWorld {
             clients: 0,
             notes: Arc::default(),
             desk: Desk::default(),
+            done: Arc::default(),
             heals: false,
         })
     }
@@ -163,7 +166,7 @@ impl ProgramWorld {
         if !leader_move_every.is_zero() {
             self.desk = Desk::default();
             let desk = self.desk.clone();
-            let done = Arc::default();
+            let done = self.done.clone();
             let operator = Operator::new(&mut self.world, self.seed, Vec::new(), desk, done);
             self.world.spawn(operator.work().boxed());
         }
@@ -178,6 +181,18 @@ impl ProgramWorld {
     /// Returns the world, so that the caller can read its counters.
     pub fn world(&self) -> &World {
         &self.world
+    }
+
+    /// Prints one line for each further event.
+    #[doc(hidden)]
+    pub fn print_trace(&mut self) {
+        self.world.print_trace();
+    }
+
+    /// Counts the transfers of leadership that the faults have asked for.
+    #[doc(hidden)]
+    pub fn operator_counts(&self) -> Done {
+        *self.done.lock()
     }
 
     /// The servers' first rule violation. Returns `None` if a server's clock was wrong, because

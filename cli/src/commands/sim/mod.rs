@@ -1,16 +1,18 @@
 //! `meridian sim`: runs simulated clusters, with one seed or many, in one scenario or all.
 
 mod print;
+mod scenario;
 
 use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
 use meridian_command::exit::Exit;
 use print::ScenarioResult;
 use proto::plant::{self, Plant};
+use scenario::AnyScenario;
 use sim::history::Violation;
 use sim::plants::{CONTROLS, SEEDS};
 use sim::run::{self, Summary};
-use sim::scenario::{self, Scenario};
+use sim::scenario::Scenario;
 use std::io::IsTerminal;
 use std::ops::Range;
 use std::time::Instant;
@@ -90,6 +92,9 @@ pub enum Command {
     /// Upgrade all servers one by one, under load; a command that needs the new version must be
     /// refused until every server runs it, and must work afterwards.
     Upgrade(Arguments),
+    /// Run joins, subqueries and changes in SQL while servers crash and ranges move; every answer
+    /// must equal that of a simple model.
+    Sql(Arguments),
     /// List the faults that can be planted, and the checker that must find each.
     #[command(name = "plants", long_flag = "list-plants")]
     ListPlants,
@@ -143,29 +148,31 @@ const VIOLATIONS_MAX: usize = 3;
 /// # Errors
 /// A guarantee was violated, or the build cannot plant faults.
 pub fn run(command: Command) -> Result<(), Exit> {
-    let (scenarios, arguments): (&[Scenario], _) = match command {
-        Command::All(arguments) => (&Scenario::ALL, arguments),
-        Command::Bank(arguments) => (&[Scenario::Bank], arguments),
-        Command::Paxos(arguments) => (&[Scenario::Paxos], arguments),
-        Command::Membership(arguments) => (&[Scenario::Membership], arguments),
-        Command::ListAppend(arguments) => (&[Scenario::ListAppend], arguments),
-        Command::LongFork(arguments) => (&[Scenario::LongFork], arguments),
-        Command::CausalReverse(arguments) => (&[Scenario::CausalReverse], arguments),
-        Command::WriteSkew(arguments) => (&[Scenario::WriteSkew], arguments),
-        Command::FollowerReads(arguments) => (&[Scenario::FollowerReads], arguments),
-        Command::HotRow(arguments) => (&[Scenario::HotRow], arguments),
-        Command::CoordinatorCrash(arguments) => (&[Scenario::CoordinatorCrash], arguments),
-        Command::ParticipantCrash(arguments) => (&[Scenario::ParticipantCrash], arguments),
-        Command::ClientCrash(arguments) => (&[Scenario::ClientCrash], arguments),
-        Command::Movedir(arguments) => (&[Scenario::Movedir], arguments),
-        Command::SplitMerge(arguments) => (&[Scenario::SplitMerge], arguments),
-        Command::Gc(arguments) => (&[Scenario::Gc], arguments),
-        Command::Placement(arguments) => (&[Scenario::Placement], arguments),
-        Command::Schema(arguments) => (&[Scenario::Schema], arguments),
-        Command::Databases(arguments) => (&[Scenario::Databases], arguments),
-        Command::References(arguments) => (&[Scenario::References], arguments),
-        Command::Events(arguments) => (&[Scenario::Events], arguments),
-        Command::Upgrade(arguments) => (&[Scenario::Upgrade], arguments),
+    let only = |scenario| vec![AnyScenario::Keys(scenario)];
+    let (scenarios, arguments) = match command {
+        Command::All(arguments) => (AnyScenario::all(), arguments),
+        Command::Bank(arguments) => (only(Scenario::Bank), arguments),
+        Command::Paxos(arguments) => (only(Scenario::Paxos), arguments),
+        Command::Membership(arguments) => (only(Scenario::Membership), arguments),
+        Command::ListAppend(arguments) => (only(Scenario::ListAppend), arguments),
+        Command::LongFork(arguments) => (only(Scenario::LongFork), arguments),
+        Command::CausalReverse(arguments) => (only(Scenario::CausalReverse), arguments),
+        Command::WriteSkew(arguments) => (only(Scenario::WriteSkew), arguments),
+        Command::FollowerReads(arguments) => (only(Scenario::FollowerReads), arguments),
+        Command::HotRow(arguments) => (only(Scenario::HotRow), arguments),
+        Command::CoordinatorCrash(arguments) => (only(Scenario::CoordinatorCrash), arguments),
+        Command::ParticipantCrash(arguments) => (only(Scenario::ParticipantCrash), arguments),
+        Command::ClientCrash(arguments) => (only(Scenario::ClientCrash), arguments),
+        Command::Movedir(arguments) => (only(Scenario::Movedir), arguments),
+        Command::SplitMerge(arguments) => (only(Scenario::SplitMerge), arguments),
+        Command::Gc(arguments) => (only(Scenario::Gc), arguments),
+        Command::Placement(arguments) => (only(Scenario::Placement), arguments),
+        Command::Schema(arguments) => (only(Scenario::Schema), arguments),
+        Command::Databases(arguments) => (only(Scenario::Databases), arguments),
+        Command::References(arguments) => (only(Scenario::References), arguments),
+        Command::Events(arguments) => (only(Scenario::Events), arguments),
+        Command::Upgrade(arguments) => (only(Scenario::Upgrade), arguments),
+        Command::Sql(arguments) => (vec![AnyScenario::Sql], arguments),
         Command::ListPlants => {
             list_plants();
             return Ok(());
@@ -179,7 +186,7 @@ pub fn run(command: Command) -> Result<(), Exit> {
     }
     match arguments.seed {
         Some(seed) => scenarios.iter().try_for_each(|scenario| one(*scenario, seed, &arguments)),
-        None => many(scenarios, &arguments),
+        None => many(&scenarios, &arguments),
     }
 }
 
@@ -214,10 +221,10 @@ fn plant_fault(fault: Plant) -> Result<(), Exit> {
     )))
 }
 
-fn one(scenario: Scenario, seed: u64, arguments: &Arguments) -> Result<(), Exit> {
+fn one(scenario: AnyScenario, seed: u64, arguments: &Arguments) -> Result<(), Exit> {
     if !arguments.trace && !arguments.json {
         // When tracing, the run prints its own options.
-        println!("seed {seed}: {}", scenario::options(scenario, seed));
+        println!("seed {seed}: {}", scenario.options(seed));
     }
     let began = Instant::now();
     let mut done = ScenarioResult {
@@ -225,7 +232,7 @@ fn one(scenario: Scenario, seed: u64, arguments: &Arguments) -> Result<(), Exit>
         summary: Summary { seeds: 1, ..Summary::default() },
         seconds: 0.0,
     };
-    let result = run::one(scenario, seed, arguments.trace);
+    let result = scenario.run(seed, arguments.trace);
     done.seconds = began.elapsed().as_secs_f64();
     match result {
         Ok(report) => {
@@ -250,7 +257,7 @@ fn one(scenario: Scenario, seed: u64, arguments: &Arguments) -> Result<(), Exit>
     }
 }
 
-fn many(scenarios: &[Scenario], arguments: &Arguments) -> Result<(), Exit> {
+fn many(scenarios: &[AnyScenario], arguments: &Arguments) -> Result<(), Exit> {
     let seeds = arguments.seeds.clone();
     let threads = arguments.threads.map_or_else(
         || std::thread::available_parallelism().map_or(1, |cores| cores.get()),
@@ -266,7 +273,8 @@ fn many(scenarios: &[Scenario], arguments: &Arguments) -> Result<(), Exit> {
             bar.set_position(index * count + done);
             true
         };
-        let summary = run::many(*scenario, seeds.clone(), threads, VIOLATIONS_MAX, &on_progress);
+        let run = |seed| scenario.run(seed, false);
+        let summary = run::many_of(&run, seeds.clone(), threads, VIOLATIONS_MAX, &on_progress);
         let done =
             ScenarioResult { scenario: *scenario, summary, seconds: began.elapsed().as_secs_f64() };
         match (arguments.json, scenarios.len()) {
@@ -340,8 +348,8 @@ mod tests {
     #[test]
     fn every_scenario_is_a_command() {
         let command = <Command as clap::Subcommand>::augment_subcommands(clap::Command::new("sim"));
-        for scenario in Scenario::ALL {
-            assert!(command.find_subcommand(scenario.name()).is_some(), "{scenario}");
+        for name in AnyScenario::all().into_iter().map(AnyScenario::name) {
+            assert!(command.find_subcommand(name).is_some(), "{name}");
         }
         assert!(command.find_subcommand("all").is_some());
     }

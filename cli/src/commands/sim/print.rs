@@ -1,16 +1,16 @@
 //! Output for `meridian sim`: details for one scenario, a table for several, or JSON.
 
+use super::scenario::AnyScenario;
 use proto::plant::Plant;
 use serde_json::{Map, Value, json};
 use sim::crash_points::Point;
 use sim::history::Violation;
 use sim::run::Summary;
-use sim::scenario::{self, Scenario};
 use sim::tally::{Fault, FaultCount};
 
 /// The results of one scenario.
 pub struct ScenarioResult {
-    pub scenario: Scenario,
+    pub scenario: AnyScenario,
     pub summary: Summary,
     pub seconds: f64,
 }
@@ -41,6 +41,9 @@ pub fn summary(ScenarioResult { summary, seconds, .. }: &ScenarioResult) {
         "memberships     {} changes completed, {} cancelled",
         operator.changes, operator.changes_given_up
     );
+    if operator.moves > 0 {
+        println!("moves           {} ranges of keys", operator.moves);
+    }
     println!("catching up     {} snapshots installed", tally.snapshots_installed);
     faults(summary.faults());
     points(&[summary]);
@@ -130,16 +133,17 @@ pub fn totals(all: &[ScenarioResult]) {
 }
 
 /// Prints a violation, and the command that reproduces it.
-pub fn violation(scenario: Scenario, seed: u64, violation: &Violation, plant: Option<Plant>) {
+pub fn violation(scenario: AnyScenario, seed: u64, violation: &Violation, plant: Option<Plant>) {
     let plant = plant.map(|fault| format!(" --plant {}", fault.name()));
     println!();
     println!("VIOLATION in seed {seed}");
     println!("  checker   {}", violation.checker);
     println!("  rule      {}", violation.rule);
     println!("  seen      {}", violation.what.replace('\n', "\n            "));
-    println!("  options   {}", scenario::options(scenario, seed));
+    println!("  options   {}", scenario.options(seed));
     println!(
-        "  again     meridian sim {scenario} --seed {seed} --trace{}",
+        "  again     meridian sim {} --seed {seed} --trace{}",
+        scenario.name(),
         plant.unwrap_or_default()
     );
 }
@@ -162,7 +166,7 @@ pub fn json(ScenarioResult { scenario, summary, seconds }: &ScenarioResult) -> V
                 "checker": violation.checker,
                 "rule": violation.rule,
                 "seen": violation.what,
-                "options": scenario::options(*scenario, *seed).to_string(),
+                "options": scenario.options(*seed),
             })
         })
         .collect();

@@ -1,0 +1,192 @@
+//! `meridian sim sql`: runs the production SQL layer on simulated servers.
+//!
+//! Several processes run transactions and snapshots of random `statements`, while servers crash,
+//! leaders change, and ranges of the tables and of the index move between groups. Each process
+//! records its answers and their timestamp. At the end, the `model` runs the same statements in
+//! the order of the timestamps, and must give the same answers.
+//!
+//! | checker | checks |
+//! |---|---|
+//! | `model` | every answer and every count of changed rows equals the model's (X1, O1) |
+//! | `conservation` | the sum of all accounts is constant (X6) |
+//! | `statements` | a statement fails only in ways that a fault explains |
+//! | `history` | the reads and writes of keys are strictly serializable |
+//! | `servers`, `progress` | the servers keep their rules, and all processes finish (P8) |
+//!
+//! The scenario is here and not in `sim`, so that the simulator builds without SQL.
+
+mod model;
+mod process;
+mod statements;
+
+use client::{FaultRates, SimulatedUniverse, SimulationError, Universe};
+use futures::future::{Either, select, try_join_all};
+use process::{Journal, Process, failed};
+use rand::Rng;
+use rand::rngs::SmallRng;
+use sim::history::Violation;
+use sim::operator::Done;
+use sim::options::Options;
+use sim::run::guarded;
+use sim::scenario::Report;
+use sim::world::stream;
+use std::fmt;
+use std::pin::pin;
+use std::time::Duration;
+
+/// The scenario's name on the command line.
+pub const NAME: &str = "sql";
+
+const NODES: u32 = 3;
+const GROUPS: u32 = 3;
+
+/// The numbers of the random streams. The world uses the lower ones.
+const SETUP_STREAM: u64 = 100;
+const FIRST_PROCESS_STREAM: u64 = 101;
+
+/// What a seed has chosen for its run.
+#[derive(Clone, Copy, Debug)]
+pub struct Setup {
+    faults: FaultRates,
+    move_every: Duration,
+    processes: u64,
+    /// The number of transactions and snapshots of each process.
+    turns: u32,
+    /// The longest pause between two turns.
+    pause: Duration,
+}
+
+impl Setup {
+    /// Draws the setup of a seed.
+    pub fn draw(seed: u64) -> Setup {
+        let rng = &mut stream(seed, SETUP_STREAM);
+        let faults = FaultRates {
+            loss: pick(rng, &[0.0, 0.005, 0.02]),
+            crash_every: Duration::from_millis(pick(rng, &[700, 2_000])),
+            cut_every: Duration::from_millis(pick(rng, &[0, 2_000])),
+            leader_move_every: Duration::from_millis(pick(rng, &[0, 100, 400])),
+        };
+        Setup {
+            faults,
+            move_every: Duration::from_millis(pick(rng, &[20, 100, 400])),
+            processes: rng.random_range(2..=4),
+            turns: rng.random_range(8..=16),
+            pause: Duration::from_millis(pick(rng, &[5, 50, 200])),
+        }
+    }
+}
+
+impl fmt::Display for Setup {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{NODES} nodes, {GROUPS} groups, loss {}", self.faults.loss)?;
+        let periods = [
+            ("crash", self.faults.crash_every),
+            ("cut", self.faults.cut_every),
+            ("transfer", self.faults.leader_move_every),
+            ("move of keys", self.move_every),
+        ];
+        for (fault, period) in periods.iter().filter(|(_, period)| !period.is_zero()) {
+            write!(f, ", {fault} every {} ms", period.as_millis())?;
+        }
+        let pause_ms = self.pause.as_millis();
+        write!(f, ", {} processes × {}, pauses to {pause_ms} ms", self.processes, self.turns)
+    }
+}
+
+fn pick<T: Copy>(rng: &mut SmallRng, of: &[T]) -> T {
+    of[rng.random_range(0..of.len())]
+}
+
+/// Runs one seed. With `trace`, prints one line for each event.
+///
+/// # Errors
+/// The first violation.
+pub fn run(seed: u64, trace: bool) -> Result<Report, Violation> {
+    let setup = Setup::draw(seed);
+    if trace {
+        println!("seed {seed}: {setup}");
+    }
+    let journal = &Journal::default();
+    let universe = Universe::builder().replicas(NODES).groups(GROUPS);
+    let simulation = universe.simulated(seed).traced(trace);
+    let run = guarded(|| {
+        simulation.run(|universe| play(universe, seed, setup, journal)).map_err(as_violation)
+    })?;
+    let operator = run.value?;
+    let mut entries = journal.entries.take();
+    model::check(&mut entries)?;
+    if let Some(story) = run.anomalies.first() {
+        return Err(Violation::new("history", story.anomaly.rule(), story.to_string()));
+    }
+    let snapshots = entries.iter().filter(|entry| entry.is_snapshot).count();
+    Ok(Report {
+        options: Options::program(NODES, GROUPS),
+        trace_hash: run.trace_hash,
+        tally: run.tally,
+        operator,
+        committed: entries.len() - snapshots,
+        snapshots,
+        unknown: journal.unknown.get(),
+    })
+}
+
+/// Runs the processes under faults, and then reads all rows without faults.
+async fn play(
+    universe: SimulatedUniverse,
+    seed: u64,
+    setup: Setup,
+    journal: &Journal,
+) -> Result<Done, Violation> {
+    let process = |database, number| {
+        Process::new(database, stream(seed, FIRST_PROCESS_STREAM + number), journal)
+    };
+    let mut first = process(universe.database(), 0);
+    first.create_tables().await?;
+    let mut others = Vec::new();
+    for number in 1..=setup.processes {
+        let database = universe.connect().await;
+        others.push(process(database.map_err(|error| failed("a connection", &error))?, number));
+    }
+    universe.begin_faults(setup.faults);
+    let work = try_join_all(others.iter_mut().map(|process| process.work(&setup)));
+    // The end of the work abandons a move, wherever it is.
+    match select(pin!(work), pin!(first.move_ranges(setup.move_every))).await {
+        Either::Left((worked, _)) => drop(worked?),
+        Either::Right((never, _)) => match never? {},
+    }
+    universe.end_faults();
+    first.audit().await?;
+    Ok(Done { moves: journal.moves.get(), ..universe.operator_counts() })
+}
+
+fn as_violation(error: SimulationError) -> Violation {
+    match error {
+        SimulationError::Endless(_) => Violation::new("progress", "P8", error.to_string()),
+        _ => Violation::new("servers", "?", error.to_string()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use sim::run::Summary;
+
+    #[test]
+    fn a_seed_repeats_its_trace() {
+        let trace = |seed| run(seed, false).map(|report| report.trace_hash);
+        let first = trace(7).unwrap();
+        assert_eq!(trace(7), Ok(first));
+        assert_ne!(trace(8).unwrap(), first);
+    }
+
+    #[test]
+    fn answers_equal_the_model_under_faults() {
+        let mut all = Summary::default();
+        for seed in 0..6 {
+            all.add(&run(seed, false).unwrap_or_else(|found| panic!("seed {seed}: {found}")));
+        }
+        let crashes = all.faults().of(sim::tally::Fault::Crash);
+        let counts = [all.committed, all.snapshots, all.operator.moves, crashes];
+        assert!(counts.iter().all(|count| *count > 0), "{counts:?}");
+    }
+}
