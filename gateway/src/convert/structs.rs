@@ -27,7 +27,10 @@ pub(crate) fn read_params(
         let value = match (declared, own) {
             (Some(declared), Some(own)) => read(value, &own, declared),
             _ => {
+                // A place such as `ABS(@p)` takes a float too, and an INT64 is sent as a string.
+                let is_float = matches!(value.kind, Some(Kind::NumberValue(_)));
                 let known = known.get(&lower).copied().flatten();
+                let known = known.filter(|of| !(is_float && *of == sql::Type::Int64));
                 convert::read(value, &known.unwrap_or_else(|| convert::guessed(value)))
             }
         };

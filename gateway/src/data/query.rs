@@ -175,10 +175,11 @@ impl Statement {
             let of = declared.get(name).map(convert::read_type).transpose()?;
             is_declared &= of.flatten().is_some();
         }
+        let types = structs::declared_types(declared)?;
         let mut known = BTreeMap::new();
         let mut undeclared = None;
         if (!is_declared || is_plan) && sql.contains('@') {
-            known = session.database.infer_parameters(&parsed).await;
+            known = session.database.infer_parameters(&parsed, &types).await;
             let types =
                 known.iter().map(|(name, of)| Field::new(name, of.unwrap_or(sql::Type::Int64)));
             undeclared = Some(convert::struct_message(&types.collect::<Vec<Field>>()));
@@ -192,7 +193,7 @@ impl Statement {
             }
         }
         let protos = protos::selected(&parsed, declared);
-        let parsed = parsed.typed(&structs::declared_types(declared)?, &params);
+        let parsed = parsed.typed(&types, &params);
         let mode = QueryMode::Normal;
         let change = Change::default();
         Ok(Statement { parsed, params, undeclared, protos, mode, change, tags: Tags::default() })

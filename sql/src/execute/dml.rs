@@ -1,7 +1,7 @@
 //! Runs `INSERT`, `UPDATE` and `DELETE`. A search returns the rows to change and their new values.
 //! It ends before the first write, so a statement never sees its own writes (B10).
 
-pub(crate) mod columns;
+pub(super) mod columns;
 mod conflict;
 pub(super) mod search;
 mod size;
@@ -171,7 +171,7 @@ impl<'c> Change<'c> {
         let resolution = self
             .parsed
             .conflict()
-            .map(|clause| Resolution::new(self, table, clause))
+            .map(|clause| Resolution::new(self.statement(), table, clause))
             .transpose()?;
         let mut writer = self.writer();
         if returned.is_some() {

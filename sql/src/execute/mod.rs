@@ -13,6 +13,7 @@ pub(crate) mod ddl;
 pub(crate) mod dml;
 mod locate;
 pub(crate) mod manual_transaction;
+mod parameters;
 mod partitioned;
 pub(crate) mod placement;
 pub(crate) mod prepared;

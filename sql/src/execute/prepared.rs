@@ -3,17 +3,18 @@
 use super::database::Database;
 use super::dml::search::Statement;
 use super::locate::locate;
+use super::parameters;
 use super::session::Session;
 use super::transaction::{ReadOnlyTransaction, Transaction};
+use crate::query::Params;
 use crate::query::parsed::{Parsed, StatementKind};
 use crate::query::result::ResultSet;
-use crate::query::{Params, parameters};
 use futures::future::BoxFuture;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 use tables::internal::Result;
-use tables::{Code, ErrorKind, Field, Type, Value};
+use tables::{Field, Type, Value};
 
 /// A statement from [`Database::prepare`]. Sessions and transactions [`run`](Session::run) it any
 /// number of times. Each run uses the schema of its transaction.
@@ -84,7 +85,7 @@ impl Database {
                 found.unwrap_or_else(|| Field::new(&name, inferred.unwrap_or(Type::Int64)))
             };
             let parameters: Vec<Field> =
-                self.infer_parameters(&parsed).await.into_iter().map(typed).collect();
+                self.infer_parameters(&parsed, &declared).await.into_iter().map(typed).collect();
             let columns = match parsed.kind() {
                 StatementKind::Other => Vec::new(),
                 _ => self.columns_without_values(&parsed, &parameters).await?,
@@ -93,28 +94,15 @@ impl Database {
         })
     }
 
-    /// Plans a statement with example values. The planner computes constant expressions, so an
-    /// example can be rejected for its value. The statement is then planned with NULLs.
+    /// Plans a statement with example values.
     async fn columns_without_values(
         &self,
         parsed: &Arc<Parsed>,
         parameters: &[Field],
     ) -> Result<Vec<Field>> {
-        let describe = |example: fn(Type) -> Value| async move {
-            let value = |field: &Field| (field.name.clone(), example(field.data_type));
-            let params: Params = parameters.iter().map(value).collect();
-            self.result_columns(&parsed.typed(parameters, &params), &params).await
-        };
-        match describe(example_value).await {
-            Err(error)
-                if error.kind() == ErrorKind::OutOfRange
-                    || matches!(error.code(), Code::InvalidLiteral | Code::InvalidValue) =>
-            {
-                // `LIMIT` does not accept NULL.
-                describe(|of| if of == Type::Int64 { Value::Int64(1) } else { Value::Null }).await
-            }
-            columns => columns,
-        }
+        let value = |field: &Field| (field.name.clone(), example_value(field.data_type));
+        let params: Params = parameters.iter().map(value).collect();
+        self.result_columns(&parsed.typed(parameters, &params), &params).await
     }
 
     /// Parses a statement, or returns it from the cache.
@@ -123,13 +111,15 @@ impl Database {
         self.engine.parse(sql)
     }
 
-    /// Returns a statement's parameters, with the types that their places imply.
+    /// Returns a statement's parameters, with the types that their places imply beside the
+    /// `declared` ones.
     #[doc(hidden)]
     pub fn infer_parameters<'a>(
         &'a self,
         parsed: &'a Parsed,
+        declared: &'a [Field],
     ) -> BoxFuture<'a, BTreeMap<String, Option<Type>>> {
-        Box::pin(async move { parameters::of(parsed, &*self.schema.newest().await) })
+        Box::pin(async move { parameters::infer(parsed, &self.schema.newest().await, declared) })
     }
 
     /// Returns the result columns of a query or DML statement for these values.

@@ -14,7 +14,7 @@ use tables::{Error, Field, Row, Type, Value};
 
 /// A compiled `THEN RETURN` clause.
 pub(crate) struct Returned {
-    program: Arc<Program>,
+    pub(super) program: Arc<Program>,
     /// The name and value of the extra column that `WITH ACTION` adds. The value is, for example,
     /// `INSERT`.
     action: Option<(String, &'static str)>,

@@ -152,7 +152,7 @@ impl Database {
     ) -> BoxFuture<'a, Result<BTreeMap<String, Option<Type>>>> {
         Box::pin(async move {
             let parsed = self.engine.parse(sql)?;
-            Ok(self.infer_parameters(&parsed).await)
+            Ok(self.infer_parameters(&parsed, &[]).await)
         })
     }
 

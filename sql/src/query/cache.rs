@@ -2,12 +2,12 @@
 
 use super::program::Program;
 use crate::query::Params;
-use language::bind::Parameters;
+use language::bind::{Declared, Parameters};
 use parking_lot::Mutex;
 use std::sync::Arc;
 use tables::catalog::Catalog;
 use tables::internal::Result;
-use tables::{Error, ErrorKind, Field, Prefix};
+use tables::{Error, ErrorKind, Prefix};
 use truetime::Timestamp;
 
 /// The most programs that a statement keeps. NULLs among its parameters give it several.
@@ -43,7 +43,7 @@ impl Cache {
         part: Part,
         catalog: &Catalog,
         params: &Params,
-        declared: &[Field],
+        declared: &Declared,
         compile: impl FnOnce(&Parameters) -> Result<Program>,
     ) -> Result<Arc<Program>> {
         let schema = (catalog.prefix, catalog.since);

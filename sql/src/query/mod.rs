@@ -17,7 +17,6 @@ pub(crate) mod failures;
 mod host;
 pub(crate) mod lines;
 mod memory;
-pub(crate) mod parameters;
 pub(crate) mod parsed;
 pub(crate) mod profile;
 pub(crate) mod program;

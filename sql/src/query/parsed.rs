@@ -13,7 +13,7 @@ use crate::parser::{
 };
 use crate::system;
 use engine::Settings;
-use language::bind::{self, Bound, Environment, Parameters, parameter_name};
+use language::bind::{self, Bound, Declared, Environment, Parameters, parameter_name};
 use proto::KeyRange;
 use scalar::Zone;
 use sqlparser::ast::{self, Expr, SelectItem, SetExpr};
@@ -37,8 +37,7 @@ pub struct Parsed {
     /// Whether the result keeps its plan for profiling.
     pub(crate) is_profiled: bool,
     hints: Arc<StatementHints>,
-    /// The declared types of parameters.
-    declared: Arc<[Field]>,
+    declared: Arc<Declared>,
     settings: Settings,
     /// The primary key range to which an `UPDATE` or `DELETE` without subqueries is restricted.
     pub(crate) within: Option<KeyRange>,
@@ -174,11 +173,12 @@ impl Parsed {
         if Parameters::all_show_types(params) {
             return self.clone();
         }
-        Arc::new(Parsed {
-            declared: types.into(),
-            programs: self.programs.clone(),
-            ..self.uncached()
-        })
+        Arc::new(self.declaring(Declared { types: types.to_vec(), ..Declared::default() }))
+    }
+
+    /// Returns the same statement with other declarations. Both share their programs.
+    pub(crate) fn declaring(&self, declared: Declared) -> Parsed {
+        Parsed { declared: Arc::new(declared), programs: self.programs.clone(), ..self.uncached() }
     }
 
     /// Finds the items of a `SELECT` list that are just a parameter, and returns the index and
@@ -296,7 +296,7 @@ impl Parsed {
     ) -> Result<Arc<Program>> {
         let compile = |types: &Parameters| match self.compile(catalog, types, &bind) {
             // Some drivers declare every NULL as a STRING. Such a NULL fits any place.
-            Err(error) if error.kind() == ErrorKind::Type && !self.declared.is_empty() => {
+            Err(error) if error.kind() == ErrorKind::Type && !self.declared.types.is_empty() => {
                 self.compile(catalog, &Parameters::of(params), &bind).or(Err(error))
             }
             program => program,

@@ -10,7 +10,7 @@ use crate::system;
 use engine::{Inputs, Plan, Run, Settings};
 use futures::StreamExt;
 use futures::stream::{self, BoxStream};
-use language::bind::{Bound, Privileges, ResultColumn};
+use language::bind::{Bound, Privileges, ResultColumn, parameter_uses};
 use scalar::Datum;
 use std::future::poll_fn;
 use std::panic::AssertUnwindSafe;
@@ -29,6 +29,8 @@ pub(crate) struct Program {
     pub(crate) columns: Vec<ResultColumn>,
     pub(crate) privileges: Privileges,
     pub(crate) is_for_update: bool,
+    /// See [`parameter_uses`].
+    pub(crate) parameters: Vec<(usize, scalar::Type)>,
     /// See [`Bound::system`].
     system: Vec<[String; 2]>,
     /// The positions in a given row that the plan uses.
@@ -55,8 +57,9 @@ impl Occasion<'_> {
 impl Program {
     pub(crate) fn new(bound: Bound, used: Vec<usize>, settings: Settings) -> Result<Program> {
         let Bound { tree, columns, privileges, is_for_update, system } = bound;
+        let parameters = parameter_uses(&tree.rel);
         let plan = Arc::new(Plan::new(tree, settings)?);
-        Ok(Program { plan, columns, privileges, is_for_update, system, used })
+        Ok(Program { plan, columns, privileges, is_for_update, parameters, system, used })
     }
 
     pub(crate) fn fields(&self) -> Vec<Field> {

@@ -42,6 +42,41 @@ async fn a_statement_is_described_without_running() {
 }
 
 #[tokio::test]
+async fn a_parameter_has_the_type_that_its_place_demands() {
+    let database = crew().await;
+    let text = Some(Type::String(None));
+    for (sql, expected) in [
+        ("SELECT @p", None),
+        ("SELECT @p = @p, COALESCE(@p, NULL)", None),
+        ("SELECT 1 FROM ships WHERE id = @p", None),
+        ("SELECT 1 FROM crew WHERE @p IS NULL OR age = @p", Some(Type::Int64)),
+        ("SELECT 1 FROM (SELECT born AS day FROM crew) WHERE day = @p", Some(Type::Date)),
+        ("SELECT (SELECT MAX(age) FROM crew WHERE name LIKE @p)", text),
+        ("SELECT 1 FROM crew WHERE born IN UNNEST(@p)", Some(Type::Array(Element::Date))),
+        ("SELECT SUBSTR(name, @p) FROM crew", Some(Type::Int64)),
+        ("SELECT 1 FROM crew LIMIT @p", Some(Type::Int64)),
+        ("INSERT INTO crew (id, name) VALUES (@p, 'Bo')", text),
+        ("DELETE FROM crew WHERE TRUE ASSERT_ROWS_MODIFIED @p", Some(Type::Int64)),
+    ] {
+        assert_eq!(database.parameters(sql).await.expect(sql)["p"], expected, "{sql}");
+    }
+    let declared = [Field::new("a", Type::Date)];
+    let statement = database.prepare("SELECT @a = @b", &declared).await.expect("valid");
+    assert_eq!(shown(statement.parameters()), [("a", Type::Date), ("b", Type::Date)]);
+}
+
+#[tokio::test]
+async fn a_null_of_another_declared_type_fits_a_condition() {
+    let database = crew().await;
+    let sql = "SELECT id FROM crew WHERE age = @p";
+    let null = params(&[("p", Value::Null)]);
+    let parsed = database.parse(sql).expect(sql);
+    let parsed = parsed.typed(&[Field::new("p", Type::String(None))], &null);
+    let result = database.session().run_parsed(&parsed, &null).await.expect(sql);
+    assert_eq!(result.try_collect().await, Ok(Vec::new()));
+}
+
+#[tokio::test]
 async fn declared_types_outlast_values_without_a_type() {
     let database = crew().await;
     let dates = Type::Array(Element::Date);

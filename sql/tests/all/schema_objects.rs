@@ -55,7 +55,7 @@ async fn parameters_are_found_in_all_parts_of_a_statement() {
     run_script(&mut database.session(), SONGS).await;
     for sql in [
         "INSERT INTO songs (id) VALUES (@a) THEN RETURN id = @b",
-        "UPDATE songs SET id = @a WHERE TRUE THEN RETURN id = @b",
+        "UPDATE songs SET plays = @a WHERE TRUE THEN RETURN id = @b",
         "DELETE FROM songs WHERE id = @a THEN RETURN id = @b",
     ] {
         let found = database.parameters(sql).await.expect(sql);

@@ -26,7 +26,7 @@ mod sequences;
 
 pub use change::{Given, Target, changed_rows, over_rows, values};
 pub use operand::{Form, Operand};
-pub use parameters::{Parameters, Params, parameter_name};
+pub use parameters::{Declared, Parameters, Params, parameter_name, parameter_uses};
 pub use privileges::Privileges;
 pub use select::implicit_name;
 pub use sequences::refuse_sequences;

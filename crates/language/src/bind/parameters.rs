@@ -1,7 +1,7 @@
 //! The types of parameters. A plan depends on them, and never on the values.
 
 use super::{Form, Operand};
-use engine::tree::{Expr, ExprKind};
+use engine::tree::{Expr, ExprKind, Rel};
 use scalar::Type;
 use std::collections::BTreeMap;
 use tables::internal::Result;
@@ -14,10 +14,26 @@ pub type Params = BTreeMap<String, Value>;
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Parameters(Vec<(String, Shape)>);
 
+/// The types of the parameters whose values show none.
+#[derive(Clone, Debug)]
+pub struct Declared {
+    /// The declarations, by name.
+    pub types: Vec<Field>,
+    /// The type of any other NULL, unless its place demands one.
+    pub other_nulls: Type,
+}
+
+impl Default for Declared {
+    fn default() -> Declared {
+        Declared { types: Vec::new(), other_nulls: Type::Int64 }
+    }
+}
+
 /// What a value shows of its type.
 #[derive(Clone, Debug, PartialEq)]
 enum Shape {
-    Null,
+    /// NULL, with its default type.
+    Null(Type),
     /// An array without other elements than NULL.
     EmptyArray,
     Typed(Type),
@@ -32,7 +48,7 @@ impl Parameters {
     }
 
     /// Describes values. One that does not show its type has its `declared` type, if there is one.
-    pub fn declared(params: &Params, declared: &[Field]) -> Parameters {
+    pub fn declared(params: &Params, declared: &Declared) -> Parameters {
         let shape =
             |(name, value): (&String, _)| (name.clone(), Shape::declared(name, value, declared));
         Parameters(params.iter().map(shape).collect())
@@ -47,7 +63,7 @@ impl Parameters {
     }
 
     /// Whether a statement that was bound with these types can run with the values.
-    pub fn fit(&self, params: &Params, declared: &[Field]) -> bool {
+    pub fn fit(&self, params: &Params, declared: &Declared) -> bool {
         let mut pairs = self.0.iter().zip(params);
         self.0.len() == params.len()
             && pairs.all(|((own, shape), (name, value))| {
@@ -66,7 +82,7 @@ impl Parameters {
             ));
         };
         let (of, form) = match &self.0[index].1 {
-            Shape::Null => (Type::Int64, Form::Null),
+            Shape::Null(of) => (of.clone(), Form::Null),
             Shape::EmptyArray => (Type::Int64.array(), Form::EmptyArray),
             Shape::Typed(of) if *of.element().unwrap_or(of) == Type::String => {
                 (of.clone(), Form::Text)
@@ -82,31 +98,47 @@ impl Parameters {
     }
 }
 
+/// Returns each use of a parameter: its position in [`Params`], and the type that it has there.
+pub fn parameter_uses(rel: &Rel) -> Vec<(usize, Type)> {
+    fn visit(expr: &Expr, found: &mut Vec<(usize, Type)>) {
+        match &expr.kind {
+            ExprKind::Parameter(index) => found.push((*index, expr.of.clone())),
+            ExprKind::Subquery(subquery) => found.extend(parameter_uses(&subquery.rel)),
+            _ => expr.operands().iter().for_each(|operand| visit(operand, found)),
+        }
+    }
+    let mut found = Vec::new();
+    rel.each_expr(&mut |expr| visit(expr, &mut found));
+    found
+}
+
 /// Converts a placeholder to its key in [`Params`].
 pub fn parameter_name(placeholder: &str) -> Option<String> {
     placeholder.strip_prefix('@').map(str::to_lowercase)
 }
 
 impl Shape {
-    fn declared(name: &str, value: &Value, declared: &[Field]) -> Shape {
-        let shape = Shape::of(value);
-        let field = || declared.iter().find(|field| super::is_same(&field.name, name));
-        let of = || field().map(|field| Type::of_stored(&field.data_type, &field.fields));
-        // A STRUCT without fields is one whose fields were not declared.
-        let is_whole =
-            |of: &Type| !matches!(of.element().unwrap_or(of), Type::Struct(all) if all.is_empty());
-        match shape {
-            Shape::Null => of(),
-            Shape::EmptyArray => of().filter(|of| of.element().is_some()),
-            _ => None,
+    fn declared(name: &str, value: &Value, declared: &Declared) -> Shape {
+        let of = || {
+            let field = declared.types.iter().find(|field| super::is_same(&field.name, name))?;
+            let of = Type::of_stored(&field.data_type, &field.fields);
+            // A STRUCT without fields is one whose fields were not declared.
+            let is_open =
+                matches!(of.element().unwrap_or(&of), Type::Struct(all) if all.is_empty());
+            (!is_open).then_some(of)
+        };
+        match Shape::of(value) {
+            Shape::Null(_) => of().map_or(Shape::Null(declared.other_nulls.clone()), Shape::Typed),
+            Shape::EmptyArray => {
+                of().filter(|of| of.element().is_some()).map_or(Shape::EmptyArray, Shape::Typed)
+            }
+            shape => shape,
         }
-        .filter(is_whole)
-        .map_or(shape, Shape::Typed)
     }
 
     fn of(value: &Value) -> Shape {
         let of = match value {
-            Value::Null => return Shape::Null,
+            Value::Null => return Shape::Null(Type::Int64),
             Value::Array(elements) => match elements.iter().find(|of| !of.is_null()).map(Shape::of)
             {
                 None => return Shape::EmptyArray,
@@ -114,7 +146,7 @@ impl Shape {
                 Some(_) => return Shape::Mixed,
             },
             Value::Struct(of) => Type::of_stored(&tables::Type::Struct, &of.fields),
-            _ => return value.type_of().map_or(Shape::Null, |of| Shape::Typed((&of).into())),
+            _ => return value.type_of().map_or(Shape::Mixed, |of| Shape::Typed((&of).into())),
         };
         if has_type(value, &of) { Shape::Typed(of) } else { Shape::Mixed }
     }

@@ -94,10 +94,11 @@ pub(crate) fn combined_type(what: &str, operands: &[Operand]) -> Result<Type> {
 }
 
 fn common(mut shapes: Vec<Shape<'_>>) -> Result<Type, Mismatch> {
+    let default = shapes.first().map_or(&Type::Int64, |first| first.of);
     // A literal or a parameter adapts to the operands that do not.
     shapes.retain(|shape| !matches!(shape.form, Form::Null));
     shapes.sort_by_key(|shape| !matches!(shape.form, Form::Fixed | Form::Parts(_)));
-    let Some(first) = shapes.first().map(|first| first.of) else { return Ok(Type::Int64) };
+    let Some(first) = shapes.first().map(|first| first.of) else { return Ok(default.clone()) };
     let is_alike = |shape: &Shape<'_>| match (first, shape.of) {
         (Type::Struct(one), Type::Struct(other)) => one.len() == other.len(),
         (one, other) => one.element().is_some() && other.element().is_some(),

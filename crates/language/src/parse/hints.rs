@@ -7,13 +7,10 @@
 
 use super::position;
 use engine::tree::{JoinHints, JoinMethod};
-use sqlparser::ast::{ObjectName, VisitMut, visit_relations_mut};
 use sqlparser::keywords::{Keyword, RESERVED_FOR_TABLE_ALIAS};
 use sqlparser::tokenizer::{Token, TokenWithSpan, Whitespace, Word};
-use std::ops::ControlFlow;
-use tables::catalog::Table;
 use tables::internal::Result;
-use tables::read::{BASE_TABLE, Constraints, Way, choose};
+use tables::read::BASE_TABLE;
 use tables::{Code, Error, Position};
 
 /// Hints that are ignored, because Meridian makes these choices itself or lacks the feature.
@@ -55,11 +52,6 @@ const UNCHECKED: char = '?';
 /// The separator between a table name and the name of its forced index.
 const MARK: char = '\u{2}';
 
-/// The suffix that marks a table as being read with full privileges, as in a view with
-/// `SQL SECURITY DEFINER`. Such a name also contains `MARK`. Names in user statements cannot
-/// contain this character.
-const DEFINER: char = '\u{5}';
-
 /// The hints of a statement that its syntax tree has no place for.
 #[derive(Clone, Debug, Default)]
 pub struct StatementHints {
@@ -94,70 +86,8 @@ pub(crate) fn forced(index: &str) -> (&str, bool) {
 }
 
 /// Splits a name into the table name and the `FORCE_INDEX` index name, if any.
-pub fn split(name: &str) -> (&str, Option<&str>) {
-    match name.split_once(MARK) {
-        Some((table, index)) => {
-            let index = index.trim_end_matches(DEFINER);
-            (table, (!index.is_empty()).then_some(index))
-        }
-        None => (name, None),
-    }
-}
-
-/// Chooses how a scan reads a table. `forced` is an index name from [`split`]. An unchecked index
-/// that may lack rows is passed over, so the result is right in either case.
-pub fn way(
-    table: &Table,
-    known: &Constraints,
-    columns: &[usize],
-    forced: Option<&str>,
-) -> Result<Way> {
-    let Some(name) = forced.and_then(|name| name.strip_suffix(UNCHECKED)) else {
-        return choose(table, known, columns, forced).map_err(Error::from);
-    };
-    let is_filtered = table.indexes().iter().any(|index| {
-        let short = index.name().rsplit('.').next().unwrap_or_default();
-        index.is_public() && index.definition().null_filtered && short.eq_ignore_ascii_case(name)
-    });
-    match choose(table, known, columns, Some(name)) {
-        Err(_) if is_filtered => Ok(choose(table, known, columns, None)?),
-        chosen => Ok(chosen?),
-    }
-}
-
-/// Like [`plain`], but for a table that is read with full privileges.
-pub fn with_all_rights(name: &str) -> String {
-    format!("{}{DEFINER}", plain(name))
-}
-
-/// Whether a table is read with full privileges rather than the session's.
-pub fn has_all_rights(name: &str) -> bool {
-    name.ends_with(DEFINER)
-}
-
-/// Appends `MARK` to a table name, unless the name already contains it. A marked name always
-/// refers to the real table, even if a `WITH` clause defines the same name.
-pub fn plain(name: &str) -> String {
-    if name.contains(MARK) { name.to_owned() } else { format!("{name}{MARK}") }
-}
-
-/// Rejects table names that contain [`DEFINER`], because such a table would be read with full
-/// privileges. The parser accepts strings as names, so a name can contain any character.
-pub(super) fn refuse_marks(part: &mut impl VisitMut) -> Result<()> {
-    let refused = visit_relations_mut(part, |name: &mut ObjectName| {
-        let mut parts = name.0.iter().filter_map(|part| part.as_ident());
-        if parts.any(|part| part.value.contains(DEFINER)) {
-            ControlFlow::Break(())
-        } else {
-            ControlFlow::Continue(())
-        }
-    });
-    match refused {
-        ControlFlow::Break(()) => {
-            Err(Error::syntax("the name of a table cannot contain control characters"))
-        }
-        ControlFlow::Continue(()) => Ok(()),
-    }
+pub(crate) fn split(name: &str) -> (&str, Option<&str>) {
+    name.split_once(MARK).map_or((name, None), |(table, index)| (table, Some(index)))
 }
 
 /// Removes the hints from a statement.

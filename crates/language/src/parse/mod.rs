@@ -126,6 +126,15 @@ pub fn generated(text: &str) -> Result<Expr> {
     parser_for(tokens).parse_expr().map_err(from_parser)
 }
 
+/// Returns the name of each parameter in a statement, in lower case.
+pub fn parameter_names(sql: &str) -> impl Iterator<Item = String> {
+    let tokens = tokens_of(sql).map(|(tokens, _)| tokens).unwrap_or_default();
+    tokens.into_iter().filter_map(|token| match token.token {
+        Token::Placeholder(name) => name.strip_prefix('@').map(str::to_lowercase),
+        _ => None,
+    })
+}
+
 fn tokens_of(sql: &str) -> Result<(Vec<TokenWithSpan>, hints::StatementHints)> {
     let (mut tokens, hints) = hints::take(tokens::tokenize(&GoogleSql, sql)?)?;
     while tokens.last().is_some_and(|t| matches!(t.token, Token::SemiColon | Token::Whitespace(_)))
@@ -193,10 +202,8 @@ fn rewrite_below(table: &Name, alias: Option<&str>, part: &mut Expr) -> Result<(
     Ok(())
 }
 
-/// Rebalances long operator chains, and fixes names that the parser misreads. Rejects table names
-/// that contain the internal marker for reading with full privileges.
+/// Rebalances long operator chains, and fixes names that the parser misreads.
 fn rewrite(part: &mut impl VisitMut) -> Result<()> {
-    hints::refuse_marks(part)?;
     chains::shorten(part)?;
     paths::resolve(part);
     Ok(())

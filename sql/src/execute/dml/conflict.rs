@@ -4,6 +4,7 @@
 //! columns, followed by the columns of the row that was not inserted.
 
 use super::columns::{key_is_fixed, position_of, twice};
+use super::search::Statement;
 use super::{Change, short_name};
 use crate::parser::Name;
 use crate::parser::conflict::OnConflict;
@@ -45,7 +46,7 @@ pub(super) enum Source {
 impl Resolution {
     /// Compiles the clause, and checks that the session may read the columns it refers to.
     pub(super) fn new(
-        change: &Change<'_>,
+        change: Statement<'_>,
         table: &Arc<Table>,
         clause: &OnConflict,
     ) -> Result<Self> {
@@ -94,6 +95,16 @@ impl Resolution {
             return Err(Error::type_error("the condition of DO UPDATE must have type BOOL"));
         }
         Ok(Resolution::Update { set, filter })
+    }
+
+    /// The programs of the condition and of the computed values.
+    pub(super) fn into_programs(self) -> Vec<Arc<Program>> {
+        let Resolution::Update { set, filter } = self else { return Vec::new() };
+        let computed = set.into_iter().filter_map(|(_, source)| match source {
+            Source::Computed(program) => Some(program),
+            Source::Default | Source::Excluded(_) => None,
+        });
+        computed.chain(filter).collect()
     }
 
     /// Writes the statement's rows, inserts before updates. Returns the number of inserted rows and
@@ -180,7 +191,7 @@ fn excluded_column(table: &Table, expr: &Expr) -> Option<usize> {
 
 /// Compiles an expression over a pair: the stored row and the row that was not inserted.
 fn compile(
-    change: &Change<'_>,
+    change: Statement<'_>,
     table: &Arc<Table>,
     part: Part,
     expr: &Expr,

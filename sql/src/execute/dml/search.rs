@@ -1,6 +1,7 @@
 //! Plans the search for the rows of a change.
 
 use super::columns::{Assigned, assigned, insert_columns, key_columns};
+use super::conflict::Resolution;
 use super::{find, short_name};
 use crate::execute::returning::Returned;
 use crate::parser::{Ast, Delete, Dml, Insert, InsertSource, Update};
@@ -146,20 +147,37 @@ impl<'s> Statement<'s> {
 
     /// Returns the result columns of a query or a change, without running it.
     pub(crate) fn describe(self) -> Result<Vec<Field>> {
+        if let Ast::Query(_) = self.parsed.statement() {
+            return Ok(self.parsed.query_program(self.catalog, self.params, true)?.fields());
+        }
+        Ok(self.returned()?.map(|returned| returned.columns()).unwrap_or_default())
+    }
+
+    /// Returns the programs of all parts of a query or a change.
+    pub(crate) fn programs(self) -> Result<Vec<Arc<Program>>> {
+        if let Ast::Query(_) | Ast::Explain { .. } = self.parsed.statement() {
+            return Ok(vec![self.parsed.query_program(self.catalog, self.params, true)?]);
+        }
+        let (table, search) = self.table_and_search()?;
+        let mut programs = vec![search];
+        if let Some(clause) = self.parsed.conflict() {
+            programs.extend(Resolution::new(self, table, clause)?.into_programs());
+        }
+        programs.extend(self.returned()?.map(|returned| returned.program));
+        Ok(programs)
+    }
+
+    fn returned(self) -> Result<Option<Returned>> {
         let (table, alias, clause, access) = match self.parsed.statement() {
             Ast::Dml(Dml::Insert(of), _) => (&of.table, &None, &of.returning, Access::Insert(&[])),
             Ast::Dml(Dml::Update(of), _) => {
                 (&of.table, &of.alias, &of.returning, Access::Update(&[]))
             }
             Ast::Dml(Dml::Delete(of), _) => (&of.table, &of.alias, &of.returning, Access::Delete),
-            Ast::Query(_) => {
-                return Ok(self.parsed.query_program(self.catalog, self.params, true)?.fields());
-            }
             _ => return Err(Error::unsupported("only queries and changes of rows have a plan")),
         };
         let table = find(self.catalog, table, access)?;
-        let returned = Returned::new(self, table, alias.as_deref(), clause.as_ref(), "")?;
-        Ok(returned.map(|returned| returned.columns()).unwrap_or_default())
+        Returned::new(self, table, alias.as_deref(), clause.as_ref(), "")
     }
 }
 

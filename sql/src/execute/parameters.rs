@@ -1,0 +1,62 @@
+//! Infers the types of parameters, because some clients send values without types (B4).
+//!
+//! The binder gives a NULL the type that its place demands. So the statement is bound with NULL for
+//! each parameter. A NULL whose place demands nothing keeps its default type. To recognise it, the
+//! statement is bound again with another default.
+
+use super::dml::search::Statement;
+use crate::parser::{self, Ast};
+use crate::query::Params;
+use crate::query::parsed::Parsed;
+use language::bind::{Declared, parameter_name};
+use sqlparser::ast::{self, Expr};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use tables::catalog::Catalog;
+use tables::internal::Result;
+use tables::{Field, Type, Value};
+
+/// Returns all parameters of a query or a change, each with its type if the statement determines
+/// it. An invalid statement determines none.
+pub(super) fn infer(
+    parsed: &Parsed,
+    catalog: &Arc<Catalog>,
+    declared: &[Field],
+) -> BTreeMap<String, Option<Type>> {
+    if !matches!(parsed.statement(), Ast::Query(_) | Ast::Explain { .. } | Ast::Dml(..)) {
+        return BTreeMap::new();
+    }
+    let params: Params =
+        parser::parameter_names(parsed.text()).map(|name| (name, Value::Null)).collect();
+    let uses = |other_nulls| {
+        let parsed = parsed.declaring(Declared { types: declared.to_vec(), other_nulls });
+        types_of_uses(Statement { parsed: &parsed, catalog, params: &params })
+    };
+    let first = uses(scalar::Type::Int64).unwrap_or_default();
+    let second = uses(scalar::Type::Float64).unwrap_or_else(|_| first.clone());
+    let asserted = parsed.asserted().and_then(name_of);
+    let typed = |(index, name): (usize, &String)| {
+        let mut own = first.get(index).into_iter().flatten();
+        let demanded = own.find(|of| second[index].contains(of)).map(scalar::Type::stored);
+        (name.clone(), demanded.or((asserted.as_ref() == Some(name)).then_some(Type::Int64)))
+    };
+    params.keys().enumerate().map(typed).collect()
+}
+
+/// Returns for each parameter the types that its uses have.
+fn types_of_uses(statement: Statement<'_>) -> Result<Vec<Vec<scalar::Type>>> {
+    let mut types = vec![Vec::new(); statement.params.len()];
+    for program in statement.programs()? {
+        program.parameters.iter().for_each(|(index, of)| types[*index].push(of.clone()));
+    }
+    Ok(types)
+}
+
+fn name_of(expr: &Expr) -> Option<String> {
+    match expr {
+        Expr::Value(ast::ValueWithSpan { value: ast::Value::Placeholder(name), .. }) => {
+            parameter_name(name)
+        }
+        _ => None,
+    }
+}
