@@ -1,8 +1,7 @@
 //! Calls functions in different ways and compares the results.
 //!
-//! DataFusion evaluates calls with literal arguments at planning time. Calls on parameters, single
-//! rows or row batches take other code paths. A function may also treat single values and batches
-//! differently.
+//! The binder converts literals, and the planner evaluates their calls. Calls on parameters and on
+//! columns take other code paths.
 //!
 //! | form of a call | for an aggregate or window function |
 //! |---|---|
@@ -238,8 +237,8 @@ impl Calls {
             statements.push((format!("{select} UNNEST(@x) AS x"), params));
         }
         if !select.contains(" OVER ") {
-            // This `GROUP BY` puts all rows into one group, but makes DataFusion take a different
-            // code path than it does without `GROUP BY`.
+            // This `GROUP BY` puts all rows into one group, which takes another code path than no
+            // `GROUP BY`.
             statements.push((format!("{stored} GROUP BY id >= 0"), Params::new()));
         }
         statements.into_iter().map(|(statement, params)| (vec![0], statement, params)).collect()

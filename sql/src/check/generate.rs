@@ -81,8 +81,8 @@ impl<'r> Generator<'r> {
         query
     }
 
-    /// Generates `SELECT key FROM table WHERE x NOT IN (SELECT key …)`. DataFusion has special
-    /// rules for a subquery that cannot return NULL, and other generated queries seldom have such a
+    /// Generates `SELECT key FROM table WHERE x NOT IN (SELECT key …)`. A planner may treat
+    /// a subquery differently if it cannot return NULL, and other generated queries seldom have such a
     /// subquery.
     pub fn not_in(&mut self) -> Query {
         let mut query = self.keys();

@@ -1,61 +1,14 @@
 //! Finds internal names, such as Rust types, in error messages. A message must describe the problem
 //! in terms of the SQL statement.
 
-/// Library names, library type names, and words from Rust's panic messages.
-const WORDS: [&str; 29] = [
-    "Arrow",
-    "BinaryView",
-    "Boolean",
-    "DataFusion",
-    "Date32",
-    "Decimal128",
-    "FixedSizeBinary",
-    "Float16",
-    "Float32",
-    "Float64",
-    "Int16",
-    "Int32",
-    "Int64",
-    "Int8",
-    "LargeBinary",
-    "LargeUtf8",
-    "RecordBatch",
-    "ScalarValue",
-    "UDF",
-    "UInt32",
-    "UInt64",
-    "Utf8",
-    "Utf8View",
-    "arrow",
-    "datafusion",
-    "downcast",
-    "panicked",
-    "sqlparser",
-    "unwrap",
-];
+/// The names of Rust types and libraries, and words from Rust's panic messages.
+const WORDS: [&str; 8] =
+    ["Datum", "Float32", "Float64", "Int64", "downcast", "panicked", "sqlparser", "unwrap"];
 
-/// Phrases from library error messages.
-const PHRASES: [&str; 9] = [
-    "rror during planning",
-    "xecution error",
-    "xplicit type casts",
-    "hysical plan",
-    "likely caused by a bug",
-    "nternal error",
-    "nvalid argument error",
-    "ogical expression",
-    "ogical plan",
-];
-
-/// Returns an internal name or phrase found in `message`. Text that also occurs in the statement is
+/// Returns an internal name found in `message`. Text that also occurs in the statement is
 /// ignored, because a message may quote the statement.
 pub fn find<'m>(message: &'m str, statement: &str) -> Option<&'m str> {
-    let is_own = |part: &&str| !statement.contains(part);
-    let phrase = PHRASES.iter().find_map(|phrase| {
-        let at = message.find(phrase)?;
-        Some(&message[at..at + phrase.len()])
-    });
-    phrase.filter(is_own).or_else(|| words(message).find(|word| is_own(word)))
+    words(message).find(|word| !statement.contains(word))
 }
 
 /// Returns the internal names in a message. They include Rust's debug output, such as `Some(` and
@@ -95,7 +48,6 @@ mod tests {
             ("no infix parser for token Word(Word { value: 1 })", "Word("),
             ("not supported: Wildcard { qualifier: 1 }", "Wildcard {"),
             ("the value must not be i64::MIN", "i64::"),
-            ("Internal error: nothing", "nternal error"),
         ] {
             assert_eq!(find(message, "SELECT 1"), Some(expected), "{message}");
         }

@@ -10,16 +10,12 @@
 //!                └─ generate ─ statement┴─> evaluate ──┴─> relations ─ differ? ─> shrink
 //! ```
 //!
-//! Each case runs on DataFusion, on Meridian's own engine, and on that engine with its rules off
-//! (`engines`). Some queries run over copies of the tables that have other types ([`codings`]).
+//! Each case runs with the planner's optional rules, without them, and in small batches
+//! (`variants`). Some queries run over copies of the tables that have other types ([`codings`]).
 //!
 //! The evaluator does not cover most SQL functions. Instead, [`functions`] calls each function with
 //! literals, parameters and columns, and compares the results. Nor does it cover window frames, so
 //! [`orders`] checks only that such queries are sorted.
-//!
-//! The checker lives in this crate for two reasons: its tests disable the crate's internal
-//! DataFusion workarounds (`query::rules::repairs`), and the `meridian check queries` command needs
-//! it. The checker's own code does not use DataFusion.
 //!
 //! The evaluator uses nothing from this crate outside the checker, so it shares no bugs with the
 //! planner under test.
@@ -33,8 +29,6 @@
 mod calls;
 pub mod codings;
 pub mod edges;
-#[doc(hidden)]
-pub mod engines;
 pub mod evaluate;
 pub mod examples;
 pub mod functions;
@@ -54,12 +48,12 @@ pub mod templates;
 pub mod texts;
 pub mod trial;
 pub mod values;
+mod variants;
 
 use self::tables::{SCHEMAS, Tables};
 use crate::execute::Session;
 use ::tables::{ErrorKind, Result};
 use codings::{CODINGS, Coding};
-use engines::Engine;
 use functions::Calls;
 use generate::Generator;
 use orders::Sorted;
@@ -67,6 +61,7 @@ use random::Random;
 use relations::{Case, Difference, Relation, Verdict};
 use std::collections::BTreeMap;
 use std::fmt;
+use variants::Variant;
 
 /// The number of cases per seed for each relation except [`Relation::Order`].
 const CASES: [(Relation, usize); 6] = [
@@ -98,7 +93,8 @@ const SHRINKS_MAX: usize = 2_000;
 pub struct Summary {
     /// Number of seeds.
     pub seeds: u64,
-    /// Number of cases in which the relation holds. A case counts once for each engine.
+    /// Number of cases in which the relation holds. A case counts once for each variant of
+    /// the engine.
     pub agreed: u64,
     /// Number of cases in which a statement was rejected, keyed by error message. [`trial`] uses
     /// the error kind as the key instead.
@@ -251,9 +247,9 @@ pub async fn first_difference(session: &mut Session, seed: u64) -> Result<Option
     Ok(examine(session, seed).await?.err().map(|violation| violation.found))
 }
 
-/// A case that fails on an engine.
+/// A case that fails on a variant of the engine.
 struct Violation {
-    engine: Engine,
+    variant: Variant,
     case: Case,
     tables: Tables,
     found: Difference,
@@ -272,13 +268,13 @@ async fn examine(
     for (tables, cases) in [(tables, cases), (coded, coded_cases)] {
         fill(session, &tables).await?;
         for case in cases {
-            for engine in Engine::all_for(&case, session) {
-                match engine.judge(&case, session, &tables).await {
+            for variant in Variant::all_for(&case) {
+                match variant.judge(&case, session, &tables).await {
                     Verdict::Agrees => summary.agreed += 1,
                     Verdict::Refused(message) => *summary.refused.entry(message).or_default() += 1,
                     Verdict::Invalid => {}
                     Verdict::Differs(found) => {
-                        return Ok(Err(Violation { engine, case, tables, found }));
+                        return Ok(Err(Violation { variant, case, tables, found }));
                     }
                 }
             }
@@ -320,13 +316,13 @@ fn random_case(relation: Relation, random: &mut Random) -> Case {
 /// Simplifies the statement and removes rows from the tables for as long as the failure still
 /// reproduces.
 async fn smallest(session: &mut Session, seed: u64, violation: Violation) -> Result<Failure> {
-    let Violation { engine, mut case, mut tables, found } = violation;
+    let Violation { variant, mut case, mut tables, found } = violation;
     let relation = case.relation();
     let mut smallest = found.clone();
     let mut left = SHRINKS_MAX;
     'smaller: loop {
         for simpler in case.simpler() {
-            if let Verdict::Differs(difference) = engine.judge(&simpler, session, &tables).await
+            if let Verdict::Differs(difference) = variant.judge(&simpler, session, &tables).await
                 && difference.is_like(&found)
             {
                 (case, smallest) = (simpler, difference);
@@ -339,7 +335,7 @@ async fn smallest(session: &mut Session, seed: u64, violation: Violation) -> Res
         }
         for fewer in shrink::fewer_rows(&tables) {
             fill(session, &fewer).await?;
-            if let Verdict::Differs(difference) = engine.judge(&case, session, &fewer).await
+            if let Verdict::Differs(difference) = variant.judge(&case, session, &fewer).await
                 && difference.is_like(&found)
             {
                 (tables, smallest) = (fewer, difference);

@@ -200,8 +200,7 @@ impl Trip<'_> {
     }
 
     /// Casts the value to `target` and then to STRING, and checks that the result is the same for a
-    /// parameter, a literal and a column. A scan of the table runs on DataFusion, and a read by key
-    /// on Meridian's own engine. Also checks that the value survives a round trip through STRING.
+    /// parameter, a literal and a column. Also checks that the value survives a round trip through STRING.
     async fn converts(&self, target: Type, literal: &str) -> Result<(), Fault> {
         let own = kind_name(&self.of);
         let target = kind_name(&target);

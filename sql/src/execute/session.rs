@@ -21,7 +21,6 @@ use super::database::Database;
 use super::locate::locate;
 use super::transaction::{ReadOnlyTransaction, Transaction};
 use super::{placement, show};
-use crate::check::engines::Engine;
 use crate::parser::session::staleness_text;
 use crate::parser::{Ast, Name, TransactionKind, Variable};
 use crate::parser::{DatabaseCommand, PlacementCommand, SchemaCommand, SessionCommand};
@@ -29,6 +28,7 @@ use crate::query::parsed::Parsed;
 use crate::query::result::{Aborted, ResultSet, Tag};
 use crate::query::{NO_PARAMS, Params, stack};
 use batch::Batch;
+use engine::Settings;
 use futures::future::BoxFuture;
 use language::bind;
 pub use progress::{JobProgress, JobWatcher};
@@ -96,8 +96,8 @@ pub struct Session {
     batch: Option<Batch>,
     /// `STATEMENT_TIMEOUT`.
     timeout: Option<Duration>,
-    /// The engine of all statements. Only the checker changes it.
-    pub(crate) engine: Engine,
+    /// How statements are planned. Only the checker changes this.
+    pub(crate) settings: Settings,
 }
 
 /// A callback that receives progress updates from a `MOVE`.
@@ -117,7 +117,7 @@ impl Session {
             job_watcher: None,
             batch: None,
             timeout: None,
-            engine: Engine::Picked,
+            settings: Settings::default(),
         }
     }
 
@@ -149,9 +149,9 @@ impl Session {
         params: &'a Params,
     ) -> BoxFuture<'a, Result<ResultSet>> {
         Box::pin(async move {
-            let is_pinned = self.engine != Engine::Picked;
-            let pinned = is_pinned.then(|| Box::new(parsed.with_settings(self.engine.settings())));
-            let parsed = pinned.as_deref().unwrap_or(parsed);
+            let is_varied = self.settings != Settings::default();
+            let varied = is_varied.then(|| Box::new(parsed.with_settings(self.settings)));
+            let parsed = varied.as_deref().unwrap_or(parsed);
             self.dispatch(parsed, params).await.map_err(|error| locate(error, parsed))
         })
     }

@@ -99,8 +99,7 @@ fn condition() -> impl Strategy<Value = String> {
     })
 }
 
-/// If one of two conditions on a column implies the other, DataFusion drops one of them. It must
-/// drop the weaker condition.
+/// Two conditions on a column give one range, which must be that of the stronger condition.
 #[tokio::test]
 async fn only_the_weaker_of_two_conditions_is_dropped() {
     let mut session = filled().await;

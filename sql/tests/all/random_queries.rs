@@ -1,7 +1,7 @@
-//! Compares the results of random queries on each engine with those of the naive evaluator.
+//! Compares the results of random queries with those of the naive evaluator.
 
 use crate::fake_groups::database;
-use sql::check::engines::Engine;
+use sql::ErrorKind;
 use sql::check::relations::Relation;
 use sql::check::{self, Summary, examples, functions};
 
@@ -23,28 +23,26 @@ async fn random_queries_have_the_right_answers() {
     assert!(all.agreed > 3 * refused, "{all:?}");
 }
 
-/// The number of examples that only DataFusion answers. It may only fall.
-const REFUSED_MAX: usize = 8;
-
 #[tokio::test]
-async fn the_own_engine_refuses_no_more_examples() {
+async fn the_examples_of_queries_and_changes_are_supported() {
     let mut session = database().await.1.session();
     for statement in examples::SCHEMA.into_iter().chain(examples::ROWS) {
         session.execute(statement).await.expect("creates");
     }
-    Engine::Native.pin(&mut session);
     let params = sql::params(&[("p", 1.into())]);
     let starts = ["SELECT", "WITH", "INSERT", "UPDATE", "DELETE"];
     let has_rows = |statement: &&str| starts.iter().any(|start| statement.starts_with(start));
     let mut refused = Vec::new();
     for statement in examples::STATEMENTS.into_iter().filter(has_rows) {
         session.execute("BEGIN").await.expect("begins");
-        if let Err(error) = session.execute_with(statement, &params).await {
+        if let Err(error) = session.execute_with(statement, &params).await
+            && error.kind == ErrorKind::Unsupported
+        {
             refused.push(format!("{statement}: {error}"));
         }
         session.execute("ROLLBACK").await.expect("rolls back");
     }
-    assert!(refused.len() <= REFUSED_MAX, "{refused:#?}");
+    assert!(refused.is_empty(), "{refused:#?}");
 }
 
 /// The checker detects a function whose results differ between column and literal arguments. To

@@ -1,7 +1,7 @@
 //! Checks that `ORDER BY` sorts the rows of a query.
 //!
-//! DataFusion omits a sort if it believes that the rows are already in order. It derives that
-//! belief from conditions, functions, window frames, groups, joins and earlier sorts. This check
+//! The planner omits a sort if it believes that the rows are already in order. Conditions,
+//! functions, window frames, groups, joins and earlier sorts could all mislead it. This check
 //! needs no evaluator, so its queries can use all of these, even where ties leave values undefined.
 
 mod generate;

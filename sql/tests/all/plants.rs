@@ -1,0 +1,78 @@
+//! Shows that the checkers of this crate detect planted faults.
+
+use crate::access_paths;
+use crate::ddl_batches::first_difference;
+use crate::fake_groups::database;
+use sql::check;
+use tables::read::plant_null_filter_ignored;
+
+/// How many seeds may pass before a checker detects a fault.
+const SEEDS_MAX: u64 = 400;
+
+/// Returns the first of the seeds whose random queries have a wrong result. Each call has its own
+/// database, because a database keeps its plans.
+async fn first_wrong(seeds: impl Iterator<Item = u64>) -> Option<u64> {
+    let mut session = database().await.1.session();
+    check::create(&mut session).await.expect("creates");
+    check::create_indexes(&mut session).await.expect("creates");
+    for seed in seeds {
+        if check::first_difference(&mut session, seed).await.expect("fills").is_some() {
+            return Some(seed);
+        }
+    }
+    None
+}
+
+#[tokio::test]
+async fn random_queries_catch_wrong_rules_of_the_planner() {
+    use engine::{Fault, plant};
+    for fault in [Fault::InnerJoin, Fault::Hash, Fault::InAsLookup] {
+        plant(Some(fault));
+        let seed = first_wrong(0..SEEDS_MAX).await;
+        plant(None);
+        let seed = seed.unwrap_or_else(|| panic!("no seed detects {fault:?}"));
+        println!("{fault:?}: seed {seed}");
+        assert_eq!(first_wrong(seed..=seed).await, None, "without {fault:?}");
+    }
+}
+
+/// Comparing all access paths detects the planted fault `null-filter-ignored`.
+#[tokio::test]
+async fn an_ignored_null_filter_is_caught() {
+    let mut compared = access_paths::Compared::default();
+    for seed in 0..access_paths::SEEDS {
+        plant_null_filter_ignored(true);
+        let difference = access_paths::first_difference(seed, &mut compared).await;
+        plant_null_filter_ignored(false);
+        if difference.is_some() {
+            let without = access_paths::first_difference(seed, &mut compared).await;
+            assert_eq!(without, None, "seed {seed} without the fault");
+            return;
+        }
+    }
+    panic!("no seed detects the fault");
+}
+
+#[tokio::test]
+async fn the_checker_of_batches_catches_each_planted_fault() {
+    use tables::internal::{Fault, plant};
+    // Each fault with a text that shows its symptom, and the seed at which the search begins.
+    let symptoms = [
+        (Fault::PrerequisitesShared, "would damage the catalog", 107),
+        (Fault::JobsShared, "still lacks an index", 26),
+        (Fault::LastDefaultWins, "found: rows of", 22),
+        (Fault::RestUnchecked, "expected: 0 statements", 5),
+        (Fault::FailureIgnored, "sent one by one", 0),
+        (Fault::RestUnstored, "after a kill", 4),
+    ];
+    let mut missed = Vec::new();
+    for (fault, symptom, seed) in symptoms {
+        plant(Some(fault));
+        match first_difference(seed..seed + SEEDS_MAX, symptom).await {
+            Some(failure) => println!("{fault:?}, {symptom}: {failure}"),
+            None => missed.push((fault, symptom)),
+        }
+    }
+    plant(None);
+    assert_eq!(missed, []);
+}
