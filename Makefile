@@ -7,6 +7,8 @@ MAKEFLAGS += --no-print-directory
 
 PROFILE ?= quick
 CARGO_FLAGS = --profile $(PROFILE) --locked
+# Only `sql::scan` needs DataFusion. `clippy` and `doc` check it, and `installs` runs it.
+LEAN_FLAGS = $(CARGO_FLAGS) --no-default-features
 ENV = scripts/setup.sh $(CARGO_FLAGS) && . scripts/env.sh
 # Property tests draw the same examples each time; with another seed they look elsewhere.
 export PROPTEST_RNG_SEED ?= 1
@@ -27,21 +29,23 @@ lab: ## all experiments with clocks, and their pages opened in a browser
 		"$(TARGET)/$(PROFILE)/meridian" lab run-all --out lab-out && scripts/check-reports.sh lab-out
 
 test: ## every test of the workspace, also after one has failed
-	@$(ENV) && cargo test $(CARGO_FLAGS) --workspace --no-fail-fast
+	@$(ENV) && cargo test $(LEAN_FLAGS) --workspace --no-fail-fast
 
 sql: ## the SQL cases in tests/sql; FILES=text selects the files with this text in their path
-	@$(ENV) && SQL_FILES=$(FILES) cargo test $(CARGO_FLAGS) --workspace --test sql_cases -- --nocapture
+	@$(ENV) && SQL_FILES=$(FILES) cargo test $(LEAN_FLAGS) --workspace --test sql_cases -- --nocapture
 
 ci: setup fmt-check clippy lint-scripts doc test controls ## what a change must pass: format, lints, documentation, tests
 
 controls: ## planted faults, which checkers must catch
-	@$(ENV) && cargo test $(CARGO_FLAGS) -p sim -p txn -p paxos --features plants \
+	@$(ENV) && cargo test $(LEAN_FLAGS) -p sim -p txn -p paxos --features plants \
 		--test plants --test plant_single_step --test plant_own_ballot
-	@$(ENV) && cargo test $(CARGO_FLAGS) -p sql --features plants --test all repairs
-	@$(ENV) && cargo test $(CARGO_FLAGS) -p meridian-language --features plants --test rules plants
+	@$(ENV) && cargo test $(LEAN_FLAGS) -p sql --features plants --test all plants
+	@$(ENV) && cargo test $(LEAN_FLAGS) -p meridian-language --features plants --test rules plants
 
-installs: ## `cargo install --git`, and a project with a Git dependency, from the last commit
-	@$(ENV) && cargo test $(CARGO_FLAGS) --workspace --test installs
+installs: ## `cargo install --git`, a project with a Git dependency, and a DataFusion program
+	@$(ENV) && cargo test $(LEAN_FLAGS) --workspace --test installs
+	@$(ENV) && cargo test $(CARGO_FLAGS) -p sql --lib --test all scan
+	@$(ENV) && cargo run $(CARGO_FLAGS) -p tests --example datafusion
 
 setup: ## install what is missing (libclang) and compile RocksDB once
 	@scripts/setup.sh $(CARGO_FLAGS)
@@ -55,7 +59,7 @@ package: release ## a tarball and a .deb of the published binary, in dist/
 	@scripts/package.sh "$(TARGET)/release/meridian" dist
 
 build: ## the whole workspace
-	@$(ENV) && cargo build $(CARGO_FLAGS) --workspace
+	@$(ENV) && cargo build $(LEAN_FLAGS) --workspace
 
 fmt: ## format the sources
 	@cargo fmt --all

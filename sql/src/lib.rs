@@ -2,14 +2,11 @@
 //!
 //! Sessions and transactions that run statements in the transaction layer ([`txn::client`]). The
 //! crates `language` and `engine` bind, plan and run a statement, so that it reads and locks only
-//! the rows that it needs. DataFusion runs the snapshot queries that scan a whole table, and what
-//! the binder does not implement. The `tables` crate provides the schema, the encodings and the row
-//! writer.
+//! the rows that it needs. The `tables` crate provides the schema, the encodings and the row writer.
 //!
 //! ```text
-//! text ─ parse ─> Ast ─ execute ─┬─ query ─┬─ native: bind, plan, run ─┐
-//!                                │         └─ DataFusion ─ scan ───────┼─> txn::client
-//!                                └─ dml ───── tables::write ───────────┘
+//! text ─ parse ─> Ast ─ execute ─┬─ query ─ bind, plan, run ─┬─> txn::client
+//!                                └─ dml ─── tables::write ───┘
 //! ```
 //!
 //! ## Concepts
@@ -35,10 +32,9 @@
 //!   (X11).
 //! - INSERT, UPDATE and DELETE complete their reads before the first write, so a statement never
 //!   sees its own writes.
-//! - Where DataFusion and GoogleSQL differ, this crate follows GoogleSQL: INT64 overflow and
-//!   division by zero are errors, `/` returns FLOAT64 for two INT64 values, and NULLs sort first.
-//!   Times without a zone are in the database's default time zone, which is UTC unless an option
-//!   changes it.
+//! - The dialect is GoogleSQL: INT64 overflow and division by zero are errors, `/` returns FLOAT64
+//!   for two INT64 values, and NULLs sort first. Times without a zone are in the database's default
+//!   time zone, which is UTC unless an option changes it.
 //! - If other clients must learn of a schema change first, the change takes effect at a timestamp
 //!   after its commit (S1); see `docs/internals/decisions/0010-schema-leases.md`.
 //!
@@ -47,6 +43,10 @@
 //! call a function that does. If they were all `async` functions, every binary and test would
 //! recompile the planner, because Rust compiles the body of an `async fn` in the crate that awaits
 //! it.
+//!
+//! ## Features
+//! The default feature `datafusion` adds the module `scan`, which gives the tables to a DataFusion
+//! program. No statement needs it, and the other crates of Meridian turn it off.
 //!
 //! ## Not in this crate
 //! This crate uses no sockets or files. The transaction-layer client sends the requests, and a

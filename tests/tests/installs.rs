@@ -46,7 +46,7 @@ fn an_example_runs_in_a_project_with_a_git_dependency() {
 }
 
 /// Writes a project containing the `embedded.rs` example. It uses the repository's profiles and
-/// versions, so that cargo need not recompile DataFusion.
+/// versions, so that cargo need not recompile the dependencies.
 fn write_project(folder: &Path) {
     let workspace = fs::read_to_string(repository().join("Cargo.toml")).expect("the manifest");
     let profiles = &workspace[workspace.find("[profile.").expect("profiles")..];

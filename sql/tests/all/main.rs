@@ -1,5 +1,4 @@
-//! Tests the database on simulated groups. All tests are in one binary, because linking the query
-//! engine takes minutes.
+//! Tests the database on simulated groups. All tests are in one binary, because linking is slow.
 //!
 //! - [`fake_groups`] provides in-memory groups that respond immediately, and [`delayed_groups`] provides groups
 //!   with delays.
@@ -35,14 +34,15 @@ mod negative_zero;
 mod parameters;
 mod partitioned_dml;
 mod placement;
+#[cfg(feature = "plants")]
+mod plants;
 mod prepared_statements;
 mod profiles;
 mod proto_bundles;
 mod random_queries;
-#[cfg(feature = "plants")]
-mod repairs;
 mod restored;
 mod roles;
+#[cfg(feature = "datafusion")]
 mod scan_pages;
 mod scans;
 mod schema_expressions;

@@ -1,12 +1,10 @@
 //! The entry points that 5c79e31 has and 03f5a21d lacks work as they did in 5c79e31.
 
 use crate::fake_groups::groups;
-use datafusion::prelude::{col, lit};
 use sql::catalog::store::{self, Locked};
 use sql::catalog::{Catalog, Descriptor, KeyPart, Record, TableState, create, v1};
 use sql::parse::{Statement, parse};
-use sql::scan::ranges::{KeySet, is_useful, key_set};
-use sql::{Database, ErrorKind, Prefix, Result, Value};
+use sql::{Database, ErrorKind, Prefix, Result};
 use truetime::Timestamp;
 use txn::client::{Client, ReadWrite};
 
@@ -65,8 +63,12 @@ fn a_key_part_keeps_its_bytes() {
     assert_eq!(proto::codec::decode::<KeyPart>(&[1, 3, 1]).ok(), Some(part));
 }
 
+#[cfg(feature = "datafusion")]
 #[test]
-fn filters_on_the_primary_key_become_keys() -> Result<()> {
+fn filters_of_a_scan_become_keys() -> Result<()> {
+    use datafusion::prelude::{col, lit};
+    use sql::Value;
+    use sql::scan::ranges::{KeySet, is_useful, key_set};
     let catalog = catalog_with_trips()?;
     let trips = catalog.table("trips")?;
     let on_key = col("id").eq(lit(4_i64));

@@ -1,4 +1,4 @@
-//! The pages that a scan reads, one partition at a time. The simulated groups return seven rows per
+//! The pages that `sql::scan` reads, one partition at a time. The simulated groups return seven rows per
 //! page.
 
 use crate::fake_groups::{GROUPS, Groups, database, run_script};

@@ -11,7 +11,8 @@
 //! | [`links_lead_somewhere`] | documents must keep up with the code |
 //! | [`no_path_of_a_machine`] | the text must be valid on every machine |
 //! | [`every_dependency_has_a_reason`] | a crate is easier to add than to remove |
-//! | [`features::one_feature_set`] | otherwise DataFusion is compiled once per selection of crates |
+//! | [`features::one_feature_set`] | otherwise dependencies are compiled once per selection of crates |
+//! | [`features::programs_need_no_datafusion`] | only `sql::scan` is worth its build time |
 //! | [`features::only_embedded_universes_need_rocksdb`] | RocksDB accounts for most of the build time |
 //! | [`messages::no_code_reads_a_message`] | messages contain values of users, and their wording changes |
 //! | [`parser::the_parser_stands_alone`] | syntax must not depend on planning or execution |
@@ -72,7 +73,7 @@ const IMPURE: &[(&str, &str)] = &[
 ];
 
 /// The only folder whose files may use DataFusion.
-const DATAFUSION_IN: &str = "sql/src/query/";
+const DATAFUSION_IN: &str = "sql/src/query/scan/";
 
 const LINES_PER_FILE_MAX: usize = 1_000;
 /// The folder whose files a script has written.
@@ -433,7 +434,7 @@ fn purity_rule_fires() {
 #[test]
 fn datafusion_rule_fires() {
     let found = check_datafusion("f.rs", "// datafusion\nuse datafusion::common::Result;");
-    assert_eq!(found, ["f.rs:2: use it in sql/src/query/"]);
+    assert_eq!(found, ["f.rs:2: use it in sql/src/query/scan/"]);
 }
 
 #[test]

@@ -1,8 +1,7 @@
 //! Converts stored rows to Arrow record batches, and decodes only the requested columns.
 
 use super::convert::{NUMERIC, arrow_type};
-use crate::query::functions::finite::{positive_nan, positive_nan_32};
-use crate::query::functions::pending;
+use crate::query::stored::refuse_pending;
 use datafusion::arrow::array::{
     ArrayRef, BinaryBuilder, BooleanBuilder, Date32Builder, Decimal128Builder,
     FixedSizeBinaryBuilder, Float32Builder, Float64Builder, Int64Builder, LargeStringBuilder,
@@ -44,11 +43,11 @@ pub fn name_in_queries(column: &Column) -> String {
 ///
 /// # Errors
 /// `Internal` if a value does not have the type of its column.
-pub(crate) fn try_batch_of(
+pub fn batch_of(
     columns: &[Column],
     places: &[usize],
     rows: &[Row],
-) -> Result<RecordBatch> {
+) -> Result<RecordBatch, SqlError> {
     let mut arrays: Vec<ArrayRef> = Vec::with_capacity(columns.len());
     for (column, index) in columns.iter().zip(places) {
         let mut builder = Builder::new(&column.data_type, rows.len());
@@ -60,16 +59,7 @@ pub(crate) fn try_batch_of(
     // generated columns are computed.
     let fields = schema.fields().iter().map(|field| (**field).clone().with_nullable(true));
     let schema = Arc::new(Schema::new(fields.collect::<Vec<Field>>()));
-    finish(schema, arrays, rows.len())
-}
-
-/// Converts rows in memory to a batch.
-///
-/// # Errors
-/// `Internal` if a row does not match the columns.
-pub(crate) fn of_rows(columns: &[Column], rows: &[Row]) -> Result<RecordBatch> {
-    let places: Vec<usize> = (0..columns.len()).collect();
-    try_batch_of(columns, &places, rows)
+    Ok(finish(schema, arrays, rows.len())?)
 }
 
 fn finish(schema: SchemaRef, columns: Vec<ArrayRef>, rows: usize) -> Result<RecordBatch> {
@@ -210,7 +200,7 @@ impl Projection {
 }
 
 /// Builds an Arrow array for a column.
-pub(crate) enum Builder {
+enum Builder {
     Bool(BooleanBuilder),
     Int64(Int64Builder),
     Float64(Float64Builder),
@@ -233,7 +223,7 @@ pub(crate) enum Builder {
 }
 
 impl Builder {
-    pub(crate) fn new(data_type: &Type, rows: usize) -> Builder {
+    fn new(data_type: &Type, rows: usize) -> Builder {
         match data_type {
             Type::Bool => Builder::Bool(BooleanBuilder::with_capacity(rows)),
             Type::Int64 => Builder::Int64(Int64Builder::with_capacity(rows)),
@@ -265,11 +255,12 @@ impl Builder {
             (builder, Cell::Null) => builder.append_null(),
             (Builder::Bool(builder), Cell::Bool(value)) => builder.append_value(value),
             (Builder::Int64(builder), Cell::Int64(value)) => builder.append_value(value),
+            // Arrow sorts a NaN by its sign, which has no meaning here.
             (Builder::Float64(builder), Cell::Float64(value)) => {
-                builder.append_value(positive_nan(value));
+                builder.append_value(if value.is_nan() { f64::NAN } else { value });
             }
             (Builder::Float32(builder), Cell::Float32(value)) => {
-                builder.append_value(positive_nan_32(value));
+                builder.append_value(if value.is_nan() { f32::NAN } else { value });
             }
             (Builder::Numeric(builder), Cell::Numeric(units)) => builder.append_value(units),
             (Builder::String(builder), Cell::String(text)) => builder.append_value(text),
@@ -287,7 +278,7 @@ impl Builder {
             }
             (Builder::Date(builder), Cell::Date(days)) => builder.append_value(days),
             (Builder::Timestamp(builder), Cell::Timestamp(micros)) => {
-                pending::refuse_to_read(&Value::Timestamp(micros))?;
+                refuse_pending(&Value::Timestamp(micros))?;
                 builder.append_value(micros);
             }
             (Builder::Array { elements, lengths, valid, .. }, Cell::Array(cells)) => {
@@ -317,7 +308,7 @@ impl Builder {
     ///
     /// # Errors
     /// `Internal` if the value has another type.
-    pub(crate) fn append_value(&mut self, value: &Value) -> Result<()> {
+    fn append_value(&mut self, value: &Value) -> Result<()> {
         self.append(match value {
             Value::Null => Cell::Null,
             Value::Bool(value) => Cell::Bool(*value),
@@ -364,7 +355,7 @@ impl Builder {
         }
     }
 
-    pub(crate) fn finish(self) -> ArrayRef {
+    fn finish(self) -> ArrayRef {
         match self {
             Builder::Bool(mut builder) => Arc::new(builder.finish()),
             Builder::Int64(mut builder) => Arc::new(builder.finish()),
@@ -390,15 +381,6 @@ impl Builder {
 
 fn wrong_type() -> Error {
     Error::internal("a stored value does not have the type of its column")
-}
-
-/// Converts values to a batch. `places[i]` is the index of `columns[i]` within each row.
-pub fn batch_of(
-    columns: &[Column],
-    places: &[usize],
-    rows: &[Row],
-) -> Result<RecordBatch, SqlError> {
-    Ok(try_batch_of(columns, places, rows)?)
 }
 
 impl Projection {

@@ -1,7 +1,6 @@
 //! Converts between this crate's values and Arrow's.
 
-use crate::query::structs;
-use datafusion::arrow::array::{Array, ArrayRef, AsArray, RecordBatch};
+use datafusion::arrow::array::{Array, ArrayRef, AsArray, RecordBatch, StructArray};
 use datafusion::arrow::compute::cast;
 use datafusion::arrow::datatypes::{
     DataType, Date32Type, Decimal128Type, Field, Float32Type, Float64Type, Int64Type, TimeUnit,
@@ -9,13 +8,13 @@ use datafusion::arrow::datatypes::{
 };
 use datafusion::common::ScalarValue;
 use std::sync::{Arc, LazyLock};
-use tables::{Element, Result, Row, SqlError, Type, Value};
+use tables::{Element, Result, Row, SqlError, Struct, Type, Value};
 
 /// The Arrow type of NUMERIC.
 pub const NUMERIC: DataType = DataType::Decimal128(38, 9);
 
 /// Each column type except ARRAY, with its Arrow type. No two types share an Arrow type, so the
-/// type of a result is never guessed (V1).
+/// type of a result is never guessed.
 static TYPES: LazyLock<[(Type, DataType); 11]> = LazyLock::new(|| {
     [
         (Type::Bool, DataType::Boolean),
@@ -32,7 +31,7 @@ static TYPES: LazyLock<[(Type, DataType); 11]> = LazyLock::new(|| {
     ]
 });
 
-/// The Arrow type of a column. For STRUCT see `structs`.
+/// The Arrow type of a column. No column is a STRUCT.
 pub fn arrow_type(data_type: &Type) -> DataType {
     if let Type::Array(element) = data_type {
         let element = Field::new_list_field(arrow_type(&Type::from(*element)), true);
@@ -116,7 +115,7 @@ pub fn rows_of(columns: &[ArrayRef], length: usize) -> Result<Vec<Row>> {
 /// `OutOfRange` if a number does not fit into its type.
 pub fn values(array: &ArrayRef) -> Result<Vec<Value>> {
     let expected = result_type(array.data_type());
-    let array = if structs::has_fields(array.data_type()) {
+    let array = if has_fields(array.data_type()) {
         array.clone()
     } else {
         to_own_type(array, &arrow_type(&expected))?
@@ -144,7 +143,7 @@ pub fn values(array: &ArrayRef) -> Result<Vec<Value>> {
             each!(array.as_binary::<i32>(), |bytes: &[u8]| Value::Bytes(bytes.to_vec()))
         }
         Type::Uuid => each!(array.as_fixed_size_binary(), uuid),
-        Type::Struct => structs::values(array.as_struct())?,
+        Type::Struct => structs(array.as_struct())?,
         Type::Array(_) => {
             let lists = array.as_list::<i32>();
             // A sliced list array still holds the elements of all original lists, so take only the
@@ -166,6 +165,35 @@ pub fn values(array: &ArrayRef) -> Result<Vec<Value>> {
             places.map(list).collect()
         }
     })
+}
+
+/// Whether a type is a STRUCT or an array of STRUCTs.
+fn has_fields(data_type: &DataType) -> bool {
+    match data_type {
+        DataType::List(element) => has_fields(element.data_type()),
+        other => matches!(other, DataType::Struct(_)),
+    }
+}
+
+/// Returns the fields of a STRUCT, or of the STRUCTs in an array.
+fn fields_of(data_type: &DataType) -> Arc<[tables::Field]> {
+    let field = |field: &Arc<Field>| tables::Field {
+        fields: fields_of(field.data_type()),
+        ..tables::Field::new(field.name().clone(), result_type(field.data_type()))
+    };
+    match data_type {
+        DataType::Struct(fields) => fields.iter().map(field).collect(),
+        DataType::List(element) => fields_of(element.data_type()),
+        _ => Arc::new([]),
+    }
+}
+
+fn structs(of: &StructArray) -> Result<Vec<Value>> {
+    let fields = fields_of(of.data_type());
+    let value = |(row, values): (usize, Vec<Value>)| {
+        if of.is_null(row) { Value::Null } else { Struct { fields: fields.clone(), values }.into() }
+    };
+    Ok(rows_of(of.columns(), of.len())?.into_iter().enumerate().map(value).collect())
 }
 
 fn uuid(bytes: &[u8]) -> Value {

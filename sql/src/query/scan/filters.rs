@@ -2,7 +2,6 @@
 //! ignored, because DataFusion applies all filters again.
 
 use super::convert;
-use crate::query::functions::nans;
 use datafusion::common::ScalarValue;
 use datafusion::logical_expr::expr::InList;
 use datafusion::logical_expr::{Between, BinaryExpr, Expr, Operator};
@@ -150,12 +149,8 @@ fn position(table: &Table, expr: &Expr) -> Option<usize> {
 
 /// If the expression merely converts a column, returns that column's position in the table.
 fn converted(table: &Table, expr: &Expr) -> Option<usize> {
-    let inner = match expr {
-        Expr::Cast(cast) => &*cast.expr,
-        Expr::ScalarFunction(call) if call.name() == nans::SIGNED => call.args.first()?,
-        _ => return None,
-    };
-    position(table, inner).or_else(|| converted(table, inner))
+    let Expr::Cast(cast) = expr else { return None };
+    position(table, &cast.expr).or_else(|| converted(table, &cast.expr))
 }
 
 fn column_and_value(table: &Table, column: &Expr, value: &Expr) -> Option<(usize, Value)> {

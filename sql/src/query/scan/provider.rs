@@ -6,7 +6,6 @@ use super::estimates::{Count, Estimates};
 use super::filters::{constraints, is_useful};
 use super::parts::{Part, divide};
 use super::stream::{PAGE_ROWS, try_batches};
-use crate::parser::hints;
 use async_trait::async_trait;
 use datafusion::arrow::compute::SortOptions;
 use datafusion::arrow::datatypes::SchemaRef;
@@ -34,7 +33,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tables::catalog::{Access, Rights, Table};
-use tables::read::{BASE_TABLE, KeySet, Way, keys};
+use tables::read::{KeySet, Way, choose, keys};
 use tables::{Error, Type};
 
 /// If a table is estimated to have at least this many rows, a scan splits each group's rows into
@@ -46,17 +45,15 @@ const LONG_ROWS: usize = 4 * PAGE_ROWS as usize;
 pub struct TableScan {
     table: Arc<Table>,
     schema: SchemaRef,
-    /// The reader of the rows. `None` in a plan that is cached between runs.
+    /// The reader of the rows. Without one, a query can be checked but not run.
     reader: Option<Reader>,
     estimates: Arc<Estimates>,
     /// The index name given in `FORCE_INDEX`.
     forced: Option<String>,
-    /// Counts the rows that all scans of the engine have read.
+    /// Counts the rows that scans have read.
     rows_read: Arc<AtomicU64>,
     /// The session's rights, or `None` if the session may read all columns.
     rights: Option<Arc<Rights>>,
-    /// The primary key range that scans are restricted to.
-    within: Option<KeyRange>,
 }
 
 impl TableScan {
@@ -69,16 +66,7 @@ impl TableScan {
     ) -> TableScan {
         let schema = schema_of(&table);
         let reader = reader.into();
-        TableScan {
-            table,
-            schema,
-            reader,
-            estimates,
-            forced: None,
-            rows_read,
-            rights: None,
-            within: None,
-        }
+        TableScan { table, schema, reader, estimates, forced: None, rows_read, rights: None }
     }
 
     /// Returns the table.
@@ -86,31 +74,7 @@ impl TableScan {
         &self.table
     }
 
-    /// Returns a copy of this provider with a different reader.
-    pub(crate) fn with_reader(&self, reader: Reader) -> TableScan {
-        TableScan { reader: Some(reader), ..self.clone() }
-    }
-
-    /// Returns a copy of this provider that is restricted to a primary key range. Its scans do not
-    /// use an index.
-    pub(crate) fn within(&self, range: KeyRange) -> TableScan {
-        TableScan { within: Some(range), forced: Some(BASE_TABLE.to_owned()), ..self.clone() }
-    }
-
-    /// Removes the keys that are outside this provider's range.
-    fn limited(&self, keys: KeySet) -> KeySet {
-        let Some(within) = &self.within else { return keys };
-        match keys {
-            KeySet::Points(points) => {
-                KeySet::Points(points.into_iter().filter(|key| within.contains(key)).collect())
-            }
-            KeySet::Ranges(ranges) => {
-                KeySet::Ranges(ranges.iter().filter_map(|range| range.common(within)).collect())
-            }
-        }
-    }
-
-    /// Forces scans to use the named index. [`BASE_TABLE`] stands for the primary key. With `None`,
+    /// Forces scans to use the named index. [`BASE_TABLE`](tables::read::BASE_TABLE) stands for the primary key. With `None`,
     /// each scan chooses for itself.
     #[must_use]
     pub fn with_index(self, forced: Option<&str>) -> TableScan {
@@ -181,10 +145,10 @@ impl TableProvider for TableScan {
         }
         let schema = Arc::new(self.schema.project(columns)?);
         let known = constraints(&self.table, filters);
-        let way = hints::way(&self.table, &known, columns, self.forced.as_deref());
+        let way = choose(&self.table, &known, columns, self.forced.as_deref());
         let way = way.map_err(external)?;
         let projection = Projection::new(self.table.clone(), way, columns, schema.clone());
-        let keys = self.limited(keys(way.path(&self.table), &known));
+        let keys = keys(way.path(&self.table), &known);
         let rows = self.rows(&keys, limit);
         let is_whole = limit.is_none() && keys == KeySet::Ranges(vec![self.table.range()]);
         // A scan with a limit may need only the first rows.

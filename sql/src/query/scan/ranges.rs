@@ -1,5 +1,5 @@
-//! Derives the primary keys that a scan reads from its filters, as in the release 5c79e31. Queries
-//! use [`filters`](super::filters) directly, and consider indexes too.
+//! Derives the primary keys that a scan reads from its filters, as in the release 5c79e31. The
+//! provider uses [`filters`](super::filters) directly, and considers indexes too.
 
 use super::filters::constraints;
 use datafusion::logical_expr::Expr;

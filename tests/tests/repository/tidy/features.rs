@@ -17,11 +17,14 @@ const STORAGE: &[&str] = &["rocksdb", "librocksdb-sys", "bindgen"];
 /// tests and workspace tests must therefore select the same features.
 #[test]
 fn one_feature_set() -> Result<()> {
-    let everything = feature_set(&["--workspace", "--edges", "normal,dev"])?;
+    let everything =
+        feature_set(&["--workspace", "--no-default-features", "--edges", "normal,dev"])?;
     let mut findings = Vec::new();
     for name in ["cli", "client", "sql"] {
         for edges in ["normal", "normal,dev"] {
-            let selected = feature_set(&["--package", name, "--edges", edges])?;
+            let mut selection = vec!["--package", name, "--edges", edges];
+            selection.extend((name == "sql").then_some("--no-default-features"));
+            let selected = feature_set(&selection)?;
             findings.extend(check_features(name, &selected, &everything));
         }
     }
@@ -37,6 +40,20 @@ fn only_embedded_universes_need_rocksdb() -> Result<()> {
     let connected = [&embedded[..], &["--no-default-features"]].concat();
     assert_eq!(storage_of(&feature_set(&connected)?), [""; 0]);
     assert_eq!(storage_of(&feature_set(&embedded)?), STORAGE, "the rule must know their names");
+    Ok(())
+}
+
+#[test]
+fn programs_need_no_datafusion() -> Result<()> {
+    let found = |selection: &[&str]| -> Result<Vec<String>> {
+        let all = feature_set(&[selection, &["--edges", "normal,build,dev"]].concat())?;
+        let is_part = |line: &String| line.starts_with("datafusion") || line.starts_with("arrow");
+        Ok(all.into_iter().filter(is_part).collect())
+    };
+    assert_eq!(found(&["--package", "cli"])?, [""; 0]);
+    assert_eq!(found(&["--package", "client", "--all-features"])?, [""; 0]);
+    assert_eq!(found(&["--workspace", "--no-default-features"])?, [""; 0]);
+    assert_ne!(found(&["--package", "sql"])?, [""; 0], "the rule must know their names");
     Ok(())
 }
 

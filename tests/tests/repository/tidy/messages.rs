@@ -12,7 +12,6 @@ use super::{code_of, is_test_module, members, read, report, sources, without_tes
 /// The files and folders that may read messages, each with the reason.
 const READERS: &[(&str, &str)] = &[
     ("tables/src/frozen/error.rs", "the released `SqlError` has no fields for a table or a column"),
-    ("sql/src/query/failures.rs", "translates the errors of DataFusion, which are text"),
     ("crates/language/src/parse/mod.rs", "translates the errors of sqlparser, which are text"),
     ("spanserver/src/storage/rocks.rs", "translates the errors of RocksDB, which are text"),
     ("sql/src/check/leaked_internals.rs", "checks that messages show no internal names"),
@@ -133,7 +132,7 @@ fn message_rule_fires() {
         "parse_error.to_string().to_lowercase().rsplit(' ')",
         "let message = format!(\"{error}\"); message.strip_prefix(words)",
         "let text = error.to_string(); text.find(words)",
-        "DataFusionError::Plan(text) => text.contains(words)",
+        "ParserError::ParserError(text) => text.contains(words)",
         "let text = &error.message; text.replace(old, new)",
     ];
     let advice = "use the error's code or subject";

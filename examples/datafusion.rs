@@ -1,0 +1,38 @@
+//! A DataFusion program that reads a table of Meridian at one timestamp.
+//!
+//! ```text
+//! cargo run --profile quick -p tests --example datafusion
+//! ```
+//!
+//! Such a program depends on `client`, on `datafusion`, and on `sql` with its default features.
+
+use client::{Connection, TimestampBound, Value};
+use datafusion::prelude::SessionContext;
+use sql::scan::provider::TableScan;
+use sql::scan::{Reader, convert};
+use std::sync::Arc;
+
+#[tokio::main]
+async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    let universe = Connection::open("temporary").await?;
+    let database = universe.database();
+    let mut session = database.session();
+    session.execute("CREATE TABLE books (id INT64, pages INT64) PRIMARY KEY (id)").await?;
+    session.execute("INSERT INTO books (id, pages) VALUES (1, 90), (2, 312), (3, 200)").await?;
+
+    let books = database.catalog().await.table("books")?.clone();
+    let reader = Reader::Snapshot(database.client().snapshot(TimestampBound::Strong)?);
+    let provider = TableScan::new(books, reader, Arc::default(), Arc::default());
+    let context = SessionContext::new();
+    context.register_table("books", Arc::new(provider))?;
+
+    // The condition on the key limits the range that Meridian reads.
+    let query = context.sql("SELECT SUM(pages) FROM books WHERE id > 1").await?;
+    let mut rows = Vec::new();
+    for batch in query.collect().await? {
+        rows.extend(convert::rows(&batch)?);
+    }
+    assert_eq!(rows, [[Value::Int64(512)]]);
+    println!("{} pages", rows[0][0]);
+    Ok(())
+}
