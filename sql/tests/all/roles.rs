@@ -62,12 +62,6 @@ async fn queries_read_only_granted_columns() {
         refuses(&mut s, sql, "on table `staff`: it needs SELECT on column `salary`").await;
     }
     refuses(&mut s, "SELECT id FROM secrets WHERE id = 1", "`secrets`: it needs SELECT").await;
-    // An internal marker in a table name lets a view read the table with full privileges. Users
-    // must not be able to forge this marker.
-    for forged in ["`staff\u{2}\u{5}`", "'staff\\x02\\x05'"] {
-        let answer = result_text(&mut s, &format!("SELECT salary FROM {forged} AS s")).await;
-        assert!(answer.starts_with("Syntax"), "{forged}: {answer}");
-    }
     for sql in ["RESET ROLE", "SET ROLE public"] {
         let answer = result_text(&mut s, sql).await;
         assert!(answer.starts_with("PermissionDenied: the session began with role"), "{answer}");

@@ -124,12 +124,12 @@ impl Binder<'_> {
         let is_count = match count.expr.kind {
             ExprKind::Literal(Datum::Int64(rows)) => rows >= 0,
             ExprKind::Parameter(_) => {
-                count.expr.of == Type::Int64 && !matches!(count.form, Form::Null)
+                count.expr.of == Type::Int64 || matches!(count.form, Form::Null)
             }
             _ => false,
         };
         refuse_if(!is_count, "a count of rows that is no number or parameter")?;
-        Ok(Some(count.expr))
+        Ok(Some(Expr { of: Type::Int64, ..count.expr }))
     }
 
     /// Binds the body of a query, and the keys of its `ORDER BY`.
