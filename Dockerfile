@@ -1,7 +1,7 @@
 # syntax=docker/dockerfile:1
 # The meridian program in a small image: `docker build -t meridian .`
 #
-# The first build compiles RocksDB and DataFusion with all optimisations; the caches below make later
+# The first build compiles RocksDB and the crates with all optimisations; the caches below make later
 # ones short. `--build-arg PROFILE=quick` takes a third of that, and is good enough to try things.
 
 FROM rust:1.95-bookworm AS build

@@ -20,7 +20,7 @@ PARTS = [
     ("copying and comparing bytes", r"mem(move|cpy|cmp|set)"),
     ("allocator", r" (_?mi_|operator (new|delete)|malloc|free )"),
     ("RocksDB: reads and writes", r"rocksdb|LZ4|XXH"),
-    ("DataFusion and Arrow", r"datafusion|arrow"),
+    ("the query engine", r"\bmeridian_(engine|scalar|language)::"),
     ("gRPC and HTTP/2", r"\b(h2|hyper|hyper_util|tonic|http|tower|axum)::"),
     ("SQL, rows and the client program", r"\b(sql|tables|gateway|meridian\w*|client|csv_core)::"),
     ("transactions, Paxos and shards", r"\b(txn|paxos|spanserver|truetime)::"),
