@@ -28,5 +28,5 @@ pub struct Tree {
 }
 
 /// A column. Its number is unique within a statement, and is its position in the list of names.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Col(pub u32);

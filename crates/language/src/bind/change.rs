@@ -52,7 +52,7 @@ pub fn values(
 ) -> Result<Bound> {
     let mut binder = Binder::new(environment);
     let outputs: Vec<Output> =
-        types.iter().map(|of| plain(binder.new_column("value"), of.clone())).collect();
+        types.iter().map(|of| Output::unnamed(binder.new_column("value"), of.clone())).collect();
     let mut value = |(expr, of): (&ast::Expr, &Type)| {
         if is_default(expr) {
             Ok(Expr::literal(Datum::Null, of.clone()))
@@ -63,7 +63,7 @@ pub fn values(
     let rows = rows.iter().map(|row| row.iter().zip(types).map(&mut value).collect());
     let rows = rows.collect::<Result<_>>()?;
     let rel = Rel::Values { columns: outputs.iter().map(|of| of.column).collect(), rows };
-    Ok(binder.finish(Relation { rel, outputs, is_struct: false }))
+    Ok(binder.finish(Relation { rel, outputs, is_value: false }))
 }
 
 /// Binds the search for the rows of a change, under exclusive locks (O22). Each result row has the
@@ -87,7 +87,7 @@ pub fn changed_rows(
         let declared = &target.table.columns()[position];
         let column = binder.new_column(&declared.name);
         scan.columns.push(ScanColumn { column, position, is_carried: true });
-        outputs.push(plain(column, (&declared.data_type).into()));
+        outputs.push(Output::unnamed(column, (&declared.data_type).into()));
     }
     let mut computed = Vec::new();
     let (filter, _) = binder.within(Level::of(names), |binder| {
@@ -95,7 +95,7 @@ pub fn changed_rows(
         binder.condition(target.filter, "WHERE")
     })?;
     let rel = Rel::Scan(scan).filter(filter.conjuncts()).map(computed);
-    Ok(binder.finish(Relation { rel, outputs, is_struct: false }))
+    Ok(binder.finish(Relation { rel, outputs, is_value: false }))
 }
 
 /// Binds expressions over rows that consist of the `given` columns. The result has the `items`, and
@@ -126,7 +126,7 @@ pub fn over_rows(
     let columns = Rel::unit().map(computed.clone()).outer_columns();
     let used = columns.iter().map(|column| column.0 as usize).collect();
     let rel = Rel::Given { columns }.map(computed);
-    Ok((binder.finish(Relation { rel, outputs, is_struct: false }), used))
+    Ok((binder.finish(Relation { rel, outputs, is_value: false }), used))
 }
 
 impl Binder<'_> {
@@ -157,13 +157,9 @@ impl Binder<'_> {
         for (expr, of) in values {
             let value = syntax::for_column(self, expr, of)?;
             let column = self.new_column("value");
-            outputs.push(plain(column, value.of.clone()));
+            outputs.push(Output::unnamed(column, value.of.clone()));
             computed.push((column, value));
         }
         Ok(outputs)
     }
-}
-
-fn plain(column: Col, of: Type) -> Output {
-    Output { name: String::new(), is_named: false, column, of, proto: None, flexible: None }
 }

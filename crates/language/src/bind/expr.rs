@@ -1,17 +1,17 @@
-//! Binds the expressions that need a scope: names, parameters, subqueries and aggregates. The
-//! dialect binds all others.
+//! Binds the expressions that need a scope: names, parameters and subqueries. The dialect binds all
+//! others.
 
-use super::{Binder, Form, Operand, Output, Relation, SUBQUERY_DEPTH_MAX, refusal, refuse_if};
-use crate::googlesql::conversions::{common_type, construct, convert};
-use crate::googlesql::{self, signature, syntax};
+use super::aggregate::Written;
+use super::items::unnested;
+use super::window::needs_over;
+use super::{Binder, Form, Operand, Output, Relation, SUBQUERY_DEPTH_MAX, not_allowed};
+use crate::googlesql::conversions::convert;
+use crate::googlesql::syntax;
 use crate::parse::aggregates::is_aggregate;
-use engine::tree::{AggregateCall, Col, Expr, SubqueryKind};
-use scalar::aggregates::COUNT;
-use scalar::{Field, Type};
-use sqlparser::ast::{
-    self, AccessExpr, DuplicateTreatment, FunctionArg, FunctionArgExpr, FunctionArgumentClause,
-    FunctionArguments, Ident, NullTreatment,
-};
+use engine::tree::{Col, Expr, SubqueryKind};
+use scalar::Type;
+use scalar::order::Comparison;
+use sqlparser::ast::{self, AccessExpr, FunctionArguments, Ident};
 use tables::internal::Result;
 use tables::{Error, ErrorKind};
 
@@ -52,8 +52,24 @@ impl Binder<'_> {
             }) if name.to_string().eq_ignore_ascii_case("ARRAY") => {
                 self.value_of(query, SubqueryKind::Array)
             }
-            E::Function(call) if is_aggregate(expr) => self.aggregate(call).map(Operand::from),
-            _ => syntax::bind(self, expr),
+            E::Function(call) if is_aggregate(expr) && call.name.0.len() == 1 => {
+                let written = Written::of(call)?;
+                let result = self.without_variables(|binder| match &call.over {
+                    Some(window) => binder.window(&written, window),
+                    None => binder.aggregate(&written),
+                });
+                result.map(Operand::from)
+            }
+            E::Function(call) if needs_over(call) => {
+                Err(Error::syntax(format!("window function {} needs OVER", call.name)))
+            }
+            _ => match unnested(expr) {
+                Some(array) => {
+                    let array = self.expr(array)?;
+                    self.element(array).map(Operand::from)
+                }
+                None => syntax::bind(self, expr),
+            },
         }
     }
 
@@ -69,9 +85,9 @@ impl Binder<'_> {
         convert(operand, &Type::Bool, self.zone())
     }
 
-    fn path(&mut self, path: &[Ident]) -> Result<Operand> {
-        let (named, count) = self.find(path)?.ok_or_else(|| self.unknown_column(path))?;
-        path[count..].iter().try_fold(named.value, syntax::member)
+    pub(super) fn path(&mut self, path: &[Ident]) -> Result<Operand> {
+        let (value, count) = self.find(path)?.ok_or_else(|| self.unknown_column(path))?;
+        path[count..].iter().try_fold(value, syntax::member)
     }
 
     /// The parser does not know how many names at the start of a chain belong to a column.
@@ -102,39 +118,24 @@ impl Binder<'_> {
         relation
     }
 
-    /// Binds a subquery with one column. Several columns become a STRUCT if the query asks for
-    /// that, or if `is_row`.
+    /// Binds a subquery with one column. With `is_row`, several columns become a STRUCT.
     fn one_column(&mut self, query: &ast::Query, is_row: bool) -> Result<Relation> {
-        let Relation { rel, outputs, is_struct } = self.subquery(query)?;
-        if !is_struct && outputs.len() == 1 {
-            return Ok(Relation { rel, outputs, is_struct });
+        let relation = self.subquery(query)?;
+        match relation.outputs.len() {
+            1 => Ok(relation),
+            _ if is_row => Ok(self.as_struct(relation)),
+            _ => Err(Error::type_error("a subquery in an expression must return one column")
+                .with_hint("write SELECT AS STRUCT to return several")),
         }
-        if !is_struct && !is_row {
-            return Err(Error::type_error("a subquery in an expression must return one column"));
-        }
-        let field = |output: &Output| Field {
-            name: if output.is_named { output.name.clone() } else { String::new() },
-            of: output.of.clone(),
-        };
-        let of = Type::Struct(outputs.iter().map(field).collect());
-        let row = construct(outputs.iter().map(Output::expr).collect(), of.clone());
-        let column = self.new_column("row");
-        let output = Output {
-            name: String::new(),
-            is_named: false,
-            column,
-            of,
-            proto: None,
-            flexible: None,
-        };
-        Ok(Relation { rel: rel.map(vec![(column, row)]), outputs: vec![output], is_struct: false })
     }
 
     fn value_of(&mut self, query: &ast::Query, kind: fn(Col) -> SubqueryKind) -> Result<Operand> {
         let Relation { rel, mut outputs, .. } = self.one_column(query, false)?;
         let Output { column, mut of, .. } = outputs.remove(0);
         if let SubqueryKind::Array(_) = kind(column) {
-            refuse_if(of.element().is_some(), "an array of arrays")?;
+            if of.element().is_some() {
+                return Err(not_allowed("arrays of arrays are not supported"));
+            }
             of = of.array();
         }
         Ok(Expr::subquery(kind(column), rel, of).into())
@@ -143,116 +144,12 @@ impl Binder<'_> {
     fn is_in(&mut self, value: &ast::Expr, query: &ast::Query) -> Result<Expr> {
         let value = self.expr(value)?;
         let relation = self.one_column(query, matches!(value.expr.of, Type::Struct(_)))?;
-        let of = common_type([&value, &relation.outputs[0].operand()])?;
-        refuse_if(matches!(of, Type::Json | Type::Array(_)), "IN for this type")?;
+        let element = relation.outputs[0].operand();
+        let value = syntax::compare(self, Comparison::Equal, value, element)?.operands()[0].clone();
+        let of = value.of.clone();
         let to = Output { of: of.clone(), ..relation.outputs[0].clone() };
         let (rel, columns) = self.converted(relation, &[to])?;
-        let value = convert(value, &of, self.zone())?;
         Ok(value.is_in(Expr::subquery(SubqueryKind::Array(columns[0]), rel, of.array())))
-    }
-
-    /// Adds a call to the innermost `SELECT`, and returns its column.
-    fn aggregate(&mut self, call: &ast::Function) -> Result<Expr> {
-        let name = call.name.to_string().to_uppercase();
-        let level = self.level();
-        let Some(mut calls) = level.aggregates.take() else {
-            return Err(Error::syntax(format!(
-                "aggregate or window function {name} is not allowed here"
-            )));
-        };
-        // The arguments see the rows before they are grouped.
-        let aliases = std::mem::take(&mut level.aliases);
-        let (call, of) = self.aggregate_call(&name, call)?;
-        let is_same = |(_, own): &&(Col, AggregateCall)| {
-            *own == call && !call.arguments.iter().any(Expr::is_volatile)
-        };
-        let column = calls.iter().find(is_same).map(|(column, _)| *column).unwrap_or_else(|| {
-            let column = self.new_column(&name.to_lowercase());
-            calls.push((column, call));
-            column
-        });
-        self.level().aliases = aliases;
-        self.level().aggregates = Some(calls);
-        Ok(Expr::column(column, of))
-    }
-
-    fn aggregate_call(
-        &mut self,
-        name: &str,
-        call: &ast::Function,
-    ) -> Result<(AggregateCall, Type)> {
-        let ast::Function {
-            name: _,
-            uses_odbc_syntax: false,
-            parameters: FunctionArguments::None,
-            filter: None,
-            null_treatment: None,
-            over: None,
-            args:
-                FunctionArguments::List(ast::FunctionArgumentList {
-                    duplicate_treatment,
-                    args,
-                    clauses,
-                }),
-            within_group,
-        } = call
-        else {
-            return Err(refusal("a window, or this form of an aggregate"));
-        };
-        refuse_if(!within_group.is_empty(), "WITHIN GROUP")?;
-        let is_distinct = *duplicate_treatment == Some(DuplicateTreatment::Distinct);
-        let (function, arguments, of) = match &args[..] {
-            [FunctionArg::Unnamed(FunctionArgExpr::Wildcard)]
-                if name == "COUNT" && !is_distinct =>
-            {
-                (&COUNT, Vec::new(), Type::Int64)
-            }
-            _ => {
-                let operands = args.iter().map(|argument| match argument {
-                    FunctionArg::Unnamed(FunctionArgExpr::Expr(expr)) => self.expr(expr),
-                    _ => Err(refusal("this argument")),
-                });
-                let operands = operands.collect::<Result<_>>()?;
-                let candidates = googlesql::aggregates().filter(|own| own.name == name);
-                signature::resolve(name, candidates, operands, self.zone())?
-            }
-        };
-        let needs_order = is_distinct || matches!(name, "MIN" | "MAX");
-        refuse_if(
-            needs_order && !arguments.iter().all(|of| of.of.has_order()),
-            "this type in an aggregate",
-        )?;
-        refuse_if(
-            of.element().is_some_and(|element| element.element().is_some()),
-            "an array of arrays",
-        )?;
-        let mut call = AggregateCall { is_distinct, ..AggregateCall::new(function, arguments) };
-        clauses.iter().try_for_each(|clause| self.modify(&mut call, clause))?;
-        Ok((call, of))
-    }
-
-    fn modify(&mut self, call: &mut AggregateCall, clause: &FunctionArgumentClause) -> Result<()> {
-        match clause {
-            FunctionArgumentClause::IgnoreOrRespectNulls(treatment)
-                if !call.function.skips_null =>
-            {
-                call.skips_null = *treatment == NullTreatment::IgnoreNulls;
-            }
-            FunctionArgumentClause::OrderBy(order) => {
-                let keys = self.order_by(order, &[])?;
-                let is_argument = |(key, _): &(Expr, _)| call.arguments.first() == Some(key);
-                refuse_if(
-                    call.is_distinct && !keys.iter().all(is_argument),
-                    "this order with DISTINCT",
-                )?;
-                let first = self.level().first.unwrap_or(Col(0));
-                let mut computed = Vec::new();
-                call.order = self.sort_keys(keys, first, &mut computed);
-                self.level().computed.extend(computed);
-            }
-            _ => return Err(refusal("this clause of an aggregate")),
-        }
-        Ok(())
     }
 }
 

@@ -1,20 +1,20 @@
-//! Binds a `FROM` clause: tables, views, `WITH` queries, subqueries, arrays and joins.
+//! Binds a `FROM` clause: tables, views, subqueries and arrays.
 
+use super::items::fields_of;
+use super::join::drops_left;
 use super::privileges::Origin;
-use super::scope::{Level, Named, only};
-use super::{Binder, Output, Relation, is_same, refusal, refuse_if};
-use crate::googlesql::{conversions, syntax};
+use super::scope::{Level, Named};
+use super::{Binder, Form, Operand, Output, Relation, refusal, refuse_if, repeats};
 use crate::parse::hints::{self, StatementHints};
 use crate::parse::{Ast, is_system_schema, parse_with_hints, position};
-use engine::tree::{Expr, ExprKind, Join, JoinHints, JoinKind, Rel, Scan, ScanColumn};
+use engine::tree::{Col, Expr, Rel, Scan, ScanColumn};
 use scalar::Type;
-use scalar::functions::operators::FIELD;
-use scalar::order::Comparison;
 use sqlparser::ast::{self, JoinConstraint, JoinOperator, Spanned, TableFactor};
+use std::collections::BTreeSet;
 use std::sync::Arc;
-use tables::Error;
 use tables::catalog::{Table, View};
 use tables::internal::Result;
+use tables::{Code, Error};
 
 /// The deepest nesting of views.
 const VIEW_DEPTH_MAX: usize = 20;
@@ -30,87 +30,136 @@ pub(super) struct ViewContext {
     depth: usize,
     /// Whether this view or an enclosing one has `SQL SECURITY DEFINER`.
     has_all_rights: bool,
-    hints: StatementHints,
+    pub hints: StatementHints,
+}
+
+impl Source {
+    pub fn outer_columns(&self) -> BTreeSet<Col> {
+        self.rel.outer_columns().into_iter().collect()
+    }
+
+    /// Gives all columns one table.
+    pub fn rename_table(&mut self, alias: &str) {
+        self.names.retain(|of| !of.needs_table);
+        self.names.iter_mut().for_each(|of| alias.clone_into(&mut of.table));
+    }
+
+    /// Applies the list in `AS alias (a, b)`, if there is one.
+    fn rename_columns(&mut self, alias: &ast::TableAlias) -> Result<()> {
+        let mut listed: Vec<_> = self.names.iter_mut().filter(|of| of.is_listed()).collect();
+        let names = column_names(alias, listed.len())?;
+        for (own, name) in listed.iter_mut().zip(names) {
+            (own.name, own.is_named, own.is_repeat) = (name, true, false);
+        }
+        Ok(())
+    }
+}
+
+impl Relation {
+    /// Applies the list in `WITH name (a, b)`, if there is one.
+    pub(super) fn with_names(mut self, alias: &ast::TableAlias) -> Result<Relation> {
+        let names = column_names(alias, self.outputs.len())?;
+        self.is_value &= names.is_empty();
+        for (own, name) in self.outputs.iter_mut().zip(names) {
+            (own.name, own.is_named) = (name, true);
+        }
+        Ok(self)
+    }
 }
 
 impl Binder<'_> {
-    /// Commas are joins too, and all joins bind from left to right.
+    /// Commas are joins too, and joins bind from left to right. But a `RIGHT JOIN` or a `FULL JOIN`
+    /// reaches back only to the comma before it.
     pub(super) fn from(&mut self, items: &[ast::TableWithJoins]) -> Result<Source> {
-        let mut joined: Option<Source> = None;
-        for ast::TableWithJoins { relation, joins } in items {
-            let follows_comma = joined.is_some();
-            let mut source = match joined {
-                Some(left) => {
-                    self.join(left, relation, &JoinOperator::CrossJoin(JoinConstraint::None))?
-                }
-                None => self.factor(relation, &mut Vec::new())?,
-            };
-            for ast::Join { relation, global, join_operator } in joins {
-                use JoinOperator::{FullOuter, Right, RightOuter};
-                let pads_left = matches!(join_operator, Right(_) | RightOuter(_) | FullOuter(_));
-                refuse_if(*global || follows_comma && pads_left, "this join")?;
-                source = self.join(source, relation, join_operator)?;
+        let cross = JoinOperator::CrossJoin(JoinConstraint::None);
+        let Some((first, rest)) = items.split_first() else {
+            return Ok(Source { rel: Rel::unit(), names: Vec::new() });
+        };
+        let mut source = self.joins(first, &[])?;
+        for item in rest {
+            if item.joins.iter().any(|join| drops_left(&join.join_operator)) {
+                let table_with_joins = Box::new(item.clone());
+                let nested = TableFactor::NestedJoin { table_with_joins, alias: None };
+                source = self.join(source, &nested, &cross, &[])?;
+            } else {
+                source = self.join(source, &item.relation, &cross, &[])?;
+                source = self.join_all(source, &item.joins, &[])?;
             }
-            joined = Some(source);
         }
-        Ok(joined.unwrap_or(Source { rel: Rel::unit(), names: Vec::new() }))
+        Ok(source)
     }
 
-    /// `left` has the names that an array may use.
-    fn factor(&mut self, factor: &TableFactor, left: &mut Vec<Named>) -> Result<Source> {
-        self.count_relation()?;
-        match factor {
+    fn joins(&mut self, item: &ast::TableWithJoins, before: &[Named]) -> Result<Source> {
+        let first = self.factor(&item.relation, [before, &[]])?;
+        self.join_all(first, &item.joins, before)
+    }
+
+    fn join_all(&mut self, first: Source, all: &[ast::Join], before: &[Named]) -> Result<Source> {
+        all.iter().try_fold(first, |left, ast::Join { relation, global, join_operator }| {
+            refuse_if(*global, "GLOBAL JOIN")?;
+            self.join(left, relation, join_operator, before)
+        })
+    }
+
+    /// `left` has the names that an array or a `LATERAL` subquery may use.
+    pub(super) fn factor(&mut self, factor: &TableFactor, left: [&[Named]; 2]) -> Result<Source> {
+        self.count_table()?;
+        let (mut source, alias, sample) = match factor {
             TableFactor::Table {
                 name,
                 alias,
                 args: None,
-                with_hints,
+                with_hints: _,
                 version: None,
                 with_ordinality: false,
                 partitions,
                 json_path: None,
-                sample: None,
+                sample,
                 index_hints,
-            } if with_hints.is_empty() && partitions.is_empty() && index_hints.is_empty() => self
-                .named(&marked_name(name), alias_of(alias)?)
-                .map_err(|error| error.at(position(name.span()))),
-            TableFactor::Derived { lateral: false, subquery, alias, sample: None } => {
-                source_of(self.query(subquery)?, alias_of(alias)?.unwrap_or_default())
+            } if partitions.is_empty() && index_hints.is_empty() => {
+                let source = self.named(&marked_name(name), name_of(alias));
+                (source.map_err(|error| error.at(position(name.span())))?, alias, sample)
             }
-            TableFactor::NestedJoin { table_with_joins, alias: None }
-                if left.is_empty() || !has_array(table_with_joins) =>
-            {
-                self.from(std::slice::from_ref(table_with_joins))
+            TableFactor::Derived { lateral, subquery, alias, sample } => {
+                let visible = Level::of(if *lateral { left.concat() } else { Vec::new() });
+                let (relation, _) = self.within(visible, |binder| binder.query(subquery))?;
+                (self.source_of(relation, name_of(alias)), alias, sample)
+            }
+            TableFactor::NestedJoin { table_with_joins, alias } => {
+                let mut source = self.joins(table_with_joins, &left.concat())?;
+                name_of(alias).into_iter().for_each(|alias| source.rename_table(alias));
+                (source, alias, &None)
             }
             TableFactor::UNNEST {
                 alias,
                 array_exprs,
                 with_offset,
                 with_offset_alias,
-                with_ordinality: false,
+                with_ordinality: _,
             } => {
                 let [array] = &array_exprs[..] else {
                     return Err(refusal("UNNEST of several arrays"));
                 };
-                let (array, level) =
-                    self.within(Level::of(std::mem::take(left)), |binder| binder.expr(array))?;
-                *left = level.columns;
+                let (array, _) = self.within(Level::of(left.concat()), |of| of.expr(array))?;
                 let offset = with_offset_alias.as_ref().map_or("offset", |name| &name.value);
-                self.unnest(array.expr, alias_of(alias)?, with_offset.then_some(offset))
+                return self.unnest(array, alias, with_offset.then_some(offset));
             }
-            _ => Err(refusal("this kind of table")),
-        }
+            other => return Err(refused_table(other)),
+        };
+        alias.iter().try_for_each(|alias| source.rename_columns(alias))?;
+        Ok(Source { rel: self.sampled(source.rel, sample.as_ref())?, names: source.names })
     }
 
     fn named(&mut self, written: &str, alias: Option<&str>) -> Result<Source> {
         let catalog = self.environment.catalog;
         let (name, index) = hints::split(written);
         let alias = alias.unwrap_or(name.rsplit('.').next().unwrap_or(name));
-        if let Some(index) = self.with.iter().rposition(|(own, _)| is_same(own, written)) {
-            return source_of(self.with_query(index)?, alias);
+        if let Some(relation) = self.with_query(written)? {
+            return Ok(self.source_of(relation, Some(alias)));
         }
         if let Some(view) = catalog.objects.view(written) {
-            return source_of(self.view(written, view)?, alias);
+            let relation = self.view(written, view)?;
+            return Ok(self.source_of(relation, Some(alias)));
         }
         if let Some((schema, name)) = name.split_once('.').filter(|(of, _)| is_system_schema(of)) {
             return self.system_table(schema, name, alias);
@@ -185,7 +234,10 @@ impl Binder<'_> {
     /// Binds the query of a view, which sees no name of the statement.
     fn view(&mut self, name: &str, view: &View) -> Result<Relation> {
         let depth = self.view.as_ref().map_or(0, |outer| outer.depth) + 1;
-        refuse_if(depth > VIEW_DEPTH_MAX, "so deep a nesting of views")?;
+        if depth > VIEW_DEPTH_MAX {
+            let message = format!("views are nested more than {VIEW_DEPTH_MAX} deep");
+            return Err(Error::new(Code::Limit, message));
+        }
         if !self.has_all_rights() {
             self.privileges.add_view(name);
         }
@@ -194,7 +246,7 @@ impl Binder<'_> {
         };
         let has_all_rights = self.has_all_rights() || view.is_definer;
         let outer = self.view.replace(ViewContext { depth, has_all_rights, hints });
-        let relation = self.apart(0, |binder| binder.query(&query));
+        let relation = self.apart(0, 0, |binder| binder.query(&query));
         self.view = outer;
         let mut relation = relation.map_err(Error::without_position)?;
         if view.is_definer {
@@ -207,162 +259,89 @@ impl Binder<'_> {
 
     fn unnest(
         &mut self,
-        array: Expr,
-        alias: Option<&str>,
+        array: Operand,
+        alias: &Option<ast::TableAlias>,
         offset_name: Option<&str>,
     ) -> Result<Source> {
-        let Some(of) = array.of.element().cloned() else {
-            return Err(Error::type_error(format!("UNNEST needs an array, not {}", array.of)));
-        };
-        let name = alias.unwrap_or("unnest");
+        let of = element_type(&array)?;
+        let name = name_of(alias).unwrap_or("unnest");
         let element = self.new_column(name);
         let offset = self.new_column(offset_name.unwrap_or("offset"));
-        let value = Expr::column(element, of.clone());
-        let mut names =
-            vec![Named { is_named: alias.is_some(), ..Named::new("", name, value.clone()) }];
-        if let Type::Struct(fields) = &of {
-            refuse_if(
-                fields.iter().any(|field| field.name.is_empty()) && alias.is_none(),
-                "this array",
-            )?;
-            names[0].is_hidden = true;
-            for (index, field) in (0_i64..).zip(&**fields) {
-                let value = Expr::call(
-                    &FIELD,
-                    vec![value.clone(), Expr::literal(index, Type::Int64)],
-                    field.of.clone(),
-                );
-                let is_named = !field.name.is_empty();
-                names.push(Named {
-                    is_named,
-                    ..Named::new(alias.unwrap_or_default(), &field.name, value)
-                });
-            }
+        let rel = Rel::Unnest { array: array.expr, element, offset };
+        let output = Output { name: name.to_owned(), ..Output::unnamed(element, of) };
+        let elements = Relation { rel, outputs: vec![output], is_value: true };
+        let mut source = self.source_of(elements, name_of(alias));
+        alias.iter().try_for_each(|alias| source.rename_columns(alias))?;
+        let offset = |name| Named::new("", name, Expr::column(offset, Type::Int64));
+        source.names.extend(offset_name.map(offset));
+        Ok(source)
+    }
+
+    /// Names the rows of a subquery. If each row is one value, the alias stands for that value, and
+    /// the fields of a STRUCT are columns.
+    pub(super) fn source_of(&mut self, relation: Relation, alias: Option<&str>) -> Source {
+        let Relation { rel, outputs, is_value } = relation;
+        let table = alias.unwrap_or_default();
+        let mut names: Vec<Named> = outputs.into_iter().map(|of| of.into_named(table)).collect();
+        let ([row], true) = (&mut names[..], is_value) else {
+            repeats::mark(&mut names, &rel);
+            return Source { rel, names };
+        };
+        (row.is_row, row.is_named) = (true, alias.is_some());
+        alias.into_iter().for_each(|alias| alias.clone_into(&mut row.name));
+        if matches!(row.value.expr.of, Type::Json | Type::Struct(_)) {
+            row.table.clear();
         }
-        names.extend(
-            offset_name.map(|name| Named::new("", name, Expr::column(offset, Type::Int64))),
-        );
-        Ok(Source { rel: Rel::Unnest { array, element, offset }, names })
-    }
-
-    fn join(
-        &mut self,
-        mut left: Source,
-        factor: &TableFactor,
-        operator: &JoinOperator,
-    ) -> Result<Source> {
-        use JoinOperator as J;
-        let (kind, is_swapped, constraint) = match operator {
-            J::Join(of) | J::Inner(of) | J::CrossJoin(of) => (JoinKind::Inner, false, of),
-            J::Left(of) | J::LeftOuter(of) => (JoinKind::Left, false, of),
-            J::Right(of) | J::RightOuter(of) => (JoinKind::Left, true, of),
-            J::FullOuter(of) => (JoinKind::Full, false, of),
-            _ => return Err(refusal("this join")),
-        };
-        let is_array = matches!(factor, TableFactor::UNNEST { .. });
-        refuse_if(is_array && (is_swapped || kind == JoinKind::Full), "this join with an array")?;
-        let right = self.factor(factor, &mut left.names)?;
-        let is_taken = |of: &Named| {
-            !of.table.is_empty() && left.names.iter().any(|own| is_same(&own.table, &of.table))
-        };
-        refuse_if(right.names.iter().any(is_taken), "the same alias for two tables")?;
-        let sides = [left.names, right.names];
-        let (on, names) = match constraint {
-            JoinConstraint::On(on) => {
-                let (on, level) =
-                    self.within(Level::of(sides.concat()), |binder| binder.condition(on, "ON"))?;
-                (on.conjuncts(), level.columns)
-            }
-            JoinConstraint::Using(names) => self.using(names, sides, kind, is_swapped)?,
-            JoinConstraint::None if is_array || matches!(operator, J::CrossJoin(_)) => {
-                (Vec::new(), sides.concat())
-            }
-            _ => return Err(refusal("a join without a condition")),
-        };
-        let all = self.view.as_ref().map_or(self.environment.hints, |view| &view.hints);
-        let hints =
-            if is_array { JoinHints::default() } else { all.of_join(|| position(factor.span())) };
-        let (left, right) = if is_swapped { (right.rel, left.rel) } else { (left.rel, right.rel) };
-        Ok(Source { rel: Rel::Join(Box::new(Join { kind, left, right, on, hints })), names })
-    }
-
-    /// Returns the conditions of `USING`, and the names of the join. Its keys come first (B6).
-    fn using(
-        &mut self,
-        keys: &[ast::ObjectName],
-        mut sides: [Vec<Named>; 2],
-        kind: JoinKind,
-        is_swapped: bool,
-    ) -> Result<(Vec<Expr>, Vec<Named>)> {
-        let mut on = Vec::new();
-        let mut names = Vec::new();
-        for key in keys {
-            let [ast::ObjectNamePart::Identifier(key)] = &key.0[..] else {
-                return Err(refusal("a path in USING"));
-            };
-            let left = self.take_key(&mut sides[0], key)?;
-            let right = self.take_key(&mut sides[1], key)?;
-            on.push(syntax::compare(
-                self,
-                Comparison::Equal,
-                left.value.clone(),
-                right.value.clone(),
-            )?);
-            refuse_if(left.value.expr.of != right.value.expr.of, "USING with two types")?;
-            let merged = match kind {
-                JoinKind::Full => {
-                    let of = left.value.expr.of.clone();
-                    let both = conversions::unify(vec![left.value, right.value], self.zone())?;
-                    Named::new("", &left.name, Expr { kind: ExprKind::Coalesce(both), of })
-                }
-                _ if is_swapped => right,
-                _ => left,
-            };
-            names.push(Named { table: String::new(), is_hidden: false, ..merged });
+        let mut computed = Vec::new();
+        if let Ok(fields) = fields_of(&row.value) {
+            row.is_hidden = true;
+            let first = self.next_column();
+            let column = |field| self.output(field, first, &mut computed).into_named(table);
+            names.extend(fields.into_iter().map(column));
         }
-        names.extend(sides.concat());
-        Ok((on, names))
+        Source { rel: rel.map(computed), names }
     }
+}
 
-    fn take_key(&mut self, side: &mut [Named], key: &ast::Ident) -> Result<Named> {
-        let is_meant = |of: &Named| !of.needs_table && of.has_name(&key.value);
-        let found = only(side.iter().filter(|of| is_meant(of)), key)?.cloned();
-        let found = found.ok_or_else(|| self.unknown_column(std::slice::from_ref(key)))?;
-        side.iter_mut().filter(|of| is_meant(of)).for_each(|of| of.needs_table = true);
-        self.note_use(&found);
-        Ok(found)
+/// The type of the elements that `UNNEST` gives.
+pub(super) fn element_type(array: &Operand) -> Result<Type> {
+    match (array.expr.of.element(), &array.form) {
+        (Some(element), _) => Ok(element.clone()),
+        (None, Form::Null) => Ok(Type::Int64),
+        _ => Err(Error::type_error(format!("UNNEST needs an array, not {}", array.expr.of))),
+    }
+}
+
+fn refused_table(factor: &TableFactor) -> Error {
+    match factor {
+        TableFactor::Table { version: Some(_), .. } => refusal("FOR SYSTEM_TIME")
+            .with_hint("to read old versions, use SET READ_ONLY_STALENESS = 'READ_TIMESTAMP …'"),
+        TableFactor::Table { name, args: Some(_), .. } | TableFactor::Function { name, .. } => {
+            refusal(&format!("the table function {name}"))
+        }
+        TableFactor::Pivot { .. } => refusal("PIVOT"),
+        TableFactor::Unpivot { .. } => refusal("UNPIVOT"),
+        _ => refusal("this kind of table"),
     }
 }
 
 /// A dotted name, with the mark of `FORCE_INDEX` if it has one.
-fn marked_name(name: &ast::ObjectName) -> String {
+pub(super) fn marked_name(name: &ast::ObjectName) -> String {
     let parts = name.0.iter().filter_map(|part| Some(&part.as_ident()?.value[..]));
     parts.collect::<Vec<&str>>().join(".")
 }
 
-fn has_array(item: &ast::TableWithJoins) -> bool {
-    let mut factors = item.joins.iter().map(|join| &join.relation).chain([&item.relation]);
-    factors
-        .any(|factor| matches!(factor, TableFactor::UNNEST { .. } | TableFactor::NestedJoin { .. }))
+fn name_of(alias: &Option<ast::TableAlias>) -> Option<&str> {
+    alias.as_ref().map(|alias| &alias.name.value[..])
 }
 
-pub(super) fn alias_of(alias: &Option<ast::TableAlias>) -> Result<Option<&str>> {
-    alias.as_ref().map(name_in).transpose()
-}
-
-pub(super) fn name_in(
-    ast::TableAlias { explicit: _, name, columns, at }: &ast::TableAlias,
-) -> Result<&str> {
-    refuse_if(!columns.is_empty() || at.is_some(), "a list of columns after an alias")?;
-    Ok(&name.value)
-}
-
-fn source_of(Relation { rel, outputs, is_struct }: Relation, alias: &str) -> Result<Source> {
-    refuse_if(is_struct, "SELECT AS STRUCT in FROM")?;
-    let named = |output: Output| Named {
-        is_named: output.is_named,
-        proto: output.proto.clone(),
-        ..Named::new(alias, &output.name, output.expr())
-    };
-    Ok(Source { rel, names: outputs.into_iter().map(named).collect() })
+/// The names that an alias lists for `count` columns. It may list none.
+fn column_names(alias: &ast::TableAlias, count: usize) -> Result<Vec<String>> {
+    let ast::TableAlias { explicit: _, name, columns, at } = alias;
+    refuse_if(at.is_some(), "AT after an alias")?;
+    if !columns.is_empty() && columns.len() != count {
+        let listed = columns.len();
+        return Err(Error::syntax(format!("`{name}` has {count} columns, but names {listed}")));
+    }
+    Ok(columns.iter().map(|column| column.name.value.clone()).collect())
 }

@@ -3,52 +3,63 @@
 //! | file | job |
 //! |---|---|
 //! | `scope` | finds what a name means (B2) |
-//! | `from` | tables, views, arrays and joins |
-//! | `select` | the clauses of one `SELECT`, in their order (B3) |
-//! | `query` | `WITH`, `UNION`, `ORDER BY`, `LIMIT`, `FOR UPDATE` |
-//! | `expr` | the expressions that need a scope: names, subqueries, aggregates |
+//! | `from`, `join`, `sample`, `repeats` | tables, views, arrays and joins |
+//! | `select`, `items` | the clauses of one `SELECT`, in their order (B3) |
+//! | `aggregate`, `window`, `frame` | aggregate and window functions |
+//! | `query`, `with`, `sets`, `pipes` | what surrounds a `SELECT` |
+//! | `expr` | the expressions that need a scope: names and subqueries |
 //! | `change` | the rows of a change, and expressions over given rows (B10) |
 //! | `parameters`, `privileges` | what a bound statement needs from each run |
 //!
 //! The binder takes every field of a syntax node apart, and refuses what it does not implement
-//! (B8). `sql` gives a refused query to the engine that is built on DataFusion.
+//! (B8).
 
+mod aggregate;
 mod change;
 mod expr;
+mod frame;
 mod from;
+mod items;
+mod join;
 mod operand;
 mod parameters;
+mod pipes;
 mod privileges;
 mod query;
+mod repeats;
+mod sample;
 mod scope;
 mod select;
 mod sequences;
+mod sets;
+mod window;
+mod with;
 
 pub use change::{Given, Target, changed_rows, over_rows, values};
+pub use items::implicit_name;
 pub use operand::{Form, Operand};
 pub use parameters::{Declared, Parameters, Params, parameter_name, parameter_uses};
 pub use privileges::Privileges;
-pub use select::implicit_name;
 pub use sequences::refuse_sequences;
 
 use crate::parse::hints::StatementHints;
-use engine::tree::{Col, Expr, Rel, Tree};
+use engine::tree::{Col, Expr, ExprKind, Rel, Tree};
 use proto::request::LockMode;
 use scalar::{Type, Zone};
-use scope::Level;
+use scope::{Level, Named};
 use sqlparser::ast;
-use std::rc::Rc;
 use tables::catalog::{Catalog, Column};
 use tables::internal::Result;
 use tables::{Code, Error, Field};
 
-/// The most uses of tables inside views and `WITH` queries. Nesting can multiply them.
-const RELATIONS_MAX: usize = 1_000;
-
+/// The most uses of tables inside views and copies of `WITH` queries. Nesting can multiply them.
+const COPIES_MAX: usize = 1_000;
+/// The most `WITH` queries, windows, set operations and pipe operators. Each deepens the tree.
+const LAYERS_MAX: usize = 1_000;
 /// The deepest nesting of subqueries in expressions.
 const SUBQUERY_DEPTH_MAX: usize = 16;
 /// The most parts in the type of a column. STRUCTs of STRUCTs can double them with each subquery.
-const TYPE_PARTS_MAX: usize = 10_000;
+pub(crate) const TYPE_PARTS_MAX: usize = 10_000;
 
 /// What a statement is bound against.
 #[derive(Clone, Copy)]
@@ -96,11 +107,12 @@ pub struct ResultColumn {
 pub fn query(environment: Environment<'_>, query: &ast::Query) -> Result<Bound> {
     let mut binder = Binder::new(environment);
     let relation = binder.query(query)?;
-    let is_plain = |output: &Output| match output.of.element().unwrap_or(&output.of) {
-        Type::Interval | Type::Array(_) => false,
-        _ => !matches!(output.of, Type::Struct(_)),
-    };
-    refuse_if(relation.is_struct || !relation.outputs.iter().all(is_plain), "this type of result")?;
+    if relation.outputs.iter().any(|output| matches!(output.of, Type::Struct(_))) {
+        let error = Error::unsupported("a STRUCT cannot be returned as a column value");
+        return Err(
+            error.with_hint("return its fields as columns, or an array of STRUCTs: [value]")
+        );
+    }
     Ok(binder.finish(relation))
 }
 
@@ -132,8 +144,8 @@ pub(crate) struct Binder<'b> {
     names: Vec<String>,
     /// The enclosing `SELECT`s, the innermost last.
     levels: Vec<Level>,
-    /// The `WITH` queries that are visible, with their names in lower case.
-    with: Vec<(String, Rc<ast::Query>)>,
+    /// The `WITH` queries that are visible.
+    with: Vec<with::WithQuery>,
     /// The view that is being bound, if any.
     view: Option<from::ViewContext>,
     /// The locks for the tables of the current `FROM` clause.
@@ -141,25 +153,31 @@ pub(crate) struct Binder<'b> {
     is_for_update: bool,
     privileges: Privileges,
     system: Vec<[String; 2]>,
-    relations: usize,
+    /// The uses of tables so far, and those of them that lie in copies.
+    tables: usize,
+    copies: usize,
+    layers: usize,
     /// Whether the current text is that of a view or a `WITH` query, which each use copies.
     is_copy: bool,
     subquery_depth: usize,
 }
 
 /// Rows with the columns that a query returns.
+#[derive(Clone)]
 struct Relation {
     rel: Rel,
     outputs: Vec<Output>,
-    /// `SELECT AS STRUCT`.
-    is_struct: bool,
+    /// Whether each row is one value, as for `SELECT AS STRUCT` and `SELECT AS VALUE`.
+    is_value: bool,
 }
 
-/// A column that a query returns.
+/// A column that a query returns. See [`Named`].
 #[derive(Clone)]
 struct Output {
+    table: String,
     name: String,
     is_named: bool,
+    is_alias: bool,
     column: Col,
     of: Type,
     /// The protocol buffer type of the table column that this is.
@@ -169,12 +187,51 @@ struct Output {
 }
 
 impl Output {
+    fn unnamed(column: Col, of: Type) -> Output {
+        Output { is_named: false, ..Output::named("", column, of) }
+    }
+
+    fn named(name: &str, column: Col, of: Type) -> Output {
+        Output {
+            table: String::new(),
+            name: name.to_owned(),
+            is_named: true,
+            is_alias: false,
+            column,
+            of,
+            proto: None,
+            flexible: None,
+        }
+    }
+
     fn expr(&self) -> Expr {
         Expr::column(self.column, self.of.clone())
     }
 
     fn operand(&self) -> Operand {
-        self.flexible.clone().unwrap_or_else(|| self.expr().into())
+        match &self.flexible {
+            Some(Operand { form: form @ (Form::Null | Form::EmptyArray), expr })
+                if !matches!((form, &expr.kind), (Form::Null, ExprKind::Parameter(_))) =>
+            {
+                Operand { expr: self.expr(), form: form.clone() }
+            }
+            flexible => flexible.clone().unwrap_or_else(|| self.expr().into()),
+        }
+    }
+
+    /// Outside its query, only a column without any type can still take one.
+    fn fixed(mut self) -> Output {
+        self.flexible.take_if(|of| !matches!(of.form, Form::Null | Form::EmptyArray));
+        self
+    }
+
+    fn into_named(self, table: &str) -> Named {
+        let own = self.fixed();
+        Named {
+            is_named: own.is_named,
+            proto: own.proto.clone(),
+            ..Named::new(table, &own.name, own.operand())
+        }
     }
 }
 
@@ -190,7 +247,9 @@ impl<'b> Binder<'b> {
             is_for_update: false,
             privileges: Privileges::default(),
             system: Vec::new(),
-            relations: 0,
+            tables: 0,
+            copies: 0,
+            layers: 0,
             is_copy: false,
             subquery_depth: 0,
         };
@@ -237,23 +296,46 @@ impl<'b> Binder<'b> {
         result
     }
 
-    fn count_relation(&mut self) -> Result<()> {
-        self.relations += usize::from(self.is_copy);
-        if self.relations <= RELATIONS_MAX {
+    fn count_table(&mut self) -> Result<()> {
+        self.tables += 1;
+        self.copies += usize::from(self.is_copy);
+        if self.copies <= COPIES_MAX {
             return Ok(());
         }
-        let message =
-            format!("the statement uses tables and views more than {RELATIONS_MAX} times");
+        let message = format!("the statement uses tables and views more than {COPIES_MAX} times");
         Err(Error::new(Code::Limit, message))
+    }
+
+    fn count_layer(&mut self) -> Result<()> {
+        self.layers += 1;
+        if self.layers <= LAYERS_MAX {
+            return Ok(());
+        }
+        let parts = "WITH queries, windows, set operations and pipe operators";
+        Err(Error::new(Code::Limit, format!("the statement has more than {LAYERS_MAX} {parts}")))
     }
 }
 
+/// The error for what Meridian lacks.
 fn refusal(feature: &str) -> Error {
-    Error::unsupported(format!("{feature} is not supported here"))
+    Error::unsupported(format!("{feature} is not supported"))
 }
 
 fn refuse_if(is_used: bool, feature: &str) -> Result<()> {
     if is_used { Err(refusal(feature)) } else { Ok(()) }
+}
+
+/// The error for what GoogleSQL forbids.
+fn not_allowed(message: impl Into<String>) -> Error {
+    Error::new(Code::NotAllowed, message)
+}
+
+/// Checks that a clause can sort or group values of a type.
+fn has_order(clause: &str, of: &Type) -> Result<()> {
+    if of.has_order() {
+        return Ok(());
+    }
+    Err(Error::type_error(format!("{clause} does not accept {of}")))
 }
 
 /// Whether two names are the same. GoogleSQL ignores their case.

@@ -1,11 +1,14 @@
 //! Finds what a name means (B2). The innermost `SELECT` that knows the name wins. Within one, an
-//! alias wins over a column. Two meanings are an error only when the name is used.
+//! alias wins over a column, and a column over a table. Two meanings are an error only when the
+//! name is used.
 
 use super::privileges::Origin;
+use super::window::Windows;
 use super::{Binder, Operand, is_same};
-use crate::parse::position;
+use crate::googlesql::conversions::construct;
+use crate::parse::{is_system_schema, position};
 use engine::tree::{AggregateCall, Col, Expr};
-use scalar::Type;
+use scalar::{Field, Type};
 use sqlparser::ast::Ident;
 use tables::internal::Result;
 use tables::{Code, Error, nearest};
@@ -24,6 +27,12 @@ pub(super) struct Named {
     pub is_hidden: bool,
     /// Whether only `table.name` and `table.*` reach it, as for a column in `USING`.
     pub needs_table: bool,
+    /// Whether the name follows `AS` in a select list.
+    pub is_alias: bool,
+    /// Whether it is the whole row of an array or of `SELECT AS VALUE`. It then hides a column.
+    pub is_row: bool,
+    /// Whether an earlier column has the same name and value, so that only `*` reaches it.
+    pub is_repeat: bool,
     pub proto: Option<String>,
     pub origin: Option<Origin>,
 }
@@ -37,30 +46,55 @@ impl Named {
             is_named: true,
             is_hidden: false,
             needs_table: false,
+            is_alias: false,
+            is_row: false,
+            is_repeat: false,
             proto: None,
             origin: None,
         }
     }
 
+    /// A call without an alias can be named by its text, as in `` `count(*)` ``.
     pub fn has_name(&self, name: &str) -> bool {
-        self.is_named && is_same(&self.name, name)
+        is_same(&self.name, name) && !self.is_repeat && (self.is_named || name.ends_with(')'))
+    }
+
+    /// Whether `*` returns it.
+    pub fn is_listed(&self) -> bool {
+        !self.is_hidden && !self.needs_table
     }
 }
 
-/// The names of one `SELECT`.
+/// The names of one `SELECT`, and what its expressions have asked for.
 #[derive(Default)]
 pub(super) struct Level {
     pub columns: Vec<Named>,
-    /// The names of the select list, in the clauses that see them.
+    /// The named items of the select list, once it is bound.
+    pub items: Vec<Named>,
+    /// Those of them that the current clause sees.
     pub aliases: Vec<Named>,
     /// The calls so far, or `None` in a clause that allows no aggregate.
     pub aggregates: Option<Vec<(Col, AggregateCall)>>,
-    /// The keys of those calls' `ORDER BY`, which are computed before the rows are grouped.
+    /// The operands of those calls' clauses, which are computed before the rows are grouped.
     pub computed: Vec<(Col, Expr)>,
+    /// The window functions so far, or `None` in a clause that allows none.
+    pub windows: Option<Windows>,
+    /// The element and the array of each `UNNEST` in the select list, or `None` outside it.
+    pub arrays: Option<Vec<(Col, Expr)>>,
     /// The first column of the `SELECT`.
-    pub first: Option<Col>,
+    pub first: Col,
     /// Whether a column may follow any table name. A stored expression outlives that of its table.
     pub takes_any_table: bool,
+    /// Whether the level has only a variable of an expression.
+    pub is_variable: bool,
+}
+
+/// What the start of a path means.
+enum Meaning {
+    /// A value, and the number of names that it takes.
+    Value(Box<Named>, usize),
+    /// The columns of a table.
+    Row(Vec<Named>),
 }
 
 impl Level {
@@ -68,37 +102,53 @@ impl Level {
         Level { columns, ..Level::default() }
     }
 
-    /// Resolves the start of a path. Also returns the number of names that this takes.
-    fn find(&self, path: &[Ident], binder: &Binder<'_>) -> Result<Option<(&Named, usize)>> {
+    pub fn is_aggregated(&self, expr: &Expr) -> bool {
+        expr.uses(|column| self.aggregates.iter().flatten().any(|(own, _)| *own == column))
+    }
+
+    pub fn is_windowed(&self, expr: &Expr) -> bool {
+        expr.uses(|column| self.windows.iter().any(|windows| windows.has_result(column)))
+    }
+
+    /// The columns of the table with this name.
+    pub fn table(&self, name: &str) -> Vec<Named> {
+        self.columns.iter().filter(|of| is_same(&of.table, name)).cloned().collect()
+    }
+
+    fn find(&self, path: &[Ident], binder: &Binder<'_>) -> Result<Option<Meaning>> {
         let takes_any_table = self.takes_any_table && binder.subquery_depth == 0;
         let first = &path[0].value;
-        if let Some(second) = path.get(1) {
-            let is_meant = |of: &&Named| is_same(&of.table, first) && of.has_name(&second.value);
-            if let Some(found) = only(self.columns.iter().filter(is_meant), second)? {
-                return Ok(Some((found, 2)));
-            }
+        let of_table = || self.columns.iter().filter(|of| is_same(&of.table, first));
+        if let Some(second) = path.get(1)
+            && let Some(found) = meaning(of_table(), second)?
+        {
+            return Ok(Some(Meaning::Value(found.clone().into(), 2)));
         }
         // Only a JSON column has members, so any other name before a column is that of the table.
         let is_table =
             |of: &Named| takes_any_table && path.len() > 1 && of.value.expr.of != Type::Json;
-        let is_meant = |of: &&Named| !of.needs_table && of.has_name(first) && !is_table(of);
+        let is_meant = |of: &&Named| !of.needs_table && !is_table(of);
         for names in [&self.aliases, &self.columns] {
-            if let Some(found) = only(names.iter().filter(is_meant), &path[0])? {
-                return Ok(Some((found, 1)));
+            if let Some(found) = meaning(names.iter().filter(is_meant), &path[0])? {
+                return Ok(Some(Meaning::Value(found.clone().into(), 1)));
             }
         }
-        if self.columns.iter().any(|of| is_same(&of.table, first)) {
-            return Err(self.unknown(path, binder));
-        }
         match path {
-            [_, rest @ ..] if takes_any_table && !rest.is_empty() => {
-                Ok(self.find(rest, binder)?.map(|(found, count)| (found, count + 1)))
+            [_] if of_table().next().is_some() => Ok(Some(Meaning::Row(self.table(first)))),
+            _ if of_table().next().is_some() => Err(self.unknown(path, binder)),
+            [_, rest @ ..]
+                if !rest.is_empty() && (takes_any_table || binder.is_schema_of(path)) =>
+            {
+                Ok(match self.find(rest, binder)? {
+                    Some(Meaning::Value(found, count)) => Some(Meaning::Value(found, count + 1)),
+                    _ => None,
+                })
             }
             _ => Ok(None),
         }
     }
 
-    fn unknown(&self, path: &[Ident], binder: &Binder<'_>) -> Error {
+    pub fn unknown(&self, path: &[Ident], binder: &Binder<'_>) -> Error {
         if let [table, _, ..] = path
             && !self.takes_any_table
             && !self.columns.iter().any(|of| is_same(&of.table, &table.value))
@@ -121,32 +171,66 @@ impl Level {
     }
 }
 
-/// The one meaning of a name, if it has any.
-pub(super) fn only<'n>(
-    mut found: impl Iterator<Item = &'n Named>,
+/// The one meaning that a name has among these, if it has any.
+pub(super) fn meaning<'n>(
+    names: impl Iterator<Item = &'n Named>,
     name: &Ident,
 ) -> Result<Option<&'n Named>> {
-    let Some(first) = found.next() else { return Ok(None) };
-    if found.next().is_none() {
-        return Ok(Some(first));
+    let mut found: Vec<&Named> = names.filter(|of| of.has_name(&name.value)).collect();
+    if found.iter().any(|of| of.is_row) {
+        found.retain(|of| of.is_row);
     }
-    let message = format!("column `{}` is ambiguous", name.value);
-    Err(Error::new(Code::AmbiguousColumn, message).with_column(&name.value).at(position(name.span)))
+    let [one, other, ..] = found[..] else { return Ok(found.pop()) };
+    let (reason, hint) = if one.table == other.table {
+        ("a query returns it twice", "give one of them another name with AS")
+    } else {
+        ("several tables have it", "write the name of its table before it")
+    };
+    let shown = name.value.to_lowercase();
+    let error =
+        Error::new(Code::AmbiguousColumn, format!("column `{shown}` is ambiguous: {reason}"));
+    Err(error.with_column(&shown).with_hint(hint).at(position(name.span)))
 }
 
 impl Binder<'_> {
     /// Resolves the start of a path, and records that the statement reads it. Also returns the
     /// number of names that this takes.
-    pub(super) fn find(&mut self, path: &[Ident]) -> Result<Option<(Named, usize)>> {
-        let mut found = None;
-        for level in self.levels.iter().rev() {
-            found = level.find(path, self)?.map(|(named, count)| (named.clone(), count));
-            if found.is_some() {
-                break;
+    pub(super) fn find(&mut self, path: &[Ident]) -> Result<Option<(Operand, usize)>> {
+        let found = self.levels.iter().rev().find_map(|level| level.find(path, self).transpose());
+        Ok(found.transpose()?.map(|meaning| match meaning {
+            Meaning::Value(named, count) => {
+                self.note_use(&named);
+                (named.value, count)
             }
-        }
-        found.iter().for_each(|(named, _)| self.note_use(named));
-        Ok(found)
+            Meaning::Row(columns) => (self.row_of(columns).into(), 1),
+        }))
+    }
+
+    /// The name of a table stands for a STRUCT of its columns.
+    fn row_of(&mut self, mut columns: Vec<Named>) -> Expr {
+        columns.retain(|of| !of.is_hidden);
+        columns.iter().for_each(|column| self.note_use(column));
+        let field = |of: &Named| Field {
+            name: if of.is_named { of.name.clone() } else { String::new() },
+            of: of.value.expr.of.clone(),
+        };
+        let of = Type::Struct(columns.iter().map(field).collect());
+        construct(columns.into_iter().map(|column| column.value.expr).collect(), of)
+    }
+
+    /// Whether a path begins with a schema and one of its tables. `public` is the default schema.
+    pub(super) fn is_schema_of(&self, path: &[Ident]) -> bool {
+        let [schema, table, ..] = path else { return false };
+        let catalog = self.environment.catalog;
+        let is_public = schema.value.eq_ignore_ascii_case("public");
+        let name = if is_public {
+            table.value.clone()
+        } else {
+            format!("{}.{}", schema.value, table.value)
+        };
+        is_system_schema(&schema.value)
+            || catalog.try_table(&name).is_ok()
+            || catalog.objects.view(&name).is_some()
     }
 
     pub(super) fn note_use(&mut self, named: &Named) {
@@ -156,7 +240,11 @@ impl Binder<'_> {
     }
 
     pub(super) fn unknown_column(&self, path: &[Ident]) -> Error {
-        self.levels.last().unwrap_or(&Level::default()).unknown(path, self)
+        self.levels
+            .iter()
+            .rfind(|level| !level.is_variable)
+            .unwrap_or(&Level::default())
+            .unknown(path, self)
     }
 
     /// Runs `bind` with one more level, and returns that level too.
@@ -187,11 +275,23 @@ impl Binder<'_> {
         value: Operand,
         bind: impl FnOnce(&mut Self) -> Result<T>,
     ) -> Result<T> {
-        self.within(Level::of(vec![Named::new("", name, value)]), bind).map(|(result, _)| result)
+        let level = Level { is_variable: true, ..Level::of(vec![Named::new("", name, value)]) };
+        self.within(level, bind).map(|(result, _)| result)
     }
 
-    /// Returns a column with the value of an expression. It is added to `computed`, unless the
-    /// expression is a column that was created at `first` or later.
+    /// Runs `bind` without the variables of the enclosing expressions. An aggregate or a window
+    /// function is computed before they have values.
+    pub(super) fn without_variables<T>(&mut self, bind: impl FnOnce(&mut Self) -> T) -> T {
+        let kept = self.levels.iter().rposition(|level| !level.is_variable).map_or(0, |at| at + 1);
+        let variables = self.levels.split_off(kept);
+        let result = bind(self);
+        self.levels.truncate(kept);
+        self.levels.extend(variables);
+        result
+    }
+
+    /// Returns a column with the value of an expression. It is added to `computed`, unless it is
+    /// there already, or the expression is a column that was created at `first` or later.
     pub(super) fn column_for(
         &mut self,
         expr: Expr,
@@ -199,7 +299,9 @@ impl Binder<'_> {
         first: Col,
         computed: &mut Vec<(Col, Expr)>,
     ) -> Col {
-        expr.as_column().filter(|column| *column >= first).unwrap_or_else(|| {
+        let known = computed.iter().find(|(_, own)| *own == expr && !own.is_volatile());
+        let known = known.map(|(column, _)| *column);
+        expr.as_column().filter(|column| *column >= first).or(known).unwrap_or_else(|| {
             let column = self.new_column(name);
             computed.push((column, expr));
             column

@@ -1,82 +1,135 @@
 //! Binds the clauses of one `SELECT` (B3).
 //!
 //! ```text
-//! FROM ─ WHERE ─ keys ─ GROUP BY ─ HAVING ─ select list ─ DISTINCT ─ keys of ORDER BY
+//! FROM ─ WHERE ─ GROUP BY ─ HAVING ─ windows ─ QUALIFY ─ select list ─ DISTINCT ─ keys of ORDER BY
 //! ```
 //!
 //! All clauses are first bound over the rows of `FROM`. If the query groups, each part that equals a
 //! grouping key then becomes that key's column, and no other column of `FROM` may remain.
 
-use super::query::ordinal;
+use super::from::Source;
+use super::items::{aliases, without_repeats};
+use super::query::{Key, ordinal};
 use super::scope::{Level, Named};
-use super::{Binder, Form, Output, Relation, TYPE_PARTS_MAX, is_same, refusal, refuse_if};
-use engine::tree::{AggregateCall, Col, Expr, Rel, SortKey};
+use super::window::Windows;
+use super::{Binder, Output, Relation, has_order, is_same, refusal, refuse_if};
+use engine::tree::{Col, Expr, Rel, SortKey, Window, WindowCall, WindowFunction};
 use scalar::Type;
-use sqlparser::ast::{self, AccessExpr, Ident, SelectItem, SelectItemQualifiedWildcardKind};
+use scalar::order::Comparison;
+use sqlparser::ast::{self, SelectItem, ValueTableMode};
 use std::collections::BTreeSet;
 use tables::Error;
 use tables::internal::Result;
 
+/// The clauses of a `SELECT` after `FROM`, as they are written.
+pub(super) struct Shape<'s> {
+    pub items: &'s [SelectItem],
+    pub filter: Option<&'s ast::Expr>,
+    pub group_by: GroupBy<'s>,
+    pub having: Option<&'s ast::Expr>,
+    pub windows: &'s [ast::NamedWindowDefinition],
+    pub qualify: Option<&'s ast::Expr>,
+    pub distinct: Option<&'s ast::Distinct>,
+    pub mode: Option<ValueTableMode>,
+}
+
+#[derive(Clone, Copy)]
+pub(super) enum GroupBy<'s> {
+    Keys(&'s [ast::Expr]),
+    /// All items without an aggregate.
+    All,
+    /// This number of leading items.
+    First(usize),
+}
+
 /// The clauses after `WHERE`, bound over the rows of `FROM`.
-struct Clauses<'o> {
-    outputs: Vec<Output>,
-    /// The outputs that are not columns already.
-    computed: Vec<(Col, Expr)>,
-    keys: Vec<Expr>,
-    having: Option<Expr>,
-    order: Vec<(Expr, &'o ast::OrderByOptions)>,
+#[derive(Default)]
+pub(super) struct Clauses<'o> {
+    /// The keys of `GROUP BY`, and those of them that are no columns already.
+    pub keys: Vec<Col>,
+    pub computed_keys: Vec<(Col, Expr)>,
+    /// The random items, which `HAVING` and `QUALIFY` must not compute again.
+    pub drawn: Vec<(Col, Expr)>,
+    pub having: Option<Expr>,
+    pub qualify: Option<Expr>,
+    pub outputs: Vec<Output>,
+    /// The outputs that are no columns already.
+    pub computed: Vec<(Col, Expr)>,
+    pub distinct_on: Vec<Expr>,
+    pub order: Vec<Key<'o>>,
 }
 
-/// What a `SELECT` has, apart from its clauses.
-struct Shape<'s> {
-    group_by: &'s [ast::Expr],
-    is_distinct: bool,
-    is_struct: bool,
-}
+impl<'s> Shape<'s> {
+    pub fn of_items(items: &'s [SelectItem]) -> Shape<'s> {
+        Shape {
+            items,
+            filter: None,
+            group_by: GroupBy::Keys(&[]),
+            having: None,
+            windows: &[],
+            qualify: None,
+            distinct: None,
+            mode: None,
+        }
+    }
 
-fn shape(select: &ast::Select) -> Result<Shape<'_>> {
-    use ast::ValueTableMode::{AsStruct, DistinctAsStruct};
-    let ast::Select {
-        select_token: _,
-        top_before_distinct: _,
-        window_before_qualify: _,
-        projection,
-        from: _,
-        selection: _,
-        having: _,
-        optimizer_hints: _,
-        distinct,
-        value_table_mode,
-        group_by: ast::GroupByExpr::Expressions(group_by, modifiers),
-        select_modifiers: None,
-        top: None,
-        exclude: None,
-        into: None,
-        prewhere: None,
-        qualify: None,
-        lateral_views,
-        connect_by,
-        cluster_by,
-        distribute_by,
-        sort_by,
-        named_window,
-        flavor: ast::SelectFlavor::Standard,
-    } = select
-    else {
-        return Err(refusal("this clause"));
-    };
-    let others = [lateral_views.len(), connect_by.len(), cluster_by.len(), distribute_by.len()];
-    refuse_if(others.iter().sum::<usize>() + sort_by.len() + modifiers.len() > 0, "this clause")?;
-    refuse_if(!named_window.is_empty(), "WINDOW")?;
-    refuse_if(matches!(distinct, Some(ast::Distinct::On(_))), "DISTINCT ON")?;
-    refuse_if(
-        !matches!(value_table_mode, None | Some(AsStruct | DistinctAsStruct)),
-        "SELECT AS VALUE",
-    )?;
-    refuse_if(projection.is_empty(), "an empty select list")?;
-    let is_distinct =
-        *distinct == Some(ast::Distinct::Distinct) || *value_table_mode == Some(DistinctAsStruct);
-    Ok(Shape { group_by, is_distinct, is_struct: value_table_mode.is_some() })
+    fn of(select: &'s ast::Select) -> Result<Shape<'s>> {
+        let ast::Select {
+            select_token: _,
+            top_before_distinct: _,
+            window_before_qualify: _,
+            optimizer_hints: _,
+            from: _,
+            projection,
+            selection,
+            group_by,
+            having,
+            named_window,
+            qualify,
+            distinct,
+            value_table_mode,
+            select_modifiers: None,
+            top: None,
+            exclude: None,
+            into: None,
+            prewhere: None,
+            lateral_views,
+            connect_by,
+            cluster_by,
+            distribute_by,
+            sort_by,
+            flavor: ast::SelectFlavor::Standard,
+        } = select
+        else {
+            return Err(refusal("this form of SELECT"));
+        };
+        let others = [lateral_views.len(), connect_by.len(), cluster_by.len(), distribute_by.len()];
+        refuse_if(others.iter().sum::<usize>() + sort_by.len() > 0, "this form of SELECT")?;
+        if projection.is_empty() {
+            return Err(Error::syntax("the select list is empty"));
+        }
+        let (group_by, modifiers) = match group_by {
+            ast::GroupByExpr::All(modifiers) => (GroupBy::All, modifiers),
+            ast::GroupByExpr::Expressions(keys, modifiers) => (GroupBy::Keys(keys), modifiers),
+        };
+        refuse_if(!modifiers.is_empty(), "this form of GROUP BY")?;
+        Ok(Shape {
+            items: projection,
+            filter: selection.as_ref(),
+            group_by,
+            having: having.as_ref(),
+            windows: named_window,
+            qualify: qualify.as_ref(),
+            distinct: distinct.as_ref(),
+            mode: *value_table_mode,
+        })
+    }
+
+    fn is_distinct(&self) -> bool {
+        use ValueTableMode::{DistinctAsStruct, DistinctAsValue};
+        self.distinct == Some(&ast::Distinct::Distinct)
+            || matches!(self.mode, Some(DistinctAsStruct | DistinctAsValue))
+    }
 }
 
 impl Binder<'_> {
@@ -86,271 +139,270 @@ impl Binder<'_> {
         select: &ast::Select,
         order: &[ast::OrderByExpr],
     ) -> Result<(Relation, Vec<SortKey>)> {
-        let shape = shape(select)?;
+        let shape = Shape::of(select)?;
         let first = self.next_column();
         let source = self.from(&select.from)?;
-        let ((filter, mut clauses), level) = self.within(Level::of(source.names), |binder| {
-            let filter =
-                select.selection.as_ref().map(|of| binder.condition(of, "WHERE")).transpose()?;
-            Ok((filter, binder.clauses(select, shape.group_by, order, first)?))
+        self.select_from(source, first, &shape, order)
+    }
+
+    /// The columns of enclosing queries come before `first`.
+    pub(super) fn select_from(
+        &mut self,
+        source: Source,
+        first: Col,
+        shape: &Shape<'_>,
+        order: &[ast::OrderByExpr],
+    ) -> Result<(Relation, Vec<SortKey>)> {
+        let level = Level { first, ..Level::of(source.names) };
+        let ((filter, mut clauses), mut level) = self.within(level, |binder| {
+            let filter = shape.filter.map(|of| binder.condition(of, "WHERE")).transpose()?;
+            Ok((filter, binder.clauses(shape, order)?))
         })?;
-        let mut rel = source.rel.filter(filter.map(Expr::conjuncts).unwrap_or_default());
-        let calls = level.aggregates.unwrap_or_default();
-        if !calls.is_empty() || !clauses.keys.is_empty() {
-            rel = self.grouped(rel.map(level.computed), calls, &mut clauses, first)?;
-        } else {
-            refuse_if(clauses.having.is_some(), "HAVING without groups")?;
+        let mut rel = source.rel.filter(conditions(filter));
+        let mut windows = level.windows.take().unwrap_or_default();
+        let has_groups = !matches!(shape.group_by, GroupBy::Keys([]));
+        if has_groups || level.aggregates.as_ref().is_some_and(|calls| !calls.is_empty()) {
+            rel = self.grouped(rel, &mut level, &mut windows, &mut clauses)?;
+        } else if clauses.having.is_some() {
+            return Err(Error::syntax("HAVING needs GROUP BY or an aggregate function"));
         }
-        let Clauses { outputs, computed, mut order, .. } = clauses;
-        for (key, _) in &mut order {
-            replace(key, &computed);
-        }
-        rel = rel.map(computed);
-        if shape.is_distinct {
+        let Clauses { drawn, having, qualify, outputs, computed, distinct_on, mut order, .. } =
+            clauses;
+        rel = rel.map(drawn).filter(conditions(having)).map(std::mem::take(&mut windows.computed));
+        rel = windows.over(rel).filter(conditions(qualify));
+        order.iter_mut().for_each(|(key, _)| replace(key, &computed));
+        rel = self.zipped(rel, level.arrays.unwrap_or_default()).map(computed);
+        if shape.is_distinct() {
             rel = distinct(rel, &outputs)?;
+            let keys = order.iter().map(|(key, _)| key);
+            self.check_columns(keys, &rel, first, "of ORDER BY must appear in SELECT DISTINCT")?;
         }
-        self.check_columns(order.iter().map(|(key, _)| key), &rel, first)?;
         let mut computed = Vec::new();
         let keys = self.sort_keys(order, first, &mut computed);
-        Ok((Relation { rel: rel.map(computed), outputs, is_struct: shape.is_struct }, keys))
+        let rel = self.first_of_each(rel.map(computed), distinct_on, &keys, first);
+        Ok((self.in_mode(Relation { rel, outputs, is_value: false }, shape.mode)?, keys))
     }
 
     fn clauses<'o>(
         &mut self,
-        select: &ast::Select,
-        group_by: &[ast::Expr],
+        shape: &Shape<'_>,
         order: &'o [ast::OrderByExpr],
-        first: Col,
     ) -> Result<Clauses<'o>> {
-        self.level().first = Some(first);
-        self.level().aggregates = Some(Vec::new());
-        let items = self.items(&select.projection)?;
-        self.level().aliases = without_repeats(items.clone());
-        let aggregates = self.level().aggregates.take();
-        let mut keys = Vec::with_capacity(group_by.len());
-        for key in group_by {
-            keys.push(match ordinal(key, items.len())? {
-                Some(index) => items[index].value.expr.clone(),
-                None => self.expr(key)?.expr,
-            });
+        let mut clauses = Clauses::default();
+        let level = self.level();
+        let first = level.first;
+        level.aggregates = Some(Vec::new());
+        level.windows = Some(Windows::new(shape.windows)?);
+        level.arrays = Some(Vec::new());
+        let mut items = self.items(shape.items)?;
+        let arrays = self.level().arrays.take();
+        self.group_keys(shape.group_by, &mut items, &mut clauses)?;
+        if shape.having.is_some() || shape.qualify.is_some() {
+            self.draw(&mut items, &mut clauses.drawn);
         }
-        self.level().aggregates = aggregates;
-        let having = select.having.as_ref().map(|of| self.condition(of, "HAVING")).transpose()?;
-        // An alias there is a copy of its expression.
-        refuse_if(
-            keys.iter().chain(&having).any(Expr::is_volatile),
-            "a random value in GROUP BY or HAVING",
-        )?;
-        let mut computed = Vec::new();
-        let outputs: Vec<Output> =
-            items.into_iter().map(|item| self.output(item, first, &mut computed)).collect();
-        self.level().aliases = aliases(&outputs);
-        let order = self.order_by(order, &outputs)?;
-        Ok(Clauses { outputs, computed, keys, having, order })
+        self.level().items = without_repeats(items.clone());
+        clauses.having = shape.having.map(|of| self.having(of, shape.group_by)).transpose()?;
+        self.level().aliases = self.level().items.clone();
+        clauses.qualify = shape.qualify.map(|of| self.condition(of, "QUALIFY")).transpose()?;
+        if clauses.qualify.is_some() && self.level().windows.iter().all(|of| of.all.is_empty()) {
+            return Err(Error::syntax("QUALIFY needs a window function"));
+        }
+        let output = |item| self.output(item, first, &mut clauses.computed);
+        clauses.outputs = items.into_iter().map(output).collect();
+        self.level().aliases = aliases(&clauses.outputs);
+        if let Some(ast::Distinct::On(keys)) = shape.distinct {
+            for key in keys {
+                let key = self.expr(key)?.expr;
+                has_order("DISTINCT ON", &key.of)?;
+                clauses.distinct_on.push(key);
+            }
+        }
+        let positions: Vec<Expr> = clauses.outputs.iter().map(Output::expr).collect();
+        clauses.order = self.order_by(order, Some(&positions))?;
+        self.level().arrays = arrays;
+        Ok(clauses)
     }
 
-    /// Gives an item of a select list its column. See [`column_for`](Self::column_for).
-    pub(super) fn output(
+    /// Gives each key of `GROUP BY` a column. An item that is a key gets that column as its value.
+    fn group_keys(
         &mut self,
-        item: Named,
-        first: Col,
-        computed: &mut Vec<(Col, Expr)>,
-    ) -> Output {
-        let Named { name, value, is_named, proto, .. } = item;
-        let is_flexible = !matches!(value.form, Form::Fixed)
-            && !value.expr.uses(|_| true)
-            && !value.expr.is_volatile();
-        let flexible = is_flexible.then(|| value.clone());
-        let of = value.expr.of.clone();
-        Output {
-            column: self.column_for(value.expr, &name, first, computed),
-            name,
-            is_named,
-            of,
-            proto,
-            flexible,
+        group_by: GroupBy<'_>,
+        items: &mut [Named],
+        clauses: &mut Clauses<'_>,
+    ) -> Result<()> {
+        let level = self.level();
+        let first = level.first;
+        let is_plain = |of: &Expr| !level.is_aggregated(of) && !level.is_windowed(of);
+        let plain = items.iter().filter(|item| is_plain(&item.value.expr)).cloned();
+        let plain: Vec<Named> = plain.collect();
+        let hidden = (level.aggregates.take(), level.windows.take());
+        let values = |items: &[Named]| items.iter().map(|of| of.value.expr.clone()).collect();
+        let keys: Vec<Expr> = match group_by {
+            GroupBy::All => {
+                let is_key = |of: &Named| of.value.expr.uses(|column| column >= first);
+                values(&plain.into_iter().filter(is_key).collect::<Vec<_>>())
+            }
+            GroupBy::First(count) => values(&items[..count]),
+            GroupBy::Keys(written) => {
+                level.aliases = without_repeats(plain);
+                let key = |key: &ast::Expr| match ordinal("GROUP BY", key, items.len())? {
+                    Some(index) => Ok(items[index].value.expr.clone()),
+                    None => Ok(self.expr(key)?.expr),
+                };
+                written.iter().filter(|of| !is_empty_tuple(of)).map(key).collect::<Result<_>>()?
+            }
+        };
+        (self.level().aggregates, self.level().windows) = hidden;
+        for key in keys {
+            has_order("GROUP BY", &key.of)?;
+            if self.level().is_aggregated(&key) || self.level().is_windowed(&key) {
+                return Err(Error::syntax("GROUP BY cannot use an aggregate or window function"));
+            }
+            let drawn = items.iter_mut().find(|of| key.is_volatile() && of.value.expr == key);
+            let of = key.of.clone();
+            let column = self.column_for(key, "key", first, &mut clauses.computed_keys);
+            drawn.into_iter().for_each(|item| item.value = Expr::column(column, of.clone()).into());
+            clauses.keys.extend((!clauses.keys.contains(&column)).then_some(column));
         }
+        Ok(())
+    }
+
+    /// Gives random items their columns early, because an alias is a copy of its expression.
+    fn draw(&mut self, items: &mut [Named], drawn: &mut Vec<(Col, Expr)>) {
+        for Named { name, value, .. } in items.iter_mut().filter(|of| of.value.expr.is_volatile()) {
+            if !self.level().is_windowed(&value.expr) {
+                let column = Expr::column(self.new_column(name), value.expr.of.clone());
+                drawn.extend(column.as_column().map(|own| (own, value.expr.clone())));
+                *value = column.into();
+            }
+        }
+    }
+
+    /// In `SELECT SUM(x) AS x … GROUP BY x HAVING x > 0`, the name still means the column.
+    fn having(&mut self, condition: &ast::Expr, group_by: GroupBy<'_>) -> Result<Expr> {
+        let keys = if let GroupBy::Keys(keys) = group_by { keys } else { &[] };
+        let is_key = |name: &str| {
+            keys.iter()
+                .any(|of| matches!(of, ast::Expr::Identifier(of) if is_same(&of.value, name)))
+        };
+        let level = self.level();
+        let is_visible = |item: &&Named| {
+            let is_column = level.is_aggregated(&item.value.expr) && is_key(&item.name);
+            !is_column && !level.is_windowed(&item.value.expr)
+        };
+        level.aliases = level.items.iter().filter(is_visible).cloned().collect();
+        let windows = level.windows.take();
+        let condition = self.condition(condition, "HAVING")?;
+        self.level().windows = windows;
+        Ok(condition)
     }
 
     /// Groups the rows, and makes the later clauses refer to the groups.
     fn grouped(
         &mut self,
-        rows: Rel,
-        calls: Vec<(Col, AggregateCall)>,
+        mut rows: Rel,
+        level: &mut Level,
+        windows: &mut Windows,
         clauses: &mut Clauses<'_>,
-        first: Col,
     ) -> Result<Rel> {
-        refuse_if(!clauses.keys.iter().all(|key| key.of.has_order()), "this key of GROUP BY")?;
-        self.check_columns(&clauses.keys, &rows, first)?;
-        let mut computed = Vec::new();
-        let mut keys = Vec::new();
-        for key in std::mem::take(&mut clauses.keys) {
-            let column = self.column_for(key, "key", first, &mut computed);
-            keys.extend((!keys.contains(&column)).then_some(column));
+        let Clauses { keys, computed_keys, drawn, having, qualify, outputs, computed, .. } =
+            clauses;
+        let mut arrays = level.arrays.take().unwrap_or_default();
+        let is_key = |column: Col| {
+            keys.contains(&column)
+                || computed_keys.iter().any(|(_, of)| of.uses(|own| own == column))
+        };
+        if arrays.iter().any(|(element, _)| is_key(*element)) {
+            rows = self.zipped(rows, std::mem::take(&mut arrays));
         }
-        let Clauses { outputs, computed: items, having, order, .. } = clauses;
-        let later =
-            items.iter_mut().map(|(_, expr)| expr).chain(order.iter_mut().map(|(key, _)| key));
-        later.chain(having.as_mut()).for_each(|expr| replace(expr, &computed));
-        let rel = Rel::Aggregate { input: Box::new(rows.map(computed)), keys, calls };
-        let is_computed = |output: &&Output| items.iter().any(|(own, _)| *own == output.column);
-        let plain: Vec<Expr> =
-            outputs.iter().filter(|of| !is_computed(of)).map(Output::expr).collect();
-        self.check_columns(
-            items.iter().map(|(_, expr)| expr).chain(&plain).chain(&*having),
-            &rel,
-            first,
+        let lists = [drawn, &mut windows.computed, &mut arrays, computed];
+        let mut own =
+            BTreeSet::from_iter(lists.iter().flat_map(|of| of.iter().map(|(own, _)| *own)));
+        let mut later: Vec<&mut Expr> = lists.into_iter().flatten().map(|(_, of)| of).collect();
+        later.extend(having.iter_mut().chain(qualify).chain(&mut clauses.distinct_on));
+        later.extend(clauses.order.iter_mut().map(|(key, _)| key));
+        later.iter_mut().for_each(|expr| replace(expr, computed_keys));
+        let calls = level.aggregates.take().unwrap_or_default();
+        let input = rows.map(std::mem::take(&mut level.computed)).map(computed_keys.clone());
+        let rel = Rel::Aggregate { input: Box::new(input), keys: keys.clone(), calls };
+        let mut used: BTreeSet<Col> = outputs.iter().map(|output| output.column).collect();
+        later.iter().for_each(|expr| expr.each_column(&mut |column| _ = used.insert(column)));
+        used.extend(windows.operands());
+        own.extend(rel.columns());
+        used.retain(|column| !own.contains(column) && !windows.has_result(*column));
+        self.refuse_columns(
+            &used,
+            level.first,
+            "must appear in GROUP BY or in an aggregate function",
         )?;
-        Ok(rel.filter(having.take().map(Expr::conjuncts).unwrap_or_default()))
+        level.arrays = Some(arrays);
+        Ok(rel)
     }
 
     /// Checks that the expressions use only outer columns, and those that `rel` has.
     fn check_columns<'e>(
         &self,
-        exprs: impl IntoIterator<Item = &'e Expr>,
+        exprs: impl Iterator<Item = &'e Expr>,
         rel: &Rel,
         first: Col,
+        rule: &str,
     ) -> Result<()> {
         let mut used = BTreeSet::new();
-        exprs.into_iter().for_each(|expr| expr.each_column(&mut |column| _ = used.insert(column)));
-        let available = if used.is_empty() { BTreeSet::new() } else { rel.columns() };
-        let Some(missing) = used.range(first..).find(|column| !available.contains(column)) else {
-            return Ok(());
-        };
-        let name = &self.names[missing.0 as usize];
-        Err(Error::syntax(format!("`{name}` is neither grouped nor aggregated")))
+        exprs.for_each(|expr| expr.each_column(&mut |column| _ = used.insert(column)));
+        self.refuse_columns(&(&used - &rel.columns()), first, rule)
     }
 
-    /// Binds a select list, and expands its stars (B6).
-    pub(super) fn items(&mut self, list: &[SelectItem]) -> Result<Vec<Named>> {
-        let mut items = Vec::with_capacity(list.len());
-        for item in list {
-            match item {
-                SelectItem::UnnamedExpr(expr) => items.push(self.item(expr, implicit_name(expr))?),
-                SelectItem::ExprWithAlias { expr, alias } => {
-                    items.push(self.item(expr, Some(alias))?)
-                }
-                SelectItem::Wildcard(options) => items.extend(self.star(None, options)?),
-                SelectItem::QualifiedWildcard(
-                    SelectItemQualifiedWildcardKind::ObjectName(name),
-                    options,
-                ) => {
-                    items.extend(
-                        self.star(Some(&crate::parse::expression::name_of(name)), options)?,
-                    );
-                }
-                _ => return Err(refusal("this item of a select list")),
-            }
+    fn refuse_columns(&self, missing: &BTreeSet<Col>, first: Col, rule: &str) -> Result<()> {
+        let Some(column) = missing.range(first..).next() else { return Ok(()) };
+        let name = self.names[column.0 as usize].to_lowercase();
+        Err(Error::type_error(format!("column `{name}` {rule}")).with_column(&name))
+    }
+
+    /// `DISTINCT ON`: keeps the first of the rows that agree in the keys, if there are any.
+    fn first_of_each(&mut self, rel: Rel, keys: Vec<Expr>, order: &[SortKey], first: Col) -> Rel {
+        if keys.is_empty() {
+            return rel;
         }
-        Ok(items)
+        let mut computed = Vec::new();
+        let key = |key| self.column_for(key, "key", first, &mut computed);
+        let partition = keys.into_iter().map(key).collect();
+        let number = self.new_column("row_number");
+        let calls = vec![(number, WindowCall::plain(WindowFunction::RowNumber))];
+        let window = Window { partition, order: order.to_vec(), calls };
+        let number = Expr::column(number, Type::Int64);
+        let is_first = Expr::compare(Comparison::Equal, number, Expr::literal(1, Type::Int64));
+        Rel::Window { input: Box::new(rel.map(computed)), window }.filter(vec![is_first])
     }
 
-    fn item(&mut self, expr: &ast::Expr, name: Option<&Ident>) -> Result<Named> {
-        let value = self.expr(expr)?;
-        refuse_if(parts_of(&value.expr.of) > TYPE_PARTS_MAX, "so large a STRUCT")?;
-        let mut columns =
-            self.levels.iter().flat_map(|level| &level.columns).filter(|of| of.proto.is_some());
-        let proto = columns.find(|of| of.value.expr == value.expr).and_then(|of| of.proto.clone());
-        let text = name.map_or_else(|| expr.to_string(), |name| name.value.clone());
-        Ok(Named { is_named: name.is_some(), proto, ..Named::new("", &text, value) })
-    }
-
-    fn star(
+    /// Applies `AS STRUCT` or `AS VALUE`.
+    fn in_mode(
         &mut self,
-        table: Option<&str>,
-        options: &ast::WildcardAdditionalOptions,
-    ) -> Result<Vec<Named>> {
-        let ast::WildcardAdditionalOptions {
-            wildcard_token: _,
-            opt_except,
-            opt_replace,
-            opt_ilike: None,
-            opt_exclude: None,
-            opt_rename: None,
-            opt_alias: None,
-        } = options
-        else {
-            return Err(refusal("this form of `*`"));
-        };
-        let Level { columns, takes_any_table, .. } = self.level();
-        let is_meant = |of: &&Named| match table.filter(|_| !*takes_any_table) {
-            Some(table) => is_same(&of.table, table),
-            None => !of.needs_table,
-        };
-        // In `THEN RETURN`, `EXCEPT` and `REPLACE` may name a hidden column, and may leave none.
-        let is_returned = *takes_any_table;
-        let named = columns.iter().filter(is_meant).filter(|of| is_returned || !of.is_hidden);
-        let mut items: Vec<Named> = named.cloned().collect();
-        for name in opt_except
-            .iter()
-            .flat_map(|of| [&of.first_element].into_iter().chain(&of.additional_elements))
-        {
-            items.remove(self.position_in(&items, name)?);
-        }
-        for replaced in opt_replace.iter().flat_map(|of| &of.items) {
-            let index = self.position_in(&items, &replaced.column_name)?;
-            items[index] = self.item(&replaced.expr, Some(&Ident::new(&items[index].name)))?;
-        }
-        items.retain(|of| !of.is_hidden);
-        refuse_if(items.is_empty() && !is_returned, "`*` without columns")?;
-        items.iter().for_each(|item| self.note_use(item));
-        Ok(items)
-    }
-
-    fn position_in(&self, items: &[Named], name: &Ident) -> Result<usize> {
-        super::scope::only(items.iter().filter(|of| of.has_name(&name.value)), name)?;
-        let found = items.iter().position(|of| of.has_name(&name.value));
-        found.ok_or_else(|| self.unknown_column(std::slice::from_ref(name)))
-    }
-}
-
-/// Counts the parts of a type, but stops soon after [`TYPE_PARTS_MAX`].
-fn parts_of(of: &Type) -> usize {
-    let mut open = vec![of];
-    let mut count = 0;
-    while count <= TYPE_PARTS_MAX
-        && let Some(part) = open.pop()
-    {
-        count += 1;
-        if let Type::Struct(fields) = part.element().unwrap_or(part) {
-            open.extend(fields.iter().map(|field| &field.of));
+        mut relation: Relation,
+        mode: Option<ValueTableMode>,
+    ) -> Result<Relation> {
+        use ValueTableMode::{AsStruct, AsValue, DistinctAsStruct, DistinctAsValue};
+        match (mode, &mut relation.outputs[..]) {
+            (None, _) => Ok(relation),
+            (Some(AsStruct | DistinctAsStruct), _) => Ok(self.as_struct(relation)),
+            (Some(AsValue | DistinctAsValue), [value]) => {
+                value.is_named = false;
+                Ok(Relation { is_value: true, ..relation })
+            }
+            _ => Err(Error::syntax("SELECT AS VALUE needs exactly one column")),
         }
     }
-    count
 }
 
-/// The name that GoogleSQL gives to an expression without an alias: that of its column or field.
-pub fn implicit_name(expr: &ast::Expr) -> Option<&Ident> {
-    match expr {
-        ast::Expr::Identifier(name) => Some(name),
-        ast::Expr::CompoundIdentifier(names) => names.last(),
-        ast::Expr::Nested(inner) => implicit_name(inner),
-        ast::Expr::CompoundFieldAccess { access_chain, .. } => match access_chain.last()? {
-            AccessExpr::Dot(field) => implicit_name(field),
-            AccessExpr::Subscript(_) => None,
-        },
-        _ => None,
-    }
+fn conditions(condition: Option<Expr>) -> Vec<Expr> {
+    condition.map(Expr::conjuncts).unwrap_or_default()
 }
 
-/// The names by which `ORDER BY` refers to outputs.
-pub(super) fn aliases(outputs: &[Output]) -> Vec<Named> {
-    let named = outputs.iter().filter(|output| output.is_named);
-    without_repeats(named.map(|output| Named::new("", &output.name, output.expr())).collect())
-}
-
-/// `SELECT a, a … ORDER BY a` is not ambiguous.
-fn without_repeats(mut names: Vec<Named>) -> Vec<Named> {
-    names.sort_by_cached_key(|of| of.name.to_lowercase());
-    names.dedup_by(|one, other| {
-        is_same(&one.name, &other.name) && one.value.expr == other.value.expr
-    });
-    names.iter_mut().for_each(|of| of.needs_table = false);
-    names
+fn is_empty_tuple(expr: &ast::Expr) -> bool {
+    matches!(expr, ast::Expr::Tuple(parts) if parts.is_empty())
 }
 
 pub(super) fn distinct(rel: Rel, outputs: &[Output]) -> Result<Rel> {
-    refuse_if(!outputs.iter().all(|output| output.of.has_order()), "DISTINCT for this type")?;
+    outputs.iter().try_for_each(|output| has_order("DISTINCT", &output.of))?;
     let mut seen = BTreeSet::new();
     let keys = outputs.iter().map(|output| output.column).filter(|column| seen.insert(*column));
     Ok(Rel::Aggregate { input: Box::new(rel), keys: keys.collect(), calls: Vec::new() })

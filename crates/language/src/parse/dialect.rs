@@ -105,6 +105,10 @@ impl Dialect for GoogleSql {
         true
     }
 
+    fn supports_filter_during_aggregation(&self) -> bool {
+        true
+    }
+
     fn is_delimited_identifier_start(&self, char: char) -> bool {
         BigQueryDialect.is_delimited_identifier_start(char)
     }

@@ -58,12 +58,12 @@ impl<'p> Computation<'p> {
             F::DenseRank => rank(partition.group(index)),
             F::PercentRank => share(peers.start, partition.len() - 1),
             F::CumeDist => share(peers.end, partition.len()),
-            F::Ntile => rank(bucket(index, partition.len(), of.positive(index, 0)?)),
-            F::Lag => of.neighbour(index, -1)?,
-            F::Lead => of.neighbour(index, 1)?,
+            F::Ntile => rank(bucket(index, partition.len(), of.number(index, 0, 1)?)),
+            F::Lag => of.neighbour(index, of.among_counted(0..index).rev())?,
+            F::Lead => of.neighbour(index, of.among_counted(index + 1..partition.len()))?,
             F::FirstValue => of.nth(frame, 1).unwrap_or_default(),
-            F::LastValue => of.nth(frame, -1).unwrap_or_default(),
-            F::NthValue => of.nth(frame, of.number(index, 1)?).unwrap_or_default(),
+            F::LastValue => of.nth(frame.rev(), 1).unwrap_or_default(),
+            F::NthValue => of.nth(frame, of.number(index, 1, 1)?).unwrap_or_default(),
             F::Aggregate(function) => self.slider.result(function, of, frame).await?,
         })
     }
@@ -89,39 +89,29 @@ impl Operands<'_> {
         before(rows.start)..before(rows.end)
     }
 
-    /// The value in the `n`th of the counted rows, from 1. A negative `n` counts from the last.
-    fn nth(&self, mut positions: Range<usize>, n: i64) -> Option<Datum> {
-        let skipped = usize::try_from(n.unsigned_abs()).ok()?.checked_sub(1)?;
-        let position = if n > 0 { positions.nth(skipped) } else { positions.nth_back(skipped) };
-        self.at(position?).next().cloned()
+    /// The value at the `n`th of these positions, from 1.
+    fn nth(&self, mut positions: impl Iterator<Item = usize>, n: usize) -> Option<Datum> {
+        self.at(positions.nth(n - 1)?).next().cloned()
     }
 
-    /// `LEAD` for the direction 1, and `LAG` for -1. A negative offset reverses it.
-    fn neighbour(&self, index: usize, direction: i64) -> Result<Datum> {
-        let offset = if self.slots.len() > 1 { self.number(index, 1)? } else { 1 };
-        let found = match offset.saturating_mul(direction) {
+    /// `LAG` or `LEAD`. `others` are the positions on that side of the row, the nearest first.
+    fn neighbour(&self, index: usize, others: impl Iterator<Item = usize>) -> Result<Datum> {
+        let found = match if self.slots.len() > 1 { self.number(index, 1, 0)? } else { 1 } {
             0 => self.argument(index, 0).cloned(),
-            steps @ 1.. => self.nth(self.among_counted(index + 1..self.partition.len()), steps),
-            steps => self.nth(self.among_counted(0..index), steps),
+            offset => self.nth(others, offset),
         };
         Ok(found.or_else(|| self.argument(index, 2).cloned()).unwrap_or_default())
     }
 
-    fn number(&self, index: usize, argument: usize) -> Result<i64> {
-        match self.argument(index, argument) {
-            Some(Datum::Int64(number)) => Ok(*number),
-            _ => Err(self.invalid("must not be NULL")),
-        }
-    }
-
-    fn positive(&self, index: usize, argument: usize) -> Result<usize> {
-        let number = usize::try_from(self.number(index, argument)?).ok();
-        number.filter(|number| *number > 0).ok_or_else(|| self.invalid("must be positive"))
-    }
-
-    fn invalid(&self, rule: &str) -> Error {
-        let message = format!("the number in {} {rule}", self.call.function.name());
-        Error::new(ErrorKind::OutOfRange, message)
+    fn number(&self, index: usize, argument: usize, least: usize) -> Result<usize> {
+        let value = self.argument(index, argument).unwrap_or(&Datum::Null);
+        let number = value.int().ok().and_then(|number| usize::try_from(number).ok());
+        number.filter(|number| *number >= least).ok_or_else(|| {
+            let what = if argument == 0 { "number of buckets" } else { "offset" };
+            let name = self.call.function.name();
+            let message = format!("the {what} of {name} must be at least {least}, not {value}");
+            Error::new(ErrorKind::OutOfRange, message)
+        })
     }
 }
 

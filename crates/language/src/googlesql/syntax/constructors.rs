@@ -109,11 +109,13 @@ pub(crate) fn member(of: Operand, name: &ast::Ident) -> Result<Operand> {
             Operand { expr, form: Form::Number(_) | Form::Text } => expr.into(),
             part => part,
         },
-        _ => {
-            let index = Expr::literal(index as i64, Type::Int64);
-            Expr::call(&FIELD, vec![of.expr, index], result).into()
-        }
+        _ => field(&of.expr, index, &result).into(),
     })
+}
+
+/// The field of a STRUCT at a position. It has the type `of`.
+pub(crate) fn field(row: &Expr, index: usize, of: &Type) -> Expr {
+    Expr::call(&FIELD, vec![row.clone(), Expr::literal(index as i64, Type::Int64)], of.clone())
 }
 
 /// Finds a field by its name, ignoring case.

@@ -11,7 +11,7 @@ mod patterns;
 
 pub(crate) use casts::cast;
 pub(crate) use comparisons::compare;
-pub(crate) use constructors::{access, member};
+pub(crate) use constructors::{access, field, member};
 pub(crate) use literals::for_column;
 pub(super) use operators::SIGNATURES;
 

@@ -1,0 +1,212 @@
+//! Binds calls of aggregate functions, with their clauses.
+
+use super::scope::{Level, Named};
+use super::{Binder, Operand, has_order, not_allowed, refusal};
+use crate::googlesql;
+use engine::tree::{AggregateCall, Col, Expr, ExprKind, SortKey};
+use scalar::aggregates::COUNT;
+use scalar::{Datum, Type};
+use sqlparser::ast::{
+    self, DuplicateTreatment, FunctionArg, FunctionArgExpr, FunctionArgumentClause,
+    FunctionArguments, HavingBound, HavingBoundKind, NullTreatment,
+};
+use tables::Error;
+use tables::internal::Result;
+
+/// The parts of a call of an aggregate or a window function.
+pub(super) struct Written<'c> {
+    /// The name in upper case.
+    pub name: String,
+    pub arguments: Vec<&'c ast::Expr>,
+    pub is_distinct: bool,
+    pub nulls: Option<NullTreatment>,
+    pub filter: Option<&'c ast::Expr>,
+    pub order: &'c [ast::OrderByExpr],
+    pub within_group: &'c [ast::OrderByExpr],
+    pub having: Option<&'c HavingBound>,
+    pub limit: Option<&'c ast::Expr>,
+}
+
+impl<'c> Written<'c> {
+    pub fn of(call: &'c ast::Function) -> Result<Written<'c>> {
+        let name = call.name.to_string().to_uppercase();
+        let ast::Function {
+            name: _,
+            over: _,
+            uses_odbc_syntax: _,
+            parameters: FunctionArguments::None,
+            args: FunctionArguments::List(list),
+            filter,
+            null_treatment,
+            within_group,
+        } = call
+        else {
+            return Err(refusal(&format!("this form of {name}")));
+        };
+        let ast::FunctionArgumentList { duplicate_treatment, args, clauses } = list;
+        let is_distinct = *duplicate_treatment == Some(DuplicateTreatment::Distinct);
+        let mut written = Written {
+            arguments: arguments(&name, args, is_distinct)?,
+            name,
+            is_distinct,
+            nulls: *null_treatment,
+            filter: filter.as_deref(),
+            order: &[],
+            within_group,
+            having: None,
+            limit: None,
+        };
+        for clause in clauses {
+            match clause {
+                FunctionArgumentClause::IgnoreOrRespectNulls(nulls) => written.nulls = Some(*nulls),
+                FunctionArgumentClause::OrderBy(order) => written.order = order,
+                FunctionArgumentClause::Having(having) => written.having = Some(having),
+                FunctionArgumentClause::Limit(limit) => written.limit = Some(limit),
+                other => return Err(refusal(&format!("{other} in {}", written.name))),
+            }
+        }
+        Ok(written)
+    }
+
+    /// Whether the call passes over NULL. `always` says that the function cannot take it.
+    pub fn skips_null(&self, always: bool) -> Result<bool> {
+        match self.nulls {
+            Some(NullTreatment::RespectNulls) if always => {
+                Err(not_allowed(format!("{} does not accept RESPECT NULLS", self.name)))
+            }
+            nulls => Ok(always || nulls == Some(NullTreatment::IgnoreNulls)),
+        }
+    }
+
+    pub fn misplaced(&self) -> Error {
+        Error::syntax(format!("aggregate or window function {} is not allowed here", self.name))
+    }
+}
+
+/// The star of `COUNT(*)` is no argument.
+fn arguments<'c>(
+    name: &str,
+    all: &'c [FunctionArg],
+    is_distinct: bool,
+) -> Result<Vec<&'c ast::Expr>> {
+    use FunctionArgExpr::{QualifiedWildcard, Wildcard};
+    if let [FunctionArg::Unnamed(Wildcard | QualifiedWildcard(_))] = all
+        && name == "COUNT"
+        && !is_distinct
+    {
+        return Ok(Vec::new());
+    }
+    let value = |argument: &'c FunctionArg| match argument {
+        FunctionArg::Unnamed(FunctionArgExpr::Expr(expr)) => Ok(expr),
+        _ => Err(Error::type_error(format!("{name} does not accept `{argument}`"))),
+    };
+    all.iter().map(value).collect()
+}
+
+impl Binder<'_> {
+    /// Adds a call to the innermost `SELECT`, and returns its column.
+    pub(super) fn aggregate(&mut self, written: &Written<'_>) -> Result<Expr> {
+        // The arguments see the rows before they are grouped.
+        let level = self.level();
+        let is_visible = |item: &&Named| {
+            !level.is_aggregated(&item.value.expr)
+                && !level.is_windowed(&item.value.expr)
+                && !level.columns.iter().any(|column| column.has_name(&item.name))
+        };
+        let visible = level.items.iter().filter(is_visible).cloned().collect();
+        let mut calls = level.aggregates.take().ok_or_else(|| written.misplaced())?;
+        let aliases = std::mem::replace(&mut level.aliases, visible);
+        let windows = level.windows.take();
+        let mut computed = std::mem::take(&mut level.computed);
+        let (call, of) = self.aggregate_call(written, &mut computed)?;
+        let is_same = |(_, own): &&(Col, AggregateCall)| {
+            *own == call && !call.arguments.iter().any(Expr::is_volatile)
+        };
+        let column = calls.iter().find(is_same).map(|(column, _)| *column).unwrap_or_else(|| {
+            let column = self.new_column(&written.name.to_lowercase());
+            calls.push((column, call));
+            column
+        });
+        let level = self.level();
+        *level =
+            Level { aliases, windows, computed, aggregates: Some(calls), ..std::mem::take(level) };
+        Ok(Expr::column(column, of))
+    }
+
+    /// Binds the function and its arguments, and the clauses that window functions have too.
+    pub(super) fn plain_call(&mut self, written: &Written<'_>) -> Result<(AggregateCall, Type)> {
+        let name = &written.name;
+        let sorted = written.within_group.iter().map(|key| &key.expr);
+        let operands = sorted.chain(written.arguments.iter().copied()).map(|of| self.expr(of));
+        let operands: Vec<Operand> = operands.collect::<Result<_>>()?;
+        let (mut function, arguments, of) = if name == "COUNT" && operands.is_empty() {
+            (&COUNT, Vec::new(), Type::Int64)
+        } else {
+            googlesql::aggregate(name, operands, self.zone())?
+        };
+        if let Some(key) = written.within_group.first() {
+            function = googlesql::within_group(function, key.options.asc == Some(false))?;
+        }
+        if written.is_distinct {
+            arguments.iter().try_for_each(|argument| has_order("DISTINCT", &argument.of))?;
+        }
+        if of.element().is_some_and(|element| element.element().is_some()) {
+            return Err(not_allowed("arrays of arrays are not supported"));
+        }
+        let call = AggregateCall {
+            is_distinct: written.is_distinct,
+            skips_null: written.skips_null(function.skips_null)?,
+            ..AggregateCall::new(function, arguments)
+        };
+        Ok((call, of))
+    }
+
+    /// Binds `FILTER`. The arguments are not computed for the rows that it leaves out.
+    pub(super) fn filter(
+        &mut self,
+        written: &Written<'_>,
+        arguments: &mut [Expr],
+    ) -> Result<Option<Expr>> {
+        let Some(filter) = written.filter else { return Ok(None) };
+        let condition = self.condition(filter, "FILTER")?;
+        for argument in arguments.iter_mut().filter(|of| of.can_fail() && of.uses(|_| true)) {
+            if condition.is_volatile() {
+                return Err(refusal("a random FILTER for an argument that can fail"));
+            }
+            let null = Expr::literal(Datum::Null, argument.of.clone());
+            argument.kind = ExprKind::Case(vec![condition.clone(), argument.clone(), null]);
+        }
+        Ok(Some(condition))
+    }
+
+    /// The operands of the clauses become columns in `computed`.
+    fn aggregate_call(
+        &mut self,
+        written: &Written<'_>,
+        computed: &mut Vec<(Col, Expr)>,
+    ) -> Result<(AggregateCall, Type)> {
+        let (mut call, of) = self.plain_call(written)?;
+        let first = self.level().first;
+        let keys = self.order_by(written.order, Some(&call.arguments))?;
+        let is_argument = |(key, _): &(Expr, _)| call.arguments.first() == Some(key);
+        if call.is_distinct && !keys.iter().all(is_argument) {
+            let message = format!("{}(DISTINCT …) can sort only by its argument", written.name);
+            return Err(not_allowed(message));
+        }
+        call.order = self.sort_keys(keys, first, computed);
+        if let Some(condition) = self.filter(written, &mut call.arguments)? {
+            call.filter = Some(self.column_for(condition, "filter", first, computed));
+        }
+        if let Some(HavingBound(kind, by)) = written.having {
+            let by = self.expr(by)?.expr;
+            has_order(&format!("HAVING {kind}"), &by.of)?;
+            let column = self.column_for(by, "key", first, computed);
+            call.extreme = Some(SortKey::new(column, *kind == HavingBoundKind::Max));
+        }
+        if let Some(limit) = written.limit {
+            let limit = self.count("LIMIT", limit)?;
+            call.limit = Some(self.column_for(limit, "limit", first, computed));
+        }
+        Ok((call, of))
+    }
+}

@@ -1,0 +1,283 @@
+//! Binds a select list, and expands its stars (B6).
+
+use super::scope::{Level, Named};
+use super::{Binder, Form, Operand, Output, Relation, TYPE_PARTS_MAX, is_same, refusal};
+use crate::googlesql::conversions::construct;
+use crate::googlesql::syntax;
+use crate::parse::position;
+use engine::tree::{Col, Expr, ExprKind, Join, JoinHints, JoinKind, Rel};
+use scalar::order::Comparison;
+use scalar::{Field, Type};
+use sqlparser::ast::{self, AccessExpr, Ident, SelectItem, SelectItemQualifiedWildcardKind};
+use tables::internal::Result;
+use tables::{Code, Error};
+
+impl Binder<'_> {
+    pub(super) fn items(&mut self, list: &[SelectItem]) -> Result<Vec<Named>> {
+        let mut items = Vec::with_capacity(list.len());
+        for item in list {
+            match item {
+                SelectItem::UnnamedExpr(expr) => items.extend(self.unnamed(expr)?),
+                SelectItem::ExprWithAlias { expr, alias } => {
+                    items.push(Named { is_alias: true, ..self.item(expr, Some(alias))? });
+                }
+                SelectItem::Wildcard(options) => {
+                    let columns = self.level().columns.iter().filter(|of| !of.needs_table);
+                    let columns = columns.cloned().collect();
+                    items.extend(self.star(columns, options)?);
+                }
+                SelectItem::QualifiedWildcard(of, options) => {
+                    let columns = self.parts_of(of)?;
+                    items.extend(self.star(columns, options)?);
+                }
+                SelectItem::ExprWithAliases { .. } => return Err(refusal("a list of aliases")),
+            }
+        }
+        Ok(items)
+    }
+
+    /// `UNNEST` of a STRUCT gives a column for each field. All other expressions give one.
+    fn unnamed(&mut self, expr: &ast::Expr) -> Result<Vec<Named>> {
+        if let Some(argument) = unnested(expr) {
+            let value = self.expr(argument)?;
+            if matches!(value.expr.of, Type::Struct(_)) {
+                let unnamed = |field: Named| Named { is_named: false, ..field };
+                return Ok(fields_of(&value)?.into_iter().map(unnamed).collect());
+            }
+            let element = self.element(value)?;
+            return Ok(vec![Named {
+                is_named: false,
+                ..Named::new("", &expr.to_string(), element)
+            }]);
+        }
+        Ok(vec![self.item(expr, implicit_name(expr))?])
+    }
+
+    fn item(&mut self, expr: &ast::Expr, name: Option<&Ident>) -> Result<Named> {
+        let value = self.expr(expr)?;
+        if count_parts(&value.expr.of) > TYPE_PARTS_MAX {
+            let message = format!("a STRUCT has more than {TYPE_PARTS_MAX} fields at all depths");
+            return Err(Error::new(Code::Limit, message));
+        }
+        let mut columns = self.levels.iter().flat_map(|level| &level.columns);
+        let column =
+            value.expr.as_column().and_then(|_| columns.find(|of| of.value.expr == value.expr));
+        let proto = column.and_then(|of| of.proto.clone());
+        let table = column.map_or("", |of| &of.table);
+        let text = name.map_or_else(|| expr.to_string(), |name| name.value.clone());
+        Ok(Named { is_named: name.is_some(), proto, ..Named::new(table, &text, value) })
+    }
+
+    /// The columns of `table.*`, or the fields of `value.*`.
+    fn parts_of(&mut self, of: &SelectItemQualifiedWildcardKind) -> Result<Vec<Named>> {
+        let name = match of {
+            SelectItemQualifiedWildcardKind::Expr(value) => return fields_of(&self.expr(value)?),
+            SelectItemQualifiedWildcardKind::ObjectName(name) => name,
+        };
+        let path: Vec<Ident> = name.0.iter().filter_map(|part| part.as_ident().cloned()).collect();
+        let Level { columns, takes_any_table, .. } = self.level();
+        if *takes_any_table {
+            return Ok(columns.clone());
+        }
+        let table = &path[usize::from(path.len() == 2 && self.is_schema_of(&path))..];
+        let columns =
+            |level: &Level| Some(level.table(&table[0].value)).filter(|of| !of.is_empty());
+        let found = self.levels.iter().rev().filter(|_| table.len() == 1).find_map(columns);
+        found.map_or_else(|| fields_of(&self.path(&path)?), Ok)
+    }
+
+    /// Applies `EXCEPT` and `REPLACE`.
+    fn star(
+        &mut self,
+        mut items: Vec<Named>,
+        options: &ast::WildcardAdditionalOptions,
+    ) -> Result<Vec<Named>> {
+        let ast::WildcardAdditionalOptions {
+            wildcard_token: _,
+            opt_except,
+            opt_replace,
+            opt_ilike: None,
+            opt_exclude: None,
+            opt_rename: None,
+            opt_alias: None,
+        } = options
+        else {
+            return Err(refusal("this form of `*`"));
+        };
+        // In `THEN RETURN`, `EXCEPT` and `REPLACE` may name a hidden column, and may leave none.
+        let is_returned = self.level().takes_any_table;
+        items.retain(|of| is_returned || !of.is_hidden);
+        items.iter_mut().for_each(|of| (of.is_repeat, of.is_row) = (false, false));
+        let excepted = opt_except.iter();
+        for name in
+            excepted.flat_map(|of| [&of.first_element].into_iter().chain(&of.additional_elements))
+        {
+            if !items.iter().any(|of| of.has_name(&name.value)) {
+                let message = format!("`*` has no column `{}`", name.value);
+                let error = Error::new(Code::UnknownColumn, message).with_column(&name.value);
+                return Err(error.at(position(name.span)));
+            }
+            items.retain(|of| !of.has_name(&name.value));
+        }
+        for replaced in opt_replace.iter().flat_map(|of| &of.items) {
+            for item in items.iter_mut().filter(|of| of.has_name(&replaced.column_name.value)) {
+                *item = self.item(&replaced.expr, Some(&Ident::new(&item.name)))?;
+            }
+        }
+        items.retain(|of| !of.is_hidden);
+        if items.is_empty() && !is_returned {
+            return Err(Error::syntax("`*` has no columns"));
+        }
+        items.iter().for_each(|item| self.note_use(item));
+        Ok(items)
+    }
+
+    /// Gives an item of a select list its column. See [`column_for`](Self::column_for).
+    pub(super) fn output(
+        &mut self,
+        item: Named,
+        first: Col,
+        computed: &mut Vec<(Col, Expr)>,
+    ) -> Output {
+        let Named { table, name, value, is_named, is_alias, proto, .. } = item;
+        let is_flexible = match value.form {
+            Form::Fixed => false,
+            Form::Null | Form::EmptyArray => true,
+            _ => !value.expr.uses(|_| true) && !value.expr.is_volatile(),
+        };
+        let flexible = is_flexible.then(|| value.clone());
+        let of = value.expr.of.clone();
+        let column =
+            value.expr.as_column().filter(|column| *column >= first).unwrap_or_else(|| {
+                let column = self.new_column(&name);
+                computed.push((column, value.expr));
+                column
+            });
+        Output { table, name, is_named, is_alias, column, of, proto, flexible }
+    }
+
+    /// Makes one STRUCT of each row.
+    pub(super) fn as_struct(&mut self, Relation { rel, outputs, .. }: Relation) -> Relation {
+        let field = |output: &Output| Field {
+            name: if output.is_named { output.name.clone() } else { String::new() },
+            of: output.of.clone(),
+        };
+        let of = Type::Struct(outputs.iter().map(field).collect());
+        let row = construct(outputs.iter().map(Output::expr).collect(), of.clone());
+        let column = self.new_column("row");
+        let form = Form::Parts(outputs.iter().map(Output::operand).collect());
+        let flexible = Some(Operand { expr: Expr::column(column, of.clone()), form });
+        let output = Output { flexible, ..Output::unnamed(column, of) };
+        Relation { rel: rel.map(vec![(column, row)]), outputs: vec![output], is_value: true }
+    }
+
+    /// Binds `UNNEST(array)` in a select list, which repeats the row for each element.
+    pub(super) fn element(&mut self, array: Operand) -> Result<Expr> {
+        let of = super::from::element_type(&array)?;
+        let element = self.new_column("unnest");
+        let misplaced =
+            || Error::syntax("UNNEST is not allowed here").with_hint("write it in FROM");
+        self.level().arrays.as_mut().ok_or_else(misplaced)?.push((element, array.expr));
+        self.count_layer()?;
+        Ok(Expr::column(element, of))
+    }
+
+    /// Joins rows with the elements of their arrays. Several arrays are read side by side.
+    pub(super) fn zipped(&mut self, rows: Rel, arrays: Vec<(Col, Expr)>) -> Rel {
+        let join = |kind, left, right, on| {
+            Rel::Join(Box::new(Join { kind, left, right, on, hints: JoinHints::default() }))
+        };
+        let mut offsets = Vec::new();
+        let mut all: Option<Rel> = None;
+        for (element, array) in arrays {
+            let offset = self.new_column("offset");
+            let own = Rel::Unnest { array, element, offset };
+            let offset = Expr::column(offset, Type::Int64);
+            let earlier = Expr { kind: ExprKind::Coalesce(offsets.clone()), of: Type::Int64 };
+            let on = vec![Expr::compare(Comparison::Equal, earlier, offset.clone())];
+            offsets.push(offset);
+            all = Some(match all {
+                Some(left) => join(JoinKind::Full, left, own, on),
+                None => own,
+            });
+        }
+        match all {
+            Some(elements) => join(JoinKind::Inner, rows, elements, Vec::new()),
+            None => rows,
+        }
+    }
+}
+
+/// The argument, if the expression is `UNNEST(argument)`.
+pub(super) fn unnested(expr: &ast::Expr) -> Option<&ast::Expr> {
+    let ast::Expr::Function(call) = expr else { return None };
+    let ast::FunctionArguments::List(list) = &call.args else { return None };
+    let [ast::ObjectNamePart::Identifier(name)] = &call.name.0[..] else { return None };
+    match &list.args[..] {
+        [ast::FunctionArg::Unnamed(ast::FunctionArgExpr::Expr(argument))] => {
+            name.value.eq_ignore_ascii_case("UNNEST").then_some(argument)
+        }
+        _ => None,
+    }
+}
+
+/// The fields of a STRUCT, as items.
+pub(super) fn fields_of(value: &Operand) -> Result<Vec<Named>> {
+    let Type::Struct(fields) = &value.expr.of else {
+        return Err(Error::type_error(format!("a value of type {} has no fields", value.expr.of)));
+    };
+    let item = |(index, Field { name, of }): (usize, &Field)| Named {
+        is_named: !name.is_empty(),
+        ..Named::new("", name, syntax::field(&value.expr, index, of))
+    };
+    Ok(fields.iter().enumerate().map(item).collect())
+}
+
+/// Counts the parts of a type, but stops soon after [`TYPE_PARTS_MAX`].
+fn count_parts(of: &Type) -> usize {
+    let mut open = vec![of];
+    let mut count = 0;
+    while count <= TYPE_PARTS_MAX
+        && let Some(part) = open.pop()
+    {
+        count += 1;
+        if let Type::Struct(fields) = part.element().unwrap_or(part) {
+            open.extend(fields.iter().map(|field| &field.of));
+        }
+    }
+    count
+}
+
+/// The name that GoogleSQL gives to an expression without an alias: that of its column or field.
+pub fn implicit_name(expr: &ast::Expr) -> Option<&Ident> {
+    match expr {
+        ast::Expr::Identifier(name) => Some(name),
+        ast::Expr::CompoundIdentifier(names) => names.last(),
+        ast::Expr::Nested(inner) => implicit_name(inner),
+        ast::Expr::CompoundFieldAccess { access_chain, .. } => match access_chain.last()? {
+            AccessExpr::Dot(field) => implicit_name(field),
+            AccessExpr::Subscript(_) => None,
+        },
+        _ => None,
+    }
+}
+
+/// The names by which `ORDER BY` refers to outputs.
+pub(super) fn aliases(outputs: &[Output]) -> Vec<Named> {
+    let alias =
+        |of: &Output| Named { is_alias: of.is_alias, ..Named::new("", &of.name, of.expr()) };
+    without_repeats(outputs.iter().filter(|output| output.is_named).map(alias).collect())
+}
+
+/// `SELECT a, a … ORDER BY a` is not ambiguous. Of the items with one name after `AS`, the first
+/// wins.
+pub(super) fn without_repeats(mut names: Vec<Named>) -> Vec<Named> {
+    names.retain(|of| of.is_named);
+    names.sort_by_cached_key(|of| (of.name.to_lowercase(), !of.is_alias));
+    names.dedup_by(|later, first| {
+        is_same(&later.name, &first.name)
+            && (first.is_alias || later.value.expr == first.value.expr)
+    });
+    names.iter_mut().for_each(|of| of.needs_table = false);
+    names
+}

@@ -1,0 +1,183 @@
+//! Binds joins, with `ON`, `USING` or `NATURAL`.
+
+use super::from::Source;
+use super::scope::{Level, Named, meaning};
+use super::{Binder, is_same, not_allowed, refusal};
+use crate::googlesql::{conversions, syntax};
+use crate::parse::position;
+use engine::tree::{Col, Expr, ExprKind, Join, JoinHints, JoinKind, Rel, SubqueryKind};
+use scalar::Type;
+use scalar::order::Comparison;
+use sqlparser::ast::{self, Ident, JoinConstraint, JoinOperator, Spanned, TableFactor};
+use tables::Error;
+use tables::internal::Result;
+
+/// Which rows a join returns.
+#[derive(Clone, Copy, PartialEq)]
+enum Kind {
+    Pairs(JoinKind),
+    /// The left rows that have a partner, or with `false` those that have none.
+    Matching(bool),
+}
+
+/// The conditions of a join, and the names of its rows.
+#[derive(Default)]
+struct Pairing {
+    on: Vec<Expr>,
+    names: Vec<Named>,
+    /// The keys of a `FULL JOIN` with `USING`.
+    merged: Vec<(Col, Expr)>,
+}
+
+/// Returns the kind of a join, whether its sides change places (B6), and its condition.
+fn parts(operator: &JoinOperator) -> Result<(Kind, bool, &JoinConstraint)> {
+    use JoinOperator as J;
+    Ok(match operator {
+        J::Join(of) | J::Inner(of) | J::CrossJoin(of) => (Kind::Pairs(JoinKind::Inner), false, of),
+        J::Left(of) | J::LeftOuter(of) => (Kind::Pairs(JoinKind::Left), false, of),
+        J::Right(of) | J::RightOuter(of) => (Kind::Pairs(JoinKind::Left), true, of),
+        J::FullOuter(of) => (Kind::Pairs(JoinKind::Full), false, of),
+        J::LeftSemi(of) => (Kind::Matching(true), false, of),
+        J::RightSemi(of) => (Kind::Matching(true), true, of),
+        J::LeftAnti(of) => (Kind::Matching(false), false, of),
+        J::RightAnti(of) => (Kind::Matching(false), true, of),
+        _ => return Err(refusal("this kind of join")),
+    })
+}
+
+/// Whether a join can return rows that have no row of its left side.
+pub(super) fn drops_left(operator: &JoinOperator) -> bool {
+    parts(operator).is_ok_and(|(kind, swaps, _)| swaps || kind == Kind::Pairs(JoinKind::Full))
+}
+
+impl Binder<'_> {
+    /// `before` has the names of the tables before the parentheses around this join.
+    pub(super) fn join(
+        &mut self,
+        left: Source,
+        factor: &TableFactor,
+        operator: &JoinOperator,
+        before: &[Named],
+    ) -> Result<Source> {
+        let (kind, is_swapped, constraint) = parts(operator)?;
+        let right = self.factor(factor, [before, &left.names])?;
+        let is_array = matches!(factor, TableFactor::UNNEST { .. });
+        if drops_left(operator) && !left.rel.columns().is_disjoint(&right.outer_columns()) {
+            return Err(not_allowed(
+                "a RIGHT or FULL JOIN cannot use the columns of its left side",
+            ));
+        }
+        refuse_same_alias(&left.names, &right.names)?;
+        let kept = matches!(kind, Kind::Matching(_))
+            .then(|| if is_swapped { right.names.clone() } else { left.names.clone() });
+        let sides = [left.names, right.names];
+        let Pairing { on, names, merged } = match constraint {
+            JoinConstraint::On(on) => {
+                let bind = |binder: &mut Self| binder.condition(on, "ON");
+                let (on, level) = self.within(Level::of(sides.concat()), bind)?;
+                Pairing { on: on.conjuncts(), names: level.columns, merged: Vec::new() }
+            }
+            JoinConstraint::Using(keys) => {
+                self.using(&key_names(keys)?, sides, kind, is_swapped)?
+            }
+            JoinConstraint::Natural => {
+                self.using(&common_names(&sides), sides, kind, is_swapped)?
+            }
+            JoinConstraint::None if is_array || kind == Kind::Pairs(JoinKind::Inner) => {
+                Pairing { names: sides.concat(), ..Pairing::default() }
+            }
+            JoinConstraint::None => return Err(Error::syntax("an outer join needs ON or USING")),
+        };
+        let all = self.view.as_ref().map_or(self.environment.hints, |view| &view.hints);
+        let hints =
+            if is_array { JoinHints::default() } else { all.of_join(|| position(factor.span())) };
+        let (left, right) = if is_swapped { (right.rel, left.rel) } else { (left.rel, right.rel) };
+        let rel = match kind {
+            Kind::Pairs(kind) => Rel::Join(Box::new(Join { kind, left, right, on, hints })),
+            Kind::Matching(is_wanted) => {
+                let exists = Expr::subquery(SubqueryKind::Exists, right.filter(on), Type::Bool);
+                left.filter(vec![if is_wanted { exists } else { exists.negated() }])
+            }
+        };
+        Ok(Source { rel: rel.map(merged), names: kept.unwrap_or(names) })
+    }
+
+    /// The keys of `USING` come first among the names (B6).
+    fn using(
+        &mut self,
+        keys: &[Ident],
+        mut sides: [Vec<Named>; 2],
+        kind: Kind,
+        is_swapped: bool,
+    ) -> Result<Pairing> {
+        let mut pairing = Pairing::default();
+        for key in keys {
+            let left = self.take_key(&mut sides[0], key)?;
+            let right = self.take_key(&mut sides[1], key)?;
+            let [one, other] = [&left, &right].map(|side| side.value.clone());
+            pairing.on.push(syntax::compare(self, Comparison::Equal, one, other)?);
+            let merged = match kind {
+                Kind::Pairs(JoinKind::Full) => {
+                    let both = conversions::unify(vec![left.value, right.value], self.zone())?;
+                    let of = both[0].of.clone();
+                    let column = self.new_column(&left.name);
+                    let value = Expr { kind: ExprKind::Coalesce(both), of: of.clone() };
+                    pairing.merged.push((column, value));
+                    Named::new("", &left.name, Expr::column(column, of))
+                }
+                _ if is_swapped => right,
+                _ => left,
+            };
+            let table = String::new();
+            pairing.names.push(Named { table, is_hidden: false, is_row: false, ..merged });
+        }
+        pairing.names.extend(sides.concat());
+        Ok(pairing)
+    }
+
+    fn take_key(&mut self, side: &mut [Named], key: &Ident) -> Result<Named> {
+        let found = meaning(side.iter().filter(|of| !of.needs_table), key)?.cloned();
+        let found = found
+            .ok_or_else(|| Level::of(side.to_vec()).unknown(std::slice::from_ref(key), self))?;
+        let is_found = |of: &&mut Named| of.has_name(&key.value) && of.is_row == found.is_row;
+        side.iter_mut().filter(is_found).for_each(|of| of.needs_table = true);
+        self.note_use(&found);
+        Ok(found)
+    }
+}
+
+fn key_names(keys: &[ast::ObjectName]) -> Result<Vec<Ident>> {
+    let name = |key: &ast::ObjectName| match &key.0[..] {
+        [ast::ObjectNamePart::Identifier(name)] => Ok(name.clone()),
+        _ => Err(Error::syntax(format!("USING needs the name of a column, not `{key}`"))),
+    };
+    keys.iter().map(name).collect()
+}
+
+/// The keys of a `NATURAL` join.
+fn common_names([left, right]: &[Vec<Named>; 2]) -> Vec<Ident> {
+    let is_common = |own: &&Named| {
+        own.is_named && right.iter().any(|other| other.is_listed() && other.has_name(&own.name))
+    };
+    let common = left.iter().filter(|own| own.is_listed()).filter(is_common);
+    common.map(|own| Ident::new(&own.name)).collect()
+}
+
+/// Two tables may have one alias only if `alias.column` still has one meaning.
+fn refuse_same_alias(left: &[Named], right: &[Named]) -> Result<()> {
+    let Some(mut alias) = right.iter().map(|of| &of.table).find(|of| !of.is_empty()) else {
+        return Ok(());
+    };
+    let mut rivals: Vec<&Named> = left.iter().filter(|of| is_same(&of.table, alias)).collect();
+    for own in right.iter().filter(|own| !own.table.is_empty()) {
+        if own.table != *alias {
+            alias = &own.table;
+            rivals = left.iter().filter(|of| is_same(&of.table, alias)).collect();
+        }
+        if rivals.iter().any(|rival| rival.has_name(&own.name)) {
+            let error = Error::syntax(format!("two tables in FROM have the name `{alias}`"));
+            return Err(error.with_hint("give one of them another name with AS"));
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,138 @@
+//! Binds pipe operators, such as `|> WHERE x > 0`. Each works on the rows of the one before it.
+
+use super::from::Source;
+use super::scope::{Level, Named};
+use super::select::{GroupBy, Shape};
+use super::{Binder, Relation, refusal};
+use engine::tree::{Col, Expr};
+use sqlparser::ast::{self, PipeOperator, SelectItem, SetOperator, SetQuantifier};
+use tables::internal::Result;
+
+impl Binder<'_> {
+    pub(super) fn piped(&mut self, input: Relation, all: &[PipeOperator]) -> Result<Relation> {
+        if all.is_empty() {
+            return Ok(input);
+        }
+        let mut source = self.with_tables(input);
+        for operator in all {
+            self.count_layer()?;
+            source = self.pipe(source, operator)?;
+        }
+        Ok(self.all_of(source))
+    }
+
+    fn pipe(&mut self, mut source: Source, operator: &PipeOperator) -> Result<Source> {
+        use PipeOperator as P;
+        match operator {
+            P::Where { expr } => {
+                let bind = |binder: &mut Self| binder.condition(expr, "WHERE");
+                let (condition, level) = self.within(Level::of(source.names), bind)?;
+                Ok(Source { rel: source.rel.filter(condition.conjuncts()), names: level.columns })
+            }
+            P::Select { exprs } => self.selected(source, &Shape::of_items(exprs)),
+            P::Extend { exprs } => self.extended(source, exprs),
+            P::Aggregate { full_table_exprs, group_by_expr } => {
+                let items: Vec<_> =
+                    group_by_expr.iter().chain(full_table_exprs).map(item).collect();
+                let group_by = GroupBy::First(group_by_expr.len());
+                self.selected(source, &Shape { group_by, ..Shape::of_items(&items) })
+            }
+            P::OrderBy { exprs } => self.sorted(source, exprs),
+            P::Limit { expr, offset } => {
+                let rel = self.first_rows(source.rel, Vec::new(), offset.as_ref(), Some(expr))?;
+                Ok(Source { rel, names: source.names })
+            }
+            P::As { alias } => {
+                source.rename_table(&alias.value);
+                Ok(source)
+            }
+            P::Join(ast::Join { relation, global: false, join_operator }) => {
+                self.join(source, relation, join_operator, &[])
+            }
+            P::Union { set_quantifier, queries } => {
+                self.set_pipe(source, SetOperator::Union, *set_quantifier, queries)
+            }
+            P::Intersect { set_quantifier, queries } => {
+                self.set_pipe(source, SetOperator::Intersect, *set_quantifier, queries)
+            }
+            P::Except { set_quantifier, queries } => {
+                self.set_pipe(source, SetOperator::Except, *set_quantifier, queries)
+            }
+            _ => {
+                let text = operator.to_string();
+                Err(refusal(&format!("|> {}", text.split(' ').next().unwrap_or_default())))
+            }
+        }
+    }
+
+    fn selected(&mut self, source: Source, shape: &Shape<'_>) -> Result<Source> {
+        // The columns of enclosing queries have lower numbers than all of these.
+        let first = source.rel.columns().first().copied().unwrap_or(self.next_column());
+        let (relation, _) = self.select_from(source, first, shape, &[])?;
+        Ok(self.with_tables(relation))
+    }
+
+    fn extended(&mut self, source: Source, items: &[SelectItem]) -> Result<Source> {
+        let (items, level) = self.within(Level::of(source.names), |binder| binder.items(items))?;
+        let mut names = level.columns;
+        let mut computed = Vec::new();
+        let first = self.next_column();
+        for item in items {
+            names.push(self.output(item, first, &mut computed).into_named(""));
+        }
+        Ok(Source { rel: source.rel.map(computed), names })
+    }
+
+    fn sorted(&mut self, source: Source, order: &[ast::OrderByExpr]) -> Result<Source> {
+        let listed = source.names.iter().filter(|of| of.is_listed());
+        let positions: Vec<Expr> = listed.map(|of| of.value.expr.clone()).collect();
+        let bind = |binder: &mut Self| binder.order_by(order, Some(&positions));
+        let (keys, level) = self.within(Level::of(source.names), bind)?;
+        let mut computed = Vec::new();
+        let keys = self.sort_keys(keys, self.next_column(), &mut computed);
+        let rel = self.first_rows(source.rel.map(computed), keys, None, None)?;
+        Ok(Source { rel, names: level.columns })
+    }
+
+    fn set_pipe(
+        &mut self,
+        source: Source,
+        operator: SetOperator,
+        quantifier: SetQuantifier,
+        queries: &[ast::Query],
+    ) -> Result<Source> {
+        let mut inputs = vec![self.all_of(source)];
+        for query in queries {
+            inputs.push(self.query(query)?);
+        }
+        let combined = self.combined(inputs, operator, quantifier)?;
+        Ok(self.source_of(combined, None))
+    }
+
+    /// A column that a query returns unchanged keeps the name of its table.
+    fn with_tables(&mut self, relation: Relation) -> Source {
+        if relation.is_value {
+            return self.source_of(relation, None);
+        }
+        let named = |output: super::Output| output.clone().into_named(&output.table);
+        Source { rel: relation.rel, names: relation.outputs.into_iter().map(named).collect() }
+    }
+
+    /// `SELECT *`.
+    fn all_of(&mut self, Source { rel, names }: Source) -> Relation {
+        let mut computed = Vec::new();
+        let listed: Vec<Named> = names.into_iter().filter(Named::is_listed).collect();
+        listed.iter().for_each(|item| self.note_use(item));
+        let outputs = listed.into_iter().map(|of| self.output(of, Col(0), &mut computed)).collect();
+        Relation { rel: rel.map(computed), outputs, is_value: false }
+    }
+}
+
+fn item(written: &ast::ExprWithAliasAndOrderBy) -> SelectItem {
+    match written.expr.clone() {
+        ast::ExprWithAlias { expr, alias: Some(alias) } => {
+            SelectItem::ExprWithAlias { expr, alias }
+        }
+        ast::ExprWithAlias { expr, alias: None } => SelectItem::UnnamedExpr(expr),
+    }
+}

@@ -1,0 +1,209 @@
+//! Binds calls of window functions. Each operand becomes a column, which is computed after the rows
+//! are grouped. Calls with the same partitions and order share one sort.
+
+use super::aggregate::Written;
+use super::scope::Named;
+use super::{Binder, Operand, has_order, not_allowed};
+use crate::googlesql::conversions::{common_type, convert, cost};
+use crate::googlesql::signature::misuse;
+use crate::googlesql::syntax;
+use engine::tree::{Col, Expr, Rel, Window, WindowCall, WindowFunction};
+use scalar::Type;
+use sqlparser::ast::{self, Ident, NamedWindowDefinition, NamedWindowExpr, WindowSpec, WindowType};
+use tables::Error;
+use tables::internal::Result;
+
+/// The window functions of one `SELECT`.
+#[derive(Default)]
+pub(super) struct Windows {
+    /// The operands that are no columns already.
+    pub computed: Vec<(Col, Expr)>,
+    pub all: Vec<Window>,
+    /// The windows of the `WINDOW` clause. None of them names another one.
+    named: Vec<(String, WindowSpec)>,
+}
+
+impl Windows {
+    /// Reads a `WINDOW` clause.
+    pub fn new(definitions: &[NamedWindowDefinition]) -> Result<Windows> {
+        let mut windows = Windows::default();
+        for NamedWindowDefinition(name, window) in definitions {
+            if windows.defined(name).is_ok() {
+                return Err(Error::syntax(format!("window `{}` is defined twice", name.value)));
+            }
+            let window = match window {
+                NamedWindowExpr::NamedWindow(base) => windows.defined(base)?,
+                NamedWindowExpr::WindowSpec(own) => windows.extended(own)?,
+            };
+            windows.named.push((name.value.clone(), window));
+        }
+        Ok(windows)
+    }
+
+    pub fn has_result(&self, column: Col) -> bool {
+        self.all.iter().flat_map(|window| &window.calls).any(|(own, _)| *own == column)
+    }
+
+    /// The columns that the windows read.
+    pub fn operands(&self) -> Vec<Col> {
+        let of = |window: &Window| {
+            let calls = window.calls.iter().flat_map(|(_, call)| call.columns());
+            let keys = window.order.iter().map(|key| key.column);
+            calls.chain(keys).chain(window.partition.iter().copied()).collect::<Vec<Col>>()
+        };
+        self.all.iter().flat_map(of).collect()
+    }
+
+    /// Adds the results to rows that have the operands.
+    pub fn over(self, rel: Rel) -> Rel {
+        self.all.into_iter().fold(rel, |input, window| Rel::Window { input: input.into(), window })
+    }
+
+    fn defined(&self, name: &Ident) -> Result<WindowSpec> {
+        let found = self.named.iter().find(|(own, _)| super::is_same(own, &name.value));
+        let unknown = || Error::syntax(format!("window `{}` is not defined", name.value));
+        found.map(|(_, window)| window.clone()).ok_or_else(unknown)
+    }
+
+    /// Adds the clauses of the window that `own` builds on, if there is one.
+    fn extended(&self, own: &WindowSpec) -> Result<WindowSpec> {
+        let Some(name) = &own.window_name else { return Ok(own.clone()) };
+        let mut window = self.defined(name)?;
+        let has_frame = window.window_frame.is_some();
+        let clause = if !own.partition_by.is_empty() {
+            "PARTITION BY"
+        } else if !own.order_by.is_empty() && (has_frame || !window.order_by.is_empty()) {
+            "ORDER BY"
+        } else if own.window_frame.is_some() && has_frame {
+            "a frame"
+        } else {
+            window.order_by.extend(own.order_by.iter().cloned());
+            window.window_frame = window.window_frame.or_else(|| own.window_frame.clone());
+            return Ok(window);
+        };
+        Err(Error::syntax(format!("{clause} cannot be added to window `{}`", name.value)))
+    }
+}
+
+impl Binder<'_> {
+    /// Adds a call to the innermost `SELECT`, and returns its column.
+    pub(super) fn window(&mut self, written: &Written<'_>, over: &WindowType) -> Result<Expr> {
+        let level = self.level();
+        let is_visible = |item: &&Named| !level.is_windowed(&item.value.expr);
+        let visible = level.items.iter().filter(is_visible).cloned().collect();
+        let mut windows = level.windows.take().ok_or_else(|| written.misplaced())?;
+        let aliases = std::mem::replace(&mut level.aliases, visible);
+        let spec = match over {
+            WindowType::NamedWindow(name) => windows.defined(name)?,
+            WindowType::WindowSpec(own) => windows.extended(own)?,
+        };
+        let (mut call, of) = self.window_call(written, &mut windows.computed)?;
+        let keys = self.order_by(&spec.order_by, None)?;
+        call.frame = self.frame(spec.window_frame.as_ref(), &keys, &mut windows.computed)?;
+        let first = self.level().first;
+        let order = self.sort_keys(keys, first, &mut windows.computed);
+        let mut partition = Vec::with_capacity(spec.partition_by.len());
+        for key in &spec.partition_by {
+            let key = self.expr(key)?.expr;
+            has_order("PARTITION BY", &key.of)?;
+            let column = self.column_for(key, "key", first, &mut windows.computed);
+            partition.extend((!partition.contains(&column)).then_some(column));
+        }
+        let window = Window { partition, order, calls: Vec::new() };
+        let column = self.add_call(&mut windows.all, window, call)?;
+        self.level().aliases = aliases;
+        self.level().windows = Some(windows);
+        Ok(Expr::column(column, of))
+    }
+
+    fn add_call(&mut self, all: &mut Vec<Window>, window: Window, call: WindowCall) -> Result<Col> {
+        let is_same = |own: &Window| own.partition == window.partition && own.order == window.order;
+        let index = all.iter().position(is_same).unwrap_or(all.len());
+        if index == all.len() {
+            self.count_layer()?;
+            all.push(window);
+        }
+        let calls = &mut all[index].calls;
+        let known = calls.iter().find(|(_, own)| *own == call).map(|(column, _)| *column);
+        Ok(known.unwrap_or_else(|| {
+            let column = self.new_column(&call.function.name().to_lowercase());
+            calls.push((column, call));
+            column
+        }))
+    }
+
+    fn window_call(
+        &mut self,
+        written: &Written<'_>,
+        computed: &mut Vec<(Col, Expr)>,
+    ) -> Result<(WindowCall, Type)> {
+        let name = &written.name;
+        if !written.order.is_empty() || written.having.is_some() || written.limit.is_some() {
+            let message = format!("{name} with OVER accepts no ORDER BY, HAVING or LIMIT");
+            return Err(not_allowed(message));
+        }
+        let own = WindowFunction::NAMED.iter().find(|(own, _)| own == name);
+        let (function, mut arguments, of, skips_null) = match own {
+            Some((_, function)) => {
+                let (arguments, of) = self.window_arguments(*function, written)?;
+                (*function, arguments, of, written.skips_null(false)?)
+            }
+            None => {
+                let (call, of) = self.plain_call(written)?;
+                (WindowFunction::Aggregate(call.function), call.arguments, of, call.skips_null)
+            }
+        };
+        let filter = self.filter(written, &mut arguments)?;
+        let first = self.level().first;
+        let mut column = |expr| self.column_for(expr, "argument", first, computed);
+        let call = WindowCall {
+            types: arguments.iter().map(|argument| argument.of.clone()).collect(),
+            arguments: arguments.into_iter().map(&mut column).collect(),
+            is_distinct: written.is_distinct,
+            skips_null,
+            filter: filter.map(column),
+            ..WindowCall::plain(function)
+        };
+        Ok((call, of))
+    }
+
+    /// Binds the arguments of a function that is no aggregate. Also returns the type of its result.
+    fn window_arguments(
+        &mut self,
+        function: WindowFunction,
+        written: &Written<'_>,
+    ) -> Result<(Vec<Expr>, Type)> {
+        use WindowFunction as F;
+        let operands = written.arguments.iter().map(|argument| self.expr(argument));
+        let operands: Vec<Operand> = operands.collect::<Result<_>>()?;
+        let is_number = |operand: &Operand| cost(operand, &Type::Int64).is_some();
+        let of = match (function, &operands[..]) {
+            _ if written.is_distinct || written.filter.is_some() => None,
+            (F::RowNumber | F::Rank | F::DenseRank, []) => Some(Type::Int64),
+            (F::PercentRank | F::CumeDist, []) => Some(Type::Float64),
+            (F::Ntile, [buckets]) => is_number(buckets).then_some(Type::Int64),
+            (F::FirstValue | F::LastValue | F::Lag | F::Lead, [value]) => {
+                Some(value.expr.of.clone())
+            }
+            (F::NthValue | F::Lag | F::Lead, [value, offset]) => {
+                is_number(offset).then(|| value.expr.of.clone())
+            }
+            (F::Lag | F::Lead, [value, offset, default]) => is_number(offset)
+                .then(|| common_type([value, default]).unwrap_or_else(|_| value.expr.of.clone())),
+            _ => None,
+        };
+        let of = of.ok_or_else(|| misuse(&written.name, &operands))?;
+        let converted = |(operand, to): (Operand, &Type)| match cost(&operand, to) {
+            Some(_) => convert(operand, to, self.zone()),
+            None => Ok(syntax::cast(operand, to, false)?.expr),
+        };
+        let arguments = operands.into_iter().zip([&of, &Type::Int64, &of]).map(converted);
+        Ok((arguments.collect::<Result<_>>()?, of))
+    }
+}
+
+/// Whether a name is that of a function that needs `OVER`.
+pub(super) fn needs_over(call: &ast::Function) -> bool {
+    let [ast::ObjectNamePart::Identifier(name)] = &call.name.0[..] else { return false };
+    WindowFunction::NAMED.iter().any(|(own, _)| name.value.eq_ignore_ascii_case(own))
+}

@@ -1,0 +1,165 @@
+//! Binds `WITH` queries (O6).
+//!
+//! A use normally gets its own copy of the query, so that conditions can enter it. A query whose
+//! copies could differ, or would cost much, runs once instead: its rows become one array, and each
+//! use unnests that array.
+
+use super::{Binder, Output, Relation, is_same, refusal, refuse_if};
+use crate::googlesql::syntax;
+use engine::tree::{Expr, Rel, SubqueryKind};
+use sqlparser::ast::{self, visit_relations};
+use std::collections::BTreeMap;
+use std::ops::ControlFlow;
+use std::rc::Rc;
+use tables::Error;
+use tables::internal::Result;
+
+/// A query that uses more tables than this is not copied. Nested copies would multiply.
+const COPIED_TABLES_MAX: usize = 32;
+
+/// A `WITH` query that is visible.
+pub(super) struct WithQuery {
+    name: String,
+    definition: Rc<ast::Cte>,
+    /// The number of enclosing levels, whose names it sees.
+    levels: usize,
+    rows: Rows,
+}
+
+enum Rows {
+    /// The copy for the first use, with the number of its tables.
+    Unused(Relation, usize),
+    Copied,
+    /// An array with a STRUCT of the outputs for each row.
+    Shared {
+        array: Expr,
+        outputs: Vec<Output>,
+        is_value: bool,
+    },
+}
+
+impl Binder<'_> {
+    /// Makes the `WITH` queries of `query` visible.
+    pub(super) fn define(&mut self, with: &ast::With, query: &ast::Query) -> Result<()> {
+        let ast::With { with_token: _, recursive, cte_tables } = with;
+        let first = self.with.len();
+        let uses = uses_in(query);
+        for definition in cte_tables {
+            let ast::Cte { alias, query, from, materialized: _, closing_paren_token: _ } =
+                definition;
+            let name = &alias.name.value;
+            let key = name.to_lowercase();
+            refuse_if(from.is_some(), "this form of WITH")?;
+            refuse_if(*recursive && uses_in(query).contains_key(&key), "WITH RECURSIVE")?;
+            if self.with[first..].iter().any(|own| is_same(&own.name, name)) {
+                return Err(Error::syntax(format!("WITH query `{name}` is defined twice")));
+            }
+            self.count_layer()?;
+            let before = self.tables;
+            let relation = self.with_rows(definition)?;
+            let tables = std::mem::replace(&mut self.tables, before) - before;
+            let has_copies = uses.get(&key).is_some_and(|uses| *uses > 1);
+            let rows = self.rows(relation, tables, has_copies)?;
+            let definition = Rc::new(definition.clone());
+            let levels = self.levels.len();
+            self.with.push(WithQuery { name: name.clone(), definition, levels, rows });
+        }
+        Ok(())
+    }
+
+    fn with_rows(&mut self, definition: &ast::Cte) -> Result<Relation> {
+        let relation = self.with_lock(self.least_lock(), |binder| binder.query(&definition.query));
+        relation?.with_names(&definition.alias)
+    }
+
+    fn rows(&mut self, relation: Relation, tables: usize, has_copies: bool) -> Result<Rows> {
+        let mut is_volatile = false;
+        relation.rel.each_expr(&mut |expr| is_volatile |= expr.is_volatile());
+        let mut is_costly = tables > COPIED_TABLES_MAX;
+        relation.rel.each(&mut |rel| {
+            use Rel::{Aggregate, Order, Window};
+            is_costly |= matches!(rel, Aggregate { .. } | Window { .. } | Order { .. });
+        });
+        let runs_once = is_volatile || has_copies && is_costly;
+        if !runs_once {
+            return Ok(Rows::Unused(relation, tables));
+        }
+        if !relation.rel.outer_columns().is_empty() {
+            if is_volatile && has_copies {
+                return Err(refusal("a random value in a WITH query with outer columns"));
+            }
+            return Ok(Rows::Unused(relation, tables));
+        }
+        let outputs = relation.outputs.clone();
+        let is_value = relation.is_value;
+        let Relation { rel, outputs: row, .. } = self.as_struct(relation);
+        let kind = SubqueryKind::Array(row[0].column);
+        let array = Expr::subquery(kind, rel, row[0].of.clone().array());
+        Ok(Rows::Shared { array, outputs, is_value })
+    }
+
+    /// Binds a use of the `WITH` query with this name, if there is one.
+    pub(super) fn with_query(&mut self, name: &str) -> Result<Option<Relation>> {
+        let Some(index) = self.with.iter().rposition(|own| is_same(&own.name, name)) else {
+            return Ok(None);
+        };
+        let relation = match std::mem::replace(&mut self.with[index].rows, Rows::Copied) {
+            Rows::Unused(relation, tables) => {
+                self.tables += tables;
+                relation
+            }
+            Rows::Copied => {
+                let definition = self.with[index].definition.clone();
+                let levels = self.with[index].levels;
+                self.apart(index, levels, |binder| binder.with_rows(&definition))?
+            }
+            Rows::Shared { array, outputs, is_value } => {
+                let relation = self.elements_of(&array, &outputs, is_value);
+                self.with[index].rows = Rows::Shared { array, outputs, is_value };
+                relation
+            }
+        };
+        Ok(Some(relation))
+    }
+
+    fn elements_of(&mut self, array: &Expr, outputs: &[Output], is_value: bool) -> Relation {
+        let element = self.new_column("row");
+        let offset = self.new_column("offset");
+        let row = Expr::column(element, array.of.element().unwrap_or(&array.of).clone());
+        let own = |of: &Output| Output { column: self.new_column(&of.name), ..of.clone() };
+        let outputs: Vec<Output> = outputs.iter().map(own).map(Output::fixed).collect();
+        let field = |(index, of): (usize, &Output)| (of.column, syntax::field(&row, index, &of.of));
+        let fields = outputs.iter().enumerate().map(field).collect();
+        let rel = Rel::Unnest { array: array.clone(), element, offset }.map(fields);
+        Relation { rel, outputs, is_value }
+    }
+
+    /// Runs `bind` with only the first `WITH` queries, and with the names of only the first levels.
+    pub(super) fn apart<T>(
+        &mut self,
+        with: usize,
+        levels: usize,
+        bind: impl FnOnce(&mut Self) -> T,
+    ) -> T {
+        let hidden_levels = self.levels.split_off(levels.min(self.levels.len()));
+        let hidden = self.with.split_off(with);
+        let was_copy = std::mem::replace(&mut self.is_copy, true);
+        let result = bind(self);
+        self.is_copy = was_copy;
+        self.levels.truncate(levels);
+        self.levels.extend(hidden_levels);
+        self.with.truncate(with);
+        self.with.extend(hidden);
+        result
+    }
+}
+
+/// How often a query names each table, by its name in lower case.
+fn uses_in(query: &ast::Query) -> BTreeMap<String, usize> {
+    let mut uses = BTreeMap::new();
+    let _ = visit_relations(query, |name| {
+        *uses.entry(super::from::marked_name(name).to_lowercase()).or_default() += 1;
+        ControlFlow::<()>::Continue(())
+    });
+    uses
+}
