@@ -32,6 +32,10 @@ pub enum Fault {
     Order,
     /// `MAX` of a float reads one row, and misses NaN (breaks O16).
     Extremes,
+    /// One limit covers the rows of several partitions (breaks O16).
+    Ranks,
+    /// A frame that moves keeps a row that has left it.
+    FrameKeepsRow,
     /// A locking scan neither reads nor locks the last of several spans (breaks O21).
     SpanUnlocked,
     /// Reads by key take only shared locks (breaks O22 and O23).

@@ -15,7 +15,7 @@
 //! | `membership` | answers `IN` by lookups | O13 |
 //! | `join` | chooses the order and the method of joins | O4, O10, O11 |
 //! | `order` | plans sorts, limits and groups | O15 to O17 |
-//! | `window` | plans window functions | O3 |
+//! | `window`, `ranks` | plan window functions | O3, O16 |
 //! | `estimate` | compares plans | O18, O19, O21 |
 //! | `compile` | turns expressions into code, and plans subqueries | O2, O13 |
 
@@ -29,6 +29,7 @@ mod membership;
 pub(crate) mod node;
 mod order;
 mod prune;
+mod ranks;
 pub(crate) mod restriction;
 mod settings;
 mod spool;

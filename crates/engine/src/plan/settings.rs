@@ -32,11 +32,13 @@ pub enum Rule {
     Order,
     /// `MIN` and `MAX` read one row (O16).
     Extremes,
+    /// A bound on `ROW_NUMBER` limits the rows that a join looks up (O16).
+    Ranks,
 }
 
 impl Rule {
     /// All rules.
-    pub const ALL: [Rule; 14] = [
+    pub const ALL: [Rule; 15] = [
         Rule::Pushdown,
         Rule::InnerJoin,
         Rule::Equivalence,
@@ -51,6 +53,7 @@ impl Rule {
         Rule::Spool,
         Rule::Order,
         Rule::Extremes,
+        Rule::Ranks,
     ];
 }
 

@@ -1,10 +1,10 @@
 //! Plans window functions: a sort by their partition and their order, and then one pass.
 
-use super::Planner;
 use super::condition::{Condition, split};
 use super::estimate::Goal;
 use super::node::{Node, Operator};
 use super::order::tells_zeros_apart;
+use super::{Planner, Rule, ranks};
 use crate::tree::{Rel, Window};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -30,7 +30,15 @@ impl Planner {
         let (below, above) =
             split(conditions, |of| !of.uses_any(&varying) && !tells_zeros_apart(&of.expr));
         let order = window.sort_keys();
-        let rows = self.plan(input, below, Goal { order: &order, limit: None })?;
+        let goal = Goal { order: &order, limit: None };
+        let mut rows = self.plan(input, below.clone(), goal)?;
+        if self.has(Rule::Ranks)
+            && self.may_compare()
+            && let Some(shortened) = ranks::shortened(input, &window, &above)
+        {
+            let fewer = self.plan(&shortened, below, goal)?;
+            rows = if goal.rank_of(&fewer) < goal.rank_of(&rows) { fewer } else { rows };
+        }
         let input = self.sort(rows, &order)?;
         let own = window.calls.iter().map(|(own, _)| own);
         let columns = input.columns.iter().chain(own).copied().collect();

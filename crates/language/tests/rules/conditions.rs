@@ -218,7 +218,7 @@ impl Generator<'_> {
         self.random.pick(&COLUMNS.into_iter().filter(fits).collect::<Vec<_>>()).0
     }
 
-    fn constant(&mut self, of: Type) -> String {
+    pub fn constant(&mut self, of: Type) -> String {
         let value = if self.random.percent(5) { Value::Null } else { self.random.value(of) };
         self.written(value)
     }

@@ -173,3 +173,22 @@ SELECT s FROM a WHERE id IN (0«99999|,#»);
 
 answer=1000 rows<=1000 requests<=10 locked<=1000
 SELECT s FROM a WHERE id = 0«9999| OR id = #»;
+
+-- Windows, set operations and WITH (O3, O6, O16)
+
+answer=10 rows<=10 locked<=10
+SELECT * FROM (SELECT id, RANK() OVER (PARTITION BY id ORDER BY y) FROM child) WHERE id = 907;
+
+answer=6 rows<=12 locked<=15
+SELECT c.id, c.x FROM a JOIN child AS c ON c.id = a.id WHERE a.id IN (901, 902, 903)
+QUALIFY ROW_NUMBER() OVER (PARTITION BY c.id ORDER BY c.x) <= 2;
+
+answer=1 rows<=2 locked<=2
+SELECT * FROM (SELECT id FROM a INTERSECT ALL SELECT id FROM a) WHERE id = 7;
+
+answer=1 rows<=2 locked<=2
+WITH w AS (SELECT * FROM a) SELECT * FROM w AS l, w AS r WHERE l.id = 1 AND r.id = 2;
+
+answer=10 rows<=10
+WITH w AS (SELECT x, COUNT(*) AS n FROM child WHERE id = 907 GROUP BY x)
+SELECT x FROM w WHERE n = (SELECT MAX(n) FROM w);

@@ -11,6 +11,7 @@ mod host;
 mod plants;
 mod queries;
 mod values;
+mod windows;
 
 use answers::{Case, all_settings};
 use std::ops::Range;
@@ -38,6 +39,11 @@ fn rules_change_no_answer_and_locks_protect_it() {
         with_rows += usize::from(!case.expected.is_empty());
     }
     assert!(2 * with_rows >= seeds().count(), "only {with_rows} queries return rows");
+}
+
+#[test]
+fn windows_agree_with_subqueries() {
+    seeds().try_for_each(windows::check).unwrap_or_else(|failure| panic!("{failure}"));
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Shows that the checks detect each planted fault of the engine, within the seeds of the gate.
 
 use crate::answers::{Case, UNLOCKED, with_batches};
-use crate::{SEEDS, costs};
+use crate::{SEEDS, costs, windows};
 use engine::{Fault, Rule, plant};
 
 fn fault_of(rule: Rule) -> Fault {
@@ -20,6 +20,7 @@ fn fault_of(rule: Rule) -> Fault {
         Rule::Spool => Fault::Spool,
         Rule::Order => Fault::Order,
         Rule::Extremes => Fault::Extremes,
+        Rule::Ranks => Fault::Ranks,
     }
 }
 
@@ -60,6 +61,14 @@ fn a_span_without_a_lock_is_caught() {
     };
     let seed = { SEEDS }.find(is_caught).expect("a seed detects the fault");
     assert_eq!(Case::new(seed).check_locks(), Ok(()), "without the fault");
+    println!("seed {seed}");
+}
+
+#[test]
+fn a_row_that_stays_in_its_frame_is_caught() {
+    let is_caught = |seed: &u64| with(Fault::FrameKeepsRow, || windows::check(*seed)).is_err();
+    let seed = { SEEDS }.find(is_caught).expect("a seed detects the fault");
+    assert_eq!(windows::check(seed), Ok(()), "without the fault");
     println!("seed {seed}");
 }
 

@@ -4,7 +4,7 @@
 //! same. No query fails without the rules, because each division has a guard.
 
 use crate::database::CATALOG;
-use crate::values::{COLUMNS, Random};
+use crate::values::{COLUMNS, Random, type_of};
 use meridian_language::bind::Params;
 use std::ops::Range;
 use tables::Value;
@@ -69,7 +69,7 @@ impl Generator<'_> {
         let keys = |of: &Source| order.iter().map(|(key, _)| of.column(key)).collect::<Vec<_>>();
         let mut columns = keys(source);
         let list = columns.join(", ");
-        let mut sql = match self.random.below(12) {
+        let mut sql = match self.random.below(14) {
             0 | 1 => {
                 let calls = self.several(1..3, ", ", |of| {
                     let column = of.path(source)[0].0;
@@ -87,8 +87,10 @@ impl Generator<'_> {
                 let (others, more) = self.rows(&[]);
                 let quantifier = self.random.pick(&["ALL", "DISTINCT"]);
                 let others = keys(&others[0]).join(", ");
-                format!("SELECT {list} {rows} UNION {quantifier} SELECT {others} {more}")
+                let operator = self.random.pick(&["UNION", "UNION", "INTERSECT", "EXCEPT"]);
+                format!("SELECT {list} {rows} {operator} {quantifier} SELECT {others} {more}")
             }
+            5 | 6 => return (self.first_of_each(), false),
             _ => {
                 for _ in 0..self.random.below(3) {
                     columns.push(self.item(&sources));
@@ -106,6 +108,30 @@ impl Generator<'_> {
             }
         }
         (sql, is_sorted)
+    }
+
+    /// The first rows of each partition of a join. Rows that tie look the same.
+    fn first_of_each(&mut self) -> String {
+        let (left, one) = self.table();
+        let (right, many) = self.table();
+        let path = self.path(&many);
+        let key = many.column(path[0].0);
+        let mut conditions = vec![format!("{key} = {}", one.column(path[0].0))];
+        let narrow = self.path(&one)[0].0;
+        conditions.push(format!("{} = {}", one.column(narrow), self.constant(type_of(narrow))));
+        if self.random.percent(30) {
+            conditions.push(self.condition(&many, std::slice::from_ref(&one)));
+        }
+        let partition = self.random.pick(&[key, one.column("y"), many.column("b")]);
+        let order = many.column(path[1.min(path.len() - 1)].0);
+        let direction = self.random.pick(&["", " DESC"]);
+        let most = Value::Int64(self.random.pick(&[0, 1, 1, 1, 2]));
+        format!(
+            "SELECT {partition}, {order} FROM {left}, {right} WHERE {} \
+             QUALIFY ROW_NUMBER() OVER (PARTITION BY {partition} ORDER BY {order}{direction}) <= {}",
+            conditions.join(" AND "),
+            self.written(most)
+        )
     }
 
     fn whole(&self, source: &Source) -> String {
@@ -201,7 +227,7 @@ impl Generator<'_> {
         } else if self.random.percent(40) {
             rows += &format!(" WHERE {}", self.condition(&source, &[]));
         }
-        let query = match self.random.below(6) {
+        let query = match self.random.below(8) {
             0 | 1 => {
                 let order = [self.order(&source), order_of(source.table, source.table.path())];
                 let keys = order.concat().into_iter().map(|(key, down)| self.sort_key(key, down));
@@ -225,6 +251,19 @@ impl Generator<'_> {
                 )
             }
             4 => format!("SELECT id, x, IFNULL(y, 1) AS y, f, g, n, s, b, d {rows}"),
+            5 => {
+                let key = self.path(&source)[0].0;
+                let call = self.random.pick(&["RANK()", "SUM(y)", "COUNT(DISTINCT x)"]);
+                let over = format!("PARTITION BY {key} ORDER BY {}", self.any_column());
+                format!("SELECT * REPLACE ({call} OVER ({over}) AS y) {rows}")
+            }
+            6 => {
+                let twice = "SELECT * FROM w UNION ALL SELECT * FROM w";
+                format!(
+                    "WITH w AS (SELECT {}* {rows}) {twice}",
+                    self.random.pick(&["", "DISTINCT "])
+                )
+            }
             _ => format!("SELECT {}* {rows}", self.random.pick(&["", "DISTINCT "])),
         };
         (format!("({query}) AS {}", source.alias), source)

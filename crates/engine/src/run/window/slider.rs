@@ -6,6 +6,7 @@
 //! Each row is added twice, however wide the frame is.
 
 use super::calls::Operands;
+use crate::plant::{Fault, planted};
 use crate::run::Run;
 use crate::run::memory::Reservation;
 use scalar::Datum;
@@ -61,7 +62,8 @@ impl<'p> Slider<'p> {
         if !(first..=self.rows.start).contains(&frame.start) || frame.end < self.rows.end {
             self.restart(new, of, frame.clone()).await?;
         }
-        self.front.truncate(self.rows.start - frame.start);
+        self.front
+            .truncate(self.rows.start - frame.start + usize::from(planted(Fault::FrameKeepsRow)));
         let mut back = self.back.take().unwrap_or_else(new);
         for position in self.rows.end..frame.end {
             self.add(&mut *back, of, position).await?;

@@ -1,0 +1,96 @@
+//! The first rows of each partition, without reading the others (O16).
+//!
+//! `ROW_NUMBER() OVER (PARTITION BY p.author ORDER BY p.created) <= 3` over a join of `users` and
+//! `posts` needs three posts for each user. So `posts` gets that order and a limit, and is read for
+//! each row of the other tables. The window then numbers the rows that are left.
+
+use super::condition::Condition;
+use crate::plant::{Fault, planted};
+use crate::tree::{Col, Expr, ExprKind, Join, JoinHints, JoinKind, Rel, Window, WindowFunction};
+use scalar::order::Comparison::{Equal, Greater, Less, LessOrEqual};
+use scalar::{Datum, Type};
+
+/// Returns an input for the window that has at least the rows that can meet the conditions.
+pub(super) fn shortened(input: &Rel, window: &Window, conditions: &[Condition]) -> Option<Rel> {
+    let [(number, call)] = &window.calls[..] else { return None };
+    if call.function != WindowFunction::RowNumber || window.partition.is_empty() {
+        return None;
+    }
+    limited(input, window, conditions.iter().find_map(|of| bound(&of.expr, *number))?)
+}
+
+/// A number of rows beyond which the condition is never true.
+fn bound(condition: &Expr, number: Col) -> Option<Expr> {
+    let ExprKind::Compare(Less | LessOrEqual | Equal, sides) = &condition.kind else { return None };
+    let [left, most] = &**sides;
+    let is_known = matches!(most.kind, ExprKind::Literal(_) | ExprKind::Parameter(_));
+    (left.as_column() == Some(number) && is_known).then(|| {
+        if matches!(most.kind, ExprKind::Literal(Datum::Int64(0..))) {
+            return most.clone();
+        }
+        let zero = Expr::literal(0, Type::Int64);
+        let is_positive = Expr::compare(Greater, most.clone(), zero.clone());
+        Expr { kind: ExprKind::Case(vec![is_positive, most.clone(), zero]), of: Type::Int64 }
+    })
+}
+
+fn limited(rel: &Rel, window: &Window, limit: Expr) -> Option<Rel> {
+    if let Rel::Map { input, columns } = rel {
+        return Some(limited(input, window, limit)?.map(columns.clone()));
+    }
+    let mut inputs = Vec::new();
+    let mut conditions = Vec::new();
+    flatten(rel, &mut inputs, &mut conditions);
+    if !conditions.iter().all(Condition::may_move) {
+        return None;
+    }
+    let is_ranked = |input: &&Rel| {
+        let own = input.columns();
+        matches!(input, Rel::Scan(_)) && window.order.iter().all(|key| own.contains(&key.column))
+    };
+    let ranked = inputs.remove(inputs.iter().position(is_ranked)?);
+    let own = ranked.columns();
+    if inputs.iter().any(|input| input.outer_columns().iter().any(|of| own.contains(of))) {
+        return None;
+    }
+    let others = inputs.into_iter().cloned().reduce(cross)?;
+    let (inside, outside): (Vec<_>, Vec<_>) =
+        conditions.into_iter().partition(|of| of.uses_any(&own));
+    // The partners of one row must all lie in one partition.
+    let known = others.columns();
+    let fixes = |of: &Condition, key: Col| {
+        let sides = of.equality(|column| own.contains(&column), |column| known.contains(&column));
+        sides.is_some_and(|(side, _)| side.as_column() == Some(key))
+    };
+    let is_fixed = |key: &Col| known.contains(key) || inside.iter().any(|of| fixes(of, *key));
+    if !window.partition.iter().all(is_fixed) && !planted(Fault::Ranks) {
+        return None;
+    }
+    let exprs = |all: &[Condition]| all.iter().map(|of| Expr::clone(&of.expr)).collect();
+    let input = Box::new(ranked.clone().filter(exprs(&inside)));
+    let first = Rel::Order { input, keys: window.order.clone(), offset: None, limit: Some(limit) };
+    Some(cross(others, first).filter(exprs(&outside)))
+}
+
+/// Collects the inputs and the conditions of inner joins, in their written order.
+fn flatten<'r>(rel: &'r Rel, inputs: &mut Vec<&'r Rel>, conditions: &mut Vec<Condition>) {
+    let own = match rel {
+        // A filter without conditions is the fence of a view.
+        Rel::Filter { input, conditions: own } if !own.is_empty() => {
+            flatten(input, inputs, conditions);
+            own
+        }
+        Rel::Join(join) if join.kind == JoinKind::Inner && join.hints == JoinHints::default() => {
+            flatten(&join.left, inputs, conditions);
+            flatten(&join.right, inputs, conditions);
+            &join.on
+        }
+        _ => return inputs.push(rel),
+    };
+    conditions.extend(own.iter().cloned().map(Condition::new));
+}
+
+fn cross(left: Rel, right: Rel) -> Rel {
+    let hints = JoinHints::default();
+    Rel::Join(Box::new(Join { kind: JoinKind::Inner, left, right, on: Vec::new(), hints }))
+}
