@@ -69,6 +69,7 @@ pub mod internal {
     pub use crate::execute::manual_transaction::try_index_of;
     pub use crate::execute::prepared::example_value;
     pub use crate::query::lines::CONTINUATION;
+    pub use crate::query::memory::{Memory, Share};
     pub use crate::query::parsed::Parsed;
 }
 

@@ -140,7 +140,7 @@ impl Database {
         &self.client
     }
 
-    /// Limits the total memory that running queries use for sorts, joins and grouping, in bytes.
+    /// Limits the total memory of running statements and of their uncommitted writes, in bytes.
     /// The limit is shared by all [`databases`](Self::databases), and defaults to 1 GiB.
     ///
     /// A query that would exceed the limit fails with `Limit`. To keep a large query from making
@@ -292,6 +292,7 @@ impl Database {
         engine.activity.attempt(database, txn.age().first != txn.id());
         let active = engine.activity.begin(database, Work::Transaction(txn.id()), None);
         let pins = Arc::new(Pins { begun: pin, used: OnceLock::new() });
-        Transaction { txn, pins, engine, active: Arc::new(active), request_tag: None }
+        let written = Arc::new(engine.memory.share());
+        Transaction { txn, pins, engine, active: Arc::new(active), written, request_tag: None }
     }
 }

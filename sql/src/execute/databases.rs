@@ -2,6 +2,7 @@
 
 use super::database::{Database, Options};
 use super::ddl::{self, Ddl};
+use crate::query::memory::Memory;
 use crate::query::stored::SharedEngine;
 use futures::future::BoxFuture;
 use proto::keys::Row;
@@ -44,6 +45,12 @@ impl Databases {
     /// query engine is shared.
     pub(crate) fn of_client(&self, client: Client) -> Arc<Databases> {
         Databases::with(client, Options::default(), None, self.engine.clone())
+    }
+
+    /// The memory that the queries of all databases share.
+    #[doc(hidden)]
+    pub fn query_memory(&self) -> &Arc<Memory> {
+        &self.engine.memory
     }
 
     pub(crate) fn client(&self) -> &Client {

@@ -14,6 +14,7 @@ use crate::parser::dml::is_default;
 use crate::parser::{Ast, Delete, Insert, InsertSource, Name, Update};
 use crate::query::Params;
 use crate::query::engine::Engine;
+use crate::query::memory::Share;
 use crate::query::parsed::Parsed;
 use crate::query::profile::Profile;
 use crate::query::program::{Occasion, Program, pages};
@@ -52,6 +53,8 @@ pub(crate) struct Change<'c> {
     before: ReadWrite,
     /// The search of a profiled statement, once it has begun.
     profile: OnceLock<Profile>,
+    /// Counts the rows that the search has found, until the statement ends.
+    held: Share,
 }
 
 /// Looks up a statement's target table, and checks that the session has the privileges for
@@ -74,7 +77,18 @@ impl<'c> Change<'c> {
         Statement { parsed, catalog, params }: Statement<'c>,
     ) -> Change<'c> {
         let before = txn.as_of(txn.visible_writes());
-        Change { engine, catalog, txn, schema, parsed, params, before, profile: OnceLock::new() }
+        let held = engine.memory.share();
+        Change {
+            engine,
+            catalog,
+            txn,
+            schema,
+            parsed,
+            params,
+            before,
+            profile: OnceLock::new(),
+            held,
+        }
     }
 
     /// Runs an `INSERT`, `UPDATE` or `DELETE`. The result contains the affected row count and any
@@ -152,12 +166,11 @@ impl<'c> Change<'c> {
         if self.parsed.is_profiled {
             self.profile.get_or_init(|| Profile::of_run(run.clone(), true));
         }
-        let held = self.engine.memory.share();
         let mut pages = pages(run);
         let mut rows = Vec::new();
         while let Some(page) = pages.try_next().await? {
             page.iter().try_for_each(|row| written.add(row))?;
-            held.hold_for_change(&page)?;
+            self.held.hold_for_change(&page)?;
             rows.extend(page);
         }
         Ok(rows)
@@ -190,7 +203,8 @@ impl<'c> Change<'c> {
             }
             None => {
                 let mut inserted = 0;
-                for rows in in_parts(rows) {
+                let mut parts = Parts::of(rows);
+                while let Some(rows) = parts.next().await {
                     inserted += writer.try_insert(table, &columns, rows, insert.kind).await?;
                 }
                 (inserted, 0)
@@ -277,7 +291,8 @@ impl<'c> Change<'c> {
         if returned.is_some() {
             writer.record();
         }
-        for rows in in_parts(rows) {
+        let mut parts = Parts::of(rows);
+        while let Some(rows) = parts.next().await {
             self.replace(&mut writer, table, &set, &reset, rows).await?;
         }
         let written = writer.take_written();
@@ -331,7 +346,8 @@ impl<'c> Change<'c> {
         };
         let mut writer = self.writer();
         let mut count = 0;
-        for rows in in_parts(rows) {
+        let mut parts = Parts::of(rows);
+        while let Some(rows) = parts.next().await {
             let rows = rows.into_iter().map(|values| widened(values, &needed, width)).collect();
             count += writer.try_delete_found(table, rows).await?;
         }
@@ -340,12 +356,26 @@ impl<'c> Change<'c> {
     }
 }
 
-/// Splits rows into parts of [`WRITE_ROWS`]. There is always a first part, because the writer checks
+/// Rows in parts of [`WRITE_ROWS`]. There is always a first part, because the writer checks
 /// privileges even without rows.
-fn in_parts(rows: Vec<Row>) -> impl Iterator<Item = Vec<Row>> {
-    let count = rows.len().div_ceil(WRITE_ROWS).max(1);
-    let mut rest = rows.into_iter();
-    (0..count).map(move |_| rest.by_ref().take(WRITE_ROWS).collect())
+struct Parts {
+    rest: std::vec::IntoIter<Row>,
+    has_begun: bool,
+}
+
+impl Parts {
+    fn of(rows: Vec<Row>) -> Parts {
+        Parts { rest: rows.into_iter(), has_begun: false }
+    }
+
+    /// Lets other tasks run between two parts (Q10).
+    async fn next(&mut self) -> Option<Vec<Row>> {
+        if std::mem::replace(&mut self.has_begun, true) {
+            self.rest.as_slice().first()?;
+            tokio::task::yield_now().await;
+        }
+        Some(self.rest.by_ref().take(WRITE_ROWS).collect())
+    }
 }
 
 /// Returns a row of `width` columns that has `values` in `columns`, and NULL elsewhere.

@@ -81,6 +81,7 @@ impl Transaction {
             self.enter().await?.bind(&self.txn).await?;
             let commit = Commit::begin(self.active.clone(), self.txn.written_bytes());
             let committed = self.txn.commit().await;
+            self.written.clear();
             commit.end(committed.as_ref().is_err_and(|error| error.is_aborted()));
             Ok(committed?)
         })
@@ -89,6 +90,7 @@ impl Transaction {
     /// Rolls back a transaction from [`Database::begin_transaction`].
     pub async fn rollback(&self) {
         self.txn.rollback().await;
+        self.written.clear();
     }
 
     /// The transaction's age, which carries over to the next attempt (X2).

@@ -9,6 +9,7 @@ use crate::parser::{Ast, Name};
 use crate::query::Params;
 use crate::query::engine::Engine;
 use crate::query::explain::{self, explain};
+use crate::query::memory::Share;
 use crate::query::parsed::Parsed;
 use crate::query::program::Occasion;
 use crate::query::result::ResultSet;
@@ -37,6 +38,8 @@ pub struct Transaction {
     pub(crate) engine: Arc<Engine>,
     /// Lists the transaction in `SPANNER_SYS` until the last clone is dropped.
     pub(crate) active: Arc<Active>,
+    /// Counts the writes of statements until the last clone is dropped (Q9).
+    pub(super) written: Arc<Share>,
     /// The tag for statements that run through this handle.
     pub(super) request_tag: RequestTag,
 }
@@ -233,11 +236,11 @@ impl Transaction {
         let _active =
             begin(&self.engine, statement.catalog, statement.parsed, true, &self.request_tag);
         let result =
-            Change::new(&self.engine, &self.txn, self.pin().schema(), statement).run().await;
-        if result.is_ok() {
-            undo.keep();
-        }
-        result
+            Change::new(&self.engine, &self.txn, self.pin().schema(), statement).run().await?;
+        let counted = self.written.set(self.txn.written_bytes());
+        counted.map_err(|error| error.with_hint("change fewer rows in one transaction"))?;
+        undo.keep();
+        Ok(result)
     }
 }
 

@@ -27,6 +27,10 @@ impl Ambient {
         Ok(Ambient { simulated, secret: u128::from_le_bytes(secret), runs: AtomicU64::new(0) })
     }
 
+    pub(crate) fn is_simulated(&self) -> bool {
+        self.simulated.is_some()
+    }
+
     /// The inputs of a run that starts now.
     pub(crate) fn inputs(&self, params: &Params) -> Inputs {
         let simulated = self.simulated.as_ref().and_then(|client| client.now().ok());

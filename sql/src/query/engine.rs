@@ -31,10 +31,10 @@ pub(crate) struct Engine {
 
 impl Engine {
     /// Creates the engine. In a simulated universe, `simulated` is its client.
-    pub(crate) fn new(simulated: Option<Client>) -> Result<Engine> {
+    pub(crate) fn new(simulated: Option<Client>, memory: Arc<Memory>) -> Result<Engine> {
         Ok(Engine {
             ambient: Arc::new(Ambient::new(simulated)?),
-            memory: Arc::default(),
+            memory,
             parsed: Mutex::default(),
             estimates: Mutex::default(),
             activity: Arc::default(),

@@ -26,7 +26,8 @@ pub(super) struct Transactional {
     schema: Option<Arc<Schema>>,
     memory: Share,
     rows_read: Arc<AtomicU64>,
-    started: Instant,
+    /// `None` in a simulated universe, whose runs must not depend on real time.
+    started: Option<Instant>,
     /// Whether other reads of the run may join a read's request.
     gathers_reads: bool,
 }
@@ -40,7 +41,7 @@ impl Transactional {
             schema: schema.cloned(),
             memory: engine.memory.share(),
             rows_read: engine.rows_read.clone(),
-            started: Instant::now(),
+            started: (!engine.ambient.is_simulated()).then(Instant::now),
             gathers_reads: plan.has_subqueries(),
         }
     }
@@ -100,7 +101,7 @@ impl Host for Transactional {
     }
 
     fn elapsed(&self) -> Duration {
-        self.started.elapsed()
+        self.started.map_or(Duration::ZERO, |started| started.elapsed())
     }
 
     fn count_rows(&self, rows: usize) {

@@ -1,4 +1,5 @@
-//! Memory accounting for sorts, joins and grouping.
+//! Counts the memory of statements, of results that wait for their readers, and of writes that wait
+//! for their commit (Q9).
 //!
 //! All queries in a process share one limit. A query that would exceed it fails; nothing spills to
 //! disk. Small queries have a reserve beyond the limit, so that they keep running when a large
@@ -14,10 +15,12 @@ const DEFAULT_LIMIT: usize = 1 << 30;
 const SMALL_DIVISOR: usize = 16;
 /// The reserve for small queries is the limit divided by this number.
 const RESERVE_DIVISOR: usize = 4;
+/// [`Share::set`] counts in steps of this many bytes, so that little use touches no shared counter.
+const STEP: usize = 4_096;
 
 /// The memory shared by all queries, in bytes.
 #[derive(Debug)]
-pub(crate) struct Memory {
+pub struct Memory {
     limit: AtomicUsize,
     used: AtomicUsize,
 }
@@ -29,7 +32,8 @@ impl Default for Memory {
 }
 
 impl Memory {
-    pub(crate) fn set_limit(&self, bytes: usize) {
+    /// Sets the limit, in bytes.
+    pub fn set_limit(&self, bytes: usize) {
         self.limit.store(bytes, Relaxed);
     }
 
@@ -37,7 +41,8 @@ impl Memory {
         self.used.load(Relaxed)
     }
 
-    pub(crate) fn share(self: &Arc<Self>) -> Share {
+    /// Returns an empty share.
+    pub fn share(self: &Arc<Self>) -> Share {
         Share { all: self.clone(), used: AtomicUsize::new(0) }
     }
 
@@ -55,7 +60,7 @@ impl Memory {
 
 /// One query's share of the memory. Dropping it gives back what is left.
 #[derive(Debug)]
-pub(crate) struct Share {
+pub struct Share {
     all: Arc<Memory>,
     used: AtomicUsize,
 }
@@ -80,6 +85,29 @@ impl Share {
         self.all.used.fetch_sub(bytes, Relaxed);
     }
 
+    /// Grows or shrinks the share to `bytes`.
+    ///
+    /// # Errors
+    /// `Limit` if the memory is used up.
+    pub fn set(&self, bytes: usize) -> Result<(), Error> {
+        let needed = bytes / STEP * STEP;
+        let reserved = self.used.fetch_min(needed, Relaxed);
+        if needed > reserved {
+            self.reserve(needed - reserved)?;
+        } else if needed < reserved {
+            self.all.used.fetch_sub(reserved - needed, Relaxed);
+        }
+        Ok(())
+    }
+
+    /// Gives all memory back.
+    pub(crate) fn clear(&self) {
+        let reserved = self.used.swap(0, Relaxed);
+        if reserved > 0 {
+            self.all.used.fetch_sub(reserved, Relaxed);
+        }
+    }
+
     /// Reserves the memory of rows that a statement will write.
     pub(crate) fn hold_for_change(&self, rows: &[Row]) -> Result<(), Error> {
         let reserved = self.reserve(rows.iter().map(bytes_of).sum());
@@ -89,9 +117,7 @@ impl Share {
 
 impl Drop for Share {
     fn drop(&mut self) {
-        if self.reserved() > 0 {
-            self.release(self.reserved());
-        }
+        self.clear();
     }
 }
 

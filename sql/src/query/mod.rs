@@ -16,7 +16,7 @@ pub(crate) mod explain;
 pub(crate) mod failures;
 mod host;
 pub(crate) mod lines;
-mod memory;
+pub(crate) mod memory;
 pub(crate) mod parsed;
 pub(crate) mod profile;
 pub(crate) mod program;

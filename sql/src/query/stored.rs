@@ -6,6 +6,7 @@ use crate::parser::hints::StatementHints;
 use crate::parser::{self, Ast};
 use crate::query::engine::Engine;
 use crate::query::failures::with_signatures;
+use crate::query::memory::Memory;
 use crate::query::{NO_PARAMS, Params, stack};
 use engine::{Inputs, Settings};
 use language::bind::{self, Bound, Environment, Given, Parameters};
@@ -24,19 +25,20 @@ pub(crate) struct SharedEngine {
     engine: OnceLock<Arc<Engine>>,
     /// See [`Engine::new`].
     simulated: Option<Client>,
+    pub(crate) memory: Arc<Memory>,
 }
 
 impl SharedEngine {
     /// The engine of a simulated universe.
     pub(crate) fn simulated(client: Client) -> SharedEngine {
-        SharedEngine { engine: OnceLock::new(), simulated: Some(client) }
+        SharedEngine { simulated: Some(client), ..SharedEngine::default() }
     }
 
     pub(crate) fn get(&self) -> Result<Arc<Engine>> {
         match self.engine.get() {
             Some(engine) => Ok(engine.clone()),
             None => {
-                let engine = Arc::new(Engine::new(self.simulated.clone())?);
+                let engine = Arc::new(Engine::new(self.simulated.clone(), self.memory.clone())?);
                 Ok(self.engine.get_or_init(|| engine).clone())
             }
         }

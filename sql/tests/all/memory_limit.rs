@@ -1,6 +1,6 @@
 //! The query memory limit.
 
-use crate::fake_groups::{database, result_text};
+use crate::fake_groups::{database, result_text, run_script};
 use tokio::task::yield_now;
 
 /// A million distinct numbers, which take up 8 MB.
@@ -26,5 +26,26 @@ async fn a_large_query_fails_alone_and_names_the_limit() {
         while database.query_memory_used() > 0 {
             yield_now().await;
         }
+    }
+}
+
+#[tokio::test]
+async fn writes_count_until_their_transaction_ends() {
+    let (_, database) = database().await;
+    let mut s = database.session();
+    run_script(&mut s, "CREATE TABLE t (id INT64, v STRING(MAX)) PRIMARY KEY (id)").await;
+    database.set_query_memory_limit(2 << 20);
+    let insert = |id: usize| format!("INSERT INTO t (id, v) VALUES ({id}, REPEAT('x', 100000))");
+    for end in ["ROLLBACK", "COMMIT"] {
+        run_script(&mut s, "BEGIN").await;
+        let mut count = 0;
+        while !result_text(&mut s, &insert(count)).await.contains("the memory limit of 2 MiB") {
+            count += 1;
+            assert!(count < 30, "3 MB of writes have passed the limit");
+        }
+        assert!(database.query_memory_used() > 1_500_000);
+        assert_eq!(result_text(&mut s, "SELECT COUNT(*) FROM t").await, count.to_string());
+        run_script(&mut s, end).await;
+        assert_eq!(database.query_memory_used(), 0, "after {end}");
     }
 }
