@@ -3,12 +3,14 @@
 //! tonic ends such a call with `CANCELLED`, which clients do not treat as a time-out. It starts its
 //! timer after [`note`] has run, so [`enforce`] answers first.
 
+use crate::stop::cut_off;
 use axum::body::Body;
 use axum::extract::Request;
 use axum::middleware::Next;
 use axum::response::Response;
+use futures::FutureExt;
 use std::time::Duration;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, sleep_until};
 use tonic::Status;
 
 /// How much earlier than tonic the gateway answers. Timers count whole milliseconds.
@@ -26,13 +28,18 @@ pub(crate) fn note(mut request: tonic::Request<()>) -> Result<tonic::Request<()>
     Ok(request)
 }
 
-/// Waits for a call's response until the deadline that [`note`] has found.
+/// Waits for a call's response, and for the end of its stream, until the deadline that [`note`] has
+/// found.
 pub(crate) async fn enforce(request: Request, next: Next) -> Response {
     let Some(Deadline(at)) = request.extensions().get().copied() else {
         return next.run(request).await;
     };
-    let late = |_| Status::deadline_exceeded("Deadline exceeded").into_http::<Body>();
-    timeout_at(at, next.run(request)).await.unwrap_or_else(late)
+    let mut late = sleep_until(at).map(|()| Status::deadline_exceeded("Deadline exceeded")).boxed();
+    tokio::select! {
+        biased;
+        response = next.run(request) => cut_off(response, late),
+        status = &mut late => status.into_http::<Body>(),
+    }
 }
 
 /// Reads a time-out as gRPC writes it: a number and one letter for the unit.

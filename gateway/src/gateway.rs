@@ -9,6 +9,7 @@ use crate::session::transactions::Transactions;
 use crate::session::{Named, Sessions};
 use crate::stop::Stop;
 use crate::web_pages::WebPages;
+use sql::internal::Share;
 use sql::{Database, Databases};
 use std::sync::Arc;
 use tables::encoding::Prefix;
@@ -112,6 +113,11 @@ impl Gateway {
             }
         };
         created.await.map_err(|status: Status| status.message().to_owned())
+    }
+
+    /// Returns an empty share of the memory of queries, for the messages of a stream.
+    pub(crate) fn memory(&self) -> Share {
+        self.registry.databases().query_memory().share()
     }
 
     /// Returns the system time. Use it only for times that are displayed.

@@ -153,15 +153,20 @@ pub(crate) async fn guard(State(stop): State<Arc<Stop>>, request: Request, next:
         () = &mut closed, if !commits => return refuse(is_grpc, stopping()),
     };
     // A JSON stream has its error in the text, so `rest` cuts it off.
-    let closed = (is_grpc && !commits).then_some(closed);
+    let closed = (is_grpc && !commits).then(|| closed.map(|()| stopping()).boxed());
     response.map(|body| Body::new(Answer { body, closed, _counted: [early, commit] }))
+}
+
+/// Ends the body of a gRPC response with the status from `end`, if that completes first.
+pub(crate) fn cut_off(response: Response, end: BoxFuture<'static, Status>) -> Response {
+    response.map(|body| Body::new(Answer { body, closed: Some(end), _counted: [None, None] }))
 }
 
 /// The body of an answer, which keeps its call counted.
 struct Answer {
     body: Body,
-    /// If this completes before the gRPC status is sent, the status is `UNAVAILABLE`.
-    closed: Option<BoxFuture<'static, ()>>,
+    /// If this completes before the gRPC status is sent, it gives the status.
+    closed: Option<BoxFuture<'static, Status>>,
     _counted: [Option<watch::Receiver<()>>; 2],
 }
 
@@ -173,11 +178,12 @@ impl HttpBody for Answer {
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
-        if self.closed.as_mut().is_some_and(|closed| closed.poll_unpin(cx).is_ready()) {
+        if let Some(Poll::Ready(status)) = self.closed.as_mut().map(|closed| closed.poll_unpin(cx))
+        {
             self.closed = None;
             self.body = Body::empty();
             let mut trailers = HeaderMap::new();
-            let added = stopping().add_header(&mut trailers).map_err(axum::Error::new);
+            let added = status.add_header(&mut trailers).map_err(axum::Error::new);
             return Poll::Ready(Some(added.map(|()| Frame::trailers(trailers))));
         }
         let frame = ready!(Pin::new(&mut self.body).poll_frame(cx));

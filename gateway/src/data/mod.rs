@@ -1,5 +1,6 @@
 //! `google.spanner.v1`: sessions, transactions, queries, reads and writes.
 
+pub(crate) mod caller;
 mod cascades;
 pub(crate) mod chunks;
 mod commit;
@@ -17,6 +18,7 @@ use crate::services::spanner_server::Spanner;
 use crate::session::calls::call_id;
 use crate::session::tags::Tags;
 use crate::session::transactions::is_read_write;
+use caller::Caller;
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::*;
 use results::Receiver;
 use std::future::Future;
@@ -27,8 +29,8 @@ const SESSIONS_MAX: i32 = 100;
 
 type Reply<T> = Result<Response<T>, Status>;
 
-/// Runs `work` to completion, even if the client stops waiting. A statement that is cancelled
-/// halfway would leave some of its writes in the transaction.
+/// Runs `work` to completion, even if the client stops waiting, so that it leaves its transaction in
+/// order. A statement within it ends earlier; see [`caller`].
 pub(crate) async fn to_the_end<T: Send + 'static>(
     work: impl Future<Output = Result<T, Status>> + Send + 'static,
 ) -> Reply<T> {
@@ -118,7 +120,9 @@ impl Spanner for Gateway {
     async fn execute_sql(&self, request: Request<ExecuteSqlRequest>) -> Reply<ResultSet> {
         let gateway = self.clone();
         let call = call_id(request.metadata());
-        to_the_end(async move { query::whole(&gateway, request.into_inner(), call).await }).await
+        let (caller, _waiting) = Caller::of_handler();
+        to_the_end(async move { query::whole(&gateway, request.into_inner(), call, caller).await })
+            .await
     }
 
     async fn execute_streaming_sql(&self, request: Request<ExecuteSqlRequest>) -> Reply<Receiver> {
@@ -135,7 +139,9 @@ impl Spanner for Gateway {
     ) -> Reply<ExecuteBatchDmlResponse> {
         let gateway = self.clone();
         let call = call_id(request.metadata());
-        to_the_end(async move { query::batch(&gateway, request.into_inner(), call).await }).await
+        let (caller, _waiting) = Caller::of_handler();
+        to_the_end(async move { query::batch(&gateway, request.into_inner(), call, &caller).await })
+            .await
     }
 
     async fn read(&self, request: Request<ReadRequest>) -> Reply<ResultSet> {

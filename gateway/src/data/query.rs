@@ -1,5 +1,6 @@
 //! SQL statements: `ExecuteSql`, `ExecuteStreamingSql` and `ExecuteBatchDml`.
 
+use super::caller::{Caller, has_left};
 use super::partitions;
 use super::plan;
 use super::selector::{Chosen, check_directed, choose};
@@ -20,7 +21,7 @@ use googleapis_tonic_google_spanner_v1::google::spanner::v1::{
 };
 use prost::Message;
 use prost_types::Struct;
-use sql::internal::{Parsed, example_value};
+use sql::internal::{Parsed, Share, example_value};
 use sql::{Error, Field, Params, Row, StatementKind, Tag};
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -43,11 +44,12 @@ struct Statement {
     mode: QueryMode,
     change: Change,
     tags: Tags,
+    caller: Caller,
 }
 
 /// The destination of a result: a stream of messages, or a single message.
 enum Output<'s> {
-    Stream(&'s Sender, Option<Resume>),
+    Stream(&'s Sender, Option<Resume>, Share),
     Whole(&'s mut Option<ResultSet>),
 }
 
@@ -56,9 +58,10 @@ pub(super) async fn whole(
     gateway: &Gateway,
     request: ExecuteSqlRequest,
     call: Option<String>,
+    caller: Caller,
 ) -> Result<ResultSet, Status> {
     let mut result = None;
-    run(gateway, request, call, Output::Whole(&mut result)).await?;
+    run(gateway, request, call, caller, Output::Whole(&mut result)).await?;
     result.ok_or_else(|| Status::internal("The statement has no result"))
 }
 
@@ -70,13 +73,15 @@ pub(super) async fn stream(
     sender: &Sender,
 ) -> Result<(), Status> {
     let resume = Resume::read(&request.resume_token)?;
-    run(gateway, request, call, Output::Stream(sender, resume)).await
+    let output = Output::Stream(sender, resume, gateway.memory());
+    run(gateway, request, call, Caller::Stream(sender.clone()), output).await
 }
 
 async fn run(
     gateway: &Gateway,
     request: ExecuteSqlRequest,
     call: Option<String>,
+    caller: Caller,
     output: Output<'_>,
 ) -> Result<(), Status> {
     let session = gateway.session(&request.session).await?;
@@ -86,7 +91,7 @@ async fn run(
         resume.check(session.database.prefix())?;
     }
     let resumed = output.resume().map(|resume| resume.at).filter(|at| *at > Timestamp::MIN);
-    let statement = Statement::read(&session, &request, call, output.resume()).await?;
+    let statement = Statement::read(&session, &request, call, caller, output.resume()).await?;
     if statement.mode == QueryMode::Plan {
         let chosen = choose(gateway, &session, request.transaction, None).await?;
         let result = plan::describe(&session, &chosen, &statement.parsed, &statement.params).await;
@@ -104,13 +109,13 @@ async fn run(
                 _ => None,
             };
             let started = Instant::now();
-            let result = transaction.run_parsed(parsed, params).await;
+            let result = statement.caller.wait_for(transaction.run_parsed(parsed, params)).await?;
             let mut result = result.map_err(|error| read_only(&error, parsed))?;
             let head = statement.head(&result, reply.map(|reply| *reply));
             let start = Resume::start(session.database.prefix(), transaction.timestamp());
             let stats =
                 statement.wants_stats().then(|| plan::Profile::new(started, lines, &result));
-            output.rows(head, &mut Plain(&mut result), start, stats).await
+            output.rows(&statement.caller, head, &mut Plain(&mut result), start, stats).await
         }
         Chosen::ReadWrite { open, is_new } => {
             let done = in_transaction(gateway, &open, is_new, &statement, output).await;
@@ -141,6 +146,7 @@ impl Statement {
         session: &Session,
         request: &ExecuteSqlRequest,
         call: Option<String>,
+        caller: Caller,
         resume: Option<Resume>,
     ) -> Result<Statement, Status> {
         let mode = QueryMode::try_from(request.query_mode)
@@ -151,7 +157,7 @@ impl Statement {
         let ExecuteSqlRequest { sql, params, param_types, .. } = request;
         let is_plan = mode == QueryMode::Plan;
         let mut statement =
-            Statement::prepare(session, sql, params.as_ref(), param_types, is_plan).await?;
+            Statement::prepare(session, sql, params.as_ref(), param_types, is_plan, caller).await?;
         if mode == QueryMode::Profile {
             statement.parsed = Arc::new(statement.parsed.measured());
         }
@@ -167,6 +173,7 @@ impl Statement {
         values: Option<&prost_types::Struct>,
         declared: &BTreeMap<String, Type>,
         is_plan: bool,
+        caller: Caller,
     ) -> Result<Statement, Status> {
         let invalid = |error: Error| failure::of_statement(&error, sql);
         let parsed = session.database.parse(sql).map_err(invalid)?;
@@ -196,7 +203,8 @@ impl Statement {
         let parsed = parsed.typed(&types, &params);
         let mode = QueryMode::Normal;
         let change = Change::default();
-        Ok(Statement { parsed, params, undeclared, protos, mode, change, tags: Tags::default() })
+        let tags = Tags::default();
+        Ok(Statement { parsed, params, undeclared, protos, mode, change, tags, caller })
     }
 
     fn head(&self, result: &sql::ResultSet, transaction: Option<Transaction>) -> Head {
@@ -251,7 +259,7 @@ impl Output<'_> {
     /// The position at which the client resumes a stream.
     fn resume(&self) -> Option<Resume> {
         match self {
-            Output::Stream(_, resume) => *resume,
+            Output::Stream(_, resume, _) => *resume,
             Output::Whole(_) => None,
         }
     }
@@ -263,7 +271,7 @@ impl Output<'_> {
                 *to = Some(result);
                 Ok(())
             }
-            Output::Stream(sender, _) => {
+            Output::Stream(sender, ..) => {
                 let values = result.rows.into_iter().flat_map(|row| row.values).collect();
                 let message = PartialResultSet {
                     metadata: result.metadata,
@@ -281,6 +289,7 @@ impl Output<'_> {
     /// Sends rows as they are read.
     async fn rows(
         self,
+        caller: &Caller,
         head: Head,
         rows: &mut impl Pages,
         start: Resume,
@@ -288,15 +297,15 @@ impl Output<'_> {
     ) -> Result<(), Status> {
         match self {
             Output::Whole(to) => {
-                let mut result = results::whole(head, rows).await?;
+                let mut result = caller.wait_for(results::whole(head, rows)).await??;
                 if let Some(profile) = profile {
                     result.stats = Some(profile.stats(result.rows.len() as u64));
                 }
                 *to = Some(result);
                 Ok(())
             }
-            Output::Stream(sender, resume) => {
-                results::stream(sender, head, rows, resume, start, profile).await
+            Output::Stream(sender, resume, memory) => {
+                results::stream(sender, memory, head, rows, resume, start, profile).await
             }
         }
     }
@@ -361,11 +370,12 @@ async fn first_rows(
     open: &OpenTransaction,
     guard: &mut TransactionGuard,
     result: &mut sql::ResultSet,
+    caller: &Caller,
 ) -> Result<First, Status> {
     let mut first = First::default();
     let mut bytes = 0;
     while bytes < BYTES_AT_ONCE && !first.is_all {
-        match next_page(gateway, open, guard, result).await? {
+        match caller.wait_for(next_page(gateway, open, guard, result)).await?? {
             Some(page) => {
                 bytes += page.iter().map(weight).sum::<usize>();
                 first.rows.extend(page);
@@ -413,7 +423,9 @@ async fn in_transaction(
     drop(guard);
     let start = Resume::start_from(open.database.prefix(), statement.change.number.cast_unsigned());
     match answer {
-        Answer::One(one) => output.rows(one.head.clone(), &mut one.pages(), start, None).await,
+        Answer::One(one) => {
+            output.rows(&statement.caller, one.head.clone(), &mut one.pages(), start, None).await
+        }
         Answer::Failed(status) => Err(status),
         Answer::Batch(_) => Err(other_call()),
     }
@@ -442,11 +454,14 @@ async fn query(
         let running = transaction.run_parsed(&statement.parsed, &statement.params);
         let transactions = &gateway.transactions;
         let running = transactions.free_locks_during(&open.database, Some(open.age), running);
-        let status = match running.await {
-            Ok(mut result) => match first_rows(gateway, open, &mut guard, &mut result).await {
-                Ok(first) => break (result, first, start),
-                Err(status) => status,
-            },
+        let caller = &statement.caller;
+        let status = match caller.wait_for(running).await? {
+            Ok(mut result) => {
+                match first_rows(gateway, open, &mut guard, &mut result, caller).await {
+                    Ok(first) => break (result, first, start),
+                    Err(status) => status,
+                }
+            }
             Err(error) => guard.failed_statement(error, statement.parsed.text()).await,
         };
         if reply.is_none() || !guard.repeat_first(started.elapsed()).await? {
@@ -459,7 +474,7 @@ async fn query(
     let profile = statement.wants_stats().then(|| plan::Profile::new(started, lines, &result));
     let rest = (!first.is_all).then_some(result);
     let mut rows = Locked { gateway, open, ready: first.rows, rest };
-    output.rows(head, &mut rows, start, profile).await
+    output.rows(&statement.caller, head, &mut rows, start, profile).await
 }
 
 fn exact(count: u64) -> googleapis_tonic_google_spanner_v1::google::spanner::v1::ResultSetStats {
@@ -478,7 +493,8 @@ async fn partitioned(
         return Err(failure::invalid(message));
     }
     let run = session.database.run_partitioned(parsed, params);
-    let ran = gateway.transactions.free_locks_during(&session.database, None, run).await;
+    let run = gateway.transactions.free_locks_during(&session.database, None, run);
+    let ran = statement.caller.wait_for(run).await?;
     let count = ran.map_err(|error| failure::of_statement(&error, parsed.text()))?;
     let count = RowCount::RowCountLowerBound(i64::try_from(count).unwrap_or(i64::MAX));
     let row_type = Some(StructType::default());
@@ -491,6 +507,7 @@ pub(super) async fn batch(
     gateway: &Gateway,
     request: ExecuteBatchDmlRequest,
     call: Option<String>,
+    caller: &Caller,
 ) -> Result<ExecuteBatchDmlResponse, Status> {
     let session = gateway.session(&request.session).await?;
     if request.statements.is_empty() {
@@ -512,8 +529,15 @@ pub(super) async fn batch(
     let tags = Tags::of(request.request_options.as_ref());
     let started = Instant::now();
     let mut response = loop {
-        match changes(gateway, &session, &open, &mut guard, &request.statements, &tags).await {
+        match changes(gateway, &session, &open, &mut guard, &request.statements, &tags, caller)
+            .await
+        {
             Ok(response) => break response,
+            Err(status) if is_new && has_left(&status) => {
+                drop(guard);
+                open.rollback().await; // the client never learns the transaction id
+                return Err(status);
+            }
             Err(status) => {
                 if !is_new || !guard.repeat_first(started.elapsed()).await? {
                     return Err(status);
@@ -538,7 +562,8 @@ pub(super) async fn batch(
 /// Runs the statements of a batch until one fails.
 ///
 /// # Errors
-/// `ABORTED` if the whole transaction must be retried. All other errors are reported inside the
+/// `ABORTED` if the whole transaction must be retried. `CANCELLED` if the client has left; the whole
+/// batch is then undone, because the client may repeat it. All other errors are reported inside the
 /// response.
 async fn changes(
     gateway: &Gateway,
@@ -547,7 +572,10 @@ async fn changes(
     guard: &mut TransactionGuard,
     statements: &[execute_batch_dml_request::Statement],
     tags: &Tags,
+    caller: &Caller,
 ) -> Result<ExecuteBatchDmlResponse, Status> {
+    let transaction = guard.transaction()?.inner().clone();
+    let before = transaction.savepoint();
     let mut response = ExecuteBatchDmlResponse::default();
     let mut failed = None;
     for (index, statement) in statements.iter().enumerate() {
@@ -558,6 +586,7 @@ async fn changes(
                 statement.params.as_ref(),
                 &statement.param_types,
                 false,
+                caller.clone(),
             );
             let statement = statement.await?;
             let one = change(gateway, open, guard, &statement, tags, None, true).await?;
@@ -571,6 +600,10 @@ async fn changes(
                 response.result_sets.push(result);
             }
             Err(status) if status.code() == Code::Aborted => return Err(status),
+            Err(status) if has_left(&status) => {
+                transaction.rollback_to(before);
+                return Err(status);
+            }
             Err(status) => {
                 failed = Some(status);
                 break;
@@ -597,7 +630,8 @@ async fn change(
     let started = Instant::now();
     let running = transaction.run_parsed(&statement.parsed, &statement.params);
     let transactions = &gateway.transactions;
-    match transactions.free_locks_during(&open.database, Some(open.age), running).await {
+    let running = transactions.free_locks_during(&open.database, Some(open.age), running);
+    match statement.caller.wait_for(running).await? {
         Ok(result) if result.tag == Tag::Select => {
             Err(failure::invalid("ExecuteBatchDml accepts only INSERT, UPDATE and DELETE"))
         }

@@ -39,7 +39,8 @@ pub(super) async fn stream(
 ) -> Result<(), Status> {
     let resume = Resume::read(&request.resume_token)?;
     let Begun { head, mut rows, start, open } = begin(gateway, request, resume).await?;
-    let read = results::stream(sender, head, &mut rows, resume, start, None).await;
+    let read =
+        results::stream(sender, gateway.memory(), head, &mut rows, resume, start, None).await;
     end_if_failed(&read, open).await;
     read
 }

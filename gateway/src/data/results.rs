@@ -9,7 +9,7 @@
 //! instead.
 
 use crate::convert;
-use crate::convert::failure;
+use crate::convert::failure::{self, Request};
 use crate::data::chunks::{cut, size};
 use crate::data::plan::Profile;
 use bytes::{Buf, BufMut, Bytes};
@@ -20,6 +20,7 @@ use googleapis_tonic_google_spanner_v1::google::spanner::v1::{
 };
 use prost_types::value::Kind;
 use prost_types::{ListValue, Value};
+use sql::internal::Share;
 use sql::{Field, Row};
 use std::collections::VecDeque;
 use std::future::Future;
@@ -42,6 +43,9 @@ const WHOLE_BYTES_MAX: usize = 10 << 20;
 const PAUSE: Duration = Duration::from_secs(1);
 /// How many messages are computed ahead of the client.
 const AHEAD: usize = 2;
+/// How many messages a stream holds while its client does not read: those that are ahead, the one
+/// that waits for room, and the one in the connection's buffer.
+const HELD: usize = AHEAD + 2;
 
 /// Sends the messages of a result to its stream.
 pub(crate) type Sender = mpsc::Sender<Result<PartialResultSet, Status>>;
@@ -158,11 +162,14 @@ pub(crate) struct Head {
 }
 
 /// Sends rows to a client. `start` is the position before the first row of the result.
+/// `memory` counts the rows and messages that wait for the client (Q9).
 ///
 /// # Errors
-/// Fails if the query fails, or if it returns different rows than before.
+/// Fails if the query fails, if it returns different rows than before, or if the memory of queries
+/// is used up.
 pub(crate) async fn stream(
     sender: &Sender,
+    memory: Share,
     head: Head,
     rows: &mut impl Pages,
     resume: Option<Resume>,
@@ -176,9 +183,12 @@ pub(crate) async fn stream(
             () = sender.closed() => return Ok(()), // the client has disconnected
         };
         let Some(page) = page else { break };
+        let page_weight: usize = page.iter().map(weight).sum();
         for row in page {
             packer.add(row)?;
             while let Some(message) = packer.ready.pop_front() {
+                let counted = memory.set(page_weight + HELD * weight_of_values(&message.values));
+                counted.map_err(|error| failure::status(&error, Request::Sql))?;
                 if sender.send(Ok(message)).await.is_err() {
                     return Ok(()); // the client has disconnected
                 }
@@ -243,6 +253,16 @@ pub(crate) fn weight(row: &Row) -> usize {
         _ => 0,
     };
     row.iter().map(|value| size_of::<sql::Value>() + of(value)).sum()
+}
+
+/// The approximate in-memory size of the values of a message.
+fn weight_of_values(values: &[Value]) -> usize {
+    let of = |value: &Value| match &value.kind {
+        Some(Kind::StringValue(text)) => text.len(),
+        Some(Kind::ListValue(list)) => weight_of_values(&list.values),
+        _ => 0,
+    };
+    size_of_val(values) + values.iter().map(of).sum::<usize>()
 }
 
 /// Returns the statistics of a DML statement, with the number of changed rows.

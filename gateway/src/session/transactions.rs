@@ -17,6 +17,7 @@
 pub(crate) mod outcomes;
 
 use crate::convert::failure::{self, Request};
+use crate::data::caller::has_left;
 use crate::registry::Registry;
 use crate::session::answers::{Answer, Answers, Change};
 use bytes::Bytes;
@@ -403,6 +404,10 @@ pub(crate) struct TransactionGuard {
 impl Drop for TransactionGuard {
     fn drop(&mut self) {
         *self.open.last_use.lock() = Instant::now();
+        // A rollback cannot end a transaction that a request is using, so its writes still count.
+        if matches!(self.turn.state, State::Active(_)) && self.open.alive.lock().is_none() {
+            self.end(State::Ended);
+        }
     }
 }
 
@@ -477,10 +482,10 @@ impl TransactionGuard {
     }
 
     /// Stores the answer to a DML request, in case the client repeats it. A request runs again
-    /// after `UNAVAILABLE`, and after any error if it has no number.
+    /// after `UNAVAILABLE`, after its client has left, and after any error if it has no number.
     pub fn remember(&mut self, change: Change, answer: Answer) {
         let may_run_again = matches!(&answer, Answer::Failed(status)
-            if status.code() == Code::Unavailable || change.number == 0);
+            if status.code() == Code::Unavailable || has_left(status) || change.number == 0);
         if !may_run_again && self.transaction().is_ok() {
             self.turn.answers.add(change, answer);
         }
