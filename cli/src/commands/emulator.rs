@@ -65,6 +65,10 @@ pub struct Arguments {
     /// Create the databases of --create with the schema in this file.
     #[arg(long, value_name = "FILE", requires = "create")]
     schema: Option<PathBuf>,
+    /// Limit the memory of all statements to this many MiB; a statement that needs more fails.
+    #[arg(long = "query-memory-mib", value_name = "N", default_value = "1024")]
+    #[arg(value_parser = super::server::query_memory)]
+    query_memory: usize,
     /// Inject the faults listed in this TOML file; implies --allow-fault-headers.
     #[arg(long, value_name = "FILE")]
     faults: Option<PathBuf>,
@@ -110,6 +114,7 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
         }
     };
     let universe = Universe::open(&folder).await.map_err(data::refused)?;
+    universe.databases().query_memory().set_limit(arguments.query_memory);
     let threads = Threads::for_statements().map_err(Exit::failed)?;
     let mut gateway =
         spanner_gateway(universe.databases().clone(), arguments.allow_origin, &threads);

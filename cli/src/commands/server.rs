@@ -21,6 +21,7 @@ use meridian_command::exit::Exit;
 use meridian_node::{Error, LOG, Options};
 use rpc::security::SecurityError;
 use settings::Settings;
+pub use settings::query_memory;
 use sources::{Effective, Source, SourcedValue};
 use spanserver::storage::StorageError;
 use std::collections::BTreeMap;
@@ -95,6 +96,7 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
     let options = Options {
         spanner_listen: settings.spanner_listen.clone(),
         origins: settings.allow_origin.clone(),
+        query_memory: settings.query_memory,
         config: settings.config()?,
     };
     meridian_node::run(options, stop, print_ready).await.map_err(|error| match error {

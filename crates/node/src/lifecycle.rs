@@ -30,6 +30,8 @@ pub struct Options {
     pub spanner_listen: Option<String>,
     /// The origins of the web pages that may use the Cloud Spanner API.
     pub origins: Vec<Origin>,
+    /// The memory limit of all statements together, in bytes.
+    pub query_memory: usize,
 }
 
 /// A request to stop a node.
@@ -52,7 +54,7 @@ pub async fn run(
     stop: impl Future<Output = Stop>,
     on_ready: impl FnOnce(&str),
 ) -> Result<(), Error> {
-    let Options { config, spanner_listen, origins } = options;
+    let Options { config, spanner_listen, origins, query_memory } = options;
     let mut stop = pin!(stop);
     let node = config.node;
     let port = spanner_listen.map(|address| Port {
@@ -69,6 +71,7 @@ pub async fn run(
     };
     let statements = Threads::for_statements()?;
     let databases = databases(&server);
+    databases.query_memory().set_limit(query_memory);
     let gateway = spanner_gateway(databases.clone(), origins, &statements);
     let mut api = None;
     let serving = async {

@@ -1,8 +1,8 @@
 //! Thread pools that keep one kind of work from delaying another.
 //!
-//! A statement may compute for minutes without yielding, and no other task runs on its thread
-//! meanwhile. So a server has three pools: the main one for links, calls and health pages, one for
-//! the connections of the Cloud Spanner API, and one for statements.
+//! A statement yields every few milliseconds, but one call of a function may take longer, and many
+//! statements make a long queue. So a server has three pools: the main one for links, calls and
+//! health pages, one for the connections of the Cloud Spanner API, and one for statements.
 
 use crate::Error;
 use std::num::NonZero;

@@ -116,6 +116,15 @@ pub const FIELDS: &[Field] = &[
                --listen",
     },
     Field {
+        name: "query-memory-mib",
+        placeholder: "N",
+        kind: Number,
+        default: Some("1024"),
+        heading: NODE,
+        help: "Limit the memory of all statements of --spanner-listen to this many MiB; a \
+               statement that needs more fails",
+    },
+    Field {
         name: "clock",
         placeholder: "SPEC",
         kind: Text,

@@ -31,6 +31,8 @@ pub struct Settings {
     pub join: Vec<String>,
     pub zone: String,
     pub spanner_listen: Option<String>,
+    /// In bytes.
+    pub query_memory: usize,
     pub clock: ClockSpec,
     pub tls_cert: Option<PathBuf>,
     pub tls_key: Option<PathBuf>,
@@ -68,6 +70,7 @@ impl Settings {
             join: parser.optional("join", addresses)?.unwrap_or_default(),
             zone: parser.required("zone", zone)?,
             spanner_listen: parser.optional("spanner-listen", address)?,
+            query_memory: parser.required("query-memory-mib", query_memory)?,
             clock: parser.required("clock", clock)?,
             tls_cert: parser.optional("tls-cert", path)?,
             tls_key: parser.optional("tls-key", path)?,
@@ -239,6 +242,12 @@ fn number(text: &str, range: std::ops::RangeInclusive<u64>) -> Result<u64, Strin
         let last = range.end();
         format!("invalid value {text}; write a number from {first} to {last}")
     })
+}
+
+/// Parses the memory limit of queries from MiB to bytes.
+pub fn query_memory(text: &str) -> Result<usize, String> {
+    let mib = number(text, 16..=1 << 20)?;
+    Ok(usize::try_from(mib << 20).unwrap_or(usize::MAX))
 }
 
 fn switch(text: &str) -> Result<bool, String> {

@@ -45,6 +45,7 @@ const SAMPLES: &[(&str, &str, &str)] = &[
     ("join", "a:1,b:2", "[\"a:1\", \"b:2\"]"),
     ("zone", "b", "\"b\""),
     ("spanner-listen", "127.0.0.1:9010", "\"127.0.0.1:9010\""),
+    ("query-memory-mib", "64", "64"),
     ("clock", "system", "\"system\""),
     ("tls-cert", "n2.crt", "\"n2.crt\""),
     ("tls-key", "n2.key", "\"n2.key\""),
@@ -286,6 +287,7 @@ advertise = \"db2.example.com:7100\"       # m.toml:1
 join = [\"db1:7100\", \"db3:7100\"]          # m.toml:2
 zone = \"b\"                               # --zone
 # spanner-listen =                       # not set
+query-memory-mib = 1024                  # default
 clock = \"local\"                          # default
 
 # Security
