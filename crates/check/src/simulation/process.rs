@@ -3,7 +3,9 @@
 use super::model::{ACCOUNTS, Entry, Model, OWNERS, Step};
 use super::statements::{Arguments, CHANGES, QUERIES, Rows, SCHEMA, Statement, changed};
 use super::{GROUPS, Setup};
-use client::{Database, ErrorKind, Params, ResultSet, SqlError, TimestampBound, Transaction, Value};
+use client::{
+    Database, ErrorKind, Params, ResultSet, SqlError, TimestampBound, Transaction, Value,
+};
 use proto::request::Outcome;
 use proto::{GroupId, Key, KeyRange};
 use rand::Rng;
@@ -68,7 +70,8 @@ impl<'j> Process<'j> {
     pub async fn create_tables(&self) -> Result<(), Violation> {
         let Model { cities, accounts } = Model::opening();
         let owners = cities.iter().map(|(id, city)| format!("({id}, {city})"));
-        let accounts = accounts.iter().map(|(id, of)| format!("({id}, {}, {})", of.owner, of.units));
+        let accounts =
+            accounts.iter().map(|(id, of)| format!("({id}, {}, {})", of.owner, of.units));
         let inserts = [
             format!("INSERT INTO owners (id, city) VALUES {}", Vec::from_iter(owners).join(", ")),
             format!(
@@ -191,7 +194,8 @@ impl<'j> Process<'j> {
         let attempt = async || {
             let failure = Failure::of("a snapshot");
             let snapshot = self.database.begin_read_only(bound).await.map_err(&failure)?;
-            let steps = steps(script, async |sql, params| snapshot.query(sql, params).await).await?;
+            let steps =
+                steps(script, async |sql, params| snapshot.query(sql, params).await).await?;
             Ok(Entry { at: snapshot.settle().await.map_err(&failure)?, is_snapshot: true, steps })
         };
         self.record(attempt).await
