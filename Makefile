@@ -9,6 +9,9 @@ PROFILE ?= quick
 CARGO_FLAGS = --profile $(PROFILE) --locked
 # Only `sql::scan` needs DataFusion. `clippy` and `doc` check it, and `installs` runs it.
 LEAN_FLAGS = $(CARGO_FLAGS) --no-default-features
+# All controls use one set of packages, so that each crate is compiled only once with its faults.
+PLANTS_FLAGS = $(LEAN_FLAGS) --features plants \
+	-p sim -p txn -p paxos -p sql -p meridian-language -p meridian-check
 ENV = scripts/setup.sh $(CARGO_FLAGS) && . scripts/env.sh
 # Property tests draw the same examples each time; with another seed they look elsewhere.
 export PROPTEST_RNG_SEED ?= 1
@@ -37,10 +40,9 @@ sql: ## the SQL cases in tests/sql; FILES=text selects the files with this text 
 ci: setup fmt-check clippy lint-scripts doc test controls ## what a change must pass: format, lints, documentation, tests
 
 controls: ## planted faults, which checkers must catch
-	@$(ENV) && cargo test $(LEAN_FLAGS) -p sim -p txn -p paxos --features plants \
-		--test plants --test plant_single_step --test plant_own_ballot
-	@$(ENV) && cargo test $(LEAN_FLAGS) -p sql --features plants --test all plants
-	@$(ENV) && cargo test $(LEAN_FLAGS) -p meridian-language --features plants --test rules plants
+	@$(ENV) && cargo test $(PLANTS_FLAGS) --test plants --test plant_single_step --test plant_own_ballot
+	@$(ENV) && cargo test $(PLANTS_FLAGS) --test all plants
+	@$(ENV) && cargo test $(PLANTS_FLAGS) --test rules plants
 
 installs: ## `cargo install --git`, a project with a Git dependency, and a DataFusion program
 	@$(ENV) && cargo test $(LEAN_FLAGS) --workspace --test installs
