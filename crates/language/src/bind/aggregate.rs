@@ -187,7 +187,7 @@ impl Binder<'_> {
     ) -> Result<(AggregateCall, Type)> {
         let (mut call, of) = self.plain_call(written)?;
         let first = self.level().first;
-        let keys = self.order_by(written.order, Some(&call.arguments))?;
+        let keys = self.order_by(written.order, None)?;
         let is_argument = |(key, _): &(Expr, _)| call.arguments.first() == Some(key);
         if call.is_distinct && !keys.iter().all(is_argument) {
             let message = format!("{}(DISTINCT …) can sort only by its argument", written.name);

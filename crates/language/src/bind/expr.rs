@@ -11,7 +11,7 @@ use crate::parse::aggregates::is_aggregate;
 use engine::tree::{Col, Expr, SubqueryKind};
 use scalar::Type;
 use scalar::order::Comparison;
-use sqlparser::ast::{self, AccessExpr, FunctionArguments, Ident};
+use sqlparser::ast::{self, FunctionArguments};
 use tables::internal::Result;
 use tables::{Error, ErrorKind};
 
@@ -35,7 +35,10 @@ impl Binder<'_> {
                 self.path(std::slice::from_ref(name))
             }
             E::CompoundIdentifier(path) => self.path(path),
-            E::CompoundFieldAccess { root, access_chain } => self.access(root, access_chain),
+            E::CompoundFieldAccess { .. } => {
+                let (value, steps) = self.start_of(expr)?;
+                syntax::access(self, value, &steps)
+            }
             E::Value(ast::ValueWithSpan { value: ast::Value::Placeholder(name), .. }) => {
                 self.environment.parameters.bind(name)
             }
@@ -83,26 +86,6 @@ impl Binder<'_> {
             )));
         }
         convert(operand, &Type::Bool, self.zone())
-    }
-
-    pub(super) fn path(&mut self, path: &[Ident]) -> Result<Operand> {
-        let (value, count) = self.find(path)?.ok_or_else(|| self.unknown_column(path))?;
-        path[count..].iter().try_fold(value, syntax::member)
-    }
-
-    /// The parser does not know how many names at the start of a chain belong to a column.
-    fn access(&mut self, root: &ast::Expr, chain: &[AccessExpr]) -> Result<Operand> {
-        let ast::Expr::Identifier(first) = root else {
-            let root = self.expr(root)?;
-            return syntax::access(self, root, chain);
-        };
-        let more = chain.iter().map_while(|part| match part {
-            AccessExpr::Dot(ast::Expr::Identifier(name)) => Some(name),
-            _ => None,
-        });
-        let path: Vec<Ident> = [first].into_iter().chain(more).cloned().collect();
-        let root = self.path(&path)?;
-        syntax::access(self, root, &chain[path.len() - 1..])
     }
 
     /// `FOR UPDATE` does not reach a subquery in an expression (O23).

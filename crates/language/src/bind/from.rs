@@ -5,6 +5,7 @@ use super::join::drops_left;
 use super::privileges::Origin;
 use super::scope::{Level, Named};
 use super::{Binder, Form, Operand, Output, Relation, refusal, refuse_if, repeats};
+use crate::googlesql::signature;
 use crate::parse::hints::{self, StatementHints};
 use crate::parse::{Ast, is_system_schema, parse_with_hints, position};
 use engine::tree::{Col, Expr, Rel, Scan, ScanColumn};
@@ -135,14 +136,15 @@ impl Binder<'_> {
                 array_exprs,
                 with_offset,
                 with_offset_alias,
-                with_ordinality: _,
+                with_ordinality,
             } => {
                 let [array] = &array_exprs[..] else {
                     return Err(refusal("UNNEST of several arrays"));
                 };
-                let (array, _) = self.within(Level::of(left.concat()), |of| of.expr(array))?;
+                let (array, _) = self.within(Level::of(left.concat()), |of| of.flattened(array))?;
                 let offset = with_offset_alias.as_ref().map_or("offset", |name| &name.value);
-                return self.unnest(array, alias, with_offset.then_some(offset));
+                let offset = with_offset.then_some(offset);
+                return self.unnest(array, alias, offset, *with_ordinality);
             }
             other => return Err(refused_table(other)),
         };
@@ -262,6 +264,7 @@ impl Binder<'_> {
         array: Operand,
         alias: &Option<ast::TableAlias>,
         offset_name: Option<&str>,
+        has_ordinal: bool,
     ) -> Result<Source> {
         let of = element_type(&array)?;
         let name = name_of(alias).unwrap_or("unnest");
@@ -271,8 +274,16 @@ impl Binder<'_> {
         let output = Output { name: name.to_owned(), ..Output::unnamed(element, of) };
         let elements = Relation { rel, outputs: vec![output], is_value: true };
         let mut source = self.source_of(elements, name_of(alias));
+        let offset = Expr::column(offset, Type::Int64);
+        // `WITH ORDINALITY` adds its column only if the alias names it.
+        if has_ordinal && alias.as_ref().is_some_and(|alias| alias.columns.len() > 1) {
+            let one = Expr::literal(1, Type::Int64);
+            let ordinal =
+                signature::call("SAFE_ADD", vec![offset.clone().into(), one.into()], None)?;
+            source.names.push(Named::new(name, "ordinality", ordinal));
+        }
         alias.iter().try_for_each(|alias| source.rename_columns(alias))?;
-        let offset = |name| Named::new("", name, Expr::column(offset, Type::Int64));
+        let offset = |name| Named::new("", name, offset);
         source.names.extend(offset_name.map(offset));
         Ok(source)
     }

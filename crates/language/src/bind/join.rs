@@ -174,7 +174,7 @@ fn refuse_same_alias(left: &[Named], right: &[Named]) -> Result<()> {
             alias = &own.table;
             rivals = left.iter().filter(|of| is_same(&of.table, alias)).collect();
         }
-        if rivals.iter().any(|rival| rival.has_name(&own.name)) {
+        if !own.is_row && rivals.iter().any(|rival| rival.has_name(&own.name)) {
             let error = Error::syntax(format!("two tables in FROM have the name `{alias}`"));
             return Err(error.with_hint("give one of them another name with AS"));
         }

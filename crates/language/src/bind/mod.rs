@@ -7,7 +7,7 @@
 //! | `select`, `items` | the clauses of one `SELECT`, in their order (B3) |
 //! | `aggregate`, `window`, `frame` | aggregate and window functions |
 //! | `query`, `with`, `sets`, `pipes` | what surrounds a `SELECT` |
-//! | `expr` | the expressions that need a scope: names and subqueries |
+//! | `expr`, `paths` | the expressions that need a scope: names and subqueries |
 //! | `change` | the rows of a change, and expressions over given rows (B10) |
 //! | `parameters`, `privileges` | what a bound statement needs from each run |
 //!
@@ -23,6 +23,7 @@ mod items;
 mod join;
 mod operand;
 mod parameters;
+mod paths;
 mod pipes;
 mod privileges;
 mod query;

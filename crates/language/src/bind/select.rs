@@ -244,10 +244,10 @@ impl Binder<'_> {
             }
             GroupBy::First(count) => values(&items[..count]),
             GroupBy::Keys(written) => {
-                level.aliases = without_repeats(plain);
+                let aliases = without_repeats(plain);
                 let key = |key: &ast::Expr| match ordinal("GROUP BY", key, items.len())? {
                     Some(index) => Ok(items[index].value.expr.clone()),
-                    None => Ok(self.expr(key)?.expr),
+                    None => self.group_key(key, &aliases),
                 };
                 written.iter().filter(|of| !is_empty_tuple(of)).map(key).collect::<Result<_>>()?
             }
@@ -265,6 +265,17 @@ impl Binder<'_> {
             clauses.keys.extend((!clauses.keys.contains(&column)).then_some(column));
         }
         Ok(())
+    }
+
+    /// An alias hides a column only if it is the whole key.
+    fn group_key(&mut self, key: &ast::Expr, aliases: &[Named]) -> Result<Expr> {
+        let level = self.level();
+        let is_visible = |alias: &&Named| match key {
+            ast::Expr::Identifier(name) => alias.has_name(&name.value),
+            _ => !level.columns.iter().any(|column| column.has_name(&alias.name)),
+        };
+        level.aliases = aliases.iter().filter(is_visible).cloned().collect();
+        Ok(self.expr(key)?.expr)
     }
 
     /// Gives random items their columns early, because an alias is a copy of its expression.

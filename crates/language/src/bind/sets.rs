@@ -77,10 +77,16 @@ impl Binder<'_> {
     fn matched(
         &mut self,
         mut keys: Vec<Col>,
-        inputs: Vec<(Rel, Vec<Col>)>,
+        mut inputs: Vec<(Rel, Vec<Col>)>,
         is_all: bool,
         is_in_all: bool,
     ) -> Rel {
+        if is_all && !is_in_all && inputs.len() > 2 {
+            // Each later row takes one copy away, so the later inputs number their rows together.
+            let columns: Vec<Col> = keys.iter().map(|_| self.new_column("value")).collect();
+            let later = Rel::Union { columns: columns.clone(), inputs: inputs.split_off(1) };
+            inputs.push((later, columns));
+        }
         let count = inputs.len() as i64;
         let mut tagged = Vec::with_capacity(inputs.len());
         for (index, (mut rel, mut columns)) in (0_i64..).zip(inputs) {

@@ -8,8 +8,8 @@
 //!   the function name.
 
 use sqlparser::ast::{
-    AccessExpr, Expr, Function, Ident, ObjectName, ObjectNamePart, Select, TableAlias, TableFactor,
-    TableWithJoins, VisitMut, VisitorMut,
+    AccessExpr, Expr, Function, Ident, ObjectName, ObjectNamePart, Query, Select, TableAlias,
+    TableFactor, TableWithJoins, VisitMut, VisitorMut,
 };
 use std::collections::BTreeSet;
 use std::convert::Infallible;
@@ -30,7 +30,7 @@ pub(super) fn resolve_below(table: &str, alias: Option<&str>, part: &mut impl Vi
 }
 
 struct Paths {
-    /// The enclosing `SELECT`s, outermost first.
+    /// The enclosing queries and `SELECT`s, outermost first.
     scopes: Vec<Scope>,
 }
 
@@ -54,7 +54,22 @@ impl VisitorMut for Paths {
         ControlFlow::Continue(())
     }
 
+    /// The `ORDER BY` of the query sees the tables too.
     fn post_visit_select(&mut self, _: &mut Select) -> ControlFlow<Infallible> {
+        if let Some(own) = self.scopes.pop()
+            && let Some(query) = self.scopes.last_mut()
+        {
+            query.tables = own.tables;
+        }
+        ControlFlow::Continue(())
+    }
+
+    fn pre_visit_query(&mut self, _: &mut Query) -> ControlFlow<Infallible> {
+        self.scopes.push(Scope { tables: BTreeSet::new(), depth: 0 });
+        ControlFlow::Continue(())
+    }
+
+    fn post_visit_query(&mut self, _: &mut Query) -> ControlFlow<Infallible> {
         self.scopes.pop();
         ControlFlow::Continue(())
     }

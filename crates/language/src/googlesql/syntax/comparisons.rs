@@ -102,7 +102,7 @@ pub(super) fn in_array(
 ) -> Result<Expr> {
     let column = column_among([value]);
     let value = binder.expr(value)?;
-    let array = binder.expr(array)?;
+    let array = binder.flattened(array)?;
     match array.form {
         Form::Parts(list) if array.expr.of.element().is_some() => {
             among(binder, value, list, column)
