@@ -174,10 +174,10 @@ pub fn call(name: &str, operands: Vec<Operand>, zone: Option<&Zone>) -> Result<E
 /// The error for a name that no function has.
 fn unknown(name: &str) -> Error {
     /// The functions that have no signature.
-    const SPECIAL: &str = "ADDDATE COALESCE COSINE_DISTANCE CUME_DIST DATE_ADD DATE_DIFF DATE_SUB \
+    const SPECIAL: &str = "ADDDATE ARRAY_FILTER ARRAY_TRANSFORM COALESCE COSINE_DISTANCE CUME_DIST DATE_ADD DATE_DIFF DATE_SUB \
         DATE_TRUNC DENSE_RANK DOT_PRODUCT EUCLIDEAN_DISTANCE EXTRACT FIRST_VALUE \
         GENERATE_DATE_ARRAY GREATEST IF IFNULL LAG LAST_VALUE LEAD LEAST NTH_VALUE NTILE NULLIF \
-        PERCENT_RANK RANK ROW_NUMBER SAFE_CAST SUBDATE TIMESTAMP_ADD TIMESTAMP_DIFF TIMESTAMP_SUB \
+        PERCENT_RANK RANK REPLACE_FIELDS ROW_NUMBER SAFE_CAST SUBDATE TIMESTAMP_ADD TIMESTAMP_DIFF TIMESTAMP_SUB \
         TIMESTAMP_TRUNC";
     let written = name.to_lowercase();
     let message = format!("function `{written}` does not exist");

@@ -1,7 +1,7 @@
 //! The dialect that `sqlparser` uses to parse statements. It is the BigQuery dialect plus the `<<`
-//! and `>>` operators, `SEQUENCE name` arguments and `WITH(…)` expressions.
+//! and `>>` operators, lambdas, `SEQUENCE name` arguments and the expressions of [`forms`].
 
-use super::{chains, sequence, variables};
+use super::{chains, forms, sequence};
 use sqlparser::ast::Expr;
 use sqlparser::dialect::{BigQueryDialect, Dialect, Precedence};
 use sqlparser::keywords::Keyword;
@@ -57,7 +57,7 @@ impl Dialect for GoogleSql {
             Token::ShiftLeft | Token::ShiftRight => {
                 Some(Ok(self.prec_value(Precedence::PlusMinus) - 1))
             }
-            _ => None,
+            _ => forms::is_next(parser, "COLLATE").then_some(Ok(1)),
         }
     }
 
@@ -66,10 +66,7 @@ impl Dialect for GoogleSql {
             return Some(Err(ParserError::RecursionLimitExceeded));
         };
         OPERANDS_LEFT.set(left);
-        if variables::is_next(parser) {
-            return Some(variables::expression(parser));
-        }
-        sequence::is_next(parser).then(|| sequence::call(parser))
+        forms::operand(parser).or_else(|| sequence::is_next(parser).then(|| sequence::call(parser)))
     }
 
     /// The parser would take all that follows `IS DISTINCT FROM` for its right side, even `AND`.
@@ -88,7 +85,7 @@ impl Dialect for GoogleSql {
         } else if parser.parse_keywords(&[IS, NOT, DISTINCT, FROM]) {
             Expr::IsNotDistinctFrom
         } else {
-            return None;
+            return forms::operator(parser, left);
         };
         let right = parser.parse_subexpr(precedence);
         Some(right.map(|right| operator(Box::new(left.clone()), Box::new(right))))
@@ -99,6 +96,10 @@ impl Dialect for GoogleSql {
     fn is_reserved_for_identifier(&self, keyword: Keyword) -> bool {
         matches!(keyword, Keyword::CASE | Keyword::CAST | Keyword::NOT)
             || BigQueryDialect.is_reserved_for_identifier(keyword)
+    }
+
+    fn supports_lambda_functions(&self) -> bool {
+        true
     }
 
     fn supports_bitwise_shift_operators(&self) -> bool {

@@ -2,9 +2,10 @@
 //! and views.
 
 use super::aggregates::is_aggregate;
+use super::variables::Visible;
 use super::{expected, from_parser, paths, position};
 use sqlparser::ast::{
-    AccessExpr, Expr, FunctionArg, FunctionArgExpr, FunctionArguments, ObjectName, Query,
+    AccessExpr, Expr, FunctionArg, FunctionArgExpr, FunctionArguments, Ident, ObjectName, Query,
     TableFactor, Value as Literal, Visit, VisitMut, Visitor, visit_expressions,
     visit_expressions_mut,
 };
@@ -108,28 +109,9 @@ fn check(expr: &Expr) -> Result<()> {
 
 /// Returns the names of the columns in an expression. A dotted name keeps its first two parts.
 fn columns_of(expr: &Expr) -> Vec<String> {
-    let mut names: Vec<String> = Vec::new();
-    // Units and JSON members, which the parser reads as column names.
-    let mut words: Vec<String> = Vec::new();
-    let _: ControlFlow<()> = visit_expressions(expr, |part| {
-        match part {
-            Expr::Identifier(name) => names.push(name.value.clone()),
-            Expr::CompoundIdentifier(parts) => {
-                let first: Vec<&str> = parts.iter().take(2).map(|part| &part.value[..]).collect();
-                names.push(first.join("."));
-            }
-            Expr::CompoundFieldAccess { access_chain, .. } => {
-                for step in access_chain {
-                    if let AccessExpr::Dot(Expr::Identifier(member)) = step {
-                        words.push(member.value.clone());
-                    }
-                }
-            }
-            Expr::Function(function) => words.extend(unit_of(&function.name, &function.args)),
-            _ => {}
-        }
-        ControlFlow::Continue(())
-    });
+    let mut found = Names::default();
+    let _ = expr.visit(&mut found);
+    let Names { mut names, words, .. } = found;
     for word in words {
         if let Some(index) = names.iter().position(|name| *name == word) {
             names.remove(index);
@@ -138,10 +120,53 @@ fn columns_of(expr: &Expr) -> Vec<String> {
     names
 }
 
+/// Collects the names in an expression, except those of variables.
+#[derive(Default)]
+struct Names {
+    names: Vec<String>,
+    /// Units and JSON members, which the parser reads as column names.
+    words: Vec<String>,
+    variables: Visible,
+}
+
+impl Visitor for Names {
+    type Break = ();
+
+    fn pre_visit_expr(&mut self, expr: &Expr) -> ControlFlow<()> {
+        self.variables.enter(expr);
+        let is_free = |name: &&Ident| !self.variables.has(name);
+        match expr {
+            Expr::Identifier(name) if is_free(&name) => self.names.push(name.value.clone()),
+            Expr::CompoundIdentifier(parts) if parts.first().as_ref().is_some_and(is_free) => {
+                let first: Vec<&str> = parts.iter().take(2).map(|part| &part.value[..]).collect();
+                self.names.push(first.join("."));
+            }
+            Expr::CompoundFieldAccess { access_chain, .. } => {
+                let members = access_chain.iter().filter_map(|step| match step {
+                    AccessExpr::Dot(Expr::Identifier(member)) => Some(member),
+                    _ => None,
+                });
+                self.words.extend(members.filter(is_free).map(|member| member.value.clone()));
+            }
+            Expr::Function(function) => {
+                let unit = unit_of(&function.name, &function.args);
+                self.words.extend(unit.filter(is_free).map(|unit| unit.value.clone()));
+            }
+            _ => {}
+        }
+        ControlFlow::Continue(())
+    }
+
+    fn post_visit_expr(&mut self, expr: &Expr) -> ControlFlow<()> {
+        self.variables.leave(expr);
+        ControlFlow::Continue(())
+    }
+}
+
 /// Returns the argument of a call that is a time unit, such as `DAY` in `DATE_TRUNC(d, DAY)` or
 /// `MONDAY` in `WEEK(MONDAY)`, or a normal form such as `NFKC`. The parser reads such an argument
 /// as a column name.
-pub(super) fn unit_of(name: &ObjectName, args: &FunctionArguments) -> Option<String> {
+fn unit_of<'a>(name: &ObjectName, args: &'a FunctionArguments) -> Option<&'a Ident> {
     let FunctionArguments::List(list) = args else { return None };
     let name = name.to_string().to_lowercase();
     let index = match name.trim_start_matches("safe.") {
@@ -152,9 +177,7 @@ pub(super) fn unit_of(name: &ObjectName, args: &FunctionArguments) -> Option<Str
         _ => return None,
     };
     match list.args.get(index)? {
-        FunctionArg::Unnamed(FunctionArgExpr::Expr(Expr::Identifier(unit))) => {
-            Some(unit.value.clone())
-        }
+        FunctionArg::Unnamed(FunctionArgExpr::Expr(Expr::Identifier(unit))) => Some(unit),
         _ => None,
     }
 }
@@ -172,13 +195,32 @@ fn escape(part: &mut impl VisitMut) {
         let literal = match part {
             Expr::Value(value) => &mut value.value,
             Expr::TypedString(typed) => &mut typed.value.value,
-            _ => return ControlFlow::Continue(()),
+            other => {
+                escape_members(other);
+                return ControlFlow::Continue(());
+            }
         };
         if let Literal::SingleQuotedString(text) = literal {
             *text = text.replace('\\', "\\\\");
         }
         ControlFlow::Continue(())
     });
+}
+
+/// The name of a JSON member can contain a backslash too.
+fn escape_members(expr: &mut Expr) {
+    let double = |name: &mut Ident| name.value = name.value.replace('\\', "\\\\");
+    match expr {
+        Expr::CompoundIdentifier(names) => names.iter_mut().skip(1).for_each(double),
+        Expr::CompoundFieldAccess { access_chain, .. } => {
+            for step in access_chain {
+                if let AccessExpr::Dot(Expr::Identifier(name)) = step {
+                    double(name);
+                }
+            }
+        }
+        _ => {}
+    }
 }
 
 /// A view's query text, with the names that it uses.

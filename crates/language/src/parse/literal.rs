@@ -76,7 +76,7 @@ fn write_field(f: &mut fmt::Formatter<'_>, name: &str) -> fmt::Result {
     if name.chars().all(is_word) && !name.starts_with(|char: char| char.is_ascii_digit()) {
         return f.write_str(&quoted_name(name));
     }
-    write!(f, "`{}`", name.replace('`', "``"))
+    write!(f, "`{}`", name.replace('`', "``").replace('\\', "\\\\"))
 }
 
 /// Writes the body of a literal, with escapes such as `\n`. Other characters for which `is_plain`

@@ -30,6 +30,7 @@ pub mod ddl;
 mod dialect;
 pub mod dml;
 pub mod expression;
+pub(crate) mod forms;
 pub mod hints;
 mod literal;
 mod object;
@@ -45,7 +46,7 @@ mod spelling;
 pub mod split;
 pub mod timeout;
 mod tokens;
-mod variables;
+pub(crate) mod variables;
 
 pub use ast::{
     Ast, BatchCommand, Clauses, DatabaseCommand, Dml, PlacementCommand, SchemaCommand,

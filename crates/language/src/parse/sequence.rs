@@ -4,10 +4,8 @@
 //! for a column.
 
 use super::expression::name_of;
-use sqlparser::ast::{
-    Expr, Function, FunctionArg, FunctionArgExpr, FunctionArgumentList, FunctionArguments, Ident,
-    ObjectName, ObjectNamePart, Value as Literal,
-};
+use super::forms;
+use sqlparser::ast::{Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments, Ident, Value as Literal};
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::Token;
@@ -34,22 +32,7 @@ pub(super) fn call(parser: &mut Parser<'_>) -> Result<Expr, ParserError> {
     parser.expect_keyword(Keyword::SEQUENCE)?;
     let name = Literal::SingleQuotedString(name_of(&parser.parse_object_name(false)?));
     parser.expect_token(&Token::RParen)?;
-    let value = Box::new(Expr::Value(name.into()));
-    let argument = Expr::Prefixed { prefix: Ident::new("SEQUENCE"), value };
-    Ok(Expr::Function(Function {
-        name: ObjectName(vec![ObjectNamePart::Identifier(Ident::new(function))]),
-        uses_odbc_syntax: false,
-        parameters: FunctionArguments::None,
-        args: FunctionArguments::List(FunctionArgumentList {
-            duplicate_treatment: None,
-            args: vec![FunctionArg::Unnamed(FunctionArgExpr::Expr(argument))],
-            clauses: Vec::new(),
-        }),
-        filter: None,
-        null_treatment: None,
-        over: None,
-        within_group: Vec::new(),
-    }))
+    Ok(forms::call(function, vec![forms::prefixed(Ident::new("SEQUENCE"), Expr::Value(name.into()))]))
 }
 
 /// Returns the sequence name if `expr` is a `GET_NEXT_SEQUENCE_VALUE` call.

@@ -107,8 +107,7 @@ fn mark_names(tokens: &mut [TokenWithSpan]) {
         }
         let keyword = keyword_of(&tokens[index].token);
         if keyword != Keyword::NoKeyword
-            && let Some(before) = before
-            && (stands_for_name(keyword, &tokens[before].token, &tokens[index + 1..])
+            && (before.is_some_and(|at| stands_for_name(keyword, &tokens[at].token, &tokens[index + 1..]))
                 || keyword == Keyword::WITH && variables::follow(&tokens[index + 1..]))
             && let Token::Word(word) = &mut tokens[index].token
         {
@@ -134,6 +133,9 @@ fn stands_for_name(keyword: Keyword, before: &Token, rest: &[TokenWithSpan]) -> 
         K::GLOBAL | K::LOCALTIME | K::LOCALTIMESTAMP | K::MATCH_CONDITION => true,
         K::MATCH_RECOGNIZE | K::MINUS | K::OPEN | K::OUTPUT | K::PREWHERE | K::RETURNING => true,
         K::SAMPLE | K::SETTINGS | K::SORT | K::TOP => true,
+        K::LAMBDA => true,
+        // The dialect parses it, with another precedence.
+        K::COLLATE => matches!(next, Token::SingleQuotedString(_) | Token::Placeholder(_)),
         K::TRIM => !is_call,
         K::TABLE => {
             !is_call && (*before == Token::Comma || matches!(keyword_of(before), K::FROM | K::JOIN))

@@ -2,6 +2,7 @@
 //! every BYTES literal a hexadecimal one.
 
 use super::dialect::GoogleSql;
+use super::spelling::is_blank;
 use super::{arrays, position, quoted, spelling};
 use sqlparser::tokenizer::{Token, TokenWithSpan, Tokenizer};
 use std::borrow::Cow;
@@ -28,7 +29,34 @@ pub(super) fn tokenize(dialect: &GoogleSql, sql: &str) -> Result<Vec<TokenWithSp
     })?;
     tokens.dedup_by(|next, first| join_hexadecimal(first, next) || join_prefix(first, next));
     tokens.iter_mut().try_for_each(normalise)?;
-    Ok(spelling::respelled(arrays::typed(tokens)))
+    Ok(spelling::respelled(arrays::typed(joined(tokens))))
+}
+
+/// Joins literals in a row, as in `'a' 'b'`. Also shortens `STRUCT<>` to `STRUCT`, because the
+/// tokenizer takes the brackets for an operator.
+fn joined(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
+    use Token::{HexStringLiteral as Bytes, SingleQuotedString as Text};
+    let mut kept: Vec<TokenWithSpan> = Vec::with_capacity(tokens.len());
+    for next in tokens {
+        if matches!(next.token, Text(_) | Bytes(_) | Token::Neq) {
+            let end = kept.iter().rposition(|token| !is_blank(token)).map_or(0, |last| last + 1);
+            let is_field = end > 1 && kept[end - 2].token == Token::Period;
+            let is_joined = match (kept[..end].last_mut().map(|last| &mut last.token), &next.token) {
+                (Some(Text(start)), Text(more)) | (Some(Bytes(start)), Bytes(more)) => {
+                    start.push_str(more);
+                    true
+                }
+                (Some(word), Token::Neq) => spelling::is(word, "STRUCT") && !is_field,
+                _ => false,
+            };
+            if is_joined {
+                kept.truncate(end);
+                continue;
+            }
+        }
+        kept.push(next);
+    }
+    kept
 }
 
 /// Replaces literal prefixes with marker characters, so that the tokenizer reads the prefix and the
@@ -183,7 +211,9 @@ fn normalise(token: &mut TokenWithSpan) -> Result<()> {
             Token::Placeholder(word.value)
         }
         Token::Word(mut word) if word.quote_style == Some('`') => {
-            word.value = word.value.replace("``", "`");
+            // A name with an invalid escape stays as it is written.
+            let written = word.value.replace("``", "`");
+            word.value = unescape(&written, None).unwrap_or(written);
             Token::Word(word)
         }
         other => other,

@@ -3,7 +3,7 @@
 //! - In `NET.HOST(url)`, the prefix is a part of the name.
 //! - `SAFE.LN(x)` returns NULL where `LN(x)` fails. An error in an argument is still reported.
 
-use super::{bind_all, choices, operators};
+use super::{bind_all, choices, constructors, operators, variables};
 use crate::bind::{Binder, Form, Operand};
 use crate::googlesql::signature::{self, misuse};
 use crate::googlesql::{arrays, json, legacy, numbers, strings, time};
@@ -33,6 +33,14 @@ pub(super) fn bind(binder: &mut Binder<'_>, call: &ast::Function) -> Result<Oper
         return safe(binder, name, call);
     }
     let arguments = arguments(&name, call)?;
+    if let Some(plain) = time::positional(call) {
+        if let ("REPLACE_FIELDS", [whole, changes @ ..]) = (&name[..], &plain[..]) {
+            return constructors::replaced(binder, whole, changes);
+        }
+        if let Some(bound) = variables::call(binder, &name, &plain)? {
+            return Ok(bound);
+        }
+    }
     let areas = [
         numbers::special,
         strings::special,

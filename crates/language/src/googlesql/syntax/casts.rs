@@ -18,9 +18,7 @@ pub(super) fn bind(
     of: &ast::Expr,
     to: &DataType,
 ) -> Result<Operand> {
-    // `ARRAY<INTERVAL>[…]` is the only place where this type has a name.
-    let is_intervals = matches!(of, ast::Expr::Array(_)) && to.to_string() == "ARRAY<INTERVAL>";
-    let to = if is_intervals { Type::Interval.array() } else { named(to)? };
+    let to = named(to)?;
     let Operand { expr, form } = bind_as(binder, of, &to, *kind != CastKind::Cast)?;
     // A default time zone takes precedence over `AT TIME ZONE`.
     let expr = if binder.zone().is_some() { expr } else { time::in_explicit_zone(expr) };
@@ -133,6 +131,7 @@ pub(super) fn named(name: &DataType) -> Result<Type> {
         DataType::Uuid => Type::Uuid,
         DataType::Date => Type::Date,
         DataType::Timestamp(None, _) => Type::Timestamp,
+        DataType::Interval { fields: None, precision: None } => Type::Interval,
         DataType::Array(ArrayElemTypeDef::AngleBracket(element)) => match named(element)? {
             Type::Array(_) => return Err(unknown(name)),
             element => element.array(),
@@ -160,6 +159,6 @@ pub(super) fn field(field: &StructField) -> Result<Field> {
 fn unknown(name: &DataType) -> Error {
     Error::new(Code::NotAllowed, format!("type {name} does not exist")).with_hint(
         "types are BOOL, INT64, FLOAT32, FLOAT64, NUMERIC, STRING, BYTES, JSON, UUID, DATE, \
-         TIMESTAMP and ARRAY<…>",
+         TIMESTAMP, INTERVAL, ARRAY<…> and STRUCT<…>",
     )
 }

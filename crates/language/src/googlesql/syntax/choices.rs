@@ -38,7 +38,7 @@ pub(super) fn case(
     let common = compared_type(once(&operand).chain(&whens), column)?;
     let operand = convert(operand, &common, binder.zone())?;
     let whens = convert_all(whens, &common, binder.zone())?;
-    let expr = sharing(binder, operand, |operand| {
+    let expr = sharing(binder, operand, |_, operand| {
         let equals = |when| Expr::compare(Comparison::Equal, operand.clone(), when);
         Ok(branches(whens.into_iter().map(equals).collect(), values, of))
     })?;

@@ -72,7 +72,7 @@ pub(super) fn between(
     let [value, low, high] = comparable(binder, all, column_among([value, low, high]))?;
     // NaN is not inside the bounds, but neither is it below or above them.
     let has_nan = value.of.is_float() || matches!(value.of, Type::Struct(_));
-    sharing(binder, value, |value| {
+    sharing(binder, value, |_, value| {
         let to = |comparison, bound| Expr::compare(comparison, value.clone(), bound);
         if is_negated && !has_nan {
             return Ok(Expr::or([to(Comparison::Less, low), to(Comparison::Greater, high)]));
@@ -118,8 +118,7 @@ pub(super) fn any(
     operator: &BinaryOperator,
     array: &ast::Expr,
 ) -> Result<Expr> {
-    let is_query = matches!(array, ast::Expr::Subquery(_));
-    let Some(comparison) = comparison(operator).filter(|_| !is_query) else {
+    let Some(comparison) = comparison(operator) else {
         return Err(Error::unsupported(format!("{operator} ANY is not supported here")));
     };
     let value = binder.expr(value)?;
@@ -152,7 +151,7 @@ fn among(
     }
     let (floats, others) = list.into_iter().partition(is_rounding);
     let Operand { expr, form } = value;
-    sharing(binder, expr, |expr| {
+    sharing(binder, expr, |_, expr| {
         let value = Operand { expr: expr.clone(), form };
         Ok(Expr::or([search(value.clone(), others)?, search(value, floats)?]))
     })

@@ -2,11 +2,11 @@
 
 use super::{bind_all, casts};
 use crate::bind::{Binder, Form, Operand};
-use crate::googlesql::conversions::{combined_type, construct, convert_all};
+use crate::googlesql::conversions::{combined_type, construct, convert, convert_all, cost};
 use crate::googlesql::{arrays, json};
-use engine::tree::Expr;
-use scalar::functions::operators::FIELD;
-use scalar::{Field, Type, Zone};
+use engine::tree::{Expr, ExprKind};
+use scalar::functions::operators::{FIELD, FLATTEN, REPLACE_FIELDS};
+use scalar::{Datum, Field, Type, Zone};
 use sqlparser::ast::{self, AccessExpr, StructField, Subscript};
 use tables::internal::Result;
 use tables::{Code, Error};
@@ -30,7 +30,7 @@ pub(super) fn array_of(elements: Vec<Operand>, zone: Option<&Zone>) -> Result<Op
 /// Binds `(a, b)`, whose fields have no names.
 pub(super) fn tuple(binder: &mut Binder<'_>, values: &[ast::Expr]) -> Result<Operand> {
     let values = bind_all(binder, values)?;
-    struct_of(values.into_iter().map(|value| (String::new(), value)).collect())
+    Ok(struct_of(values.into_iter().map(|value| (String::new(), value)).collect()))
 }
 
 /// Binds `STRUCT(1 AS a, b)` and `STRUCT<a INT64>(1)`.
@@ -57,17 +57,14 @@ pub(super) fn structure(
         };
         Ok((name.map(|name| name.value.clone()).unwrap_or_default(), binder.expr(value)?))
     };
-    struct_of(values.iter().enumerate().map(field).collect::<Result<_>>()?)
+    values.iter().enumerate().map(field).collect::<Result<_>>().map(struct_of)
 }
 
-fn struct_of(fields: Vec<(String, Operand)>) -> Result<Operand> {
-    if fields.is_empty() {
-        return Err(Error::unsupported("a STRUCT without fields is not supported"));
-    }
+fn struct_of(fields: Vec<(String, Operand)>) -> Operand {
     let field = |(name, part): (String, Operand)| (Field { name, of: part.expr.of.clone() }, part);
     let (fields, parts): (Vec<Field>, Vec<Operand>) = fields.into_iter().map(field).unzip();
     let values = parts.iter().map(|part| part.expr.clone()).collect();
-    Ok(Operand { expr: construct(values, Type::Struct(fields.into())), form: Form::Parts(parts) })
+    Operand { expr: construct(values, Type::Struct(fields.into())), form: Form::Parts(parts) }
 }
 
 /// Applies steps such as `.name` and `[OFFSET(1)]` to a value.
@@ -78,6 +75,10 @@ pub(crate) fn access(
 ) -> Result<Operand> {
     chain.iter().try_fold(of, |of, step| match step {
         AccessExpr::Dot(ast::Expr::Identifier(name)) => member(of, name),
+        // GoogleSQL would apply the position to each element.
+        AccessExpr::Subscript(_) if matches!(of.expr.kind, ExprKind::Call(own, _) if *own == FLATTEN) => {
+            Err(Error::unsupported(format!("`{step}` is not supported after a field of an array")))
+        }
         AccessExpr::Subscript(Subscript::Index { index })
             if of.expr.of == Type::Json || matches!(of.form, Form::Null) =>
         {
@@ -88,10 +89,18 @@ pub(crate) fn access(
     })
 }
 
-/// Returns the field of a STRUCT, or the member of a JSON document, that `name` selects.
+/// Returns the field of a STRUCT, or the member of a JSON document, that `name` selects. For an
+/// array of STRUCTs, returns the fields of all elements in one array.
 pub(crate) fn member(of: Operand, name: &ast::Ident) -> Result<Operand> {
     let fields = match (&of.expr.of, &of.form) {
         (Type::Struct(fields), _) => fields,
+        (Type::Array(element), _) if let Type::Struct(fields) = &**element => {
+            let index = position(fields, &name.value)?;
+            let own = &fields[index].of;
+            let result = own.element().unwrap_or(own).clone().array();
+            let index = Expr::literal(index as i64, Type::Int64);
+            return Ok(Expr::call(&FLATTEN, vec![of.expr, index], result).into());
+        }
         (Type::Json, _) | (_, Form::Null) => return json::member(of, &name.value),
         (Type::Bytes, _) => {
             let message = "fields of protocol buffer messages and of BYTES cannot be read in SQL";
@@ -116,6 +125,45 @@ pub(crate) fn member(of: Operand, name: &ast::Ident) -> Result<Operand> {
 /// The field of a STRUCT at a position. It has the type `of`.
 pub(crate) fn field(row: &Expr, index: usize, of: &Type) -> Expr {
     Expr::call(&FIELD, vec![row.clone(), Expr::literal(index as i64, Type::Int64)], of.clone())
+}
+
+/// Binds `REPLACE_FIELDS(whole, value AS a.b, …)`.
+pub(super) fn replaced(
+    binder: &mut Binder<'_>,
+    whole: &ast::Expr,
+    changes: &[&ast::Expr],
+) -> Result<Operand> {
+    let whole = binder.expr(whole)?.expr;
+    let result = whole.of.clone();
+    let mut arguments = vec![whole];
+    for change in changes {
+        let ast::Expr::Named { expr, name } = change else {
+            return Err(Error::syntax("REPLACE_FIELDS needs `value AS field`"));
+        };
+        let (path, of) = path_to(&result, &name.value)?;
+        let value = binder.expr(expr)?;
+        if cost(&value, of).is_none() {
+            let message = format!("the field `{name}` has the type {of}, not {}", value.expr.of);
+            return Err(Error::type_error(message));
+        }
+        arguments.push(Expr::literal(path, Type::Int64.array()));
+        arguments.push(convert(value, of, binder.zone())?);
+    }
+    Ok(Expr::call(&REPLACE_FIELDS, arguments, result).into())
+}
+
+/// Returns the positions of the fields in a path such as `a.b`, and the type of the last.
+fn path_to<'t>(mut of: &'t Type, path: &str) -> Result<(Vec<Datum>, &'t Type)> {
+    let mut positions = Vec::new();
+    for name in path.split('.') {
+        let Type::Struct(fields) = of else {
+            return Err(Error::type_error(format!("a value of type {of} has no fields")));
+        };
+        let index = position(fields, name.trim_matches('`'))?;
+        positions.push(Datum::Int64(index as i64));
+        of = &fields[index].of;
+    }
+    Ok((positions, of))
 }
 
 /// Finds a field by its name, ignoring case.

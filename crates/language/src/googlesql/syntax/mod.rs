@@ -8,12 +8,15 @@ mod constructors;
 mod literals;
 mod operators;
 mod patterns;
+mod quantifiers;
+mod variables;
 
 pub(crate) use casts::cast;
 pub(crate) use comparisons::compare;
 pub(crate) use constructors::{access, field, member};
 pub(crate) use literals::for_column;
 pub(super) use operators::SIGNATURES;
+pub(crate) use patterns::collated;
 
 use super::{signature, strings, time};
 use crate::bind::{Binder, Operand};
@@ -74,6 +77,17 @@ fn predicate(binder: &mut Binder<'_>, expr: &ast::Expr) -> Result<Expr> {
         E::InUnnest { expr, array_expr, negated } => {
             (comparisons::in_array(binder, expr, array_expr), *negated)
         }
+        E::AllOp { left, compare_op, right } => {
+            (quantifiers::compared(binder, left, compare_op, true, right), false)
+        }
+        E::AnyOp { left, compare_op, right, is_some: _ } if matches!(**right, E::Subquery(_)) => {
+            (quantifiers::compared(binder, left, compare_op, false, right), false)
+        }
+        E::Like { negated, any: false, expr, pattern, escape_char: None }
+            if let E::Prefixed { prefix, value } = &**pattern =>
+        {
+            (quantifiers::like(binder, expr, *negated, prefix.value == "ALL", value), false)
+        }
         E::AnyOp { left, compare_op, right, is_some: _ } => {
             (comparisons::any(binder, left, compare_op, right), false)
         }
@@ -96,11 +110,9 @@ fn predicate(binder: &mut Binder<'_>, expr: &ast::Expr) -> Result<Expr> {
 fn refusal(expr: &ast::Expr) -> Error {
     use ast::Expr as E;
     match expr {
-        E::Like { any: true, .. } | E::ILike { any: true, .. } => {
-            Error::unsupported("LIKE ANY is not supported")
-                .with_hint("write one LIKE for each pattern, and join them with OR")
-        }
-        E::Collate { .. } => Error::unsupported("COLLATE is not supported"),
+        E::ILike { any: true, .. } => Error::unsupported("ILIKE ANY is not supported"),
+        E::Collate { .. } => Error::syntax("COLLATE must follow a key of ORDER BY"),
+        E::Lambda(_) => operators::arrow(),
         E::GroupingSets(_) | E::Cube(_) | E::Rollup(_) => Error::unsupported(
             "ROLLUP, CUBE and GROUPING SETS are not supported",
         )
@@ -143,13 +155,13 @@ fn bind_all<'e>(
 fn sharing(
     binder: &mut Binder<'_>,
     value: Expr,
-    build: impl FnOnce(&Expr) -> Result<Expr>,
+    build: impl FnOnce(&mut Binder<'_>, &Expr) -> Result<Expr>,
 ) -> Result<Expr> {
     if is_plain(&value) {
-        return build(&value);
+        return build(binder, &value);
     }
     let column = binder.new_column("value");
-    let body = build(&Expr::column(column, value.of.clone()))?;
+    let body = build(binder, &Expr::column(column, value.of.clone()))?;
     let of = body.of.clone();
     Ok(Expr { kind: ExprKind::Let(column, Box::new([value, body])), of })
 }

@@ -117,8 +117,7 @@ pub(super) fn binary(
     } else if *operator == BinaryOperator::Spaceship {
         comparisons::same(binder, left, right)
     } else if *operator == BinaryOperator::Arrow {
-        // The parser reads the arrow of `e -> e + 1` as an operator.
-        Err(lambda())
+        Err(arrow())
     } else {
         let both = [binder.expr(left)?, binder.expr(right)?];
         apply(binder, operator, both)
@@ -126,10 +125,11 @@ pub(super) fn binary(
     bound.map(Operand::from)
 }
 
-/// The error for a lambda.
-fn lambda() -> Error {
-    Error::unsupported("lambdas and the operator -> are not supported")
-        .with_hint("write ARRAY(SELECT … FROM UNNEST(array) AS e WHERE …), or doc.name for JSON")
+/// The error for `->` outside a call that takes a lambda.
+pub(super) fn arrow() -> Error {
+    Error::unsupported("the operator -> is not supported").with_hint(
+        "write doc.name for JSON; only ARRAY_FILTER, ARRAY_INCLUDES and ARRAY_TRANSFORM take a lambda",
+    )
 }
 
 fn apply(binder: &Binder<'_>, operator: &BinaryOperator, mut both: [Operand; 2]) -> Result<Expr> {

@@ -1,4 +1,4 @@
-//! `LIKE`, and the other operators that match patterns.
+//! `LIKE`, and the other operators that match patterns, and `COLLATE`.
 
 use super::casts;
 use super::comparisons::{column_among, comparable};
@@ -7,6 +7,7 @@ use crate::googlesql::signature::{self, misuse};
 use engine::tree::Expr;
 use scalar::Type;
 use scalar::functions::operators::{ILIKE, LIKE};
+use scalar::functions::strings::COLLATE;
 use sqlparser::ast::{self, BinaryOperator, Value as Literal};
 use tables::Error;
 use tables::internal::Result;
@@ -51,8 +52,18 @@ pub(super) fn bind(
             .with_hint("write a backslash before % and _"));
     }
     let both = [binder.expr(value)?, binder.expr(pattern)?];
-    if kind == Kind::Like && escape.is_none() && both.iter().any(|of| of.expr.of == Type::Bytes) {
-        let both = comparable(binder, both, column_among([value, pattern]))?;
+    test(binder, kind, both, column_among([value, pattern]))
+}
+
+/// Builds the test of a value against a pattern. An error names `column`.
+pub(super) fn test(
+    binder: &Binder<'_>,
+    kind: Kind,
+    both: [Operand; 2],
+    column: Option<&str>,
+) -> Result<Expr> {
+    if kind == Kind::Like && both.iter().any(|of| of.expr.of == Type::Bytes) {
+        let both = comparable(binder, both, column)?;
         return Ok(Expr::call(&LIKE, both.into(), Type::Bool));
     }
     let is_text = |of: &Operand| {
@@ -74,4 +85,24 @@ pub(super) fn bind(
         }
     };
     Ok(Expr::call(function, texts.into_iter().map(|text| text.expr).collect(), Type::Bool))
+}
+
+/// Returns the sort key for `ORDER BY key COLLATE collation`.
+pub(crate) fn collated(
+    binder: &mut Binder<'_>,
+    key: Expr,
+    collation: &ast::ObjectName,
+) -> Result<Expr> {
+    let written = match collation.0.first().and_then(|part| part.as_ident()) {
+        Some(name) if name.quote_style == Some('\'') => {
+            Literal::SingleQuotedString(name.value.clone())
+        }
+        Some(name) if name.value.starts_with('@') => Literal::Placeholder(name.value.clone()),
+        _ => return Err(Error::syntax("COLLATE needs a string or a parameter")),
+    };
+    let name = binder.expr(&ast::Expr::value(written))?;
+    if key.of != Type::String || name.expr.of != Type::String && !matches!(name.form, Form::Null) {
+        return Err(misuse("COLLATE", &[key.into(), name]));
+    }
+    Ok(Expr::call(&COLLATE, vec![key, name.expr], Type::Bytes))
 }

@@ -10,9 +10,9 @@ use super::read;
 use crate::functions::out_of_range;
 use crate::{Call, Datum, Function, Type};
 use std::collections::BTreeMap;
-use tables::Error;
 use tables::internal::Result;
 use tables::json::{DEPTH_MAX, Json};
+use tables::{Code, Error};
 
 /// The maximum number of `null` elements that one call adds to arrays, to reach a position such as
 /// `$[1000]`.
@@ -191,7 +191,7 @@ fn pad(elements: &mut Vec<Json>, length: usize, padding: &mut usize) -> Result<(
 
 fn remove(json: &mut Json, path: &[Step]) -> Result<()> {
     let Some((last, parents)) = path.split_last() else {
-        return Err(Error::type_error("JSON_REMOVE does not accept the path '$'"));
+        return Err(Error::new(Code::InvalidValue, "JSON_REMOVE does not accept the path '$'"));
     };
     match (last, find(json, parents)) {
         (Step::Member(name), Some(Json::Object(members))) => {

@@ -4,9 +4,9 @@ use super::read;
 use crate::functions::{check_size, out_of_range};
 use crate::{Datum, Function};
 use std::collections::BTreeSet;
-use tables::Error;
 use tables::internal::Result;
 use tables::json::Json;
+use tables::{Code, Error};
 
 /// `JSON_KEYS(mode, json[, max_depth])`.
 pub static JSON_KEYS: Function = Function::new("JSON_KEYS", |_, of| keys(of)).taking_null();
@@ -44,7 +44,7 @@ fn keys(of: &[Datum]) -> Result<Datum> {
         "lax recursive" => usize::MAX,
         _ => {
             let error = format!("mode is 'strict', 'lax' or 'lax recursive', not '{mode}'");
-            return Err(Error::type_error(error));
+            return Err(Error::new(Code::InvalidValue, error));
         }
     };
     let mut search = Search { depth_max, arrays_max, found: BTreeSet::new(), bytes: 0 };

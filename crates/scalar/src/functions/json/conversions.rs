@@ -57,8 +57,9 @@ pub static STRING_ARRAY: Function = Function::new("STRING_ARRAY", array);
 
 fn strict(call: &Call<'_>, of: &[Datum]) -> Result<Datum> {
     let part = Part::of(text_of(&of[0])?);
+    let is_exact = of.get(1).map_or(Ok(false), is_exact)?;
     let value = exactly(part, call.result)?;
-    if of.get(1).is_some_and(|mode| *mode == Datum::from("exact")) && !expresses(&value, part)? {
+    if is_exact && !expresses(&value, part)? {
         return Err(refusal(part, &format!("of type {}", call.result)));
     }
     Ok(value)
@@ -76,7 +77,7 @@ fn array(call: &Call<'_>, of: &[Datum]) -> Result<Datum> {
     let convert = |element: Part<'_>| {
         let value = exactly(element, to)?;
         if is_exact && !expresses(&value, element)? {
-            return Err(Error::type_error(format!("{to} cannot express the number {}", element.0)));
+            return Err(Error::new(Code::InvalidValue, format!("{to} cannot express the number {}", element.0)));
         }
         Ok(value)
     };

@@ -10,7 +10,7 @@ pub use like::*;
 
 use super::{check_size, out_of_range, unchecked};
 use crate::order::{self, Comparison};
-use crate::{Datum, Function, Volatility};
+use crate::{Datum, Function, Type, Volatility};
 use std::cmp::Ordering;
 use tables::internal::Result;
 
@@ -27,6 +27,34 @@ pub static FIELD: Function = Function::new("FIELD", |_, of| {
     of[0].parts()?.get(of[1].int()? as usize).cloned().ok_or_else(unchecked)
 })
 .infallible();
+
+/// `array.field`: the field of each STRUCT in an array. A field that is an array gives its elements.
+/// The second argument is the position of the field.
+pub static FLATTEN: Function = Function::new("FLATTEN", |call, of| {
+    let index = of[1].int()? as usize;
+    let Some(Type::Struct(fields)) = call.arguments[0].element() else { return Err(unchecked()) };
+    let has_arrays = fields[index].of.element().is_some();
+    let mut all = Vec::new();
+    for element in of[0].parts()? {
+        let field = if element.is_null() { element } else { &element.parts()?[index] };
+        match field {
+            Datum::Array(elements) => all.extend_from_slice(elements),
+            _ if has_arrays => {}
+            _ => all.push(field.clone()),
+        }
+    }
+    Ok(all.into())
+})
+.infallible();
+
+/// `REPLACE_FIELDS(whole, path, value, …)`. A path is an array with the positions of fields.
+pub static REPLACE_FIELDS: Function = Function::new("REPLACE_FIELDS", |_, of| {
+    if of[0].is_null() {
+        return Ok(Datum::Null);
+    }
+    of[1..].chunks(2).try_fold(of[0].clone(), |whole, pair| replaced(&whole, pair[0].parts()?, &pair[1]))
+})
+.taking_null();
 
 /// `a || b`, for STRING and BYTES.
 pub static CONCATENATE: Function = Function::new("||", |_, of| {
@@ -79,6 +107,17 @@ pub static LEAST: Function =
 /// `ERROR`. It counts as volatile, so that it runs only for the rows that reach it.
 pub static ERROR: Function = Function::new("ERROR", |_, of| Err(out_of_range(of[0].text()?)))
     .with_volatility(Volatility::Volatile);
+
+fn replaced(whole: &Datum, path: &[Datum], value: &Datum) -> Result<Datum> {
+    let [first, rest @ ..] = path else { return Ok(value.clone()) };
+    if whole.is_null() {
+        return Err(out_of_range("REPLACE_FIELDS cannot change a field of a NULL STRUCT"));
+    }
+    let mut fields = whole.parts()?.to_vec();
+    let field = fields.get_mut(first.int()? as usize).ok_or_else(unchecked)?;
+    *field = replaced(field, rest, value)?;
+    Ok(Datum::Struct(fields.into()))
+}
 
 fn comparison(symbol: &Datum) -> Result<Comparison> {
     use Comparison as C;

@@ -41,7 +41,9 @@ pub static TRANSLATE: Function = Function::new("TRANSLATE", |_, of| {
     let mut to = of[2].text()?.chars();
     let mut replacements = BTreeMap::new();
     for from in of[1].text()?.chars() {
-        replacements.entry(from).or_insert(to.next());
+        if replacements.insert(from, to.next()).is_some() {
+            return Err(out_of_range(format!("TRANSLATE has two replacements for '{from}'")));
+        }
     }
     let replaced = |char| replacements.get(&char).copied().unwrap_or(Some(char));
     Ok(of[0].text()?.chars().filter_map(replaced).collect::<String>().into())
@@ -52,9 +54,10 @@ pub static SOUNDEX: Function =
     Function::new("SOUNDEX", |_, of| Ok(soundex(of[0].text()?).into())).infallible();
 
 /// `ASCII`: the code point of the first character, or 0 for an empty string.
-pub static ASCII: Function =
-    Function::new("ASCII", |_, of| Ok(code_point(of[0].text()?.chars().next().unwrap_or('\0'))))
-        .infallible();
+pub static ASCII: Function = Function::new("ASCII", |_, of| match of[0].text()?.chars().next().unwrap_or('\0') {
+    first if first.is_ascii() => Ok(code_point(first)),
+    first => Err(out_of_range(format!("'{first}' is not a character of ASCII")).with_hint("use TO_CODE_POINTS")),
+});
 
 /// `CHR`.
 pub static CHR: Function =

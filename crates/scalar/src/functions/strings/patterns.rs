@@ -6,7 +6,6 @@ use crate::functions::out_of_range;
 use crate::{Call, Datum, Function};
 use regex::bytes::{Captures, Regex};
 use std::rc::Rc;
-use tables::Error;
 use tables::internal::Result;
 
 /// `REGEXP_CONTAINS(value, pattern)`.
@@ -61,11 +60,14 @@ fn located(_: &Call<'_>, of: &[Datum]) -> Result<Datum> {
         flags => format!("(?{flags}){}", of[1].text()?),
     };
     let regex = regexes::compiled(pattern.as_bytes(), Syntax::Unicode)
-        .map_err(|reason| Error::type_error(invalid(&reason)))?;
+        .map_err(|reason| out_of_range(invalid(&reason)))?;
+    if of.len() <= 4 && regex.captures_len() > 2 {
+        return Err(out_of_range("the pattern of REGEXP_INSTR has more than one group"));
+    }
     let position = number(2, 1)?;
     let occurrence = number(3, 1)?;
     if position < 1 || occurrence < 1 {
-        return Err(Error::type_error("REGEXP_INSTR counts positions and matches from 1"));
+        return Err(out_of_range("REGEXP_INSTR counts positions and matches from 1"));
     }
     let before = (position - 1) as usize;
     // The search does not see the text before the position, so `^` matches there.

@@ -1,0 +1,157 @@
+//! Expressions that name values. `WITH(…)` becomes a `Let` for each variable, and a call with a
+//! lambda becomes a subquery over the elements of its array (B6).
+
+use super::sharing;
+use crate::bind::{Binder, Form, Operand};
+use crate::googlesql::conversions::convert;
+use crate::googlesql::signature::misuse;
+use crate::parse::variables::variable;
+use engine::tree::{Col, Expr, ExprKind, Rel, SortKey, SubqueryKind};
+use scalar::{Datum, Type};
+use sqlparser::ast::{self, Ident};
+use tables::internal::Result;
+use tables::{Code, Error};
+
+/// Binds a call, or returns `None` if it names no values. `name` is in upper case.
+pub(super) fn call(
+    binder: &mut Binder<'_>,
+    name: &str,
+    arguments: &[&ast::Expr],
+) -> Result<Option<Operand>> {
+    let bound = match (name, arguments) {
+        ("WITH", [variables @ .., result]) => {
+            let variables: Option<Vec<_>> = variables.iter().map(|of| variable(of)).collect();
+            let Some(variables) = variables else { return Ok(None) };
+            check_names(variables.iter().map(|(name, _)| *name))?;
+            with(binder, &variables, result)?
+        }
+        ("ARRAY_FILTER" | "ARRAY_INCLUDES" | "ARRAY_TRANSFORM", [array, ast::Expr::Lambda(of)]) => {
+            applied(binder, name, array, of)?
+        }
+        ("ARRAY_FILTER" | "ARRAY_TRANSFORM", _) => {
+            return Err(Error::type_error(format!("{name} needs an array and a lambda"))
+                .with_hint(format!("write {name}(array, e -> …)")));
+        }
+        _ => return Ok(None),
+    };
+    Ok(Some(bound.into()))
+}
+
+fn check_names<'n>(names: impl Iterator<Item = &'n Ident>) -> Result<()> {
+    let mut names: Vec<String> = names.map(|name| name.value.to_lowercase()).collect();
+    names.sort();
+    match names.windows(2).find(|pair| pair[0] == pair[1]) {
+        Some(pair) => Err(Error::syntax(format!("two variables have the name `{}`", pair[0]))),
+        None => Ok(()),
+    }
+}
+
+fn with(
+    binder: &mut Binder<'_>,
+    variables: &[(&Ident, &ast::Expr)],
+    result: &ast::Expr,
+) -> Result<Expr> {
+    let [(name, value), later @ ..] = variables else { return Ok(binder.expr(result)?.expr) };
+    let Operand { expr, form } = binder.expr(value)?;
+    // Earlier releases let a variable adapt to its context as its literal does.
+    let form = match (&expr.kind, form) {
+        (ExprKind::Literal(Datum::Float64(_)), _) => Form::Fixed,
+        (ExprKind::Literal(_) | ExprKind::Parameter(_), form) => form,
+        _ => Form::Fixed,
+    };
+    sharing(binder, expr, |binder, value| {
+        let value = Operand { expr: value.clone(), form };
+        binder.with_name(&name.value, value, |binder| with(binder, later, result))
+    })
+}
+
+/// Binds a call with a lambda. Its result is NULL if the array is.
+fn applied(
+    binder: &mut Binder<'_>,
+    name: &str,
+    array: &ast::Expr,
+    lambda: &ast::LambdaFunction,
+) -> Result<Expr> {
+    let array = binder.expr(array)?;
+    let Some(element) = array.element() else { return Err(misuse(name, &[array])) };
+    let array = convert(array, &element.expr.of.array(), binder.zone())?;
+    sharing(binder, array, |binder, array| {
+        let elements = Elements::of(binder, array.clone());
+        let body = elements.bind(binder, lambda)?;
+        let value = match name {
+            "ARRAY_TRANSFORM" if body.expr.of.element().is_some() => {
+                return Err(Error::new(Code::NotAllowed, "arrays of arrays are not supported"));
+            }
+            "ARRAY_TRANSFORM" => elements.mapped(binder, body.expr),
+            _ if body.expr.of != Type::Bool && !matches!(body.form, Form::Null) => {
+                let message = format!("the lambda of {name} needs a BOOL, not {}", body.expr.of);
+                return Err(Error::type_error(message));
+            }
+            "ARRAY_FILTER" => elements.filtered(convert(body, &Type::Bool, None)?),
+            _ => {
+                let found = elements.rel().filter(convert(body, &Type::Bool, None)?.conjuncts());
+                Expr::subquery(SubqueryKind::Exists, found, Type::Bool)
+            }
+        };
+        let of = value.of.clone();
+        let arms = vec![array.clone().is_null(), Expr::literal(Datum::Null, of.clone()), value];
+        Ok(Expr { kind: ExprKind::Case(arms), of })
+    })
+}
+
+/// The elements of an array, as the rows of a subquery.
+pub(super) struct Elements {
+    array: Expr,
+    element: Col,
+    offset: Col,
+}
+
+impl Elements {
+    pub fn of(binder: &mut Binder<'_>, array: Expr) -> Elements {
+        Elements { array, element: binder.new_column("element"), offset: binder.new_column("offset") }
+    }
+
+    /// The current element.
+    pub fn element(&self) -> Expr {
+        Expr::column(self.element, self.array.of.element().unwrap_or(&self.array.of).clone())
+    }
+
+    /// The array with the value of an expression for each element.
+    pub fn mapped(&self, binder: &mut Binder<'_>, value: Expr) -> Expr {
+        let column = binder.new_column("value");
+        let of = value.of.clone().array();
+        Expr::subquery(SubqueryKind::Array(column), self.rel().map(vec![(column, value)]), of)
+    }
+
+    /// The array with the elements that meet a condition.
+    fn filtered(&self, condition: Expr) -> Expr {
+        // The planner may turn a subquery in the condition into a join, which loses the order.
+        let needs_sort = condition.has_subquery();
+        let mut rel = self.rel().filter(vec![condition]);
+        if needs_sort {
+            let keys = vec![SortKey::new(self.offset, false)];
+            rel = Rel::Order { input: Box::new(rel), keys, offset: None, limit: None };
+        }
+        Expr::subquery(SubqueryKind::Array(self.element), rel, self.array.of.clone())
+    }
+
+    fn rel(&self) -> Rel {
+        Rel::Unnest { array: self.array.clone(), element: self.element, offset: self.offset }
+    }
+
+    /// Binds the body of `e -> …` or `(e, offset) -> …`.
+    fn bind(&self, binder: &mut Binder<'_>, lambda: &ast::LambdaFunction) -> Result<Operand> {
+        let ast::LambdaFunction { params, body, syntax } = lambda;
+        let is_plain = *syntax == ast::LambdaSyntax::Arrow
+            && params.iter().all(|parameter| parameter.data_type.is_none());
+        let ([element] | [element, _], true) = (&params[..], is_plain) else {
+            return Err(Error::type_error("a lambda has the form e -> … or (e, offset) -> …"));
+        };
+        check_names(params.iter().map(|parameter| &parameter.name))?;
+        let offset = Expr::column(self.offset, Type::Int64).into();
+        binder.with_name(&element.name.value, self.element().into(), |binder| match params.get(1) {
+            Some(own) => binder.with_name(&own.name.value, offset, |binder| binder.expr(body)),
+            None => binder.expr(body),
+        })
+    }
+}

@@ -1,0 +1,118 @@
+//! Expressions that `sqlparser` cannot parse. Each becomes a tree that prints as it was written, so
+//! that a schema can store it.
+//!
+//! | written | tree |
+//! |---|---|
+//! | `STRUCT()` | a STRUCT without values |
+//! | `REPLACE_FIELDS(s, 1 AS a.b)` | a call whose second argument has the name `a.b` |
+//! | `x LIKE ALL ('a%', '%z')` | `LIKE` with a pattern that has the prefix `ALL` |
+//! | `x || y COLLATE @name` | a `COLLATE` that binds less tightly than all operators |
+
+use super::variables;
+use sqlparser::ast::{
+    Expr, Function, FunctionArg, FunctionArgExpr, FunctionArgumentList, FunctionArguments, Ident,
+    ObjectName,
+};
+use sqlparser::dialect::{BigQueryDialect, Dialect, Precedence};
+use sqlparser::keywords::Keyword;
+use sqlparser::parser::{Parser, ParserError};
+use sqlparser::tokenizer::Token;
+
+type Parsed = Result<Expr, ParserError>;
+
+/// Parses an operand, if it has one of these forms.
+pub(super) fn operand(parser: &mut Parser<'_>) -> Option<Parsed> {
+    if is_next(parser, "WITH") {
+        return Some(variables::expression(parser));
+    }
+    if is_next(parser, "REPLACE_FIELDS") && parser.peek_nth_token_ref(1).token == Token::LParen {
+        return Some(replacement(parser));
+    }
+    if parser.peek_keyword(Keyword::STRUCT)
+        && parser.peek_nth_token_ref(2).token == Token::RParen
+        && parser.parse_keyword_with_tokens(Keyword::STRUCT, &[Token::LParen, Token::RParen])
+    {
+        return Some(Ok(Expr::Struct { values: Vec::new(), fields: Vec::new() }));
+    }
+    None
+}
+
+/// Parses an operator and its right side, if they have one of these forms.
+pub(super) fn operator(parser: &mut Parser<'_>, left: &Expr) -> Option<Parsed> {
+    use Keyword::{ALL, ANY, LIKE, NOT, SOME};
+    if is_next(parser, "COLLATE") {
+        return Some(collation(parser, left));
+    }
+    let negated = parser.peek_keyword(NOT);
+    let quantifier = [ALL, ANY, SOME].into_iter().find(|quantifier| {
+        parser.parse_keywords(&[NOT, LIKE, *quantifier][usize::from(!negated)..])
+    })?;
+    let patterns = parser.parse_subexpr(BigQueryDialect.prec_value(Precedence::Like));
+    Some(patterns.map(|patterns| Expr::Like {
+        negated,
+        any: false,
+        expr: Box::new(left.clone()),
+        pattern: Box::new(prefixed(Ident::new(format!("{quantifier:?}")), patterns)),
+        escape_char: None,
+    }))
+}
+
+/// Whether the next token is this word, and not marked as a keyword.
+pub(super) fn is_next(parser: &Parser<'_>, name: &str) -> bool {
+    matches!(&parser.peek_token_ref().token, Token::Word(word)
+        if word.keyword == Keyword::NoKeyword
+            && word.quote_style.is_none()
+            && word.value.eq_ignore_ascii_case(name))
+}
+
+fn replacement(parser: &mut Parser<'_>) -> Parsed {
+    parser.next_token();
+    parser.next_token();
+    let mut arguments = vec![parser.parse_expr()?];
+    while parser.consume_token(&Token::Comma) {
+        let expr = Box::new(parser.parse_expr()?);
+        parser.expect_keyword(Keyword::AS)?;
+        let name = Ident::new(parser.parse_object_name(false)?.to_string());
+        arguments.push(Expr::Named { expr, name });
+    }
+    parser.expect_token(&Token::RParen)?;
+    Ok(call("REPLACE_FIELDS", arguments))
+}
+
+/// The name of a collation has quotes, and that of a parameter has none.
+fn collation(parser: &mut Parser<'_>, key: &Expr) -> Parsed {
+    parser.next_token();
+    let next = parser.next_token();
+    let name = match &next.token {
+        Token::SingleQuotedString(name) if !name.contains('\\') => Ident::with_quote('\'', name),
+        Token::Placeholder(name) => Ident::new(name),
+        _ => return parser.expected("the name of a collation", next),
+    };
+    Ok(Expr::Collate { expr: Box::new(key.clone()), collation: vec![name].into() })
+}
+
+pub(super) fn prefixed(prefix: Ident, value: Expr) -> Expr {
+    Expr::Prefixed { prefix, value: Box::new(value) }
+}
+
+/// Builds a call without clauses.
+pub(super) fn call(name: &str, arguments: Vec<Expr>) -> Expr {
+    let args = arguments.into_iter().map(|of| FunctionArg::Unnamed(FunctionArgExpr::Expr(of)));
+    let list =
+        FunctionArgumentList { duplicate_treatment: None, args: args.collect(), clauses: Vec::new() };
+    call_with(name, FunctionArguments::List(list))
+}
+
+/// As [`call`], for any form of arguments.
+pub(crate) fn call_with(name: &str, args: FunctionArguments) -> Expr {
+    Expr::Function(Function {
+        name: ObjectName::from(vec![Ident::new(name)]),
+        uses_odbc_syntax: false,
+        parameters: FunctionArguments::None,
+        args,
+        filter: None,
+        null_treatment: None,
+        over: None,
+        within_group: Vec::new(),
+    })
+}
