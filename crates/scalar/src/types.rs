@@ -78,11 +78,32 @@ impl Type {
             tables::Type::Struct => {
                 let field = |field: &tables::Field| Field {
                     name: field.name.clone(),
-                    of: Type::of_stored(&field.data_type, &field.fields),
+                    of: Type::of_field(field),
                 };
                 Type::Struct(fields.iter().map(field).collect())
             }
         }
+    }
+
+    /// The inverse of [`described`](Self::described).
+    pub fn of_field(field: &tables::Field) -> Type {
+        match Type::of_stored(&field.data_type, &field.fields) {
+            Type::String if field.has_intervals() => Type::Interval,
+            Type::Array(_) if field.has_intervals() => Type::Interval.array(),
+            of => of,
+        }
+    }
+
+    /// Whether the type has more than `count` parts. STRUCTs of STRUCTs can have very many.
+    pub fn has_more_parts_than(&self, count: usize) -> bool {
+        let mut open = vec![self];
+        for _ in 0..count {
+            let Some(part) = open.pop() else { break };
+            if let Type::Struct(fields) = part.element().unwrap_or(part) {
+                open.extend(fields.iter().map(|field| &field.of));
+            }
+        }
+        !open.is_empty()
     }
 
     /// The type that a result reports. What a result cannot hold is reported as its text.
@@ -111,6 +132,7 @@ impl Type {
         let described = tables::Field::new(name, self.stored());
         match self.element().unwrap_or(self) {
             Type::Struct(fields) => tables::Field { fields: describe(fields), ..described },
+            Type::Interval => described.of_intervals(),
             _ => described,
         }
     }

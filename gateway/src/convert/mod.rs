@@ -6,6 +6,7 @@
 //! | FLOAT64, FLOAT32 | number, or `NaN`, `Infinity`, `-Infinity` as text |
 //! | BYTES, PROTO | base64 |
 //! | TIMESTAMP | text in UTC with as many digits as needed |
+//! | INTERVAL | text as in ISO 8601 |
 //! | JSON | the text of the document |
 //! | ARRAY | list |
 //! | STRUCT | list with the value of each field |
@@ -35,6 +36,7 @@ pub(crate) fn type_message(of: &Field) -> Type {
         sql::Type::Bool => TypeCode::Bool,
         sql::Type::Int64 => TypeCode::Int64,
         sql::Type::Float64 => TypeCode::Float64,
+        sql::Type::String(_) if of.has_intervals() => TypeCode::Interval,
         sql::Type::String(_) => TypeCode::String,
         sql::Type::Bytes(_) => TypeCode::Bytes,
         sql::Type::Date => TypeCode::Date,
@@ -60,7 +62,7 @@ pub(crate) fn type_message(of: &Field) -> Type {
             };
         }
     };
-    let proto_type_fqn = of.proto.clone().unwrap_or_default();
+    let proto_type_fqn = of.proto.clone().filter(|_| !of.has_intervals()).unwrap_or_default();
     Type { code: code as i32, proto_type_fqn, ..Type::default() }
 }
 
@@ -73,8 +75,7 @@ pub(crate) fn struct_message(fields: &[Field]) -> StructType {
 /// Parses a type. Returns `None` if the client did not declare one.
 ///
 /// # Errors
-/// `UNIMPLEMENTED` if Meridian does not support the type. `INVALID_ARGUMENT` if Cloud Spanner has
-/// no such type, or if it is an array of arrays.
+/// `INVALID_ARGUMENT` if Cloud Spanner has no such type, or if it is an array of arrays.
 pub(crate) fn read_type(message: &Type) -> Result<Option<sql::Type>, Status> {
     Ok(Some(match TypeCode::try_from(message.code) {
         Ok(TypeCode::Unspecified) => return Ok(None),
@@ -84,7 +85,7 @@ pub(crate) fn read_type(message: &Type) -> Result<Option<sql::Type>, Status> {
         Ok(TypeCode::Float32) => sql::Type::Float32,
         Ok(TypeCode::Timestamp) => sql::Type::Timestamp,
         Ok(TypeCode::Date) => sql::Type::Date,
-        Ok(TypeCode::String) => sql::Type::String(None),
+        Ok(TypeCode::String | TypeCode::Interval) => sql::Type::String(None),
         Ok(TypeCode::Bytes | TypeCode::Proto) => sql::Type::Bytes(None),
         Ok(TypeCode::Numeric) => sql::Type::Numeric,
         Ok(TypeCode::Json) => sql::Type::Json,
@@ -96,9 +97,6 @@ pub(crate) fn read_type(message: &Type) -> Result<Option<sql::Type>, Status> {
             sql::Type::Array(element.ok_or_else(|| failure::invalid("An array contains arrays"))?)
         }
         Ok(TypeCode::Struct) => sql::Type::Struct,
-        Ok(TypeCode::Interval) => {
-            return Err(Status::unimplemented("Parameters of type INTERVAL are not supported"));
-        }
         Err(_) => {
             return Err(failure::invalid(format!("Type code {} does not exist", message.code)));
         }
@@ -193,7 +191,7 @@ fn read_text(text: &str, of: &sql::Type) -> Option<Value> {
                 _ => Value::Float64(value),
             })
         }
-        // Clients may send nanoseconds. Meridian keeps microseconds, so drop the extra digits.
+        // Clients may send nanoseconds. A `Value` keeps microseconds, so drop the extra digits.
         sql::Type::Timestamp => {
             let text = match text.find('.') {
                 Some(dot) => {

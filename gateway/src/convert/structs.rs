@@ -2,7 +2,7 @@
 
 use crate::convert::failure;
 use crate::convert::{self, read_type};
-use googleapis_tonic_google_spanner_v1::google::spanner::v1::{StructType, Type};
+use googleapis_tonic_google_spanner_v1::google::spanner::v1::{StructType, Type, TypeCode};
 use prost_types::value::Kind;
 use prost_types::{ListValue, Value};
 use sql::{Element, Field, Params, Struct};
@@ -102,11 +102,46 @@ fn read_fields(of: &StructType) -> Result<Arc<[Field]>, Status> {
         let missing = || failure::invalid(format!("The field {} has no type", field.name));
         let declared = field.r#type.as_ref().ok_or_else(missing)?;
         let data_type = read_type(declared)?.ok_or_else(missing)?;
-        let fields = struct_type(&data_type, declared).map(read_fields).transpose()?;
-        let fields = fields.unwrap_or_else(|| Arc::new([]));
-        Ok(Field { name: field.name.clone(), data_type, fields, proto: None })
+        read_field(&field.name, data_type, declared)
     };
     of.fields.iter().map(field).collect()
+}
+
+/// Describes a field or a parameter. `own` is as for [`read`].
+fn read_field(name: &str, own: sql::Type, declared: &Type) -> Result<Field, Status> {
+    let fields = struct_type(&own, declared).map(read_fields).transpose()?;
+    let field = Field { fields: fields.unwrap_or_default(), ..Field::new(name, own) };
+    let element = declared.array_element_type.as_deref().unwrap_or(declared);
+    Ok(if element.code == TypeCode::Interval as i32 { field.of_intervals() } else { field })
+}
+
+/// Replaces each declared TIMESTAMP that has lost nanoseconds with its text.
+pub(crate) fn restore_nanos(
+    params: &mut Params,
+    values: Option<&prost_types::Struct>,
+    declared: &[Field],
+) {
+    for Field { name, .. } in declared {
+        let message = values.and_then(|values| values.fields.get(name));
+        if let (Some(value), Some(message)) = (params.get_mut(&name.to_lowercase()), message) {
+            restore(value, message);
+        }
+    }
+}
+
+fn restore(value: &mut sql::Value, message: &Value) {
+    let (parts, list) = match (&mut *value, &message.kind) {
+        (sql::Value::Array(elements), Some(Kind::ListValue(list))) => (elements, list),
+        (sql::Value::Struct(of), Some(Kind::ListValue(list))) => (&mut of.values, list),
+        (sql::Value::Timestamp(_), Some(Kind::StringValue(text)))
+            if sql::Value::try_parse(text, &sql::Type::Timestamp).is_err() =>
+        {
+            *value = text[..].into();
+            return;
+        }
+        _ => return,
+    };
+    parts.iter_mut().zip(&list.values).for_each(|(part, message)| restore(part, message));
 }
 
 /// Returns the declared parameters that have a complete type.
@@ -117,13 +152,9 @@ pub(crate) fn declared_types(declared: &BTreeMap<String, Type>) -> Result<Vec<Fi
     let mut types = Vec::new();
     for (name, declared) in declared {
         let Some(own) = read_type(declared)? else { continue };
-        let fields = struct_type(&own, declared).map(read_fields).transpose()?;
-        if fields.is_some() || !matches!(own, sql::Type::Struct | sql::Type::Array(Element::Struct))
-        {
-            types.push(Field {
-                fields: fields.unwrap_or_else(|| Arc::new([])),
-                ..Field::new(name, own)
-            });
+        let needs_fields = matches!(own, sql::Type::Struct | sql::Type::Array(Element::Struct));
+        if !needs_fields || struct_type(&own, declared).is_some() {
+            types.push(read_field(name, own, declared)?);
         }
     }
     Ok(types)

@@ -200,7 +200,10 @@ impl Statement {
             }
         }
         let protos = protos::selected(&parsed, declared);
-        let parsed = parsed.typed(&types, &params);
+        if parsed.takes_nanos() {
+            structs::restore_nanos(&mut params, values, &types);
+        }
+        let parsed = Arc::new(parsed.typed(&types, &params).exact());
         let mode = QueryMode::Normal;
         let change = Change::default();
         let tags = Tags::default();

@@ -153,6 +153,7 @@ impl Partitioned<'_> {
             reader: Reader::Snapshot(snapshot.snapshot.clone()),
             params: self.params,
             is_measured: false,
+            is_exact: false,
         };
         let mut keys = pages(program.start(occasion, Vec::new()).await?);
         let mut starts: BTreeSet<Key> = BTreeSet::from([range.start.clone()]);

@@ -215,6 +215,7 @@ impl Transaction {
             reader: self.reader(LockMode::Shared),
             params,
             is_measured: parsed.is_profiled,
+            is_exact: parsed.is_exact,
         };
         if let Some(result) = read_statement(occasion, parsed, &self.request_tag).await {
             return result;
@@ -408,6 +409,7 @@ impl ReadOnlyTransaction {
             reader: self.reader(),
             params,
             is_measured: parsed.is_profiled,
+            is_exact: parsed.is_exact,
         };
         match read_statement(occasion, parsed, &self.request_tag).await {
             Some(result) => result,

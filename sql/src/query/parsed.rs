@@ -36,6 +36,10 @@ pub struct Parsed {
     pub(crate) shows_schema: bool,
     /// Whether the result keeps its plan for profiling.
     pub(crate) is_profiled: bool,
+    /// Whether a query returns a TIMESTAMP with nanoseconds as its text, instead of dropping them.
+    pub(crate) is_exact: bool,
+    /// Whether the statement is a query that names no table.
+    is_constant: bool,
     hints: Arc<StatementHints>,
     declared: Arc<Declared>,
     settings: Settings,
@@ -81,12 +85,14 @@ impl Parsed {
     pub(crate) fn of(ast: Ast, text: Arc<str>) -> Parsed {
         Parsed {
             shows_schema: shows_schema(&ast),
+            is_constant: matches!(&ast, Ast::Query(query) if names_no_table(query)),
             hints: Arc::default(),
             declared: Arc::default(),
             settings: Settings::default(),
             tree: Arc::new(Box::new(ast)),
             text,
             is_profiled: false,
+            is_exact: false,
             within: None,
             programs: Arc::default(),
         }
@@ -169,11 +175,14 @@ impl Parsed {
     }
 
     /// Gives parameters their declared `types` where their values have none, as NULL does.
+    /// An INTERVAL is given as its text, and so is a TIMESTAMP with nanoseconds.
     pub fn typed(self: &Arc<Self>, types: &[Field], params: &Params) -> Arc<Parsed> {
-        if Parameters::all_show_types(params) {
+        let needed: Vec<Field> =
+            types.iter().filter(|of| Parameters::needs(params, of)).cloned().collect();
+        if needed.is_empty() {
             return self.clone();
         }
-        Arc::new(self.declaring(Declared { types: types.to_vec(), ..Declared::default() }))
+        Arc::new(self.declaring(Declared { types: needed, ..Declared::default() }))
     }
 
     /// Returns the same statement with other declarations. Both share their programs.
@@ -199,6 +208,17 @@ impl Parsed {
             }
         }
         found
+    }
+
+    /// Returns the same statement. As a query, it returns a TIMESTAMP with nanoseconds as its text.
+    pub fn exact(&self) -> Parsed {
+        Parsed { is_exact: true, programs: self.programs.clone(), ..self.uncached() }
+    }
+
+    /// Whether parameters keep their nanoseconds. Beside a table they lose them, as its columns do,
+    /// so that a time finds the row that it was written to.
+    pub fn takes_nanos(&self) -> bool {
+        self.is_constant
     }
 
     /// The text, as the user wrote it.
@@ -336,6 +356,10 @@ pub(crate) fn check_time_zone(ast: &Ast) -> Result<()> {
         Zone::find(&zone.text).map_err(|error| error.at(zone.position))?;
     }
     Ok(())
+}
+
+fn names_no_table(query: &ast::Query) -> bool {
+    ast::visit_relations(query, |_| std::ops::ControlFlow::Break(())).is_continue()
 }
 
 /// Whether a statement shows the schema, as `SHOW TABLES` and queries on system tables do.

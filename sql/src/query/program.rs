@@ -46,6 +46,8 @@ pub(crate) struct Occasion<'o> {
     pub(crate) reader: Reader,
     pub(crate) params: &'o Params,
     pub(crate) is_measured: bool,
+    /// See [`Inputs::is_exact`].
+    pub(crate) is_exact: bool,
 }
 
 impl Occasion<'_> {
@@ -77,12 +79,13 @@ impl Program {
         occasion: Occasion<'_>,
         given: Vec<Vec<Datum>>,
     ) -> Result<Arc<Run>> {
-        let Occasion { engine, catalog, params, is_measured, .. } = occasion;
+        let Occasion { engine, catalog, params, is_measured, is_exact, .. } = occasion;
         let mut system = Vec::new();
         if !self.system.is_empty() {
             system = Box::pin(system::load(&self.system, catalog, &engine.activity)).await?;
         }
-        let inputs = Inputs { given, system, is_measured, ..engine.ambient.inputs(params) };
+        let inputs =
+            Inputs { given, system, is_measured, is_exact, ..engine.ambient.inputs(params) };
         let host = Transactional::new(occasion, &self.plan);
         Ok(Run::new(self.plan.clone(), Box::new(host), inputs))
     }

@@ -66,7 +66,8 @@ pub(super) fn of_views(catalog: &Catalog) -> Vec<Row> {
         let Some(Ok(fields)) = object.view().map(describe) else { continue };
         for (field, index) in fields.iter().zip(1..) {
             let plain = Column::new(0, &field.name, field.data_type, false);
-            let column = Column { proto: field.proto.clone(), ..plain };
+            let proto = field.proto.clone().filter(|_| !field.has_intervals());
+            let column = Column { proto, ..plain };
             rows.push(row(in_schema(&object.name), index, &column, Some("COMMITTED"), None, None));
         }
     }

@@ -70,6 +70,8 @@ pub struct Inputs {
     pub seed: u128,
     /// Whether the run keeps [`Figures`].
     pub is_measured: bool,
+    /// Whether a TIMESTAMP with nanoseconds is returned as its text, instead of losing them.
+    pub is_exact: bool,
 }
 
 /// What one step of a plan has done, in all its runs together.
@@ -199,7 +201,8 @@ impl Run {
     }
 
     fn result(&self, row: &[Datum]) -> Row {
-        self.plan.outputs.iter().map(|(slot, of)| row[*slot].to_value(of)).collect()
+        let convert = if self.inputs.is_exact { Datum::to_exact_value } else { Datum::to_value };
+        self.plan.outputs.iter().map(|(slot, of)| convert(&row[*slot], of)).collect()
     }
 
     fn open<'r>(&'r self, node: &'r Node, outer: &'r Outer, start: Start) -> Batches<'r> {

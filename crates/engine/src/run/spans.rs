@@ -17,6 +17,7 @@ use crate::plant::{Fault, planted};
 use proto::keys::{Span, key_after, prefix_end};
 use proto::{Key, KeyRange};
 use scalar::functions::operators::like_prefix;
+use scalar::functions::time::conversions::has_nanos;
 use scalar::order::{Comparison, compare};
 use scalar::{Datum, Type};
 use std::cmp::Ordering;
@@ -94,7 +95,7 @@ pub(super) fn merged(mut spans: Vec<Span>) -> Vec<Span> {
 
 /// A column keeps no nanoseconds.
 fn equals_no_key(value: &Datum) -> bool {
-    value.is_null() || value.is_nan() || matches!(value, Datum::Timestamp(at) if at.nanos != 0)
+    value.is_null() || value.is_nan() || has_nanos(value)
 }
 
 fn stored(value: &Datum) -> Value {

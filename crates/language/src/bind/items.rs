@@ -55,7 +55,7 @@ impl Binder<'_> {
 
     fn item(&mut self, expr: &ast::Expr, name: Option<&Ident>) -> Result<Named> {
         let value = self.expr(expr)?;
-        if count_parts(&value.expr.of) > TYPE_PARTS_MAX {
+        if value.expr.of.has_more_parts_than(TYPE_PARTS_MAX) {
             let message = format!("a STRUCT has more than {TYPE_PARTS_MAX} fields at all depths");
             return Err(Error::new(Code::Limit, message));
         }
@@ -231,21 +231,6 @@ pub(super) fn fields_of(value: &Operand) -> Result<Vec<Named>> {
         ..Named::new("", name, syntax::field(&value.expr, index, of))
     };
     Ok(fields.iter().enumerate().map(item).collect())
-}
-
-/// Counts the parts of a type, but stops soon after [`TYPE_PARTS_MAX`].
-fn count_parts(of: &Type) -> usize {
-    let mut open = vec![of];
-    let mut count = 0;
-    while count <= TYPE_PARTS_MAX
-        && let Some(part) = open.pop()
-    {
-        count += 1;
-        if let Type::Struct(fields) = part.element().unwrap_or(part) {
-            open.extend(fields.iter().map(|field| &field.of));
-        }
-    }
-    count
 }
 
 /// The name that GoogleSQL gives to an expression without an alias: that of its column or field.

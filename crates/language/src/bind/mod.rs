@@ -260,7 +260,10 @@ impl<'b> Binder<'b> {
 
     fn finish(self, Relation { rel, outputs, .. }: Relation) -> Bound {
         let described = |output: &Output| ResultColumn {
-            field: Field { proto: output.proto.clone(), ..output.of.described(&output.name) },
+            field: match (output.of.described(&output.name), &output.proto) {
+                (field, None) => field,
+                (field, proto) => Field { proto: proto.clone(), ..field },
+            },
             is_named: output.is_named,
         };
         let columns = outputs.iter().map(described).collect();

@@ -3,6 +3,7 @@
 use super::{Form, Operand};
 use engine::tree::{Expr, ExprKind, Rel};
 use scalar::Type;
+use scalar::functions::casts::READ;
 use std::collections::BTreeMap;
 use tables::internal::Result;
 use tables::{Error, ErrorKind, Field, Value};
@@ -37,6 +38,8 @@ enum Shape {
     /// An array without other elements than NULL.
     EmptyArray,
     Typed(Type),
+    /// The value has a text for an INTERVAL, or for a TIMESTAMP with nanoseconds.
+    Textual(Type),
     /// The parts of the value contradict each other.
     Mixed,
 }
@@ -54,11 +57,12 @@ impl Parameters {
         Parameters(params.iter().map(shape).collect())
     }
 
-    /// Whether no value needs a declared type.
-    pub fn all_show_types(params: &Params) -> bool {
-        params.values().all(|value| match value {
-            Value::Array(elements) => !elements.iter().all(Value::is_null),
-            _ => !value.is_null(),
+    /// Whether a value does not show the type that was `declared` for it.
+    pub fn needs(params: &Params, declared: &Field) -> bool {
+        params.get(&declared.name.to_lowercase()).is_some_and(|value| match value {
+            Value::Null => true,
+            Value::Array(elements) if elements.iter().all(Value::is_null) => true,
+            _ => has_texts(value, &Type::of_field(declared)),
         })
     }
 
@@ -88,6 +92,10 @@ impl Parameters {
                 (of.clone(), Form::Text)
             }
             Shape::Typed(of) => (of.clone(), Form::Fixed),
+            Shape::Textual(of) => {
+                let text = Expr { kind: ExprKind::Parameter(index), of: of.clone() };
+                return Ok(Expr::call(&READ, vec![text], of.clone()).into());
+            }
             Shape::Mixed => {
                 return Err(Error::type_error(format!(
                     "the parts of parameter @{name} differ in type"
@@ -121,12 +129,15 @@ impl Shape {
     fn declared(name: &str, value: &Value, declared: &Declared) -> Shape {
         let of = || {
             let field = declared.types.iter().find(|field| super::is_same(&field.name, name))?;
-            let of = Type::of_stored(&field.data_type, &field.fields);
+            let of = Type::of_field(field);
             // A STRUCT without fields is one whose fields were not declared.
             let is_open =
                 matches!(of.element().unwrap_or(&of), Type::Struct(all) if all.is_empty());
             (!is_open).then_some(of)
         };
+        if let Some(of) = of().filter(|of| has_texts(value, of)) {
+            return Shape::Textual(of);
+        }
         match Shape::of(value) {
             Shape::Null(_) => of().map_or(Shape::Null(declared.other_nulls.clone()), Shape::Typed),
             Shape::EmptyArray => {
@@ -149,6 +160,18 @@ impl Shape {
             _ => return value.type_of().map_or(Shape::Mixed, |of| Shape::Typed((&of).into())),
         };
         if has_type(value, &of) { Shape::Typed(of) } else { Shape::Mixed }
+    }
+}
+
+/// Whether a value has a text in a place whose type a [`Value`] cannot hold exactly.
+fn has_texts(value: &Value, of: &Type) -> bool {
+    match (value, of) {
+        (Value::String(_), Type::Interval | Type::Timestamp) => true,
+        (Value::Array(elements), Type::Array(of)) => elements.iter().any(|own| has_texts(own, of)),
+        (Value::Struct(own), Type::Struct(fields)) => {
+            own.values.iter().zip(&**fields).any(|(value, field)| has_texts(value, &field.of))
+        }
+        _ => false,
     }
 }
 

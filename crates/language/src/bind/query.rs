@@ -4,6 +4,7 @@ use super::items::aliases;
 use super::scope::Level;
 use super::{Binder, Form, Operand, Relation, has_order, refusal, refuse_if};
 use crate::googlesql::conversions::convert;
+use crate::googlesql::syntax;
 use engine::tree::{Col, Expr, ExprKind, Rel, SortKey};
 use proto::request::LockMode;
 use scalar::{Datum, Type};
@@ -189,7 +190,10 @@ impl Binder<'_> {
             };
             let key = listed.map_or_else(|| self.expr(expr).map(|of| of.expr), Ok)?;
             has_order("ORDER BY", &key.of)?;
-            refuse_if(collation.is_some(), "COLLATE")?;
+            let key = match collation {
+                Some(collation) => syntax::collated(self, key, collation)?,
+                None => key,
+            };
             keys.push((key, options));
         }
         Ok(keys)

@@ -17,6 +17,8 @@ mod legacy;
 pub use aggregates::aggregate;
 pub use legacy::aggregates::within_group;
 
+pub use time::make_storable;
+
 use scalar::Function;
 use scalar::aggregates::Aggregate;
 use signature::Signature;

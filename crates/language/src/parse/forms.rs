@@ -98,8 +98,11 @@ pub(super) fn prefixed(prefix: Ident, value: Expr) -> Expr {
 /// Builds a call without clauses.
 pub(super) fn call(name: &str, arguments: Vec<Expr>) -> Expr {
     let args = arguments.into_iter().map(|of| FunctionArg::Unnamed(FunctionArgExpr::Expr(of)));
-    let list =
-        FunctionArgumentList { duplicate_treatment: None, args: args.collect(), clauses: Vec::new() };
+    let list = FunctionArgumentList {
+        duplicate_treatment: None,
+        args: args.collect(),
+        clauses: Vec::new(),
+    };
     call_with(name, FunctionArguments::List(list))
 }
 

@@ -5,7 +5,9 @@
 
 use super::expression::name_of;
 use super::forms;
-use sqlparser::ast::{Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments, Ident, Value as Literal};
+use sqlparser::ast::{
+    Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments, Ident, Value as Literal,
+};
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::Token;
@@ -32,7 +34,10 @@ pub(super) fn call(parser: &mut Parser<'_>) -> Result<Expr, ParserError> {
     parser.expect_keyword(Keyword::SEQUENCE)?;
     let name = Literal::SingleQuotedString(name_of(&parser.parse_object_name(false)?));
     parser.expect_token(&Token::RParen)?;
-    Ok(forms::call(function, vec![forms::prefixed(Ident::new("SEQUENCE"), Expr::Value(name.into()))]))
+    Ok(forms::call(
+        function,
+        vec![forms::prefixed(Ident::new("SEQUENCE"), Expr::Value(name.into()))],
+    ))
 }
 
 /// Returns the sequence name if `expr` is a `GET_NEXT_SEQUENCE_VALUE` call.

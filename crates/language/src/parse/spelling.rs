@@ -107,8 +107,9 @@ fn mark_names(tokens: &mut [TokenWithSpan]) {
         }
         let keyword = keyword_of(&tokens[index].token);
         if keyword != Keyword::NoKeyword
-            && (before.is_some_and(|at| stands_for_name(keyword, &tokens[at].token, &tokens[index + 1..]))
-                || keyword == Keyword::WITH && variables::follow(&tokens[index + 1..]))
+            && (before.is_some_and(|at| {
+                stands_for_name(keyword, &tokens[at].token, &tokens[index + 1..])
+            }) || keyword == Keyword::WITH && variables::follow(&tokens[index + 1..]))
             && let Token::Word(word) = &mut tokens[index].token
         {
             word.keyword = Keyword::NoKeyword;

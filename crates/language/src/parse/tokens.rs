@@ -41,7 +41,8 @@ fn joined(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
         if matches!(next.token, Text(_) | Bytes(_) | Token::Neq) {
             let end = kept.iter().rposition(|token| !is_blank(token)).map_or(0, |last| last + 1);
             let is_field = end > 1 && kept[end - 2].token == Token::Period;
-            let is_joined = match (kept[..end].last_mut().map(|last| &mut last.token), &next.token) {
+            let is_joined = match (kept[..end].last_mut().map(|last| &mut last.token), &next.token)
+            {
                 (Some(Text(start)), Text(more)) | (Some(Bytes(start)), Bytes(more)) => {
                     start.push_str(more);
                     true

@@ -46,7 +46,11 @@ impl<'s> Statement<'s> {
         };
         match &insert.source {
             InsertSource::Query(query) => {
-                let program = self.search(|of| bind::query(of, query))?;
+                let program = self.search(|of| {
+                    let mut bound = bind::query(of, query)?;
+                    language::googlesql::make_storable(&mut bound.tree);
+                    Ok(bound)
+                })?;
                 check_count(program.columns.len()).map(|()| program)
             }
             InsertSource::Values(rows) => {

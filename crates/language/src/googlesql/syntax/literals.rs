@@ -3,6 +3,7 @@
 use super::{casts, constructors};
 use crate::bind::{Binder, Form, Operand};
 use crate::googlesql::conversions::{self, convert};
+use crate::googlesql::time;
 use crate::parse::position;
 use engine::tree::{Expr, ExprKind};
 use scalar::functions::casts::{CAST, TRUTH, cast, is_possible};
@@ -87,7 +88,7 @@ pub(crate) fn for_column(binder: &mut Binder<'_>, expr: &ast::Expr, column: &Typ
         (Form::Null, _) | (Form::EmptyArray, Type::Array(_)) => {
             convert(operand, column, binder.zone())
         }
-        _ => Ok(operand.expr),
+        _ => Ok(time::storable(operand.expr)),
     }
 }
 

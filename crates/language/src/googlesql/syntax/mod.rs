@@ -157,9 +157,15 @@ fn sharing(
     value: Expr,
     build: impl FnOnce(&mut Binder<'_>, &Expr) -> Result<Expr>,
 ) -> Result<Expr> {
-    if is_plain(&value) {
-        return build(binder, &value);
-    }
+    if is_plain(&value) { build(binder, &value) } else { with_column(binder, value, build) }
+}
+
+/// Builds a `Let`.
+fn with_column(
+    binder: &mut Binder<'_>,
+    value: Expr,
+    build: impl FnOnce(&mut Binder<'_>, &Expr) -> Result<Expr>,
+) -> Result<Expr> {
     let column = binder.new_column("value");
     let body = build(binder, &Expr::column(column, value.of.clone()))?;
     let of = body.of.clone();

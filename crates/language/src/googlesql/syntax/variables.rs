@@ -1,8 +1,8 @@
 //! Expressions that name values. `WITH(…)` becomes a `Let` for each variable, and a call with a
 //! lambda becomes a subquery over the elements of its array (B6).
 
-use super::sharing;
-use crate::bind::{Binder, Form, Operand};
+use super::{sharing, with_column};
+use crate::bind::{Binder, Form, Operand, TYPE_PARTS_MAX};
 use crate::googlesql::conversions::convert;
 use crate::googlesql::signature::misuse;
 use crate::parse::variables::variable;
@@ -53,16 +53,20 @@ fn with(
 ) -> Result<Expr> {
     let [(name, value), later @ ..] = variables else { return Ok(binder.expr(result)?.expr) };
     let Operand { expr, form } = binder.expr(value)?;
-    // Earlier releases let a variable adapt to its context as its literal does.
-    let form = match (&expr.kind, form) {
-        (ExprKind::Literal(Datum::Float64(_)), _) => Form::Fixed,
-        (ExprKind::Literal(_) | ExprKind::Parameter(_), form) => form,
-        _ => Form::Fixed,
-    };
-    sharing(binder, expr, |binder, value| {
+    if expr.of.has_more_parts_than(TYPE_PARTS_MAX) {
+        return Err(Error::new(Code::Limit, format!("the type of `{name}` has too many fields")));
+    }
+    let rest = |binder: &mut Binder<'_>, value: &Expr, form| {
         let value = Operand { expr: value.clone(), form };
         binder.with_name(&name.value, value, |binder| with(binder, later, result))
-    })
+    };
+    match (&expr.kind, form) {
+        // Earlier releases let such a variable adapt to its context, as its literal does.
+        (ExprKind::Literal(Datum::Null | Datum::Int64(_) | Datum::String(_)), form)
+        | (ExprKind::Parameter(_), form)
+        | (ExprKind::Literal(_), form @ Form::EmptyArray) => rest(binder, &expr, form),
+        _ => with_column(binder, expr, |binder, value| rest(binder, value, Form::Fixed)),
+    }
 }
 
 /// Binds a call with a lambda. Its result is NULL if the array is.
@@ -108,7 +112,11 @@ pub(super) struct Elements {
 
 impl Elements {
     pub fn of(binder: &mut Binder<'_>, array: Expr) -> Elements {
-        Elements { array, element: binder.new_column("element"), offset: binder.new_column("offset") }
+        Elements {
+            array,
+            element: binder.new_column("element"),
+            offset: binder.new_column("offset"),
+        }
     }
 
     /// The current element.

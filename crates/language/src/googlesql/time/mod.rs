@@ -1,7 +1,11 @@
 //! The signatures and the syntax of dates, timestamps and intervals.
 
+mod columns;
 mod intervals;
 mod units;
+
+pub use columns::make_storable;
+pub(super) use columns::storable;
 
 use super::conversions::convert;
 use super::signature::Pattern::{Date, Int64, Interval, String, Timestamp};

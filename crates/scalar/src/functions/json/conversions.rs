@@ -77,7 +77,10 @@ fn array(call: &Call<'_>, of: &[Datum]) -> Result<Datum> {
     let convert = |element: Part<'_>| {
         let value = exactly(element, to)?;
         if is_exact && !expresses(&value, element)? {
-            return Err(Error::new(Code::InvalidValue, format!("{to} cannot express the number {}", element.0)));
+            return Err(Error::new(
+                Code::InvalidValue,
+                format!("{to} cannot express the number {}", element.0),
+            ));
         }
         Ok(value)
     };

@@ -52,7 +52,9 @@ pub static REPLACE_FIELDS: Function = Function::new("REPLACE_FIELDS", |_, of| {
     if of[0].is_null() {
         return Ok(Datum::Null);
     }
-    of[1..].chunks(2).try_fold(of[0].clone(), |whole, pair| replaced(&whole, pair[0].parts()?, &pair[1]))
+    of[1..]
+        .chunks(2)
+        .try_fold(of[0].clone(), |whole, pair| replaced(&whole, pair[0].parts()?, &pair[1]))
 })
 .taking_null();
 

@@ -54,10 +54,12 @@ pub static SOUNDEX: Function =
     Function::new("SOUNDEX", |_, of| Ok(soundex(of[0].text()?).into())).infallible();
 
 /// `ASCII`: the code point of the first character, or 0 for an empty string.
-pub static ASCII: Function = Function::new("ASCII", |_, of| match of[0].text()?.chars().next().unwrap_or('\0') {
-    first if first.is_ascii() => Ok(code_point(first)),
-    first => Err(out_of_range(format!("'{first}' is not a character of ASCII")).with_hint("use TO_CODE_POINTS")),
-});
+pub static ASCII: Function =
+    Function::new("ASCII", |_, of| match of[0].text()?.chars().next().unwrap_or('\0') {
+        first if first.is_ascii() => Ok(code_point(first)),
+        first => Err(out_of_range(format!("'{first}' is not a character of ASCII"))
+            .with_hint("use TO_CODE_POINTS")),
+    });
 
 /// `CHR`.
 pub static CHR: Function =

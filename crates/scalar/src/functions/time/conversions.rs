@@ -113,6 +113,25 @@ pub static TIMESTAMP_MILLIS: Function =
 pub static TIMESTAMP_MICROS: Function =
     Function::new("TIMESTAMP_MICROS", |_, of| from_units(&of[0], 1));
 
+/// Returns its argument, unless a column would drop nanoseconds of it.
+pub static STORABLE: Function = Function::new("STORABLE", |_, of| {
+    if !has_nanos(&of[0]) {
+        return Ok(of[0].clone());
+    }
+    let message = format!("a column cannot store the nanoseconds of {}", of[0]);
+    Err(Error::new(tables::Code::InvalidValue, message)
+        .with_hint("use TIMESTAMP_TRUNC(…, MICROSECOND)"))
+});
+
+/// Whether a value has a timestamp that is not a whole microsecond.
+pub fn has_nanos(value: &Datum) -> bool {
+    match value {
+        Datum::Timestamp(at) => at.nanos != 0,
+        Datum::Array(parts) | Datum::Struct(parts) => parts.iter().any(has_nanos),
+        _ => false,
+    }
+}
+
 /// Counts the units since 1970. A unit has `micros` microseconds.
 fn to_units(call: &Call<'_>, time: &Datum, micros: i64) -> Result<Datum> {
     // Only a pending commit timestamp is out of range, and no condition can see one.

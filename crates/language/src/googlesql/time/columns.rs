@@ -1,0 +1,47 @@
+//! Timestamps that a statement writes to columns, which keep only microseconds.
+//!
+//! Nanoseconds from arithmetic are dropped. Those from a literal or a `CAST` are refused, because
+//! two texts that differ would otherwise become one key.
+
+use engine::tree::{Col, Expr, ExprKind, Rel, Tree};
+use scalar::Type;
+use scalar::functions::casts::{CAST, READ};
+use scalar::functions::time::conversions::{STORABLE, has_nanos};
+
+/// Makes the value for a column fail if it has nanoseconds that may come from a text.
+pub(in crate::googlesql) fn storable(value: Expr) -> Expr {
+    if has_timestamps(&value.of) && value.any(&reads_nanos) { checked(value) } else { value }
+}
+
+/// Does the same for the columns of the query in `INSERT … SELECT`.
+pub fn make_storable(tree: &mut Tree) {
+    let mut is_needed = false;
+    tree.rel.each_expr(&mut |expr| is_needed |= expr.any(&reads_nanos));
+    let mut checks = Vec::new();
+    for (column, of) in tree.outputs.iter_mut().filter(|(_, of)| is_needed && has_timestamps(of)) {
+        let value = checked(Expr::column(*column, of.clone()));
+        *column = Col(tree.names.len() as u32);
+        tree.names.push("value".to_owned());
+        checks.push((*column, value));
+    }
+    tree.rel = std::mem::replace(&mut tree.rel, Rel::unit()).map(checks);
+}
+
+fn checked(value: Expr) -> Expr {
+    let of = value.of.clone();
+    Expr::call(&STORABLE, vec![value], of)
+}
+
+fn has_timestamps(of: &Type) -> bool {
+    *of.element().unwrap_or(of) == Type::Timestamp
+}
+
+fn reads_nanos(expr: &Expr) -> bool {
+    match &expr.kind {
+        ExprKind::Literal(value) => has_nanos(value),
+        ExprKind::Call(function, _) => {
+            [&CAST, &READ].contains(function) && has_timestamps(&expr.of)
+        }
+        _ => false,
+    }
+}
