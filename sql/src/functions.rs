@@ -168,6 +168,12 @@ pub static FUNCTIONS: &[Function] = &[
         .example("LEAST(3, 7, 5)", "3"),
     condition("NULLIF", "value, other", "the value, or NULL if both are equal")
         .example("NULLIF(5, 0)", "5"),
+    condition(
+        "REPLACE_FIELDS",
+        "struct, value AS field[, ...]",
+        "the STRUCT with other values in some fields",
+    )
+    .example("REPLACE_FIELDS(STRUCT(1 AS a), 2 AS a).a", "2"),
     number("ABS", "number", "the absolute value").example("ABS(-5)", "5"),
     number("ACOS", "number", "the arc cosine in radians").example("ROUND(ACOS(0), 4)", "1.5708"),
     number("ACOSH", "number", "the inverse hyperbolic cosine")
@@ -236,7 +242,7 @@ pub static FUNCTIONS: &[Function] = &[
     number("TANH", "number", "the hyperbolic tangent").example("ROUND(TANH(1), 4)", "0.7616"),
     number("TRUNC", "number[, digits]", "the number, rounded towards zero")
         .example("TRUNC(-2.85, 1)", "-2.8"),
-    text("ASCII", "text", "the code point of the first character, or 0 for an empty text")
+    text("ASCII", "text", "the ASCII code of the first character, or 0 for an empty text")
         .example("ASCII('abc')", "97"),
     text("BYTE_LENGTH", "value", "the number of bytes; texts are in UTF-8")
         .example("BYTE_LENGTH('né')", "3"),
@@ -359,6 +365,18 @@ pub static FUNCTIONS: &[Function] = &[
         "GENERATE_DATE_ARRAY('2024-01-01', '2024-03-01', INTERVAL 1 MONTH)",
         r#"["2024-01-01","2024-02-01","2024-03-01"]"#,
     ),
+    time("JUSTIFY_DAYS", "interval", "the interval with a month for each 30 days")
+        .example("JUSTIFY_DAYS(INTERVAL 45 DAY)", "P1M15D"),
+    time("JUSTIFY_HOURS", "interval", "the interval with a day for each 24 hours")
+        .example("JUSTIFY_HOURS(INTERVAL 30 HOUR)", "P1DT6H"),
+    time("JUSTIFY_INTERVAL", "interval", "the interval with whole months and days, and one sign")
+        .example("JUSTIFY_INTERVAL(INTERVAL 750 HOUR)", "P1M1DT6H"),
+    time(
+        "MAKE_INTERVAL",
+        "[year][, month][, day][, hour][, minute][, second]",
+        "an interval; the arguments also have these names",
+    )
+    .example("MAKE_INTERVAL(1, hour => 3)", "P1YT3H"),
     time("PARSE_DATE", "format, text", "the date in a text of this format")
         .example("PARSE_DATE('%d.%m.%Y', '29.02.2024')", "2024-02-29"),
     time("PARSE_TIMESTAMP", "format, text[, zone]", "the time in a text of this format")
@@ -454,10 +472,16 @@ pub static FUNCTIONS: &[Function] = &[
         .example("ARRAY(SELECT x * 2 FROM UNNEST([1, 2, 3]) AS x ORDER BY x)", "[2,4,6]"),
     array("ARRAY_CONCAT", "array[, ...]", "the joined arrays")
         .example("ARRAY_CONCAT([1, 2], [3])", "[1,2,3]"),
+    array("ARRAY_FILTER", "array, lambda", "the elements for which the lambda is true")
+        .example("ARRAY_FILTER([4, 5, 6], e -> e > 4)", "[5,6]"),
     array("ARRAY_FIRST", "array", "the first element; fails if there is none")
         .example("ARRAY_FIRST([4, 5, 6])", "4"),
-    array("ARRAY_INCLUDES", "array, value", "whether the array contains the value")
-        .example("ARRAY_INCLUDES([4, 5, 6], 5)", "true"),
+    array(
+        "ARRAY_INCLUDES",
+        "array, value",
+        "whether the array contains the value, or an element for which a lambda is true",
+    )
+    .example("ARRAY_INCLUDES([4, 5, 6], 5)", "true"),
     array("ARRAY_INCLUDES_ALL", "array, values", "whether the array contains all of the values")
         .example("ARRAY_INCLUDES_ALL([4, 5, 6], [5, 7])", "false"),
     array("ARRAY_INCLUDES_ANY", "array, values", "whether the array contains any of the values")
@@ -474,6 +498,8 @@ pub static FUNCTIONS: &[Function] = &[
         .example("ARRAY_REVERSE([4, 5, 6])", "[6,5,4]"),
     array("ARRAY_SLICE", "array, first, last", "the elements from one offset to another")
         .example("ARRAY_SLICE([4, 5, 6, 7], 1, 2)", "[5,6]"),
+    array("ARRAY_TRANSFORM", "array, lambda", "the value of the lambda for each element")
+        .example("ARRAY_TRANSFORM([4, 5, 6], (e, i) -> e * i)", "[0,5,12]"),
     array("ARRAY_TO_STRING", "array, separator[, null_text]", "the joined texts of an array")
         .example("ARRAY_TO_STRING(['a', NULL, 'c'], '-', '?')", "a-?-c"),
     array("COSINE_DISTANCE", "vector, vector", "1 minus the cosine of the angle between them")

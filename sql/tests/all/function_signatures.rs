@@ -88,6 +88,8 @@ fn call(function: &Function, list: &str, result: &str) -> String {
             (_, Some((_, constant))) if function.is_aggregate() => (*constant).to_owned(),
             (_, known) if known.is_some() || word.starts_with("ARRAY<") => column(word),
             ("unit", _) => "DAY".to_owned(),
+            ("INTERVAL", _) if !part.ends_with(' ') => "INTERVAL 1 DAY".to_owned(),
+            ("STRUCT", _) => "STRUCT(c_int64 AS field)".to_owned(),
             ("form", _) => "NFC".to_owned(),
             _ => word.to_owned(),
         };
@@ -130,10 +132,11 @@ async fn every_signature_of_the_reference_is_right() {
         for batch in expected.chunks(BATCH) {
             let items = batch.iter().enumerate().map(|(at, (call, _))| format!("{call} AS c{at}"));
             let sql = format!("SELECT {} FROM t", items.collect::<Vec<String>>().join(", "));
-            let columns = s.execute(&sql).await.expect(&sql).columns;
-            assert_eq!(columns.len(), batch.len());
-            for (found, (call, result)) in columns.iter().zip(batch) {
-                assert_eq!(kind_name(&found.data_type), *result, "{call}");
+            let found = s.execute(&sql).await.expect(&sql);
+            assert_eq!(found.columns.len(), batch.len());
+            for (index, (call, result)) in batch.iter().enumerate() {
+                let plain = kind_name(&found.columns[index].data_type);
+                assert_eq!(found.proto(index).unwrap_or(&plain), result, "{call}");
             }
         }
     }

@@ -11,6 +11,7 @@ mod protos;
 mod servers;
 #[path = "../support/mod.rs"]
 mod support;
+mod times;
 mod web_pages;
 
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::mutation::{Operation, Write as Rows};

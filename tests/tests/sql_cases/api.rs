@@ -272,7 +272,9 @@ fn decode(value: &prost_types::Value, of: &spanner::Type) -> Value {
         (TypeCode::Date, Kind::StringValue(text)) => parse(text, Type::Date),
         (TypeCode::Timestamp, Kind::StringValue(text)) => parse(text, Type::Timestamp),
         (TypeCode::Uuid, Kind::StringValue(text)) => parse(text, Type::Uuid),
-        (TypeCode::String, Kind::StringValue(text)) => Value::String(text.clone()),
+        (TypeCode::String | TypeCode::Interval, Kind::StringValue(text)) => {
+            Value::String(text.clone())
+        }
         (TypeCode::Json, Kind::StringValue(text)) => Value::Json(text.clone()),
         (TypeCode::Bytes | TypeCode::Proto, Kind::StringValue(text)) => {
             Value::Bytes(BASE64_STANDARD.decode(text).expect(text))

@@ -167,6 +167,12 @@ pub(super) fn arithmetic(
     let texts = both.iter_mut().filter(|of| matches!(of.form, Form::Text));
     texts.for_each(|text| text.form = Form::Fixed);
     let types = both.each_ref().map(Operand::type_name);
+    // NULL divided by an integer is a number, although an interval would need no conversion.
+    if let (BinaryOperator::Divide, [left, right]) = (operator, &mut both)
+        && matches!((&left.form, &right.expr.of), (Form::Null, Type::Int64))
+    {
+        *left = Expr { of: Type::Float64, ..left.expr.clone() }.into();
+    }
     let call = signature::call(&operator.to_string(), both.into(), binder.zone());
     call.map(time::in_explicit_zone).map_err(|error| {
         if error.code() == Code::Type { mismatch(operator, &types) } else { error }
