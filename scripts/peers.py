@@ -66,8 +66,6 @@ TYPES = {"STRING(MAX)": "text", "STRING": "varchar", "INT64": "bigint", "FLOAT64
 POSTGRES_SETTINGS = {"shared_buffers": "1GB", "work_mem": "64MB", "max_wal_size": "4GB"}
 # With the default, serializable transactions soon lock whole tables, and abort without a conflict.
 POSTGRES_SERIALIZABLE = {"max_pred_locks_per_transaction": 1024}
-# Without this index, PostgreSQL needs minutes for the queries 17 and 20 of TPC-H.
-POSTGRES_INDEX = "CREATE INDEX ON lineitem (l_partkey, l_suppkey)"
 POSTGRES_TABLES = f"""
 CREATE TABLE bench_reads (id bigint PRIMARY KEY, value text NOT NULL);
 INSERT INTO bench_reads SELECT id, repeat('v', {VALUE_BYTES}) FROM generate_series(0, {ROWS_READ - 1}) AS id;
@@ -302,6 +300,8 @@ class Postgres:
         for name, columns, key in tables:
             self.sql(f"CREATE TABLE {name} ({columns} PRIMARY KEY {key})", database)
             self.copy(database, name, folder / f"{name}.csv")
+        for index in re.findall(r"^CREATE (?:UNIQUE )?INDEX .*?;", schema, re.M | re.S):
+            self.sql(index, database)
 
     def copy(self, database, table, file, null=""):
         header = open(file).readline().strip()
@@ -340,7 +340,6 @@ def compare_queries(speeds, postgres):
         run([options.meridian, "dump", "--data", universe, "--database", f"bench-{database}", "--csv", dump])
         postgres.create(database, dump)
         shutil.rmtree(dump)
-    postgres.sql(POSTGRES_INDEX, "tpch")
     for database in ("flights", "tpch"):
         postgres.sql("VACUUM ANALYZE", database)
 
@@ -492,8 +491,8 @@ def versions(options):
         f"- Meridian {run([options.meridian, '--version']).split()[1]}: three servers; for the queries, "
         "a folder opened by the client.",
         f"- etcd {etcd}: three servers with default settings.",
-        f"- PostgreSQL {postgres}: {settings}, and an index on `lineitem (l_partkey, l_suppkey)`. A commit "
-        "waits for one of two standbys.",
+        f"- PostgreSQL {postgres}: {settings}. A commit waits for one of two standbys.",
+        "- For the queries, both databases have an index on `lineitem (l_partkey, l_suppkey)`.",
         f"- Values of {VALUE_BYTES:,} bytes. Each figure is the median of {options.rounds} rounds of "
         f"{options.seconds} s: operations per second, and the median latency.",
     ]
@@ -557,6 +556,19 @@ def measure(servers, options):
     return lines + about
 
 
+def measure_queries(servers, options):
+    """Runs only the queries, and returns a line for each."""
+    speeds = Speeds(options, servers.folder)
+    different = compare_queries(speeds, Postgres(servers, options, "postgres"))
+    lines = [f"{'query':22} {'Meridian ms':>12} {'PostgreSQL ms':>14} {'ratio':>6}"]
+    for program, name, _ in speeds.all:
+        if program == "PostgreSQL":
+            ours, theirs = (speeds.median(side, name, 1)[1] for side in ("Meridian", program))
+            note = " different answers" if name in different else ""
+            lines.append(f"{name:22} {ours:12.1f} {theirs:14.1f} {theirs / ours:6.2f}{note}")
+    return lines
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--meridian", required=True, type=os.path.abspath)
@@ -569,6 +581,7 @@ def main():
     parser.add_argument("--warehouses", type=int, default=2)
     parser.add_argument("--flights", default="examples/flights")
     parser.add_argument("--document", type=pathlib.Path, default="docs/internals/performance.md")
+    parser.add_argument("--only-queries", action="store_true", help="print them, and keep the document")
     options = parser.parse_args()
     if options.document.read_text().count(BEGIN) != 1:
         sys.exit(f"peers: {options.document} has no line {BEGIN}")
@@ -579,10 +592,12 @@ def main():
         os.chmod(folder, 0o711)  # PostgreSQL may run as another user
         servers = Servers(pathlib.Path(folder))
         try:
-            lines = measure(servers, options)
+            lines = (measure_queries if options.only_queries else measure)(servers, options)
         finally:
             servers.stop()
     print("\n".join(lines))
+    if options.only_queries:
+        return
     before, rest = options.document.read_text().split(BEGIN)
     after = rest.split(END)[1]
     options.document.write_text("\n".join([before + BEGIN, "", *lines, "", END + after]))

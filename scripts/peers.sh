@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Measures Meridian beside etcd and PostgreSQL on this machine, and writes the table of
-# docs/internals/performance.md. `make peers` calls it; usage: peers.sh PATH/TO/meridian
+# docs/internals/performance.md. `make peers` calls it; usage: peers.sh PATH/TO/meridian [--only-queries]
 #
 #   PEERS_SECONDS    seconds for each measurement (10)
 #   PEERS_ROUNDS     number of times that each measurement is made; the median counts (3)
@@ -67,4 +67,5 @@ POSTGRES=$(find_postgres) || missing PostgreSQL "postgresql"
 exec python3 scripts/peers.py --meridian "$MERIDIAN" --etcd "$ETCD/etcd" --postgres "$POSTGRES" \
     --seconds "${PEERS_SECONDS:-10}" --rounds "${PEERS_ROUNDS:-3}" --scale "${PEERS_SCALE:-0.1}" \
     --rows "${PEERS_ROWS:-100000}" --warehouses "${PEERS_WAREHOUSES:-2}" \
-    --flights "${PEERS_FLIGHTS:-examples/flights}" --document "${PEERS_DOCUMENT:-docs/internals/performance.md}"
+    --flights "${PEERS_FLIGHTS:-examples/flights}" --document "${PEERS_DOCUMENT:-docs/internals/performance.md}" \
+    "${@:2}"

@@ -35,7 +35,6 @@ async fn locked(database: &Arc<Database>) -> Session {
     let mut holder = database.session();
     run(&mut holder, "CREATE TABLE t (id INT64 NOT NULL, v INT64) PRIMARY KEY (id)").await;
     run(&mut holder, "INSERT INTO t VALUES (1, 1), (2, 2), (3, 3)").await;
-    run(&mut holder, "SELECT COUNT(*) FROM t").await;
     run(&mut holder, "BEGIN").await;
     run(&mut holder, "UPDATE t SET v = 7 WHERE id = 2").await;
     holder

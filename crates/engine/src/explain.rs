@@ -64,9 +64,13 @@ impl Printer<'_> {
         let inputs = node.inputs();
         let subplans = node.subplans();
         for below in inputs.iter().copied().chain(subplans.iter().map(|subplan| &*subplan.node)) {
-            figures.busy = figures.busy.saturating_sub(of(below).busy);
+            figures.busy =
+                figures.busy.saturating_sub(of(below).busy.saturating_sub(of(below).apart));
         }
-        let (name, fields) = self.operator(node);
+        let (name, mut fields) = self.operator(node);
+        if self.run.plan.is_informed {
+            fields.push(format!("expected={:.0}", node.estimate.rows.ceil()));
+        }
         self.steps.push(Step { depth, name, fields, figures });
         inputs.into_iter().for_each(|input| self.node(input, depth + 1));
         for subplan in subplans {

@@ -30,6 +30,20 @@ pub trait Host: Send + Sync {
     /// The groups that hold a range.
     fn groups(&self, range: &KeyRange) -> Vec<GroupId>;
 
+    /// The number of tasks that can work at once. With 1, a run starts no task (Q8).
+    fn workers(&self) -> usize {
+        1
+    }
+
+    /// Starts a task. It ends by itself when the run is dropped.
+    fn spawn(&self, _task: BoxFuture<'static, ()>) {}
+
+    /// Returns ascending keys that cut a range into about `parts` parts of equal size. A small
+    /// range has none.
+    fn cuts<'a>(&'a self, _range: &'a KeyRange, _parts: usize) -> BoxFuture<'a, Result<Vec<Key>>> {
+        Box::pin(async { Ok(Vec::new()) })
+    }
+
     /// Takes memory from the limit that all queries share (Q9).
     fn reserve(&self, bytes: usize) -> Result<()>;
 

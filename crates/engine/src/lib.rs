@@ -34,11 +34,13 @@ mod host;
 pub mod plan;
 mod plant;
 mod run;
+mod sample;
 pub mod tree;
 
 pub use explain::{Step, key_text};
 pub use host::Host;
-pub use plan::{Plan, Rule, Settings};
+pub use plan::{Plan, Rule, Settings, Statistics};
 #[cfg(feature = "plants")]
 pub use plant::{Fault, plant};
 pub use run::{Figures, Inputs, Run};
+pub use sample::Sample;

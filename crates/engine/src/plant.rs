@@ -36,6 +36,12 @@ pub enum Fault {
     Ranks,
     /// A frame that moves keeps a row that has left it.
     FrameKeepsRow,
+    /// With statistics, `NOT EXISTS` becomes `NOT IN`, whatever is NULL (breaks O12).
+    Statistics,
+    /// A filter for `>=` rejects the bound itself (breaks O25).
+    Filter,
+    /// A cut loses the rest of the range in which it lies (breaks Q8).
+    Parts,
     /// A locking scan neither reads nor locks the last of several spans (breaks O21).
     SpanUnlocked,
     /// Reads by key take only shared locks (breaks O22 and O23).

@@ -3,7 +3,9 @@
 use super::databases::Databases;
 use super::session::Session;
 use super::transaction::{Pins, ReadOnlyTransaction, Transaction};
+use crate::query::NO_PARAMS;
 use crate::query::engine::Engine;
+use crate::query::program::Occasion;
 use crate::system::activity::Work;
 use futures::future::BoxFuture;
 use proto::request::Receipt;
@@ -12,6 +14,7 @@ use std::time::Duration;
 use tables::catalog::Catalog;
 use tables::databases::{MAIN, Named};
 use tables::lease::{Schema, SchemaPin, SnapshotSchema};
+use tables::read::Reader;
 use tables::verify::{Verified, verify};
 use tables::write::Mutation;
 use tables::{Error, Prefix, Result};
@@ -224,6 +227,28 @@ impl Database {
             let engine = self.engine.clone();
             let request_tag = None;
             Ok(ReadOnlyTransaction { snapshot, schema, engine, request_tag })
+        })
+    }
+
+    /// Samples all tables (O20).
+    pub(super) async fn analyze(&self) -> Result<(), Error> {
+        let catalog = self.catalog().await;
+        self.engine.samples.analyze(&self.for_sampling(&catalog)?).await
+    }
+
+    /// A new strong snapshot from which tables are sampled.
+    pub(super) fn for_sampling<'a>(
+        &'a self,
+        catalog: &'a Arc<Catalog>,
+    ) -> Result<Occasion<'a>, Error> {
+        Ok(Occasion {
+            engine: &self.engine,
+            catalog,
+            schema: None,
+            reader: Reader::Snapshot(self.client.snapshot(TimestampBound::Strong)?),
+            params: &NO_PARAMS,
+            is_measured: false,
+            is_exact: false,
         })
     }
 

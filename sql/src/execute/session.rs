@@ -245,7 +245,7 @@ impl Session {
             Ast::Schema(SchemaCommand::ShowJobs) => show::jobs(&self.database.schema).await,
             Ast::Schema(SchemaCommand::CancelJob(job)) => self.cancel_job(job).await,
             Ast::Schema(SchemaCommand::Analyze) => {
-                self.database.engine.forget_estimates();
+                Box::pin(self.database.analyze()).await?;
                 Ok(ResultSet::done(Tag::Analyze))
             }
             Ast::Schema(_) => self.change_schema(ast).await,

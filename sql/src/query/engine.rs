@@ -3,13 +3,12 @@
 use super::ambient::Ambient;
 use super::memory::Memory;
 use super::parsed::Parsed;
+use super::statistics::Samples;
 use crate::system::activity::Activity;
 use parking_lot::Mutex;
-use proto::Key;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use tables::catalog::Table;
 use tables::internal::Result;
 use txn::client::Client;
 
@@ -22,8 +21,7 @@ pub(crate) struct Engine {
     pub(crate) ambient: Arc<Ambient>,
     pub(crate) memory: Arc<Memory>,
     parsed: Mutex<BTreeMap<String, Arc<Parsed>>>,
-    /// The row counts of tables, by their first keys.
-    estimates: Mutex<BTreeMap<Key, u64>>,
+    pub(crate) samples: Samples,
     pub(crate) activity: Arc<Activity>,
     /// The number of rows that queries have read from tables.
     pub(crate) rows_read: Arc<AtomicU64>,
@@ -36,7 +34,7 @@ impl Engine {
             ambient: Arc::new(Ambient::new(simulated)?),
             memory,
             parsed: Mutex::default(),
-            estimates: Mutex::default(),
+            samples: Samples::default(),
             activity: Arc::default(),
             rows_read: Arc::default(),
         })
@@ -58,18 +56,8 @@ impl Engine {
         Ok(parsed)
     }
 
-    /// A table's estimated row count, if its rows have been counted before.
-    pub(crate) fn estimated_rows(&self, table: &Table) -> Option<u64> {
-        self.estimates.lock().get(&table.range().start).copied()
-    }
-
     /// The number of rows that queries have read from tables since the engine was created.
     pub(crate) fn rows_read(&self) -> u64 {
         self.rows_read.load(Ordering::Relaxed)
-    }
-
-    /// Forgets the estimated row counts.
-    pub(crate) fn forget_estimates(&self) {
-        self.estimates.lock().clear();
     }
 }

@@ -3,9 +3,9 @@
 use crate::parser::sequence::NEXT_VALUE;
 use crate::query::memory::Share;
 use crate::query::program::Occasion;
-use engine::{Host, Plan};
+use engine::Host;
 use futures::FutureExt;
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, try_join_all};
 use proto::request::LockMode;
 use proto::{GroupId, Key, KeyRange, Page, Value};
 use std::borrow::Cow;
@@ -18,6 +18,10 @@ use tables::internal::{RangeRead, Result};
 use tables::lease::Schema;
 use tables::read::Reader;
 use tables::{Error, ErrorKind};
+use tokio::runtime::Handle;
+
+/// The most threads that one scan keeps busy.
+const WORKERS_MAX: usize = 8;
 
 pub(super) struct Transactional {
     reader: Reader,
@@ -33,7 +37,7 @@ pub(super) struct Transactional {
 }
 
 impl Transactional {
-    pub(super) fn new(occasion: Occasion<'_>, plan: &Plan) -> Transactional {
+    pub(super) fn new(occasion: Occasion<'_>, gathers_reads: bool) -> Transactional {
         let Occasion { engine, catalog, schema, reader, .. } = occasion;
         Transactional {
             reader,
@@ -42,7 +46,7 @@ impl Transactional {
             memory: engine.memory.share(),
             rows_read: engine.rows_read.clone(),
             started: (!engine.ambient.is_simulated()).then(Instant::now),
-            gathers_reads: plan.has_subqueries(),
+            gathers_reads,
         }
     }
 
@@ -90,6 +94,32 @@ impl Host for Transactional {
 
     fn groups(&self, range: &KeyRange) -> Vec<GroupId> {
         self.reader.pieces_of(range).into_iter().map(|(group, _)| group).collect()
+    }
+
+    fn workers(&self) -> usize {
+        // A simulation repeats by its seed, so its statements start no tasks.
+        let runtime = self.started.and_then(|_| Handle::try_current().ok());
+        runtime.map_or(1, |runtime| runtime.metrics().num_workers().min(WORKERS_MAX))
+    }
+
+    fn spawn(&self, task: BoxFuture<'static, ()>) {
+        tokio::spawn(task);
+    }
+
+    fn cuts<'a>(&'a self, range: &'a KeyRange, parts: usize) -> BoxFuture<'a, Result<Vec<Key>>> {
+        Box::pin(async move {
+            let Reader::Snapshot(snapshot) = &self.reader else { return Ok(Vec::new()) };
+            let pieces = snapshot.pieces_of(range);
+            let each = parts.div_ceil(pieces.len().max(1)) as u32;
+            let large = pieces.iter().filter(|_| each > 1);
+            let cuts = large.map(|(group, piece)| snapshot.cuts(*group, piece, each));
+            let mut cuts = try_join_all(cuts).await?.concat();
+            cuts.extend(pieces.iter().map(|(_, piece)| piece.start.clone()));
+            cuts.retain(|key| *key > range.start && range.contains(key));
+            cuts.sort();
+            cuts.dedup();
+            Ok(cuts)
+        })
     }
 
     fn reserve(&self, bytes: usize) -> Result<()> {

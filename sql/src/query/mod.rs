@@ -6,6 +6,7 @@
 //! program     a bound and planned statement, and its runs
 //!   ├─ host      gives a run its transaction
 //!   └─ result    hands its rows to the caller; `profile` and `explain` show its plan
+//! statistics  samples of the tables, and the plans that use them
 //! stored      the expressions of a schema, and constants in commands
 //! ```
 
@@ -25,6 +26,7 @@ pub mod rules;
 #[cfg(feature = "datafusion")]
 pub mod scan;
 pub(crate) mod stack;
+mod statistics;
 pub(crate) mod stored;
 
 use std::collections::BTreeMap;

@@ -6,8 +6,9 @@ use super::failures::from_panic;
 use super::host::Transactional;
 use super::profile::Profile;
 use super::result::{ResultSet, RowStream, Tag};
+use super::statistics::Plans;
 use crate::system;
-use engine::{Inputs, Plan, Run, Settings};
+use engine::{Inputs, Plan, Run, Settings, Statistics};
 use futures::StreamExt;
 use futures::stream::{self, BoxStream};
 use language::bind::{Bound, Privileges, ResultColumn, parameter_uses};
@@ -25,7 +26,10 @@ use tables::{Field, Row};
 /// A bound and planned statement, or a part of a change.
 #[derive(Debug)]
 pub(crate) struct Program {
+    /// The plan without statistics.
     pub(crate) plan: Arc<Plan>,
+    /// The other plans, unless statistics cannot change the first one.
+    others: Option<Plans>,
     pub(crate) columns: Vec<ResultColumn>,
     pub(crate) privileges: Privileges,
     pub(crate) is_for_update: bool,
@@ -60,8 +64,10 @@ impl Program {
     pub(crate) fn new(bound: Bound, used: Vec<usize>, settings: Settings) -> Result<Program> {
         let Bound { tree, columns, privileges, is_for_update, system } = bound;
         let parameters = parameter_uses(&tree.rel);
-        let plan = Arc::new(Plan::new(tree, settings)?);
-        Ok(Program { plan, columns, privileges, is_for_update, parameters, system, used })
+        let plan = Arc::new(Plan::informed(&tree, settings, Statistics::default())?);
+        let is_settled = plan.tables().is_empty() || plan.reads_single_key();
+        let others = (!is_settled).then(|| Plans::new(tree, settings));
+        Ok(Program { plan, others, columns, privileges, is_for_update, parameters, system, used })
     }
 
     pub(crate) fn fields(&self) -> Vec<Field> {
@@ -86,8 +92,12 @@ impl Program {
         }
         let inputs =
             Inputs { given, system, is_measured, is_exact, ..engine.ambient.inputs(params) };
-        let host = Transactional::new(occasion, &self.plan);
-        Ok(Run::new(self.plan.clone(), Box::new(host), inputs))
+        let plan = match &self.others {
+            Some(others) => others.choose(&self.plan, &occasion).await?,
+            None => self.plan.clone(),
+        };
+        let host = Transactional::new(occasion, plan.has_subqueries());
+        Ok(Run::new(plan, Box::new(host), inputs))
     }
 
     /// Runs a query. A short result is complete on return, so its errors and locks are too.

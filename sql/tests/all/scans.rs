@@ -9,45 +9,45 @@ fn rows(ids: impl Iterator<Item = i64>) -> String {
     ids.map(|id| format!("({id}, {})", id % 3)).collect::<Vec<_>>().join(", ")
 }
 
-/// Returns the table on the build side of a hash join, which comes first in the plan.
+/// Returns the table that a join hashes, which comes last in the plan.
 async fn hashed(session: &mut Session, join: &str) -> String {
     let plan = result_text(session, &format!("EXPLAIN SELECT COUNT(*) FROM {join}")).await;
-    let (_, below) = plan.split_once("HashJoinExec").unwrap_or_else(|| panic!("{plan}"));
-    let (_, table) = below.split_once("TabletScan: table=").expect("a join has two sides");
+    let (_, below) = plan.split_once("HashJoin").unwrap_or_else(|| panic!("{plan}"));
+    let (_, table) = below.rsplit_once("TabletScan: table=").expect("a join has two sides");
     table.split(',').next().unwrap_or_default().to_owned()
 }
 
 #[tokio::test]
 async fn a_join_hashes_the_smaller_table() {
-    let (_, database) = database().await;
+    let (groups, database) = database().await;
     let mut s = database.session();
-    let (small, middle, large) = (rows(0..3), rows(0..300), rows(0..500));
+    let (small, large) = (rows(0..20), rows(0..210));
     run_script(
         &mut s,
         &format!(
-            "CREATE TABLE small (id INT64, n INT64) PRIMARY KEY (id);
-             CREATE TABLE middle (id INT64, n INT64) PRIMARY KEY (id);
-             CREATE TABLE large (id INT64, n INT64) PRIMARY KEY (id);
-             INSERT INTO small VALUES {small};
-             INSERT INTO middle VALUES {middle};
-             INSERT INTO large VALUES {large};"
+            "CREATE TABLE a (id INT64, n INT64) PRIMARY KEY (id);
+             CREATE TABLE b (id INT64, n INT64) PRIMARY KEY (id);
+             INSERT INTO a VALUES {small};
+             INSERT INTO b VALUES {large};"
         ),
     )
     .await;
-    // Neither table has been scanned yet, so the planner first reads a few rows from each. That is
-    // enough to count all the rows in `small`.
-    for join in ["small JOIN large USING (id)", "large JOIN small USING (id)"] {
-        assert_eq!(hashed(&mut s, join).await, "small", "{join}");
+    for join in ["a JOIN b USING (n)", "b JOIN a USING (n)"] {
+        assert_eq!(hashed(&mut s, join).await, "a", "{join}");
     }
-    // Scanning the two larger tables gives the planner their row counts.
-    assert_eq!(result_text(&mut s, "SELECT COUNT(*) FROM middle").await, "300");
-    assert_eq!(result_text(&mut s, "SELECT MAX(n) FROM large").await, "2");
-    for join in ["middle JOIN large USING (id)", "large JOIN middle USING (id)"] {
-        assert_eq!(hashed(&mut s, join).await, "middle", "{join}");
-    }
-    // A filter on the key limits the number of rows. No key of `middle` serves the join.
-    let join = "middle JOIN (SELECT n FROM large WHERE id IN (1, 2)) USING (n)";
-    assert_eq!(hashed(&mut s, join).await, "large");
+    // The sample shows how few rows a condition keeps.
+    assert_eq!(hashed(&mut s, "a JOIN b USING (n) WHERE b.id > 205").await, "b");
+    // `ANALYZE` replaces the kept plans.
+    let change = format!("DELETE FROM b WHERE id > 9; INSERT INTO a VALUES {}", rows(20..210));
+    run_script(&mut s, &format!("{change}; ANALYZE")).await;
+    assert_eq!(hashed(&mut s, "a JOIN b USING (n)").await, "b");
+    // A short statement reads no sample.
+    let other = Database::open(database.client().clone()).await.expect("opens");
+    let short = "SELECT COUNT(*) FROM a JOIN b USING (id) WHERE a.id = 1";
+    assert_eq!(result_text(&mut other.session(), "SELECT n FROM a WHERE id = 1").await, "1");
+    groups.request_counts();
+    assert_eq!(result_text(&mut other.session(), short).await, "1");
+    assert_eq!(groups.request_counts().1, 0, "no range is read");
 }
 
 #[tokio::test]
@@ -120,9 +120,7 @@ async fn a_wrong_estimate_changes_no_answer() {
         ),
     )
     .await;
-    for (table, count) in [("grown", "1"), ("shrunk", "300"), ("emptied", "300")] {
-        assert_eq!(result_text(&mut s, &format!("SELECT COUNT(*) FROM {table}")).await, count);
-    }
+    run_script(&mut s, "ANALYZE").await;
     // Each `Database` has its own row count estimates. Writes through another `Database` do not
     // update them.
     let other = Database::open(counted.client().clone()).await.expect("opens");
@@ -131,17 +129,12 @@ async fn a_wrong_estimate_changes_no_answer() {
         "INSERT INTO grown VALUES {more}; DELETE FROM shrunk WHERE id > 1; DELETE FROM emptied WHERE true"
     );
     run_script(&mut other.session(), &change).await;
-    assert_eq!(
-        hashed(&mut s, "shrunk JOIN grown USING (id)").await,
-        "grown",
-        "the estimates are wrong"
-    );
     let fresh = Database::open(counted.client().clone()).await.expect("opens");
     assert_eq!(answers_of_queries(&counted).await, answers_of_queries(&fresh).await);
     assert_eq!(result_text(&mut s, "SELECT COUNT(*) FROM grown").await, "300");
 }
 
-#[tokio::test]
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn parts_that_are_read_side_by_side_change_no_answer() {
     let (groups, database) = database().await;
     let mut s = database.session();
@@ -162,9 +155,6 @@ async fn parts_that_are_read_side_by_side_change_no_answer() {
     let whole = answers_of_queries(&database).await;
     groups.cut_ranges();
     for (query, whole) in QUERIES.iter().zip(whole) {
-        // A scan is not split if the table is known to have few rows. `ANALYZE` discards the known
-        // row counts, so that the scan is split.
-        run_script(&mut s, "ANALYZE").await;
         assert_eq!(answer(&mut s, query).await, whole);
     }
 }

@@ -1,5 +1,5 @@
-//! Kills servers in the middle of a scan. The table is large enough to be split into two ranges,
-//! and has more pages than a query reads ahead of its caller.
+//! Kills servers in the middle of a scan. The table has more pages than a query reads ahead of its
+//! caller.
 
 use crate::import::connected;
 use crate::nodes::{Cluster, Plan};
@@ -9,19 +9,18 @@ use proto::GroupId;
 use sql::Value;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-/// The number of rows, which fill twelve pages. A query decodes at most seven pages of two ranges
-/// before its caller takes the second one.
+/// The number of rows, which fill twelve pages.
 const ROWS: u64 = 3_000;
 /// The length of the string in each row.
 const LETTERS: u64 = 4_096;
 /// The maximum number of rows in a page. A server ends a page at 1 MiB.
 const PAGE_ROWS: u64 = (1 << 20) / LETTERS;
-/// The maximum number of pages that a scan has requested but not decoded: two for each range.
-const PAGES_AHEAD: u64 = 4;
+/// The maximum number of pages that a scan has requested but not decoded.
+const PAGES_AHEAD: u64 = 2;
 const TABLE: &str = "CREATE TABLE notes (id INT64 NOT NULL, body STRING(MAX)) PRIMARY KEY (id);";
 
 #[test]
-fn scans_in_two_ranges_are_right_while_servers_are_killed() {
+fn scans_are_right_while_servers_are_killed() {
     let mut cluster = Cluster::start(Plan { groups: 1, ..Plan::default() });
     let bodies: Vec<String> = (0..ROWS).map(body).collect();
     fill(&cluster, &bodies);
@@ -34,6 +33,11 @@ fn scans_in_two_ranges_are_right_while_servers_are_killed() {
         cluster.run(node);
         cluster.settled(&[1, 2, 3]);
     }
+    // With several threads, a client reads the parts of the table side by side (Q8).
+    let mut sql = connected(&cluster, "sql");
+    let query = "SELECT COUNT(*), SUM(id) = MAX(id) * (MAX(id) + 1) / 2 FROM notes;";
+    let totals = feed(sql.args(["--format", "csv"]), query).ok();
+    assert!(totals.contains(&format!("{ROWS},true")), "{totals}");
     // The client chooses a replica for each page. This kill includes the chosen one in every run.
     scan_across(&mut cluster, &bodies, |cluster| {
         cluster.stop();
@@ -44,13 +48,11 @@ fn scans_in_two_ranges_are_right_while_servers_are_killed() {
 /// Reads the first page of the table, calls `fault`, and reads the other pages. Asserts that some
 /// pages were not requested before the fault, and that the scan returns every row once.
 fn scan_across(cluster: &mut Cluster, bodies: &[String], fault: impl FnOnce(&mut Cluster)) {
-    assert_is_cut(cluster);
     // This runtime runs the client only inside `block_on`, so the scan pauses during the fault.
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.expect("a runtime");
     let addresses = cluster.addresses();
     let addresses: Vec<&str> = addresses.split(',').collect();
-    // Each scan needs a new client. A client that has counted so few rows does not split the table.
     let connection = runtime.block_on(Connection::connect(&addresses, ConnectOptions::default()));
     let connection = connection.expect("it connects");
     let (session, scan, mut rows) = runtime.block_on(async {
@@ -105,13 +107,4 @@ fn body(id: u64) -> String {
         format!("{:016x}", hasher.finish())
     };
     (0..LETTERS / 4 / 16).map(digits).collect::<String>().repeat(4)
-}
-
-/// Asserts that scanning one group uses several partitions. A scan that is split also prefetches
-/// its pages, because both require a fixed timestamp and no limit.
-fn assert_is_cut(cluster: &Cluster) {
-    let mut sql = connected(cluster, "sql");
-    let plan = feed(sql.args(["--format", "csv"]), "EXPLAIN SELECT COUNT(*) FROM notes;").ok();
-    assert!(plan.contains("groups=[g1]") && plan.contains("CoalescePartitionsExec"), "{plan}");
-    assert!(!plan.contains("RepartitionExec"), "{plan}");
 }

@@ -84,3 +84,6 @@ CREATE TABLE lineitem (
   l_shipmode      STRING(10) NOT NULL,
   l_comment       STRING(44) NOT NULL,
 ) PRIMARY KEY (l_orderkey, l_linenumber);
+
+-- `scripts/peers.py` creates the same index in PostgreSQL.
+CREATE INDEX lineitem_by_part ON lineitem (l_partkey, l_suppkey);

@@ -58,7 +58,7 @@ fn lines(rows: impl IntoIterator<Item = impl Display>) -> Vec<String> {
 
 /// Describes the database generated at scale factor `scale`.
 pub fn set(scale: f64) -> Set {
-    let origin = format!("scale factor {scale}");
+    let origin = format!("scale factor {scale}, with an index");
     let source = Source::Tpch(scale);
     Set { name: "bench-tpch", source, origin, schema: SCHEMA, queries: QUERIES }
 }

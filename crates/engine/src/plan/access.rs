@@ -1,18 +1,22 @@
 //! Chooses how a scan reads its table: by the primary key, by an index, or by several (O9).
 
 use super::condition::Condition;
-use super::estimate::{Estimate, Goal};
+use super::estimate::{Estimate, Goal, Narrowed};
 use super::node::{self, Access, Node, Operator, Sorted};
 use super::restriction::{Narrowing, Restriction, Restrictor};
 use super::{Planner, Rule};
 use crate::tree::{Col, Expr, ExprKind, Rel, Scan, ScanColumn, SortKey};
 use proto::request::LockMode;
+use scalar::Datum;
 use scalar::order::Comparison;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use tables::catalog::Path;
 use tables::internal::Result;
 use tables::read::{Constraint, Constraints, Way, choose};
+
+/// Under a limit, a scan is expected to check this many rows for each that it returns.
+const ROWS_PER_RESULT: f64 = 1_000.0;
 
 /// One way to read a scan's rows.
 struct Candidate<'e> {
@@ -44,15 +48,13 @@ impl Planner {
         let own: BTreeSet<Col> = scan.columns.iter().map(|of| of.column).collect();
         let columns: Vec<ScanColumn> =
             scan.columns.iter().filter(|of| self.needed.contains(&of.column)).copied().collect();
-        let mut lookups = self.with_lookups(conditions)?;
-        // Lookups pay only if other conditions leave few rows.
-        if let Some(all) = &lookups
-            && self.cheapest(scan, &columns, all, goal)?.estimate.open_scans > 0
-        {
-            lookups = None;
-        }
-        let conditions = lookups.as_deref().unwrap_or(conditions);
+        self.tables.insert(scan.table.id(), scan.table.clone());
+        self.has_exclusive_scan |= scan.lock == LockMode::Exclusive;
+        self.known.add_scan(scan);
+        let rewritten = self.rewritten_for(scan, &columns, conditions, goal)?;
+        let conditions = rewritten.as_deref().unwrap_or(conditions);
         let best = self.cheapest(scan, &columns, conditions, goal)?;
+        self.has_choice |= best.reads.iter().any(|read| matches!(read.way, Way::Rows(_)));
         let is_correlated = |of: &Condition| of.columns.iter().any(|column| !own.contains(column));
         if self.is_repeated
             && self.has(Rule::Spool)
@@ -71,6 +73,7 @@ impl Planner {
         };
         let checked = conditions.iter().filter(|of| !is_gate(of) && !is_ensured(of));
         let checked: Vec<Condition> = checked.cloned().collect();
+        let tests = self.compile_tests(scan, best.reads[0].way.path(&scan.table), &checked)?;
         let mut accesses = Vec::new();
         for Read { way, values, restriction, .. } in best.reads {
             accesses.push(Access { way, values: self.compile_keys(values, &[])?, restriction });
@@ -85,9 +88,37 @@ impl Planner {
             is_backward: best.is_backward,
             within: scan.within.clone(),
             gate: self.compile_conditions(&gates, &[])?,
+            tests,
         });
-        let read = self.node(operator, slots, best.sorted, best.estimate);
+        let has_filter = self.is_informed() && checked.iter().any(|of| !of.is_hint);
+        let rows = if has_filter { best.estimate.read } else { best.estimate.rows };
+        let read = self.node(operator, slots, best.sorted, Estimate { rows, ..best.estimate });
         self.filter_to(read, &checked, best.estimate)
+    }
+
+    /// Returns the conditions with their subqueries in a cheaper form, if there is one.
+    fn rewritten_for(
+        &mut self,
+        scan: &Scan,
+        columns: &[ScanColumn],
+        conditions: &[Condition],
+        goal: Goal<'_>,
+    ) -> Result<Option<Vec<Condition>>> {
+        if let Some(rows) = self.rows_of(scan).filter(|_| self.trusts()) {
+            let is_own = |column: Col| columns.iter().any(|own| own.column == column);
+            // A limit may stop the scan early.
+            let rows = goal.limit.map_or(rows, |limit| rows.min(limit * ROWS_PER_RESULT));
+            return self.cheapest_forms(conditions, rows, &is_own).map(Some);
+        }
+        let Some(lookups) = self.with_lookups(conditions)? else { return Ok(None) };
+        // Lookups pay only if other conditions leave few rows.
+        let are_few = self.cheapest(scan, columns, &lookups, goal)?.estimate.open_scans == 0;
+        Ok(are_few.then_some(lookups))
+    }
+
+    /// The number of rows in a scan's table, if a sample tells it.
+    fn rows_of(&self, scan: &Scan) -> Option<f64> {
+        self.known.sample(scan).filter(|_| self.is_informed()).map(|of| of.rows().max(1.0))
     }
 
     fn cheapest<'e>(
@@ -108,9 +139,28 @@ impl Planner {
             candidates.extend(self.index_union(scan, &ways, &exprs)?);
         }
         // The conditions keep the same rows, whichever path reads them.
-        let kept = candidates.iter().map(|of| of.estimate.filtered(of.unused).rows);
-        let rows = kept.fold(f64::INFINITY, f64::min);
-        candidates.iter_mut().for_each(|of| of.estimate.rows = rows);
+        let least = |rows: &dyn Fn(&Candidate<'_>) -> f64| {
+            candidates.iter().map(rows).fold(f64::INFINITY, f64::min)
+        };
+        let checked = match self.rows_of(scan) {
+            Some(rows) => {
+                let is_own = |column: Col| columns.iter().any(|own| own.column == column);
+                let checked =
+                    self.checking(Estimate { rows, ..Estimate::default() }, conditions, &is_own)?;
+                Estimate { rows: checked.rows.min(least(&|of| of.estimate.rows)), ..checked }
+            }
+            None => Estimate {
+                rows: least(&|of| of.estimate.filtered(of.unused).rows),
+                ..Estimate::default()
+            },
+        };
+        for Candidate { estimate, .. } in &mut candidates {
+            *estimate = Estimate {
+                rows: checked.rows,
+                is_trusted: self.trusts(),
+                ..estimate.with(checked)
+            };
+        }
         let rank = |of: &Candidate<'_>| goal.rank(of.estimate, of.sorted.prefix_of(goal.order));
         // A whole key is certain, and all else is a guess.
         let is_guess = |of: &Candidate<'_>| !of.sorted.is_single();
@@ -182,14 +232,22 @@ impl Planner {
             let restriction = Some(Restriction::and(each.iter().cloned()));
             Read { way, values: restrictor.values, restriction, ensured: Vec::new() }
         };
-        let (estimate, parts) = self.estimate(scan, &read)?;
+        let restricting: Vec<(usize, &Expr)> =
+            each.iter().map(Restriction::first_part).zip(conditions.iter().copied()).collect();
+        let (estimate, parts) = self.estimate(scan, &read, &restricting)?;
         let (sorted, is_backward) = self.sorted(scan, path, conditions, goal);
         let unused = each.iter().filter(|of| of.first_part() >= parts).count();
         Ok(Candidate { reads: vec![read], estimate, unused, sorted, is_backward })
     }
 
-    /// Estimates a read, and counts the parts of the key that narrow it.
-    fn estimate(&mut self, scan: &Scan, read: &Read<'_>) -> Result<(Estimate, usize)> {
+    /// Estimates a read, and counts the parts of the key that narrow it. Each condition comes with
+    /// the first part that it restricts.
+    fn estimate(
+        &mut self,
+        scan: &Scan,
+        read: &Read<'_>,
+        conditions: &[(usize, &Expr)],
+    ) -> Result<(Estimate, usize)> {
         let path = read.way.path(&scan.table);
         // A `NULL_FILTERED` index is worth as much as a lower bound: it lacks the rows with NULL.
         let is_sparse = read.way.index(&scan.table).is_some_and(|of| of.definition().null_filtered);
@@ -197,16 +255,22 @@ impl Planner {
         let arrays = read.values.iter().map(|value| self.elements(value));
         let arrays = arrays.collect::<Result<Vec<Estimate>>>()?;
         let lengths: Vec<f64> = arrays.iter().map(|of| of.rows).collect();
-        let (mut estimate, parts) = match &read.restriction {
+        let key = match &read.restriction {
             Some(of) => {
                 let narrowing = |part| of.narrowing(part, &lengths).and(least(part));
-                Estimate::of_scan((0..path.parts().len()).map(narrowing))
+                Narrowed::new((0..path.parts().len()).map(narrowing))
             }
-            None => (Estimate::of_scan(std::iter::empty()).0, path.parts().len()),
+            None => Narrowed { spans: 1.0, fixed: path.parts().len(), bounds: None },
         };
-        if matches!(read.way, Way::Rows(_)) {
-            estimate = estimate.with_lookups();
+        let parts = key.parts();
+        let narrowing = conditions.iter().filter(|(part, _)| *part < parts);
+        let narrowing: Vec<&Expr> = narrowing.map(|(_, condition)| *condition).collect();
+        let mut rows = self.sampled_rows(scan, path, key, &narrowing).unwrap_or(key.guessed_rows());
+        if key.fixed + 1 == path.parts().len() {
+            rows = rows.min(key.spans * integers_between(scan, path, &narrowing));
         }
+        let has_lookups = matches!(read.way, Way::Rows(_));
+        let mut estimate = Estimate::of_scan(key, rows, has_lookups, self.is_informed());
         let mut leading = Vec::new();
         match &read.restriction {
             Some(restriction) => restriction.values_before(parts, &mut leading),
@@ -214,6 +278,24 @@ impl Planner {
         }
         estimate.is_keyed = leading.iter().any(|value| read.values[*value].uses(|_| true));
         Ok((estimate, parts))
+    }
+
+    /// The rows that a scan reads, according to the sample of its table.
+    fn sampled_rows(
+        &mut self,
+        scan: &Scan,
+        path: &Path,
+        key: Narrowed,
+        narrowing: &[&Expr],
+    ) -> Option<f64> {
+        let rows = self.rows_of(scan)?;
+        let values = self.known.sample(scan)?.distinct(&path.parts()[..key.fixed]);
+        let usual = key.rows(if key.fixed == 0 { rows } else { rows / values }).min(rows);
+        Some(match self.known.matching(narrowing).filter(|_| key.bounds.is_some()) {
+            Some((count, sampled)) if count > 1.0 => rows * count / sampled,
+            Some((_, sampled)) => usual.min(rows / sampled),
+            None => usual,
+        })
     }
 
     /// The order of a path's rows, and whether to read it backwards for the goal.
@@ -277,7 +359,7 @@ impl Planner {
                 let restriction = Some(Restriction::and(all));
                 let read =
                     Read { way, values: restrictor.values, restriction, ensured: Vec::new() };
-                estimates.push(self.estimate(scan, &read)?.0);
+                estimates.push(self.estimate(scan, &read, &[])?.0);
                 reads.push(read);
             }
             let estimate = Estimate::of_union(estimates.into_iter());
@@ -313,6 +395,27 @@ impl Planner {
         }
         Ok((assigned.len() > 1).then_some(assigned))
     }
+}
+
+/// The number of integers between the literal bounds of a key's last part, which may be infinite.
+/// Each of them gives at most one row.
+fn integers_between(scan: &Scan, path: &Path, conditions: &[&Expr]) -> f64 {
+    let last = scan.columns.iter().find(|own| Some(&own.position) == path.parts().last());
+    let mut low = f64::NEG_INFINITY;
+    let mut high = f64::INFINITY;
+    for condition in conditions {
+        let ExprKind::Compare(comparison, sides) = &condition.kind else { continue };
+        let [key, Expr { kind: ExprKind::Literal(Datum::Int64(bound)), .. }] = &**sides else {
+            continue;
+        };
+        match comparison {
+            _ if last.is_none_or(|last| key.as_column() != Some(last.column)) => {}
+            Comparison::Greater | Comparison::GreaterOrEqual => low = low.max(*bound as f64),
+            Comparison::Less | Comparison::LessOrEqual => high = high.min(*bound as f64),
+            Comparison::Equal | Comparison::NotEqual => {}
+        }
+    }
+    (high - low + 1.0).max(1.0)
 }
 
 fn by_id(scan: &Scan, columns: &[ScanColumn]) -> Vec<(u32, usize)> {

@@ -1,15 +1,17 @@
 //! Turns expressions into code for the rows of one node, and plans each subquery once (O13).
 
-use super::Planner;
 use super::condition::Condition;
 use super::estimate::{Estimate, Goal};
-use super::node::{Call, Code, Subplan, SubplanResult};
+use super::node::{Call, Code, ColumnTest, Subplan, SubplanResult};
 use super::order::one;
-use crate::tree::{Col, Expr, ExprKind, Subquery, SubqueryKind};
+use super::{Planner, Rule};
+use crate::tree::{Col, Expr, ExprKind, Scan, Subquery, SubqueryKind};
+use proto::filter::TESTS_MAX;
 use scalar::functions::casts::READ;
 use scalar::functions::operators::ARRAY;
 use scalar::{Datum, Volatility};
 use std::sync::Arc;
+use tables::catalog::Path;
 use tables::internal::Result;
 
 /// The number of elements that an array is taken for if nothing shows its length.
@@ -62,6 +64,28 @@ impl Planner {
         Ok((!all.is_empty()).then_some(Code::All(all)))
     }
 
+    /// Compiles the comparisons of stored values with constants (O25).
+    pub(super) fn compile_tests(
+        &mut self,
+        scan: &Scan,
+        path: &Path,
+        conditions: &[Condition],
+    ) -> Result<Vec<ColumnTest>> {
+        let mut tests = Vec::new();
+        for (column, comparison, value) in conditions.iter().filter_map(Condition::comparison) {
+            let Some(own) = scan.columns.iter().find(|own| own.column == column) else { continue };
+            if self.has(Rule::Filter)
+                && tests.len() < TESTS_MAX
+                && path.places()[own.position].is_none()
+            {
+                let id = scan.table.columns()[own.position].id;
+                let value = self.compile_keys(vec![value], &[])?.remove(0);
+                tests.push(ColumnTest { id, comparison, value });
+            }
+        }
+        Ok(tests)
+    }
+
     fn once(&mut self, code: Code) -> Code {
         match code {
             Code::Literal(_) | Code::Parameter(_) | Code::Once(..) => code,
@@ -93,6 +117,7 @@ impl Planner {
                 {
                     self.readings.insert(index, expr.clone());
                 }
+                self.is_volatile |= function.volatility == Volatility::Volatile;
                 function.volatility != Volatility::Volatile
             }
             _ => true,

@@ -82,13 +82,29 @@ impl Condition {
         [(left, right), (right, left)].into_iter().find(fits).filter(|_| !self.is_volatile)
     }
 
+    /// The column, the operator and the constant, if the condition compares the first with the
+    /// last. `IN` counts as an equality with its array.
+    pub fn comparison(&self) -> Option<(Col, Comparison, &Expr)> {
+        let (column, comparison, value) = match &self.expr.kind {
+            ExprKind::Compare(of, sides) if sides[0].as_column().is_some() => {
+                (&sides[0], *of, &sides[1])
+            }
+            ExprKind::Compare(of, sides) => (&sides[1], of.swapped(), &sides[0]),
+            ExprKind::In(pair) => (&pair[0], Comparison::Equal, &pair[1]),
+            _ => return None,
+        };
+        let is_constant = !value.uses(|_| true) && !value.has_subquery() && !self.is_volatile;
+        Some((column.as_column()?, comparison, value))
+            .filter(|_| is_constant && column.of.has_order())
+    }
+
     /// Whether the condition is never true for a row in which the columns of `is_null` are NULL.
     pub fn rejects_null(&self, is_null: &impl Fn(Col) -> bool) -> bool {
         rejects_null(&self.expr, is_null)
     }
 }
 
-fn size(expr: &Expr) -> usize {
+pub(super) fn size(expr: &Expr) -> usize {
     1 + expr.operands().iter().map(size).sum::<usize>()
 }
 

@@ -4,6 +4,7 @@
 //! |---|---|---|
 //! | `a = b AND b = @x` | `a = @x` | O5 |
 //! | `(a = b AND p) OR (a = b AND q)` | `a = b` | O5 |
+//! | `(p(a) AND q(b)) OR (r(a) AND s(b))` | `p(a) OR r(a)`, which is also checked | O5 |
 //! | `EXISTS (SELECT … FROM t WHERE t.a = b AND p)` | `b IN (SELECT t.a FROM t WHERE p)` | O12 |
 
 use super::condition::Condition;
@@ -50,7 +51,7 @@ impl Planner {
         }
         let mut hint = None;
         if self.has(Rule::ExistsAsKeys)
-            && let Some((outer, inner, rel)) = uncorrelated(exists)
+            && let Some(Uncorrelated { outer, inner, rel, .. }) = uncorrelated(exists)
         {
             // This column exists only inside the new subquery, and no plan shows its name.
             let key = inner.as_column().unwrap_or(Col(u32::MAX));
@@ -67,11 +68,22 @@ impl Planner {
     }
 }
 
-/// Splits a correlated subquery into a key of the outer query, the inner key that equals it, and
-/// rows that contain all inner keys.
-fn uncorrelated(exists: &Subquery) -> Option<(Expr, Expr, Rel)> {
+/// The parts of a correlated `EXISTS`.
+pub(super) struct Uncorrelated {
+    /// A key of the outer query, and the inner key that equals it.
+    pub outer: Expr,
+    pub inner: Expr,
+    /// Rows that contain all inner keys.
+    pub rel: Rel,
+    /// Whether they contain no others.
+    pub is_exact: bool,
+}
+
+pub(super) fn uncorrelated(exists: &Subquery) -> Option<Uncorrelated> {
     let mut rel = &exists.rel;
+    let mut is_exact = true;
     while let Rel::Map { input, .. } | Rel::Order { input, .. } = rel {
+        is_exact &= matches!(rel, Rel::Map { .. });
         rel = input;
     }
     let Rel::Filter { input, conditions } = rel else { return None };
@@ -88,7 +100,9 @@ fn uncorrelated(exists: &Subquery) -> Option<(Expr, Expr, Rel)> {
     }
     let mut is_safe = !keys.0.is_empty() && input.outer_columns().is_empty();
     input.each_expr(&mut |expr| is_safe &= !expr.can_fail() && !expr.is_volatile());
-    is_safe.then(|| (row(keys.0), row(keys.1), Rel::clone(input).filter(rest)))
+    is_exact &= keys.0.len() + rest.len() == conditions.len();
+    let rel = is_safe.then(|| Rel::clone(input).filter(rest))?;
+    Some(Uncorrelated { outer: row(keys.0), inner: row(keys.1), rel, is_exact })
 }
 
 fn row(mut parts: Vec<Expr>) -> Expr {
@@ -100,10 +114,30 @@ fn row(mut parts: Vec<Expr>) -> Expr {
     Expr::call(&STRUCT, parts, of)
 }
 
-fn common_equalities(branches: &[Expr]) -> Vec<Condition> {
-    fn conjuncts(branch: &Expr) -> &[Expr] {
-        if let ExprKind::And(all) = &branch.kind { all } else { std::slice::from_ref(branch) }
+fn conjuncts(branch: &Expr) -> &[Expr] {
+    if let ExprKind::And(all) = &branch.kind { all } else { std::slice::from_ref(branch) }
+}
+
+/// Returns what an `OR` over several inputs of a join demands of the one with these columns.
+pub(super) fn implied(condition: &Condition, own: &BTreeSet<Col>) -> Option<Condition> {
+    let ExprKind::Or(branches) = &condition.expr.kind else { return None };
+    if !condition.may_move()
+        || condition.is_hint
+        || condition.columns.iter().all(|of| own.contains(of))
+    {
+        return None;
     }
+    let is_own = |of: &&Expr| {
+        of.uses(|_| true) && !of.uses(|used| !own.contains(&used)) && !of.has_subquery()
+    };
+    let demands = |branch: &Expr| {
+        let own: Vec<Expr> = conjuncts(branch).iter().filter(is_own).cloned().collect();
+        (!own.is_empty()).then(|| Expr::and(own))
+    };
+    Some(Condition::new(Expr::or(branches.iter().map(demands).collect::<Option<Vec<_>>>()?)))
+}
+
+fn common_equalities(branches: &[Expr]) -> Vec<Condition> {
     let first = branches.first().map(conjuncts).filter(|all| all.len() <= FACTORS_MAX);
     let is_common = |expr: &&Expr| {
         matches!(expr.kind, ExprKind::Compare(Comparison::Equal, _))

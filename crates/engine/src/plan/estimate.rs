@@ -1,8 +1,9 @@
-//! Compares plans without statistics (O18, O19).
+//! Compares plans (O18, O19).
 //!
-//! The sizes here are not measurements. They only rank keys: a whole key beats a long prefix, which
-//! beats a short one, which beats a range. A wrong guess can cost any amount in a scan that is open
-//! at one end, so a plan with fewer such scans wins before costs count (O21).
+//! Without statistics, the sizes here only rank keys: a whole key beats a long prefix, which beats
+//! a short one, which beats a range. A wrong guess can cost any amount in a scan that is open at one
+//! end, so a plan with fewer such scans wins before costs count (O21). Only trusted statistics lift
+//! that rule.
 
 use super::node::Node;
 use super::restriction::Narrowing;
@@ -18,6 +19,16 @@ const KEPT: f64 = 0.25;
 /// row costs 1.
 const LOOKUP: f64 = 3.0;
 const HOLDING: f64 = 0.5;
+/// With statistics: the costs of reading a key, of starting a range, and of passing a row on.
+const KEY: f64 = 8.0;
+const RANGE: f64 = 14.0;
+const PASSING: f64 = 0.2;
+/// With statistics: the cost of starting a subquery or a lookup for one row.
+pub(super) const RUN: f64 = 4.0;
+/// With statistics: the share of rows within no, one or two bounds that no sample can tell.
+const WITHIN_BOUNDS: [f64; 3] = [1.0, 0.05, 0.005];
+/// A plan is long if it has an open scan, and costs more than this.
+const LONG: f64 = 40_000.0;
 
 /// What a consumer wants of its input.
 #[derive(Clone, Copy, Debug)]
@@ -38,7 +49,10 @@ impl Goal<'_> {
         if let Some(limit) = self.limit {
             done = done.limited(limit);
         }
-        Rank(done.whole_scans, done.open_scans, done.total)
+        if done.is_trusted {
+            return Rank(0, 0, done.total + done.shared);
+        }
+        Rank(done.whole_scans, done.open_scans, done.total + done.shared)
     }
 
     pub fn rank_of(self, node: &Node) -> Rank {
@@ -65,6 +79,8 @@ pub(crate) struct Estimate {
     /// The cost before the first row, and that of all rows.
     pub startup: f64,
     pub total: f64,
+    /// The cost that all runs share, such as that of a spool. It is not part of `total`.
+    pub shared: f64,
     /// The scans with neither a key nor a limit.
     pub whole_scans: u32,
     /// The scans whose keys are open at one end, or at both.
@@ -73,6 +89,56 @@ pub(crate) struct Estimate {
     pub leads_whole: bool,
     /// Whether a scan takes keys from outer columns.
     pub is_keyed: bool,
+    /// Whether only the cost counts, however many scans are open.
+    pub is_trusted: bool,
+}
+
+/// How a scan narrows its key.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Narrowed {
+    /// The number of keys or ranges.
+    pub spans: f64,
+    /// The number of leading parts that have one value in each span.
+    pub fixed: usize,
+    /// The number of bounds of the next part, or `None` if the spans are whole keys.
+    pub bounds: Option<usize>,
+}
+
+impl Narrowed {
+    pub fn new(parts: impl Iterator<Item = Narrowing>) -> Narrowed {
+        let mut spans: f64 = 1.0;
+        let mut fixed = 0;
+        for part in parts {
+            match part {
+                Narrowing::Values(count) => (spans, fixed) = (spans.max(count), fixed + 1),
+                Narrowing::Bounds(lower, upper) => {
+                    let bounds = Some(usize::from(lower) + usize::from(upper));
+                    return Narrowed { spans, fixed, bounds };
+                }
+            }
+        }
+        Narrowed { spans, fixed, bounds: None }
+    }
+
+    /// The number of parts that narrow the scan.
+    pub fn parts(self) -> usize {
+        self.fixed + self.bounds.map_or(0, |bounds| bounds.min(1))
+    }
+
+    /// The rows in the spans, if nothing is known of the table.
+    pub fn guessed_rows(self) -> f64 {
+        self.spans
+            * match (self.fixed, self.bounds) {
+                (_, None) => 1.0,
+                (0, Some(bounds)) => [TABLE_ROWS, 50_000.0, 1_500.0][bounds],
+                (fixed, Some(bounds)) => PREFIX_ROWS[fixed.min(4) - 1] * [1.0, 0.5, 0.3][bounds],
+            }
+    }
+
+    /// The rows in the spans, if `each` rows share the values of the fixed parts.
+    pub fn rows(self, each: f64) -> f64 {
+        self.spans * self.bounds.map_or(1.0, |bounds| each * WITHIN_BOUNDS[bounds])
+    }
 }
 
 impl Estimate {
@@ -80,41 +146,26 @@ impl Estimate {
         Estimate { rows, read: rows, total: rows * HOLDING, ..Estimate::default() }
     }
 
-    /// Estimates a scan from what is known about each part of its key. Also returns the number of
-    /// parts that narrow it.
-    pub(super) fn of_scan(parts: impl Iterator<Item = Narrowing>) -> (Estimate, usize) {
-        let mut spans: f64 = 1.0;
-        let mut fixed = 0;
-        let mut bounds = None;
-        for part in parts {
-            match part {
-                Narrowing::Values(count) => (spans, fixed) = (spans.max(count), fixed + 1),
-                Narrowing::Bounds(lower, upper) => {
-                    bounds = Some(usize::from(lower) + usize::from(upper));
-                    break;
-                }
-            }
-        }
-        let each = match (fixed, bounds) {
-            (_, None) => 1.0,
-            (0, Some(bounds)) => [TABLE_ROWS, 50_000.0, 1_500.0][bounds],
-            (_, Some(bounds)) => PREFIX_ROWS[fixed.min(4) - 1] * [1.0, 0.5, 0.3][bounds],
+    /// A scan that reads `rows`. With `has_lookups` they are index entries, each with a lookup.
+    pub(super) fn of_scan(
+        key: Narrowed,
+        rows: f64,
+        has_lookups: bool,
+        is_informed: bool,
+    ) -> Estimate {
+        let (span, lookup) = match (is_informed, key.bounds) {
+            (false, _) => (0.0, LOOKUP),
+            (true, None) => (KEY, KEY),
+            (true, Some(_)) => (RANGE, KEY),
         };
-        let rows = spans * each;
-        let is_whole = (fixed, bounds) == (0, Some(0));
-        let estimate = Estimate {
-            total: rows,
+        let is_whole = (key.fixed, key.bounds) == (0, Some(0));
+        Estimate {
+            total: key.spans * span + rows + if has_lookups { rows * lookup } else { 0.0 },
             whole_scans: is_whole.into(),
-            open_scans: (fixed == 0 && matches!(bounds, Some(0 | 1))).into(),
+            open_scans: (key.fixed == 0 && matches!(key.bounds, Some(0 | 1))).into(),
             leads_whole: is_whole,
             ..Estimate::in_memory(rows)
-        };
-        (estimate, fixed + bounds.map_or(0, |bounds| bounds.min(1)))
-    }
-
-    /// Adds a lookup for each row.
-    pub(super) fn with_lookups(self) -> Estimate {
-        Estimate { total: self.total + self.rows * LOOKUP, ..self }
+        }
     }
 
     /// Adds work that ends before the first row.
@@ -122,6 +173,7 @@ impl Estimate {
         Estimate {
             startup: self.startup + first.total,
             total: self.total + first.total,
+            shared: self.shared + first.shared,
             whole_scans: self.whole_scans + first.whole_scans,
             open_scans: self.open_scans + first.open_scans,
             is_keyed: self.is_keyed || first.is_keyed,
@@ -163,6 +215,7 @@ impl Estimate {
         Estimate {
             rows: capped(self.rows * right.rows),
             total: capped(self.total + self.rows.max(1.0) * right.total),
+            shared: self.shared + right.shared,
             whole_scans: self.whole_scans + right.whole_scans,
             open_scans: self.open_scans + right.open_scans,
             ..self
@@ -176,6 +229,30 @@ impl Estimate {
         // The table costs more than the probes do, so the smaller side is hashed.
         let joined = Estimate { rows, total: capped(self.total + rows * HOLDING), ..self };
         joined.after(right.held(true))
+    }
+
+    /// A join that hashes `right`, with statistics. `pairs` is the number of rows with equal keys.
+    pub(super) fn joining(self, right: Estimate, pairs: f64) -> Estimate {
+        let total = capped(self.total + (self.rows + pairs) * PASSING);
+        Estimate { rows: capped(pairs), total, ..self }.after(right.held(true))
+    }
+
+    /// Adds the costs of other work.
+    pub(super) fn with(self, work: Estimate) -> Estimate {
+        Estimate {
+            total: capped(self.total + work.total),
+            shared: self.shared + work.shared,
+            ..self
+        }
+    }
+
+    /// Adds what later joins will at least cost, so that a greedy search prefers few rows.
+    pub(super) fn with_later_joins(self) -> Estimate {
+        Estimate { total: self.total + self.rows * RUN * HOLDING, ..self }
+    }
+
+    pub(super) fn is_long(self) -> bool {
+        self.open_scans > 0 && self.total >= LONG
     }
 
     pub(super) fn of_union(inputs: impl Iterator<Item = Estimate>) -> Estimate {

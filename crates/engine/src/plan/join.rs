@@ -1,29 +1,24 @@
-//! Chooses the order and the method of joins (O10, O11).
-//!
-//! A join looks the rows of its right side up if the left row supplies a key for them. Otherwise it
-//! hashes the right side. Both methods keep the order of the left rows.
+//! Chooses the order of joins, and the side that checks each condition (O4, O11).
 
 use super::condition::{Condition, split};
-use super::derive::equivalences;
+use super::derive::{equivalences, implied};
 use super::estimate::Goal;
-use super::node::{Dependent, Hashed, Node, Operator, Sorted};
+use super::node::Node;
 use super::{Planner, Rule};
 use crate::plant::{Fault, planted};
-use crate::tree::{Col, Expr, Join, JoinHints, JoinKind, JoinMethod, Rel};
+use crate::tree::{Col, Expr, ExprKind, Join, JoinHints, JoinKind, Rel};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use tables::internal::Result;
 
 /// The number of inputs from which the greedy search starts.
 const STARTS_MAX: usize = 8;
-/// A lookup that reads more rows than this is worse than a hash table with keys.
-const LOOKUP_ROWS_MAX: f64 = 10_000.0;
 
 /// One side of a join.
-struct Input<'r> {
-    rel: &'r Rel,
-    columns: BTreeSet<Col>,
-    outer: Vec<Col>,
+pub(super) struct Input<'r> {
+    pub rel: &'r Rel,
+    pub columns: BTreeSet<Col>,
+    pub outer: Vec<Col>,
 }
 
 impl<'r> Input<'r> {
@@ -31,7 +26,7 @@ impl<'r> Input<'r> {
         Input { rel, columns: rel.columns(), outer: rel.outer_columns() }
     }
 
-    fn is_volatile(&self) -> bool {
+    pub fn is_volatile(&self) -> bool {
         let mut is_volatile = false;
         self.rel.each_expr(&mut |expr| is_volatile |= expr.is_volatile());
         is_volatile
@@ -75,6 +70,7 @@ impl Planner {
         conditions: Vec<Condition>,
         goal: Goal<'_>,
     ) -> Result<Arc<Node>> {
+        self.has_choice = true;
         let kind = self.kind_under(join, &conditions);
         if kind == JoinKind::Inner
             && !needs_its_left_side(join)
@@ -150,8 +146,30 @@ impl Planner {
         if self.has(Rule::Equivalence) {
             conditions.extend(equivalences(&conditions, &columns));
         }
+        if self.is_informed() && self.has(Rule::Equivalence) {
+            let each = |input: &Input<'_>| {
+                conditions.iter().filter_map(|of| implied(of, &input.columns)).collect::<Vec<_>>()
+            };
+            let implied: Vec<Condition> = inputs.iter().flat_map(each).collect();
+            conditions.extend(implied);
+        }
         let (conditions, last) = split(&conditions, |_| true);
-        let group = Group { inputs, columns, conditions };
+        let mut group = Group { inputs, columns, conditions };
+        let joined = self.join_all(&group, goal)?;
+        let mut plans = vec![self.filter(joined, &last)?];
+        // A subquery that runs for each row may see far fewer rows after the joins.
+        let (late, early): (Vec<_>, Vec<_>) =
+            group.conditions.drain(..).partition(runs_for_each_row);
+        if self.trusts() && !late.is_empty() && self.may_compare() {
+            group.conditions = early;
+            let joined = self.join_all(&group, goal)?;
+            plans.push(self.filter(joined, &[late, last].concat())?);
+        }
+        cheapest(plans, |plan| goal.rank_of(plan))
+    }
+
+    /// Searches greedily, once from each of the smallest inputs.
+    fn join_all(&mut self, group: &Group<'_>, goal: Goal<'_>) -> Result<Arc<Node>> {
         let mut starts = Vec::new();
         for (index, input) in group.inputs.iter().enumerate() {
             if group.is_ready(input, &BTreeSet::new()) && (starts.is_empty() || self.may_compare())
@@ -164,11 +182,10 @@ impl Planner {
         let mut plans = Vec::new();
         for (index, start) in starts.into_iter().take(STARTS_MAX) {
             if plans.is_empty() || self.may_compare() {
-                plans.push(self.greedy(&group, index, start, goal)?);
+                plans.push(self.greedy(group, index, start, goal)?);
             }
         }
-        let best = cheapest(plans, |plan| goal.rank_of(plan))?;
-        self.filter(best, &last)
+        cheapest(plans, |plan| goal.rank_of(plan))
     }
 
     /// Joins the other inputs to the first one, always the cheapest next.
@@ -198,146 +215,21 @@ impl Planner {
                     let step =
                         self.attach(JoinKind::Inner, plan.clone(), right, &on, None, goal)?;
                     steps.push((index, step));
+                    steps.extend(self.hash_left(&plan, right, &on)?.map(|step| (index, step)));
                 }
             }
-            let (index, step) = cheapest(steps, |(_, step)| goal.rank_of(step))?;
+            let looks_ahead = self.is_informed() && rest.len() > 1;
+            let rank = |(_, step): &(usize, Arc<Node>)| {
+                let estimate =
+                    if looks_ahead { step.estimate.with_later_joins() } else { step.estimate };
+                goal.rank(estimate, step.sorted.prefix_of(goal.order))
+            };
+            let (index, step) = cheapest(steps, rank)?;
             plan = step;
             joined.extend(&group.inputs[index].columns);
             rest.retain(|other| *other != index);
         }
         Ok(plan)
-    }
-
-    /// Joins a relation to a plan, by the better method.
-    fn attach(
-        &mut self,
-        kind: JoinKind,
-        left: Arc<Node>,
-        right: &Input<'_>,
-        on: &[Condition],
-        method: Option<JoinMethod>,
-        goal: Goal<'_>,
-    ) -> Result<Arc<Node>> {
-        let is_lateral = right.outer.iter().any(|column| left.columns.contains(column));
-        let can_repeat = kind != JoinKind::Full && !right.is_volatile();
-        if is_lateral || can_repeat && method == Some(JoinMethod::Lookup) {
-            let was_repeated = std::mem::replace(&mut self.is_repeated, true);
-            let planned = self.for_each_row(&left, right, on, goal);
-            self.is_repeated = was_repeated;
-            return self.lookup_join(kind, left, planned?, right, on);
-        }
-        if !can_repeat || method == Some(JoinMethod::Hash) || !self.has(Rule::Lookup) {
-            return self.hash_join(kind, left, right, on);
-        }
-        let lookup = self.for_each_row(&left, right, on, goal)?;
-        let expected = lookup.estimate;
-        if !expected.is_keyed || expected.whole_scans > 0 {
-            return self.hash_join(kind, left, right, on);
-        }
-        if !lookup.sorted.is_single() && !left.sorted.is_single() {
-            // The key from the left row may narrow the scan no more than the constants do.
-            let hashed = self.hash_join(kind, left.clone(), right, on)?;
-            if let Operator::HashJoin { right: table, .. } = &hashed.operator
-                && (expected.total * 2.0 > table.input.estimate.total
-                    || expected.read > LOOKUP_ROWS_MAX && !table.keys.is_empty())
-            {
-                return Ok(hashed);
-            }
-        }
-        self.lookup_join(kind, left, lookup, right, on)
-    }
-
-    /// Plans the right side for one left row. If that is the only one, the goal is now its own.
-    fn for_each_row(
-        &mut self,
-        left: &Node,
-        right: &Input<'_>,
-        on: &[Condition],
-        goal: Goal<'_>,
-    ) -> Result<Arc<Node>> {
-        if !left.sorted.is_single() {
-            return self.plan(right.rel, on.to_vec(), Goal::ALL);
-        }
-        let open = goal.order.iter().filter(|key| !left.columns.contains(&key.column));
-        let order: Vec<_> = open.copied().collect();
-        self.plan(right.rel, on.to_vec(), Goal { order: &order, ..goal })
-    }
-
-    fn lookup_join(
-        &mut self,
-        kind: JoinKind,
-        left: Arc<Node>,
-        node: Arc<Node>,
-        right: &Input<'_>,
-        on: &[Condition],
-    ) -> Result<Arc<Node>> {
-        let used = on.iter().flat_map(|of| &*of.columns).chain(&right.outer);
-        let outer: BTreeSet<Col> = used.filter(|of| !right.columns.contains(of)).copied().collect();
-        let outer: Vec<Col> = outer.into_iter().filter(|of| self.needed.contains(of)).collect();
-        let arguments = outer.iter().map(|column| super::compile::column(*column, &left.columns));
-        let arguments = arguments.collect();
-        let sorted = if left.sorted.is_single() {
-            let fixed = [&left.columns[..], &node.sorted.fixed].concat();
-            Sorted { fixed, ..node.sorted.clone() }
-        } else {
-            let is_unique = left.sorted.is_unique && node.sorted.is_single();
-            Sorted { is_unique, ..left.sorted.clone() }
-        };
-        let mut estimate = left.estimate.looking_up(node.estimate);
-        if kind == JoinKind::Left {
-            estimate.rows = estimate.rows.max(left.estimate.rows);
-        }
-        let columns = [&left.columns[..], &node.columns].concat();
-        let operator =
-            Operator::LookupJoin { kind, left, right: Dependent { node, outer, arguments } };
-        Ok(self.node(operator, columns, sorted, estimate))
-    }
-
-    fn hash_join(
-        &mut self,
-        kind: JoinKind,
-        left: Arc<Node>,
-        right: &Input<'_>,
-        on: &[Condition],
-    ) -> Result<Arc<Node>> {
-        let is_left = |column: Col| left.columns.contains(&column);
-        let is_right = |column: Col| right.columns.contains(&column);
-        // A full join keeps the right rows that fail a condition (O4).
-        let is_own =
-            |of: &Condition| kind != JoinKind::Full && !of.columns.iter().copied().any(is_left);
-        let (own, shared) = split(on, is_own);
-        let input = self.plan(right.rel, own, Goal::ALL)?;
-        let mut sides: (Vec<&Expr>, Vec<&Expr>) = (Vec::new(), Vec::new());
-        let mut rest = Vec::new();
-        for condition in &shared {
-            match condition.equality(is_right, is_left).filter(|_| self.has(Rule::Hash)) {
-                Some(pair) => sides.extend([pair]),
-                None if planted(Fault::Hash) && !sides.0.is_empty() => {}
-                None => rest.push(condition.clone()),
-            }
-        }
-        // One key that fails pairs its row with all others.
-        if sides.0.iter().chain(&sides.1).any(|key| key.can_fail()) {
-            rest.clone_from(&shared);
-        }
-        let columns = [&left.columns[..], &input.columns].concat();
-        let estimate = left.estimate.hashing(input.estimate, !sides.0.is_empty());
-        let sorted = match kind {
-            JoinKind::Full => Sorted::default(),
-            _ => {
-                let is_unique = left.sorted.is_unique && input.sorted.is_single();
-                Sorted { is_unique, ..left.sorted.clone() }
-            }
-        };
-        let keys = self.compile_keys(sides.0, &input.columns)?;
-        let right = Hashed { input, keys, probes: self.compile_keys(sides.1, &left.columns)? };
-        let condition = self.compile_conditions(&rest, &columns)?;
-        Ok(self.node(
-            Operator::HashJoin { kind, left, right, condition },
-            columns,
-            sorted,
-            estimate,
-        ))
     }
 }
 
@@ -350,8 +242,14 @@ fn needs_its_left_side(join: &Join) -> bool {
     !outer.is_empty() && !join.left.columns().is_disjoint(&outer.into_iter().collect())
 }
 
+fn runs_for_each_row(condition: &Condition) -> bool {
+    let is_correlated =
+        |of: &Expr| matches!(&of.kind, ExprKind::Subquery(of) if !of.outer.is_empty());
+    !condition.is_hint && condition.expr.any(&is_correlated)
+}
+
 /// The first of the plans with the lowest rank.
-fn cheapest<T>(plans: Vec<T>, rank: impl Fn(&T) -> super::estimate::Rank) -> Result<T> {
+pub(super) fn cheapest<T>(plans: Vec<T>, rank: impl Fn(&T) -> super::estimate::Rank) -> Result<T> {
     let best = plans.into_iter().min_by(|one, other| rank(one).compare(&rank(other)));
     best.ok_or_else(|| tables::Error::internal("the inputs of a join depend on each other"))
 }

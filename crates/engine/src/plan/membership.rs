@@ -1,17 +1,21 @@
-//! `IN` with a subquery that scans a whole table. For a few rows, lookups answer it (O13).
+//! Chooses the form of `IN` and `EXISTS`. Lookups answer them for a few rows, and a set of all keys
+//! for many (O12, O13).
 //!
 //! | written | checked instead |
 //! |---|---|
 //! | `x IN (SELECT a FROM t)` | `EXISTS (… WHERE a = x)` |
 //! | `x NOT IN (SELECT a FROM t)` | no row has `a = x` or `a IS NULL`; and `x` is not NULL, or `t` is empty |
+//! | `[NOT] EXISTS (… WHERE a = x)` | `[NOT] COALESCE(x IN (SELECT a FROM t), FALSE)` |
 //!
 //! Both sides are true for the same rows. They can differ between false and NULL, so only a whole
 //! condition is replaced.
 
 use super::condition::Condition;
+use super::derive::{Uncorrelated, uncorrelated};
+use super::estimate::{Estimate, RUN};
 use super::{Planner, Rule};
 use crate::plant::{Fault, planted};
-use crate::tree::{Expr, ExprKind, Subquery, SubqueryKind};
+use crate::tree::{Col, Expr, ExprKind, Subquery, SubqueryKind};
 use scalar::Type;
 use scalar::order::Comparison;
 use std::sync::Arc;
@@ -32,11 +36,90 @@ impl Planner {
         Ok(all)
     }
 
+    /// Returns each condition in its cheapest form for about `rows` rows.
+    pub(super) fn cheapest_forms(
+        &mut self,
+        conditions: &[Condition],
+        rows: f64,
+        is_own: &dyn Fn(Col) -> bool,
+    ) -> Result<Vec<Condition>> {
+        let mut all = conditions.to_vec();
+        if !self.trusts() || !conditions.iter().any(|of| of.expr.has_subquery()) {
+            return Ok(all);
+        }
+        let rows = rows * self.kept(&without_subqueries(conditions), is_own)?;
+        for condition in &mut all {
+            let other = match self.as_lookup(condition)? {
+                None => self.as_set(condition),
+                lookup => lookup,
+            };
+            let mut cost =
+                |of: &Condition| self.cost_of(&of.expr, rows).map(|of| of.total + of.shared);
+            if let Some(other) = other
+                && cost(&other)? < cost(condition)?
+            {
+                *condition = other;
+            }
+        }
+        Ok(all)
+    }
+
+    /// Estimates a filter with statistics. Its subqueries run for the rows that the other
+    /// conditions keep.
+    pub(super) fn checking(
+        &mut self,
+        input: Estimate,
+        conditions: &[Condition],
+        is_own: &dyn Fn(Col) -> bool,
+    ) -> Result<Estimate> {
+        let mut checked = Estimate { rows: input.rows * self.kept(conditions, is_own)?, ..input };
+        for condition in conditions {
+            if condition.expr.has_subquery() && !condition.is_hint {
+                let rows = input.rows * self.kept(&without_subqueries(conditions), is_own)?;
+                checked = checked.with(self.cost_of(&condition.expr, rows)?);
+            }
+        }
+        Ok(checked)
+    }
+
+    /// The cost of the subqueries in an expression, if it is computed for `rows` rows.
+    pub(super) fn cost_of(&mut self, expr: &Expr, rows: f64) -> Result<Estimate> {
+        let mut cost = Estimate::default();
+        let mut open = vec![expr];
+        while let Some(expr) = open.pop() {
+            open.extend(expr.operands());
+            let ExprKind::Subquery(subquery) = &expr.kind else { continue };
+            let each = self.elements(expr)?;
+            cost.shared += each.shared;
+            if subquery.outer.is_empty() {
+                cost.shared += each.held(true).total;
+            } else {
+                cost.total += rows * (RUN + each.total);
+            }
+        }
+        Ok(cost)
+    }
+
+    fn as_set(&mut self, condition: &Condition) -> Option<Condition> {
+        let (test, is_negated) = without_not(&condition.expr);
+        let ExprKind::Subquery(exists) = &test.kind else { return None };
+        if exists.kind != SubqueryKind::Exists || !condition.may_move() || condition.is_hint {
+            return None;
+        }
+        let known = self.sets.entry(Arc::as_ptr(exists).addr());
+        let found = known.or_insert_with(|| set_of(exists)).clone()?;
+        if !is_negated {
+            return Some(Condition::new(found));
+        }
+        if planted(Fault::Statistics) {
+            return Some(Condition::new(found.negated()));
+        }
+        let kind = ExprKind::Coalesce(vec![found, Expr::literal(false, Type::Bool)]);
+        Some(Condition::new(Expr { kind, of: Type::Bool }.negated()))
+    }
+
     fn as_lookup(&mut self, condition: &Condition) -> Result<Option<Condition>> {
-        let (test, is_negated) = match &condition.expr.kind {
-            ExprKind::Not(inner) => (&**inner, true),
-            _ => (&*condition.expr, false),
-        };
+        let (test, is_negated) = without_not(&condition.expr);
         let ExprKind::In(pair) = &test.kind else { return Ok(None) };
         let [value, array @ Expr { kind: ExprKind::Subquery(subquery), .. }] = &**pair else {
             return Ok(None);
@@ -79,4 +162,27 @@ impl Planner {
         let has_null = exists(vec![element.is_null()]);
         Ok(Some(Expr::and([found.negated(), has_null.negated(), is_decided])))
     }
+}
+
+/// Returns `x IN (SELECT a …)` for an `EXISTS` whose only outer column is in `a = x`. A set answers
+/// slowly for NaN and for rows with NULL, so floats and rows are left out.
+fn set_of(exists: &Subquery) -> Option<Expr> {
+    let Uncorrelated { outer, inner, rel, is_exact } = uncorrelated(exists)?;
+    let column = inner.as_column().filter(|of| rel.columns().contains(of))?;
+    let is_plain = is_exact && inner.of.has_order() && !inner.of.is_float();
+    let is_plain = is_plain && rel.outer_columns().is_empty();
+    is_plain
+        .then(|| outer.is_in(Expr::subquery(SubqueryKind::Array(column), rel, inner.of.array())))
+}
+
+/// The operand of `NOT` or the condition itself, and whether it had `NOT`.
+fn without_not(condition: &Expr) -> (&Expr, bool) {
+    match &condition.kind {
+        ExprKind::Not(inner) => (inner, true),
+        _ => (condition, false),
+    }
+}
+
+fn without_subqueries(conditions: &[Condition]) -> Vec<Condition> {
+    conditions.iter().filter(|of| !of.expr.has_subquery()).cloned().collect()
 }

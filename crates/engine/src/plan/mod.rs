@@ -1,4 +1,4 @@
-//! The planner, which turns a typed tree into a plan. It reads no rows and no parameter values.
+//! The planner, which turns a typed tree into a plan. It reads no tables and no parameter values.
 //!
 //! It walks down the tree once. It carries two things: the *conditions* that the rows must meet,
 //! and a *goal*, which is the order and the number of rows that the consumer wants. Each node passes
@@ -12,11 +12,12 @@
 //! | `restriction` | finds what conditions say about a key | O7, O8 |
 //! | `access` | chooses a table's primary key or its indexes | O9 |
 //! | `spool` | hashes once what a subquery would read for each row | O14 |
-//! | `membership` | answers `IN` by lookups | O13 |
-//! | `join` | chooses the order and the method of joins | O4, O10, O11 |
+//! | `membership` | answers `IN` by lookups, and `EXISTS` by a set | O12, O13 |
+//! | `join`, `method` | choose the order and the method of joins | O4, O10, O11 |
 //! | `order` | plans sorts, limits and groups | O15 to O17 |
 //! | `window`, `ranks` | plan window functions | O3, O16 |
 //! | `estimate` | compares plans | O18, O19, O21 |
+//! | `statistics` | estimates rows from samples | O20 |
 //! | `compile` | turns expressions into code, and plans subqueries | O2, O13 |
 
 mod access;
@@ -26,6 +27,7 @@ mod derive;
 mod estimate;
 mod join;
 mod membership;
+mod method;
 pub(crate) mod node;
 mod order;
 mod prune;
@@ -33,17 +35,21 @@ mod ranks;
 pub(crate) mod restriction;
 mod settings;
 mod spool;
+mod statistics;
 mod window;
 
 pub use settings::{Rule, Settings};
+pub use statistics::Statistics;
 
 use crate::tree::{Col, Expr, Rel, Subquery, Tree};
 use condition::{Condition, split};
 use estimate::{Estimate, Goal};
 use node::{Code, Node, Operator, Sorted, Subplan};
 use scalar::{Type, Zone};
+use statistics::Knowledge;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use tables::catalog::Table;
 use tables::internal::Result;
 use tables::{Error, ErrorKind};
 
@@ -67,7 +73,12 @@ pub struct Plan {
     /// The number of values that a run computes only once.
     pub(crate) cells: usize,
     pub(crate) settings: Settings,
-    scans_whole_table: bool,
+    /// Whether an expression calls a volatile function.
+    pub(crate) is_volatile: bool,
+    tables: Vec<Arc<Table>>,
+    needs_statistics: bool,
+    /// Whether the estimates come from samples.
+    pub(crate) is_informed: bool,
     has_subqueries: bool,
 }
 
@@ -77,8 +88,21 @@ impl Plan {
     /// # Errors
     /// A forced index cannot be used, or the statement is too complex (`Limit`).
     pub fn new(tree: Tree, settings: Settings) -> Result<Plan> {
+        Plan::informed(&tree, settings, Statistics::default())
+    }
+
+    /// Plans a statement with statistics of its tables (O20).
+    ///
+    /// # Errors
+    /// The same as for [`new`](Self::new).
+    pub fn informed(tree: &Tree, settings: Settings, statistics: Statistics) -> Result<Plan> {
         let mut planner = Planner {
-            needed: prune::needed(&tree),
+            needed: prune::needed(tree),
+            known: Knowledge::new(statistics),
+            tables: BTreeMap::new(),
+            has_choice: false,
+            has_exclusive_scan: false,
+            sets: BTreeMap::new(),
             settings,
             subplans: BTreeMap::new(),
             rewritten: BTreeMap::new(),
@@ -87,27 +111,37 @@ impl Plan {
             cells: 0,
             steps: 0,
             is_repeated: false,
+            is_volatile: false,
         };
         let root = planner.plan(&tree.rel, Vec::new(), Goal::ALL)?;
         let readings = std::mem::take(&mut planner.readings);
         let readings = planner.compile_all(readings.values(), &[])?;
         let output = |(column, of): (Col, Type)| Ok((root.slot(column)?, of));
+        let has_choice = planner.has_choice || !planner.subplans.is_empty();
         Ok(Plan {
-            outputs: tree.outputs.into_iter().map(output).collect::<Result<_>>()?,
-            scans_whole_table: root.scans_whole_table(),
+            outputs: tree.outputs.iter().cloned().map(output).collect::<Result<_>>()?,
+            is_informed: planner.is_informed(),
+            tables: planner.tables.into_values().collect(),
+            needs_statistics: has_choice && !planner.has_exclusive_scan && root.is_long(),
             has_subqueries: !planner.subplans.is_empty(),
             root,
             readings,
-            names: tree.names,
-            zone: tree.zone,
+            names: tree.names.clone(),
+            zone: tree.zone.clone(),
             cells: planner.cells,
+            is_volatile: planner.is_volatile,
             settings,
         })
     }
 
-    /// Whether a scan has neither a condition on its key nor a limit.
-    pub fn scans_whole_table(&self) -> bool {
-        self.scans_whole_table
+    /// The tables that the plan reads.
+    pub fn tables(&self) -> &[Arc<Table>] {
+        &self.tables
+    }
+
+    /// Whether the plan is a query that may read much of a table, and another plan may be better.
+    pub fn needs_statistics(&self) -> bool {
+        self.needs_statistics
     }
 
     /// Whether an expression has a subquery. Only then can a run have several reads at once.
@@ -124,6 +158,15 @@ impl Plan {
 
 struct Planner {
     needed: BTreeSet<Col>,
+    known: Knowledge,
+    /// The tables that have been planned, by their ids.
+    tables: BTreeMap<u32, Arc<Table>>,
+    /// Whether the statement has a join, or reads rows through an index.
+    has_choice: bool,
+    /// Whether the statement is meant to run under locks.
+    has_exclusive_scan: bool,
+    /// The form of each `EXISTS` as a set, by the address of its subquery.
+    sets: BTreeMap<usize, Option<Expr>>,
     settings: Settings,
     /// The plan of each subquery, by its address. The entry keeps that address taken.
     subplans: BTreeMap<usize, (Arc<Subquery>, Arc<Subplan>)>,
@@ -136,6 +179,7 @@ struct Planner {
     steps: usize,
     /// Whether the relation runs for each row of another one, whatever that costs.
     is_repeated: bool,
+    is_volatile: bool,
 }
 
 impl Planner {
@@ -212,7 +256,9 @@ impl Planner {
         estimate: Estimate,
     ) -> Arc<Node> {
         self.nodes += 1;
-        Arc::new(Node { id: self.nodes, operator, columns, sorted, estimate })
+        let id = self.nodes;
+        let estimate = Estimate { is_trusted: self.trusts(), ..estimate };
+        Arc::new_cyclic(|own| Node { id, own: own.clone(), operator, columns, sorted, estimate })
     }
 
     /// A node that reads no table.
@@ -237,6 +283,13 @@ impl Planner {
 
     /// Checks conditions on the rows of a node.
     fn filter(&mut self, input: Arc<Node>, conditions: &[Condition]) -> Result<Arc<Node>> {
+        if self.is_informed() {
+            let is_own = |column: Col| input.columns.contains(&column);
+            let conditions: Vec<_> = conditions.iter().filter(|of| !of.is_hint).cloned().collect();
+            let conditions = self.cheapest_forms(&conditions, input.estimate.rows, &is_own)?;
+            let estimate = self.checking(input.estimate, &conditions, &is_own)?;
+            return self.filter_to(input, &conditions, estimate);
+        }
         let estimate = input.estimate.filtered(conditions.iter().filter(|of| !of.is_hint).count());
         self.filter_to(input, conditions, estimate)
     }
@@ -273,7 +326,13 @@ impl Planner {
         let columns =
             input.columns.iter().chain(added.iter().map(|(own, _)| own)).copied().collect();
         let sorted = input.sorted.clone();
-        let estimate = input.estimate;
+        let mut estimate = input.estimate;
+        if self.is_informed() {
+            for (column, value) in added {
+                self.known.add_computed(*column, value);
+                estimate = estimate.with(self.cost_of(value, estimate.rows)?);
+            }
+        }
         let mapped = self.node(Operator::Map { input, values }, columns, sorted, estimate);
         self.filter(mapped, &above)
     }

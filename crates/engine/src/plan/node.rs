@@ -9,7 +9,7 @@ use proto::request::LockMode;
 use scalar::aggregates::Aggregate;
 use scalar::order::Comparison;
 use scalar::{Datum, Function, Type};
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use tables::Error;
 use tables::catalog::Table;
 use tables::internal::Result;
@@ -20,6 +20,8 @@ use tables::read::Way;
 pub(crate) struct Node {
     /// Identifies the step in the figures of a run.
     pub id: usize,
+    /// The node itself, for the tasks of a run.
+    pub own: Weak<Node>,
     pub operator: Operator,
     /// The columns of each row. The position of a column is its *slot*.
     pub columns: Vec<Col>,
@@ -95,6 +97,16 @@ pub(crate) struct Scan {
     pub within: Option<KeyRange>,
     /// The conditions without a column of the table. Unless they hold, nothing is read.
     pub gate: Option<Code>,
+    /// The conditions that servers can check (O25).
+    pub tests: Vec<ColumnTest>,
+}
+
+/// Compares the column with this id to a constant, or for equality to the elements of an array.
+#[derive(Debug)]
+pub(crate) struct ColumnTest {
+    pub id: u32,
+    pub comparison: Comparison,
+    pub value: Code,
 }
 
 /// The *span template* of one path: expressions that become keys when the scan starts (O7).
@@ -326,19 +338,20 @@ impl Node {
         found
     }
 
-    pub(super) fn scans_whole_table(&self) -> bool {
+    /// Whether the node, or one of its subqueries, may read much of a table.
+    pub(super) fn is_long(&self) -> bool {
         let mut seen = std::collections::BTreeSet::new();
         let mut open = vec![self];
         while let Some(node) = open.pop() {
             for Subplan { node, .. } in node.subplans() {
-                if node.estimate.whole_scans > 0 {
+                if node.estimate.is_long() {
                     return true;
                 }
                 open.extend(seen.insert(node.id).then_some(&**node));
             }
             open.extend(node.inputs());
         }
-        self.estimate.whole_scans > 0
+        self.estimate.is_long()
     }
 
     pub(super) fn reads_single_key(&self) -> bool {

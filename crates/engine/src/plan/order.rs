@@ -145,8 +145,10 @@ impl Planner {
         };
         sorted.is_unique = keys.iter().all(is_settled);
         let estimate = input.estimate.held(leading == 0);
-        let estimate =
-            Estimate { rows: if sorted.is_single() { 1.0 } else { estimate.rows }, ..estimate };
+        let values = self.known.distinct(keys.iter().copied()).filter(|_| self.is_informed());
+        let rows =
+            if sorted.is_single() { 1.0 } else { estimate.rows.min(values.unwrap_or(f64::MAX)) };
+        let estimate = Estimate { rows, ..estimate };
         let mut accumulations = Vec::with_capacity(calls.len());
         for (_, call) in calls {
             accumulations.push(Accumulation {

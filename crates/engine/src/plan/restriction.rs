@@ -18,6 +18,11 @@ pub(crate) enum Restriction {
     None,
     And(Vec<Restriction>),
     Or(Vec<Restriction>),
+    /// A branch of an `OR` that depends only on parameters: any key if the value is true, and
+    /// otherwise none. The planner expects it to be false, as in `@id IS NULL OR id = @id`.
+    If {
+        value: usize,
+    },
     /// The value may have a wider type than the part.
     Compare {
         part: usize,
@@ -101,6 +106,7 @@ impl Restriction {
         match self {
             R::And(all) => each(all, Narrowing::and),
             R::Or(all) => each(all, Narrowing::or),
+            R::If { .. } => Narrowing::Values(0.0),
             R::Compare { part, comparison, .. } | R::Field { part, comparison, .. }
                 if *part == of =>
             {
@@ -124,7 +130,7 @@ impl Restriction {
     pub(super) fn first_part(&self) -> usize {
         use Restriction as R;
         match self {
-            R::None => usize::MAX,
+            R::None | R::If { .. } => usize::MAX,
             R::And(all) | R::Or(all) => all.iter().map(R::first_part).min().unwrap_or(usize::MAX),
             R::RowIn { parts, .. } => parts.iter().flatten().min().copied().unwrap_or(usize::MAX),
             R::Compare { part, .. }
@@ -148,7 +154,7 @@ impl Restriction {
             | R::RowIn { value, .. }
             | R::Field { value, .. }
             | R::Prefix { value, .. } => values.extend((self.first_part() < end).then_some(*value)),
-            R::None | R::IsNull { .. } | R::IsNotNull { .. } => {}
+            R::None | R::If { .. } | R::IsNull { .. } | R::IsNotNull { .. } => {}
         }
     }
 
@@ -162,7 +168,12 @@ impl Restriction {
 
     pub(super) fn or(all: impl IntoIterator<Item = Restriction>) -> Restriction {
         let all: Vec<Restriction> = all.into_iter().collect();
-        if all.contains(&Restriction::None) { Restriction::None } else { Restriction::Or(all) }
+        let has_key = all.is_empty() || all.iter().any(|of| !matches!(of, Restriction::If { .. }));
+        if all.contains(&Restriction::None) || !has_key {
+            Restriction::None
+        } else {
+            Restriction::Or(all)
+        }
     }
 }
 
@@ -189,10 +200,20 @@ impl<'e> Restrictor<'e> {
         found
     }
 
+    fn branch(&mut self, branch: &'e Expr) -> Restriction {
+        let is_switch = branch.any(&|of| matches!(of.kind, ExprKind::Parameter(_)))
+            && !branch.uses(|_| true)
+            && !branch.has_subquery();
+        match is_switch.then(|| self.value(branch)).flatten() {
+            Some(value) => Restriction::If { value },
+            None => self.restriction(branch),
+        }
+    }
+
     fn find(&mut self, condition: &'e Expr) -> Option<Restriction> {
         Some(match &condition.kind {
             ExprKind::And(all) => Restriction::and(all.iter().map(|of| self.restriction(of))),
-            ExprKind::Or(all) => Restriction::or(all.iter().map(|of| self.restriction(of))),
+            ExprKind::Or(all) => Restriction::or(all.iter().map(|of| self.branch(of))),
             ExprKind::Compare(Comparison::NotEqual, _) => return None,
             ExprKind::Compare(comparison, sides) => self
                 .compare(&sides[0], *comparison, &sides[1])

@@ -34,11 +34,17 @@ pub enum Rule {
     Extremes,
     /// A bound on `ROW_NUMBER` limits the rows that a join looks up (O16).
     Ranks,
+    /// Samples of the tables decide between plans (O20).
+    Statistics,
+    /// Servers filter the rows of a long scan (O25).
+    Filter,
+    /// A long scan runs in parts (Q8).
+    Parts,
 }
 
 impl Rule {
     /// All rules.
-    pub const ALL: [Rule; 15] = [
+    pub const ALL: [Rule; 18] = [
         Rule::Pushdown,
         Rule::InnerJoin,
         Rule::Equivalence,
@@ -54,6 +60,9 @@ impl Rule {
         Rule::Order,
         Rule::Extremes,
         Rule::Ranks,
+        Rule::Statistics,
+        Rule::Filter,
+        Rule::Parts,
     ];
 }
 
@@ -61,7 +70,7 @@ impl Rule {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Settings {
     /// A bit for each rule that is off.
-    off: u16,
+    off: u32,
     /// The number of rows at which a batch is full (Q5).
     pub batch_rows: usize,
 }
@@ -81,10 +90,10 @@ impl Settings {
     /// Switches a rule off.
     #[must_use]
     pub fn without(self, rule: Rule) -> Settings {
-        Settings { off: self.off | 1 << rule as u16, ..self }
+        Settings { off: self.off | 1 << rule as u32, ..self }
     }
 
     pub(crate) fn has(self, rule: Rule) -> bool {
-        self.off & 1 << rule as u16 == 0
+        self.off & 1 << rule as u32 == 0
     }
 }

@@ -49,11 +49,24 @@ impl Planner {
         let equalities = each.iter().filter_map(|of| of.equality(is_own, |column| !is_own(column)));
         let (keys, probes): (Vec<&Expr>, Vec<&Expr>) = equalities.unzip();
         let columns = input.columns.clone();
-        let estimate = Estimate::in_memory(input.estimate.rows.sqrt()).after(input.estimate);
+        let mut estimate = Estimate::in_memory(input.estimate.rows.sqrt()).after(input.estimate);
+        if self.is_informed() {
+            let values = self.known.distinct_of(&keys).unwrap_or(estimate.rows).max(1.0);
+            let each = Estimate::in_memory(input.estimate.rows / values);
+            let shared = estimate.shared + input.estimate.held(true).total;
+            estimate =
+                Estimate { rows: each.rows, startup: 0.0, total: each.total, shared, ..estimate };
+        }
         let keys = self.compile_keys(keys, &input.columns)?;
         let table = Hashed { input, keys, probes: self.compile_keys(probes, &[])? };
         let operator = Operator::Spool { cell: self.new_cell(), table };
         let spool = self.node(operator, columns, Sorted::default(), estimate);
-        self.filter(spool, if planted(Fault::Spool) { &[] } else { &each })
+        let each: &[Condition] = if planted(Fault::Spool) { &[] } else { &each };
+        // With statistics, the estimate has counted the equalities already.
+        if self.is_informed() {
+            self.filter_to(spool, each, estimate)
+        } else {
+            self.filter(spool, each)
+        }
     }
 }

@@ -61,7 +61,7 @@ impl Batch {
     /// Adds a row of NULLs, and returns it.
     pub fn push_nulls(&mut self) -> &mut [Datum] {
         let start = self.values.len();
-        self.values.resize(start + self.width, Datum::Null);
+        self.values.resize_with(start + self.width, Datum::default);
         self.len += 1;
         &mut self.values[start..]
     }
@@ -70,8 +70,13 @@ impl Batch {
     pub fn push_pair(&mut self, left: &[Datum], right: &[Datum]) {
         self.values.extend_from_slice(left);
         self.len += 1;
-        self.values.resize(self.len * self.width - right.len(), Datum::Null);
+        self.values.resize_with(self.len * self.width - right.len(), Datum::default);
         self.values.extend_from_slice(right);
+    }
+
+    /// Makes room for more rows.
+    pub fn reserve(&mut self, rows: usize) {
+        self.values.reserve(rows * self.width);
     }
 
     pub fn append(&mut self, mut other: Batch) {

@@ -5,18 +5,20 @@ use crate::plan::node::Scan;
 use scalar::Datum;
 use tables::catalog::{Column, Path};
 use tables::encoding::key::{decode_part_as, plain_bytes};
-use tables::encoding::row::Cells;
+use tables::encoding::row::{Cell, Cells};
 use tables::internal::Result;
-use tables::{Code, Error, Type};
+use tables::{Code, Error, Type, Value};
 
 pub(super) struct Decoder<'s> {
     scan: &'s Scan,
     path: &'s Path,
+    /// Whether rows may be writes of the transaction itself.
+    sees_own_writes: bool,
 }
 
 impl<'s> Decoder<'s> {
-    pub fn new(scan: &'s Scan, path: &'s Path) -> Decoder<'s> {
-        Decoder { scan, path }
+    pub fn new(scan: &'s Scan, path: &'s Path, sees_own_writes: bool) -> Decoder<'s> {
+        Decoder { scan, path, sees_own_writes }
     }
 
     /// Appends a row. Its key must belong to the path, and `parts` are the parts of that key.
@@ -24,14 +26,16 @@ impl<'s> Decoder<'s> {
         let columns = self.scan.table.columns();
         let row = batch.push_nulls();
         for (own, slot) in self.scan.columns.iter().zip(&mut *row) {
-            *slot = match self.path.places()[own.position] {
-                Some(part) => key_part(parts[part], &columns[own.position].data_type)?,
-                None => self.path.missing(own.position).into(),
-            };
+            if let Some(part) = self.path.places()[own.position] {
+                *slot = key_part(parts[part], &columns[own.position].data_type)?;
+            } else if !self.path.missing(own.position).is_null() {
+                *slot = self.path.missing(own.position).into();
+            }
         }
         self.unpack(value, row)?;
         let mut read = self.scan.columns.iter().zip(&*row).filter(|(own, _)| !own.is_carried);
-        if read.any(|(_, value)| *value == Datum::PENDING_COMMIT_TIMESTAMP) {
+        if self.sees_own_writes && read.any(|(_, value)| *value == Datum::PENDING_COMMIT_TIMESTAMP)
+        {
             let message =
                 "the commit timestamp of this transaction cannot be read before the commit";
             return Err(Error::new(Code::NotAllowed, message));
@@ -52,7 +56,13 @@ impl<'s> Decoder<'s> {
                 cells.skip_value()?;
                 continue;
             };
-            row[*first] = normal(cells.read_value()?.into(), column(*first));
+            row[*first] = match cells.read_value()? {
+                Cell::Int64(int) => Datum::Int64(int),
+                Cell::Float64(float) => Datum::Float64(float),
+                Cell::Numeric(units) => Datum::Numeric(units),
+                Cell::Date(days) => Datum::Date(days),
+                other => normal(other.into(), column(*first)),
+            };
             while let Some((_, again)) = expected.next_if(|(own, _)| *own == id) {
                 row[*again] = row[*first].clone();
             }
@@ -66,7 +76,7 @@ fn key_part(part: &[u8], of: &Type) -> Result<Datum> {
         return Ok(text.into());
     }
     let value = decode_part_as(part, of).ok_or_else(|| Error::internal("a key is damaged"))?;
-    Ok(Datum::from(&value.recoded(of)))
+    Ok(if let Value::Int64(int) = value { int.into() } else { Datum::from(&value.recoded(of)) })
 }
 
 /// A value may have been stored before its column changed between STRING and BYTES.

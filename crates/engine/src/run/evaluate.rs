@@ -9,13 +9,13 @@ use super::batch::{Batch, size};
 use super::members::{self, Members, SHORT};
 use super::memory::{Meter, Reservation};
 use super::sequences::Requests;
-use super::{Cell, Outer, Run, Start};
+use super::{Cell, Outer, Run, Share, Start};
 use crate::plan::node::{Call, Code, Subplan, SubplanResult};
 use crate::tree::Col;
 use futures::future::{BoxFuture, try_join_all};
 use futures::{FutureExt, TryStreamExt};
 use parking_lot::Mutex;
-use scalar::order::write_key;
+use scalar::order::{Comparison, write_key};
 use scalar::{Context, Datum};
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
@@ -209,7 +209,7 @@ impl Run {
         &self,
         subplan: &Subplan,
         outer: &Outer,
-        prefetched: Option<Batch>,
+        prefetched: Option<Share>,
     ) -> Result<Datum> {
         let mut batches = self.open(&subplan.node, outer, Start { demand: None, prefetched });
         let mut memory = self.reservation();
@@ -281,16 +281,12 @@ impl<'e, 'c, 'r> Evaluator<'e, 'c, 'r> {
             Code::Try(code) => self.key(code)?,
             Code::Call(call) if Requests::include(call) => self.sequence(call)?,
             Code::Call(call) => stacker::maybe_grow(STACK_NEEDED, STACK_STEP, || self.call(call))?,
-            Code::Compare(comparison, pair) => {
-                let [left, right] = self.both(pair)?;
-                comparison.holds(&left, &right).into()
-            }
+            Code::Compare(..) | Code::All(_) => self.truth(code)?.into(),
             Code::In(cell, pair) => self.is_in(*cell, pair)?,
             Code::IsNull(code) => self.value(code)?.is_null().into(),
             Code::Not(code) => self.truth(code)?.map(|value| !value).into(),
             Code::And(all) => self.until(false, all)?,
             Code::Or(all) => self.until(true, all)?,
-            Code::All(all) => self.all(all)?,
             Code::Case(parts) => self.case(parts)?,
             Code::Coalesce(all) => self.coalesce(all)?,
             Code::Let(column, pair) => self.bind(*column, pair)?,
@@ -299,7 +295,41 @@ impl<'e, 'c, 'r> Evaluator<'e, 'c, 'r> {
     }
 
     fn truth(&mut self, code: &'c Code) -> Result<Option<bool>, Stop> {
-        Ok(if let Datum::Bool(value) = self.value(code)? { Some(value) } else { None })
+        Ok(match code {
+            Code::Compare(comparison, pair) => self.compare(*comparison, pair)?,
+            Code::All(all) => Some(self.all(all)?),
+            _ => {
+                if let Datum::Bool(value) = self.value(code)? {
+                    Some(value)
+                } else {
+                    None
+                }
+            }
+        })
+    }
+
+    /// The value of code that needs no computation, without a copy.
+    #[inline]
+    fn known<'k>(&'k self, code: &'k Code) -> Option<&'k Datum> {
+        match code {
+            Code::Slot(slot, _) => Some(&self.row[*slot]),
+            Code::Parameter(index) => Some(&self.run.inputs.parameters[*index]),
+            Code::Literal(value) => Some(value),
+            Code::Once(cell, _) => self.run.cells[*cell].value.get(),
+            _ => None,
+        }
+    }
+
+    fn compare(
+        &mut self,
+        comparison: Comparison,
+        pair: &'c [Code; 2],
+    ) -> Result<Option<bool>, Stop> {
+        if let (Some(left), Some(right)) = (self.known(&pair[0]), self.known(&pair[1])) {
+            return Ok(comparison.holds(left, right));
+        }
+        let [left, right] = self.both(pair)?;
+        Ok(comparison.holds(&left, &right))
     }
 
     fn both(&mut self, [left, right]: &'c [Code; 2]) -> Result<[Datum; 2], Stop> {
@@ -399,19 +429,19 @@ impl<'e, 'c, 'r> Evaluator<'e, 'c, 'r> {
         Ok(result.into())
     }
 
-    fn all(&mut self, all: &'c [Code]) -> Evaluated {
+    fn all(&mut self, all: &'c [Code]) -> Result<bool, Stop> {
         for code in all {
-            if !self.value(code)?.is_true() {
-                return Ok(false.into());
+            if self.truth(code)? != Some(true) {
+                return Ok(false);
             }
         }
-        Ok(true.into())
+        Ok(true)
     }
 
     fn case(&mut self, parts: &'c [Code]) -> Evaluated {
         for arm in parts.chunks(2) {
             match arm {
-                [condition, _] if !self.value(condition)?.is_true() => {}
+                [condition, _] if self.truth(condition)? != Some(true) => {}
                 [.., result] => return self.value(result),
                 [] => {}
             }

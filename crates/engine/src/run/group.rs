@@ -3,148 +3,262 @@
 
 use super::batch::{Batch, size};
 use super::hash::ENTRY_BYTES;
+use super::members::KeySet;
 use super::memory::Reservation;
+use super::parts::Share;
+use super::scan::Source;
 use super::state::State;
 use super::{Batches, Outer, Run, Start};
-use crate::plan::node::Grouping;
+use crate::plan::node::{Accumulation, Code, Grouping, Node, Operator};
 use async_stream::try_stream;
 use foldhash::fast::FixedState;
 use futures::TryStreamExt;
-use indexmap::IndexMap;
+use futures::stream::BoxStream;
 use scalar::Datum;
 use scalar::order::write_key;
 use tables::internal::Result;
 
-/// The groups that are still open.
-struct Groups<'r> {
-    of: &'r Grouping,
-    open: IndexMap<Vec<u8>, Group, FixedState>,
-    /// The presorted keys of the open groups.
-    presorted: Vec<u8>,
-    /// The groups that no later row can belong to.
-    complete: Vec<Group>,
-    /// Their part of `memory`.
-    complete_bytes: usize,
-    memory: Reservation<'r>,
-}
+/// A part of a scan hands its groups over when they have this many bytes.
+const PARTIAL_BYTES_MAX: usize = 4 << 20;
 
-struct Group {
+/// Groups, in the order of their first rows.
+struct Groups {
+    /// The byte key of each group.
+    index: KeySet,
+    /// The values of the keys, and the states of the calls, of one group after the other.
     keys: Vec<Datum>,
     states: Vec<State>,
+    /// The presorted keys of the last row.
+    presorted: Vec<u8>,
+    /// The number of groups that no later row can belong to.
+    complete: usize,
+    /// The memory that the groups hold.
+    bytes: usize,
 }
 
 impl Run {
     pub(super) fn group<'r>(
         &'r self,
+        node: &'r Node,
         of: &'r Grouping,
         outer: &'r Outer,
         start: Start,
     ) -> Batches<'r> {
         let demand =
             start.demand.filter(|_| !of.presorted.is_empty()).map(|rows| rows.saturating_add(1));
-        let mut batches = self.open(&of.input, outer, Start { demand, ..start });
+        let start = Start { demand, ..start };
+        if let Some(source) = self.divisible(&of.input, outer, &start)
+            && of.presorted.is_empty()
+            && of.calls.iter().all(Accumulation::merges_exactly)
+        {
+            return self.group_in_parts(node, of, source);
+        }
+        let mut batches = self.open(&of.input, outer, start);
         Box::pin(try_stream! {
             let mut groups = Groups::new(self, of);
+            let mut memory = self.reservation();
             let mut is_done = false;
             while !is_done {
+                let before = groups.bytes;
                 match batches.try_next().await? {
-                    Some(batch) => self.feed(&mut groups, &batch, outer).await?,
-                    None => {
-                        groups.close();
-                        is_done = true;
-                    }
+                    Some(batch) => self.feed(&mut groups, of, &batch, outer, &mut memory).await?,
+                    None => (groups.complete, is_done) = (groups.index.len(), true),
                 }
-                let mut complete = std::mem::take(&mut groups.complete).into_iter().peekable();
-                while complete.peek().is_some() {
-                    let mut batch = Batch::new(of.keys.len() + of.calls.len());
-                    for group in complete.by_ref().take(self.batch_rows()) {
-                        batch.push(group.finish(self).await?);
+                if groups.complete > 0 {
+                    for await batch in self.finish(&mut groups, of) {
+                        yield batch?;
                     }
-                    self.pause(batch.len()).await;
-                    yield batch;
+                    // The groups that stay have begun in this batch.
+                    groups.bytes -= before;
+                    memory.set(groups.bytes)?;
                 }
-                groups.memory.shrink(std::mem::take(&mut groups.complete_bytes))?;
             }
         })
     }
 
-    async fn feed(&self, groups: &mut Groups<'_>, batch: &Batch, outer: &Outer) -> Result<()> {
-        let mut arguments = Vec::with_capacity(groups.of.calls.len());
-        for call in &groups.of.calls {
-            arguments.push(self.evaluate_held(&call.arguments, batch, outer).await?);
+    /// Merges the groups of the parts of a scan (Q8).
+    fn group_in_parts<'r>(
+        &'r self,
+        node: &'r Node,
+        of: &'r Grouping,
+        source: Source<'r>,
+    ) -> Batches<'r> {
+        Box::pin(try_stream! {
+            let mut groups = Groups::new(self, of);
+            let mut memory = self.reservation();
+            let mut parts = self.in_parts(node, source, Run::partial_groups);
+            while let Some(later) = parts.try_next().await? {
+                self.pause(later.index.len()).await;
+                groups.merge(of, later)?;
+                memory.set(groups.bytes)?;
+            }
+            groups.complete = groups.index.len();
+            for await batch in self.finish(&mut groups, of) {
+                yield batch?;
+            }
+        })
+    }
+
+    fn partial_groups<'r>(
+        &'r self,
+        node: &'r Node,
+        share: Share,
+    ) -> BoxStream<'r, Result<(Groups, usize)>> {
+        Box::pin(try_stream! {
+            let Operator::Aggregate(of) = &node.operator else { return };
+            let mut batches = self.open(&of.input, &[], share.into());
+            let mut is_done = false;
+            while !is_done {
+                let mut groups = Groups::new(self, of);
+                let mut memory = self.reservation();
+                while !is_done && groups.bytes < PARTIAL_BYTES_MAX {
+                    match batches.try_next().await? {
+                        Some(batch) => self.feed(&mut groups, of, &batch, &[], &mut memory).await?,
+                        None => is_done = true,
+                    }
+                }
+                drop(memory);
+                let bytes = groups.bytes;
+                yield (groups, bytes);
+            }
+        })
+    }
+
+    async fn feed(
+        &self,
+        groups: &mut Groups,
+        of: &Grouping,
+        batch: &Batch,
+        outer: &Outer,
+        memory: &mut Reservation<'_>,
+    ) -> Result<()> {
+        let numbers = groups.find_all(of, batch, memory)?;
+        for (position, call) in of.calls.iter().enumerate() {
+            let computed;
+            let (arguments, slots) = match call.arguments[..] {
+                [] => (batch, 0..0),
+                [Code::Slot(slot, _)] => (batch, slot..slot + 1),
+                _ => {
+                    computed = self.evaluate_held(&call.arguments, batch, outer).await?;
+                    (&computed.0, 0..call.arguments.len())
+                }
+            };
+            for (index, number) in numbers.iter().enumerate() {
+                let state = &mut groups.states[number * of.calls.len() + position];
+                let bytes =
+                    state.add(call, batch.row(index), &arguments.row(index)[slots.clone()])?;
+                if bytes > 0 {
+                    groups.bytes += bytes;
+                    memory.set(groups.bytes)?;
+                }
+            }
         }
-        let mut key = Vec::new();
-        for (index, row) in batch.rows().enumerate() {
-            groups.add(row, arguments.iter().map(|(of, _)| of.row(index)), &mut key)?;
-        }
+        self.pause(batch.len()).await;
         Ok(())
+    }
+
+    /// Removes the complete groups, and returns their rows.
+    fn finish<'r>(&'r self, groups: &'r mut Groups, of: &'r Grouping) -> Batches<'r> {
+        Box::pin(try_stream! {
+            let mut left = std::mem::take(&mut groups.complete);
+            groups.index.drain(..left);
+            let mut keys = groups.keys.drain(..left * of.keys.len());
+            let mut states = groups.states.drain(..left * of.calls.len());
+            while left > 0 {
+                let rows = left.min(self.batch_rows());
+                let width = of.keys.len() + of.calls.len();
+                let mut values = Vec::with_capacity(rows * width);
+                for _ in 0..rows {
+                    values.extend(keys.by_ref().take(of.keys.len()));
+                    for state in states.by_ref().take(of.calls.len()) {
+                        values.push(state.finish(self).await?);
+                    }
+                }
+                left -= rows;
+                self.pause(rows).await;
+                yield Batch::from_values(width, rows, values);
+            }
+        })
     }
 }
 
-impl<'r> Groups<'r> {
-    fn new(run: &'r Run, of: &'r Grouping) -> Groups<'r> {
-        let mut open = IndexMap::with_hasher(FixedState::with_seed(run.hash_seed()));
-        if of.keys.is_empty() {
-            open.insert(Vec::new(), Group::new(of, &[]));
-        }
-        Groups {
-            of,
-            open,
+impl Groups {
+    fn new(run: &Run, of: &Grouping) -> Groups {
+        let mut groups = Groups {
+            index: KeySet::with_hasher(FixedState::with_seed(run.hash_seed())),
+            keys: Vec::new(),
+            states: Vec::new(),
             presorted: Vec::new(),
-            complete: Vec::new(),
-            complete_bytes: 0,
-            memory: run.reservation(),
+            complete: 0,
+            bytes: 0,
+        };
+        if of.keys.is_empty() {
+            groups.insert(of, Box::default(), std::iter::empty());
         }
+        groups
     }
 
-    /// Adds a row, with the arguments of each call. `key` is a buffer.
-    fn add<'a>(
+    /// Returns the number of each row's group, and starts those that are new.
+    fn find_all(
         &mut self,
-        row: &[Datum],
-        arguments: impl Iterator<Item = &'a [Datum]>,
-        key: &mut Vec<u8>,
-    ) -> Result<()> {
-        write_keys(key, row, &self.of.presorted);
-        if *key != self.presorted {
-            self.presorted.clone_from(key);
-            self.close();
+        of: &Grouping,
+        batch: &Batch,
+        memory: &mut Reservation<'_>,
+    ) -> Result<Vec<usize>> {
+        let mut numbers = vec![0; batch.len()];
+        if of.keys.is_empty() {
+            return Ok(numbers);
         }
-        write_keys(key, row, &self.of.keys);
-        let mut bytes = 0;
-        let index = self.open.get_index_of(key).unwrap_or_else(|| {
-            let group = Group::new(self.of, row);
-            bytes += key.len() + size(&group.keys) + ENTRY_BYTES * (1 + group.states.len());
-            self.open.insert_full(key.clone(), group).0
-        });
-        let calls = self.open[index].states.iter_mut().zip(&self.of.calls);
-        for ((state, call), arguments) in calls.zip(arguments) {
-            bytes += state.add(call, row, arguments)?;
+        let mut key = Vec::new();
+        for (row, number) in batch.rows().zip(&mut numbers) {
+            write_keys(&mut key, row, &of.keys);
+            if let Some(known) = self.index.get_index_of(&key[..]) {
+                *number = known;
+                continue;
+            }
+            *number = self.index.len();
+            let keys = of.keys.iter().map(|slot| row[*slot].clone());
+            self.insert(of, key[..].into(), keys);
+            memory.set(self.bytes)?;
+            write_keys(&mut key, row, &of.presorted);
+            if key != self.presorted {
+                std::mem::swap(&mut key, &mut self.presorted);
+                self.complete = *number;
+            }
         }
-        self.memory.grow(bytes)
+        Ok(numbers)
     }
 
-    fn close(&mut self) {
-        self.complete_bytes = self.memory.used();
-        self.complete.extend(self.open.drain(..).map(|(_, group)| group));
+    fn insert(&mut self, of: &Grouping, key: Box<[u8]>, keys: impl Iterator<Item = Datum>) {
+        let known = self.keys.len();
+        self.keys.extend(keys);
+        self.states.extend(of.calls.iter().map(State::new));
+        self.bytes += key.len() + size(&self.keys[known..]) + ENTRY_BYTES * (1 + of.calls.len());
+        self.index.insert(key);
+    }
+
+    /// Adds the groups of later rows.
+    fn merge(&mut self, of: &Grouping, later: Groups) -> Result<()> {
+        let mut keys = later.keys.into_iter();
+        let mut states = later.states.into_iter();
+        for key in later.index {
+            let keys = keys.by_ref().take(of.keys.len());
+            let number = self.index.get_index_of(&key).unwrap_or(self.index.len());
+            if number == self.index.len() {
+                self.insert(of, key, keys);
+            } else {
+                keys.for_each(drop);
+            }
+            let own = &mut self.states[number * of.calls.len()..][..of.calls.len()];
+            for (own, later) in own.iter_mut().zip(states.by_ref()) {
+                self.bytes += own.merge(&later)?;
+            }
+        }
+        Ok(())
     }
 }
 
 fn write_keys(key: &mut Vec<u8>, row: &[Datum], slots: &[usize]) {
     key.clear();
     slots.iter().for_each(|slot| write_key(key, &row[*slot]));
-}
-
-impl Group {
-    fn new(of: &Grouping, row: &[Datum]) -> Group {
-        let keys = of.keys.iter().map(|slot| row[*slot].clone()).collect();
-        Group { keys, states: of.calls.iter().map(State::new).collect() }
-    }
-
-    async fn finish(self, run: &Run) -> Result<Vec<Datum>> {
-        let mut row = self.keys;
-        for state in self.states {
-            row.push(state.finish(run).await?);
-        }
-        Ok(row)
-    }
 }

@@ -4,6 +4,7 @@ use super::batch::Batch;
 use super::evaluate::has_failed;
 use super::members::equality_key;
 use super::memory::Reservation;
+use super::parts::Held;
 use super::{Batches, Outer, Run, Start};
 use crate::plan::node::{Code, Hashed, Node};
 use crate::tree::JoinKind;
@@ -12,35 +13,72 @@ use foldhash::fast::FixedState;
 use futures::TryStreamExt;
 use indexmap::IndexMap;
 use scalar::Datum;
-use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::sync::Arc;
 use tables::internal::Result;
 
 /// The memory of an entry in a hash table, without the bytes of its key.
 pub(super) const ENTRY_BYTES: usize = 64;
 
-/// Rows, with the positions of those that have each key.
+/// Rows, with a chain through those that have each key.
 pub(super) struct Table {
     rows: Batch,
-    positions: IndexMap<Vec<u8>, Vec<usize>, FixedState>,
+    /// The positions of the first and the last row with each key.
+    chains: IndexMap<Box<[u8]>, (usize, usize), FixedState>,
+    /// For each row, the position of the next one with its key.
+    next: Vec<usize>,
     /// The positions of the rows whose key has failed. Every probe finds them.
     failed: Vec<usize>,
+    /// The memory that the table holds.
+    bytes: usize,
+}
+
+/// The hash tables that the parts of a scan share, by the id of their input (Q8).
+#[derive(Default)]
+pub(super) struct SharedTables(futures::lock::Mutex<BTreeMap<usize, (Arc<Table>, Held)>>);
+
+/// The positions of the rows that a probe has found.
+#[derive(Default)]
+struct Partners {
+    positions: Vec<usize>,
+    /// A buffer for the key.
+    key: Vec<u8>,
 }
 
 impl Table {
-    fn find(&self, probe: &[Datum]) -> Cow<'_, [usize]> {
-        if has_failed(probe) {
-            return (0..self.rows.len()).collect();
+    fn add(&mut self, batch: Batch, keys: &Batch) {
+        let mut buffer = Vec::new();
+        for (position, key) in (self.rows.len()..).zip(keys.rows()) {
+            self.next.push(position);
+            if has_failed(key) {
+                self.failed.push(position);
+            } else if let Some(key) = equality_key(&mut buffer, key) {
+                match self.chains.get_mut(key) {
+                    Some((_, last)) => self.next[std::mem::replace(last, position)] = position,
+                    None => _ = self.chains.insert(key.into(), (position, position)),
+                }
+            }
         }
-        let found = equality_key(probe).and_then(|key| self.positions.get(&key));
-        let found: &[usize] = found.map_or(&[], |found| found);
-        if self.failed.is_empty() { found.into() } else { [found, &self.failed].concat().into() }
+        self.rows.append(batch);
+    }
+
+    fn find(&self, probe: &[Datum], Partners { positions, key }: &mut Partners) {
+        positions.clear();
+        if has_failed(probe) {
+            return positions.extend(0..self.rows.len());
+        }
+        if let Some((first, last)) = equality_key(key, probe).and_then(|key| self.chains.get(key)) {
+            let next = |position: &usize| (position != last).then(|| self.next[*position]);
+            positions.extend(std::iter::successors(Some(*first), next));
+        }
+        positions.extend(&self.failed);
     }
 }
 
 /// A hash join while it runs.
 struct Joining<'r> {
     kind: JoinKind,
-    table: Table,
+    table: Arc<Table>,
     condition: Option<&'r Code>,
     /// Joined rows that the condition has not seen yet.
     pairs: Batch,
@@ -49,7 +87,7 @@ struct Joining<'r> {
     partners: Vec<Option<usize>>,
     /// Whether the current left row has had a partner.
     has_partner: bool,
-    /// Whether each right row has had one.
+    /// Whether each right row of a full join has had one.
     is_matched: Vec<bool>,
 }
 
@@ -60,23 +98,32 @@ impl Run {
         outer: &Outer,
         memory: &mut Reservation<'_>,
     ) -> Result<Table> {
-        let mut rows = Batch::new(hashed.input.columns.len());
-        let mut positions = IndexMap::with_hasher(FixedState::with_seed(self.hash_seed()));
-        let mut failed = Vec::new();
+        let mut table = Table {
+            rows: Batch::new(hashed.input.columns.len()),
+            chains: IndexMap::with_hasher(FixedState::with_seed(self.hash_seed())),
+            next: Vec::new(),
+            failed: Vec::new(),
+            bytes: 0,
+        };
         let mut batches = self.open(&hashed.input, outer, Start::default());
         while let Some(batch) = batches.try_next().await? {
             let keys = self.evaluate(&hashed.keys, &batch, outer).await?;
-            memory.grow(batch.size() + keys.size() + batch.len() * ENTRY_BYTES)?;
-            for (position, key) in (rows.len()..).zip(keys.rows()) {
-                if has_failed(key) {
-                    failed.push(position);
-                } else if let Some(key) = equality_key(key) {
-                    positions.entry(key).or_insert_with(Vec::new).push(position);
-                }
-            }
-            rows.append(batch);
+            table.bytes += batch.size() + keys.size() + batch.len() * ENTRY_BYTES;
+            memory.set(table.bytes)?;
+            table.add(batch, &keys);
         }
-        Ok(Table { rows, positions, failed })
+        Ok(table)
+    }
+
+    /// Builds a table, unless another part of the scan has done so.
+    async fn build_shared(&self, hashed: &Hashed, tables: &SharedTables) -> Result<Arc<Table>> {
+        let mut tables = tables.0.lock().await;
+        if let Some((table, _)) = tables.get(&hashed.input.id) {
+            return Ok(table.clone());
+        }
+        let table = Arc::new(self.build(hashed, &[], &mut self.reservation()).await?);
+        tables.insert(hashed.input.id, (table.clone(), self.hold(table.bytes)?));
+        Ok(table)
     }
 
     pub(super) fn hash_join<'r>(
@@ -88,6 +135,7 @@ impl Run {
         outer: &'r Outer,
         start: Start,
     ) -> Batches<'r> {
+        let shared = start.prefetched.as_ref().and_then(|share| share.tables.clone());
         let mut lefts = self.open(left, outer, start);
         let width = left.columns.len() + right.input.columns.len();
         Box::pin(try_stream! {
@@ -97,13 +145,20 @@ impl Run {
                 return;
             }
             let mut memory = self.reservation();
-            let mut join = Joining::new(kind, self.build(right, outer, &mut memory).await?, condition, width);
+            let table = match &shared {
+                Some(tables) => self.build_shared(right, tables).await?,
+                None => Arc::new(self.build(right, outer, &mut memory).await?),
+            };
+            let mut join = Joining::new(kind, table, condition, width);
+            let mut found = Partners::default();
             while let Some(batch) = next {
                 let probes = self.evaluate(&right.probes, &batch, outer).await?;
+                join.pairs.reserve(batch.len());
                 for (row, probe) in batch.rows().zip(probes.rows()) {
-                    let mut done = 0;
-                    while let Some(count) = join.pair(row, probe, done, self.batch_rows()) {
-                        done = count;
+                    join.table.find(probe, &mut found);
+                    let mut rest = &found.positions[..];
+                    while let Some(later) = join.pair(row, rest, self.batch_rows()) {
+                        rest = later;
                         yield self.check(&mut join, outer).await?;
                     }
                 }
@@ -132,6 +187,12 @@ impl Run {
         let mut pairs = join.pairs.take();
         let partners = std::mem::take(&mut join.partners);
         self.pause(pairs.len()).await;
+        if join.is_plain() {
+            return Ok(pairs);
+        }
+        if let (JoinKind::Inner, Some(condition)) = (join.kind, join.condition) {
+            return self.filter(condition, pairs, outer).await;
+        }
         let mut verdicts = Vec::new().into_iter();
         if let Some(condition) = join.condition.map(std::slice::from_ref) {
             let mut real = pairs.clone();
@@ -142,7 +203,9 @@ impl Run {
             Some(position) => {
                 let holds = verdicts.next().is_none_or(|verdict| verdict.is_true());
                 join.has_partner |= holds;
-                join.is_matched[position] |= holds;
+                if let Some(is_matched) = join.is_matched.get_mut(position) {
+                    *is_matched |= holds;
+                }
                 holds
             }
             None => !std::mem::take(&mut join.has_partner),
@@ -159,7 +222,9 @@ impl Run {
         Box::pin(try_stream! {
             let table = self.spooled(cell, hashed).await?;
             let probe = self.constants(&hashed.probes, outer).await?;
-            for part in table.find(&probe).chunks(self.batch_rows()) {
+            let mut found = Partners::default();
+            table.find(&probe, &mut found);
+            for part in found.positions.chunks(self.batch_rows()) {
                 self.pause(part.len()).await;
                 let rows = part.iter().map(|position| table.rows.row(*position).iter().cloned());
                 yield Batch::of(hashed.input.columns.len(), rows);
@@ -181,8 +246,13 @@ impl Run {
 }
 
 impl<'r> Joining<'r> {
-    fn new(kind: JoinKind, table: Table, condition: Option<&'r Code>, width: usize) -> Joining<'r> {
-        let is_matched = vec![false; table.rows.len()];
+    fn new(
+        kind: JoinKind,
+        table: Arc<Table>,
+        condition: Option<&'r Code>,
+        width: usize,
+    ) -> Joining<'r> {
+        let is_matched = vec![false; if kind == JoinKind::Full { table.rows.len() } else { 0 }];
         let pairs = Batch::new(width);
         Joining {
             kind,
@@ -195,17 +265,27 @@ impl<'r> Joining<'r> {
         }
     }
 
-    /// Pairs a left row with its partners after the first `done`. If the pairs reach `full` before
-    /// the last partner, returns how many are done.
-    fn pair(&mut self, row: &[Datum], probe: &[Datum], done: usize, full: usize) -> Option<usize> {
-        for (count, position) in self.table.find(probe).iter().enumerate().skip(done) {
+    /// Whether every pair is a row of the result.
+    fn is_plain(&self) -> bool {
+        self.kind != JoinKind::Full && self.condition.is_none()
+    }
+
+    /// Pairs a left row with the right rows at `positions`. If the pairs reach `full` before the
+    /// last one, returns the positions that are left.
+    fn pair<'p>(
+        &mut self,
+        row: &[Datum],
+        positions: &'p [usize],
+        full: usize,
+    ) -> Option<&'p [usize]> {
+        for (count, position) in positions.iter().enumerate() {
             if self.pairs.len() >= full {
-                return Some(count);
+                return Some(&positions[count..]);
             }
             self.pairs.push_pair(row, self.table.rows.row(*position));
             self.partners.push(Some(*position));
         }
-        if self.kind != JoinKind::Inner {
+        if self.kind != JoinKind::Inner && (positions.is_empty() || !self.is_plain()) {
             self.pairs.push_pair(row, &[]);
             self.partners.push(None);
         }
@@ -214,8 +294,6 @@ impl<'r> Joining<'r> {
 
     /// The right rows that a full join must pad.
     fn unmatched(&self) -> Vec<usize> {
-        let is_padded =
-            |position: &usize| self.kind == JoinKind::Full && !self.is_matched[*position];
-        (0..self.is_matched.len()).filter(is_padded).collect()
+        (0..self.is_matched.len()).filter(|position| !self.is_matched[*position]).collect()
     }
 }

@@ -4,7 +4,8 @@
 //! together first, and each run then starts from its share of those rows.
 
 use super::batch::Batch;
-use super::scan::Cursor;
+use super::parts::Share;
+use super::scan::{Cursor, Source};
 use super::spans::{merged, range_of};
 use super::{Batches, Outer, Run, Start};
 use crate::plan::Rule;
@@ -78,7 +79,7 @@ impl Run {
         plan: &Node,
         outers: &Outers,
         demand: Option<usize>,
-    ) -> Result<Vec<Batch>> {
+    ) -> Result<Vec<Share>> {
         let Some((node, scan)) = leading_scan(plan) else { return Ok(Vec::new()) };
         let [access] = &scan.accesses[..] else { return Ok(Vec::new()) };
         if outers.len() < 2 || !self.plan.settings.has(Rule::Prefetch) {
@@ -94,13 +95,16 @@ impl Run {
             }
         }
         let most = demand.map(|rows| rows.saturating_mul(PREFETCH_PER_DEMAND).max(count));
-        let mut cursor = Cursor::new(self, node, scan, access.way, merged(each.concat()), most);
+        let mut cursor = Cursor::new(
+            Source { run: self, node, scan, way: access.way },
+            merged(each.concat()),
+            most,
+        );
         let most = most.unwrap_or(usize::MAX).min(PREFETCH_ROWS_MAX);
         cursor.keys = Some(Vec::new());
         let mut memory = self.reservation();
         let mut rows = Batch::new(node.columns.len());
         while let Some(batch) = cursor.next().await? {
-            self.record(node, |figures| figures.rows += batch.len());
             memory.grow(batch.size())?;
             rows.append(batch);
             if rows.len() >= most && !cursor.is_done() {
@@ -135,7 +139,7 @@ fn shares(
     each: &[Vec<Span>],
     node: &Node,
     scan: &Scan,
-) -> Option<Vec<Batch>> {
+) -> Option<Vec<Share>> {
     if scan.is_backward {
         keys.reverse();
     }
@@ -151,7 +155,7 @@ fn shares(
         }
         total += positions.len();
         let own = positions.iter().map(|position| rows.row(*position).iter().cloned());
-        (total <= PREFETCH_ROWS_MAX * 8).then(|| Batch::of(node.columns.len(), own))
+        (total <= PREFETCH_ROWS_MAX * 8).then(|| Batch::of(node.columns.len(), own).into())
     };
     each.iter().map(share).collect()
 }

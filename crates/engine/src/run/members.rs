@@ -7,7 +7,10 @@ use scalar::order::{Comparison, write_key};
 
 /// Byte keys in the order of their arrival. The seed of the run keeps users from choosing keys that
 /// collide.
-pub(super) type KeySet = IndexSet<Vec<u8>, FixedState>;
+pub(super) type KeySet = IndexSet<Box<[u8]>, FixedState>;
+
+/// The capacity with which a byte key begins. Most keys need no more.
+pub(super) const KEY_BYTES: usize = 32;
 
 /// An array of at most this many elements is searched without a hash set.
 pub(super) const SHORT: usize = 8;
@@ -24,9 +27,11 @@ impl Members {
         let mut keys = KeySet::with_hasher(FixedState::with_seed(seed));
         let mut doubtful = Vec::new();
         let mut has_null = false;
+        let mut key = Vec::new();
         for element in elements {
-            match equality_key(std::slice::from_ref(element)) {
-                Some(key) => _ = keys.insert(key),
+            match equality_key(&mut key, std::slice::from_ref(element)) {
+                Some(key) if keys.contains(key) => {}
+                Some(key) => _ = keys.insert(key.into()),
                 None if element.is_null() => has_null = true,
                 None => doubtful.push(element.clone()),
             }
@@ -37,8 +42,8 @@ impl Members {
 
     /// `elements` are those from which the set was built.
     pub fn contain(&self, value: &Datum, elements: &[Datum]) -> Option<bool> {
-        match equality_key(std::slice::from_ref(value)) {
-            Some(key) if self.keys.contains(&key) => Some(true),
+        match equality_key(&mut Vec::with_capacity(KEY_BYTES), std::slice::from_ref(value)) {
+            Some(key) if self.keys.contains(key) => Some(true),
             Some(_) => search(value, &self.doubtful),
             None => search(value, elements),
         }
@@ -61,14 +66,16 @@ pub(super) fn search(value: &Datum, elements: &[Datum]) -> Option<bool> {
     result
 }
 
-/// Returns a key that equals the keys of equal values, or `None` if the values equal nothing.
-pub(super) fn equality_key(values: &[Datum]) -> Option<Vec<u8>> {
-    let mut key = Vec::new();
+/// Returns a key that equals the keys of equal values, or `None` if the values equal nothing. The
+/// key is written to `buffer`.
+pub(super) fn equality_key<'k>(buffer: &'k mut Vec<u8>, values: &[Datum]) -> Option<&'k [u8]> {
+    buffer.clear();
     for value in values {
-        if Comparison::Equal.holds(value, value) != Some(true) {
+        let is_plain = matches!(value, Datum::Int64(_) | Datum::String(_));
+        if !is_plain && Comparison::Equal.holds(value, value) != Some(true) {
             return None;
         }
-        write_key(&mut key, value);
+        write_key(buffer, value);
     }
-    Some(key)
+    Some(buffer)
 }

@@ -97,14 +97,6 @@ impl Reservation<'_> {
         self.set(self.used + bytes)
     }
 
-    pub fn shrink(&mut self, bytes: usize) -> Result<()> {
-        self.set(self.used - bytes)
-    }
-
-    pub fn used(&self) -> usize {
-        self.used
-    }
-
     /// Sets the number of bytes that are in use.
     pub fn set(&mut self, bytes: usize) -> Result<()> {
         let needed = bytes / STEP * STEP;

@@ -1,13 +1,14 @@
 //! The executor. Each node of a plan becomes a stream of batches, which pulls from its inputs.
 //!
-//! A stream reads nothing until it is polled, and nothing ahead. So dropping it ends the query
-//! (Q10), and a transaction locks only what the statement has asked for (O21).
+//! A stream reads nothing until it is polled, and dropping it ends the query (Q10). Only a long
+//! scan at a snapshot reads ahead, so a transaction locks only what the statement asks for (O21).
 //!
 //! | file | job |
 //! |---|---|
 //! | `evaluate` | computes expressions, and runs their subqueries |
 //! | `spans` | turns the values of a scan into keys and ranges |
 //! | `scan`, `decode` | read pages, and decode the columns that are needed |
+//! | `filter`, `parts` | let servers filter a long scan, and run it on several tasks |
 //! | `lookup`, `hash` | join |
 //! | `group`, `state`, `sort` | aggregate and sort |
 //! | `memory`, `pace` | count memory and work |
@@ -16,12 +17,14 @@
 mod batch;
 mod decode;
 mod evaluate;
+mod filter;
 mod group;
 mod hash;
 mod lookup;
 mod members;
 mod memory;
 mod pace;
+mod parts;
 mod scan;
 mod sequences;
 mod sort;
@@ -38,10 +41,11 @@ use batch::Batch;
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt, future};
 use parking_lot::Mutex;
+use parts::Share;
 use scalar::Datum;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, AtomicUsize};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 use tables::internal::Result;
@@ -89,10 +93,14 @@ pub struct Figures {
     /// The time that it has waited for requests, and so for locks.
     pub waited: Duration,
     started: Option<Duration>,
+    /// The share of `busy` that tasks have worked, which the consumer has not waited for.
+    pub(crate) apart: Duration,
 }
 
 /// One run of a plan.
 pub struct Run {
+    /// The run itself, for its tasks.
+    own: Weak<Run>,
     pub(crate) plan: Arc<Plan>,
     pub(crate) host: Box<dyn Host>,
     pub(crate) inputs: Inputs,
@@ -122,8 +130,8 @@ struct Cell {
 struct Start {
     /// The number of rows after which the consumer may stop (O17).
     demand: Option<usize>,
-    /// The rows of the leading scan, if they have been read already.
-    prefetched: Option<Batch>,
+    /// The rows of the leading scan, if the consumer has chosen them.
+    prefetched: Option<Share>,
 }
 
 impl Plan {
@@ -148,7 +156,8 @@ impl Plan {
 impl Run {
     /// Prepares a run.
     pub fn new(plan: Arc<Plan>, host: Box<dyn Host>, inputs: Inputs) -> Arc<Run> {
-        Arc::new(Run {
+        Arc::new_cyclic(|own| Run {
+            own: own.clone(),
             cells: (0..plan.cells).map(|_| Cell::default()).collect(),
             plan,
             host,
@@ -206,9 +215,15 @@ impl Run {
     }
 
     fn open<'r>(&'r self, node: &'r Node, outer: &'r Outer, start: Start) -> Batches<'r> {
-        let is_prefetched =
-            matches!(node.operator, Operator::Scan(_)) && start.prefetched.is_some();
-        let batches = match &node.operator {
+        let batches = match self.divisible(node, outer, &start) {
+            Some(source) => self.gather(node, source),
+            None => self.operate(node, outer, start),
+        };
+        if self.inputs.is_measured { self.measured(node, batches) } else { batches }
+    }
+
+    fn operate<'r>(&'r self, node: &'r Node, outer: &'r Outer, start: Start) -> Batches<'r> {
+        match &node.operator {
             Operator::Scan(scan) => self.scan(node, scan, outer, start),
             Operator::Values(rows) => self.values(rows, node.columns.len(), outer),
             Operator::Given => self.given(node.columns.len()),
@@ -228,19 +243,13 @@ impl Run {
                 self.hash_join(*kind, left, right, condition.as_ref(), outer, start)
             }
             Operator::Spool { cell, table } => self.spool(*cell, table, outer),
-            Operator::Aggregate(grouping) => self.group(grouping, outer, start),
+            Operator::Aggregate(grouping) => self.group(node, grouping, outer, start),
             Operator::Window { input, window } => self.window(input, window, outer, start),
             Operator::Sort(sort) => self.sort(sort, outer, start),
             Operator::Limit { input, offset, limit } => {
                 self.limit(input, [offset, limit], outer, start)
             }
             Operator::Union(inputs) => self.union(inputs, outer, start.demand),
-        };
-        // Prefetched rows were counted when they were read, and several runs may share them.
-        if self.inputs.is_measured && !is_prefetched {
-            self.measured(node, batches)
-        } else {
-            batches
         }
     }
 
@@ -252,7 +261,10 @@ impl Run {
             self.record(node, |figures| {
                 figures.busy += after.saturating_sub(before);
                 figures.latency = after.saturating_sub(*figures.started.get_or_insert(before));
-                if let Poll::Ready(Some(Ok(batch))) = &polled {
+                // A scan counts its rows when it reads them, because several runs may share them.
+                if let Poll::Ready(Some(Ok(batch))) = &polled
+                    && !matches!(node.operator, Operator::Scan(_))
+                {
                     figures.rows += batch.len();
                 }
             });

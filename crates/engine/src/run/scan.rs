@@ -2,13 +2,19 @@
 
 use super::batch::Batch;
 use super::decode::Decoder;
+use super::hash::ENTRY_BYTES;
+use super::memory::Reservation;
+use super::parts::Share;
 use super::spans::{range_of, spans};
 use super::{Batches, Outer, Run, Start};
 use crate::plan::node::{Access, Node, Scan};
 use crate::plant::{Fault, planted};
 use async_stream::try_stream;
-use futures::{StreamExt, future, stream};
+use futures::future::{BoxFuture, MaybeDone, maybe_done};
+use futures::{StreamExt, stream};
+use proto::filter::Filter;
 use proto::keys::Span;
+use proto::page::RowRef;
 use proto::request::LockMode;
 use proto::{Key, KeyRange, Page};
 use std::collections::{BTreeSet, VecDeque};
@@ -24,21 +30,43 @@ const REQUEST_ROWS: usize = 64;
 /// After a statement has locked this many spans of a table, it locks the whole table. A
 /// transaction may hold only 100,000 locks in a group.
 const LOCKS_TO_ESCALATE: usize = 20_000;
+/// The pages of a long scan at a snapshot hold this many batches.
+const BATCHES_PER_PAGE: usize = 4;
+/// If interleaved rows have filled a page, the next one holds a batch divided by this number.
+const SPARSE_DIVISOR: usize = 8;
+
+/// One access of a scan in one run.
+#[derive(Clone, Copy)]
+pub(super) struct Source<'r> {
+    pub run: &'r Run,
+    pub node: &'r Node,
+    pub scan: &'r Scan,
+    pub way: Way,
+}
 
 /// A position in the spans of one access.
 pub(super) struct Cursor<'r> {
-    run: &'r Run,
-    node: &'r Node,
-    scan: &'r Scan,
-    way: Way,
+    source: Source<'r>,
     /// The spans that are left, in ascending order.
     spans: VecDeque<Span>,
     /// The size of the next page if the consumer may stop early. It doubles (O17).
     demand: Option<usize>,
+    /// The page that is being decoded, and the number of its rows that are done.
+    page: Option<(Page, usize)>,
+    /// Whether a page has been full. Only such a scan has a filter, and reads ahead.
+    is_long: bool,
+    /// Whether the last page had at most one row of the table.
+    is_sparse: bool,
+    filter: Option<Filter>,
+    /// The request for the next page, if it has been sent.
+    ahead: Option<MaybeDone<BoxFuture<'r, Result<Page>>>>,
     /// The primary keys that the scan has returned, if it reads several indexes.
     seen: Option<BTreeSet<Key>>,
     /// The key in the path of each row so far, if the consumer asks for them.
     pub keys: Option<Vec<Key>>,
+    /// The memory of the current rows, and that of `seen`.
+    rows_memory: Reservation<'r>,
+    seen_memory: Reservation<'r>,
 }
 
 impl Run {
@@ -49,14 +77,26 @@ impl Run {
         outer: &'r Outer,
         start: Start,
     ) -> Batches<'r> {
-        if let Some(batch) = start.prefetched {
-            return stream::once(future::ok(batch)).boxed();
+        let source = move |access: &Access| Source { run: self, node, scan, way: access.way };
+        if let Some(Share { rows, spans, .. }) = start.prefetched {
+            let rows = stream::iter(rows.map(Ok));
+            if spans.is_empty() {
+                return rows.boxed();
+            }
+            let cursor = Cursor::new(source(&scan.accesses[0]), spans, None);
+            let mut cursor = Cursor { is_long: true, ..cursor };
+            let rest = try_stream! {
+                while let Some(batch) = cursor.next().await? {
+                    yield batch;
+                }
+            };
+            return rows.chain(rest).boxed();
         }
         Box::pin(try_stream! {
             let mut seen = (scan.accesses.len() > 1 && !planted(Fault::IndexUnion)).then(BTreeSet::new);
             for access in &scan.accesses {
                 let spans = self.spans(scan, access, outer).await?;
-                let mut cursor = Cursor { seen, ..Cursor::new(self, node, scan, access.way, spans, start.demand) };
+                let mut cursor = Cursor { seen, ..Cursor::new(source(access), spans, start.demand) };
                 while let Some(batch) = cursor.next().await? {
                     yield batch;
                 }
@@ -85,19 +125,31 @@ impl Run {
 }
 
 impl<'r> Cursor<'r> {
-    pub fn new(
-        run: &'r Run,
-        node: &'r Node,
-        scan: &'r Scan,
-        way: Way,
-        spans: Vec<Span>,
-        demand: Option<usize>,
-    ) -> Cursor<'r> {
-        Cursor { run, node, scan, way, spans: spans.into(), demand, seen: None, keys: None }
+    pub fn new(source: Source<'r>, spans: Vec<Span>, demand: Option<usize>) -> Cursor<'r> {
+        Cursor {
+            source,
+            spans: spans.into(),
+            demand,
+            page: None,
+            is_long: false,
+            is_sparse: false,
+            filter: None,
+            ahead: None,
+            seen: None,
+            keys: None,
+            rows_memory: source.run.reservation(),
+            seen_memory: source.run.reservation(),
+        }
     }
 
     pub fn is_done(&self) -> bool {
-        self.spans.is_empty()
+        self.spans.is_empty() && self.page.is_none()
+    }
+
+    /// The spans that are left after the first batch.
+    pub fn into_spans(self) -> Vec<Span> {
+        debug_assert!(self.page.is_none(), "the first page is one batch");
+        self.spans.into()
     }
 
     /// Returns the next rows, or `None` after the last.
@@ -105,30 +157,39 @@ impl<'r> Cursor<'r> {
         if self.is_done() {
             return Ok(None);
         }
-        let rows = self.demand.unwrap_or(usize::MAX).clamp(1, self.run.batch_rows());
+        let source @ Source { run, node, scan, .. } = self.source;
+        let rows = self.demand.unwrap_or(usize::MAX).clamp(1, run.batch_rows());
         self.demand = self.demand.map(|_| rows * 2);
-        let mut found = Found { batch: Batch::new(self.scan.columns.len()), primary: Vec::new() };
-        if let Some(keys) = self.take_points(rows) {
-            let values = self.get(&keys).await?;
+        let mut found = Found { batch: Batch::new(scan.columns.len()), primary: Vec::new() };
+        let is_between_pages = self.page.is_none() && self.ahead.is_none();
+        if is_between_pages && let Some(keys) = self.take_points(rows) {
+            let values = source.get(&keys).await?;
             let stored = keys
                 .iter()
                 .zip(&values)
                 .filter_map(|(key, value)| Some((&key[..], &value.as_ref()?[..])));
             self.accept(stored, &mut found)?;
         } else {
-            let page = self.page(rows).await?;
-            self.accept(page.rows.iter().map(|row| (row.key, row.value)), &mut found)?;
+            let (page, done) = match self.page.take() {
+                Some(begun) => begun,
+                None => (self.next_page(rows).await?, 0),
+            };
+            let end = page.rows.len().min(done + rows);
+            found.batch.reserve(end - done);
+            let stored = (done..end).filter_map(|index| page.rows.get(index));
+            self.accept(stored.map(|row| (row.key, row.value)), &mut found)?;
+            self.page = (end < page.rows.len()).then_some((page, end));
         }
         if !found.primary.is_empty() {
-            self.look_up(&mut found).await?;
+            source.look_up(&mut found).await?;
         }
-        self.run.host.count_rows(found.batch.len());
-        self.run.pause(found.batch.len() + REQUEST_ROWS).await;
+        let page_bytes = self.page.as_ref().map_or(0, |(page, _)| page.rows.bytes());
+        self.rows_memory.set(page_bytes + found.batch.size())?;
+        self.seen_memory.set(self.seen.as_ref().map_or(0, BTreeSet::len) * ENTRY_BYTES)?;
+        run.host.count_rows(found.batch.len());
+        run.record(node, |figures| figures.rows += found.batch.len());
+        run.pause(found.batch.len() + REQUEST_ROWS).await;
         Ok(Some(found.batch))
-    }
-
-    fn path(&self) -> &'r Path {
-        self.way.path(&self.scan.table)
     }
 
     /// Takes the next spans if they are all single keys.
@@ -136,7 +197,7 @@ impl<'r> Cursor<'r> {
         let count = count.min(self.spans.len());
         let last = self.spans.len() - 1;
         let key = |index: usize| match &self.spans
-            [if self.scan.is_backward { last - index } else { index }]
+            [if self.source.scan.is_backward { last - index } else { index }]
         {
             Span::Key(key) => Some(key.clone()),
             Span::Range(_) => None,
@@ -148,34 +209,70 @@ impl<'r> Cursor<'r> {
 
     /// Drops the next spans.
     fn skip(&mut self, count: usize) {
-        if self.scan.is_backward {
+        if self.source.scan.is_backward {
             self.spans.truncate(self.spans.len() - count);
         } else {
             self.spans.drain(..count);
         }
     }
 
-    async fn page(&mut self, rows: usize) -> Result<Page> {
-        let is_backward = self.scan.is_backward;
-        let count = self.spans.len().min(SPANS_MAX);
-        let first = if is_backward { self.spans.len() - count } else { 0 };
-        let ranges = self.spans.range(first..first + count).map(range_of).collect();
-        let read = RangeRead {
-            is_backward,
-            locks_page: self.demand.is_some(),
-            ..RangeRead::new(ranges, rows as u32)
+    async fn next_page(&mut self, rows: usize) -> Result<Page> {
+        let Source { run, scan, .. } = self.source;
+        if self.is_long && self.filter.is_none() {
+            self.filter = Some(run.filter_of(scan).await?);
+        }
+        let page = match self.ahead.take() {
+            Some(MaybeDone::Done(page)) => page?,
+            Some(MaybeDone::Future(page)) => page.await?,
+            _ => self.request_page(rows).await?,
         };
-        let page = self.request(count, self.run.host.read(&read, self.scan.lock)).await?;
         match &page.resume {
-            None => self.skip(count),
-            Some(resume) if is_backward => self.end_before(resume),
+            None => self.skip(self.spans.len().min(SPANS_MAX)),
+            Some(resume) if scan.is_backward => self.end_before(resume),
             Some(resume) => {
                 // The rows of interleaved tables follow their parent row, and are of no use here.
-                let own = page.rows.last().and_then(|row| self.path().layout().next_own(row.key));
-                self.start_at(own.as_ref().map_or(resume, |own| own.max(resume)));
+                let layout = self.source.path().layout();
+                let next_own = |row: Option<RowRef<'_>>| layout.next_own(row?.key);
+                let own = next_own(page.rows.last());
+                let start = own.as_ref().map_or(resume, |own| own.max(resume));
+                self.is_sparse = page.rows.len() > 1
+                    && next_own(page.rows.first()).is_some_and(|own| own >= *start);
+                self.start_at(start);
             }
         }
+        if self.streams() && matches!(self.spans.front(), Some(Span::Range(_))) {
+            // The first poll sends the request, and the server works while this page is decoded.
+            let mut ahead = maybe_done(self.request_page(rows));
+            _ = futures::poll!(&mut ahead);
+            self.ahead = Some(ahead);
+        }
+        self.is_long |= page.resume.is_some();
         Ok(page)
+    }
+
+    /// Whether the scan may read more rows than its consumer has asked for (O21).
+    fn streams(&self) -> bool {
+        self.is_long && self.demand.is_none() && !self.source.run.host.is_locking()
+    }
+
+    /// Returns the request for the next page.
+    fn request_page(&self, rows: usize) -> BoxFuture<'r, Result<Page>> {
+        let source @ Source { run, scan, .. } = self.source;
+        let count = self.spans.len().min(SPANS_MAX);
+        let first = if scan.is_backward { self.spans.len() - count } else { 0 };
+        let rows = match (self.streams(), self.is_sparse && count == 1) {
+            (true, true) => rows.div_ceil(SPARSE_DIVISOR),
+            (true, false) => rows * BATCHES_PER_PAGE,
+            (false, _) => rows,
+        };
+        let read = RangeRead {
+            ranges: self.spans.range(first..first + count).map(range_of).collect(),
+            rows: rows as u32,
+            is_backward: scan.is_backward,
+            locks_page: self.demand.is_some(),
+            filter: self.filter.clone().unwrap_or_default(),
+        };
+        Box::pin(async move { source.request(count, run.host.read(&read, scan.lock)).await })
     }
 
     fn start_at(&mut self, start: &Key) {
@@ -192,6 +289,47 @@ impl<'r> Cursor<'r> {
         if let Some(Span::Range(last)) = self.spans.back_mut() {
             last.end = last.end.clone().min(end.clone());
         }
+    }
+
+    /// Decodes rows, or collects the primary keys of index entries. Skips those of other tables.
+    fn accept<'p>(
+        &mut self,
+        stored: impl Iterator<Item = (&'p [u8], &'p [u8])>,
+        found: &mut Found,
+    ) -> Result<()> {
+        let Source { scan, way, .. } = self.source;
+        let table = &scan.table;
+        let path = self.source.path();
+        let decoder = self.source.decoder(path);
+        let mut parts = Vec::new();
+        for (key, value) in stored {
+            if path.layout().split(key, &mut parts).is_none() {
+                continue;
+            }
+            if let Way::Rows(_) = way {
+                let Some(entry) = path.decode(table.columns(), key, value)? else { continue };
+                let primary = table.try_encode_key(&entry)?;
+                if self.seen.as_mut().is_none_or(|seen| seen.insert(primary.clone())) {
+                    found.primary.push(primary);
+                }
+            } else if self.seen.as_mut().is_none_or(|seen| seen.insert(Key::copy_from_slice(key))) {
+                decoder.push(&parts, value, &mut found.batch)?;
+            }
+            if let Some(keys) = &mut self.keys {
+                keys.push(Key::copy_from_slice(key));
+            }
+        }
+        Ok(())
+    }
+}
+
+impl<'r> Source<'r> {
+    fn path(&self) -> &'r Path {
+        self.way.path(&self.scan.table)
+    }
+
+    fn decoder(&self, path: &'r Path) -> Decoder<'r> {
+        Decoder::new(self.scan, path, self.run.host.is_locking())
     }
 
     async fn get(&self, keys: &[Key]) -> Result<Vec<Option<proto::Value>>> {
@@ -222,42 +360,13 @@ impl<'r> Cursor<'r> {
         answer
     }
 
-    /// Decodes rows, or collects the primary keys of index entries. Skips those of other tables.
-    fn accept<'p>(
-        &mut self,
-        stored: impl Iterator<Item = (&'p [u8], &'p [u8])>,
-        found: &mut Found,
-    ) -> Result<()> {
-        let table = &self.scan.table;
-        let path = self.path();
-        let decoder = Decoder::new(self.scan, path);
-        let mut parts = Vec::new();
-        for (key, value) in stored {
-            if path.layout().split(key, &mut parts).is_none() {
-                continue;
-            }
-            if let Way::Rows(_) = self.way {
-                let Some(entry) = path.decode(table.columns(), key, value)? else { continue };
-                let primary = table.try_encode_key(&entry)?;
-                if self.seen.as_mut().is_none_or(|seen| seen.insert(primary.clone())) {
-                    found.primary.push(primary);
-                }
-            } else if self.seen.as_mut().is_none_or(|seen| seen.insert(Key::copy_from_slice(key))) {
-                decoder.push(&parts, value, &mut found.batch)?;
-            }
-            if let Some(keys) = &mut self.keys {
-                keys.push(Key::copy_from_slice(key));
-            }
-        }
-        Ok(())
-    }
-
     /// Reads the rows of index entries.
     async fn look_up(&self, found: &mut Found) -> Result<()> {
         let table = &self.scan.table;
         let values = self.get(&found.primary).await?;
-        let decoder = Decoder::new(self.scan, table.path());
+        let decoder = self.decoder(table.path());
         let mut parts = Vec::new();
+        found.batch.reserve(values.len());
         for (key, value) in found.primary.iter().zip(values) {
             let value = value.ok_or_else(|| self.without_row())?;
             table.layout().split(key, &mut parts).ok_or_else(|| self.without_row())?;

@@ -1,7 +1,7 @@
 //! Sorts rows. Under a limit, only the best rows are kept (O16).
 
 use super::batch::{Batch, size};
-use super::{Batches, Outer, Run, Start};
+use super::{Batches, Outer, Run, Share, Start};
 use crate::plan::node::{Node, Sort};
 use crate::tree::SortKey;
 use async_stream::try_stream;
@@ -47,7 +47,7 @@ impl Run {
         of: &'r Sort,
         outer: &'r Outer,
         limit: Option<usize>,
-        prefetched: Option<Batch>,
+        prefetched: Option<Share>,
     ) -> Batches<'r> {
         let batches = self.sorted(of, outer, limit, Start { demand: limit, prefetched });
         if self.inputs.is_measured { self.measured(node, batches) } else { batches }

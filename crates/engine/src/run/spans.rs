@@ -194,6 +194,7 @@ impl Parts<'_> {
         let parts = |value: usize| self.values[value].parts().unwrap_or_default();
         match restriction {
             R::None => vec![Boxed::new()],
+            R::If { value } => self.values[*value].is_true().then(Boxed::new).into_iter().collect(),
             R::Or(all) => all.iter().flat_map(|of| self.boxes(of)).collect(),
             R::And(all) => {
                 all.iter().fold(vec![Boxed::new()], |known, of| and(known, &self.boxes(of)))

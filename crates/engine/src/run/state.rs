@@ -6,11 +6,12 @@
 
 use super::Run;
 use super::hash::ENTRY_BYTES;
+use super::members::KEY_BYTES;
 use super::sort::{Keyed, size_of_keyed, sort, sort_key};
 use crate::plan::node::Accumulation;
-use scalar::Datum;
-use scalar::aggregates::Accumulator;
+use scalar::aggregates::{AVG, Accumulator, COUNT, COUNTIF, MAX, MIN, SUM};
 use scalar::order::{compare, write_key};
+use scalar::{Datum, Type};
 use std::collections::BTreeSet;
 use tables::internal::Result;
 use tables::{Error, ErrorKind};
@@ -34,14 +35,14 @@ struct Clauses {
 
 impl State {
     pub fn new(call: &Accumulation) -> State {
-        let is_plain = !call.is_distinct && !call.holds_rows() && call.extreme.is_none();
         State {
             accumulator: (call.function.start)(&call.types),
-            clauses: (!is_plain).then(Box::default),
+            clauses: (!call.is_plain()).then(Box::default),
         }
     }
 
     /// Returns the number of bytes by which the state has grown.
+    #[inline]
     pub fn add(
         &mut self,
         call: &Accumulation,
@@ -57,7 +58,7 @@ impl State {
         let Some(clauses) = &mut self.clauses else { return self.accumulator.add(arguments) };
         let mut bytes = 0;
         if call.is_distinct {
-            let mut key = Vec::new();
+            let mut key = Vec::with_capacity(KEY_BYTES);
             arguments.iter().for_each(|argument| write_key(&mut key, argument));
             bytes += key.len() + ENTRY_BYTES;
             if !clauses.seen.insert(key) {
@@ -89,6 +90,11 @@ impl State {
             return !value.is_nan();
         }
         order.is_eq()
+    }
+
+    /// Adds the state of later rows, for a call that [merges exactly](Accumulation::merges_exactly).
+    pub fn merge(&mut self, later: &State) -> Result<usize> {
+        self.accumulator.merge(&*later.accumulator)
     }
 
     pub async fn finish(mut self, run: &Run) -> Result<Datum> {
@@ -129,6 +135,18 @@ impl Clauses {
 }
 
 impl Accumulation {
+    /// Whether merged states give the same result wherever the rows are cut. A sum of floats would
+    /// round differently.
+    pub(super) fn merges_exactly(&self) -> bool {
+        let is_exact = [&COUNT, &COUNTIF, &MIN, &MAX].contains(&self.function)
+            || [&SUM, &AVG].contains(&self.function) && !self.types.iter().any(Type::is_float);
+        is_exact && self.is_plain()
+    }
+
+    fn is_plain(&self) -> bool {
+        !self.is_distinct && !self.holds_rows() && self.extreme.is_none()
+    }
+
     fn holds_rows(&self) -> bool {
         !self.order.is_empty() || self.limit.is_some()
     }

@@ -2,7 +2,7 @@
 //! checks that their locks protect them (O21).
 
 use crate::database::{CATALOG, Database};
-use crate::host::Statement;
+use crate::host::{Statement, statistics};
 use crate::queries::Query;
 use crate::values::Random;
 use engine::{Rule, Settings};
@@ -50,6 +50,12 @@ impl Case {
         let (rows, _) = rows.unwrap_or_else(|failure| panic!("{failure}"));
         let expected = lines(&rows, query.is_sorted);
         Case { seed, random, database, query, statement, expected }
+    }
+
+    /// Gives the planner samples, with true or invented sizes of the tables (O20).
+    pub fn inform(&mut self) {
+        let rows = |rows| self.random.pick(&[rows, 1e3, 1e3, 1e6]);
+        self.statement.statistics = statistics(&self.database, rows);
     }
 
     /// Checks the answer at a snapshot.

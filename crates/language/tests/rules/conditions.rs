@@ -26,6 +26,7 @@ impl Generator<'_> {
                 self.on_column(own, column, others)
             }
             15 | 16 => self.membership(own),
+            17 => self.optional(own, others),
             _ => self.on_key(own, others),
         }
     }
@@ -63,6 +64,12 @@ impl Generator<'_> {
         }
         all.push(self.on_column(own, columns[count - 1], others));
         all.join(" AND ")
+    }
+
+    /// A condition that a parameter switches off (O7).
+    fn optional(&mut self, own: &Source, others: &[Source]) -> String {
+        let switch = self.random.pick(&[Value::Null, Value::Int64(1)]);
+        format!("({} IS NULL OR {})", self.parameter(switch), self.on_key(own, others))
     }
 
     /// A range that has many rows, so that two indexes find some of the same ones (O9).
@@ -144,14 +151,20 @@ impl Generator<'_> {
         }
     }
 
-    /// A key leaves few rows, which look their value up in a whole table (O13).
-    fn membership(&mut self, own: &Source) -> String {
+    /// A key leaves few rows, which look their value up in a whole table (O13). Or all rows search a
+    /// set of its values (O12).
+    pub fn membership(&mut self, own: &Source) -> String {
         let column = self.path(own)[0].0;
         let keys = self.several(8..16, ", ", |of| of.constant(type_of(column)));
         let (table, inner) = self.table();
-        let found = self.path(&inner)[0].0;
+        // Only NULL tells `NOT IN` from `NOT EXISTS`, and `id` has none in most tables.
+        let found = (0..3).map(|_| self.path(&inner)[0].0).find(|of| *of != "id").unwrap_or("id");
         let not = self.random.pick(&["", "NOT ", "NOT "]);
-        let test = format!("{} {not}IN (SELECT {}", own.column(found), inner.column(found));
+        let (value, element) = (own.column(found), inner.column(found));
+        if self.random.percent(35) {
+            return format!("{not}EXISTS (SELECT 1 FROM {table} WHERE {element} = {value})");
+        }
+        let test = format!("{value} {not}IN (SELECT {element}");
         format!("{} IN ({keys}) AND {test} FROM {table})", own.column(column))
     }
 

@@ -1,7 +1,7 @@
 //! Runs the statements of `costs.sql`, and compares what they need with its bounds.
 
 use crate::database::{CATALOG, Database};
-use crate::host::{Statement, Usage};
+use crate::host::{Statement, Usage, statistics};
 use engine::Settings;
 use meridian_language::bind::Params;
 use proto::request::LockMode;
@@ -30,7 +30,12 @@ fn check(database: &Database, figures: &str, sql: &str) -> Result<(), String> {
     let list = Value::Array(vec![7.into(), 8.into(), Value::Null]);
     let params = [("seven", 7.into()), ("null", Value::Null), ("list", list)];
     let params: Params = params.map(|(name, value)| (name.to_owned(), value)).into();
-    let statement = Statement::new(sql, &params).map_err(|error| error.to_string())?;
+    let mut statement = Statement::new(sql, &params).map_err(|error| error.to_string())?;
+    let sampled = figures.strip_prefix("sampled ");
+    let figures = sampled.unwrap_or(figures);
+    if sampled.is_some() {
+        statement.statistics = statistics(database, |rows| rows);
+    }
     let at_snapshot = figures.strip_prefix("snapshot");
     let figures = at_snapshot.unwrap_or(figures);
     let run = statement.run(database, Settings::default(), at_snapshot.is_none());
@@ -39,6 +44,7 @@ fn check(database: &Database, figures: &str, sql: &str) -> Result<(), String> {
         ("answer", rows.len()),
         ("rows", usage.rows),
         ("requests", usage.requests),
+        ("tasks", usage.tasks),
         ("locks", usage.locks.len()),
         ("locked", locked(database, &usage, |_| true)),
         ("exclusive", locked(database, &usage, |mode| mode == LockMode::Exclusive)),

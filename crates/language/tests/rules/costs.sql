@@ -6,8 +6,10 @@
 --   locks      keys and ranges that were locked
 --   locked     stored rows and index entries under those locks
 --   exclusive  those under exclusive locks
+--   tasks      tasks that were started
 --
--- A line that begins with `snapshot` is for a run without locks.
+-- A line that begins with `snapshot` is for a run without locks. With `sampled` in front, the
+-- planner has statistics.
 --
 -- The tables are in `schema.sql`. Each has 1,000 rows, numbered from 0:
 --   id, f, g, n = number    x = number / 10    y = number % 100    s = 'k007'    b = number < 10
@@ -67,6 +69,16 @@ SELECT * FROM a WHERE x = 7 OR s = 'k500';
 
 answer=10 rows<=10 requests<=1 locked<=10
 SELECT * FROM child WHERE id = 950;
+
+-- Five integers are fewer than the rows that a prefix is taken for.
+answer=1 rows=5 locked<=5
+SELECT id FROM a WHERE s = 'k012' AND id BETWEEN 10 AND 14;
+
+answer=10 rows<=20 requests<=2 locked<=20 tasks=0
+SELECT * FROM a WHERE @seven IS NULL OR x = @seven;
+
+answer=1000
+SELECT * FROM a WHERE @null IS NULL OR x = @null;
 
 -- Order and limits (O15 to O17, O24)
 
@@ -134,6 +146,34 @@ SELECT 1 FROM a LEFT JOIN pairs ON pairs.n = a.n WHERE a.id = -1;
 snapshot answer=10 rows<=30
 SELECT (SELECT s FROM a AS b WHERE b.id = a.id AND b.y < (SELECT SUM(y) FROM triples WHERE x = 7))
 FROM a WHERE id < 10;
+
+-- Statistics (O20, O21)
+
+-- The condition that keeps fewer rows comes first, although no key shows it.
+sampled snapshot answer=1 rows<=1002
+SELECT 1 FROM a JOIN pairs ON pairs.id = a.id WHERE a.n >= 0 AND pairs.n = 7 AND pairs.s LIKE '%7';
+
+-- One scan is cheaper than a lookup for each row.
+sampled snapshot answer=900 requests<=4
+SELECT s FROM pairs WHERE NOT EXISTS (SELECT 1 FROM triples WHERE triples.x = pairs.id);
+
+-- An index is of no use for nearly all rows. Under locks, the bounded read wins anyway.
+sampled snapshot answer=990 rows<=1000
+SELECT * FROM triples WHERE n BETWEEN 10 AND 2000;
+
+sampled answer=990 locked<=1980 rows=1980
+SELECT * FROM triples WHERE n BETWEEN 10 AND 2000;
+
+-- Long scans (O25, Q8). The children of `a` fill its first page.
+
+snapshot answer=1 tasks=8
+SELECT SUM(y) FROM a@{FORCE_INDEX=_BASE_TABLE};
+
+snapshot answer=1 rows<=1100
+SELECT SUM(y) FROM child@{FORCE_INDEX=_BASE_TABLE} WHERE d = DATE '1970-01-02';
+
+snapshot answer=1 tasks=0
+SELECT SUM(y) FROM triples;
 
 -- The modes of locks (O22, O23)
 

@@ -2,9 +2,10 @@
 
 use crate::database::{CATALOG, Database};
 use engine::tree::Tree;
-use engine::{Host, Inputs, Plan, Run, Settings};
+use engine::{Host, Inputs, Plan, Run, Sample, Settings, Statistics};
+use futures::channel::mpsc;
 use futures::future::{self, BoxFuture};
-use futures::{TryStreamExt, executor};
+use futures::{StreamExt, TryStreamExt, executor};
 use meridian_language::bind::{self, Environment, Parameters, Params, Target};
 use meridian_language::parse::{Ast, Dml, parse_with_hints};
 use proto::keys::key_after;
@@ -22,6 +23,8 @@ use truetime::Timestamp;
 pub struct Statement {
     tree: Tree,
     inputs: Inputs,
+    /// What the planner knows. A run under locks does not trust it.
+    pub statistics: Statistics,
 }
 
 /// What a run has asked of its host.
@@ -31,6 +34,7 @@ pub struct Usage {
     pub rows: usize,
     pub requests: usize,
     pub locks: Vec<(KeyRange, LockMode)>,
+    pub tasks: usize,
     /// The memory that it has not given back, in bytes.
     pub reserved: usize,
     /// The most memory that it has had.
@@ -44,6 +48,8 @@ struct Recorder {
     /// Whether a request is under way.
     is_waiting: AtomicBool,
     usage: Arc<Mutex<Usage>>,
+    /// Takes the tasks of the run. They work on its thread, which has the planted fault.
+    tasks: Option<mpsc::UnboundedSender<BoxFuture<'static, ()>>>,
 }
 
 impl Statement {
@@ -68,7 +74,11 @@ impl Statement {
             _ => panic!("neither a query nor a DELETE: {sql}"),
         };
         let parameters = params.values().map(Into::into).collect();
-        Ok(Statement { tree: bound.tree, inputs: Inputs { parameters, ..Inputs::default() } })
+        Ok(Statement {
+            tree: bound.tree,
+            inputs: Inputs { parameters, ..Inputs::default() },
+            statistics: Statistics::default(),
+        })
     }
 
     /// Returns the rows, and what it took to find them.
@@ -78,9 +88,18 @@ impl Statement {
         settings: Settings,
         is_locking: bool,
     ) -> Result<(Vec<Row>, Usage)> {
-        let host = Recorder { database: database.clone(), is_locking, ..Recorder::default() };
+        let (sender, tasks) = mpsc::unbounded();
+        let host = Recorder {
+            database: database.clone(),
+            is_locking,
+            tasks: Some(sender),
+            ..Recorder::default()
+        };
         let usage = host.usage.clone();
-        let rows = executor::block_on(self.start(settings, host)?.rows().try_concat());
+        let rows = self.start(settings, host)?.rows().try_concat();
+        // The tasks end when the run and all its tasks have been dropped.
+        let (rows, ()) =
+            executor::block_on(future::join(rows, tasks.for_each_concurrent(None, |task| task)));
         let usage: Usage = std::mem::take(&mut usage.lock().unwrap());
         assert_eq!(usage.reserved, 0, "a run gives all its memory back");
         Ok((rows?, usage))
@@ -102,9 +121,22 @@ impl Statement {
     }
 
     fn start(&self, settings: Settings, host: Recorder) -> Result<Arc<Run>> {
-        let plan = Plan::new(self.tree.clone(), settings)?;
+        let are_trusted = self.statistics.are_trusted && !host.is_locking;
+        let statistics = Statistics { are_trusted, ..self.statistics.clone() };
+        let plan = Plan::informed(&self.tree, settings, statistics)?;
         Ok(Run::new(Arc::new(plan), Box::new(host), self.inputs.clone()))
     }
+}
+
+/// Samples all tables. `rows` may replace the estimated size of each.
+pub fn statistics(database: &Database, mut rows: impl FnMut(f64) -> f64) -> Statistics {
+    let host = Recorder { database: database.clone(), ..Recorder::default() };
+    let samples = CATALOG.tables().map(|table| {
+        let sample = executor::block_on(Sample::read(&host, table)).unwrap();
+        let rows = rows(sample.rows());
+        (table.id(), Arc::new(sample.with_rows(rows)))
+    });
+    Statistics { samples: samples.collect(), are_trusted: true }
 }
 
 impl Recorder {
@@ -158,6 +190,9 @@ impl Host for Recorder {
         let last = page.rows.last().filter(|_| rows == read.rows as usize);
         page.resume = last.map(|last| read.past(last.key));
         let locked = read.covered(page.resume.as_ref().filter(|_| read.locks_page));
+        assert!(read.filter.is_empty() || !self.is_locking, "only a snapshot has filters");
+        page.rows.retain(|row| read.filter.keeps(row));
+        let rows = page.rows.len();
         self.answer(read.finish(page), rows, locked, lock)
     }
 
@@ -171,6 +206,23 @@ impl Host for Recorder {
 
     fn groups(&self, _: &KeyRange) -> Vec<GroupId> {
         Vec::new()
+    }
+
+    fn workers(&self) -> usize {
+        2
+    }
+
+    fn spawn(&self, task: BoxFuture<'static, ()>) {
+        self.usage.lock().unwrap().tasks += 1;
+        self.tasks.as_ref().unwrap().unbounded_send(task).unwrap();
+    }
+
+    /// A range of a few rows is cut too, unlike in a server.
+    fn cuts<'a>(&'a self, range: &'a KeyRange, parts: usize) -> BoxFuture<'a, Result<Vec<Key>>> {
+        let stored = self.database.0.range(range.start.clone()..range.end.clone());
+        let keys: Vec<&Key> = stored.map(|(key, _)| key).collect();
+        let cuts = keys.chunks(keys.len().div_ceil(parts).max(3)).skip(1);
+        self.answer(cuts.map(|part| part[0].clone()).collect(), 0, [], LockMode::Shared)
     }
 
     fn reserve(&self, bytes: usize) -> Result<()> {

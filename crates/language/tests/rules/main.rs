@@ -13,7 +13,7 @@ mod queries;
 mod values;
 mod windows;
 
-use answers::{Case, all_settings};
+use answers::{Case, all_settings, with_batches};
 use std::ops::Range;
 use std::{env, thread};
 
@@ -34,6 +34,13 @@ fn rules_change_no_answer_and_locks_protect_it() {
         let mut case = Case::new(seed);
         let answers = all.iter().try_for_each(|(name, of)| case.check_answer(name, *of));
         if let Err(failure) = answers.and_then(|()| case.check_locks()) {
+            panic!("{failure}");
+        }
+        case.inform();
+        let sized = [1_024, 2].map(|rows| case.check_answer("with statistics", with_batches(rows)));
+        if let Err(failure) =
+            sized.into_iter().collect::<Result<(), _>>().and_then(|()| case.check_locks())
+        {
             panic!("{failure}");
         }
         with_rows += usize::from(!case.expected.is_empty());

@@ -3,6 +3,7 @@
 use crate::answers::{Case, UNLOCKED, with_batches};
 use crate::{SEEDS, costs, windows};
 use engine::{Fault, Rule, plant};
+use std::cell::LazyCell;
 
 fn fault_of(rule: Rule) -> Fault {
     match rule {
@@ -21,6 +22,9 @@ fn fault_of(rule: Rule) -> Fault {
         Rule::Order => Fault::Order,
         Rule::Extremes => Fault::Extremes,
         Rule::Ranks => Fault::Ranks,
+        Rule::Statistics => Fault::Statistics,
+        Rule::Filter => Fault::Filter,
+        Rule::Parts => Fault::Parts,
     }
 }
 
@@ -35,9 +39,15 @@ fn with<T>(fault: Fault, check: impl FnOnce() -> T) -> T {
 fn the_fault_of_each_rule_is_caught() {
     let mut missed = Rule::ALL.to_vec();
     for seed in SEEDS {
-        let case = Case::new(seed);
-        let check = || case.check_answer("planted", with_batches(2));
+        let plain = Case::new(seed);
+        let informed = LazyCell::new(|| {
+            let mut case = Case::new(seed);
+            case.inform();
+            case
+        });
         missed.retain(|rule| {
+            let case = if *rule == Rule::Statistics { &informed } else { &plain };
+            let check = || case.check_answer("planted", with_batches(2));
             let is_caught = with(fault_of(*rule), check).is_err();
             if is_caught {
                 assert_eq!(check(), Ok(()), "without the fault");

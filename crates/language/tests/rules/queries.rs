@@ -62,6 +62,10 @@ impl Source {
 impl Generator<'_> {
     /// Returns a query, and whether it has `ORDER BY`.
     fn query(&mut self) -> (String, bool) {
+        if self.random.percent(10) {
+            let (table, source) = self.table();
+            return (format!("SELECT * FROM {table} WHERE {}", self.membership(&source)), false);
+        }
         let (sources, rows) = self.rows(&[]);
         let source =
             if self.random.percent(70) { &sources[0] } else { &sources[sources.len() - 1] };

@@ -21,7 +21,7 @@ pub struct JobProgress {
     pub element: String,
     /// The number of rows that the job has processed.
     pub rows: u64,
-    /// The estimated total number of rows, if the table has been counted before.
+    /// The estimated total number of rows, unless the table could not be sampled.
     pub total: Option<u64>,
 }
 
@@ -51,6 +51,17 @@ impl Session {
         let schema = &self.database.schema;
         let engine = &self.database.engine;
         let Some(watcher) = &self.job_watcher else { return schema.try_apply(changes).await };
+        let filled = changes.iter().filter_map(|change| match change {
+            change::Statement::CreateIndex(index) => Some(&index.table),
+            change::Statement::AlterTable { name, .. } => Some(name),
+            _ => None,
+        });
+        let catalog = schema.last();
+        let filled: Vec<_> = filled.filter_map(|name| catalog.try_table(name).ok()).collect();
+        for table in filled {
+            let occasion = self.database.for_sampling(&catalog)?;
+            Box::pin(engine.samples.recent(&occasion, table)).await;
+        }
         let on_progress = |progress: &Progress| {
             let catalog = schema.last();
             let table = catalog.by_id(progress.table);
@@ -59,7 +70,7 @@ impl Session {
                 kind: progress.kind,
                 element: progress.name.clone(),
                 rows: progress.rows,
-                total: table.and_then(|table| engine.estimated_rows(table)),
+                total: table.and_then(|table| engine.samples.rows(table)),
             })
         };
         tables::internal::run(schema, changes, Some(&on_progress)).await
