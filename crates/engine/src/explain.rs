@@ -3,6 +3,7 @@
 
 use crate::plan::node::{Access, Code, Hashed, Node, Operator, Scan};
 use crate::run::spans::range_of;
+use crate::run::stack::with_room;
 use crate::run::{Figures, Run};
 use crate::tree::{Col, JoinKind, SortKey, Window};
 use futures::FutureExt;
@@ -72,7 +73,7 @@ impl Printer<'_> {
             fields.push(format!("expected={:.0}", node.estimate.rows.ceil()));
         }
         self.steps.push(Step { depth, name, fields, figures });
-        inputs.into_iter().for_each(|input| self.node(input, depth + 1));
+        inputs.into_iter().for_each(|input| with_room(|| self.node(input, depth + 1)));
         for subplan in subplans {
             if self.seen.insert(subplan.node.id) {
                 let runs = match &subplan.outer[..] {
@@ -86,7 +87,7 @@ impl Printer<'_> {
                     fields: vec![runs],
                     figures,
                 });
-                self.node(&subplan.node, depth + 2);
+                with_room(|| self.node(&subplan.node, depth + 2));
             }
         }
     }

@@ -70,3 +70,21 @@ async fn long_joins_and_unions_are_answered_or_refused() {
     let union = format!("SELECT COUNT(*) FROM (SELECT id FROM t{parts})");
     assert_eq!(result_text(&mut session, &union).await, "3000");
 }
+
+#[tokio::test]
+async fn long_chains_of_with_queries_are_answered_or_refused() {
+    let mut session = database().await.1.session();
+    let chain = |count: usize, body: &str| {
+        let link = |n: usize| format!(", w{n} AS ({})", body.replace('…', &format!("w{}", n - 1)));
+        let links: String = (1..=count).map(link).collect();
+        format!("WITH w0 AS (SELECT 7 AS x){links} SELECT x FROM w{count}")
+    };
+    let grouped = "SELECT MAX(x) AS x FROM … GROUP BY x ORDER BY x LIMIT 2";
+    for body in [grouped, "SELECT 7 AS x FROM UNNEST([7]) AS y WHERE y IN (SELECT x FROM …)"] {
+        assert_eq!(result_text(&mut session, &chain(500, body)).await, "7", "{body}");
+    }
+    let doubled = chain(40, "SELECT x FROM … AS a JOIN … AS b USING (x)");
+    assert_eq!(result_text(&mut session, &doubled).await, "7");
+    let refused = result_text(&mut session, &chain(1_000, grouped)).await;
+    assert!(refused.starts_with("Limit: the statement has more than 1000"), "{refused:.200}");
+}

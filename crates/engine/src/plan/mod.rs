@@ -258,7 +258,14 @@ impl Planner {
         self.nodes += 1;
         let id = self.nodes;
         let estimate = Estimate { is_trusted: self.trusts(), ..estimate };
-        Arc::new_cyclic(|own| Node { id, own: own.clone(), operator, columns, sorted, estimate })
+        Arc::new_cyclic(|own| {
+            let own = own.clone();
+            let mut node = Node { id, own, height: 0, operator, columns, sorted, estimate };
+            let below =
+                node.inputs().into_iter().chain(node.subplans().into_iter().map(|of| &*of.node));
+            node.height = 1 + below.map(|of| of.height).max().unwrap_or(0);
+            node
+        })
     }
 
     /// A node that reads no table.

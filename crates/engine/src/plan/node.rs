@@ -22,6 +22,8 @@ pub(crate) struct Node {
     pub id: usize,
     /// The node itself, for the tasks of a run.
     pub own: Weak<Node>,
+    /// The number of steps on the longest way down from here, also through subqueries.
+    pub height: usize,
     pub operator: Operator,
     /// The columns of each row. The position of a column is its *slot*.
     pub columns: Vec<Col>,

@@ -27,11 +27,6 @@ use tables::{Error, ErrorKind};
 /// turns, because a group takes a read that equals a waiting one for its retry, and fails the first.
 const RUNS_TOGETHER: usize = 64;
 
-/// Chains of operators nest calls thousands deep. With fewer bytes of stack than the first figure, a
-/// call moves to a new stack of the second.
-const STACK_NEEDED: usize = 256 << 10;
-const STACK_STEP: usize = 4 << 20;
-
 /// The value of a [`Code::Try`] that has failed. Its address tells it from every value of SQL.
 static FAILED_KEY: LazyLock<Arc<[Datum]>> = LazyLock::new(|| Arc::new([Datum::Null]));
 
@@ -280,7 +275,7 @@ impl<'e, 'c, 'r> Evaluator<'e, 'c, 'r> {
             Code::Once(cell, code) => self.once(*cell, code)?,
             Code::Try(code) => self.key(code)?,
             Code::Call(call) if Requests::include(call) => self.sequence(call)?,
-            Code::Call(call) => stacker::maybe_grow(STACK_NEEDED, STACK_STEP, || self.call(call))?,
+            Code::Call(call) => super::stack::with_room(|| self.call(call))?,
             Code::Compare(..) | Code::All(_) => self.truth(code)?.into(),
             Code::In(cell, pair) => self.is_in(*cell, pair)?,
             Code::IsNull(code) => self.value(code)?.is_null().into(),

@@ -29,6 +29,7 @@ mod scan;
 mod sequences;
 mod sort;
 pub(crate) mod spans;
+pub(crate) mod stack;
 mod state;
 mod window;
 
@@ -215,10 +216,10 @@ impl Run {
     }
 
     fn open<'r>(&'r self, node: &'r Node, outer: &'r Outer, start: Start) -> Batches<'r> {
-        let batches = match self.divisible(node, outer, &start) {
+        let batches = stack::guarded(node, || match self.divisible(node, outer, &start) {
             Some(source) => self.gather(node, source),
             None => self.operate(node, outer, start),
-        };
+        });
         if self.inputs.is_measured { self.measured(node, batches) } else { batches }
     }
 

@@ -15,7 +15,7 @@ use tables::Error;
 use tables::internal::Result;
 
 /// A query that uses more tables than this is not copied. Nested copies would multiply.
-const COPIED_TABLES_MAX: usize = 32;
+const COPIED_TABLES_MAX: usize = 12;
 
 /// A `WITH` query that is visible.
 pub(super) struct WithQuery {
