@@ -215,7 +215,8 @@ impl Run {
                 SubplanResult::Exists => continue,
                 SubplanResult::Scalar(_) if values.len() + batch.len() > 1 => {
                     let message = "Scalar subquery returned more than one row";
-                    return Err(Error::new(ErrorKind::OutOfRange, message));
+                    let error = Error::new(ErrorKind::OutOfRange, message);
+                    return Err(error.with_hint("add LIMIT 1, or use ARRAY(SELECT …)"));
                 }
                 SubplanResult::Scalar(slot) | SubplanResult::Array(slot) => slot,
             };

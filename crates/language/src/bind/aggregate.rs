@@ -3,13 +3,15 @@
 use super::scope::{Level, Named};
 use super::{Binder, Operand, has_order, not_allowed, refusal};
 use crate::googlesql;
+use crate::parse::position;
 use engine::tree::{AggregateCall, Col, Expr, ExprKind, SortKey};
 use scalar::aggregates::COUNT;
 use scalar::{Datum, Type};
 use sqlparser::ast::{
     self, DuplicateTreatment, FunctionArg, FunctionArgExpr, FunctionArgumentClause,
-    FunctionArguments, HavingBound, HavingBoundKind, NullTreatment,
+    FunctionArguments, HavingBound, HavingBoundKind, NullTreatment, Spanned,
 };
+use sqlparser::tokenizer::Span;
 use tables::Error;
 use tables::internal::Result;
 
@@ -17,6 +19,7 @@ use tables::internal::Result;
 pub(super) struct Written<'c> {
     /// The name in upper case.
     pub name: String,
+    pub span: Span,
     pub arguments: Vec<&'c ast::Expr>,
     pub is_distinct: bool,
     pub nulls: Option<NullTreatment>,
@@ -48,6 +51,7 @@ impl<'c> Written<'c> {
         let mut written = Written {
             arguments: arguments(&name, args, is_distinct)?,
             name,
+            span: call.name.span(),
             is_distinct,
             nulls: *null_treatment,
             filter: filter.as_deref(),
@@ -80,6 +84,8 @@ impl<'c> Written<'c> {
 
     pub fn misplaced(&self) -> Error {
         Error::syntax(format!("aggregate or window function {} is not allowed here", self.name))
+            .at(position(self.span))
+            .with_hint("compute it in a subquery")
     }
 }
 
@@ -139,6 +145,9 @@ impl Binder<'_> {
         let sorted = written.within_group.iter().map(|key| &key.expr);
         let operands = sorted.chain(written.arguments.iter().copied()).map(|of| self.expr(of));
         let operands: Vec<Operand> = operands.collect::<Result<_>>()?;
+        if let ("MIN" | "MAX", [value]) = (&name[..], &operands[..]) {
+            has_order(name, &value.expr.of)?;
+        }
         let (mut function, arguments, of) = if name == "COUNT" && operands.is_empty() {
             (&COUNT, Vec::new(), Type::Int64)
         } else {

@@ -42,18 +42,18 @@ impl Binder<'_> {
             E::Value(ast::ValueWithSpan { value: ast::Value::Placeholder(name), .. }) => {
                 self.environment.parameters.bind(name)
             }
-            E::Subquery(query) => self.value_of(query, SubqueryKind::Scalar),
-            E::Exists { subquery, negated } => {
-                let rel = self.subquery(subquery)?.rel;
+            E::Subquery(query) => self.once(expr, |own| own.value_of(query, SubqueryKind::Scalar)),
+            E::Exists { subquery, negated } => self.once(expr, |binder| {
+                let rel = binder.subquery(subquery)?.rel;
                 Ok(negated_if(*negated, Expr::subquery(SubqueryKind::Exists, rel, Type::Bool)))
-            }
-            E::InSubquery { expr, subquery, negated } => {
-                Ok(negated_if(*negated, self.is_in(expr, subquery)?))
+            }),
+            E::InSubquery { expr: value, subquery, negated } => {
+                self.once(expr, |binder| Ok(negated_if(*negated, binder.is_in(value, subquery)?)))
             }
             E::Function(ast::Function {
                 name, args: FunctionArguments::Subquery(query), ..
             }) if name.to_string().eq_ignore_ascii_case("ARRAY") => {
-                self.value_of(query, SubqueryKind::Array)
+                self.once(expr, |binder| binder.value_of(query, SubqueryKind::Array))
             }
             E::Function(call) if is_aggregate(expr) && call.name.0.len() == 1 => {
                 let written = Written::of(call)?;
@@ -86,6 +86,31 @@ impl Binder<'_> {
             )));
         }
         convert(operand, &Type::Bool, self.zone())
+    }
+
+    /// Binds a subquery, unless its `SELECT` has the same one already. A subquery equals only its
+    /// copies, so an item could not match a key of `GROUP BY` otherwise.
+    fn once(
+        &mut self,
+        expr: &ast::Expr,
+        bind: impl FnOnce(&mut Self) -> Result<Operand>,
+    ) -> Result<Operand> {
+        let Some(level) = self.levels.last().filter(|of| of.subqueries.is_some()) else {
+            return bind(self);
+        };
+        if level.has_alias_in(expr) {
+            return bind(self);
+        }
+        if let Some((_, known)) = level.subqueries.iter().flatten().find(|(own, _)| own == expr) {
+            return Ok(known.clone());
+        }
+        let bound = bind(self)?;
+        let level = self.level();
+        let value = &bound.expr;
+        if !value.is_volatile() && !level.is_aggregated(value) && !level.is_windowed(value) {
+            level.subqueries.get_or_insert_default().push((expr.clone(), bound.clone()));
+        }
+        Ok(bound)
     }
 
     /// `FOR UPDATE` does not reach a subquery in an expression (O23).

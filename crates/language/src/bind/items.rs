@@ -250,18 +250,21 @@ pub fn implicit_name(expr: &ast::Expr) -> Option<&Ident> {
 /// The names by which `ORDER BY` refers to outputs.
 pub(super) fn aliases(outputs: &[Output]) -> Vec<Named> {
     let alias =
-        |of: &Output| Named { is_alias: of.is_alias, ..Named::new("", &of.name, of.expr()) };
+        |of: &Output| Named { is_alias: of.is_alias, ..Named::new(&of.table, &of.name, of.expr()) };
     without_repeats(outputs.iter().filter(|output| output.is_named).map(alias).collect())
 }
 
 /// `SELECT a, a … ORDER BY a` is not ambiguous. Of the items with one name after `AS`, the first
-/// wins.
+/// wins. A column of `USING` wins over the columns of its tables.
 pub(super) fn without_repeats(mut names: Vec<Named>) -> Vec<Named> {
     names.retain(|of| of.is_named);
-    names.sort_by_cached_key(|of| (of.name.to_lowercase(), !of.is_alias));
+    names.sort_by_cached_key(|of| {
+        (of.name.to_lowercase(), !of.is_alias, !of.is_alias && !of.table.is_empty())
+    });
     names.dedup_by(|later, first| {
+        let is_joined = first.table.is_empty() && !later.table.is_empty();
         is_same(&later.name, &first.name)
-            && (first.is_alias || later.value.expr == first.value.expr)
+            && (first.is_alias || is_joined || later.value.expr == first.value.expr)
     });
     names.iter_mut().for_each(|of| of.needs_table = false);
     names

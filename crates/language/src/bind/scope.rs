@@ -9,7 +9,8 @@ use crate::googlesql::conversions::construct;
 use crate::parse::{is_system_schema, position};
 use engine::tree::{AggregateCall, Col, Expr};
 use scalar::{Field, Type};
-use sqlparser::ast::Ident;
+use sqlparser::ast::{self, Ident};
+use std::ops::ControlFlow;
 use tables::internal::Result;
 use tables::{Code, Error, nearest};
 
@@ -81,6 +82,8 @@ pub(super) struct Level {
     pub windows: Option<Windows>,
     /// The element and the array of each `UNNEST` in the select list, or `None` outside it.
     pub arrays: Option<Vec<(Col, Expr)>>,
+    /// The subqueries so far, if the `SELECT` has `GROUP BY`.
+    pub subqueries: Option<Vec<(ast::Expr, Operand)>>,
     /// The first column of the `SELECT`.
     pub first: Col,
     /// Whether a column may follow any table name. A stored expression outlives that of its table.
@@ -108,6 +111,18 @@ impl Level {
 
     pub fn is_windowed(&self, expr: &Expr) -> bool {
         expr.uses(|column| self.windows.iter().any(|windows| windows.has_result(column)))
+    }
+
+    /// Whether an expression has a name that `AS` defines, and that the current clause sees.
+    pub fn has_alias_in(&self, expr: &ast::Expr) -> bool {
+        let is_alias =
+            |name: &Ident| self.aliases.iter().any(|of| of.is_alias && of.has_name(&name.value));
+        let found = ast::visit_expressions(expr, |part| match part {
+            ast::Expr::Identifier(name) if is_alias(name) => ControlFlow::Break(()),
+            ast::Expr::CompoundIdentifier(path) if is_alias(&path[0]) => ControlFlow::Break(()),
+            _ => ControlFlow::Continue(()),
+        });
+        found.is_break()
     }
 
     /// The columns of the table with this name.

@@ -194,6 +194,7 @@ impl Binder<'_> {
         level.aggregates = Some(Vec::new());
         level.windows = Some(Windows::new(shape.windows)?);
         level.arrays = Some(Vec::new());
+        level.subqueries = (!matches!(shape.group_by, GroupBy::Keys([]))).then(Vec::new);
         let mut items = self.items(shape.items)?;
         let arrays = self.level().arrays.take();
         self.group_keys(shape.group_by, &mut items, &mut clauses)?;
@@ -345,7 +346,8 @@ impl Binder<'_> {
             &used,
             level.first,
             "must appear in GROUP BY or in an aggregate function",
-        )?;
+        )
+        .map_err(|error| error.with_hint("add it to GROUP BY, or use ANY_VALUE"))?;
         level.arrays = Some(arrays);
         Ok(rel)
     }

@@ -131,6 +131,7 @@ impl Target {
         Some(match (self, value) {
             (Target::Integer(range), _) => D::Int64(whole(value).filter(|of| range.contains(of))?),
             (Target::Plain(T::Bool), D::Float64(float)) => D::Bool(*float != 0.0),
+            (Target::Plain(T::Bool), D::Float32(float)) => D::Bool(*float != 0.0),
             (Target::Plain(T::Bool), _) => D::Bool(whole(value)? != 0),
             (Target::Plain(T::Float32), D::Float64(float)) => D::Float32(*float as f32),
             (Target::Plain(to), D::Float32(_) | D::Float64(_) | D::Numeric(_)) if to.is_float() => {
