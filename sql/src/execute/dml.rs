@@ -110,12 +110,13 @@ impl<'c> Change<'c> {
 
     /// Checks the number of changed rows against the `ASSERT_ROWS_MODIFIED` count.
     fn check_count(&self, count: &Expr, changed: u64) -> Result<()> {
-        let Some(Value::Int64(expected)) =
-            stored::constant(count, &Type::Int64, None, self.params)?
-        else {
-            return Err(Error::type_error(format!(
-                "{ASSERT_ROWS} needs an INT64 that is not NULL"
-            )));
+        let expected = match stored::constant(count, &Type::Int64, None, self.params)? {
+            Some(Value::Int64(expected)) => expected,
+            Some(Value::Null) => {
+                let message = format!("the count of {ASSERT_ROWS} is NULL");
+                return Err(Error::new(ErrorKind::OutOfRange, message));
+            }
+            _ => return Err(Error::type_error(format!("{ASSERT_ROWS} needs an INT64"))),
         };
         if u64::try_from(expected) == Ok(changed) {
             return Ok(());

@@ -10,6 +10,7 @@ pub use crate::parser::{
 pub use crate::parser::{database, ddl, dml, placement, schema, session, split};
 
 use crate::parser::assertion::ASSERT_ROWS;
+use crate::parser::nested::Nested;
 use crate::parser::{
     self, Ast, BatchCommand, DatabaseCommand, Dml, PlacementCommand, SchemaCommand, SessionCommand,
     Show,
@@ -125,8 +126,9 @@ pub enum Statement {
 ///
 /// # Errors
 /// `Syntax`, `Unsupported` or `Limit`, with the position if it is known. [`Statement`] cannot
-/// represent `INSERT … ON CONFLICT`, `ASSERT_ROWS_MODIFIED` or the `STATEMENT_TIMEOUT` statements,
-/// so this function returns `Unsupported` for them. Use a session to run them.
+/// represent `INSERT … ON CONFLICT`, `ASSERT_ROWS_MODIFIED`, nested statements, the option `strict`
+/// or the `STATEMENT_TIMEOUT` statements, so this function returns `Unsupported` for them. Use a
+/// session to run them.
 pub fn parse(sql: &str) -> Result<Statement> {
     let ast = parser::parse(sql)?;
     check_time_zone(&ast)?;
@@ -138,6 +140,11 @@ pub fn parse(sql: &str) -> Result<Statement> {
         }
         Ast::Dml(_, clauses) if clauses.asserted.is_some() => {
             return Err(needs_session(ASSERT_ROWS));
+        }
+        Ast::Dml(Dml::Update(update), _)
+            if update.set.iter().any(|(_, value)| Nested::of(value).is_some()) =>
+        {
+            return Err(needs_session("a nested statement"));
         }
         Ast::Session(SessionCommand::SetTimeout(_) | SessionCommand::ShowTimeout) => {
             return Err(session::needs_session().into());

@@ -6,6 +6,7 @@ use super::scope::{Level, Named};
 use super::{Binder, Bound, Environment, Output, Relation};
 use crate::googlesql::syntax;
 use crate::parse::dml::is_default;
+use crate::parse::nested::Nested;
 use engine::tree::{Col, Expr, Rel, ScanColumn};
 use proto::KeyRange;
 use proto::request::LockMode;
@@ -155,7 +156,10 @@ impl Binder<'_> {
     ) -> Result<Vec<Output>> {
         let mut outputs = Vec::with_capacity(values.len());
         for (expr, of) in values {
-            let value = syntax::for_column(self, expr, of)?;
+            let value = match Nested::of(expr) {
+                Some(nested) => self.nested(&nested)?,
+                None => syntax::for_column(self, expr, of)?,
+            };
             let column = self.new_column("value");
             outputs.push(Output::unnamed(column, value.of.clone()));
             computed.push((column, value));

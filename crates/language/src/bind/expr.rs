@@ -127,7 +127,7 @@ impl Binder<'_> {
     }
 
     /// Binds a subquery with one column. With `is_row`, several columns become a STRUCT.
-    fn one_column(&mut self, query: &ast::Query, is_row: bool) -> Result<Relation> {
+    pub(super) fn one_column(&mut self, query: &ast::Query, is_row: bool) -> Result<Relation> {
         let relation = self.subquery(query)?;
         match relation.outputs.len() {
             1 => Ok(relation),

@@ -9,6 +9,7 @@
 //! | `query`, `with`, `sets`, `pipes` | what surrounds a `SELECT` |
 //! | `expr`, `paths` | the expressions that need a scope: names and subqueries |
 //! | `change` | the rows of a change, and expressions over given rows (B10) |
+//! | `nested` | statements that change an array |
 //! | `parameters`, `privileges` | what a bound statement needs from each run |
 //!
 //! The binder takes every field of a syntax node apart, and refuses what it does not implement
@@ -21,6 +22,7 @@ mod frame;
 mod from;
 mod items;
 mod join;
+mod nested;
 mod operand;
 mod parameters;
 mod paths;

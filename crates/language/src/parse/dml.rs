@@ -1,15 +1,15 @@
 //! `INSERT`, `UPDATE`, `DELETE`.
 
-use super::conflict::{self, OnConflict};
 use super::ddl::eat;
+use super::{Ast, Clauses, Dml, assertion, conflict, nested};
 use super::{expected, from_parser, position, query, rewrite};
 
-use sqlparser::ast::{Expr, Query, SelectItem};
+use sqlparser::ast::{Expr, Ident, Query, SelectItem};
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
 use tables::internal::Result;
-use tables::{Error, Position};
+use tables::{Code, Error, Position};
 
 /// A name in a statement, with its position. A table name may be schema-qualified, as in
 /// `sales.leads`.
@@ -108,7 +108,7 @@ pub struct Delete {
     pub returning: Option<Returning>,
 }
 
-pub(super) fn insert(parser: &mut Parser<'_>) -> Result<(Insert, Option<OnConflict>)> {
+pub(super) fn insert(parser: &mut Parser<'_>) -> Result<Ast> {
     parser.next_token();
     let mut kind = InsertKind::Insert;
     if parser.parse_keyword(Keyword::OR) {
@@ -138,7 +138,9 @@ pub(super) fn insert(parser: &mut Parser<'_>) -> Result<(Insert, Option<OnConfli
         return Err(expected(parser, "VALUES or SELECT"));
     };
     let conflict = conflict::clause(parser, kind)?;
-    Ok((Insert { kind, table, columns, source, returning: returning(parser)? }, conflict))
+    let clauses = Clauses { conflict, asserted: assertion::clause(parser)? };
+    let insert = Insert { kind, table, columns, source, returning: returning(parser)? };
+    Ok(Ast::Dml(Dml::Insert(insert), Box::new(clauses)))
 }
 
 /// Whether the token after `INSERT UPDATE` starts a table name. Otherwise the table is named
@@ -193,7 +195,7 @@ pub(super) fn columns(parser: &mut Parser<'_>) -> Result<Vec<Name>> {
     Ok(names)
 }
 
-fn rows(parser: &mut Parser<'_>) -> Result<Vec<Vec<Expr>>> {
+pub(super) fn rows(parser: &mut Parser<'_>) -> Result<Vec<Vec<Expr>>> {
     let mut rows = Vec::new();
     loop {
         if !parser.consume_token(&Token::LParen) {
@@ -210,13 +212,15 @@ fn rows(parser: &mut Parser<'_>) -> Result<Vec<Vec<Expr>>> {
     }
 }
 
-pub(super) fn update(parser: &mut Parser<'_>) -> Result<Update> {
+pub(super) fn update(parser: &mut Parser<'_>) -> Result<Ast> {
     parser.next_token();
     let table = Name::parse(parser)?;
     let alias = alias(parser)?;
     let set = assignments(parser)?;
     let filter = filter(parser, "UPDATE")?;
-    Ok(Update { table, alias, set, filter, returning: returning(parser)? })
+    let clauses = Clauses { conflict: None, asserted: assertion::clause(parser)? };
+    let update = Update { table, alias, set, filter, returning: returning(parser)? };
+    Ok(Ast::Dml(Dml::Update(update), Box::new(clauses)))
 }
 
 /// Parses `SET column = value, …`.
@@ -224,50 +228,55 @@ pub(super) fn assignments(parser: &mut Parser<'_>) -> Result<Vec<(Name, Expr)>> 
     parser.expect_keyword_is(Keyword::SET).map_err(from_parser)?;
     let mut set = Vec::new();
     loop {
-        if parser.peek_token().token == Token::LParen {
-            return Err(Error::unsupported("nested statements in SET are not supported")
-                .at(position(parser.peek_token().span))
-                .with_hint("assign a whole array: SET a = ARRAY(SELECT … FROM UNNEST(a))"));
+        if parser.consume_token(&Token::LParen) {
+            nested::add(parser, &mut set)?;
+        } else {
+            let mut name = column(parser)?;
+            if parser.consume_token(&Token::Period) {
+                name = column(parser)?;
+            }
+            let name = Name { position: position(name.span), text: name.value };
+            set.push((name, assigned_value(parser)?));
         }
-        let mut column = Name::parse_column(parser)?;
-        if parser.consume_token(&Token::Period) {
-            column = Name::parse_column(parser)?;
-        }
-        if !parser.consume_token(&Token::Eq) {
-            return Err(expected(parser, "`=` and a value"));
-        }
-        set.push((column, parser.parse_expr().map_err(from_parser)?));
         if !parser.consume_token(&Token::Comma) {
             return Ok(set);
         }
     }
 }
 
-impl Name {
-    /// Parses a single identifier, such as either half of `t.column`. Unlike `parse`, this does not
-    /// consume a following period and name.
-    fn parse_column(parser: &mut Parser<'_>) -> Result<Name> {
-        let location = position(parser.peek_token().span);
-        match parser.peek_token().token {
-            Token::Word(_) => {
-                let ident = parser.parse_identifier().map_err(from_parser)?;
-                Ok(Name { text: ident.value, position: location })
-            }
-            _ => Err(expected(parser, "a column")),
-        }
+/// Parses `= value`.
+pub(super) fn assigned_value(parser: &mut Parser<'_>) -> Result<Expr> {
+    if parser.peek_token().token == Token::LBracket {
+        return Err(Error::new(Code::NotAllowed, "SET cannot name an element by its position")
+            .at(position(parser.peek_token().span))
+            .with_hint("use a nested statement: SET (UPDATE tags t SET t = … WHERE …)"));
+    }
+    if !parser.consume_token(&Token::Eq) {
+        return Err(expected(parser, "`=` and a value"));
+    }
+    parser.parse_expr().map_err(from_parser)
+}
+
+/// Parses a single identifier, such as either half of `t.column`.
+pub(super) fn column(parser: &mut Parser<'_>) -> Result<Ident> {
+    match parser.peek_token().token {
+        Token::Word(_) => parser.parse_identifier().map_err(from_parser),
+        _ => Err(expected(parser, "a column")),
     }
 }
 
-pub(super) fn delete(parser: &mut Parser<'_>) -> Result<Delete> {
+pub(super) fn delete(parser: &mut Parser<'_>) -> Result<Ast> {
     parser.next_token();
     let _ = parser.parse_keyword(Keyword::FROM);
     let table = Name::parse(parser)?;
     let alias = alias(parser)?;
     let filter = filter(parser, "DELETE")?;
-    Ok(Delete { table, alias, filter, returning: returning(parser)? })
+    let clauses = Clauses { conflict: None, asserted: assertion::clause(parser)? };
+    let delete = Delete { table, alias, filter, returning: returning(parser)? };
+    Ok(Ast::Dml(Dml::Delete(delete), Box::new(clauses)))
 }
 
-fn alias(parser: &mut Parser<'_>) -> Result<Option<String>> {
+pub(super) fn alias(parser: &mut Parser<'_>) -> Result<Option<String>> {
     let said = parser.parse_keyword(Keyword::AS);
     match parser.peek_token().token {
         Token::Word(word)
@@ -280,7 +289,7 @@ fn alias(parser: &mut Parser<'_>) -> Result<Option<String>> {
     }
 }
 
-fn filter(parser: &mut Parser<'_>, statement: &str) -> Result<Expr> {
+pub(super) fn filter(parser: &mut Parser<'_>, statement: &str) -> Result<Expr> {
     if !parser.parse_keyword(Keyword::WHERE) {
         return Err(expected(parser, "WHERE")
             .with_hint(format!("{statement} needs a WHERE clause; WHERE true means every row")));

@@ -33,6 +33,7 @@ pub mod expression;
 pub(crate) mod forms;
 pub mod hints;
 mod literal;
+pub mod nested;
 mod object;
 mod paths;
 pub mod pending;
@@ -105,18 +106,11 @@ pub fn parse(sql: &str) -> Result<Ast> {
 /// Like [`parse`], but also returns the hints that are not part of the tree.
 pub fn parse_with_hints(sql: &str) -> Result<(Ast, hints::StatementHints)> {
     let (mut tokens, hints) = tokens_of(sql)?;
-    let asserted = assertion::take(&mut tokens);
+    assertion::mark(&mut tokens);
     let mut parser = parser_for(tokens);
     let mut statement = statement(&mut parser)?;
     expect_end(&parser)?;
     complete(&mut statement)?;
-    let explained = match &mut statement {
-        Ast::ExplainChange { change, .. } => &mut **change,
-        other => other,
-    };
-    if let Ast::Dml(_, clauses) = explained {
-        clauses.asserted = asserted;
-    }
     Ok((statement, hints))
 }
 
@@ -161,10 +155,8 @@ fn expect_end(parser: &Parser<'_>) -> Result<()> {
         Token::SemiColon => Err(Error::syntax("expected one statement, found several")
             .at(position(rest.span))
             .with_hint("send the statements one at a time")),
-        Token::Word(word) if word.value.eq_ignore_ascii_case(ASSERT_ROWS) => {
-            Err(Error::syntax(format!("{ASSERT_ROWS} needs one number or parameter"))
-                .at(position(rest.span))
-                .with_hint("write it at the end of INSERT, UPDATE or DELETE, before THEN RETURN"))
+        ref token if *token == assertion::MARK || spelling::is(token, ASSERT_ROWS) => {
+            Err(assertion::misplaced(&rest))
         }
         Token::Word(word) if word.value.eq_ignore_ascii_case("RETURNING") => {
             Err(Error::syntax("GoogleSQL has no RETURNING")
@@ -240,12 +232,9 @@ fn statement(parser: &mut Parser<'_>) -> Result<Ast> {
         Keyword::CREATE => ddl::create(parser),
         Keyword::DROP => ddl::drop(parser),
         Keyword::ALTER => placement::alter(parser),
-        Keyword::INSERT => {
-            let (insert, conflict) = dml::insert(parser)?;
-            Ok(Ast::Dml(Dml::Insert(insert), Box::new(Clauses { conflict, asserted: None })))
-        }
-        Keyword::UPDATE => Ok(Ast::Dml(Dml::Update(dml::update(parser)?), Box::default())),
-        Keyword::DELETE => Ok(Ast::Dml(Dml::Delete(dml::delete(parser)?), Box::default())),
+        Keyword::INSERT => dml::insert(parser),
+        Keyword::UPDATE => dml::update(parser),
+        Keyword::DELETE => dml::delete(parser),
         Keyword::BEGIN | Keyword::START => session::begin(parser),
         Keyword::COMMIT | Keyword::END | Keyword::ROLLBACK | Keyword::ABORT => session::end(parser),
         Keyword::SET => session::set(parser),
@@ -294,6 +283,7 @@ fn expected(parser: &Parser<'_>, description: &str) -> Error {
     let found = parser.peek_token();
     let found_text = match &found.token {
         Token::EOF => "the end of the statement".to_owned(),
+        token if *token == assertion::MARK => format!("`{ASSERT_ROWS}`"),
         token => format!("`{token}`"),
     };
     Error::syntax(format!("expected {description}, found {found_text}")).at(position(found.span))

@@ -1,7 +1,9 @@
 //! Array functions, as specified in the GoogleSQL documentation.
 
+mod nested;
 mod vectors;
 
+pub use nested::CHANGE_ARRAY;
 pub use vectors::{COSINE_DISTANCE, DOT_PRODUCT, EUCLIDEAN_DISTANCE};
 
 use super::{check_size, out_of_range, unchecked};

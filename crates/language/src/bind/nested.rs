@@ -1,0 +1,107 @@
+//! Binds nested statements on an array to an ordinary new value of its column. Each statement
+//! becomes a subquery over the old elements, and [`CHANGE_ARRAY`] combines their results.
+
+use super::scope::{Level, Named};
+use super::{Binder, Operand};
+use crate::googlesql::conversions::{construct, convert, cost};
+use crate::parse::dml::is_default;
+use crate::parse::nested::{Action, Elements, Nested};
+use crate::parse::position;
+use engine::tree::{Expr, ExprKind, Rel, SortKey, SubqueryKind};
+use scalar::functions::arrays::CHANGE_ARRAY;
+use scalar::{Datum, Field, Type};
+use sqlparser::ast::{self, Spanned};
+use tables::Error;
+use tables::internal::Result;
+
+impl Binder<'_> {
+    pub(super) fn nested(&mut self, Nested { array, statements }: &Nested<'_>) -> Result<Expr> {
+        let old = self.expr(array)?.expr;
+        let Some(of) = old.of.element() else {
+            let message = format!("a nested statement needs an array, but `{array}` is {}", old.of);
+            return Err(Error::type_error(message).at(position(array.span())));
+        };
+        let mut arguments = vec![old.clone()];
+        for (action, asserted) in statements {
+            let (verb, entries) = self.action(action, &old, of)?;
+            let count = asserted.map(|count| self.element(count, &Type::Int64)).transpose()?;
+            let count = construct(count.into_iter().collect(), Type::Int64.array());
+            arguments.extend([Expr::literal(verb, Type::String), entries, count]);
+        }
+        Ok(Expr::call(&CHANGE_ARRAY, arguments, old.of.clone()))
+    }
+
+    /// Returns the verb of a statement, and its entries. `of` is the type of the elements.
+    fn action(
+        &mut self,
+        action: &Action<'_>,
+        old: &Expr,
+        of: &Type,
+    ) -> Result<(&'static str, Expr)> {
+        Ok(match action {
+            Action::Delete(elements) => ("DELETE", self.entries(elements, None, old, of)?),
+            Action::Update(elements, new) => {
+                ("UPDATE", self.entries(elements, Some(new), old, of)?)
+            }
+            Action::Insert(values) => {
+                let values = values.iter().map(|value| self.element(value, of));
+                ("INSERT", construct(values.collect::<Result<_>>()?, old.of.clone()))
+            }
+            Action::InsertQuery(query) => ("INSERT", self.inserted(query, of)?),
+        })
+    }
+
+    /// Binds `ARRAY(SELECT IF(filter, STRUCT(new), NULL) FROM UNNEST(old))`.
+    fn entries(
+        &mut self,
+        Elements { name, offset: offset_name, filter }: &Elements<'_>,
+        new: Option<&ast::Expr>,
+        old: &Expr,
+        of: &Type,
+    ) -> Result<Expr> {
+        let element = self.new_column(&name.value);
+        let offset = self.new_column("offset");
+        let mut names = vec![Named::new("", &name.value, Expr::column(element, of.clone()))];
+        let named =
+            |name: &ast::Ident| Named::new("", &name.value, Expr::column(offset, Type::Int64));
+        names.extend(offset_name.map(named));
+        let ((filter, new), _) = self.within(Level::of(names), |binder| {
+            let new = new.map(|new| binder.element(new, of)).transpose()?;
+            Ok((binder.condition(filter, "WHERE")?, new))
+        })?;
+        let field = |new: &Expr| Field { name: String::new(), of: new.of.clone() };
+        let entry = Type::Struct(new.iter().map(field).collect());
+        let changed = construct(new.into_iter().collect(), entry.clone());
+        let choice =
+            ExprKind::Case(vec![filter, changed, Expr::literal(Datum::Null, entry.clone())]);
+        let column = self.new_column("entry");
+        let rows = Rel::Unnest { array: old.clone(), element, offset }
+            .map(vec![(column, Expr { kind: choice, of: entry.clone() })]);
+        let keys = vec![SortKey::new(offset, false)];
+        let rel = Rel::Order { input: Box::new(rows), keys, offset: None, limit: None };
+        Ok(Expr::subquery(SubqueryKind::Array(column), rel, entry.array()))
+    }
+
+    /// Binds the query of an `INSERT` to an array.
+    fn inserted(&mut self, query: &ast::Query, of: &Type) -> Result<Expr> {
+        let relation = self.one_column(query, false)?;
+        let value = self.fitted(relation.outputs[0].operand(), of)?;
+        let column = self.new_column("element");
+        let rel = relation.rel.map(vec![(column, value)]);
+        Ok(Expr::subquery(SubqueryKind::Array(column), rel, of.clone().array()))
+    }
+
+    /// Binds a value that must have the type `of`. The default of an element is NULL.
+    fn element(&mut self, value: &ast::Expr, of: &Type) -> Result<Expr> {
+        let operand = if is_default(value) { Operand::null() } else { self.expr(value)? };
+        self.fitted(operand, of).map_err(|error| error.at(position(value.span())))
+    }
+
+    fn fitted(&self, operand: Operand, of: &Type) -> Result<Expr> {
+        if cost(&operand, of).is_none() {
+            let message = format!("the nested statement needs {of}, not {}", operand.expr.of);
+            return Err(Error::type_error(message));
+        }
+        convert(operand, of, self.zone())
+    }
+}
