@@ -40,6 +40,7 @@ mod server;
 mod services;
 mod session;
 mod stop;
+mod strict;
 mod web_pages;
 
 pub use faults::Faults;

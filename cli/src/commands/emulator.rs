@@ -35,6 +35,7 @@ docs/guide/cloud-spanner.md has all keys.
 Examples:
   meridian emulator                                   keep data until Ctrl-C
   meridian emulator --data ./universe                 keep data for the next start
+  meridian emulator --strict                          accept only what Cloud Spanner accepts
   meridian emulator --faults faults.toml              cause the faults in this file
   meridian emulator --create projects/p/instances/i/databases/shop --schema schema.sql";
 
@@ -69,6 +70,9 @@ pub struct Arguments {
     #[arg(long = "query-memory-mib", value_name = "N", default_value = "1024")]
     #[arg(value_parser = super::server::query_memory)]
     query_memory: usize,
+    /// Refuse the statements and requests that Cloud Spanner refuses, and enforce its limits.
+    #[arg(long)]
+    strict: bool,
     /// Inject the faults listed in this TOML file; implies --allow-fault-headers.
     #[arg(long, value_name = "FILE")]
     faults: Option<PathBuf>,
@@ -115,6 +119,9 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
     };
     let universe = Universe::open(&folder).await.map_err(data::refused)?;
     universe.databases().query_memory().set_limit(arguments.query_memory);
+    if arguments.strict {
+        universe.databases().make_strict().map_err(Exit::failed)?;
+    }
     let threads = Threads::for_statements().map_err(Exit::failed)?;
     let mut gateway =
         spanner_gateway(universe.databases().clone(), arguments.allow_origin, &threads);

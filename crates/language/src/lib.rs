@@ -16,6 +16,7 @@
 //!    conversion is explicit in the tree, so the engine needs no rules about types.
 //!
 //! The same binder serves queries, changes, `THEN RETURN`, defaults, checks and generated columns.
+//! In strict mode, [`strict`] also refuses the statements that Cloud Spanner would refuse.
 //!
 //! ## Not in this crate
 //! This crate reads no rows, and chooses no index. The bodies of functions are in `scalar`.
@@ -23,3 +24,4 @@
 pub mod bind;
 pub mod googlesql;
 pub mod parse;
+pub mod strict;

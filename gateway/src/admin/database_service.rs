@@ -70,6 +70,9 @@ impl DatabaseAdmin for Gateway {
         }
         let name = DatabaseName { instance, database: created_name(&request.create_statement)? };
         check_free(self, &name).await?;
+        if self.registry.databases().is_strict_with(&[]) {
+            crate::strict::check_changes(&request.extra_statements, "")?;
+        }
         let gateway = self.clone();
         let operation = crate::data::to_the_end(async move {
             let schema = &request.extra_statements;

@@ -124,9 +124,13 @@ pub(crate) async fn create_database(
     schema: &[String],
     descriptors: &[u8],
 ) -> Result<Database, Status> {
-    let (options, statements): (Vec<Ddl>, Vec<Ddl>) =
-        ddl::parse(schema, descriptors)?.into_iter().partition(Ddl::runs_after_creation);
     let registry = &gateway.registry;
+    let all = ddl::parse(schema, descriptors)?;
+    if registry.databases().is_strict_with(&all) {
+        registry.databases().check_strictly(&all).map_err(schema_status)?;
+    }
+    let (options, statements): (Vec<Ddl>, Vec<Ddl>) =
+        all.into_iter().partition(Ddl::runs_after_creation);
     let target = registry.create(name, &statements).await?;
     let claimed = async {
         if !options.is_empty() {

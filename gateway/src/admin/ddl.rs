@@ -48,6 +48,9 @@ pub(super) async fn update(
         return Err(failure::invalid("The request has no statements"));
     }
     let statements = parse(&request.statements, &request.proto_descriptors)?;
+    if database.is_strict() {
+        crate::strict::check_changes(&request.statements, &request.operation_id)?;
+    }
     let operation = match find(gateway, &name.to_string(), &request, call).await? {
         Found::Free(operation) => operation,
         Found::Earlier(row) => return join(gateway, &row, database, statements).await,

@@ -8,6 +8,7 @@ use crate::convert::failure::{self, Request};
 use crate::gateway::{Gateway, Session};
 use crate::session::transactions::outcomes::stored_commit;
 use crate::session::transactions::{Committed, must_run_again};
+use crate::strict;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use googleapis_tonic_google_spanner_v1::google::spanner::v1 as api;
@@ -232,6 +233,9 @@ fn apply<'a>(
                 Step::Delete(delete) => batch.delete(table, delete).await?,
             };
         }
+        if transaction.is_strict() {
+            transaction.check_mutations(count)?;
+        }
         batch.flush().await?;
         batch.writer.try_finish().await?;
         Ok(i64::try_from(count).unwrap_or(i64::MAX))
@@ -339,7 +343,12 @@ impl Batch<'_> {
             self.writer.check_key_inputs(table, &places)?;
         }
         let mut mutations = Vec::with_capacity(write.values.len());
-        for values in rows(table, &places, write)? {
+        let is_strict = self.transaction.is_strict();
+        for (values, sent) in rows(table, &places, write)?.into_iter().zip(&write.values) {
+            if is_strict {
+                let mut pairs = sent.values.iter().zip(&values);
+                pairs.try_for_each(|(sent, value)| strict::check_written(sent, value))?;
+            }
             let name = write.table.clone();
             let columns = write.columns.clone();
             let mutation = Mutation { kind, table: name, columns, values };

@@ -192,6 +192,12 @@ impl Statement {
             undeclared = Some(convert::struct_message(&types.collect::<Vec<Field>>()));
         }
         let mut params = structs::read_params(values, declared, &known)?;
+        if session.database.is_strict() {
+            for (name, sent) in values.iter().flat_map(|values| &values.fields) {
+                let check = |value| crate::strict::check_sent(sent, value).map_err(invalid);
+                params.get(&name.to_lowercase()).map_or(Ok(()), check)?;
+            }
+        }
         if is_plan {
             for (name, of) in &known {
                 params

@@ -317,7 +317,9 @@ impl Database {
         engine.activity.attempt(database, txn.age().first != txn.id());
         let active = engine.activity.begin(database, Work::Transaction(txn.id()), None);
         let pins = Arc::new(Pins { begun: pin, used: OnceLock::new() });
+        let active = Arc::new(active);
         let written = Arc::new(engine.memory.share());
-        Transaction { txn, pins, engine, active: Arc::new(active), written, request_tag: None }
+        let mutations = Arc::default();
+        Transaction { txn, pins, engine, active, written, mutations, request_tag: None }
     }
 }

@@ -22,7 +22,7 @@ use txn::client::Client;
 /// Databases are independent of each other, and no statement spans more than one.
 pub struct Databases {
     client: Client,
-    engine: Arc<SharedEngine>,
+    pub(super) engine: Arc<SharedEngine>,
     known: databases::Databases,
 }
 
@@ -151,6 +151,9 @@ impl Databases {
     /// Fails if the name is invalid or taken, or if `model` does not exist.
     pub async fn create_like(self: &Arc<Self>, name: &str, model: &str) -> Result<Arc<Database>> {
         let (named, schema) = self.known.create_like(name, model).await?;
+        if self.known.open(model).await?.1.last().is_strict() {
+            schema.set_strict(true).await?;
+        }
         self.database(named, schema)
     }
 
@@ -236,16 +239,21 @@ impl Databases {
         }
     }
 
+    /// Returns the schema of the database with the given prefix.
+    pub(crate) async fn schema_of(&self, database: Prefix) -> Result<Arc<Schema>> {
+        let mut all = self.known.list().await?.into_iter();
+        let named = all.find(|named| named.prefix == database);
+        let named = named.ok_or_else(|| SqlError::schema("the database was dropped"))?;
+        Ok(self.known.open(&named.name).await?.1)
+    }
+
     /// Sets the default time zone for the database with the given prefix. `None` means UTC.
     pub(crate) async fn set_time_zone(
         &self,
         database: Prefix,
         zone: Option<String>,
     ) -> Result<Receipt> {
-        let mut all = self.known.list().await?.into_iter();
-        let named = all.find(|named| named.prefix == database);
-        let named = named.ok_or_else(|| SqlError::schema("the database was dropped"))?;
-        let (_, schema) = self.known.open(&named.name).await?;
+        let schema = self.schema_of(database).await?;
         let (made, _) = schema.begin(&[change::Statement::SetTimeZone(zone)]).await?;
         Ok(made.receipt)
     }

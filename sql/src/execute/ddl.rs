@@ -1,7 +1,9 @@
 //! The statements of a request that creates or changes one database. They are parsed once. What the
 //! request adds to them is set in their syntax trees.
 
-use crate::parser::{Ast, Keys, Name, PlacementCommand, SchemaCommand};
+use crate::parser::{
+    Ast, DatabaseCommand, Keys, Name, PlacementCommand, SchemaCommand, SetOptions,
+};
 use crate::query::parsed::Parsed;
 use std::sync::Arc;
 use tables::Error;
@@ -16,12 +18,16 @@ impl Ddl {
     /// Parses a statement. `ALTER DATABASE` refers to the request's database, whatever its name.
     pub fn parse(sql: &str) -> Result<Ddl> {
         let ddl = Ddl(Arc::new(Parsed::new(sql)?));
-        let Ast::Placement(PlacementCommand::SetOptions(set)) = ddl.0.statement() else {
-            return Ok(ddl);
-        };
-        let mut set = set.clone();
-        set.database = None;
-        Ok(ddl.with(Ast::Placement(PlacementCommand::SetOptions(set))))
+        Ok(match *ddl.0.statement() {
+            Ast::Placement(PlacementCommand::SetOptions(ref set)) => {
+                let set = SetOptions { database: None, ..set.clone() };
+                ddl.with(Ast::Placement(PlacementCommand::SetOptions(set)))
+            }
+            Ast::Database(DatabaseCommand::SetStrict { is_strict, .. }) => {
+                ddl.with(Ast::Database(DatabaseCommand::SetStrict { database: None, is_strict }))
+            }
+            _ => ddl,
+        })
     }
 
     fn with(&self, ast: Ast) -> Ddl {
@@ -45,7 +51,7 @@ impl Ddl {
                     | PlacementCommand::Define(_)
                     | PlacementCommand::Drop { .. }
             ),
-            _ => false,
+            ast => matches!(ast, Ast::Database(DatabaseCommand::SetStrict { .. })),
         }
     }
 
@@ -53,6 +59,7 @@ impl Ddl {
     pub fn runs_alone(&self) -> bool {
         match self.0.statement() {
             Ast::Placement(PlacementCommand::SetOptions(set)) => set.keys == Keys::Database,
+            Ast::Database(command) => matches!(command, DatabaseCommand::SetStrict { .. }),
             ast => matches!(ast, Ast::Schema(SchemaCommand::Analyze)),
         }
     }
@@ -61,7 +68,7 @@ impl Ddl {
     /// zone can be set during creation.
     pub fn runs_after_creation(&self) -> bool {
         let ast = self.0.statement();
-        matches!(ast, Ast::Placement(_)) && self.runs_alone() && ast.schema_change().is_none()
+        !matches!(ast, Ast::Schema(_)) && self.runs_alone() && ast.schema_change().is_none()
     }
 
     /// If the statement is about the proto bundle and has no descriptors, returns it with these,

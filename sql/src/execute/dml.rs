@@ -126,8 +126,11 @@ impl<'c> Change<'c> {
         Err(Error::new(ErrorKind::OutOfRange, message).with_hint("the statement has no effect"))
     }
 
-    /// Applies the database's default time zone to values that will be stored in `columns`.
+    /// Applies the database's options to values that will be stored in `columns`.
     fn fit(&self, table: &Table, columns: &[usize], rows: &mut [Row]) -> Result<()> {
+        if self.engine.is_strict(self.catalog) {
+            rows.iter().flatten().try_for_each(language::strict::check_value)?;
+        }
         let Some(zone) = Zone::of(self.catalog)? else { return Ok(()) };
         for (value, position) in rows.iter_mut().flat_map(|row| row.iter_mut().zip(columns)) {
             let of = &table.columns()[*position].data_type;

@@ -22,6 +22,7 @@ pub(crate) mod returning;
 mod run;
 pub mod session;
 pub(crate) mod show;
+mod strict;
 pub mod transaction;
 
 pub use crate::frozen::{index_of, kind_of};

@@ -20,7 +20,7 @@ mod timeout;
 use super::database::Database;
 use super::locate::locate;
 use super::transaction::{ReadOnlyTransaction, Transaction};
-use super::{placement, show};
+use super::{placement, show, strict};
 use crate::parser::session::staleness_text;
 use crate::parser::{Ast, Name, TransactionKind, Variable};
 use crate::parser::{DatabaseCommand, PlacementCommand, SchemaCommand, SessionCommand};
@@ -37,7 +37,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tables::catalog::Catalog;
 use tables::change;
-use tables::internal::Result;
+use tables::internal::{Plan, Result};
 use tables::lease::Made;
 use tables::{Code, Error, ErrorKind};
 use tables::{Value, timestamp_text};
@@ -240,7 +240,7 @@ impl Session {
             Ast::Session(
                 command @ (SessionCommand::SetTimeout(_) | SessionCommand::ShowTimeout),
             ) => self.session_command(command).await,
-            _ if self.in_batch() => Box::pin(self.add_to_batch(ast)).await,
+            _ if self.in_batch() => Box::pin(self.add_to_batch(parsed)).await,
             Ast::Session(command) => self.session_command(command).await,
             Ast::Schema(SchemaCommand::ShowJobs) => show::jobs(&self.database.schema).await,
             Ast::Schema(SchemaCommand::CancelJob(job)) => self.cancel_job(job).await,
@@ -248,7 +248,7 @@ impl Session {
                 Box::pin(self.database.analyze()).await?;
                 Ok(ResultSet::done(Tag::Analyze))
             }
-            Ast::Schema(_) => self.change_schema(ast).await,
+            Ast::Schema(_) => self.change_schema(parsed).await,
             Ast::Database(command) => self.database_command(command).await,
             Ast::Placement(command) => self.placement_command(command, params).await,
             Ast::Query(_)
@@ -463,7 +463,8 @@ impl Session {
         }
     }
 
-    async fn change_schema(&mut self, statement: &Ast) -> Result<ResultSet> {
+    async fn change_schema(&mut self, parsed: &Parsed) -> Result<ResultSet> {
+        let statement = parsed.statement();
         if self.in_transaction() {
             return Err(state_error("the schema cannot change inside a transaction")
                 .with_hint("run COMMIT or ROLLBACK first"));
@@ -472,6 +473,10 @@ impl Session {
         let change = change.ok_or_else(|| Error::internal("not a schema change"))?;
         if let Some(query) = view_query(&change) {
             self.check_view(query, None).await?;
+        }
+        let schema = &self.database.schema;
+        if self.database.is_strict() {
+            strict::check_change(parsed, &Plan::new(schema.newest().await), schema.formulas())?;
         }
         let tag = tag_of(&change);
         let position = match statement {
@@ -497,6 +502,8 @@ impl Session {
             Some(planned) => Arc::new(planned),
             None => transaction.schema.fresh().await?,
         };
+        // Strict mode examines the statement as it was written.
+        let catalog = Catalog::clone(&catalog).with_strict(false);
         // A position would refer to the view's stored query text rather than to the statement.
         let unplaced = |error: Error| match error.code() {
             Code::UnknownTable => error.with_code(Code::UnknownTableInView).without_position(),
@@ -552,6 +559,18 @@ impl Session {
                 let opened = databases.open(&name.text).await;
                 self.database = opened.map_err(|error| error.at(name.position))?;
                 Ok(ResultSet::done(Tag::Use))
+            }
+            DatabaseCommand::SetStrict { database, is_strict } => {
+                let prefix = match database {
+                    Some(name) => {
+                        let prefix = databases.prefix_of(&name.text).await;
+                        prefix.map_err(|error| error.at(name.position))?
+                    }
+                    None => self.database.schema.prefix(),
+                };
+                let receipt = databases.schema_of(prefix).await?.set_strict(*is_strict).await?;
+                self.has_committed(receipt.clone());
+                Ok(ResultSet::done(Tag::Alter).committed(receipt))
             }
             DatabaseCommand::Show => show::databases(&self.database).await,
         }

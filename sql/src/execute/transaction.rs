@@ -17,6 +17,7 @@ use crate::system::activity::{Active, Tag as RequestTag, Work};
 use crate::system::statements::Execution;
 use futures::future::BoxFuture;
 use proto::request::LockMode;
+use std::sync::atomic::AtomicUsize;
 use std::sync::{Arc, OnceLock};
 use tables::catalog::{Access, Catalog, Statements, Table};
 use tables::internal::Result;
@@ -40,6 +41,8 @@ pub struct Transaction {
     pub(crate) active: Arc<Active>,
     /// Counts the writes of statements until the last clone is dropped (Q9).
     pub(super) written: Arc<Share>,
+    /// In strict mode, the number of mutations so far.
+    pub(super) mutations: Arc<AtomicUsize>,
     /// The tag for statements that run through this handle.
     pub(super) request_tag: RequestTag,
 }
@@ -240,6 +243,9 @@ impl Transaction {
             Change::new(&self.engine, &self.txn, self.pin().schema(), statement).run().await?;
         let counted = self.written.set(self.txn.written_bytes());
         counted.map_err(|error| error.with_hint("change fewer rows in one transaction"))?;
+        if self.is_strict() {
+            self.count_change(statement.parsed, statement.catalog, result.affected.unwrap_or(0))?;
+        }
         undo.keep();
         Ok(result)
     }

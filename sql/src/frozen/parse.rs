@@ -149,6 +149,9 @@ pub fn parse(sql: &str) -> Result<Statement> {
         Ast::Session(SessionCommand::SetTimeout(_) | SessionCommand::ShowTimeout) => {
             return Err(session::needs_session().into());
         }
+        Ast::Database(DatabaseCommand::SetStrict { .. }) => {
+            return Err(needs_session("the option strict"));
+        }
         Ast::ExplainChange { .. } => return Err(needs_session("EXPLAIN of a change")),
         Ast::Query(query) => Statement::Query(query),
         Ast::Explain { analyze, query } => Statement::Explain { analyze, query },

@@ -8,7 +8,8 @@ use crate::system::activity::Activity;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use tables::catalog::Catalog;
 use tables::internal::Result;
 use txn::client::Client;
 
@@ -25,6 +26,8 @@ pub(crate) struct Engine {
     pub(crate) activity: Arc<Activity>,
     /// The number of rows that queries have read from tables.
     pub(crate) rows_read: Arc<AtomicU64>,
+    /// Whether all databases are in strict mode, whatever their options.
+    is_always_strict: AtomicBool,
 }
 
 impl Engine {
@@ -37,7 +40,19 @@ impl Engine {
             samples: Samples::default(),
             activity: Arc::default(),
             rows_read: Arc::default(),
+            is_always_strict: AtomicBool::new(false),
         })
+    }
+
+    /// Puts all databases into strict mode.
+    pub(crate) fn make_strict(&self) {
+        self.is_always_strict.store(true, Ordering::Relaxed);
+        self.parsed.lock().clear();
+    }
+
+    /// Whether the database with this catalog is in strict mode.
+    pub(crate) fn is_strict(&self, catalog: &Catalog) -> bool {
+        catalog.is_strict() || self.is_always_strict.load(Ordering::Relaxed)
     }
 
     /// Parses a statement, or returns it from the cache.
@@ -45,7 +60,9 @@ impl Engine {
         if let Some(known) = self.parsed.lock().get(sql) {
             return Ok(known.clone());
         }
-        let parsed = Arc::new(Parsed::new(sql)?);
+        let mut parsed = Parsed::new(sql)?;
+        parsed.is_always_strict = self.is_always_strict.load(Ordering::Relaxed);
+        let parsed = Arc::new(parsed);
         if sql.len() <= PARSED_BYTES_MAX && parsed.is_repeatable() {
             let mut all = self.parsed.lock();
             if all.len() >= PARSED_MAX {

@@ -40,6 +40,8 @@ pub struct Parsed {
     pub(crate) is_exact: bool,
     /// Whether the statement is a query that names no table.
     is_constant: bool,
+    /// Whether strict mode applies in every database.
+    pub(super) is_always_strict: bool,
     hints: Arc<StatementHints>,
     declared: Arc<Declared>,
     settings: Settings,
@@ -93,6 +95,7 @@ impl Parsed {
             text,
             is_profiled: false,
             is_exact: false,
+            is_always_strict: false,
             within: None,
             programs: Arc::default(),
         }
@@ -117,6 +120,7 @@ impl Parsed {
             hints: self.hints.clone(),
             declared: self.declared.clone(),
             settings: self.settings,
+            is_always_strict: self.is_always_strict,
             ..Parsed::of(ast, self.text.clone())
         }
     }
@@ -332,6 +336,8 @@ impl Parsed {
         bind: impl FnOnce(Environment<'_>) -> Result<(Bound, Vec<usize>)>,
     ) -> Result<Program> {
         let zone = Zone::of(catalog)?;
+        let forced = self.is_always_strict.then(|| catalog.clone().with_strict(true));
+        let catalog = forced.as_ref().unwrap_or(catalog);
         let compile = AssertUnwindSafe(|| {
             let (bound, used) = bind(Environment {
                 catalog,
@@ -340,6 +346,9 @@ impl Parsed {
                 hints: &self.hints,
                 system: system::columns,
             })?;
+            if catalog.is_strict() {
+                language::strict::check(&self.text)?;
+            }
             Program::new(bound, used, self.settings)
         });
         stack::parsing(|| catch_unwind(compile))

@@ -31,7 +31,13 @@ fn options(catalog: &Catalog) -> Vec<Row> {
     let dialect = ["", "", "database_dialect", "STRING", "GOOGLE_STANDARD_SQL"];
     let zone = catalog.time_zone.as_deref();
     let zone = zone.map(|zone| ["", "", "default_time_zone", "STRING", zone]);
-    [dialect].into_iter().chain(zone).map(|row| row.map(Value::from).to_vec()).collect()
+    let strict = catalog.is_strict().then_some(["", "", "strict", "BOOL", "TRUE"]);
+    [dialect]
+        .into_iter()
+        .chain(zone)
+        .chain(strict)
+        .map(|row| row.map(Value::from).to_vec())
+        .collect()
 }
 
 /// Returns the `DATABASE_OPTIONS` row for the retention period, which is not stored in the catalog.

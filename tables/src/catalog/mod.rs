@@ -75,6 +75,7 @@ pub struct Catalog {
     tables: Arc<Tables>,
     /// Whether the database has been dropped, in which case it has no tables.
     pub is_dropped: bool,
+    is_strict: bool,
 }
 
 /// The tables of a catalog.
@@ -149,6 +150,18 @@ impl Catalog {
         }
         let tables = Arc::new(tables);
         Ok(Catalog { prefix, since, time_zone, tables, ..Catalog::default() })
+    }
+
+    /// Whether the option `strict` is set. Statements must then be valid in Cloud Spanner.
+    pub fn is_strict(&self) -> bool {
+        self.is_strict
+    }
+
+    /// Returns the same catalog with another value of the option `strict`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_strict(self, is_strict: bool) -> Catalog {
+        Catalog { is_strict, ..self }
     }
 
     /// Whether a transaction that relies on an earlier catalog can commit under this catalog. There

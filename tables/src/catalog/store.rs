@@ -14,7 +14,7 @@
 
 use super::changes::Changes;
 use super::object::{Object, Objects};
-use super::record::{LEVEL_4, Needs, Record, unreadable};
+use super::record::{LEVEL_4, LEVEL_5, Needs, Record, unreadable};
 use super::repair;
 use super::timeline::Timeline;
 use crate::encoding::Prefix;
@@ -28,6 +28,7 @@ use proto::request::LockMode;
 use proto::{Key, KeyRange, codec, level, root_rows};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use std::sync::OnceLock;
 use truetime::Timestamp;
 use txn::client::{ReadWrite, Snapshot};
 
@@ -58,6 +59,11 @@ pub struct Head {
 /// option, and evaluate expressions in the wrong time zone.
 const ZONED: Needs = Needs { read: LEVEL_4, write: LEVEL_4 };
 
+/// The name of the option `strict` in [`Head::unknown`]. The released struct has no field for it.
+const STRICT: &str = "strict";
+/// The levels required by a head that sets `strict`. An older program would ignore the option.
+const STRICT_NEEDS: Needs = Needs { read: LEVEL_5, write: LEVEL_5 };
+
 impl Default for Head {
     fn default() -> Head {
         Head {
@@ -81,6 +87,23 @@ impl Head {
             (None, needs) => needs.filter(|needs| *needs != ZONED || !self.unknown.is_empty()),
         };
         Head { needs, time_zone, ..self }
+    }
+
+    /// Whether the option `strict` is set.
+    pub(crate) fn is_strict(&self) -> bool {
+        self.unknown.get(STRICT).is_some_and(|value| *value == true)
+    }
+
+    /// Sets or removes the option `strict`, and the levels that it needs.
+    #[must_use]
+    fn with_strict(mut self, is_strict: bool) -> Head {
+        if is_strict {
+            self.unknown.insert(STRICT.to_owned(), true.into());
+            self.needs = Some(self.needs.map_or(STRICT_NEEDS, |needs| needs.and(STRICT_NEEDS)));
+        } else if self.unknown.remove(STRICT).is_some() && self.unknown.is_empty() {
+            self.needs = self.time_zone.as_ref().map(|_| ZONED);
+        }
+        self
     }
 
     pub(crate) fn encode(&self, prefix: Prefix) -> Vec<u8> {
@@ -174,6 +197,9 @@ impl Stored {
         let zone = self.head.time_zone.as_deref();
         let mut timeline = Timeline::in_zone(prefix, newest(rows), &records, &self.objects, zone)?;
         timeline.repairs = repairs;
+        if self.head.is_strict() {
+            timeline.make_strict();
+        }
         let timeline = timeline.of(&self.head.name);
         // If the head is missing, the database was dropped and its rows have been deleted.
         let is_gone = prefix != Prefix::MAIN && !rows.iter().any(|row| row.key == head_key(prefix));
@@ -250,6 +276,8 @@ pub struct Locked {
     pub timeline: Timeline,
     /// A row outside the catalog that the transaction has locked too.
     pub(crate) note: Option<Row>,
+    /// The new value of the option `strict`, if the transaction changes it.
+    pub(crate) strict: OnceLock<bool>,
 }
 
 /// Reads and locks the catalog.
@@ -266,13 +294,14 @@ pub async fn lock(txn: &ReadWrite, prefix: Prefix) -> Result<Locked> {
 pub(crate) async fn lock_unchecked(txn: &ReadWrite, prefix: Prefix) -> Result<Locked> {
     let rows = txn.scan_all(&rows_range(prefix), LockMode::Exclusive).await?;
     let (stored, timeline) = decode(prefix, &rows)?;
-    Ok(Locked { prefix, stored, timeline, note: None })
+    Ok(Locked { prefix, stored, timeline, note: None, strict: OnceLock::new() })
 }
 
 /// Checks that the first catalog of a database is valid (J11).
 pub(crate) fn check_new(changes: &Changes) -> Result<()> {
     let (stored, timeline) = decode(Prefix::MAIN, &[])?;
-    Locked { prefix: Prefix::MAIN, stored, timeline, note: None }.check(changes)
+    Locked { prefix: Prefix::MAIN, stored, timeline, note: None, strict: OnceLock::new() }
+        .check(changes)
 }
 
 impl Locked {
@@ -300,7 +329,11 @@ impl Locked {
 
     /// Writes the changed records and [objects](Objects), and the head.
     pub fn write(&self, txn: &ReadWrite, changes: &Changes) {
-        write(txn, self.prefix, self.stored.head.clone(), changes);
+        let mut head = self.stored.head.clone();
+        if let Some(is_strict) = self.strict.get() {
+            head = head.with_strict(*is_strict);
+        }
+        write(txn, self.prefix, head, changes);
     }
 }
 
@@ -374,6 +407,20 @@ mod tests {
             assert_eq!(zoned.in_zone(None), head, "the bytes are as before");
             let newer = text.replace("\"read\":4", "\"read\":99");
             assert!(Head::decode(newer.as_bytes()).is_err());
+        }
+    }
+
+    #[test]
+    fn the_option_strict_needs_level_5_only_while_it_is_set() {
+        let mut rows = include_str!("../../../tests/levels/5/rows.txt").lines();
+        let plain = Head { next_id: 7, ..Head::default() };
+        for head in [plain.clone(), plain.in_zone(Some("Asia/Tokyo".into()))] {
+            let (_, row) = rows.next().and_then(|line| line.split_once(' ')).expect("a row");
+            assert_eq!(head.clone().with_strict(true).encode(Prefix::MAIN), row.as_bytes());
+            let stored = Head::decode(row.as_bytes()).expect("it is whole");
+            assert!(stored.is_strict() && !head.is_strict());
+            assert_eq!(stored.clone().in_zone(None).needs, Some(STRICT_NEEDS));
+            assert_eq!(stored.with_strict(false), head);
         }
     }
 

@@ -81,6 +81,11 @@ impl Timeline {
         Ok(Timeline { entries, database: String::new(), repairs: Vec::new(), damage: None })
     }
 
+    /// Sets the option `strict` in all entries.
+    pub(super) fn make_strict(&mut self) {
+        self.entries.iter_mut().for_each(|entry| Arc::make_mut(entry).is_strict = true);
+    }
+
     /// Fails if the stored catalog is invalid, so that the entries must not be used.
     pub(crate) fn check_valid(&self) -> Result<()> {
         self.damage.clone().map_or(Ok(()), Err)

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use truetime::Timestamp;
 
 /// The schema that a list of statements leaves if no stored row breaks a rule. It is never written.
+#[derive(Clone)]
 pub struct Plan {
     /// The change that the newest statements share.
     draft: Draft<'static>,

@@ -14,6 +14,8 @@ pub enum Code {
     Unsupported,
     /// GoogleSQL does not have the statement or feature, or forbids it in this place.
     NotAllowed,
+    /// The database is in strict mode, and Cloud Spanner lacks the statement or feature.
+    NotInCloudSpanner,
     /// A column without `allow_commit_timestamp` would get the commit timestamp.
     CommitTimestampNotAllowed,
     /// The table does not exist.
@@ -159,6 +161,7 @@ impl Code {
             Code::Syntax                    => (K::Syntax,           [Invalid; 3]),
             Code::Unsupported               => (K::Unsupported,      [Unimplemented; 3]),
             Code::NotAllowed                => (K::Unsupported,      [Invalid; 3]),
+            Code::NotInCloudSpanner         => (K::Unsupported,      [Invalid; 3]),
             Code::CommitTimestampNotAllowed => (K::Unsupported,      [Precondition; 3]),
             Code::UnknownTable              => (K::UnknownTable,     [Invalid, NotFound, NotFound]),
             Code::UnknownTableInView        => (K::UnknownTable,     [Invalid; 3]),

@@ -14,6 +14,7 @@
 use super::gate::Closed;
 use super::{Schema, dropped, plus};
 use crate::SqlError;
+use crate::catalog::record::LEVEL_5;
 use crate::catalog::repair::Repair;
 use crate::catalog::store::{self, Locked};
 use crate::change::{Changes, Draft};
@@ -25,6 +26,7 @@ use proto::keys::key_after;
 use proto::plant::{Plant, planted};
 use proto::request::{LockMode, Receipt};
 use proto::{Key, KeyRange};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
@@ -148,6 +150,27 @@ impl Schema {
         };
         self.write(None, &store).await?;
         Ok(stored.into_inner())
+    }
+
+    /// Sets or removes the option `strict`, and waits until every client knows of it.
+    ///
+    /// # Errors
+    /// The universe cannot have the level of the option, or the catalog cannot be read or written.
+    #[doc(hidden)]
+    pub async fn set_strict(self: &Arc<Self>, is_strict: bool) -> Result<Receipt> {
+        if is_strict {
+            self.raise(LEVEL_5).await?;
+        }
+        let set = |locked: &Locked, _: &dyn Fn(bool) -> Timestamp| {
+            let head = &locked.stored.head;
+            let is_new = head.is_strict() != *locked.strict.get_or_init(|| is_strict);
+            Ok(is_new.then(|| Changes::of(BTreeMap::new(), head.next_id)))
+        };
+        let Made { from, receipt } = self.write(None, &set).await?;
+        if let (Some(_), Some(lease)) = (from, self.settings.lease) {
+            self.client.passed(plus(receipt.timestamp, lease)).await?;
+        }
+        Ok(receipt)
     }
 
     /// Deletes a dropped table's record from the catalog, once the table's rows are gone.

@@ -7,6 +7,7 @@ use super::{Binder, Bound, Environment, Output, Relation};
 use crate::googlesql::syntax;
 use crate::parse::dml::is_default;
 use crate::parse::nested::Nested;
+use crate::strict;
 use engine::tree::{Col, Expr, Rel, ScanColumn};
 use proto::KeyRange;
 use proto::request::LockMode;
@@ -58,7 +59,7 @@ pub fn values(
         if is_default(expr) {
             Ok(Expr::literal(Datum::Null, of.clone()))
         } else {
-            syntax::for_column(&mut binder, expr, of)
+            binder.new_value(expr, of)
         }
     };
     let rows = rows.iter().map(|row| row.iter().zip(types).map(&mut value).collect());
@@ -149,6 +150,18 @@ impl Binder<'_> {
         names
     }
 
+    /// Binds the new value of a column with the type `of`.
+    fn new_value(&mut self, expr: &ast::Expr, of: &Type) -> Result<Expr> {
+        if let Some(nested) = Nested::of(expr) {
+            return self.nested(&nested);
+        }
+        let value = syntax::for_column(self, expr, of)?;
+        if self.is_strict() {
+            strict::types::check_assigned(&value, of)?;
+        }
+        Ok(value)
+    }
+
     fn new_values(
         &mut self,
         values: &[(&ast::Expr, Type)],
@@ -156,10 +169,7 @@ impl Binder<'_> {
     ) -> Result<Vec<Output>> {
         let mut outputs = Vec::with_capacity(values.len());
         for (expr, of) in values {
-            let value = match Nested::of(expr) {
-                Some(nested) => self.nested(&nested)?,
-                None => syntax::for_column(self, expr, of)?,
-            };
+            let value = self.new_value(expr, of)?;
             let column = self.new_column("value");
             outputs.push(Output::unnamed(column, value.of.clone()));
             computed.push((column, value));

@@ -21,6 +21,10 @@ const BARE_FUNCTIONS: [&str; 3] = ["CURRENT_DATE", "CURRENT_TIME", "CURRENT_TIME
 impl Binder<'_> {
     /// Binds an expression.
     pub(crate) fn expr(&mut self, expr: &ast::Expr) -> Result<Operand> {
+        if self.is_strict() { self.strict_expr(expr) } else { self.any_expr(expr) }
+    }
+
+    pub(super) fn any_expr(&mut self, expr: &ast::Expr) -> Result<Operand> {
         use ast::Expr as E;
         if let Some(name) = super::sequences::function_of(expr) {
             return self.sequence_call(name, expr).map(Operand::from);

@@ -35,6 +35,7 @@ mod scope;
 mod select;
 mod sequences;
 mod sets;
+mod strict;
 mod window;
 mod with;
 
@@ -163,6 +164,8 @@ pub(crate) struct Binder<'b> {
     /// Whether the current text is that of a view or a `WITH` query, which each use copies.
     is_copy: bool,
     subquery_depth: usize,
+    /// In strict mode, the types of the current expression's operands so far.
+    operand_types: Vec<Type>,
 }
 
 /// Rows with the columns that a query returns.
@@ -255,6 +258,7 @@ impl<'b> Binder<'b> {
             layers: 0,
             is_copy: false,
             subquery_depth: 0,
+            operand_types: Vec::new(),
         };
         binder.lock = binder.least_lock();
         binder

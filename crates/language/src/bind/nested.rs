@@ -7,7 +7,8 @@ use crate::googlesql::conversions::{construct, convert, cost};
 use crate::parse::dml::is_default;
 use crate::parse::nested::{Action, Elements, Nested};
 use crate::parse::position;
-use engine::tree::{Expr, ExprKind, Rel, SortKey, SubqueryKind};
+use crate::strict::refusal;
+use engine::tree::{Col, Expr, ExprKind, Rel, SortKey, SubqueryKind};
 use scalar::functions::arrays::CHANGE_ARRAY;
 use scalar::{Datum, Field, Type};
 use sqlparser::ast::{self, Spanned};
@@ -24,6 +25,9 @@ impl Binder<'_> {
         let mut arguments = vec![old.clone()];
         for (action, asserted) in statements {
             let (verb, entries) = self.action(action, &old, of)?;
+            if verb == "INSERT" {
+                self.check_alone(&entries, self.next_column())?;
+            }
             let count = asserted.map(|count| self.element(count, &Type::Int64)).transpose()?;
             let count = construct(count.into_iter().collect(), Type::Int64.array());
             arguments.extend([Expr::literal(verb, Type::String), entries, count]);
@@ -69,6 +73,7 @@ impl Binder<'_> {
             let new = new.map(|new| binder.element(new, of)).transpose()?;
             Ok((binder.condition(filter, "WHERE")?, new))
         })?;
+        new.iter().chain([&filter]).try_for_each(|part| self.check_alone(part, element))?;
         let field = |new: &Expr| Field { name: String::new(), of: new.of.clone() };
         let entry = Type::Struct(new.iter().map(field).collect());
         let changed = construct(new.into_iter().collect(), entry.clone());
@@ -80,6 +85,15 @@ impl Binder<'_> {
         let keys = vec![SortKey::new(offset, false)];
         let rel = Rel::Order { input: Box::new(rows), keys, offset: None, limit: None };
         Ok(Expr::subquery(SubqueryKind::Array(column), rel, entry.array()))
+    }
+
+    /// In strict mode, refuses a part of a statement that uses a column before `first`.
+    fn check_alone(&self, part: &Expr, first: Col) -> Result<()> {
+        if self.is_strict() && part.uses(|column| column < first) {
+            let hint = "assign a whole array: SET a = ARRAY(SELECT … FROM UNNEST(a))";
+            return Err(refusal("a column of the row in a nested statement", hint));
+        }
+        Ok(())
     }
 
     /// Binds the query of an `INSERT` to an array.

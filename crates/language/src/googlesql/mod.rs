@@ -12,7 +12,7 @@ mod arrays;
 mod json;
 mod time;
 
-mod legacy;
+pub(crate) mod legacy;
 
 pub use aggregates::aggregate;
 pub use legacy::aggregates::within_group;

@@ -103,10 +103,22 @@ pub enum BatchCommand {
 /// A statement about the databases of a universe.
 #[derive(Clone)]
 pub enum DatabaseCommand {
-    Create { name: Name, like: Option<Name>, if_not_exists: bool },
-    Drop { name: Name, if_exists: bool },
+    Create {
+        name: Name,
+        like: Option<Name>,
+        if_not_exists: bool,
+    },
+    Drop {
+        name: Name,
+        if_exists: bool,
+    },
     Show,
     Use(Name),
+    /// `ALTER DATABASE … SET OPTIONS (strict = …)`. `None` means the session's database.
+    SetStrict {
+        database: Option<Name>,
+        is_strict: bool,
+    },
 }
 
 /// A statement about where keys are stored, or about options.

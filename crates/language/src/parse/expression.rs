@@ -166,7 +166,7 @@ impl Visitor for Names {
 /// Returns the argument of a call that is a time unit, such as `DAY` in `DATE_TRUNC(d, DAY)` or
 /// `MONDAY` in `WEEK(MONDAY)`, or a normal form such as `NFKC`. The parser reads such an argument
 /// as a column name.
-fn unit_of<'a>(name: &ObjectName, args: &'a FunctionArguments) -> Option<&'a Ident> {
+pub(crate) fn unit_of<'a>(name: &ObjectName, args: &'a FunctionArguments) -> Option<&'a Ident> {
     let FunctionArguments::List(list) = args else { return None };
     let name = name.to_string().to_lowercase();
     let index = match name.trim_start_matches("safe.") {

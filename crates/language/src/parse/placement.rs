@@ -1,9 +1,9 @@
 //! Parses `MOVE`, `ALTER … SET OPTIONS`, and the placement statements.
 
-use super::PlacementCommand;
 use super::ddl::eat;
 use super::dml::Name;
 use super::{Ast, expected, from_parser, object, position, schema, unsupported_kind};
+use super::{DatabaseCommand, PlacementCommand};
 
 use proto::GroupId;
 use proto::universe::{PlacementOptions, Replicas};
@@ -208,8 +208,14 @@ pub(super) fn alter(parser: &mut Parser<'_>) -> Result<Ast> {
                     SET ON DELETE and SET OPTIONS";
         return Err(expected(parser, "SET OPTIONS").with_hint(hint));
     }
+    let settings = settings(parser)?;
+    if keys == Keys::Database
+        && let Some(is_strict) = strict(&settings)?
+    {
+        return Ok(Ast::Database(DatabaseCommand::SetStrict { database, is_strict }));
+    }
     let mut set = SetOptions { keys, database, retention: None, placement: None, time_zone: None };
-    for Setting { name, value, position } in settings(parser)? {
+    for Setting { name, value, position } in settings {
         match &name.text.to_lowercase()[..] {
             "placement" => {
                 let name = |text: String| Name { text: text.to_lowercase(), position };
@@ -252,6 +258,21 @@ pub(super) fn alter(parser: &mut Parser<'_>) -> Result<Ast> {
         }
     }
     Ok(Ast::Placement(PlacementCommand::SetOptions(set)))
+}
+
+/// Returns the value of the option `strict`, if the settings have it.
+fn strict(settings: &[Setting]) -> Result<Option<bool>> {
+    let found = settings.iter().find(|setting| setting.name.text.eq_ignore_ascii_case("strict"));
+    let Some(Setting { name, value, position }) = found else { return Ok(None) };
+    if settings.len() > 1 {
+        let message = "strict must be set in a statement of its own";
+        return Err(Error::unsupported(message).at(name.position));
+    }
+    match value.as_deref() {
+        Some("true") => Ok(Some(true)),
+        Some("false") | None => Ok(Some(false)),
+        Some(_) => Err(Error::syntax("expected true, false or NULL").at(*position)),
+    }
 }
 
 pub(super) fn create(parser: &mut Parser<'_>) -> Result<Ast> {

@@ -5,8 +5,9 @@
 //! another (J8).
 
 use super::{Session, state_error, view_query};
-use crate::parser::Ast;
+use crate::execute::strict;
 use crate::parser::BatchCommand;
+use crate::query::parsed::Parsed;
 use crate::query::result::{ResultSet, Tag};
 use tables::ErrorKind;
 use tables::change;
@@ -37,8 +38,8 @@ impl Session {
     }
 
     /// Adds a statement to the open batch. If it is invalid, the batch is left unchanged.
-    pub(super) async fn add_to_batch(&mut self, statement: &Ast) -> Result<ResultSet> {
-        let Some(change) = statement.schema_change() else {
+    pub(super) async fn add_to_batch(&mut self, parsed: &Parsed) -> Result<ResultSet> {
+        let Some(change) = parsed.statement().schema_change() else {
             let message =
                 "a batch consists of CREATE, ALTER and DROP statements for tables and indexes";
             return Err(state_error(message).with_hint(END));
@@ -54,7 +55,11 @@ impl Session {
             }
         }
         if let Some(batch) = &mut self.batch {
-            batch.plan.add(&change, self.database.schema.formulas())?;
+            let formulas = self.database.schema.formulas();
+            if self.database.is_strict() {
+                strict::check_change(parsed, &batch.plan, formulas)?;
+            }
+            batch.plan.add(&change, formulas)?;
             batch.statements.push(change);
         }
         Ok(ResultSet::done(Tag::Batched))

@@ -11,7 +11,7 @@ mod macros;
 mod signatures;
 mod time;
 
-pub(super) use signatures::SIGNATURES;
+pub(crate) use signatures::SIGNATURES;
 pub(super) use time::dated;
 
 use super::conversions::construct;

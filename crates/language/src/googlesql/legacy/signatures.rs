@@ -33,7 +33,7 @@ pub(super) const ALIASES: &[(&str, &[&str])] = &[
     ("TO_CHAR", &["DATE_FORMAT"]),
 ];
 
-pub(in crate::googlesql) static SIGNATURES: &[Signature<Function>] = &[
+pub(crate) static SIGNATURES: &[Signature<Function>] = &[
     // Numbers
     signature("DEGREES", &[Float64], Float64, &numbers::DEGREES),
     signature("RADIANS", &[Float64], Float64, &numbers::RADIANS),

@@ -1,0 +1,26 @@
+//! Reports the types of operands to [strict mode](crate::strict).
+
+use super::{Binder, Operand};
+use crate::parse::position;
+use crate::strict::types;
+use sqlparser::ast::{self, Spanned};
+use tables::internal::Result;
+
+impl Binder<'_> {
+    /// Whether strict mode applies to the current text. It does not apply to a stored view.
+    pub(super) fn is_strict(&self) -> bool {
+        self.environment.catalog.is_strict() && self.view.is_none()
+    }
+
+    /// Binds an expression, and checks the types of its operands.
+    pub(super) fn strict_expr(&mut self, expr: &ast::Expr) -> Result<Operand> {
+        let outer = std::mem::take(&mut self.operand_types);
+        let bound = self.any_expr(expr);
+        let operands = std::mem::replace(&mut self.operand_types, outer);
+        let bound = bound?;
+        let checked = types::check(expr, &operands, &bound.expr.of);
+        checked.map_err(|error| error.at(position(expr.span())))?;
+        self.operand_types.extend(types::type_of(&bound));
+        Ok(bound)
+    }
+}

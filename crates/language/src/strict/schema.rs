@@ -1,0 +1,217 @@
+//! Checks a schema change: its form, its names, its expressions, and the schema that it leaves.
+
+use super::syntax::Examiner;
+use super::text::Text;
+use super::{refusal, refuse_if, rules, views};
+use crate::bind::{self, Environment, Given, Parameters};
+use crate::parse::hints::StatementHints;
+use crate::parse::{self, Ast};
+use scalar::{Type, Zone};
+use sqlparser::ast::SelectItem;
+use tables::Code;
+use tables::catalog::{Catalog, Column, Table};
+use tables::change::{
+    ColumnDefinition, CreateIndex, CreateObject, CreateTable, Expression, NewCheck, NewForeignKey,
+    NewObject, Statement, TableChange,
+};
+use tables::formula::Formulas;
+use tables::internal::{Plan, Result};
+
+/// See [`Environment::system`].
+type SystemColumns = fn(&str, &str) -> Result<&'static [Column]>;
+
+/// Examines a schema change with the text `sql`, which follows the statements of `plan`. It accepts
+/// a change that is invalid in both modes, because running it reports the fault.
+///
+/// # Errors
+/// `NotInCloudSpanner` or `Limit`.
+pub fn check_change(
+    sql: &str,
+    change: &Statement,
+    plan: &Plan,
+    formulas: &dyn Formulas,
+    system: SystemColumns,
+) -> Result<()> {
+    let mut next = plan.clone();
+    if next.add(change, formulas).is_err() {
+        return Ok(());
+    }
+    let text = Text::new(sql);
+    text.check()?;
+    let before = plan.catalog()?;
+    let after = next.catalog()?.with_strict(true);
+    Change { text, before: &before, after: &after, system }.check(change)?;
+    rules::check(&before, &after)
+}
+
+struct Change<'c> {
+    text: Text<'c>,
+    before: &'c Catalog,
+    after: &'c Catalog,
+    system: SystemColumns,
+}
+
+impl Change<'_> {
+    fn check(&self, change: &Statement) -> Result<()> {
+        match change {
+            Statement::CreateTable(table) => self.create_table(table),
+            Statement::AlterTable { name, change } => {
+                self.text.check_clauses(0)?;
+                self.table(name)?;
+                self.after.find(name).map_or(Ok(()), |table| self.alter_table(table, change))
+            }
+            Statement::CreateIndex(index) => self.create_index(index),
+            Statement::CreateObject(object) => self.create_object(object),
+            Statement::DropTable { name, .. } => self.table(name).map(drop),
+            Statement::DropRoleIfExists(_) => {
+                Err(refusal("DROP ROLE IF EXISTS", "write DROP ROLE"))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn create_table(&self, declared: &CreateTable) -> Result<()> {
+        self.new_name(&declared.name)?;
+        self.text.check_clauses(1)?;
+        let is_new = self.before.find(&declared.name).is_none();
+        let Some(table) = self.after.find(&declared.name).filter(|_| is_new) else { return Ok(()) };
+        check_columns(table, declared.primary_key.iter().flatten().map(|(name, _)| name))?;
+        if let Some((parent, _)) = &declared.interleave
+            && let Some(parent) = self.table(parent)?
+        {
+            let inherited = parent.key().iter().map(|part| &parent.columns()[part.column].name);
+            check_columns(table, inherited)?;
+        }
+        declared.columns.iter().try_for_each(|column| self.column(table, column))?;
+        declared.checks.iter().try_for_each(|check| self.constraint(table, check))?;
+        declared.foreign_keys.iter().try_for_each(|key| self.foreign_key(table, key))
+    }
+
+    fn alter_table(&self, table: &Table, change: &TableChange) -> Result<()> {
+        match change {
+            TableChange::AddColumn { column, .. } | TableChange::AlterColumn(column) => {
+                self.column(table, column)
+            }
+            TableChange::SetDefault { name, default: Some(default) } => {
+                let of = &table.columns()[table.try_column(name)?].data_type;
+                self.expression(table, default, of.into())
+            }
+            TableChange::AddCheck(check) => self.constraint(table, check),
+            TableChange::AddForeignKey(key) => self.foreign_key(table, key),
+            TableChange::RenameColumn { .. } => {
+                Err(refusal("RENAME COLUMN", "add a column, copy the values, and drop the old one"))
+            }
+            TableChange::IfExists(_) => {
+                Err(refusal("IF EXISTS in ALTER TABLE", "look in INFORMATION_SCHEMA first"))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn create_index(&self, index: &CreateIndex) -> Result<()> {
+        self.new_name(&index.name)?;
+        let Some(table) = self.table(&index.table)? else { return Ok(()) };
+        let names = || index.columns.iter().map(|(name, _)| name).chain(&index.storing);
+        names().try_for_each(|name| self.text.check_name(name))?;
+        check_columns(table, names())
+    }
+
+    fn create_object(&self, object: &CreateObject) -> Result<()> {
+        self.new_name(&object.name)?;
+        let NewObject::View { query, .. } = &object.kind else { return Ok(()) };
+        let hint = "write CREATE OR REPLACE VIEW";
+        refuse_if(object.if_not_exists, "CREATE VIEW IF NOT EXISTS", hint)?;
+        let hint = "write SQL SECURITY INVOKER before AS";
+        refuse_if(!self.text.has("SQL SECURITY"), "a view without SQL SECURITY", hint)?;
+        let Ast::Query(query) = parse::parse(query)? else { return Ok(()) };
+        match self.bound(|environment| bind::query(environment, &query))? {
+            Some(bound) => views::check(&query, &bound.columns, self.after),
+            None => Ok(()),
+        }
+    }
+
+    fn column(&self, table: &Table, column: &ColumnDefinition) -> Result<()> {
+        self.text.check_name(&column.name)?;
+        let mut expressions =
+            column.default.iter().chain(&column.on_update).chain(&column.generated);
+        expressions.try_for_each(|of| self.expression(table, of, (&column.data_type).into()))
+    }
+
+    fn constraint(&self, table: &Table, check: &NewCheck) -> Result<()> {
+        check.name.iter().try_for_each(|name| self.new_name(name))?;
+        self.expression(table, &check.condition, Type::Bool)
+    }
+
+    fn foreign_key(&self, table: &Table, key: &NewForeignKey) -> Result<()> {
+        key.name.iter().try_for_each(|name| self.new_name(name))?;
+        let hint = "write REFERENCES table (column, …)";
+        refuse_if(key.referenced.is_empty(), "REFERENCES without columns", hint)?;
+        check_columns(table, &key.columns)?;
+        self.table(&key.table)?.map_or(Ok(()), |other| check_columns(other, &key.referenced))
+    }
+
+    fn expression(&self, table: &Table, expression: &Expression, of: Type) -> Result<()> {
+        let is_qualified = |name: &String| {
+            name.split_once('.').is_some_and(|(first, _)| table.try_column(first).is_err())
+        };
+        let has_table = expression.columns.iter().any(is_qualified);
+        refuse_if(
+            has_table,
+            "the name of a table in its own expressions",
+            "write only the column",
+        )?;
+        let Ast::Query(query) = parse::parse(&format!("SELECT {}", expression.text))? else {
+            return Ok(());
+        };
+        let items = query.body.as_select().map(|select| &select.projection[..]);
+        let Some([SelectItem::UnnamedExpr(expr)]) = items else { return Ok(()) };
+        Examiner::default().part(expr)?;
+        let row = Given { name: None, columns: table.columns(), table: None, needs_name: false };
+        self.bound(|environment| bind::over_rows(environment, &[row], &[], &[(expr, of)]))
+            .map(drop)
+    }
+
+    /// Runs the binder for its checks of types. Returns `None` if it finds another fault.
+    fn bound<T>(&self, bind: impl FnOnce(Environment<'_>) -> Result<T>) -> Result<Option<T>> {
+        let zone = Zone::of(self.after)?;
+        match bind(Environment {
+            catalog: self.after,
+            zone: zone.as_ref(),
+            parameters: &Parameters::default(),
+            hints: &StatementHints::default(),
+            system: self.system,
+        }) {
+            Err(error) if error.code() == Code::NotInCloudSpanner => Err(error),
+            bound => Ok(bound.ok()),
+        }
+    }
+
+    fn new_name(&self, name: &str) -> Result<()> {
+        if name.split('.').any(|part| part.starts_with('_')) {
+            return Err(refusal(format!("the name `{name}`"), "begin it with a letter"));
+        }
+        self.text.check_name(name)
+    }
+
+    /// Finds a table that the statement names.
+    fn table(&self, name: &str) -> Result<Option<&Table>> {
+        self.text.check_name(name)?;
+        let table = self.before.find(name).or_else(|| self.after.find(name));
+        table.map(|table| check_case(name, table.name()).map(|()| &**table)).transpose()
+    }
+}
+
+fn check_columns<'n>(table: &Table, names: impl IntoIterator<Item = &'n String>) -> Result<()> {
+    let check =
+        |name: &String| table.columns().iter().try_for_each(|of| check_case(name, &of.name));
+    names.into_iter().try_for_each(check)
+}
+
+/// A schema change must spell a name as its declaration does.
+fn check_case(written: &str, declared: &str) -> Result<()> {
+    if written != declared && written.eq_ignore_ascii_case(declared) {
+        let feature = format!("`{written}` for `{declared}` in a schema change");
+        return Err(refusal(feature, "spell the name with the same letter case everywhere"));
+    }
+    Ok(())
+}

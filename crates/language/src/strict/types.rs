@@ -1,0 +1,129 @@
+//! Checks the types of operands. Meridian converts more of them than Cloud Spanner does.
+
+use super::{is_listed, refusal, refuse_if};
+use crate::bind::{Form, Operand};
+use crate::parse::expression::name_of;
+use engine::tree::{Expr, ExprKind};
+use scalar::Type;
+use sqlparser::ast::{self, BinaryOperator, DuplicateTreatment, FunctionArguments};
+use tables::Error;
+use tables::internal::Result;
+
+/// The type of an operand, or `None` if it takes any type.
+pub(crate) fn type_of(operand: &Operand) -> Option<Type> {
+    (!matches!(operand.form, Form::Null | Form::EmptyArray)).then(|| operand.expr.of.clone())
+}
+
+/// Checks a node that the binder has bound. `operands` are the types of the expressions that it
+/// has bound for this node.
+pub(crate) fn check(node: &ast::Expr, operands: &[Type], result: &Type) -> Result<()> {
+    use BinaryOperator::{Eq, Gt, GtEq, Lt, LtEq, Minus, NotEq, Plus};
+    use ast::Expr as E;
+    let has = |of: Type| operands.contains(&of);
+    match node {
+        E::BinaryOp { op: Plus | Minus, .. } => {
+            let moves_date = has(Type::Date) && (has(Type::Int64) || has(Type::Interval));
+            refuse_if(moves_date, "+ and - to move a DATE", "write DATE_ADD or DATE_SUB")
+        }
+        E::BinaryOp { op: Lt | LtEq | Gt | GtEq, .. } | E::Between { .. } => {
+            let hint = "compare the fields: a > x OR (a = x AND b > y)";
+            refuse_if(operands.iter().any(is_struct), "an order of STRUCTs", hint)?;
+            check_compared(operands)
+        }
+        E::BinaryOp { op: Eq | NotEq, .. } | E::InList { .. } => check_compared(operands),
+        E::IsDistinctFrom(..) | E::IsNotDistinctFrom(..) => check_compared(operands),
+        E::InSubquery { subquery, .. } => {
+            let is_wide = |select: &ast::Select| {
+                select.projection.len() > 1 && select.value_table_mode.is_none()
+            };
+            let has_columns = subquery.body.as_select().is_some_and(is_wide);
+            refuse_if(has_columns, "several columns after IN", "write SELECT AS STRUCT a, b")
+        }
+        E::Cast { expr, .. } if !matches!(**expr, E::Array(_)) => match operands {
+            [from] if changes_elements(from, result) => Err(array_conversion(from, result)),
+            _ => Ok(()),
+        },
+        E::Extract { field, .. } if has(Type::Date) => {
+            let is_time = is_listed(
+                "NANOSECOND MICROSECOND MILLISECOND SECOND MINUTE HOUR",
+                &field.to_string(),
+            );
+            refuse_if(is_time, "a time of day from a DATE", "write TIMESTAMP(date)")
+        }
+        E::Function(call) => check_call(call, operands),
+        _ => Ok(()),
+    }
+}
+
+fn check_compared(operands: &[Type]) -> Result<()> {
+    let hint = "compare the elements, with UNNEST … WITH OFFSET";
+    refuse_if(operands.iter().any(is_array), "a comparison of arrays", hint)?;
+    let is_mixed = operands.contains(&Type::Date) && operands.contains(&Type::Timestamp);
+    refuse_if(is_mixed, "a comparison of DATE with TIMESTAMP", "write DATE(x) or TIMESTAMP(x)")
+}
+
+fn check_call(call: &ast::Function, operands: &[Type]) -> Result<()> {
+    let FunctionArguments::List(list) = &call.args else { return Ok(()) };
+    // The binder also reports a `SAFE.` call without its prefix.
+    let name = &name_of(&call.name).to_uppercase()[..];
+    let is_distinct = list.duplicate_treatment == Some(DuplicateTreatment::Distinct);
+    // The operands after the arguments belong to clauses.
+    for of in operands.iter().take(list.args.len()) {
+        let hint = match (name, of) {
+            ("CONCAT", Type::String | Type::Bytes) | ("TO_JSON_STRING", Type::Json) => continue,
+            ("CONCAT", _) => "write CAST(x AS STRING)",
+            ("TO_JSON_STRING", _) => "write TO_JSON_STRING(TO_JSON(x))",
+            ("MOD", Type::Float32 | Type::Float64) => "write CAST(x AS NUMERIC)",
+            ("DATE_ADD" | "DATE_SUB" | "DATE_DIFF" | "DATE_TRUNC", Type::Timestamp)
+            | ("FORMAT_DATE" | "UNIX_DATE", Type::Timestamp) => "write DATE(x)",
+            (
+                "TIMESTAMP_ADD" | "TIMESTAMP_SUB" | "TIMESTAMP_DIFF" | "TIMESTAMP_TRUNC",
+                Type::Date,
+            )
+            | ("FORMAT_TIMESTAMP" | "UNIX_SECONDS" | "UNIX_MILLIS" | "UNIX_MICROS", Type::Date) => {
+                "write TIMESTAMP(x)"
+            }
+            (_, Type::Array(_) | Type::Struct(_))
+                if is_distinct || is_listed("GREATEST LEAST MAX MIN NULLIF", name) =>
+            {
+                "use its parts"
+            }
+            _ => continue,
+        };
+        return Err(refusal(format!("{of} in this call of {name}"), hint));
+    }
+    Ok(())
+}
+
+/// Checks the new value of a column. The row writer would convert it.
+pub(crate) fn check_assigned(value: &Expr, column: &Type) -> Result<()> {
+    if matches!(value.kind, ExprKind::Parameter(_)) {
+        return Ok(());
+    }
+    if changes_elements(&value.of, column) {
+        return Err(array_conversion(&value.of, column));
+    }
+    let is_computed = value.of == Type::String && !matches!(value.kind, ExprKind::Literal(_));
+    if is_computed && matches!(column, Type::Date | Type::Timestamp | Type::Uuid) {
+        let feature = format!("a computed STRING for a column of type {column}");
+        return Err(refusal(feature, format!("write CAST(x AS {column})")));
+    }
+    Ok(())
+}
+
+fn changes_elements(from: &Type, to: &Type) -> bool {
+    matches!((from.element(), to.element()), (Some(from), Some(to)) if from != to && !is_struct(to))
+}
+
+fn array_conversion(from: &Type, to: &Type) -> Error {
+    let hint = format!("write {to}[…], or ARRAY(SELECT CAST(x AS …) FROM UNNEST(a) AS x)");
+    refusal(format!("a conversion of {from} to {to}"), hint)
+}
+
+fn is_array(of: &Type) -> bool {
+    matches!(of, Type::Array(_))
+}
+
+fn is_struct(of: &Type) -> bool {
+    matches!(of, Type::Struct(_))
+}
