@@ -65,6 +65,24 @@ fn a_loaded_dump_gives_the_same_dump() {
 }
 
 #[test]
+fn dumps_copies_and_backups_keep_the_option_strict() {
+    let option = "ALTER DATABASE SET OPTIONS (strict = true);\n";
+    let table = "CREATE TABLE a (id INT64, CHECK (id % 2 = 0)) PRIMARY KEY (id);";
+    let universe = Universe::with(1, &format!("{table} {option} CREATE DATABASE twin LIKE main;"));
+    universe.sql("USE twin; SELECT 3 % 2;").fails(&["strict mode", "MOD(x, y)"]);
+    let dumped = dump(&universe, &[]);
+    assert!(dumped.ends_with(option), "{dumped}");
+    let copy = Universe::with(1, &dumped);
+    let backup = universe.beside("backup");
+    run(universe.command("backup").arg("--to").arg(&backup)).ok();
+    let restored = Universe::new(1);
+    run(restored.command("restore").arg("--from").arg(&backup)).ok();
+    for universe in [&copy, &restored] {
+        universe.sql("SELECT 3 % 2;").fails(&["strict mode"]);
+    }
+}
+
+#[test]
 fn a_dump_begins_with_the_default_time_zone_and_ends_with_privileges() {
     let zone = "ALTER DATABASE SET OPTIONS (default_time_zone = 'Asia/Tokyo');\n";
     let table =

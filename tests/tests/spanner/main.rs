@@ -9,6 +9,7 @@ mod migrations;
 mod plain;
 mod protos;
 mod servers;
+mod strict;
 #[path = "../support/mod.rs"]
 mod support;
 mod times;
