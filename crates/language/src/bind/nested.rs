@@ -28,7 +28,7 @@ impl Binder<'_> {
             if verb == "INSERT" {
                 self.check_alone(&entries, self.next_column())?;
             }
-            let count = asserted.map(|count| self.element(count, &Type::Int64)).transpose()?;
+            let count = asserted.map(|count| self.typed_value(count, &Type::Int64)).transpose()?;
             let count = construct(count.into_iter().collect(), Type::Int64.array());
             arguments.extend([Expr::literal(verb, Type::String), entries, count]);
         }
@@ -48,7 +48,7 @@ impl Binder<'_> {
                 ("UPDATE", self.entries(elements, Some(new), old, of)?)
             }
             Action::Insert(values) => {
-                let values = values.iter().map(|value| self.element(value, of));
+                let values = values.iter().map(|value| self.typed_value(value, of));
                 ("INSERT", construct(values.collect::<Result<_>>()?, old.of.clone()))
             }
             Action::InsertQuery(query) => ("INSERT", self.inserted(query, of)?),
@@ -70,7 +70,7 @@ impl Binder<'_> {
             |name: &ast::Ident| Named::new("", &name.value, Expr::column(offset, Type::Int64));
         names.extend(offset_name.map(named));
         let ((filter, new), _) = self.within(Level::of(names), |binder| {
-            let new = new.map(|new| binder.element(new, of)).transpose()?;
+            let new = new.map(|new| binder.typed_value(new, of)).transpose()?;
             Ok((binder.condition(filter, "WHERE")?, new))
         })?;
         new.iter().chain([&filter]).try_for_each(|part| self.check_alone(part, element))?;
@@ -106,7 +106,7 @@ impl Binder<'_> {
     }
 
     /// Binds a value that must have the type `of`. The default of an element is NULL.
-    fn element(&mut self, value: &ast::Expr, of: &Type) -> Result<Expr> {
+    fn typed_value(&mut self, value: &ast::Expr, of: &Type) -> Result<Expr> {
         let operand = if is_default(value) { Operand::null() } else { self.expr(value)? };
         self.fitted(operand, of).map_err(|error| error.at(position(value.span())))
     }
