@@ -52,8 +52,8 @@ fn columns(catalog: &Catalog) -> Vec<Row> {
 
 /// Returns the `COLUMNS` rows for views.
 pub(super) fn of_views(catalog: &Catalog) -> Vec<Row> {
-    // The columns of a view do not depend on the session's rights.
-    let mut unlimited = catalog.clone();
+    // The columns of a view depend neither on the session's rights nor on strict mode.
+    let mut unlimited = catalog.clone().with_strict(false);
     unlimited.rights = None;
     let describe = |view: &View| {
         let program = Parsed::new(&view.query)?.query_program(&unlimited, &NO_PARAMS, true);

@@ -167,8 +167,7 @@ impl Change<'_> {
         let Some([SelectItem::UnnamedExpr(expr)]) = items else { return Ok(()) };
         Examiner::default().part(expr)?;
         let row = Given { name: None, columns: table.columns(), table: None, needs_name: false };
-        self.bound(|environment| bind::over_rows(environment, &[row], &[], &[(expr, of)]))
-            .map(drop)
+        self.bound(|environment| bind::over_rows(environment, &[row], &[], &[(expr, of)])).map(drop)
     }
 
     /// Runs the binder for its checks of types. Returns `None` if it finds another fault.

@@ -113,7 +113,8 @@ impl Visitor for Names {
         match expr {
             Expr::Identifier(name) => return flow(self.check(&name.value)),
             Expr::Function(call) => {
-                self.others.extend(unit_of(&call.name, &call.args).map(|of| of.value.to_lowercase()));
+                self.others
+                    .extend(unit_of(&call.name, &call.args).map(|of| of.value.to_lowercase()));
             }
             Expr::CompoundFieldAccess { access_chain, .. } => {
                 for step in access_chain {
