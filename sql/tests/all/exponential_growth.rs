@@ -5,7 +5,6 @@ use crate::fake_groups::{assert_answers, database, result_text, run_script};
 use sql::Session;
 
 const TOO_DEEP: &str = "Limit: subqueries in expressions are nested more than 16 deep";
-const TOO_LARGE: &str = "Limit: the query expands to more than 100000 parts";
 
 async fn session() -> Session {
     let mut session = database().await.1.session();
@@ -38,7 +37,7 @@ async fn subqueries_in_expressions_have_a_greatest_depth() {
             (&nested(filtered, "SELECT 1", 10), "1"),
             (&nested(filtered, "SELECT 1", 17), TOO_DEEP),
             (&nested("SELECT id FROM t WHERE EXISTS ($)", "SELECT 1", 17), TOO_DEEP),
-            (&chain("SELECT (SELECT id FROM $) AS id", 40), TOO_DEEP),
+            (&chain("SELECT (SELECT id FROM $) AS id", 40), "1"),
             (&nested("SELECT id FROM ($)", "SELECT id FROM t", 20), "1"),
         ],
     )
@@ -46,27 +45,26 @@ async fn subqueries_in_expressions_have_a_greatest_depth() {
 }
 
 #[tokio::test]
-async fn nested_copies_are_refused() {
+async fn operands_are_not_copied() {
     let value = |form: &str, depth: usize| format!("SELECT {} FROM t", nested(form, "b", depth));
     let twice = "SELECT id FROM $ UNION ALL SELECT id FROM $";
     assert_answers(
         &mut session().await,
         &[
             (&value("COALESCE($, b)", 6), "true"),
-            (&value("COALESCE($, b)", 20), TOO_LARGE),
-            (&value("IFNULL($, b)", 20), TOO_LARGE),
+            (&value("COALESCE($, b)", 20), "true"),
+            (&value("IFNULL($, b)", 20), "true"),
             (&value("IFNULL(b, $)", 20), "true"),
             (&value("NVL($, b)", 3), "true"),
-            (&value("NVL($, b)", 20), TOO_LARGE),
-            (&value("NVL2($, b, b)", 20), TOO_LARGE),
-            (&value("($ BETWEEN b AND TRUE)", 20), TOO_LARGE),
-            (&value("($ IN (b, TRUE))", 20), TOO_LARGE),
-            (&value("($ IN UNNEST([b, TRUE]))", 20), TOO_LARGE),
-            (&value("b IN (SELECT $ FROM t)", 10), TOO_LARGE),
-            (&nested("SELECT b FROM t WHERE b NOT IN ($)", "SELECT b FROM t", 10), TOO_LARGE),
+            (&value("NVL($, b)", 20), "true"),
+            (&value("NVL2($, b, b)", 20), "true"),
+            (&value("($ BETWEEN b AND TRUE)", 20), "true"),
+            (&value("($ IN (b, TRUE))", 20), "true"),
+            (&value("($ IN UNNEST([b, TRUE]))", 20), "true"),
+            (&value("b IN (SELECT $ FROM t)", 10), "true"),
+            (&nested("SELECT b FROM t WHERE b NOT IN ($)", "SELECT b FROM t", 10), "true"),
             (&chain(twice, 2), "1\n1\n1\n1"),
-            (&chain(twice, 100), TOO_LARGE),
-            (&chain(twice, 100).replace("SELECT id FROM c100", "SELECT 1"), TOO_LARGE),
+            (&chain(twice, 100), "Limit: "),
         ],
     )
     .await;
@@ -115,7 +113,7 @@ async fn a_case_with_many_constant_results_is_answered() {
 }
 
 #[tokio::test]
-async fn copies_of_rounded_operands_are_counted() {
+async fn rounded_operands_are_not_copied() {
     let value = |form: &str, depth: usize| format!("SELECT {} FROM t", nested(form, "b", depth));
     let floor = "FLOOR(IF($, 1.5, id))";
     let date = "IF($, DATE '2020-01-01', NULL)";
@@ -123,12 +121,12 @@ async fn copies_of_rounded_operands_are_counted() {
         &mut session().await,
         &[
             (&value(&format!("{floor} = 1"), 3), "true"),
-            (&value(&format!("{floor} = 1"), 16), TOO_LARGE),
-            (&value(&format!("{floor} IS DISTINCT FROM 2"), 10), TOO_LARGE),
-            (&value(&format!("{floor} IN (1, 3, 5)"), 7), TOO_LARGE),
-            (&value(&format!("EXTRACT(YEAR FROM {date}) = 2020"), 16), TOO_LARGE),
-            (&value(&format!("EXTRACT(WEEK FROM {date}) < 9"), 16), TOO_LARGE),
-            (&value("NVL($, b)", 12), TOO_LARGE),
+            (&value(&format!("{floor} = 1"), 16), "true"),
+            (&value(&format!("{floor} IS DISTINCT FROM 2"), 10), "true"),
+            (&value(&format!("{floor} IN (1, 3, 5)"), 7), "true"),
+            (&value(&format!("EXTRACT(YEAR FROM {date}) = 2020"), 16), "true"),
+            (&value(&format!("EXTRACT(WEEK FROM {date}) < 9"), 16), "true"),
+            (&value("NVL($, b)", 12), "true"),
             (&format!("SELECT {} = 1 FROM t", nested("FLOOR($)", "id + 0.5", 20)), "true"),
         ],
     )
@@ -146,7 +144,7 @@ async fn a_query_uses_a_limited_number_of_views() {
     run_script(&mut session, &view("many", "one", 40)).await;
     assert_eq!(result_text(&mut session, "SELECT COUNT(*) FROM many").await, "40");
     let refused = result_text(&mut session, &view("most", "many", 40)).await;
-    assert!(refused.contains("the query uses views more than 1000 times"), "{refused}");
+    assert!(refused.contains("uses tables and views more than 1000 times"), "{refused}");
 }
 
 #[tokio::test]
@@ -165,7 +163,7 @@ async fn long_chains_without_copies_are_answered() {
 }
 
 #[tokio::test]
-async fn not_in_is_no_copy_if_it_cannot_be_null() {
+async fn a_chain_of_not_in_is_answered() {
     let mut session = session().await;
     let script = "CREATE TABLE u (id INT64 NOT NULL) PRIMARY KEY (id);
                   INSERT INTO u (id) VALUES (1), (2)";
@@ -177,7 +175,6 @@ async fn not_in_is_no_copy_if_it_cannot_be_null() {
 #[tokio::test]
 async fn huge_values_are_refused_before_they_are_built() {
     let too_long = |name: &str| format!("OutOfRange: the result of {name} is longer than 10485760");
-    let too_many = "Limit: the values for one batch of rows are larger than 1 GiB";
     let (long, rows) = ("REPEAT('x', 1000000)", "UNNEST(GENERATE_ARRAY(1, 10000)) AS n");
     let grown = |value: &str, first: &str| {
         nested(&format!("SELECT {value} AS s FROM ($)"), &format!("SELECT {first} AS s FROM t"), 18)
@@ -200,34 +197,28 @@ async fn huge_values_are_refused_before_they_are_built() {
                 &format!("SELECT STRING_AGG(b'a', REPEAT(b'x', 1000000)) FROM {rows}"),
                 &too_long("STRING_AGG"),
             ),
-            (&format!("SELECT {long} || CAST(n AS STRING) FROM t, {rows}"), too_many),
         ],
     )
     .await;
 }
 
-/// A scan of a whole table goes to DataFusion. Its batch has 8,192 rows, so the copies of each
-/// constant would take just over 1 GiB.
+/// A copy of a constant for each row would take 140 MB.
 #[tokio::test]
-async fn a_large_constant_is_not_copied_beyond_the_batch_limit() {
-    let too_many = "Limit: the values for one batch of rows are larger than 1 GiB";
-    let (text, array) = ("REPEAT('x', 140000)", "GENERATE_ARRAY(1, 17000)");
-    let subquery = format!("ARRAY(SELECT x FROM UNNEST({array}) AS x)");
-    let over = |rows: usize, items: &str| {
-        format!(
-            "SELECT {items} FROM UNNEST(GENERATE_ARRAY(1, {rows})) AS n WHERE EXISTS (SELECT COUNT(*) FROM t)"
-        )
-    };
-    let longest = format!("MAX(LENGTH(IF(n > 1, {text}, CAST(n AS STRING))))");
+async fn rows_share_a_large_constant_but_not_their_own_values() {
+    let mut session = session().await;
+    session.database().set_query_memory_limit(32 << 20);
+    let text = "REPEAT('x', 140000)";
+    let over = |items: &str| format!("SELECT {items} FROM UNNEST(GENERATE_ARRAY(1, 1000)) AS n");
     assert_answers(
-        &mut session().await,
+        &mut session,
         &[
-            (&over(10_000, &longest), too_many),
-            (&over(3, &longest), "140000"),
-            (&over(10_000, &format!("n, {array}")), too_many),
-            (&over(10_000, &format!("n, {subquery}")), too_many),
-            (&over(10_000, &format!("SUM(ARRAY_POSITION({array}, n))")), too_many),
-            (&over(10_000, &format!("COUNTIF(STARTS_WITH({text}, CAST(n AS STRING)))")), "0"),
+            (&over(&format!("MAX(LENGTH(IF(n > 1, {text}, CAST(n AS STRING))))")), "140000"),
+            (&over("SUM(ARRAY_POSITION(GENERATE_ARRAY(1, 17000), n))"), "500500"),
+            (&over(&format!("COUNTIF(STARTS_WITH({text}, CAST(n AS STRING)))")), "0"),
+            (
+                &(over(&format!("{text} || CAST(n AS STRING)")) + " ORDER BY 1"),
+                "Limit: the query exceeds the memory limit of 32 MiB",
+            ),
         ],
     )
     .await;

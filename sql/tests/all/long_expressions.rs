@@ -53,7 +53,7 @@ async fn long_chains_of_suffixes_are_refused() {
     }
 }
 
-/// DataFusion would plan these for minutes. The longest join must also fit the stack of a thread.
+/// The longest join must fit the stack of a thread.
 #[tokio::test]
 async fn long_joins_and_unions_are_answered_or_refused() {
     let mut session = database().await.1.session();

@@ -25,9 +25,7 @@ async fn a_profile_has_the_figures_of_the_only_run() {
         let scan = steps.last().expect("a step");
         assert!(scan.line.contains(step), "{steps:?}");
         assert_eq!((steps[0].rows, scan.rows), (Some(1), Some(scanned)), "{steps:?}");
-        assert!(scan.latency.is_some(), "{steps:?}");
-        // DataFusion does not measure the processor time of a scan.
-        assert_eq!(scan.compute.is_some(), step.starts_with("PointRead"), "{steps:?}");
+        assert!(scan.latency.is_some() && scan.compute.is_some(), "{steps:?}");
         let plain = snapshot.query(query, &none).await.expect("valid");
         assert!(plain.profile().is_none());
         assert_eq!(text(plain).await.expect("rows"), answer);

@@ -1,4 +1,4 @@
-//! Subqueries that cannot become joins, and run once for each row of the outer query.
+//! Subqueries that run once for each row of the outer query.
 
 use crate::fake_groups::{assert_answers, database, result_text, run_script};
 use sql::Session;
@@ -21,17 +21,17 @@ async fn session() -> Session {
 }
 
 /// The name of the step in `EXPLAIN`.
-const STEP: &str = "SubqueryForEachRow";
+const STEP: &str = "Subquery: for each";
 /// Whether the customer `c` has an order after its start, in a form that no join can compute.
 const ORDERS_LATER: &str =
     "EXISTS (SELECT day FROM orders WHERE day > c.since EXCEPT DISTINCT SELECT c.id)";
 
-/// Checks the answers, and that each query uses the step, or its counterpart in our own engine.
+/// Checks the answers, and that each query uses the step.
 async fn assert_answers_per_row(session: &mut Session, expected: &[(&str, &str)]) {
     assert_answers(session, expected).await;
     for (query, _) in expected {
         let plan = result_text(session, &format!("EXPLAIN {query}")).await;
-        assert!(plan.contains(STEP) || plan.contains("Subquery: for each"), "{query}: {plan}");
+        assert!(plan.contains(STEP), "{query}: {plan}");
     }
 }
 
@@ -124,7 +124,7 @@ async fn several_rows_fail_only_for_outer_rows_that_other_conditions_keep() {
                (SELECT c.id UNION ALL SELECT day FROM orders WHERE customer = c.id) > 0"
         )
     };
-    let several = "OutOfRange: a subquery that stands for one value returned several rows";
+    let several = "OutOfRange: Scalar subquery returned more than one row";
     assert_answers_per_row(&mut session().await, &[(&query(4), "4"), (&query(1), several)]).await;
 }
 
@@ -206,7 +206,7 @@ async fn a_role_needs_the_columns_that_the_subquery_reads() {
 }
 
 #[tokio::test]
-async fn other_subqueries_still_become_joins() {
+async fn a_subquery_without_outer_columns_runs_once() {
     let mut s = session().await;
     let simple = "SELECT id FROM customers c WHERE id IN (SELECT customer FROM orders)";
     let steps = async |s: &mut Session, query: &str| {

@@ -62,7 +62,9 @@ async fn the_timeout_is_a_variable_of_the_session() {
 async fn a_query_ends_while_its_rows_are_read() {
     let (groups, mut s) = limited().await;
     let query = "SELECT id + n FROM t ORDER BY 1";
-    let result = s.execute(query).await.expect("it begins in time");
+    // A short result would be complete when the statement returns.
+    let long = "SELECT n FROM UNNEST(GENERATE_ARRAY(1, 10000)) AS n";
+    let result = s.execute(long).await.expect("it begins in time");
     groups.fire_alarm();
     yield_now().await;
     let error = result.collect().await.expect_err("it is late");
@@ -130,17 +132,18 @@ async fn a_join_that_rejects_all_pairs_stops_when_it_is_dropped() {
     let snapshot = database.read_only(TimestampBound::Strong).await.expect("it begins");
     let (none, numbers) = (params(&[]), "UNNEST(GENERATE_ARRAY(1, 300000))");
     let has_begun =
-        |step: &ProfileStep| !step.line.contains("UnnestExec") || step.rows.unwrap_or(0) > 0;
+        |step: &ProfileStep| !step.line.contains("Unnest") || step.rows.unwrap_or(0) > 0;
     for rest in [
         format!("JOIN {numbers} AS b ON a + b < 0"),
         format!("JOIN {numbers} AS b ON DIV(a, 999999) = DIV(b, 999999) AND a + b < 0"),
-        format!("WHERE DIV(a, 999999) IN (SELECT DIV(b, 999999) FROM {numbers} AS b)"),
+        format!("WHERE EXISTS (SELECT 1 FROM {numbers} AS b WHERE a + b < 0)"),
     ] {
         let sql = format!("SELECT COUNT(*) FROM {numbers} AS a {rest}");
-        let result = snapshot.profile(&sql, &none).await.expect("valid");
+        let mut result = snapshot.profile(&sql, &none).await.expect("valid");
         let profile = result.profile().expect("it was asked for");
         // The join starts comparing pairs as soon as it has rows from both sides.
         while !profile.steps().iter().all(has_begun) {
+            assert!(result.next_batch().now_or_never().is_none(), "{sql}");
             yield_now().await;
         }
         assert!(database.query_memory_used() > 0, "{sql}");
