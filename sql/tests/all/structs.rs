@@ -57,9 +57,11 @@ async fn parameters_can_be_structs() {
         Value::Array(vec![key(10, "new".into()), key(11, Value::Null), key(12, "new".into())]);
     let given = params(&[("keys", keys), ("key", key(11, "paid".into()))]);
     let tuple = |id: i64, state: Value| Value::from(Struct::unnamed(vec![id.into(), state]));
-    for keys in
-        [vec![tuple(10, "new".into()), tuple(11, Value::Null)], vec![tuple(11, Value::Null)]]
-    {
+    for keys in [
+        vec![tuple(10, "new".into()), tuple(11, Value::Null)],
+        vec![tuple(11, Value::Null), tuple(10, "new".into())],
+        vec![tuple(11, Value::Null)],
+    ] {
         let (count, given) = (keys.len() - 1, params(&[("keys", Value::Array(keys))]));
         let sql = "SELECT COUNT(*) FROM orders WHERE (Id, state) IN UNNEST(@keys)";
         let result = s.execute_with(sql, &given).await.expect(sql);

@@ -23,6 +23,8 @@ pub enum Form {
     Text,
     /// An array or a STRUCT that the statement builds from these operands.
     Parts(Vec<Operand>),
+    /// A parameter that is a STRUCT or an array of them, with the form of each field.
+    Fields(Vec<Form>),
     /// An array without other elements than NULL. It takes the type of any array.
     EmptyArray,
     /// NULL, or an expression that never returns. It takes any type.
@@ -33,7 +35,7 @@ impl Form {
     /// The more flexible of two operands adapts to the other.
     pub(crate) fn flexibility(&self) -> u8 {
         match self {
-            Form::Fixed => 0,
+            Form::Fixed | Form::Fields(_) => 0,
             Form::Parts(parts) => {
                 parts.iter().map(|of| of.form.flexibility().min(2)).min().unwrap_or(2)
             }
@@ -56,7 +58,7 @@ impl Operand {
     pub(crate) fn element(&self) -> Option<Operand> {
         let form = match &self.form {
             Form::Null | Form::EmptyArray => return Some(Operand::null()),
-            Form::Text => Form::Text,
+            Form::Text | Form::Fields(_) => self.form.clone(),
             Form::Parts(parts) if self.expr.of.element().is_some_and(|of| !of.is_number()) => {
                 let is_widest = |part: &&Operand| Some(&part.expr.of) == self.expr.of.element();
                 let parts = parts.iter().filter(is_widest);

@@ -6,7 +6,7 @@ use scalar::Type;
 use scalar::functions::casts::READ;
 use std::collections::BTreeMap;
 use tables::internal::Result;
-use tables::{Error, ErrorKind, Field, Value};
+use tables::{Error, ErrorKind, Field, Struct, Value};
 
 /// The values of parameters. The key for `@name` is `name`, in lower case.
 pub type Params = BTreeMap<String, Value>;
@@ -38,6 +38,8 @@ enum Shape {
     /// An array without other elements than NULL.
     EmptyArray,
     Typed(Type),
+    /// A STRUCT or an array of them, and for each field whether it shows no type.
+    OpenFields(Type, Vec<bool>),
     /// The value has a text for an INTERVAL, or for a TIMESTAMP with nanoseconds.
     Textual(Type),
     /// The parts of the value contradict each other.
@@ -92,6 +94,10 @@ impl Parameters {
                 (of.clone(), Form::Text)
             }
             Shape::Typed(of) => (of.clone(), Form::Fixed),
+            Shape::OpenFields(of, open) => {
+                let form = |is_open: &bool| if *is_open { Form::Null } else { Form::Fixed };
+                (of.clone(), Form::Fields(open.iter().map(form).collect()))
+            }
             Shape::Textual(of) => {
                 let text = Expr { kind: ExprKind::Parameter(index), of: of.clone() };
                 return Ok(Expr::call(&READ, vec![text], of.clone()).into());
@@ -150,16 +156,44 @@ impl Shape {
     fn of(value: &Value) -> Shape {
         let of = match value {
             Value::Null => return Shape::Null(Type::Int64),
-            Value::Array(elements) => match elements.iter().find(|of| !of.is_null()).map(Shape::of)
-            {
+            Value::Array(elements) => match elements.iter().find(|of| !of.is_null()) {
                 None => return Shape::EmptyArray,
-                Some(Shape::Typed(element)) if element.element().is_none() => element.array(),
-                Some(_) => return Shape::Mixed,
+                Some(Value::Struct(first)) => {
+                    return Shape::of_structs(value, elements, first, Type::array);
+                }
+                Some(first) => match Shape::of(first) {
+                    Shape::Typed(element) if element.element().is_none() => element.array(),
+                    _ => return Shape::Mixed,
+                },
             },
-            Value::Struct(of) => Type::of_stored(&tables::Type::Struct, &of.fields),
+            Value::Struct(own) => {
+                return Shape::of_structs(value, std::slice::from_ref(value), own, |of| of);
+            }
             _ => return value.type_of().map_or(Shape::Mixed, |of| Shape::Typed((&of).into())),
         };
         if has_type(value, &of) { Shape::Typed(of) } else { Shape::Mixed }
+    }
+
+    /// Describes a value that consists of these STRUCTs. [`Struct::unnamed`] takes a NULL for an
+    /// INT64, so a field has the type that it has in the first STRUCT with another value.
+    fn of_structs(value: &Value, all: &[Value], first: &Struct, whole: fn(Type) -> Type) -> Shape {
+        let mut fields = first.fields.to_vec();
+        let mut open = vec![false; fields.len()];
+        for (index, field) in fields.iter_mut().enumerate() {
+            let shown = all.iter().find_map(|of| match of {
+                Value::Struct(of) if !of.values.get(index)?.is_null() => of.fields.get(index),
+                _ => None,
+            });
+            match shown {
+                Some(shown) => *field = Field { name: field.name.clone(), ..shown.clone() },
+                None => open[index] = field.data_type == tables::Type::Int64,
+            }
+        }
+        match whole(Type::of_stored(&tables::Type::Struct, &fields)) {
+            of if !has_type(value, &of) => Shape::Mixed,
+            of if open.contains(&true) => Shape::OpenFields(of, open),
+            of => Shape::Typed(of),
+        }
     }
 }
 

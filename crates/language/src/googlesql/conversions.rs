@@ -38,7 +38,7 @@ impl<'o> Shape<'o> {
             (Form::Parts(parts), _) if parts_adapt(self.of) => {
                 parts.iter().map(Shape::of).collect()
             }
-            (Form::Text, Some(of)) => vec![Shape { of, form: self.form }],
+            (Form::Text | Form::Fields(_), Some(of)) => vec![Shape { of, form: self.form }],
             (_, Some(of)) => vec![Shape { of, form: &Form::Fixed }],
         }
     }
@@ -46,6 +46,9 @@ impl<'o> Shape<'o> {
     fn field(self, index: usize) -> Option<Shape<'o>> {
         match (self.form, self.of) {
             (Form::Parts(parts), _) => parts.get(index).map(Shape::of),
+            (Form::Fields(forms), Type::Struct(fields)) => {
+                Some(Shape { of: &fields.get(index)?.of, form: forms.get(index)? })
+            }
             (_, Type::Struct(fields)) => {
                 Some(Shape { of: &fields.get(index)?.of, form: &Form::Fixed })
             }
@@ -146,6 +149,11 @@ fn cost_of(Shape { of: from, form }: Shape<'_>, to: &Type) -> Option<u32> {
                 .map(|(part, to)| cost(part, to))
                 .try_fold(0, |most, own| Some(own?.max(most)))
         }
+        (Form::Fields(_), Type::Array(to)) => cost_of(Shape { of: from.element()?, form }, to),
+        (Form::Fields(forms), Type::Struct(fields)) if forms.len() == fields.len() => {
+            let shape = Shape { of: from, form };
+            fields.iter().enumerate().map(|(index, to)| cost_of(shape.field(index)?, &to.of)).sum()
+        }
         _ => widening(from, to),
     }
 }
@@ -219,7 +227,7 @@ pub(crate) fn convert(operand: Operand, to: &Type, zone: Option<&Zone>) -> Resul
                 return Ok(construct(parts.collect::<Result<_>>()?, to.clone()));
             }
         }
-        Form::Parts(_) | Form::Text | Form::Fixed => {}
+        Form::Parts(_) | Form::Fields(_) | Form::Text | Form::Fixed => {}
     }
     match &expr.kind {
         ExprKind::Literal(value) => Ok(Expr::literal(casts::cast(value, to, zone)?, to.clone())),
