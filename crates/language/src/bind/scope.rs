@@ -175,7 +175,7 @@ impl Level {
         let name = &path[path.len().min(2) - 1];
         let shown = name.value.to_lowercase();
         let error = Error::new(Code::UnknownColumn, format!("column `{shown}` does not exist"));
-        let error = error.with_column(&shown).at(position(path[0].span));
+        let error = error.with_column(&shown).at(position(name.span));
         // A hint must not reveal a column to a role.
         let has_role = binder.environment.catalog.rights.is_some();
         let known = self.columns.iter().filter(|_| !has_role);
