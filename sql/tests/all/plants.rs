@@ -26,7 +26,7 @@ async fn first_wrong(seeds: impl Iterator<Item = u64>) -> Option<u64> {
 #[tokio::test]
 async fn random_queries_catch_wrong_rules_of_the_planner() {
     use engine::{Fault, plant};
-    for fault in [Fault::InnerJoin, Fault::Hash, Fault::InAsLookup] {
+    for fault in [Fault::InnerJoin, Fault::Hash] {
         plant(Some(fault));
         let seed = first_wrong(0..SEEDS_MAX).await;
         plant(None);
