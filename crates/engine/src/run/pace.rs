@@ -7,7 +7,7 @@
 use super::Run;
 use super::sort::Keyed;
 use futures::future::poll_fn;
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering::Relaxed};
 use std::task::Poll;
 
 /// A turn ends after this many rows, or after this many milliseconds.
@@ -26,6 +26,9 @@ pub(super) struct Pace {
     rows: AtomicUsize,
     /// The host's stopwatch at the end of the last turn.
     paused_ms: AtomicU64,
+    /// Whether a turn has ended, and the next has not begun. The runs of a subquery share a task,
+    /// and it yields only if the others pause too.
+    is_pausing: AtomicBool,
 }
 
 impl Run {
@@ -36,9 +39,10 @@ impl Run {
 
     /// Counts work, and lets other tasks run after enough of it.
     pub(super) async fn pause(&self, rows: usize) {
-        if !self.ends_turn(rows + 1) {
+        if !self.ends_turn(rows + 1) && !self.pace.is_pausing.load(Relaxed) {
             return;
         }
+        self.pace.is_pausing.store(true, Relaxed);
         let mut has_paused = false;
         poll_fn(|context| {
             if std::mem::replace(&mut has_paused, true) {
@@ -48,6 +52,7 @@ impl Run {
             Poll::Pending
         })
         .await;
+        self.pace.is_pausing.store(false, Relaxed);
     }
 
     fn ends_turn(&self, rows: usize) -> bool {

@@ -46,7 +46,7 @@ fn values_count_wherever_they_are_held() {
         format!("SELECT SUM(LENGTH((SELECT {LONG}))) FROM {ROWS}"),
         // The keys of a subquery's questions, of a set, of a sort and of groups.
         format!("SELECT (SELECT LENGTH(s) + n) FROM {ROWS}, UNNEST([{SHARED}]) AS s"),
-        format!("SELECT COUNT(DISTINCT STRUCT(n, {SHARED})) FROM {ROWS}"),
+        format!("SELECT COUNT(DISTINCT {SHARED}) FROM {ROWS} GROUP BY n"),
         format!("SELECT n FROM {ROWS}, UNNEST([{SHARED}]) AS s ORDER BY s, n"),
         sum(format!("SELECT STRING_AGG({SHARED}) AS s FROM {ROWS} GROUP BY n")),
         sum(format!("SELECT MAX(s) OVER () AS s FROM {ROWS}, UNNEST([{SHARED}]) AS s")),
