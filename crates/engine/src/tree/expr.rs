@@ -214,6 +214,35 @@ impl Expr {
         }
     }
 
+    /// Whether two expressions are equal, apart from the columns that their `Let`s create.
+    pub fn is_like(&self, other: &Expr) -> bool {
+        self.is_like_with(other, &mut Vec::new())
+    }
+
+    /// `pairs` has the columns of the `Let`s that correspond to each other.
+    fn is_like_with(&self, other: &Expr, pairs: &mut Vec<[Col; 2]>) -> bool {
+        use ExprKind as K;
+        let has_same_head = match (&self.kind, &other.kind) {
+            (K::Let(own, _), K::Let(column, _)) => {
+                pairs.push([*own, *column]);
+                true
+            }
+            (K::Column(own), K::Column(column)) => {
+                own == column || pairs.contains(&[*own, *column])
+            }
+            (K::Call(own, _), K::Call(function, _))
+            | (K::SafeCall(own, _), K::SafeCall(function, _)) => own == function,
+            (K::Compare(own, _), K::Compare(comparison, _)) => own == comparison,
+            (own @ (K::Parameter(_) | K::Literal(_) | K::Subquery(_)), kind) => own == kind,
+            (own, kind) => std::mem::discriminant(own) == std::mem::discriminant(kind),
+        };
+        let [own, operands] = [self, other].map(Expr::operands);
+        has_same_head
+            && self.of == other.of
+            && own.len() == operands.len()
+            && own.iter().zip(operands).all(|(own, operand)| own.is_like_with(operand, pairs))
+    }
+
     /// Whether `test` holds for a column that the expression needs.
     pub fn uses(&self, test: impl Fn(Col) -> bool) -> bool {
         let mut found = false;

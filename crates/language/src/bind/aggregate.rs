@@ -197,7 +197,8 @@ impl Binder<'_> {
         let (mut call, of) = self.plain_call(written)?;
         let first = self.level().first;
         let keys = self.order_by(written.order, None)?;
-        let is_argument = |(key, _): &(Expr, _)| call.arguments.first() == Some(key);
+        let is_argument =
+            |(key, _): &(Expr, _)| call.arguments.first().is_some_and(|of| of.is_like(key));
         if call.is_distinct && !keys.iter().all(is_argument) {
             let message = format!("{}(DISTINCT …) can sort only by its argument", written.name);
             return Err(not_allowed(message));

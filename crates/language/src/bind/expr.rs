@@ -6,7 +6,7 @@ use super::items::unnested;
 use super::window::needs_over;
 use super::{Binder, Form, Operand, Output, Relation, SUBQUERY_DEPTH_MAX, not_allowed};
 use crate::googlesql::conversions::convert;
-use crate::googlesql::syntax;
+use crate::googlesql::{legacy, syntax};
 use crate::parse::aggregates::is_aggregate;
 use engine::tree::{Col, Expr, SubqueryKind};
 use scalar::Type;
@@ -28,6 +28,9 @@ impl Binder<'_> {
         use ast::Expr as E;
         if let Some(name) = super::sequences::function_of(expr) {
             return self.sequence_call(name, expr).map(Operand::from);
+        }
+        if let Some(call) = legacy::without_names(expr).filter(|_| !self.is_strict()) {
+            return self.expr(&call);
         }
         match expr {
             E::Identifier(name) => {
@@ -143,6 +146,7 @@ impl Binder<'_> {
 
     fn value_of(&mut self, query: &ast::Query, kind: fn(Col) -> SubqueryKind) -> Result<Operand> {
         let Relation { rel, mut outputs, .. } = self.one_column(query, false)?;
+        let mut form = outputs[0].operand().form;
         let Output { column, mut of, .. } = outputs.remove(0);
         if let SubqueryKind::Array(_) = kind(column) {
             if of.element().is_some() {
@@ -150,7 +154,10 @@ impl Binder<'_> {
             }
             of = of.array();
         }
-        Ok(Expr::subquery(kind(column), rel, of).into())
+        if !matches!(form, Form::Null) || of.element().is_some() {
+            form = Form::Fixed;
+        }
+        Ok(Operand { expr: Expr::subquery(kind(column), rel, of), form })
     }
 
     fn is_in(&mut self, value: &ast::Expr, query: &ast::Query) -> Result<Expr> {

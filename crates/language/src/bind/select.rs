@@ -203,11 +203,7 @@ impl Binder<'_> {
         }
         self.level().items = without_repeats(items.clone());
         clauses.having = shape.having.map(|of| self.having(of, shape.group_by)).transpose()?;
-        self.level().aliases = self.level().items.clone();
-        clauses.qualify = shape.qualify.map(|of| self.condition(of, "QUALIFY")).transpose()?;
-        if clauses.qualify.is_some() && self.level().windows.iter().all(|of| of.all.is_empty()) {
-            return Err(Error::syntax("QUALIFY needs a window function"));
-        }
+        clauses.qualify = shape.qualify.map(|of| self.qualify(of, shape.group_by)).transpose()?;
         let output = |item| self.output(item, first, &mut clauses.computed);
         clauses.outputs = items.into_iter().map(output).collect();
         self.level().aliases = aliases(&clauses.outputs);
@@ -306,6 +302,26 @@ impl Binder<'_> {
         let windows = level.windows.take();
         let condition = self.condition(condition, "HAVING")?;
         self.level().windows = windows;
+        Ok(condition)
+    }
+
+    /// Without groups, a column wins over the alias of an item that is no window function.
+    fn qualify(&mut self, condition: &ast::Expr, group_by: GroupBy<'_>) -> Result<Expr> {
+        let level = self.level();
+        let is_visible = |item: &&Named| {
+            !matches!(group_by, GroupBy::Keys([]))
+                || !item.is_alias
+                || level.is_aggregated(&item.value.expr)
+                || level.is_windowed(&item.value.expr)
+                || !level.columns.iter().any(|column| column.has_name(&item.name))
+        };
+        level.aliases = level.items.iter().filter(is_visible).cloned().collect();
+        let items = std::mem::replace(&mut level.items, level.aliases.clone());
+        let condition = self.condition(condition, "QUALIFY")?;
+        self.level().items = items;
+        if self.level().windows.iter().all(|of| of.all.is_empty()) {
+            return Err(Error::syntax("QUALIFY needs a window function"));
+        }
         Ok(condition)
     }
 
@@ -423,7 +439,10 @@ pub(super) fn distinct(rel: Rel, outputs: &[Output]) -> Result<Rel> {
 
 /// Replaces each part that is computed already by its column. Parts match by their bound form.
 fn replace(expr: &mut Expr, computed: &[(Col, Expr)]) {
-    match computed.iter().find(|(_, own)| own == expr && own.uses(|_| true) && !own.is_volatile()) {
+    match computed
+        .iter()
+        .find(|(_, own)| own.is_like(expr) && own.uses(|_| true) && !own.is_volatile())
+    {
         Some((column, _)) => *expr = Expr::column(*column, expr.of.clone()),
         None => expr.operands_mut().iter_mut().for_each(|operand| replace(operand, computed)),
     }

@@ -8,9 +8,11 @@ pub(super) mod aggregates;
 mod arrow;
 mod conversions;
 mod macros;
+mod names;
 mod signatures;
 mod time;
 
+pub(crate) use names::without_names;
 pub(crate) use signatures::SIGNATURES;
 pub(super) use time::dated;
 
