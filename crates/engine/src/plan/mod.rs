@@ -38,6 +38,7 @@ mod spool;
 mod statistics;
 mod window;
 
+pub use prune::needed;
 pub use settings::{Rule, Settings};
 pub use statistics::Statistics;
 

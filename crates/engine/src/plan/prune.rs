@@ -3,7 +3,8 @@
 use crate::tree::{Col, Expr, ExprKind, Rel, SubqueryKind, Tree};
 use std::collections::BTreeSet;
 
-pub(super) fn needed(tree: &Tree) -> BTreeSet<Col> {
+/// The columns on which the result of a statement depends.
+pub fn needed(tree: &Tree) -> BTreeSet<Col> {
     let mut needed = tree.outputs.iter().map(|(column, _)| *column).collect();
     of_rel(&tree.rel, &mut needed);
     needed

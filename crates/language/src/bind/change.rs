@@ -1,7 +1,7 @@
 //! Binds the parts of `INSERT`, `UPDATE` and `DELETE`, and the expressions of a schema (B10). Each
 //! becomes a relation, so the engine runs them as it runs queries.
 
-use super::privileges::Origin;
+use super::from::positions;
 use super::scope::{Level, Named};
 use super::{Binder, Bound, Environment, Output, Relation};
 use crate::googlesql::syntax;
@@ -80,8 +80,8 @@ pub fn changed_rows(
     values: &[(&ast::Expr, Type)],
 ) -> Result<Bound> {
     let mut binder = Binder::new(environment);
-    let read = binder.privileges.add_table(target.table, false);
-    let (mut scan, names) = binder.scan(target.table, target.alias, Some(read));
+    let (mut scan, names) = binder.scan(target.table, target.alias);
+    binder.privileges.add_table(target.table, positions(&scan), false);
     scan.lock = LockMode::Exclusive;
     scan.within = target.within.cloned();
     let mut outputs = Vec::with_capacity(carried.len() + values.len());
@@ -133,16 +133,18 @@ pub fn over_rows(
 
 impl Binder<'_> {
     fn given(&mut self, given: &Given<'_>) -> Vec<Named> {
-        let read = given.table.map(|table| self.privileges.add_table(table, false));
+        let columns: Vec<Col> = given.columns.iter().map(|of| self.new_column(&of.name)).collect();
+        if let Some(table) = given.table {
+            self.privileges.add_table(table, columns.iter().copied().zip(0..).collect(), false);
+        }
         let mut names = Vec::new();
-        for (position, declared) in given.columns.iter().enumerate() {
-            let value = Expr::column(self.new_column(&declared.name), (&declared.data_type).into());
+        for (column, declared) in columns.into_iter().zip(given.columns) {
+            let value = Expr::column(column, (&declared.data_type).into());
             if !declared.filling || given.table.is_none() && !given.needs_name {
                 names.push(Named {
                     is_hidden: declared.hidden,
                     needs_table: given.needs_name,
                     proto: declared.proto.clone(),
-                    origin: read.map(|read| Origin { read, position }),
                     ..Named::new(given.name.unwrap_or_default(), &declared.name, value)
                 });
             }

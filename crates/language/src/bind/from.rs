@@ -2,7 +2,6 @@
 
 use super::items::fields_of;
 use super::join::drops_left;
-use super::privileges::Origin;
 use super::scope::{Level, Named};
 use super::{Binder, Form, Operand, Output, Relation, refusal, refuse_if, repeats};
 use crate::googlesql::signature;
@@ -167,8 +166,10 @@ impl Binder<'_> {
             return self.system_table(schema, name, alias);
         }
         let table = catalog.try_table(name)?;
-        let read = (!self.has_all_rights()).then(|| self.privileges.add_table(table, true));
-        let (mut scan, names) = self.scan(table, alias, read);
+        let (mut scan, names) = self.scan(table, alias);
+        if !self.has_all_rights() {
+            self.privileges.add_table(table, positions(&scan), true);
+        }
         if let Some((index, is_loose)) = index.map(hints::forced) {
             scan.forced = Some(index.to_owned());
             scan.is_forced_loosely = is_loose;
@@ -191,13 +192,8 @@ impl Binder<'_> {
         Ok(Source { names: names.collect(), rel: Rel::System { name, index, columns } })
     }
 
-    /// Gives each column of a table a new number (B1). `read` numbers the use in the privileges.
-    pub(super) fn scan(
-        &mut self,
-        table: &Arc<Table>,
-        alias: &str,
-        read: Option<usize>,
-    ) -> (Scan, Vec<Named>) {
+    /// Gives each column of a table a new number (B1).
+    pub(super) fn scan(&mut self, table: &Arc<Table>, alias: &str) -> (Scan, Vec<Named>) {
         let mut columns = Vec::new();
         let mut names = Vec::new();
         for (position, declared) in table.columns().iter().enumerate().filter(|(_, of)| !of.filling)
@@ -207,7 +203,6 @@ impl Binder<'_> {
             names.push(Named {
                 is_hidden: declared.hidden,
                 proto: declared.proto.clone(),
-                origin: read.map(|read| Origin { read, position }),
                 ..Named::new(
                     alias,
                     &declared.name,
@@ -312,6 +307,11 @@ impl Binder<'_> {
         }
         Source { rel: rel.map(computed), names }
     }
+}
+
+/// The columns of a scan, each with its position in the table.
+pub(super) fn positions(scan: &Scan) -> Vec<(Col, usize)> {
+    scan.columns.iter().map(|of| (of.column, of.position)).collect()
 }
 
 /// The type of the elements that `UNNEST` gives.

@@ -128,7 +128,6 @@ impl Binder<'_> {
         if items.is_empty() && !is_returned {
             return Err(Error::syntax("`*` has no columns"));
         }
-        items.iter().for_each(|item| self.note_use(item));
         Ok(items)
     }
 

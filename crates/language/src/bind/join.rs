@@ -141,7 +141,6 @@ impl Binder<'_> {
             .ok_or_else(|| Level::of(side.to_vec()).unknown(std::slice::from_ref(key), self))?;
         let is_found = |of: &&mut Named| of.has_name(&key.value) && of.is_row == found.is_row;
         side.iter_mut().filter(is_found).for_each(|of| of.needs_table = true);
-        self.note_use(&found);
         Ok(found)
     }
 }

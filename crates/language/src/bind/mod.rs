@@ -275,7 +275,8 @@ impl<'b> Binder<'b> {
         let columns = outputs.iter().map(described).collect();
         let outputs = outputs.into_iter().map(|output| (output.column, output.of)).collect();
         let tree = Tree { rel, outputs, names: self.names, zone: self.environment.zone.cloned() };
-        let Binder { privileges, is_for_update, system, .. } = self;
+        let Binder { mut privileges, is_for_update, system, .. } = self;
+        privileges.keep(&engine::plan::needed(&tree));
         Bound { tree, columns, privileges, is_for_update, system }
     }
 

@@ -122,7 +122,6 @@ impl Binder<'_> {
     fn all_of(&mut self, Source { rel, names }: Source) -> Relation {
         let mut computed = Vec::new();
         let listed: Vec<Named> = names.into_iter().filter(Named::is_listed).collect();
-        listed.iter().for_each(|item| self.note_use(item));
         let outputs = listed.into_iter().map(|of| self.output(of, Col(0), &mut computed)).collect();
         Relation { rel: rel.map(computed), outputs, is_value: false }
     }

@@ -1,5 +1,6 @@
 //! What a statement reads. One bound statement serves all roles, and each run checks this (B7).
 
+use engine::tree::Col;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use tables::catalog::{Access, Catalog, Table};
@@ -16,17 +17,10 @@ pub struct Privileges {
 #[derive(Clone, Debug)]
 struct Read {
     table: Arc<Table>,
-    /// The positions of the columns that the statement names.
-    columns: BTreeSet<usize>,
+    /// The columns, each with its position in the table.
+    columns: Vec<(Col, usize)>,
     /// Whether the use needs a privilege even without a column. A change may write blindly.
     is_query: bool,
-}
-
-/// A column of a [`Read`].
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Origin {
-    pub read: usize,
-    pub position: usize,
 }
 
 impl Privileges {
@@ -42,20 +36,26 @@ impl Privileges {
         for Read { table, columns, .. } in
             self.reads.iter().filter(|of| of.is_query || !of.columns.is_empty())
         {
-            let columns: Vec<usize> = columns.iter().copied().collect();
+            let columns: Vec<usize> = columns.iter().map(|(_, position)| *position).collect();
             rights.try_check(table, Access::Select(&columns))?;
         }
         Ok(())
     }
 
-    /// Adds a use of a table, and returns its number.
-    pub(super) fn add_table(&mut self, table: &Arc<Table>, is_query: bool) -> usize {
-        self.reads.push(Read { table: table.clone(), columns: BTreeSet::new(), is_query });
-        self.reads.len() - 1
+    pub(super) fn add_table(
+        &mut self,
+        table: &Arc<Table>,
+        columns: Vec<(Col, usize)>,
+        is_query: bool,
+    ) {
+        self.reads.push(Read { table: table.clone(), columns, is_query });
     }
 
-    pub(super) fn add_column(&mut self, origin: Origin) {
-        self.reads[origin.read].columns.insert(origin.position);
+    /// A column needs a privilege only if the result depends on it. The others are never read.
+    pub(super) fn keep(&mut self, needed: &BTreeSet<Col>) {
+        for read in &mut self.reads {
+            read.columns.retain(|(column, _)| needed.contains(column));
+        }
     }
 
     pub(super) fn add_view(&mut self, name: &str) {

@@ -81,7 +81,7 @@ impl Binder<'_> {
         }
     }
 
-    /// Sorts rows, and takes some of them. The literal NULL stands for an absent count.
+    /// Sorts rows, and takes some of them.
     pub(super) fn first_rows(
         &mut self,
         rel: Rel,
@@ -89,12 +89,8 @@ impl Binder<'_> {
         offset: Option<&ast::Expr>,
         limit: Option<&ast::Expr>,
     ) -> Result<Rel> {
-        let is_given = |count: &&ast::Expr| match count {
-            ast::Expr::Value(literal) => literal.value != ast::Value::Null,
-            _ => true,
-        };
-        let offset = offset.filter(is_given).map(|of| self.count("OFFSET", of)).transpose()?;
-        let limit = limit.filter(is_given).map(|of| self.count("LIMIT", of)).transpose()?;
+        let offset = offset.map(|of| self.count("OFFSET", of)).transpose()?;
+        let limit = limit.map(|of| self.count("LIMIT", of)).transpose()?;
         if keys.is_empty() && offset.is_none() && limit.is_none() {
             return Ok(rel);
         }

@@ -2,7 +2,6 @@
 //! alias wins over a column, and a column over a table. Two meanings are an error only when the
 //! name is used.
 
-use super::privileges::Origin;
 use super::window::Windows;
 use super::{Binder, Operand, is_same};
 use crate::googlesql::conversions::construct;
@@ -35,7 +34,6 @@ pub(super) struct Named {
     /// Whether an earlier column has the same name and value, so that only `*` reaches it.
     pub is_repeat: bool,
     pub proto: Option<String>,
-    pub origin: Option<Origin>,
 }
 
 impl Named {
@@ -51,7 +49,6 @@ impl Named {
             is_row: false,
             is_repeat: false,
             proto: None,
-            origin: None,
         }
     }
 
@@ -208,29 +205,13 @@ pub(super) fn meaning<'n>(
 }
 
 impl Binder<'_> {
-    /// Resolves the start of a path, and records that the statement reads it. Also returns the
-    /// number of names that this takes.
-    pub(super) fn find(&mut self, path: &[Ident]) -> Result<Option<(Operand, usize)>> {
+    /// Resolves the start of a path. Also returns the number of names that this takes.
+    pub(super) fn find(&self, path: &[Ident]) -> Result<Option<(Operand, usize)>> {
         let found = self.levels.iter().rev().find_map(|level| level.find(path, self).transpose());
         Ok(found.transpose()?.map(|meaning| match meaning {
-            Meaning::Value(named, count) => {
-                self.note_use(&named);
-                (named.value, count)
-            }
-            Meaning::Row(columns) => (self.row_of(columns).into(), 1),
+            Meaning::Value(named, count) => (named.value, count),
+            Meaning::Row(columns) => (row_of(columns).into(), 1),
         }))
-    }
-
-    /// The name of a table stands for a STRUCT of its columns.
-    fn row_of(&mut self, mut columns: Vec<Named>) -> Expr {
-        columns.retain(|of| !of.is_hidden);
-        columns.iter().for_each(|column| self.note_use(column));
-        let field = |of: &Named| Field {
-            name: if of.is_named { of.name.clone() } else { String::new() },
-            of: of.value.expr.of.clone(),
-        };
-        let of = Type::Struct(columns.iter().map(field).collect());
-        construct(columns.into_iter().map(|column| column.value.expr).collect(), of)
     }
 
     /// Whether a path begins with a schema and one of its tables. `public` is the default schema.
@@ -246,12 +227,6 @@ impl Binder<'_> {
         is_system_schema(&schema.value)
             || catalog.try_table(&name).is_ok()
             || catalog.objects.view(&name).is_some()
-    }
-
-    pub(super) fn note_use(&mut self, named: &Named) {
-        if let Some(origin) = named.origin {
-            self.privileges.add_column(origin);
-        }
     }
 
     pub(super) fn unknown_column(&self, path: &[Ident]) -> Error {
@@ -327,4 +302,15 @@ impl Binder<'_> {
     pub(super) fn next_column(&self) -> Col {
         Col(self.names.len() as u32)
     }
+}
+
+/// The name of a table stands for a STRUCT of its columns.
+fn row_of(mut columns: Vec<Named>) -> Expr {
+    columns.retain(|of| !of.is_hidden);
+    let field = |of: &Named| Field {
+        name: if of.is_named { of.name.clone() } else { String::new() },
+        of: of.value.expr.of.clone(),
+    };
+    let of = Type::Struct(columns.iter().map(field).collect());
+    construct(columns.into_iter().map(|column| column.value.expr).collect(), of)
 }
