@@ -4,7 +4,7 @@ use super::signature::Pattern::{Any, Array, Bool, Bytes, Int64, String, Uuid};
 use super::signature::{self, Signature, signature};
 use super::syntax::cast;
 use crate::bind::{Binder, Form, Operand};
-use engine::tree::Expr;
+use engine::tree::{Expr, ExprKind};
 use scalar::functions::legacy::arrow::CAST_TO_TYPE;
 use scalar::functions::strings::*;
 use scalar::{Function, Type};
@@ -141,7 +141,10 @@ pub(super) fn special(
 ) -> Result<Option<Operand>> {
     let has_form = matches!(name, "NORMALIZE" | "NORMALIZE_AND_CASEFOLD");
     let ast::FunctionArguments::List(list) = &call.args else { return Ok(None) };
-    if !has_form && name != "CONCAT" && LENIENT.iter().all(|(own, _)| *own != name) {
+    if !has_form
+        && !matches!(name, "CONCAT" | "FORMAT")
+        && LENIENT.iter().all(|(own, _)| *own != name)
+    {
         return Ok(None);
     }
     let mut operands = Vec::with_capacity(list.args.len());
@@ -207,7 +210,14 @@ fn apply(binder: &Binder<'_>, name: &str, operands: Vec<Operand>) -> Result<Oper
         if is_lenient { as_text(name, operand) } else { Ok(operand) }
     };
     let operands = operands.into_iter().enumerate().map(converted).collect::<Result<_>>()?;
-    Ok(signature::call(name, operands, binder.zone())?.into())
+    let mut call = signature::call(name, operands, binder.zone())?;
+    if let ExprKind::Call(function, arguments) = &mut call.kind
+        && **function == FORMAT
+        && !matches!(arguments[0].kind, ExprKind::Literal(_))
+    {
+        *function = &FORMAT_COMPUTED;
+    }
+    Ok(call.into())
 }
 
 /// Converts an operand of a [lenient](LENIENT) function, if the function does so for its type.

@@ -4,8 +4,8 @@ use super::{bind_all, casts};
 use crate::bind::{Binder, Form, Operand};
 use crate::googlesql::conversions::{combined_type, construct, convert, convert_all, cost};
 use crate::googlesql::{arrays, json};
-use engine::tree::{Expr, ExprKind};
-use scalar::functions::operators::{FIELD, FLATTEN, REPLACE_FIELDS};
+use engine::tree::Expr;
+use scalar::functions::operators::{FIELD, REPLACE_FIELDS};
 use scalar::{Datum, Field, Type, Zone};
 use sqlparser::ast::{self, AccessExpr, StructField, Subscript};
 use tables::internal::Result;
@@ -75,10 +75,6 @@ pub(crate) fn access(
 ) -> Result<Operand> {
     chain.iter().try_fold(of, |of, step| match step {
         AccessExpr::Dot(ast::Expr::Identifier(name)) => member(of, name),
-        // GoogleSQL would apply the position to each element.
-        AccessExpr::Subscript(_) if matches!(of.expr.kind, ExprKind::Call(own, _) if *own == FLATTEN) => {
-            Err(Error::unsupported(format!("`{step}` is not supported after a field of an array")))
-        }
         AccessExpr::Subscript(Subscript::Index { index })
             if of.expr.of == Type::Json || matches!(of.form, Form::Null) =>
         {
@@ -89,18 +85,10 @@ pub(crate) fn access(
     })
 }
 
-/// Returns the field of a STRUCT, or the member of a JSON document, that `name` selects. For an
-/// array of STRUCTs, returns the fields of all elements in one array.
+/// Returns the field of a STRUCT, or the member of a JSON document, that `name` selects.
 pub(crate) fn member(of: Operand, name: &ast::Ident) -> Result<Operand> {
     let fields = match (&of.expr.of, &of.form) {
         (Type::Struct(fields), _) => fields,
-        (Type::Array(element), _) if let Type::Struct(fields) = &**element => {
-            let index = position(fields, &name.value)?;
-            let own = &fields[index].of;
-            let result = own.element().unwrap_or(own).clone().array();
-            let index = Expr::literal(index as i64, Type::Int64);
-            return Ok(Expr::call(&FLATTEN, vec![of.expr, index], result).into());
-        }
         (Type::Json, _) | (_, Form::Null) => return json::member(of, &name.value),
         (Type::Bytes, _) => {
             let message = "fields of protocol buffer messages and of BYTES cannot be read in SQL";

@@ -96,7 +96,7 @@ pub fn cast(value: &Datum, to: &Type, zone: Option<&Zone>) -> Result<Datum> {
         (D::Uuid(bytes), T::Bytes) => bytes[..].into(),
         (D::Bytes(bytes), T::Uuid) => {
             let bytes = bytes[..].try_into();
-            D::Uuid(bytes.map_err(|_| Error::type_error("a UUID has 16 bytes"))?)
+            D::Uuid(bytes.map_err(|_| Error::new(Code::InvalidValue, "a UUID has 16 bytes"))?)
         }
         (D::Array(elements), T::Array(to)) => {
             D::Array(elements.iter().map(|of| cast(of, to, zone)).collect::<Result<_>>()?)

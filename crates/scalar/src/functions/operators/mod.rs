@@ -10,7 +10,7 @@ pub use like::*;
 
 use super::{check_size, out_of_range, unchecked};
 use crate::order::{self, Comparison};
-use crate::{Datum, Function, Type, Volatility};
+use crate::{Datum, Function, Volatility};
 use std::cmp::Ordering;
 use tables::internal::Result;
 
@@ -25,25 +25,6 @@ pub static STRUCT: Function =
 /// The field of a STRUCT. The second argument is its position, from 0.
 pub static FIELD: Function = Function::new("FIELD", |_, of| {
     of[0].parts()?.get(of[1].int()? as usize).cloned().ok_or_else(unchecked)
-})
-.infallible();
-
-/// `array.field`: the field of each STRUCT in an array. A field that is an array gives its elements.
-/// The second argument is the position of the field.
-pub static FLATTEN: Function = Function::new("FLATTEN", |call, of| {
-    let index = of[1].int()? as usize;
-    let Some(Type::Struct(fields)) = call.arguments[0].element() else { return Err(unchecked()) };
-    let has_arrays = fields[index].of.element().is_some();
-    let mut all = Vec::new();
-    for element in of[0].parts()? {
-        let field = if element.is_null() { element } else { &element.parts()?[index] };
-        match field {
-            Datum::Array(elements) => all.extend_from_slice(elements),
-            _ if has_arrays => {}
-            _ => all.push(field.clone()),
-        }
-    }
-    Ok(all.into())
 })
 .infallible();
 

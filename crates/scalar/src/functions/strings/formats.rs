@@ -19,6 +19,16 @@ pub static FORMAT: Function = Function::new("FORMAT", |_, of| match of {
 })
 .taking_null();
 
+/// As [`FORMAT`], for a format that is no literal. A wrong number of values is then no fault of the
+/// statement.
+pub static FORMAT_COMPUTED: Function = Function::new("FORMAT", |call, of| {
+    (FORMAT.body)(call, of).map_err(|error| match error.code() {
+        Code::InvalidArgument => error.with_code(Code::OutOfRange),
+        _ => error,
+    })
+})
+.taking_null();
+
 /// Substitutes the arguments for the specifiers in a format string. Returns `None` if an argument
 /// is NULL, which makes the result NULL.
 fn formatted(format: &str, mut of: Iter<'_, Datum>) -> Result<Option<String>> {
