@@ -116,7 +116,8 @@ impl ShellError {
 impl Shell {
     /// Creates a shell with a new session.
     pub fn new(database: Arc<Database>, clocks: ClockView, format: impl Into<RowFormat>) -> Shell {
-        let session = database.session();
+        let mut session = database.session();
+        session.show_nanos();
         Shell {
             database,
             session,

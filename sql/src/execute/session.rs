@@ -98,6 +98,8 @@ pub struct Session {
     timeout: Option<Duration>,
     /// How statements are planned. Only the checker changes this.
     pub(crate) settings: Settings,
+    /// See [`show_nanos`](Self::show_nanos).
+    is_exact: bool,
 }
 
 /// A callback that receives progress updates from a `MOVE`.
@@ -118,6 +120,7 @@ impl Session {
             batch: None,
             timeout: None,
             settings: Settings::default(),
+            is_exact: false,
         }
     }
 
@@ -132,6 +135,7 @@ impl Session {
             token,
             role,
             timeout: self.timeout,
+            is_exact: self.is_exact,
             ..Session::new(self.database.clone())
         }
     }
@@ -139,6 +143,12 @@ impl Session {
     /// Sets the progress callback for `MOVE` statements in this session. Pass `None` to remove it.
     pub fn watch_moves(&mut self, watcher: Option<MoveWatcher>) {
         self.watcher = watcher;
+    }
+
+    /// Makes queries return a TIMESTAMP with nanoseconds as its text, instead of dropping them.
+    #[doc(hidden)]
+    pub fn show_nanos(&mut self) {
+        self.is_exact = true;
     }
 
     /// Runs a statement of any kind.
@@ -152,6 +162,8 @@ impl Session {
             let is_varied = self.settings != Settings::default();
             let varied = is_varied.then(|| Box::new(parsed.with_settings(self.settings)));
             let parsed = varied.as_deref().unwrap_or(parsed);
+            let exact = self.is_exact.then(|| Box::new(parsed.exact()));
+            let parsed = exact.as_deref().unwrap_or(parsed);
             self.dispatch(parsed, params).await.map_err(|error| locate(error, parsed))
         })
     }

@@ -144,7 +144,7 @@ impl Binder<'_> {
             Form::Null | Form::EmptyArray => true,
             _ => !value.expr.uses(|_| true) && !value.expr.is_volatile(),
         };
-        let flexible = is_flexible.then(|| value.clone());
+        let constant = is_flexible.then(|| value.clone());
         let of = value.expr.of.clone();
         let column =
             value.expr.as_column().filter(|column| *column >= first).unwrap_or_else(|| {
@@ -152,6 +152,8 @@ impl Binder<'_> {
                 computed.push((column, value.expr));
                 column
             });
+        let flexible =
+            constant.or_else(|| syntax::by_fields(value.form, Expr::column(column, of.clone())));
         Output { table, name, is_named, is_alias, column, of, proto, flexible }
     }
 

@@ -132,6 +132,9 @@ fn safe(binder: &mut Binder<'_>, name: &str, call: &ast::Function) -> Result<Ope
     let mut marked = Vec::new();
     if let FunctionArguments::List(list) = &mut call.args {
         for value in list.args.iter_mut().filter_map(computed) {
+            if matches!(value, ast::Expr::Lambda(_)) {
+                return Err(Error::unsupported("SAFE. does not accept a function with a lambda"));
+            }
             let mut operand = binder.expr(value)?;
             if operand.expr.any(&|part| matches!(part.kind, ExprKind::Call(..))) {
                 let of = operand.expr.of.clone();

@@ -4,7 +4,7 @@ use super::{bind_all, casts};
 use crate::bind::{Binder, Form, Operand};
 use crate::googlesql::conversions::{combined_type, construct, convert, convert_all, cost};
 use crate::googlesql::{arrays, json};
-use engine::tree::Expr;
+use engine::tree::{Expr, ExprKind};
 use scalar::functions::operators::{FIELD, REPLACE_FIELDS};
 use scalar::{Datum, Field, Type, Zone};
 use sqlparser::ast::{self, AccessExpr, StructField, Subscript};
@@ -113,6 +113,21 @@ pub(crate) fn member(of: Operand, name: &ast::Ident) -> Result<Operand> {
 /// The field of a STRUCT at a position. It has the type `of`.
 pub(crate) fn field(row: &Expr, index: usize, of: &Type) -> Expr {
     Expr::call(&FIELD, vec![row.clone(), Expr::literal(index as i64, Type::Int64)], of.clone())
+}
+
+/// Describes `row`, which has the value of a STRUCT that was written in this form. Its literals can
+/// then still take other types.
+pub(crate) fn by_fields(form: Form, row: Expr) -> Option<Operand> {
+    let (Form::Parts(parts), Type::Struct(_)) = (form, &row.of) else { return None };
+    let part = |(index, part): (usize, Operand)| {
+        if matches!(part.expr.kind, ExprKind::Literal(_)) {
+            return part;
+        }
+        let value = field(&row, index, &part.expr.of);
+        by_fields(part.form, value.clone()).unwrap_or_else(|| value.into())
+    };
+    let form = Form::Parts(parts.into_iter().enumerate().map(part).collect());
+    Some(Operand { expr: row, form })
 }
 
 /// Binds `REPLACE_FIELDS(whole, value AS a.b, …)`.

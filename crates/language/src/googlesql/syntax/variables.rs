@@ -7,6 +7,7 @@ use crate::googlesql::conversions::convert;
 use crate::googlesql::signature::misuse;
 use crate::parse::variables::variable;
 use engine::tree::{Col, Expr, ExprKind, Rel, SortKey, SubqueryKind};
+use scalar::functions::operators::VARIABLE;
 use scalar::{Datum, Type};
 use sqlparser::ast::{self, Ident};
 use tables::internal::Result;
@@ -65,8 +66,15 @@ fn with(
         (ExprKind::Literal(Datum::Null | Datum::Int64(_) | Datum::String(_)), form)
         | (ExprKind::Parameter(_), form)
         | (ExprKind::Literal(_), form @ Form::EmptyArray) => rest(binder, &expr, form),
-        _ => with_column(binder, expr, |binder, value| rest(binder, value, Form::Fixed)),
+        _ => with_column(binder, bounded(expr), |binder, value| rest(binder, value, Form::Fixed)),
     }
+}
+
+/// A STRUCT can hold a variable many times. Without a limit, each variable could multiply the size.
+fn bounded(value: Expr) -> Expr {
+    let of = value.of.clone();
+    let can_nest = matches!(of.element().unwrap_or(&of), Type::Struct(_));
+    if can_nest { Expr::call(&VARIABLE, vec![value], of) } else { value }
 }
 
 /// Binds a call with a lambda. Its result is NULL if the array is.

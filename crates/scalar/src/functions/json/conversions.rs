@@ -110,9 +110,11 @@ fn exactly(part: Part<'_>, to: &Type) -> Result<Datum> {
     }
 }
 
-/// Whether a float has the same digits as a JSON number.
+/// Whether a float has the same value as a JSON number.
 fn expresses(float: &Datum, number: Part<'_>) -> Result<bool> {
-    let own = json_of(float, &Type::Float64, false)?;
+    // A document holds each fraction as a FLOAT64.
+    let float = casts::cast(float, &Type::Float64, None)?;
+    let own = json_of(&float, &Type::Float64, false)?;
     Ok(Json::parse(number.0, Numbers::Exact).is_ok_and(|number| contains(&number, &own)))
 }
 

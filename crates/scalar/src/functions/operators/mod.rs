@@ -39,6 +39,15 @@ pub static REPLACE_FIELDS: Function = Function::new("REPLACE_FIELDS", |_, of| {
 })
 .taking_null();
 
+/// The value of a variable of `WITH(…)`, unless it is too large.
+pub static VARIABLE: Function = Function::new("WITH", |_, of| {
+    const BYTES_MAX: usize = 32 << 20;
+    if of[0].size() > BYTES_MAX {
+        return Err(out_of_range(format!("a variable needs more than {BYTES_MAX} bytes")));
+    }
+    Ok(of[0].clone())
+});
+
 /// `a || b`, for STRING and BYTES.
 pub static CONCATENATE: Function = Function::new("||", |_, of| {
     check_size("CONCAT or ||", of[0].bytes()?.len() + of[1].bytes()?.len())?;
