@@ -498,10 +498,10 @@ pub static FUNCTIONS: &[Function] = &[
         .example("ARRAY_REVERSE([4, 5, 6])", "[6,5,4]"),
     array("ARRAY_SLICE", "array, first, last", "the elements from one offset to another")
         .example("ARRAY_SLICE([4, 5, 6, 7], 1, 2)", "[5,6]"),
-    array("ARRAY_TRANSFORM", "array, lambda", "the value of the lambda for each element")
-        .example("ARRAY_TRANSFORM([4, 5, 6], (e, i) -> e * i)", "[0,5,12]"),
     array("ARRAY_TO_STRING", "array, separator[, null_text]", "the joined texts of an array")
         .example("ARRAY_TO_STRING(['a', NULL, 'c'], '-', '?')", "a-?-c"),
+    array("ARRAY_TRANSFORM", "array, lambda", "the value of the lambda for each element")
+        .example("ARRAY_TRANSFORM([4, 5, 6], (e, i) -> e * i)", "[0,5,12]"),
     array("COSINE_DISTANCE", "vector, vector", "1 minus the cosine of the angle between them")
         .example("COSINE_DISTANCE([1.0, 0.0], [0.0, 2.0])", "1"),
     array("DOT_PRODUCT", "vector, vector", "the dot product")

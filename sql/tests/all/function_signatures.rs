@@ -102,6 +102,7 @@ fn call(function: &Function, list: &str, result: &str) -> String {
         "OFFSET" | "ORDINAL" | "SAFE_OFFSET" | "SAFE_ORDINAL" => {
             format!("{}[{call}]", column(&format!("ARRAY<{result}>")))
         }
+        "REPLACE_FIELDS" => format!("{call}.field"),
         "ERROR" => format!("IF(c_bool, {}, {call})", column(result)),
         _ if function.group == "windows" => format!("{call} OVER (ORDER BY id)"),
         _ => call,
@@ -113,6 +114,8 @@ pub fn calls(function: &Function) -> Vec<(String, String)> {
     let mut calls = Vec::new();
     for signature in function.signatures().into_iter().flat_map(instances) {
         let (arguments, result) = signature[1..].split_once(") -> ").expect(&signature);
+        // A query cannot return a STRUCT, so the call returns its field.
+        let result = if result == "STRUCT" { "INT64" } else { result };
         for list in lists(arguments) {
             calls.push((call(function, &list, result), result.to_owned()));
         }

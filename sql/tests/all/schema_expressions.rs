@@ -40,6 +40,10 @@ async fn rows(session: &mut Session, sql: &str) -> Vec<Row> {
 /// Runs a call in a query. Returns `None` if the function has no result for the values in `t`.
 async fn queried(session: &mut Session, text: &str) -> Option<Call> {
     let result = session.execute(&format!("SELECT {text} FROM t ORDER BY id")).await.ok()?;
+    // No column holds an interval.
+    if result.proto(0) == Some("INTERVAL") {
+        return Box::pin(queried(session, &format!("CAST({text} AS STRING)"))).await;
+    }
     let data_type = result.columns[0].data_type.to_string();
     let values = result.collect().await.ok()?.concat();
     Some(Call { text: text.to_owned(), data_type, values })
