@@ -129,18 +129,6 @@ pub fn no_system_tables(schema: &str, name: &str) -> Result<&'static [Column]> {
     Err(Error::new(Code::UnknownTable, format!("table `{name}` does not exist")).with_table(&name))
 }
 
-/// Whether a part of a statement has `FOR UPDATE`.
-pub fn is_for_update(part: &impl ast::Visit) -> bool {
-    struct Finder;
-    impl ast::Visitor for Finder {
-        type Break = ();
-        fn pre_visit_query(&mut self, query: &ast::Query) -> std::ops::ControlFlow<()> {
-            query.locks.iter().try_for_each(|_| std::ops::ControlFlow::Break(()))
-        }
-    }
-    part.visit(&mut Finder).is_break()
-}
-
 /// Binds one statement.
 pub(crate) struct Binder<'b> {
     environment: Environment<'b>,

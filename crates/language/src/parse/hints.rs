@@ -64,11 +64,6 @@ pub struct StatementHints {
 }
 
 impl StatementHints {
-    /// Whether a hint concerns a join.
-    pub fn has_joins(&self) -> bool {
-        !self.joins.is_empty() || self.all_joins != JoinHints::default()
-    }
-
     /// The hints of the join whose right side begins at `start`.
     pub(crate) fn of_join(&self, start: impl FnOnce() -> Option<Position>) -> JoinHints {
         let start = if self.joins.is_empty() { None } else { start() };
