@@ -5,6 +5,7 @@ use super::evaluate::has_failed;
 use super::members::equality_key;
 use super::memory::Reservation;
 use super::parts::Held;
+use super::store::Store;
 use super::{Batches, Outer, Run, Start};
 use crate::plan::node::{Code, Hashed, Node};
 use crate::tree::JoinKind;
@@ -22,7 +23,7 @@ pub(super) const ENTRY_BYTES: usize = 64;
 
 /// Rows, with a chain through those that have each key.
 pub(super) struct Table {
-    rows: Batch,
+    rows: Store,
     /// The positions of the first and the last row with each key.
     chains: IndexMap<Box<[u8]>, (usize, usize), FixedState>,
     /// For each row, the position of the next one with its key.
@@ -99,7 +100,7 @@ impl Run {
         memory: &mut Reservation<'_>,
     ) -> Result<Table> {
         let mut table = Table {
-            rows: Batch::new(hashed.input.columns.len()),
+            rows: Store::new(hashed.input.columns.len()),
             chains: IndexMap::with_hasher(FixedState::with_seed(self.hash_seed())),
             next: Vec::new(),
             failed: Vec::new(),

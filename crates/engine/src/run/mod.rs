@@ -31,6 +31,7 @@ mod sort;
 pub(crate) mod spans;
 pub(crate) mod stack;
 mod state;
+mod store;
 mod window;
 
 use crate::host::{Host, NoTables};

@@ -11,6 +11,7 @@ mod partition;
 mod slider;
 
 use super::batch::{Batch, size};
+use super::store::Store;
 use super::{Batches, Outer, PAGE_BYTES, Run, Start};
 use crate::plan::node::Node;
 use crate::tree::Window;
@@ -32,7 +33,7 @@ impl Run {
         Box::pin(try_stream! {
             let keys = input.slots(window.partition.iter().copied())?;
             let mut memory = self.reservation();
-            let mut held = Batch::new(input.columns.len());
+            let mut held = Store::new(input.columns.len());
             let mut out = Batch::new(input.columns.len() + window.calls.len());
             let mut out_bytes = 0;
             let mut is_done = false;

@@ -1,7 +1,7 @@
 //! The sorted rows of one partition, and the frame of each.
 
 use crate::plan::node::Node;
-use crate::run::batch::Batch;
+use crate::run::store::Store;
 use crate::tree::{Col, Distance, Frame, FrameBound, SortKey};
 use scalar::Datum;
 use scalar::order::compare;
@@ -14,7 +14,7 @@ use tables::{Error, ErrorKind};
 pub(super) const ROW_BYTES: usize = 32;
 
 pub(super) struct Partition<'p> {
-    rows: Batch,
+    rows: Store,
     input: &'p Node,
     order: &'p [SortKey],
     /// The first row of each group of peers, and then the number of rows.
@@ -29,7 +29,7 @@ pub(super) fn agree(one: &[Datum], other: &[Datum], slots: &[usize]) -> bool {
 }
 
 impl<'p> Partition<'p> {
-    pub fn new(rows: Batch, input: &'p Node, order: &'p [SortKey]) -> Result<Partition<'p>> {
+    pub fn new(rows: Store, input: &'p Node, order: &'p [SortKey]) -> Result<Partition<'p>> {
         let keys = input.slots(order.iter().map(|key| key.column))?;
         let mut starts = vec![0];
         let mut groups = Vec::with_capacity(rows.len());
