@@ -4,7 +4,8 @@ use super::{Form, Operand};
 use engine::tree::{Expr, ExprKind, Rel};
 use scalar::Type;
 use scalar::functions::casts::READ;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use tables::internal::Result;
 use tables::{Error, ErrorKind, Field, Struct, Value};
 
@@ -114,15 +115,19 @@ impl Parameters {
 
 /// Returns each use of a parameter: its position in [`Params`], and the type that it has there.
 pub fn parameter_uses(rel: &Rel) -> Vec<(usize, Type)> {
-    fn visit(expr: &Expr, found: &mut Vec<(usize, Type)>) {
+    /// The uses of a `WITH` query may share one subquery. `seen` has the addresses of all so far.
+    fn visit(expr: &Expr, seen: &mut BTreeSet<usize>, found: &mut Vec<(usize, Type)>) {
         match &expr.kind {
             ExprKind::Parameter(index) => found.push((*index, expr.of.clone())),
-            ExprKind::Subquery(subquery) => found.extend(parameter_uses(&subquery.rel)),
-            _ => expr.operands().iter().for_each(|operand| visit(operand, found)),
+            ExprKind::Subquery(subquery) if seen.insert(Arc::as_ptr(subquery).addr()) => {
+                subquery.rel.each_expr(&mut |expr| visit(expr, seen, found));
+            }
+            _ => expr.operands().iter().for_each(|operand| visit(operand, seen, found)),
         }
     }
+    let mut seen = BTreeSet::new();
     let mut found = Vec::new();
-    rel.each_expr(&mut |expr| visit(expr, &mut found));
+    rel.each_expr(&mut |expr| visit(expr, &mut seen, &mut found));
     found
 }
 
