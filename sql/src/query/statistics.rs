@@ -10,7 +10,7 @@
 use super::host::Transactional;
 use super::program::Occasion;
 use super::stack;
-use engine::tree::Tree;
+use engine::tree::{Rel, Tree};
 use engine::{Plan, Sample, Settings, Statistics};
 use parking_lot::Mutex;
 use proto::Key;
@@ -34,6 +34,8 @@ const AGE_US_MIN: f64 = 1e6;
 const AGE_US_MAX: f64 = 60e6;
 /// A plan is made again when a table has grown or shrunk by this factor.
 const CHANGE_FACTOR: f64 = 4.0;
+/// A tree with at most this many columns needs little stack.
+const SHALLOW_COLUMNS: usize = 256;
 
 /// The samples of a universe's tables.
 #[derive(Default)]
@@ -197,6 +199,15 @@ impl Plans {
             // Statistics give the planner more to compare. That must not refuse a statement.
             Err(error) if error.kind() == ErrorKind::Limit => Ok(plain.clone()),
             plan => plan.map(Arc::new),
+        }
+    }
+}
+
+/// Dropping a tree recurses as planning it does. Only a tree with many columns can be deep.
+impl Drop for Plans {
+    fn drop(&mut self) {
+        if self.tree.names.len() > SHALLOW_COLUMNS {
+            stack::parsing(|| self.tree.rel = Rel::unit());
         }
     }
 }

@@ -167,6 +167,7 @@ const FAMILY: &str = "
     INSERT INTO prizes VALUES (1, 2001), (3, 2003), (3, 2004);";
 
 /// The expected request counts assume that the simulated groups return seven rows per page.
+/// Keys are distributed by hash, so each page takes a request to each of the four groups.
 #[tokio::test]
 async fn a_scan_skips_interleaved_rows() {
     let (groups, database) = database().await;
@@ -177,9 +178,9 @@ async fn a_scan_skips_interleaved_rows() {
         run_script(&mut s, &format!("INSERT INTO albums VALUES {}", albums.join(", "))).await;
     }
     for (query, answer, scans_max) in [
-        ("SELECT name FROM singers ORDER BY id", "ann\nbob\neve", 10),
-        ("SELECT year FROM prizes ORDER BY year", "2001\n2003\n2004", 14),
-        ("SELECT COUNT(*) FROM albums", "300", 60),
+        ("SELECT name FROM singers ORDER BY id", "ann\nbob\neve", 24),
+        ("SELECT year FROM prizes ORDER BY year", "2001\n2003\n2004", 40),
+        ("SELECT COUNT(*) FROM albums", "300", 220),
     ] {
         groups.request_counts();
         assert_eq!(result_text(&mut s, query).await, answer);

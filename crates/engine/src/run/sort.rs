@@ -9,12 +9,15 @@ use futures::TryStreamExt;
 use scalar::Datum;
 use scalar::order::write_key;
 
+/// Most values need no more bytes in a key.
+const KEY_PART_BYTES: usize = 12;
+
 /// Values with the key by which they sort.
 pub(super) type Keyed = (Vec<u8>, Vec<Datum>);
 
 /// Returns bytes that sort as the row does.
 pub(super) fn sort_key(row: &[Datum], keys: &[(usize, SortKey)]) -> Vec<u8> {
-    let mut bytes = Vec::new();
+    let mut bytes = Vec::with_capacity(keys.len() * KEY_PART_BYTES);
     for (slot, key) in keys {
         let start = bytes.len();
         write_key(&mut bytes, &row[*slot]);
