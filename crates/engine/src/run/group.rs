@@ -6,7 +6,6 @@ use super::hash::ENTRY_BYTES;
 use super::members::KeySet;
 use super::memory::Reservation;
 use super::parts::Share;
-use super::scan::Source;
 use super::state::State;
 use super::{Batches, Outer, Run, Start};
 use crate::plan::node::{Accumulation, Code, Grouping, Node, Operator};
@@ -19,7 +18,7 @@ use scalar::order::write_key;
 use tables::internal::Result;
 
 /// A part of a scan hands its groups over when they have this many bytes.
-const PARTIAL_BYTES_MAX: usize = 4 << 20;
+const PARTIAL_BYTES_MAX: usize = 1 << 20;
 
 /// Groups, in the order of their first rows.
 struct Groups {
@@ -36,6 +35,13 @@ struct Groups {
     bytes: usize,
 }
 
+/// What a grouping reads.
+enum Input<'r> {
+    Rows(Batches<'r>),
+    /// The groups of each part of a scan (Q8).
+    Parts(BoxStream<'r, Result<Groups>>),
+}
+
 impl Run {
     pub(super) fn group<'r>(
         &'r self,
@@ -47,28 +53,27 @@ impl Run {
         let demand =
             start.demand.filter(|_| !of.presorted.is_empty()).map(|rows| rows.saturating_add(1));
         let start = Start { demand, ..start };
-        if let Some(source) = self.divisible(&of.input, outer, &start)
-            && of.presorted.is_empty()
-            && of.calls.iter().all(Accumulation::merges_exactly)
-        {
-            return self.group_in_parts(node, of, source);
-        }
-        let mut batches = self.open(&of.input, outer, start);
+        let mut input = match self.divisible(&of.input, outer, &start) {
+            Some(source) if of.calls.iter().all(Accumulation::merges_exactly) => {
+                Input::Parts(self.in_parts(node, source, Run::partial_groups))
+            }
+            _ => Input::Rows(self.open(&of.input, outer, start)),
+        };
         Box::pin(try_stream! {
             let mut groups = Groups::new(self, of);
             let mut memory = self.reservation();
             let mut is_done = false;
             while !is_done {
                 let before = groups.bytes;
-                match batches.try_next().await? {
-                    Some(batch) => self.feed(&mut groups, of, &batch, outer, &mut memory).await?,
-                    None => (groups.complete, is_done) = (groups.index.len(), true),
+                is_done = !self.take_in(&mut groups, of, &mut input, outer, &mut memory).await?;
+                if is_done {
+                    groups.complete = groups.index.len();
                 }
                 if groups.complete > 0 {
                     for await batch in self.finish(&mut groups, of) {
                         yield batch?;
                     }
-                    // The groups that stay have begun in this batch.
+                    // The groups that stay have begun in this round.
                     groups.bytes -= before;
                     memory.set(groups.bytes)?;
                 }
@@ -76,27 +81,28 @@ impl Run {
         })
     }
 
-    /// Merges the groups of the parts of a scan (Q8).
-    fn group_in_parts<'r>(
-        &'r self,
-        node: &'r Node,
-        of: &'r Grouping,
-        source: Source<'r>,
-    ) -> Batches<'r> {
-        Box::pin(try_stream! {
-            let mut groups = Groups::new(self, of);
-            let mut memory = self.reservation();
-            let mut parts = self.in_parts(node, source, Run::partial_groups);
-            while let Some(later) = parts.try_next().await? {
+    /// Adds the next rows, or the next groups of a part. Returns false after the last.
+    async fn take_in(
+        &self,
+        groups: &mut Groups,
+        of: &Grouping,
+        input: &mut Input<'_>,
+        outer: &Outer,
+        memory: &mut Reservation<'_>,
+    ) -> Result<bool> {
+        match input {
+            Input::Rows(batches) => {
+                let Some(batch) = batches.try_next().await? else { return Ok(false) };
+                self.feed(groups, of, &batch, outer, memory).await?;
+            }
+            Input::Parts(parts) => {
+                let Some(later) = parts.try_next().await? else { return Ok(false) };
                 self.pause(later.index.len()).await;
                 groups.merge(of, later)?;
                 memory.set(groups.bytes)?;
             }
-            groups.complete = groups.index.len();
-            for await batch in self.finish(&mut groups, of) {
-                yield batch?;
-            }
-        })
+        }
+        Ok(true)
     }
 
     fn partial_groups<'r>(
@@ -239,11 +245,19 @@ impl Groups {
 
     /// Adds the groups of later rows.
     fn merge(&mut self, of: &Grouping, later: Groups) -> Result<()> {
+        // The groups from `last` on have the presorted keys of the last row. If those keys are
+        // new, all earlier groups are complete.
+        let last = later.complete;
+        let continues = self.presorted == later.presorted;
         let mut keys = later.keys.into_iter();
         let mut states = later.states.into_iter();
-        for key in later.index {
+        for (position, key) in later.index.into_iter().enumerate() {
             let keys = keys.by_ref().take(of.keys.len());
             let number = self.index.get_index_of(&key).unwrap_or(self.index.len());
+            if position == last && !continues {
+                self.complete = number;
+                self.presorted.clone_from(&later.presorted);
+            }
             if number == self.index.len() {
                 self.insert(of, key, keys);
             } else {

@@ -24,6 +24,8 @@ use tables::internal::Result;
 const PREFETCH_ROWS_MAX: usize = 32_768;
 /// Under a limit, the most rows that are read for each row that is demanded.
 const PREFETCH_PER_DEMAND: usize = 8;
+/// Reading a range of this many rows costs less than a request of its own.
+const SHORT_RANGE_ROWS: f64 = 64.0;
 
 type Outers = Vec<Vec<(Col, Datum)>>;
 
@@ -116,7 +118,8 @@ impl Run {
 }
 
 /// The scan that every run of a plan reads first, and to its end. Under a limit a run may stop
-/// early, so only a single key is certain to be needed.
+/// early, so only a single key is certain to be needed. A snapshot also reads ranges that its
+/// samples show to be short.
 fn leading_scan(node: &Node) -> Option<(&Node, &Scan)> {
     match &node.operator {
         Operator::Scan(scan) => Some((node, scan)),
@@ -126,7 +129,9 @@ fn leading_scan(node: &Node) -> Option<(&Node, &Scan)> {
         | Operator::Aggregate(Grouping { input, .. })
         | Operator::Window { input, .. }
         | Operator::Sort(Sort { input, .. }) => leading_scan(input),
-        Operator::Limit { input, .. } => leading_scan(input).filter(|(_, scan)| scan.is_point()),
+        Operator::Limit { input, .. } => leading_scan(input).filter(|(node, scan)| {
+            scan.is_point() || node.estimate.is_trusted && node.estimate.read <= SHORT_RANGE_ROWS
+        }),
         _ => None,
     }
 }
