@@ -160,6 +160,7 @@ impl Estimate {
         };
         let is_whole = (key.fixed, key.bounds) == (0, Some(0));
         Estimate {
+            startup: span,
             total: key.spans * span + rows + if has_lookups { rows * lookup } else { 0.0 },
             whole_scans: is_whole.into(),
             open_scans: (key.fixed == 0 && matches!(key.bounds, Some(0 | 1))).into(),

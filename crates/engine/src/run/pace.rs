@@ -117,5 +117,5 @@ impl Run {
 }
 
 fn work_of((key, _): &Keyed) -> usize {
-    1 + key.len() / ROW_BYTES
+    1 + key.bytes.len() / ROW_BYTES
 }

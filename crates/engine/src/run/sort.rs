@@ -13,10 +13,17 @@ use scalar::order::write_key;
 const KEY_PART_BYTES: usize = 12;
 
 /// Values with the key by which they sort.
-pub(super) type Keyed = (Vec<u8>, Vec<Datum>);
+pub(super) type Keyed = (SortBytes, Vec<Datum>);
 
-/// Returns bytes that sort as the row does.
-pub(super) fn sort_key(row: &[Datum], keys: &[(usize, SortKey)]) -> Vec<u8> {
+/// Bytes that sort as a row does.
+#[derive(Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct SortBytes {
+    /// The first bytes, padded with zeros. They decide most comparisons without a cache miss.
+    head: u128,
+    pub bytes: Vec<u8>,
+}
+
+pub(super) fn sort_key(row: &[Datum], keys: &[(usize, SortKey)]) -> SortBytes {
     let mut bytes = Vec::with_capacity(keys.len() * KEY_PART_BYTES);
     for (slot, key) in keys {
         let start = bytes.len();
@@ -26,7 +33,10 @@ pub(super) fn sort_key(row: &[Datum], keys: &[(usize, SortKey)]) -> Vec<u8> {
         }
         bytes[start] = u8::from(row[*slot].is_null() != key.has_nulls_first);
     }
-    bytes
+    let mut head = [0; 16];
+    let length = bytes.len().min(head.len());
+    head[..length].copy_from_slice(&bytes[..length]);
+    SortBytes { head: u128::from_be_bytes(head), bytes }
 }
 
 /// Sorts rows, and keeps the order of equal ones.
@@ -35,7 +45,7 @@ pub(super) fn sort(rows: &mut [Keyed]) {
 }
 
 pub(super) fn size_of_keyed((key, row): &Keyed) -> usize {
-    size_of::<Keyed>() + key.len() + size(row)
+    size_of::<Keyed>() + key.bytes.len() + size(row)
 }
 
 impl Run {
@@ -104,7 +114,8 @@ impl Sort {
     fn take_complete(&self, held: &mut Vec<Keyed>) -> Vec<Keyed> {
         let Some((_, last)) = held.last().filter(|_| self.presorted > 0) else { return Vec::new() };
         let prefix = sort_key(last, &self.keys[..self.presorted]);
-        let count = held.iter().take_while(|(key, _)| !key.starts_with(&prefix)).count();
+        let count =
+            held.iter().take_while(|(key, _)| !key.bytes.starts_with(&prefix.bytes)).count();
         held.drain(..count).collect()
     }
 }

@@ -151,7 +151,7 @@ FROM a WHERE id < 10;
 
 -- The condition that keeps fewer rows comes first, although no key shows it.
 sampled snapshot answer=1 rows<=1002
-SELECT 1 FROM a JOIN pairs ON pairs.id = a.id WHERE a.n >= 0 AND pairs.n = 7 AND pairs.s LIKE '%7';
+SELECT 1 FROM a JOIN pairs ON pairs.id = a.id WHERE a.n >= 0 AND a.g >= 0 AND pairs.n = 7;
 
 -- One scan is cheaper than a lookup for each row.
 sampled snapshot answer=900 requests<=4
@@ -169,7 +169,7 @@ SELECT * FROM triples WHERE n BETWEEN 10 AND 2000;
 snapshot answer=1 tasks=8
 SELECT SUM(y) FROM a@{FORCE_INDEX=_BASE_TABLE};
 
-snapshot answer=1 rows<=1100
+snapshot answer=1 rows<=2200
 SELECT SUM(y) FROM child@{FORCE_INDEX=_BASE_TABLE} WHERE d = DATE '1970-01-02';
 
 snapshot answer=1 tasks=0

@@ -62,9 +62,8 @@ impl Source {
 impl Generator<'_> {
     /// Returns a query, and whether it has `ORDER BY`.
     fn query(&mut self) -> (String, bool) {
-        if self.random.percent(10) {
-            let (table, source) = self.table();
-            return (format!("SELECT * FROM {table} WHERE {}", self.membership(&source)), false);
+        if self.random.percent(25) {
+            return (self.aimed(), false);
         }
         let (sources, rows) = self.rows(&[]);
         let source =
@@ -136,6 +135,30 @@ impl Generator<'_> {
             conditions.join(" AND "),
             self.written(most)
         )
+    }
+
+    /// A query for one of the rules that the other queries seldom put to the test.
+    fn aimed(&mut self) -> String {
+        let number = self.random.below(3);
+        let all = "SELECT * FROM";
+        match self.random.below(12) {
+            0 => format!("{all} child@{{FORCE_INDEX=_BASE_TABLE}} WHERE y >= {number}"),
+            1 => "SELECT MAX(g) FROM triples".to_owned(),
+            2 => {
+                format!("{all} a WHERE NOT EXISTS ({all} triples WHERE y = a.id AND x = {number})")
+            }
+            3 => format!(
+                "{all} a JOIN@{{JOIN_METHOD=HASH_JOIN}} pairs ON a.x = pairs.x AND a.y < pairs.y"
+            ),
+            4 => format!("{all} ({all} a ORDER BY id LIMIT 3) WHERE x >= {number}"),
+            5 => format!(
+                "{all} a JOIN@{{JOIN_METHOD=APPLY_JOIN}} triples AS t ON t.x IN (a.x, {number})"
+            ),
+            _ => {
+                let (table, source) = self.table();
+                format!("{all} {table} WHERE {}", self.membership(&source))
+            }
+        }
     }
 
     fn whole(&self, source: &Source) -> String {
