@@ -15,10 +15,10 @@ pub static VAR_POP: Aggregate = Aggregate::new("VAR_POP", |_| start(Moments::of_
 pub static VAR_SAMP: Aggregate = Aggregate::new("VAR_SAMP", |_| start(Moments::of_sample));
 /// `STDDEV_POP(x)`.
 pub static STDDEV_POP: Aggregate =
-    Aggregate::new("STDDEV_POP", |_| start(|of| of.of_population().map(f64::sqrt)));
+    Aggregate::new("STDDEV_POP", |_| deviation(Moments::of_population));
 /// `STDDEV_SAMP(x)` and `STDDEV(x)`.
 pub static STDDEV_SAMP: Aggregate =
-    Aggregate::new("STDDEV_SAMP", |_| start(|of| of.of_sample().map(f64::sqrt)));
+    Aggregate::new("STDDEV_SAMP", |_| deviation(Moments::of_sample));
 /// `COVAR_POP(x, y)`.
 pub static COVAR_POP: Aggregate = Aggregate::new("COVAR_POP", |_| start(Moments::of_population));
 /// `COVAR_SAMP(x, y)`.
@@ -100,14 +100,19 @@ impl Moments {
         (self.count > 1.0 && self.sum_yy != 0.0).then(|| self.sum_xy / self.sum_yy)
     }
 
+    /// The sum of the products of the deviations. An infinite value has no deviation.
+    fn products(&self) -> f64 {
+        if self.mean_x.is_finite() && self.mean_y.is_finite() { self.sum_xy } else { f64::NAN }
+    }
+
     /// The covariance of a population.
     fn of_population(&self) -> Option<f64> {
-        self.some(self.sum_xy / self.count)
+        self.some(self.products() / self.count)
     }
 
     /// The covariance of a sample.
     fn of_sample(&self) -> Option<f64> {
-        (self.count > 1.0).then(|| self.sum_xy / (self.count - 1.0))
+        (self.count > 1.0).then(|| self.products() / (self.count - 1.0))
     }
 
     /// Pearson's coefficient. It is NULL if an argument is constant, or only one of them has NaN.
@@ -166,5 +171,44 @@ impl Accumulator for Statistic {
 
     fn result(&self) -> Result<Datum> {
         Ok((self.result)(&self.moments).map_or(Datum::Null, float_result))
+    }
+}
+
+/// A standard deviation. It can be a FLOAT64 although the variance is too large for one.
+struct Deviation {
+    variance: Statistic,
+    /// The moments of the values divided by [`SCALE`], which cannot overflow.
+    scaled: Moments,
+}
+
+/// 2 to the power of 600.
+const SCALE: f64 = f64::from_bits((1023 + 600) << 52);
+
+fn deviation(result: fn(&Moments) -> Option<f64>) -> Box<dyn Accumulator> {
+    let variance = Statistic { moments: Moments::default(), origin: None, result };
+    Box::new(Deviation { variance, scaled: Moments::default() })
+}
+
+impl Accumulator for Deviation {
+    fn add(&mut self, arguments: &[Datum]) -> Result<usize> {
+        if let Datum::Float64(x) = arguments[0] {
+            self.scaled.add(x / SCALE, x / SCALE);
+        }
+        self.variance.add(arguments)
+    }
+
+    fn merge(&mut self, later: &dyn Accumulator) -> Result<usize> {
+        let later = downcast::<Self>(later)?;
+        self.scaled.merge(&later.scaled);
+        self.variance.merge(&later.variance)
+    }
+
+    fn result(&self) -> Result<Datum> {
+        let Statistic { moments, result, .. } = &self.variance;
+        let deviation = match result(moments) {
+            Some(variance) if variance.is_finite() => Some(variance.sqrt()),
+            _ => result(&self.scaled).map(|variance| variance.sqrt() * SCALE),
+        };
+        Ok(deviation.map_or(Datum::Null, float_result))
     }
 }
