@@ -3,6 +3,7 @@
 use super::limits::{self, Size};
 use super::text::{Text, check_ident};
 use super::{expressions, refusal, refuse_if};
+use crate::parse::aggregates::is_aggregate;
 use crate::parse::dml::{Returning, is_default};
 use crate::parse::nested::{Action, Nested};
 use crate::parse::{Ast, Clauses, Dml, InsertSource, Name, position};
@@ -234,21 +235,46 @@ fn check_select(select: &Select) -> Result<()> {
     let is_empty = |key: &Expr| matches!(key, Expr::Tuple(parts) if parts.is_empty());
     refuse_if(keys.iter().any(is_empty), "GROUP BY ()", "leave it out")?;
     if select.from.is_empty() {
-        let is_aggregate = |item: &SelectItem| match item {
-            SelectItem::UnnamedExpr(expr) | SelectItem::ExprWithAlias { expr, .. } => {
-                crate::parse::aggregates::is_aggregate(expr)
-            }
-            _ => false,
-        };
         let needs_rows = select.selection.is_some()
             || !keys.is_empty()
             || select.distinct == Some(Distinct::Distinct)
-            || select.projection.iter().any(is_aggregate);
+            || select.projection.visit(&mut Aggregates::default()).is_break();
         let feature = "WHERE, GROUP BY, DISTINCT or an aggregate without FROM";
         refuse_if(needs_rows, feature, "add FROM UNNEST([1])")?;
     }
+    let mut after_comma = select.from.iter().skip(1).flat_map(|item| &item.joins);
+    let pads_left = after_comma.any(|join| {
+        use JoinOperator::{FullOuter, Right, RightOuter};
+        matches!(join.join_operator, Right(_) | RightOuter(_) | FullOuter(_))
+    });
+    refuse_if(pads_left, "RIGHT or FULL JOIN after a comma", "write CROSS JOIN for the comma")?;
     select.projection.iter().try_for_each(check_item)?;
     select.from.iter().try_for_each(check_joins)
+}
+
+/// Stops at an aggregate function outside of subqueries.
+#[derive(Default)]
+struct Aggregates {
+    depth: usize,
+}
+
+impl Visitor for Aggregates {
+    type Break = ();
+
+    fn pre_visit_query(&mut self, _: &Query) -> ControlFlow<()> {
+        self.depth += 1;
+        ControlFlow::Continue(())
+    }
+
+    fn post_visit_query(&mut self, _: &Query) -> ControlFlow<()> {
+        self.depth -= 1;
+        ControlFlow::Continue(())
+    }
+
+    fn pre_visit_expr(&mut self, expr: &Expr) -> ControlFlow<()> {
+        let is_found = self.depth == 0 && is_aggregate(expr);
+        if is_found { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+    }
 }
 
 fn check_item(item: &SelectItem) -> Result<()> {

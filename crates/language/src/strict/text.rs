@@ -55,6 +55,10 @@ impl<'t> Text<'t> {
                     let hint = "write only digits, and a space before an alias";
                     return Err(refusal(format!("the number `{written}`"), hint));
                 }
+                PartKind::String | PartKind::QuotedName => {
+                    let hint = "write a backslash before the quote";
+                    refuse_if(has_doubled_quote(written), "a doubled quote", hint)?;
+                }
                 PartKind::Sign => refuse_if(written == "$", "`$`", "write strings as '…'")?,
                 PartKind::Word => self.check_limit(index)?,
                 _ => {}
@@ -65,12 +69,10 @@ impl<'t> Text<'t> {
     }
 
     fn check_pair(&self, first: &Part, second: &Part) -> Result<()> {
-        use PartKind::{QuotedName, Sign, String, Word};
+        use PartKind::{Sign, String, Word};
         let touch = first.range.end == second.range.start;
         let (feature, hint) = match (first.kind, second.kind, self.of(first)) {
-            (String, String, _) if touch => ("a doubled quote", "write \\' or \\\" for a quote"),
             (String, String, _) => ("two strings in a row", "join them with ||"),
-            (QuotedName, QuotedName, _) if touch => ("a doubled backtick", "write \\`"),
             (Word, String, "x" | "X") if touch => ("x'…'", "write b'\\x…' or FROM_HEX('…')"),
             (Sign, Sign, "=") if self.of(second) == "=" => ("`==`", "write ="),
             _ => return Ok(()),
@@ -127,6 +129,25 @@ impl<'t> Text<'t> {
         let hint = "write INTERLEAVE IN PARENT first";
         refuse_if(self.has("DAY ) ) , INTERLEAVE"), "this order of a table's clauses", hint)
     }
+}
+
+/// Whether a string or a name has its own quote inside, without a backslash before it.
+fn has_doubled_quote(written: &str) -> bool {
+    let quoted = written.trim_start_matches(|char: char| char.is_ascii_alphabetic()).as_bytes();
+    let [quote, inside @ .., _] = quoted else { return false };
+    if inside.starts_with(&[*quote; 2]) {
+        return false; // triple quotes
+    }
+    let mut bytes = inside.iter();
+    while let Some(byte) = bytes.next() {
+        if byte == quote {
+            return true;
+        }
+        if *byte == b'\\' {
+            bytes.next();
+        }
+    }
+    false
 }
 
 fn is_number(written: &str) -> bool {

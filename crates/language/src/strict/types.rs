@@ -50,6 +50,10 @@ pub(crate) fn check(node: &ast::Expr, operands: &[Type], result: &Type) -> Resul
             );
             refuse_if(is_time, "a time of day from a DATE", "write TIMESTAMP(date)")
         }
+        E::Case { operand: None, .. } => check_choice(operands, result),
+        E::Function(call) if is_listed("COALESCE IF IFNULL", &name_of(&call.name)) => {
+            check_choice(operands, result)
+        }
         E::Function(call) => check_call(call, operands),
         _ => Ok(()),
     }
@@ -60,6 +64,15 @@ fn check_compared(operands: &[Type]) -> Result<()> {
     refuse_if(operands.iter().any(is_array), "a comparison of arrays", hint)?;
     let is_mixed = operands.contains(&Type::Date) && operands.contains(&Type::Timestamp);
     refuse_if(is_mixed, "a comparison of DATE with TIMESTAMP", "write DATE(x) or TIMESTAMP(x)")
+}
+
+/// Checks an expression whose value is one of its operands.
+fn check_choice(operands: &[Type], result: &Type) -> Result<()> {
+    if let Some(from) = operands.iter().find(|from| changes_elements(from, result)) {
+        return Err(array_conversion(from, result));
+    }
+    let is_mixed = *result == Type::Timestamp && operands.contains(&Type::Date);
+    refuse_if(is_mixed, "a choice between DATE and TIMESTAMP", "write DATE(x) or TIMESTAMP(x)")
 }
 
 fn check_call(call: &ast::Function, operands: &[Type]) -> Result<()> {
