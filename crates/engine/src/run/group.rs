@@ -238,7 +238,7 @@ impl Groups {
     fn insert(&mut self, of: &Grouping, key: Box<[u8]>, keys: impl Iterator<Item = Datum>) {
         let known = self.keys.len();
         self.keys.extend(keys);
-        self.states.extend(of.calls.iter().map(State::new));
+        self.states.extend(of.calls.iter().map(|call| State::new(call, self.index.hasher())));
         self.bytes += key.len() + size(&self.keys[known..]) + ENTRY_BYTES * (1 + of.calls.len());
         self.index.insert(key);
     }

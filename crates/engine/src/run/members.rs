@@ -10,7 +10,7 @@ use scalar::order::{Comparison, write_key};
 pub(super) type KeySet = IndexSet<Box<[u8]>, FixedState>;
 
 /// The capacity with which a byte key begins. Most keys need no more.
-pub(super) const KEY_BYTES: usize = 32;
+const KEY_BYTES: usize = 32;
 
 /// An array of at most this many elements is searched without a hash set.
 pub(super) const SHORT: usize = 8;

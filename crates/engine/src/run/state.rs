@@ -6,13 +6,13 @@
 
 use super::Run;
 use super::hash::ENTRY_BYTES;
-use super::members::KEY_BYTES;
+use super::members::KeySet;
 use super::sort::{Keyed, size_of_keyed, sort, sort_key};
 use crate::plan::node::Accumulation;
+use foldhash::fast::FixedState;
 use scalar::aggregates::{AVG, Accumulator, COUNT, COUNTIF, MAX, MIN, SUM};
 use scalar::order::{compare, write_key};
 use scalar::{Datum, Type};
-use std::collections::BTreeSet;
 use tables::internal::Result;
 use tables::{Error, ErrorKind};
 
@@ -27,17 +27,19 @@ struct Clauses {
     /// The best value so far, for `HAVING MAX`.
     extreme: Datum,
     /// The arguments so far, for `DISTINCT`.
-    seen: BTreeSet<Vec<u8>>,
+    seen: KeySet,
+    /// A buffer for their key.
+    key: Vec<u8>,
     /// The arguments that wait for `ORDER BY` and `LIMIT`.
     held: Vec<Keyed>,
     limit: Option<usize>,
 }
 
 impl State {
-    pub fn new(call: &Accumulation) -> State {
+    pub fn new(call: &Accumulation, hasher: &FixedState) -> State {
         State {
             accumulator: (call.function.start)(&call.types),
-            clauses: (!call.is_plain()).then(Box::default),
+            clauses: (!call.is_plain()).then(|| Box::new(Clauses::new(hasher))),
         }
     }
 
@@ -58,12 +60,14 @@ impl State {
         let Some(clauses) = &mut self.clauses else { return self.accumulator.add(arguments) };
         let mut bytes = 0;
         if call.is_distinct {
-            let mut key = Vec::with_capacity(KEY_BYTES);
-            arguments.iter().for_each(|argument| write_key(&mut key, argument));
-            bytes += key.len() + ENTRY_BYTES;
-            if !clauses.seen.insert(key) {
+            let Clauses { seen, key, .. } = &mut **clauses;
+            key.clear();
+            arguments.iter().for_each(|argument| write_key(key, argument));
+            if seen.contains(&key[..]) {
                 return Ok(0);
             }
+            bytes += key.len() + ENTRY_BYTES;
+            seen.insert(std::mem::take(key).into());
         }
         if call.holds_rows() {
             Ok(bytes + clauses.hold(call, row, arguments)?)
@@ -85,7 +89,7 @@ impl State {
         let order = compare(value, &clauses.extreme);
         let is_better = if key.is_descending { order.is_gt() } else { order.is_lt() };
         if is_better || clauses.extreme.is_null() || value.is_nan() {
-            **clauses = Clauses { extreme: value.clone(), ..Clauses::default() };
+            **clauses = Clauses { extreme: value.clone(), ..Clauses::new(clauses.seen.hasher()) };
             self.accumulator = (call.function.start)(&call.types);
             return !value.is_nan();
         }
@@ -111,6 +115,10 @@ impl State {
 }
 
 impl Clauses {
+    fn new(hasher: &FixedState) -> Clauses {
+        Clauses { seen: KeySet::with_hasher(hasher.clone()), ..Clauses::default() }
+    }
+
     /// Under a limit, at most twice that many rows are held. Returns the growth in bytes.
     fn hold(&mut self, call: &Accumulation, row: &[Datum], arguments: &[Datum]) -> Result<usize> {
         let mut is_growing = true;
