@@ -8,7 +8,6 @@ use crate::parse::hints::StatementHints;
 use crate::parse::{self, Ast};
 use scalar::{Type, Zone};
 use sqlparser::ast::SelectItem;
-use tables::Code;
 use tables::catalog::{Catalog, Column, Table};
 use tables::change::{
     ColumnDefinition, CreateIndex, CreateObject, CreateTable, Expression, NewCheck, NewForeignKey,
@@ -16,6 +15,7 @@ use tables::change::{
 };
 use tables::formula::Formulas;
 use tables::internal::{Plan, Result};
+use tables::{Code, Error};
 
 /// See [`Environment::system`].
 type SystemColumns = fn(&str, &str) -> Result<&'static [Column]>;
@@ -40,7 +40,9 @@ pub fn check_change(
     text.check()?;
     let before = plan.catalog()?;
     let after = next.catalog()?.with_strict(true);
-    Change { text, before: &before, after: &after, system }.check(change)?;
+    // A position would refer to the stored text of an expression or a view.
+    let checked = Change { text, before: &before, after: &after, system }.check(change);
+    checked.map_err(Error::without_position)?;
     rules::check(&before, &after)
 }
 
