@@ -173,7 +173,7 @@ impl Planner {
         if let Some((_, known)) = self.subplans.get(&address) {
             return Ok(known.clone());
         }
-        let was_repeated = std::mem::replace(&mut self.is_repeated, !subquery.outer.is_empty());
+        let was_repeated = std::mem::replace(&mut self.is_repeated, !subquery.runs_once());
         let node = match subquery.kind {
             SubqueryKind::Exists => {
                 self.first_rows(&subquery.rel, Vec::new(), &[], None, Some(&one()))
@@ -187,8 +187,8 @@ impl Planner {
             SubqueryKind::Scalar(column) => SubplanResult::Scalar(node.slot(column)?),
             SubqueryKind::Array(column) => SubplanResult::Array(node.slot(column)?),
         };
-        let is_volatile = subquery.is_volatile() && !subquery.outer.is_empty();
-        let cell = subquery.outer.is_empty().then(|| self.new_cell());
+        let is_volatile = subquery.is_volatile() && !subquery.runs_once();
+        let cell = subquery.runs_once().then(|| self.new_cell());
         let outer = subquery.outer.clone();
         let subplan = Arc::new(Subplan { node, result, outer, cell, is_volatile });
         self.subplans.insert(address, (subquery.clone(), subplan.clone()));

@@ -6,7 +6,7 @@
 
 use super::condition::Condition;
 use crate::plant::{Fault, planted};
-use crate::tree::{Col, Expr, ExprKind, Join, JoinHints, JoinKind, Rel, Window, WindowFunction};
+use crate::tree::{Col, Expr, ExprKind, JoinHints, JoinKind, Rel, Window, WindowFunction};
 use scalar::order::Comparison::{Equal, Greater, Less, LessOrEqual};
 use scalar::{Datum, Type};
 
@@ -53,7 +53,7 @@ fn limited(rel: &Rel, window: &Window, limit: Expr) -> Option<Rel> {
     if inputs.iter().any(|input| input.outer_columns().iter().any(|of| own.contains(of))) {
         return None;
     }
-    let others = inputs.into_iter().cloned().reduce(cross)?;
+    let others = inputs.into_iter().cloned().reduce(Rel::cross_join)?;
     let (inside, outside): (Vec<_>, Vec<_>) =
         conditions.into_iter().partition(|of| of.uses_any(&own));
     // The partners of one row must all lie in one partition.
@@ -69,7 +69,7 @@ fn limited(rel: &Rel, window: &Window, limit: Expr) -> Option<Rel> {
     let exprs = |all: &[Condition]| all.iter().map(|of| Expr::clone(&of.expr)).collect();
     let input = Box::new(ranked.clone().filter(exprs(&inside)));
     let first = Rel::Order { input, keys: window.order.clone(), offset: None, limit: Some(limit) };
-    Some(cross(others, first).filter(exprs(&outside)))
+    Some(others.cross_join(first).filter(exprs(&outside)))
 }
 
 /// Collects the inputs and the conditions of inner joins, in their written order.
@@ -88,9 +88,4 @@ fn flatten<'r>(rel: &'r Rel, inputs: &mut Vec<&'r Rel>, conditions: &mut Vec<Con
         _ => return inputs.push(rel),
     };
     conditions.extend(own.iter().cloned().map(Condition::new));
-}
-
-fn cross(left: Rel, right: Rel) -> Rel {
-    let hints = JoinHints::default();
-    Rel::Join(Box::new(Join { kind: JoinKind::Inner, left, right, on: Vec::new(), hints }))
 }

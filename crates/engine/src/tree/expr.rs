@@ -60,6 +60,8 @@ pub struct Subquery {
     pub rel: Rel,
     /// The columns of enclosing queries that it uses.
     pub outer: Vec<Col>,
+    /// Whether each row draws its own random values, even without outer columns.
+    draws_for_each_row: bool,
     can_fail: bool,
     volatility: Volatility,
 }
@@ -79,6 +81,11 @@ impl Subquery {
     /// Whether two runs with the same outer values can differ.
     pub fn is_volatile(&self) -> bool {
         self.volatility == Volatility::Volatile
+    }
+
+    /// Whether one run serves all rows.
+    pub fn runs_once(&self) -> bool {
+        self.outer.is_empty() && !(self.draws_for_each_row && self.is_volatile())
     }
 }
 
@@ -135,6 +142,15 @@ impl Expr {
     }
 
     pub fn subquery(kind: SubqueryKind, rel: Rel, of: Type) -> Expr {
+        Expr::query(kind, rel, of, false)
+    }
+
+    /// A subquery that stands for a loop in an expression, such as that of a lambda.
+    pub fn loop_over(kind: SubqueryKind, rel: Rel, of: Type) -> Expr {
+        Expr::query(kind, rel, of, true)
+    }
+
+    fn query(kind: SubqueryKind, rel: Rel, of: Type, draws_for_each_row: bool) -> Expr {
         let mut can_fail = matches!(kind, SubqueryKind::Scalar(_)) && !rel.has_one_row_at_most();
         let mut volatility = Volatility::Immutable;
         rel.each_expr(&mut |expr| {
@@ -145,7 +161,7 @@ impl Expr {
         if let SubqueryKind::Scalar(column) | SubqueryKind::Array(column) = kind {
             debug_assert!(rel.columns().contains(&column), "a subquery returns its own column");
         }
-        let subquery = Subquery { kind, rel, outer, can_fail, volatility };
+        let subquery = Subquery { kind, rel, outer, draws_for_each_row, can_fail, volatility };
         Expr { kind: ExprKind::Subquery(Arc::new(subquery)), of }
     }
 

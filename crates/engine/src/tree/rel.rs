@@ -186,6 +186,18 @@ impl Rel {
         if columns.is_empty() { self } else { Rel::Map { input: Box::new(self), columns } }
     }
 
+    /// Adds a join without hints.
+    #[must_use]
+    pub fn join(self, kind: JoinKind, right: Rel, on: Vec<Expr>) -> Rel {
+        Rel::Join(Box::new(Join { kind, left: self, right, on, hints: JoinHints::default() }))
+    }
+
+    /// Pairs each row with each row of `right`, which may use its columns.
+    #[must_use]
+    pub fn cross_join(self, right: Rel) -> Rel {
+        self.join(JoinKind::Inner, right, Vec::new())
+    }
+
     /// The relations directly below this one.
     pub fn inputs(&self) -> Vec<&Rel> {
         match self {

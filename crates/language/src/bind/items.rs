@@ -5,7 +5,7 @@ use super::{Binder, Form, Operand, Output, Relation, TYPE_PARTS_MAX, is_same, re
 use crate::googlesql::conversions::construct;
 use crate::googlesql::syntax;
 use crate::parse::position;
-use engine::tree::{Col, Expr, ExprKind, Join, JoinHints, JoinKind, Rel};
+use engine::tree::{Col, Expr, ExprKind, JoinKind, Rel};
 use scalar::order::Comparison;
 use scalar::{Field, Type};
 use sqlparser::ast::{self, AccessExpr, Ident, SelectItem, SelectItemQualifiedWildcardKind};
@@ -185,9 +185,6 @@ impl Binder<'_> {
 
     /// Joins rows with the elements of their arrays. Several arrays are read side by side.
     pub(super) fn zipped(&mut self, rows: Rel, arrays: Vec<(Col, Expr)>) -> Rel {
-        let join = |kind, left, right, on| {
-            Rel::Join(Box::new(Join { kind, left, right, on, hints: JoinHints::default() }))
-        };
         let mut offsets = Vec::new();
         let mut all: Option<Rel> = None;
         for (element, array) in arrays {
@@ -198,12 +195,12 @@ impl Binder<'_> {
             let on = vec![Expr::compare(Comparison::Equal, earlier, offset.clone())];
             offsets.push(offset);
             all = Some(match all {
-                Some(left) => join(JoinKind::Full, left, own, on),
+                Some(left) => left.join(JoinKind::Full, own, on),
                 None => own,
             });
         }
         match all {
-            Some(elements) => join(JoinKind::Inner, rows, elements, Vec::new()),
+            Some(elements) => rows.cross_join(elements),
             None => rows,
         }
     }

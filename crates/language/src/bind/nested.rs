@@ -84,7 +84,7 @@ impl Binder<'_> {
             .map(vec![(column, Expr { kind: choice, of: entry.clone() })]);
         let keys = vec![SortKey::new(offset, false)];
         let rel = Rel::Order { input: Box::new(rows), keys, offset: None, limit: None };
-        Ok(Expr::subquery(SubqueryKind::Array(column), rel, entry.array()))
+        Ok(Expr::loop_over(SubqueryKind::Array(column), rel, entry.array()))
     }
 
     /// In strict mode, refuses a part of a statement that uses a column before `first`.
@@ -102,7 +102,7 @@ impl Binder<'_> {
         let value = self.fitted(relation.outputs[0].operand(), of)?;
         let column = self.new_column("element");
         let rel = relation.rel.map(vec![(column, value)]);
-        Ok(Expr::subquery(SubqueryKind::Array(column), rel, of.clone().array()))
+        Ok(Expr::loop_over(SubqueryKind::Array(column), rel, of.clone().array()))
     }
 
     /// Binds a value that must have the type `of`. The default of an element is NULL.

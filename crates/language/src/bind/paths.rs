@@ -2,7 +2,7 @@
 
 use super::{Binder, Operand};
 use crate::googlesql::syntax;
-use engine::tree::{Col, Expr, Join, JoinHints, JoinKind, Rel, SubqueryKind};
+use engine::tree::{Col, Expr, Rel, SubqueryKind};
 use sqlparser::ast::{self, AccessExpr, Ident};
 use tables::internal::Result;
 
@@ -61,12 +61,9 @@ impl Binder<'_> {
         self.count_layer()?;
         let element = self.new_column("element");
         let right = Rel::Unnest { array: value.expr, element, offset: self.new_column("offset") };
-        let hints = JoinHints::default();
         *rows = Some(match rows.take() {
             None => right,
-            Some(left) => {
-                Rel::Join(Box::new(Join { kind: JoinKind::Inner, left, right, on: vec![], hints }))
-            }
+            Some(left) => left.cross_join(right),
         });
         Ok(Expr::column(element, of).into())
     }

@@ -30,7 +30,10 @@ impl Binder<'_> {
                 Ok(Source { rel: source.rel.filter(condition.conjuncts()), names: level.columns })
             }
             P::Select { exprs } => self.selected(source, &Shape::of_items(exprs)),
-            P::Extend { exprs } => self.extended(source, exprs),
+            P::Extend { exprs } => {
+                let items = [&[SelectItem::Wildcard(Default::default())], &exprs[..]].concat();
+                self.selected(source, &Shape::of_items(&items))
+            }
             P::Aggregate { full_table_exprs, group_by_expr } => {
                 let items: Vec<_> =
                     group_by_expr.iter().chain(full_table_exprs).map(item).collect();
@@ -70,17 +73,6 @@ impl Binder<'_> {
         let first = source.rel.columns().first().copied().unwrap_or(self.next_column());
         let (relation, _) = self.select_from(source, first, shape, &[])?;
         Ok(self.with_tables(relation))
-    }
-
-    fn extended(&mut self, source: Source, items: &[SelectItem]) -> Result<Source> {
-        let (items, level) = self.within(Level::of(source.names), |binder| binder.items(items))?;
-        let mut names = level.columns;
-        let mut computed = Vec::new();
-        let first = self.next_column();
-        for item in items {
-            names.push(self.output(item, first, &mut computed).into_named(""));
-        }
-        Ok(Source { rel: source.rel.map(computed), names })
     }
 
     fn sorted(&mut self, source: Source, order: &[ast::OrderByExpr]) -> Result<Source> {

@@ -51,8 +51,8 @@ impl Binder<'_> {
         };
         let lock = self.lock_of(locks)?;
         let visible = self.with.len();
-        with.iter().try_for_each(|with| self.define(with, query))?;
-        let bound = self.with_lock(lock, |binder| {
+        let arrays = with.as_ref().map_or(Ok(None), |with| self.define(with, query))?;
+        let bound: Result<_> = self.with_lock(lock, |binder| {
             let (mut relation, keys) = binder.ordered(body, order)?;
             if !outer.is_empty() {
                 return Ok((relation, keys));
@@ -61,7 +61,11 @@ impl Binder<'_> {
             Ok((binder.piped(relation, pipe_operators)?, Vec::new()))
         });
         self.with.truncate(visible);
-        bound
+        let (mut relation, keys) = bound?;
+        if let Some(arrays) = arrays {
+            relation.rel = arrays.cross_join(relation.rel);
+        }
+        Ok((relation, keys))
     }
 
     fn limited(

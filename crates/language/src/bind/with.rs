@@ -4,7 +4,7 @@
 //! copies could differ, or would cost much, runs once instead: its rows become one array, and each
 //! use unnests that array.
 
-use super::{Binder, Output, Relation, is_same, refusal, refuse_if};
+use super::{Binder, Output, Relation, is_same, refuse_if};
 use crate::googlesql::syntax;
 use engine::tree::{Expr, Rel, SubqueryKind};
 use sqlparser::ast::{self, visit_relations};
@@ -39,11 +39,13 @@ enum Rows {
 }
 
 impl Binder<'_> {
-    /// Makes the `WITH` queries of `query` visible.
-    pub(super) fn define(&mut self, with: &ast::With, query: &ast::Query) -> Result<()> {
+    /// Makes the `WITH` queries of `query` visible. Some arrays may depend on an outer row. Then
+    /// this returns one row that has them, which must be joined ahead of the query.
+    pub(super) fn define(&mut self, with: &ast::With, query: &ast::Query) -> Result<Option<Rel>> {
         let ast::With { with_token: _, recursive, cte_tables } = with;
         let first = self.with.len();
         let uses = uses_in(query);
+        let mut arrays = Rel::unit();
         for definition in cte_tables {
             let ast::Cte { alias, query, from, materialized: _, closing_paren_token: _ } =
                 definition;
@@ -59,12 +61,19 @@ impl Binder<'_> {
             let relation = self.with_rows(definition)?;
             let tables = std::mem::replace(&mut self.tables, before) - before;
             let has_copies = uses.get(&key).is_some_and(|uses| *uses > 1);
-            let rows = self.rows(relation, tables, has_copies)?;
+            let mut rows = self.rows(relation, tables, has_copies);
+            if let Rows::Shared { array, .. } = &mut rows
+                && array.uses(|_| true)
+            {
+                let column = self.new_column(name);
+                let own = Expr::column(column, array.of.clone());
+                arrays = arrays.map(vec![(column, std::mem::replace(array, own))]);
+            }
             let definition = Rc::new(definition.clone());
             let levels = self.levels.len();
             self.with.push(WithQuery { name: name.clone(), definition, levels, rows });
         }
-        Ok(())
+        Ok(matches!(arrays, Rel::Map { .. }).then_some(arrays))
     }
 
     fn with_rows(&mut self, definition: &ast::Cte) -> Result<Relation> {
@@ -72,7 +81,7 @@ impl Binder<'_> {
         relation?.with_names(&definition.alias)
     }
 
-    fn rows(&mut self, relation: Relation, tables: usize, has_copies: bool) -> Result<Rows> {
+    fn rows(&mut self, relation: Relation, tables: usize, has_copies: bool) -> Rows {
         let mut is_volatile = false;
         relation.rel.each_expr(&mut |expr| is_volatile |= expr.is_volatile());
         let mut is_costly = tables > COPIED_TABLES_MAX;
@@ -82,20 +91,17 @@ impl Binder<'_> {
         });
         let runs_once = is_volatile || has_copies && is_costly;
         if !runs_once {
-            return Ok(Rows::Unused(relation, tables));
+            return Rows::Unused(relation, tables);
         }
-        if !relation.rel.outer_columns().is_empty() {
-            if is_volatile && has_copies {
-                return Err(refusal("a random value in a WITH query with outer columns"));
-            }
-            return Ok(Rows::Unused(relation, tables));
+        if !(relation.rel.outer_columns().is_empty() || is_volatile && has_copies) {
+            return Rows::Unused(relation, tables);
         }
         let outputs = relation.outputs.clone();
         let is_value = relation.is_value;
         let Relation { rel, outputs: row, .. } = self.as_struct(relation);
         let kind = SubqueryKind::Array(row[0].column);
         let array = Expr::subquery(kind, rel, row[0].of.clone().array());
-        Ok(Rows::Shared { array, outputs, is_value })
+        Rows::Shared { array, outputs, is_value }
     }
 
     /// Binds a use of the `WITH` query with this name, if there is one.

@@ -3,11 +3,10 @@
 use super::ddl::eat;
 use super::dml::{self, InsertKind, Name};
 use super::{expected, from_parser, position, rewrite};
-use sqlparser::ast::{Expr, Query, VisitMut, VisitorMut};
+use sqlparser::ast::Expr;
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
-use std::ops::ControlFlow;
 use tables::Error;
 use tables::internal::Result;
 
@@ -62,22 +61,6 @@ pub(super) fn clause(parser: &mut Parser<'_>, kind: InsertKind) -> Result<Option
     }
     for expr in conflict.set.iter_mut().map(|(_, value)| value).chain(&mut conflict.filter) {
         rewrite(expr)?;
-        if expr.visit(&mut Subqueries).is_break() {
-            return Err(
-                Error::unsupported("subqueries are not supported in DO UPDATE").at(location)
-            );
-        }
     }
     Ok(Some(conflict))
-}
-
-/// A visitor that stops at the first subquery.
-struct Subqueries;
-
-impl VisitorMut for Subqueries {
-    type Break = ();
-
-    fn pre_visit_query(&mut self, _: &mut Query) -> ControlFlow<()> {
-        ControlFlow::Break(())
-    }
 }

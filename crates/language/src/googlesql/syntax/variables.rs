@@ -102,7 +102,7 @@ fn applied(
             "ARRAY_FILTER" => elements.filtered(convert(body, &Type::Bool, None)?),
             _ => {
                 let found = elements.rel().filter(convert(body, &Type::Bool, None)?.conjuncts());
-                Expr::subquery(SubqueryKind::Exists, found, Type::Bool)
+                Expr::loop_over(SubqueryKind::Exists, found, Type::Bool)
             }
         };
         let of = value.of.clone();
@@ -136,7 +136,7 @@ impl Elements {
     pub fn mapped(&self, binder: &mut Binder<'_>, value: Expr) -> Expr {
         let column = binder.new_column("value");
         let of = value.of.clone().array();
-        Expr::subquery(SubqueryKind::Array(column), self.rel().map(vec![(column, value)]), of)
+        Expr::loop_over(SubqueryKind::Array(column), self.rel().map(vec![(column, value)]), of)
     }
 
     /// The array with the elements that meet a condition.
@@ -148,7 +148,7 @@ impl Elements {
             let keys = vec![SortKey::new(self.offset, false)];
             rel = Rel::Order { input: Box::new(rel), keys, offset: None, limit: None };
         }
-        Expr::subquery(SubqueryKind::Array(self.element), rel, self.array.of.clone())
+        Expr::loop_over(SubqueryKind::Array(self.element), rel, self.array.of.clone())
     }
 
     fn rel(&self) -> Rel {
