@@ -148,6 +148,11 @@ fn check_aggregate(name: &str, list: &FunctionArgumentList) -> Result<()> {
             let is_distinct = duplicate_treatment.is_some();
             refuse_if(is_distinct, "DISTINCT with HAVING MAX or MIN", "use a subquery")
         }
+        Clause::OrderBy(_) | Clause::Limit(_)
+            if !is_listed("ARRAY_AGG ARRAY_CONCAT_AGG STRING_AGG", name) =>
+        {
+            Err(refusal(format!("ORDER BY or LIMIT in {name}"), "use a subquery"))
+        }
         Clause::OrderBy(keys) => check_order(keys),
         Clause::Limit(_) => Ok(()),
         _ => Err(refusal(format!("`{clause}` in an aggregate"), "leave it out")),

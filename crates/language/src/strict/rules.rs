@@ -3,6 +3,7 @@
 use super::refusal;
 use std::collections::BTreeSet;
 use std::iter::successors;
+use tables::Type;
 use tables::catalog::{Catalog, Column, Formula, OnDelete, Table};
 use tables::internal::Result;
 
@@ -20,6 +21,7 @@ const STAMP_IN_CHECK: Rule = ("a commit timestamp in a CHECK constraint", OTHER_
 const STAMP_IN_GENERATED: Rule = ("a commit timestamp in a generated column", OTHER_COLUMN);
 const STAMP_WITH_DEFAULT: Rule =
     ("this DEFAULT with allow_commit_timestamp", "write DEFAULT (PENDING_COMMIT_TIMESTAMP())");
+const FLOAT32_KEY: Rule = ("FLOAT32 in a primary key", "use FLOAT64");
 const CONSTANT_CHECK: Rule = ("a CHECK constraint without a column", "remove it");
 
 /// Refuses a fault that `after` has and `before` has not.
@@ -48,6 +50,9 @@ fn faults(table: &Table, catalog: &Catalog) -> BTreeSet<(Rule, u32)> {
         add(keeps && expires(key.table, catalog), KEPT_REFERENCE, key.id);
         let refers = catalog.by_id(key.table).is_some_and(|to| has_stamp(to, &key.referenced));
         add(refers || has_stamp(table, &key.columns), STAMP_IN_KEY, key.id);
+    }
+    for column in table.key().iter().map(|part| &table.columns()[part.column]) {
+        add(column.data_type == Type::Float32, FLOAT32_KEY, column.id);
     }
     for check in &definition.checks {
         add(has_stamp(table, &check.formula.uses), STAMP_IN_CHECK, check.id);

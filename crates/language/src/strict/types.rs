@@ -50,13 +50,30 @@ pub(crate) fn check(node: &ast::Expr, operands: &[Type], result: &Type) -> Resul
             );
             refuse_if(is_time, "a time of day from a DATE", "write TIMESTAMP(date)")
         }
-        E::Case { operand: None, .. } => check_choice(operands, result),
-        E::Function(call) if is_listed("COALESCE IF IFNULL", &name_of(&call.name)) => {
+        E::Case { operand: None, conditions, else_result, .. } => {
+            let has_all =
+                operands.len() == 2 * conditions.len() + usize::from(else_result.is_some());
+            let booleans = operands.iter().filter(|of| **of == Type::Bool).count();
+            check_condition(!has_all || booleans >= conditions.len())?;
             check_choice(operands, result)
         }
-        E::Function(call) => check_call(call, operands),
+        E::Array(_) => check_choice(operands, result.element().unwrap_or(result)),
+        E::Function(call) => {
+            let name = name_of(&call.name);
+            if let [condition, _, _] = operands {
+                check_condition(*condition == Type::Bool || !is_listed("IF", &name))?;
+            }
+            if is_listed("ARRAY_CONCAT COALESCE GREATEST IF IFNULL LEAST", &name) {
+                check_choice(operands, result)?;
+            }
+            check_call(call, operands)
+        }
         _ => Ok(()),
     }
+}
+
+fn check_condition(is_bool: bool) -> Result<()> {
+    refuse_if(!is_bool, "a condition that is no BOOL", "write a comparison, such as x != 0")
 }
 
 fn check_compared(operands: &[Type]) -> Result<()> {
@@ -83,8 +100,11 @@ fn check_call(call: &ast::Function, operands: &[Type]) -> Result<()> {
     // The operands after the arguments belong to clauses.
     for of in operands.iter().take(list.args.len()) {
         let hint = match (name, of) {
-            ("CONCAT", Type::String | Type::Bytes) | ("TO_JSON_STRING", Type::Json) => continue,
-            ("CONCAT", _) => "write CAST(x AS STRING)",
+            ("COUNTIF", Type::Bool) => continue,
+            ("COUNTIF", _) => "write a comparison, such as x != 0",
+            ("CONCAT" | "STRING_AGG", Type::String | Type::Bytes)
+            | ("TO_JSON_STRING", Type::Json) => continue,
+            ("CONCAT" | "STRING_AGG", _) => "write CAST(x AS STRING)",
             ("TO_JSON_STRING", _) => "write TO_JSON_STRING(TO_JSON(x))",
             ("MOD", Type::Float32 | Type::Float64) => "write CAST(x AS NUMERIC)",
             ("DATE_ADD" | "DATE_SUB" | "DATE_DIFF" | "DATE_TRUNC", Type::Timestamp)
@@ -116,9 +136,12 @@ pub(crate) fn check_assigned(value: &Expr, column: &Type) -> Result<()> {
     if changes_elements(&value.of, column) {
         return Err(array_conversion(&value.of, column));
     }
+    // Without strict mode, this fails only when a row is written.
+    let takes_no_other = matches!(column, Type::Bool | Type::Int64 | Type::String | Type::Bytes);
+    let is_mismatch = takes_no_other && value.of != *column;
     let is_computed = value.of == Type::String && !matches!(value.kind, ExprKind::Literal(_));
-    if is_computed && matches!(column, Type::Date | Type::Timestamp | Type::Uuid) {
-        let feature = format!("a computed STRING for a column of type {column}");
+    if is_mismatch || is_computed && matches!(column, Type::Date | Type::Timestamp | Type::Uuid) {
+        let feature = format!("this {} for a column of type {column}", value.of);
         return Err(refusal(feature, format!("write CAST(x AS {column})")));
     }
     Ok(())
