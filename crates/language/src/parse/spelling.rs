@@ -5,6 +5,7 @@
 //! | `SAFE.SUBSTR(s, 1)` | `SUBSTR` as a name, and not as the start of a special expression |
 //! | `FROM t, t.tags AS tag WITH OFFSET` | `FROM t, UNNEST(t.tags) AS tag WITH OFFSET` |
 //! | `TABLESAMPLE RESERVOIR (9 ROWS)` | `TABLESAMPLE (9 ROWS)` |
+//! | `ARRAY_AGG(x HAVING MAX y LIMIT 1)` | `ARRAY_AGG(x LIMIT 1 HAVING MAX y)` |
 //! | `WITH(a AS 1, a)` | `WITH` as a name, and not as the start of a query |
 //! | `SELECT top FROM t sample` | `top` and `sample` as names, because GoogleSQL does not reserve them |
 
@@ -16,6 +17,7 @@ use sqlparser::tokenizer::{Token, TokenWithSpan, Word};
 pub(super) fn respelled(mut tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
     remove_join_methods(&mut tokens);
     mark_names(&mut tokens);
+    move_having(&mut tokens);
     let is_candidate = |token: &TokenWithSpan| {
         ["SAFE", "OFFSET", "RESERVOIR"].into_iter().any(|word| is(&token.token, word))
     };
@@ -59,6 +61,42 @@ fn name_offset(tokens: &mut Vec<TokenWithSpan>, index: usize) {
             TokenWithSpan { token, span }
         };
         tokens.splice(index + 1..index + 1, [word("AS", K::AS), word("offset", K::NoKeyword)]);
+    }
+}
+
+/// What [`move_having`] has found between a pair of parentheses.
+#[derive(Default)]
+struct Clauses {
+    is_query: bool,
+    having: Option<usize>,
+    /// The first `ORDER` or `LIMIT` after `HAVING`.
+    later: Option<usize>,
+}
+
+/// Moves the `HAVING` clause of an aggregate behind its `ORDER BY` and `LIMIT`.
+fn move_having(tokens: &mut [TokenWithSpan]) {
+    /// The parser refuses deeper calls, and each level would move the tokens again.
+    const DEPTH_MAX: usize = 100;
+    let mut open: Vec<Clauses> = Vec::new();
+    for index in 0..tokens.len() {
+        let token = &tokens[index].token;
+        match (token, keyword_of(token), open.last_mut()) {
+            (Token::LParen, ..) => open.push(Clauses::default()),
+            (Token::RParen, ..) => {
+                if let Some(Clauses { is_query: false, having: Some(start), later: Some(end) }) =
+                    open.pop()
+                    && open.len() < DEPTH_MAX
+                {
+                    tokens[start..index].rotate_left(end - start);
+                }
+            }
+            (_, Keyword::SELECT, Some(own)) => own.is_query = true,
+            (_, Keyword::HAVING, Some(own)) => own.having = own.having.or(Some(index)),
+            (_, Keyword::ORDER | Keyword::LIMIT, Some(own)) if own.having.is_some() => {
+                own.later = own.later.or(Some(index));
+            }
+            _ => {}
+        }
     }
 }
 

@@ -4,14 +4,14 @@
 use super::conversions::converted;
 use super::{Call, text};
 use crate::bind::Operand;
-use crate::googlesql::time::explicit_zone;
+use crate::googlesql::time::{explicit_zone, extractor};
 use engine::tree::{Expr, ExprKind};
 use scalar::Type;
 use scalar::functions::legacy::time::{
     CURRENT_TIME, MAKE_TIME, TO_LOCAL_TIME, TO_TIME, TO_TIMESTAMP_SECONDS,
 };
+use scalar::functions::time::calendar;
 use scalar::functions::time::conversions::AT_TIME_ZONE;
-use scalar::functions::time::{calendar, intervals, parts};
 use tables::internal::Result;
 use tables::{Code, Error};
 
@@ -53,25 +53,11 @@ pub(super) fn part(call: Call<'_>) -> Result<Expr> {
     let found = PARTS.iter().find(|(_, names)| names.split(' ').any(|own| own == name));
     let (part, _) = found.ok_or_else(|| unknown(&call, name))?;
     let time = dated(time_operand(call)?.into()).expr;
-    let time = if matches!(*part, "DAY" | "ISOWEEK") { with_days(time) } else { time };
+    let function = extractor(&time);
     let zone = explicit_zone(&time);
     let arguments = [text(part), time].into_iter().chain(zone).collect();
     let result = if *part == "EPOCH" { Type::Float64 } else { Type::Int64 };
-    Ok(Expr::call(&parts::EXTRACT, arguments, result))
-}
-
-/// `DATE_PART` counts the days in a difference of timestamps, which has only hours.
-fn with_days(time: Expr) -> Expr {
-    match &time.kind {
-        ExprKind::Call(_, of) if time.of == Type::Interval && of.iter().any(is_timestamp) => {
-            Expr::call(&intervals::JUSTIFY_HOURS, vec![time], Type::Interval)
-        }
-        _ => time,
-    }
-}
-
-fn is_timestamp(value: &Expr) -> bool {
-    value.of == Type::Timestamp
+    Ok(Expr::call(function, arguments, result))
 }
 
 /// `DATETRUNC(unit, time)`.

@@ -4,11 +4,12 @@
 use crate::bind::{Binder, Operand};
 use crate::googlesql::signature::{self, misuse};
 use engine::tree::Expr;
+use scalar::functions::operators::ERROR;
 use scalar::functions::time::intervals::UNITS;
 use scalar::{Interval, Type};
 use sqlparser::ast::{self, FunctionArg, FunctionArgExpr, UnaryOperator, Value};
-use tables::Error;
 use tables::internal::Result;
+use tables::{Code, Error};
 
 /// Binds an interval outside `DATE_ADD` and the like.
 pub(super) fn literal(binder: &mut Binder<'_>, interval: &ast::Interval) -> Result<Expr> {
@@ -20,14 +21,25 @@ pub(super) fn literal(binder: &mut Binder<'_>, interval: &ast::Interval) -> Resu
     let Some(last) = &interval.last_field else { return counted(binder, &interval.value, &unit) };
     let text = written(&interval.value, false).ok_or_else(invalid)?;
     let read = Interval::from_numbers(&text, &unit, &last.to_string()).ok_or_else(invalid)?;
-    Ok(Expr::literal(read?, Type::Interval))
+    constant(read)
+}
+
+/// An interval that is too long fails when it is computed, because `CASE` may protect it.
+fn constant(read: Result<Interval>) -> Result<Expr> {
+    match read {
+        Err(error) if error.code() == Code::OutOfRange => {
+            let message = Expr::literal(error.message(), Type::String);
+            Ok(Expr::call(&ERROR, vec![message], Type::Interval))
+        }
+        read => Ok(Expr::literal(read?, Type::Interval)),
+    }
 }
 
 /// Binds `INTERVAL count unit`. A count that is written out may have a fraction.
 fn counted(binder: &mut Binder<'_>, count: &ast::Expr, unit: &str) -> Result<Expr> {
     if let Some(count) = written(count, false) {
-        let read = Interval::from_words(&format!("{} {unit}", count.trim_start_matches('+')))?;
-        return Ok(Expr::literal(read, Type::Interval));
+        let read = Interval::from_words(&format!("{} {unit}", count.trim_start_matches('+')));
+        return constant(read);
     }
     let one = Interval::of_unit(unit)
         .ok_or_else(|| Error::type_error(format!("INTERVAL does not accept {unit}")))?;

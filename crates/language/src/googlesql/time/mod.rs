@@ -118,7 +118,26 @@ pub(super) fn node(binder: &mut Binder<'_>, expr: &ast::Expr) -> Result<Operand>
     }))
 }
 
+/// The function for `EXTRACT`. Stored expressions count the whole of a difference of timestamps.
+pub(super) fn extractor(value: &Expr) -> &'static Function {
+    match &value.kind {
+        ExprKind::Call(function, of)
+            if **function == SUBTRACT
+                && value.of == Type::Interval
+                && of.iter().any(is_timestamp) =>
+        {
+            &parts::EXTRACT_TOTAL
+        }
+        _ => &parts::EXTRACT,
+    }
+}
+
+fn is_timestamp(value: &Expr) -> bool {
+    value.of == Type::Timestamp
+}
+
 fn extract(field: &DateTimeField, value: Operand) -> Result<Expr> {
+    let function = extractor(&value.expr);
     let result = match field {
         DateTimeField::Date => return to_date(value),
         DateTimeField::Week(Some(first)) if !parts::is_weekday(&first.value) => {
@@ -136,7 +155,7 @@ fn extract(field: &DateTimeField, value: Operand) -> Result<Expr> {
     };
     let part = text(&field.to_string().replace('`', "").to_uppercase());
     let arguments = [part, value.expr].into_iter().chain(zone).collect();
-    Ok(Expr::call(&parts::EXTRACT, arguments, result))
+    Ok(Expr::call(function, arguments, result))
 }
 
 /// `DATE(value)`.

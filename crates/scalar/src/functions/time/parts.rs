@@ -5,7 +5,7 @@ use super::conversions::lenient_timestamp;
 use super::offsets::Clocks;
 use super::stamps::names_zone;
 use super::zone_argument;
-use crate::functions::out_of_range;
+use crate::functions::{out_of_range, unchecked};
 use crate::{Datum, Function, Interval};
 use chrono::{Datelike, NaiveDateTime, TimeDelta, Timelike};
 use tables::Error;
@@ -30,6 +30,21 @@ pub static EXTRACT: Function = Function::new("EXTRACT", |call, of| {
     let local = clocks.local(at.micros)? + TimeDelta::nanoseconds(at.nanos.into());
     let unknown = || out_of_range(format!("EXTRACT does not accept {part}"));
     of_time(part, local).map(Datum::Int64).ok_or_else(unknown)
+});
+
+/// `EXTRACT(part FROM later - earlier)`, which counts the whole difference in the unit.
+pub static EXTRACT_TOTAL: Function = Function::new("EXTRACT", |_, of| {
+    let part = of[0].text()?;
+    let Datum::Interval(difference) = of[1] else { return Err(unchecked()) };
+    let unit = match part {
+        "ISOWEEK" => Interval::of_unit("WEEK"),
+        "YEAR" | "YEARS" | "MONTH" | "MONTHS" | "WEEK" | "QUARTER" => None,
+        "MILLISECOND" | "MICROSECOND" | "NANOSECOND" => None,
+        _ => Interval::of_unit(part),
+    };
+    let Some(unit) = unit else { return of_interval(part, difference) };
+    let count = i64::try_from(difference.length() / unit.length());
+    count.map(Datum::Int64).map_err(|_| out_of_range("INT64 overflow"))
 });
 
 /// Whether `EXTRACT(WEEK(name) FROM …)` accepts a name.
