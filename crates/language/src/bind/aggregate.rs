@@ -75,6 +75,7 @@ impl<'c> Written<'c> {
     /// Whether the call passes over NULL. `always` says that the function cannot take it.
     pub fn skips_null(&self, always: bool) -> Result<bool> {
         match self.nulls {
+            Some(NullTreatment::RespectNulls) if self.name == "PERCENTILE_CONT" => Ok(false),
             Some(NullTreatment::RespectNulls) if always => {
                 Err(not_allowed(format!("{} does not accept RESPECT NULLS", self.name)))
             }

@@ -1,7 +1,7 @@
 //! Aggregates that keep all their values.
 
 use super::{Accumulator, Aggregate, downcast};
-use crate::functions::{check_size, unchecked};
+use crate::functions::{check_size, out_of_range, unchecked};
 use crate::{Datum, Type};
 use tables::internal::Result;
 
@@ -11,8 +11,7 @@ pub static ARRAY_AGG: Aggregate =
 /// `ARRAY_CONCAT_AGG(array)`.
 pub static ARRAY_CONCAT_AGG: Aggregate =
     Aggregate::new("ARRAY_CONCAT_AGG", |_| Box::new(Elements { all: None, flattens: true }));
-/// `STRING_AGG(value [, separator])`, for STRING and BYTES. The default separator is a comma, and
-/// NULL stands for an empty one.
+/// `STRING_AGG(value [, separator])`, for STRING and BYTES. The default separator is a comma.
 pub static STRING_AGG: Aggregate = Aggregate::new("STRING_AGG", |of| {
     Box::new(Joined { all: Vec::new(), start: None, is_text: of.first() == Some(&Type::String) })
 });
@@ -72,7 +71,7 @@ impl Joined {
 impl Accumulator for Joined {
     fn add(&mut self, arguments: &[Datum]) -> Result<usize> {
         let separator: &[u8] = match arguments.get(1) {
-            Some(Datum::Null) => b"",
+            Some(Datum::Null) => return Err(out_of_range("the separator of STRING_AGG is NULL")),
             Some(separator) => separator.bytes()?,
             None => b",",
         };

@@ -1,10 +1,11 @@
-//! Medians and percentiles. They keep all values, so their results are exact. NaN is the largest
-//! value.
+//! Medians and percentiles. They keep all values, so their results are exact. NaN is the least
+//! number. NULL, which counts only with `RESPECT NULLS`, comes before it.
 
 use super::{Accumulator, Aggregate, downcast};
 use crate::Datum;
 use crate::functions::numbers::float_result;
 use crate::functions::out_of_range;
+use crate::order::compare;
 use tables::internal::Result;
 
 /// `PERCENTILE(x [, fraction])`. It interpolates between two values. The default is the median.
@@ -21,6 +22,7 @@ pub static WEIGHTED_PERCENTILE_DESC: Aggregate =
 
 struct Percentile {
     points: Vec<Point>,
+    nulls: usize,
     /// `None` before the first row.
     fraction: Option<f64>,
     is_weighted: bool,
@@ -34,7 +36,13 @@ struct Point {
 }
 
 fn start(is_weighted: bool, is_descending: bool) -> Box<dyn Accumulator> {
-    Box::new(Percentile { points: Vec::new(), fraction: None, is_weighted, is_descending })
+    Box::new(Percentile {
+        points: Vec::new(),
+        nulls: 0,
+        fraction: None,
+        is_weighted,
+        is_descending,
+    })
 }
 
 impl Percentile {
@@ -62,30 +70,41 @@ impl Accumulator for Percentile {
             Some(Datum::Float64(weight)) if *weight > 0.0 => *weight,
             _ => return Ok(0),
         };
-        // The sign of NaN decides its place in the order.
-        let value = float_result(arguments[0].float()?).float()?;
+        if arguments[0].is_null() {
+            self.nulls += 1;
+            return self.extend(&[], fraction);
+        }
+        let value = arguments[0].float()?;
         self.extend(&[Point { value, weight }], fraction)
     }
 
     fn merge(&mut self, later: &dyn Accumulator) -> Result<usize> {
         let later = downcast::<Self>(later)?;
+        self.nulls += later.nulls;
         later.fraction.map_or(Ok(0), |fraction| self.extend(&later.points, fraction))
     }
 
     fn result(&self) -> Result<Datum> {
         let Some(fraction) = self.fraction else { return Ok(Datum::Null) };
         let mut points = self.points.clone();
-        points.sort_unstable_by(|left, right| left.value.total_cmp(&right.value));
+        points.sort_unstable_by(|left, right| compare(&left.value.into(), &right.value.into()));
         if self.is_descending {
             points.reverse();
         }
-        let choose = if self.is_weighted { by_weight } else { interpolated };
-        Ok(float_result(choose(&points, fraction)))
+        if self.is_weighted {
+            return Ok(float_result(by_weight(&points, fraction)));
+        }
+        let nulls = self.nulls as f64;
+        let position = fraction * (nulls + points.len() as f64 - 1.0) - nulls;
+        // Between NULL and a number, the result is the number.
+        if points.is_empty() || position <= -1.0 {
+            return Ok(Datum::Null);
+        }
+        Ok(float_result(interpolated(&points, position.max(0.0))))
     }
 }
 
-fn interpolated(points: &[Point], fraction: f64) -> f64 {
-    let position = fraction * (points.len() - 1) as f64;
+fn interpolated(points: &[Point], position: f64) -> f64 {
     let before = points[position.floor() as usize].value;
     let after = points[position.ceil() as usize].value;
     match after - before {

@@ -115,15 +115,16 @@ impl Moments {
         (self.count > 1.0).then(|| self.products() / (self.count - 1.0))
     }
 
-    /// Pearson's coefficient. It is NULL if an argument is constant, or only one of them has NaN.
+    /// Pearson's coefficient. It is NULL for one row, or if only one argument has NaN.
     fn correlation(&self) -> Option<f64> {
         if self.mean_x.is_nan() || self.mean_y.is_nan() {
             return (self.mean_x.is_nan() && self.mean_y.is_nan()).then_some(f64::NAN);
         }
         let deviation_x = (self.sum_xx / self.count).sqrt();
         let deviation_y = (self.sum_yy / self.count).sqrt();
-        let varies = self.count > 1.0 && deviation_x != 0.0 && deviation_y != 0.0;
-        varies.then(|| self.sum_xy / self.count / deviation_x / deviation_y)
+        let varies = deviation_x != 0.0 && deviation_y != 0.0;
+        let ratio = self.sum_xy / self.count / deviation_x / deviation_y;
+        (self.count > 1.0).then_some(if varies { ratio } else { f64::NAN })
     }
 }
 
