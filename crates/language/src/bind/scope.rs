@@ -71,6 +71,8 @@ pub(super) struct Level {
     pub items: Vec<Named>,
     /// Those of them that the current clause sees.
     pub aliases: Vec<Named>,
+    /// Names that stand for copies of their expressions. Unlike variables, aggregates see them.
+    pub copies: Vec<Named>,
     /// The calls so far, or `None` in a clause that allows no aggregate.
     pub aggregates: Option<Vec<(Col, AggregateCall)>>,
     /// The operands of those calls' clauses, which are computed before the rows are grouped.
@@ -130,6 +132,9 @@ impl Level {
     fn find(&self, path: &[Ident], binder: &Binder<'_>) -> Result<Option<Meaning>> {
         let takes_any_table = self.takes_any_table && binder.subquery_depth == 0;
         let first = &path[0].value;
+        if let Some(found) = self.copies.iter().rfind(|of| of.has_name(first)) {
+            return Ok(Some(Meaning::Value(found.clone().into(), 1)));
+        }
         let of_table = || self.columns.iter().filter(|of| is_same(&of.table, first));
         if let Some(second) = path.get(1)
             && let Some(found) = meaning(of_table(), second)?
@@ -267,6 +272,22 @@ impl Binder<'_> {
     ) -> Result<T> {
         let level = Level { is_variable: true, ..Level::of(vec![Named::new("", name, value)]) };
         self.within(level, bind).map(|(result, _)| result)
+    }
+
+    /// Runs `bind` while `name` stands for a copy of `value`, also in the calls of aggregates.
+    pub(crate) fn with_copy<T>(
+        &mut self,
+        name: &str,
+        value: Operand,
+        bind: impl FnOnce(&mut Self) -> T,
+    ) -> T {
+        let Some(own) = self.levels.iter().rposition(|level| !level.is_variable) else {
+            return bind(self);
+        };
+        self.levels[own].copies.push(Named::new("", name, value));
+        let result = bind(self);
+        self.levels.get_mut(own).and_then(|level| level.copies.pop());
+        result
     }
 
     /// Runs `bind` without the variables of the enclosing expressions. An aggregate or a window

@@ -5,13 +5,18 @@ use super::{sharing, with_column};
 use crate::bind::{Binder, Form, Operand, TYPE_PARTS_MAX};
 use crate::googlesql::conversions::convert;
 use crate::googlesql::signature::misuse;
+use crate::parse::aggregates::is_aggregate;
 use crate::parse::variables::variable;
 use engine::tree::{Col, Expr, ExprKind, Rel, SortKey, SubqueryKind};
 use scalar::functions::operators::VARIABLE;
 use scalar::{Datum, Type};
-use sqlparser::ast::{self, Ident};
+use sqlparser::ast::{self, Ident, Visit, Visitor};
+use std::ops::ControlFlow;
 use tables::internal::Result;
 use tables::{Code, Error};
+
+/// A larger expression is not copied. Each variable could double the size.
+const COPIED_PARTS_MAX: usize = 1_000;
 
 /// Binds a call, or returns `None` if it names no values. `name` is in upper case.
 pub(super) fn call(
@@ -57,6 +62,12 @@ fn with(
     if expr.of.has_more_parts_than(TYPE_PARTS_MAX) {
         return Err(Error::new(Code::Limit, format!("the type of `{name}` has too many fields")));
     }
+    // An aggregate runs before a `Let` has its value. Earlier releases let it use the variable.
+    let mut users = later.iter().map(|(_, value)| *value).chain([result]);
+    if users.any(has_aggregate) && !expr.is_volatile() && size(&expr) <= COPIED_PARTS_MAX {
+        let value = Operand { expr, form };
+        return binder.with_copy(&name.value, value, |binder| with(binder, later, result));
+    }
     let rest = |binder: &mut Binder<'_>, value: &Expr, form| {
         let value = Operand { expr: value.clone(), form };
         binder.with_name(&name.value, value, |binder| with(binder, later, result))
@@ -68,6 +79,42 @@ fn with(
         | (ExprKind::Literal(_), form @ Form::EmptyArray) => rest(binder, &expr, form),
         _ => with_column(binder, bounded(expr), |binder, value| rest(binder, value, Form::Fixed)),
     }
+}
+
+/// Whether an expression calls an aggregate or a window function outside its subqueries.
+fn has_aggregate(expr: &ast::Expr) -> bool {
+    expr.visit(&mut Finder { depth: 0 }).is_break()
+}
+
+struct Finder {
+    /// The number of enclosing subqueries.
+    depth: usize,
+}
+
+impl Visitor for Finder {
+    type Break = ();
+
+    fn pre_visit_query(&mut self, _: &ast::Query) -> ControlFlow<()> {
+        self.depth += 1;
+        ControlFlow::Continue(())
+    }
+
+    fn post_visit_query(&mut self, _: &ast::Query) -> ControlFlow<()> {
+        self.depth -= 1;
+        ControlFlow::Continue(())
+    }
+
+    fn pre_visit_expr(&mut self, expr: &ast::Expr) -> ControlFlow<()> {
+        if self.depth == 0 && is_aggregate(expr) {
+            ControlFlow::Break(())
+        } else {
+            ControlFlow::Continue(())
+        }
+    }
+}
+
+fn size(expr: &Expr) -> usize {
+    1 + expr.operands().iter().map(size).sum::<usize>()
 }
 
 /// A STRUCT can hold a variable many times. Without a limit, each variable could multiply the size.
