@@ -142,6 +142,7 @@ impl<'de> Deserializer<'de> for &mut Generator {
         deserialize_i16 visit_i16 |n| -i16::from(n) * 0x101;
         deserialize_i32 visit_i32 |n| -i32::from(n) * 0x101;
         deserialize_i64 visit_i64 |n| -i64::from(n) * 0x1_0001;
+        deserialize_i128 visit_i128 |n| -i128::from(n) * 0x1_0001;
         deserialize_f32 visit_f32 |n| f32::from(n) + 0.5;
         deserialize_f64 visit_f64 |n| f64::from(n) + 0.5;
         deserialize_str visit_string |n| format!("s{n}");
@@ -223,7 +224,7 @@ impl<'de> Deserializer<'de> for &mut Generator {
         Err(de::Error::custom("words say their types"))
     }
 
-    serde::forward_to_deserialize_any! { i128 u128 char identifier ignored_any }
+    serde::forward_to_deserialize_any! { u128 char identifier ignored_any }
 }
 
 /// The elements of a sequence, map or struct that have yet to be generated.

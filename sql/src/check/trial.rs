@@ -194,7 +194,7 @@ mod tests {
         let is_innards = |fault| matches!(fault, Some(Fault::Innards(..)));
         let internal = refused(ErrorKind::Internal, "the schema is not there");
         assert!(is_innards(fault(internal, Ok(())).await));
-        let named = refused(ErrorKind::Type, "cannot cast Utf8 to DATE");
+        let named = refused(ErrorKind::Type, "cannot cast Int64 to DATE");
         assert!(is_innards(fault(named, Ok(())).await));
 
         let panic = Some(Fault::Panic("out of bounds".to_owned()));
