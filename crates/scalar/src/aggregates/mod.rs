@@ -165,7 +165,7 @@ mod tests {
         for of in [&COVAR_SAMP, &CORR, &REGR_INTERCEPT, &REGR_R2, &COUNT_COMPLETE] {
             check_merges(of, &[Type::Float64, Type::Float64], &pairs);
         }
-        let texts = [("a", Some("é")), ("", Some("--")), ("c", None)];
+        let texts = [("a", "é"), ("", "--"), ("c", "")];
         let texts = texts.map(|(text, separator)| vec![Datum::from(text), Datum::from(separator)]);
         check_merges(&STRING_AGG, &[Type::String, Type::String], &texts);
     }
