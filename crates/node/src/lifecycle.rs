@@ -89,12 +89,17 @@ pub async fn run(
             None => pending::<Result<Stop, Error>>().await,
         }
     };
-    let Stop { reason, drain } = tokio::select! {
-        failed = serving => failed?,
-        stop = stop => stop,
-        reason = server.expelled() => {
+    let ended = tokio::select! {
+        failed = serving => failed,
+        stop = stop => Ok(stop),
+        reason = server.expelled() => Err(Error::Removed(reason.to_string())),
+    };
+    let Stop { reason, drain } = match ended {
+        Ok(stop) => stop,
+        Err(error) => {
+            // RocksDB aborts a process that exits while its threads still use it.
             server.stop().await;
-            return Err(Error::Removed(reason.to_string()));
+            return Err(error);
         }
     };
     info!(target: LOG, "{reason}: stopping");
