@@ -115,6 +115,15 @@ impl Generator<'_> {
 
     /// The first rows of each partition of a join. Rows that tie look the same.
     fn first_of_each(&mut self) -> String {
+        if self.random.percent(50) {
+            // These keys make a limited lookup the cheapest plan, if it is allowed.
+            let partition = self.random.pick(&["t.x", "a.y", "t.b", "t.s"]);
+            return format!(
+                "SELECT {partition}, t.y FROM a JOIN triples AS t ON t.x = a.x \
+                 WHERE a.id IN (0, 1, 2, 3) \
+                 QUALIFY ROW_NUMBER() OVER (PARTITION BY {partition} ORDER BY t.y DESC) = 1"
+            );
+        }
         let (left, one) = self.table();
         let (right, many) = self.table();
         let path = self.path(&many);
