@@ -6,8 +6,8 @@ use super::variables::Visible;
 use super::{expected, from_parser, paths, position};
 use sqlparser::ast::{
     AccessExpr, Expr, FunctionArg, FunctionArgExpr, FunctionArguments, Ident, ObjectName, Query,
-    TableFactor, Value as Literal, Visit, VisitMut, Visitor, visit_expressions,
-    visit_expressions_mut,
+    TableFactor, UnaryOperator, Value as Literal, ValueWithSpan, Visit, VisitMut, Visitor,
+    VisitorMut, visit_expressions,
 };
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
@@ -188,23 +188,39 @@ fn text(mut expr: Expr) -> String {
     expr.to_string()
 }
 
-/// Doubles the backslashes in string literals. The parser has resolved all escapes, so a single
-/// backslash would be misread when the text is parsed again.
+/// Prepares a tree for `Display`, whose text would otherwise be parsed as another tree.
 fn escape(part: &mut impl VisitMut) {
-    let _: ControlFlow<()> = visit_expressions_mut(part, |part| {
-        let literal = match part {
-            Expr::Value(value) => &mut value.value,
-            Expr::TypedString(typed) => &mut typed.value.value,
-            other => {
-                escape_members(other);
-                return ControlFlow::Continue(());
-            }
-        };
-        if let Literal::SingleQuotedString(text) = literal {
-            *text = text.replace('\\', "\\\\");
+    let _ = part.visit(&mut Escapes);
+}
+
+struct Escapes;
+
+impl VisitorMut for Escapes {
+    type Break = ();
+
+    /// The parser has resolved all escapes, and `Display` writes none.
+    fn pre_visit_value(&mut self, value: &mut ValueWithSpan) -> ControlFlow<()> {
+        if let Literal::SingleQuotedString(text) = &mut value.value {
+            let quoted = super::Literal(&std::mem::take(text).into()).to_string();
+            quoted[1..quoted.len() - 1].clone_into(text);
         }
         ControlFlow::Continue(())
-    });
+    }
+
+    /// Two signs in a row would be one token: `--` even starts a comment.
+    fn pre_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<()> {
+        let is_sign =
+            |of: &Expr| matches!(of, Expr::UnaryOp { op, .. } if *op != UnaryOperator::Not);
+        if is_sign(expr)
+            && let Expr::UnaryOp { expr: operand, .. } = expr
+            && is_sign(operand)
+        {
+            let inner = std::mem::replace(&mut **operand, Expr::Tuple(Vec::new()));
+            **operand = Expr::Nested(Box::new(inner));
+        }
+        escape_members(expr);
+        ControlFlow::Continue(())
+    }
 }
 
 /// The name of a JSON member can contain a backslash too.
