@@ -88,3 +88,21 @@ async fn long_chains_of_with_queries_are_answered_or_refused() {
     let refused = result_text(&mut session, &chain(1_000, grouped)).await;
     assert!(refused.starts_with("Limit: the statement has more than 1000"), "{refused:.200}");
 }
+
+/// Cloud Spanner accepts 75 levels of functions, and 60 of subqueries.
+#[tokio::test]
+async fn deep_nesting_is_answered_or_refused() {
+    let mut session = database().await.1.session();
+    let sum = format!("{})", " + 0".repeat(99));
+    for (open, core, close, depth) in [
+        ("ABS(", "7", ")", 150),
+        ("(", "7", &sum, 150),
+        ("IF(false OR true, ", "7", ", 0)", 150),
+        ("* FROM (SELECT ", "7", ")", 75),
+    ] {
+        let nest = |depth| format!("SELECT {}{core}{}", open.repeat(depth), close.repeat(depth));
+        assert_eq!(result_text(&mut session, &nest(depth)).await, "7", "{open}");
+        let refusal = result_text(&mut session, &nest(200)).await;
+        assert!(refusal.contains("nested too deeply"), "{open}: {refusal:.200}");
+    }
+}

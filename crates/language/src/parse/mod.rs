@@ -91,6 +91,9 @@ const SUPPORTED: &str = "statements are SELECT, WITH, INSERT, UPDATE, DELETE, CR
     MOVE DIRECTORY, MOVE TABLE, \
     ALTER … SET OPTIONS, CREATE PLACEMENT, DROP PLACEMENT, SHOW RANGES and SHOW PLACEMENTS";
 
+/// The deepest nesting. A subquery in `FROM` counts twice, and Cloud Spanner accepts 60 of them.
+const NESTING_MAX: usize = 160;
+
 /// Unsupported kinds of schema objects that have two-word names.
 const KINDS_OF_TWO_WORDS: [&str; 5] =
     ["CHANGE STREAM", "LOCALITY GROUP", "PROPERTY GRAPH", "SEARCH INDEX", "VECTOR INDEX"];
@@ -144,7 +147,7 @@ fn tokens_of(sql: &str) -> Result<(Vec<TokenWithSpan>, hints::StatementHints)> {
 
 fn parser_for(tokens: Vec<TokenWithSpan>) -> Parser<'static> {
     dialect::limit_work(tokens.len());
-    Parser::new(&GoogleSql).with_tokens_with_locations(tokens)
+    Parser::new(&GoogleSql).with_recursion_limit(NESTING_MAX).with_tokens_with_locations(tokens)
 }
 
 /// Rejects trailing tokens after the statement.

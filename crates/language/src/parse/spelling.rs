@@ -6,6 +6,7 @@
 //! | `FROM t, t.tags AS tag WITH OFFSET` | `FROM t, UNNEST(t.tags) AS tag WITH OFFSET` |
 //! | `TABLESAMPLE RESERVOIR (9 ROWS)` | `TABLESAMPLE (9 ROWS)` |
 //! | `ARRAY_AGG(x HAVING MAX y LIMIT 1)` | `ARRAY_AGG(x LIMIT 1 HAVING MAX y)` |
+//! | `a JOIN b JOIN c ON x ON y` | `a JOIN (b JOIN c ON x) ON y` |
 //! | `WITH(a AS 1, a)` | `WITH` as a name, and not as the start of a query |
 //! | `SELECT top FROM t sample` | `top` and `sample` as names, because GoogleSQL does not reserve them |
 
@@ -18,6 +19,7 @@ pub(super) fn respelled(mut tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
     remove_join_methods(&mut tokens);
     mark_names(&mut tokens);
     move_having(&mut tokens);
+    nest_joins(&mut tokens);
     let is_candidate = |token: &TokenWithSpan| {
         ["SAFE", "OFFSET", "RESERVOIR"].into_iter().any(|word| is(&token.token, word))
     };
@@ -75,17 +77,16 @@ struct Clauses {
 
 /// Moves the `HAVING` clause of an aggregate behind its `ORDER BY` and `LIMIT`.
 fn move_having(tokens: &mut [TokenWithSpan]) {
-    /// The parser refuses deeper calls, and each level would move the tokens again.
-    const DEPTH_MAX: usize = 100;
     let mut open: Vec<Clauses> = Vec::new();
     for index in 0..tokens.len() {
         let token = &tokens[index].token;
         match (token, keyword_of(token), open.last_mut()) {
             (Token::LParen, ..) => open.push(Clauses::default()),
             (Token::RParen, ..) => {
+                // The parser refuses deeper calls, and each level would move the tokens again.
                 if let Some(Clauses { is_query: false, having: Some(start), later: Some(end) }) =
                     open.pop()
-                    && open.len() < DEPTH_MAX
+                    && open.len() < super::NESTING_MAX
                 {
                     tokens[start..index].rotate_left(end - start);
                 }
@@ -97,6 +98,55 @@ fn move_having(tokens: &mut [TokenWithSpan]) {
             }
             _ => {}
         }
+    }
+}
+
+/// What [`nest_joins`] has found between a pair of parentheses.
+#[derive(Default)]
+struct Joins {
+    /// The place of each `JOIN` that has no condition yet.
+    open: Vec<usize>,
+    /// The place of the last `JOIN`.
+    last: usize,
+    /// Whether the next `JOIN` takes no condition.
+    is_bare: bool,
+}
+
+/// Puts parentheses around the right side of a join whose condition follows that of a later join.
+fn nest_joins(tokens: &mut Vec<TokenWithSpan>) {
+    use Keyword as K;
+    let (mut own, mut outer, mut added) = (Joins::default(), Vec::new(), Vec::new());
+    for (index, token) in tokens.iter().enumerate() {
+        let next = || tokens[index + 1..].iter().find(|next| !is_blank(next));
+        match (&token.token, keyword_of(&token.token)) {
+            (Token::LParen, _) => outer.push(std::mem::take(&mut own)),
+            (Token::RParen, _) => own = outer.pop().unwrap_or_default(),
+            (_, K::SELECT | K::WHERE) => own = Joins::default(),
+            (_, K::CROSS | K::NATURAL) => own.is_bare = true,
+            (_, K::JOIN) => {
+                own.open.extend((!std::mem::take(&mut own.is_bare)).then_some(index));
+                own.last = index;
+            }
+            (_, K::ON) if next().is_some_and(|next| is(&next.token, "CONFLICT")) => {
+                own.open.clear()
+            }
+            (_, K::ON | K::USING) => {
+                if let Some(join) = own.open.pop().filter(|join| *join != own.last) {
+                    added.extend([(join + 1, Token::LParen), (index, Token::RParen)]);
+                }
+            }
+            _ => {}
+        }
+    }
+    if added.is_empty() {
+        return;
+    }
+    added.sort_by_key(|(index, _)| *index);
+    let mut added = added.into_iter().peekable();
+    for (index, next) in std::mem::take(tokens).into_iter().enumerate() {
+        let before = added.next_if(|(place, _)| *place == index);
+        tokens.extend(before.map(|(_, token)| TokenWithSpan { token, span: next.span }));
+        tokens.push(next);
     }
 }
 
