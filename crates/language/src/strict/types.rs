@@ -23,6 +23,8 @@ pub(crate) fn check(node: &ast::Expr, operands: &[Type], result: &Type) -> Resul
     match node {
         E::BinaryOp { op: Plus | Minus, .. } => {
             let moves_date = has(Type::Date) && (has(Type::Int64) || has(Type::Interval));
+            let is_distance = operands == [Type::Date, Type::Date];
+            refuse_if(is_distance, "a number of days from - on DATEs", "write DATE_DIFF")?;
             refuse_if(moves_date, "+ and - to move a DATE", "write DATE_ADD or DATE_SUB")
         }
         E::BinaryOp { op: Lt | LtEq | Gt | GtEq, .. } | E::Between { .. } => {
