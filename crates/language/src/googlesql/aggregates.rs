@@ -11,6 +11,7 @@ use engine::tree::Expr;
 use scalar::aggregates::*;
 use scalar::{Type, Zone};
 use tables::internal::Result;
+use tables::{Code, Error};
 
 /// Binds a call of an aggregate function. `name` is in upper case. Returns the function, the
 /// converted arguments, and the type of the result.
@@ -24,6 +25,10 @@ pub fn aggregate(
 ) -> Result<(&'static Aggregate, Vec<Expr>, Type)> {
     let main = legacy::main_name(name);
     let candidates = SIGNATURES.iter().chain(legacy::SIGNATURES).filter(|own| own.name == main);
+    if candidates.clone().next().is_none() {
+        let message = format!("no aggregate or window function has the name {name}");
+        return Err(Error::new(Code::UnknownFunction, message).with_object("function", name));
+    }
     resolve(name, candidates, legacy::adapted(main, operands), zone)
 }
 
