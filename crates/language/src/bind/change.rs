@@ -3,8 +3,9 @@
 
 use super::from::positions;
 use super::scope::{Level, Named};
-use super::{Binder, Bound, Environment, Output, Relation};
-use crate::googlesql::syntax;
+use super::{Binder, Bound, Environment, Form, Output, Relation};
+use crate::googlesql::conversions::{convert, cost};
+use crate::googlesql::{make_storable, syntax};
 use crate::parse::dml::is_default;
 use crate::parse::nested::Nested;
 use crate::strict;
@@ -66,6 +67,31 @@ pub fn values(
     let rows = rows.collect::<Result<_>>()?;
     let rel = Rel::Values { columns: outputs.iter().map(|of| of.column).collect(), rows };
     Ok(binder.finish(Relation { rel, outputs, is_value: false }))
+}
+
+/// Binds the query of `INSERT … SELECT`. A number literal takes the type of its column, as in
+/// `VALUES`.
+///
+/// # Errors
+/// The query is invalid.
+pub fn inserted(environment: Environment<'_>, query: &ast::Query, types: &[Type]) -> Result<Bound> {
+    let mut binder = Binder::new(environment);
+    let mut relation = binder.result(query)?;
+    let mut computed = Vec::new();
+    for (output, of) in relation.outputs.iter_mut().zip(types) {
+        let value = output.operand();
+        if matches!(value.form, Form::Number(_))
+            && matches!(of, Type::Numeric | Type::Float32)
+            && cost(&value, of).is_some()
+        {
+            *output = Output::unnamed(binder.new_column("value"), of.clone());
+            computed.push((output.column, convert(value, of, binder.zone())?));
+        }
+    }
+    relation.rel = relation.rel.map(computed);
+    let mut bound = binder.finish(relation);
+    make_storable(&mut bound.tree);
+    Ok(bound)
 }
 
 /// Binds the search for the rows of a change, under exclusive locks (O22). Each result row has the

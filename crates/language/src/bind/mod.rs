@@ -39,7 +39,7 @@ mod strict;
 mod window;
 mod with;
 
-pub use change::{Given, Target, changed_rows, over_rows, values};
+pub use change::{Given, Target, changed_rows, inserted, over_rows, values};
 pub use items::implicit_name;
 pub use operand::{Form, Operand};
 pub use parameters::{Declared, Parameters, Params, parameter_name, parameter_uses};
@@ -110,13 +110,7 @@ pub struct ResultColumn {
 /// The query is invalid, or has a part that the binder does not implement.
 pub fn query(environment: Environment<'_>, query: &ast::Query) -> Result<Bound> {
     let mut binder = Binder::new(environment);
-    let relation = binder.query(query)?;
-    if relation.outputs.iter().any(|output| matches!(output.of, Type::Struct(_))) {
-        let error = Error::unsupported("a STRUCT cannot be returned as a column value");
-        return Err(
-            error.with_hint("return its fields as columns, or an array of STRUCTs: [value]")
-        );
-    }
+    let relation = binder.result(query)?;
     Ok(binder.finish(relation))
 }
 
@@ -250,6 +244,18 @@ impl<'b> Binder<'b> {
         };
         binder.lock = binder.least_lock();
         binder
+    }
+
+    /// Binds a query whose rows leave the engine.
+    fn result(&mut self, query: &ast::Query) -> Result<Relation> {
+        let relation = self.query(query)?;
+        if relation.outputs.iter().any(|output| matches!(output.of, Type::Struct(_))) {
+            let error = Error::unsupported("a STRUCT cannot be returned as a column value");
+            return Err(
+                error.with_hint("return its fields as columns, or an array of STRUCTs: [value]")
+            );
+        }
+        Ok(relation)
     }
 
     fn finish(self, Relation { mut rel, outputs, .. }: Relation) -> Bound {

@@ -17,7 +17,7 @@ pub(crate) mod legacy;
 pub use aggregates::aggregate;
 pub use legacy::aggregates::within_group;
 
-pub use time::make_storable;
+pub(crate) use time::make_storable;
 
 use scalar::Function;
 use scalar::aggregates::Aggregate;

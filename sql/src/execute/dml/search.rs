@@ -46,11 +46,8 @@ impl<'s> Statement<'s> {
         };
         match &insert.source {
             InsertSource::Query(query) => {
-                let program = self.search(|of| {
-                    let mut bound = bind::query(of, query)?;
-                    language::googlesql::make_storable(&mut bound.tree);
-                    Ok(bound)
-                })?;
+                let types = types_of(table, columns);
+                let program = self.search(|of| bind::inserted(of, query, &types))?;
                 check_count(program.columns.len()).map(|()| program)
             }
             InsertSource::Values(rows) => {

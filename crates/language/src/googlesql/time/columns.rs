@@ -14,7 +14,7 @@ pub(in crate::googlesql) fn storable(value: Expr) -> Expr {
 }
 
 /// Does the same for the columns of the query in `INSERT … SELECT`.
-pub fn make_storable(tree: &mut Tree) {
+pub(crate) fn make_storable(tree: &mut Tree) {
     let mut is_needed = false;
     tree.rel.each_expr(&mut |expr| is_needed |= expr.any(&reads_nanos));
     let mut checks = Vec::new();

@@ -4,7 +4,7 @@ mod columns;
 mod intervals;
 mod units;
 
-pub use columns::make_storable;
+pub(crate) use columns::make_storable;
 pub(super) use columns::storable;
 
 use super::conversions::convert;
