@@ -93,10 +93,9 @@ async fn long_chains_of_with_queries_are_answered_or_refused() {
 #[tokio::test]
 async fn deep_nesting_is_answered_or_refused() {
     let mut session = database().await.1.session();
-    let sum = format!("{})", " + 0".repeat(99));
     for (open, core, close, depth) in [
         ("ABS(", "7", ")", 150),
-        ("(", "7", &sum, 150),
+        ("(", "7", " + 0)", 150),
         ("IF(false OR true, ", "7", ", 0)", 150),
         ("* FROM (SELECT ", "7", ")", 75),
     ] {
@@ -104,5 +103,26 @@ async fn deep_nesting_is_answered_or_refused() {
         assert_eq!(result_text(&mut session, &nest(depth)).await, "7", "{open}");
         let refusal = result_text(&mut session, &nest(200)).await;
         assert!(refusal.contains("nested too deeply"), "{open}: {refusal:.200}");
+    }
+}
+
+/// Each chain is within its limit, but together they would overflow the stack.
+#[tokio::test]
+async fn chains_within_chains_are_answered_or_refused() {
+    let mut session = database().await.1.session();
+    let nest = |core: &str, link: &str, links: usize, depth: usize| {
+        let chains = format!("{})", link.repeat(links)).repeat(depth);
+        format!("SELECT {}{core}{chains} AS x", "(".repeat(depth))
+    };
+    assert_eq!(result_text(&mut session, &nest("7", " + 0", 99, 47)).await, "7");
+    let view = format!("CREATE VIEW v SQL SECURITY INVOKER AS {}", nest("7", " + 0", 99, 30));
+    run_script(&mut session, &view).await;
+    for sql in [
+        nest("7", " + 0", 99, 150),
+        nest("7", "::INT64", 490, 150),
+        nest("(SELECT x FROM v)", " + 0", 99, 30),
+    ] {
+        let refusal = result_text(&mut session, &sql).await;
+        assert!(refusal.contains("more than 5000 levels"), "{refusal:.200}");
     }
 }

@@ -8,6 +8,7 @@ use super::{Binder, Form, Operand, Output, Relation, SUBQUERY_DEPTH_MAX, not_all
 use crate::googlesql::conversions::convert;
 use crate::googlesql::{legacy, syntax};
 use crate::parse::aggregates::is_aggregate;
+use crate::parse::chains::check_depth;
 use engine::tree::{Col, Expr, SubqueryKind};
 use scalar::Type;
 use scalar::order::Comparison;
@@ -21,7 +22,11 @@ const BARE_FUNCTIONS: [&str; 3] = ["CURRENT_DATE", "CURRENT_TIME", "CURRENT_TIME
 impl Binder<'_> {
     /// Binds an expression.
     pub(crate) fn expr(&mut self, expr: &ast::Expr) -> Result<Operand> {
-        if self.is_strict() { self.strict_expr(expr) } else { self.any_expr(expr) }
+        check_depth(self.depth)?;
+        self.depth += 1;
+        let bound = if self.is_strict() { self.strict_expr(expr) } else { self.any_expr(expr) };
+        self.depth -= 1;
+        bound
     }
 
     pub(super) fn any_expr(&mut self, expr: &ast::Expr) -> Result<Operand> {

@@ -146,6 +146,8 @@ pub(crate) struct Binder<'b> {
     /// Whether the current text is that of a view or a `WITH` query, which each use copies.
     is_copy: bool,
     subquery_depth: usize,
+    /// The number of expressions around the current one, also across views.
+    depth: usize,
     /// In strict mode, the types of the current expression's operands so far.
     operand_types: Vec<Type>,
 }
@@ -240,6 +242,7 @@ impl<'b> Binder<'b> {
             layers: 0,
             is_copy: false,
             subquery_depth: 0,
+            depth: 0,
             operand_types: Vec::new(),
         };
         binder.lock = binder.least_lock();

@@ -17,6 +17,9 @@ const CHAIN_MAX: usize = 100;
 /// The maximum length of a chain with non-binary operators, such as `IS NULL` or `IN`.
 const SUFFIXES_MAX: usize = 500;
 
+/// The greatest height of an expression. Chains in nested parentheses add up.
+const HEIGHT_MAX: usize = 5_000;
+
 /// The most tables in one `FROM` clause. The search for a join order is cubic in their number.
 const TABLES_MAX: usize = 256;
 
@@ -28,7 +31,16 @@ const SHORT: usize = 16;
 /// # Errors
 /// `Limit` if a chain of joins, or of arithmetic or similar operators, is too long.
 pub(super) fn shorten(part: &mut impl VisitMut) -> Result<()> {
-    part.visit(&mut Chains).break_value().map_or(Ok(()), Err)
+    part.visit(&mut Chains { depth: 0 }).break_value().map_or(Ok(()), Err)
+}
+
+/// Refuses an expression that lies within this many others.
+pub(crate) fn check_depth(depth: usize) -> Result<()> {
+    if depth <= HEIGHT_MAX {
+        return Ok(());
+    }
+    let message = format!("an expression has more than {HEIGHT_MAX} levels of operators");
+    Err(Error::new(ErrorKind::Limit, message))
 }
 
 fn too_long(operator: &BinaryOperator) -> Error {
@@ -66,7 +78,10 @@ fn left_operand(expr: &Expr) -> Option<&Expr> {
     }
 }
 
-struct Chains;
+struct Chains {
+    /// The number of expressions around the current one.
+    depth: usize,
+}
 
 impl VisitorMut for Chains {
     type Break = Error;
@@ -81,6 +96,10 @@ impl VisitorMut for Chains {
 
     // Parents are visited first, so the visitor never descends into a deep tree.
     fn pre_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<Error> {
+        if let Err(error) = check_depth(self.depth) {
+            return ControlFlow::Break(error);
+        }
+        self.depth += 1;
         let Expr::BinaryOp { op, .. } = expr else { return ControlFlow::Continue(()) };
         let op = op.clone();
         if matches!(op, BinaryOperator::And | BinaryOperator::Or) {
@@ -91,6 +110,11 @@ impl VisitorMut for Chains {
         } else if depth(expr) > CHAIN_MAX {
             return ControlFlow::Break(too_long(&op));
         }
+        ControlFlow::Continue(())
+    }
+
+    fn post_visit_expr(&mut self, _: &mut Expr) -> ControlFlow<Error> {
+        self.depth -= 1;
         ControlFlow::Continue(())
     }
 }

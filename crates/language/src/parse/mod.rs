@@ -22,7 +22,7 @@ pub mod assertion;
 mod ast;
 mod batch;
 mod bundle;
-mod chains;
+pub(crate) mod chains;
 pub mod conflict;
 mod constraint;
 pub mod database;
