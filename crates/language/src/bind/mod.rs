@@ -249,7 +249,7 @@ impl<'b> Binder<'b> {
         binder
     }
 
-    /// Binds a query whose rows leave the engine.
+    /// Binds the outermost query. Unlike a subquery, it cannot return a STRUCT column.
     fn result(&mut self, query: &ast::Query) -> Result<Relation> {
         let relation = self.query(query)?;
         if relation.outputs.iter().any(|output| matches!(output.of, Type::Struct(_))) {

@@ -17,8 +17,8 @@ const CHAIN_MAX: usize = 100;
 /// The maximum length of a chain with non-binary operators, such as `IS NULL` or `IN`.
 const SUFFIXES_MAX: usize = 500;
 
-/// The greatest height of an expression. Chains in nested parentheses add up.
-const HEIGHT_MAX: usize = 5_000;
+/// The maximum depth of an expression. Chains in nested parentheses add up.
+const DEPTH_MAX: usize = 5_000;
 
 /// The most tables in one `FROM` clause. The search for a join order is cubic in their number.
 const TABLES_MAX: usize = 256;
@@ -34,12 +34,12 @@ pub(super) fn shorten(part: &mut impl VisitMut) -> Result<()> {
     part.visit(&mut Chains { depth: 0 }).break_value().map_or(Ok(()), Err)
 }
 
-/// Refuses an expression that lies within this many others.
+/// Checks the number of expressions around an expression.
 pub(crate) fn check_depth(depth: usize) -> Result<()> {
-    if depth <= HEIGHT_MAX {
+    if depth <= DEPTH_MAX {
         return Ok(());
     }
-    let message = format!("an expression has more than {HEIGHT_MAX} levels of operators");
+    let message = format!("an expression has more than {DEPTH_MAX} levels of operators");
     Err(Error::new(ErrorKind::Limit, message))
 }
 

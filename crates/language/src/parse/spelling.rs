@@ -112,7 +112,7 @@ struct Joins {
     is_bare: bool,
 }
 
-/// Puts parentheses around the right side of a join whose condition follows that of a later join.
+/// Adds the parentheses in `a JOIN (b JOIN c ON x) ON y`. GoogleSQL lets a query omit them.
 fn nest_joins(tokens: &mut Vec<TokenWithSpan>) {
     use Keyword as K;
     let (mut own, mut outer, mut added) = (Joins::default(), Vec::new(), Vec::new());
