@@ -188,7 +188,8 @@ fn text(mut expr: Expr) -> String {
     expr.to_string()
 }
 
-/// Prepares a tree for `Display`, whose text would otherwise be parsed as another tree.
+/// Changes a tree so that its printed text parses to the same expression. It changes nothing else,
+/// because `ALTER COLUMN` compares the text with one that an older release may have stored.
 fn escape(part: &mut impl VisitMut) {
     let _ = part.visit(&mut Escapes);
 }
@@ -198,22 +199,22 @@ struct Escapes;
 impl VisitorMut for Escapes {
     type Break = ();
 
-    /// The parser has resolved all escapes, and `Display` writes none.
+    /// `Display` doubles a quote, but that is wrong at the start, and after a quote or a backslash.
     fn pre_visit_value(&mut self, value: &mut ValueWithSpan) -> ControlFlow<()> {
         if let Literal::SingleQuotedString(text) = &mut value.value {
-            let quoted = super::Literal(&std::mem::take(text).into()).to_string();
-            quoted[1..quoted.len() - 1].clone_into(text);
+            *text = text.replace('\\', r"\\");
+            if text.starts_with('\'') || text.contains("''") || text.contains(r"\'") {
+                *text = text.replace('\'', r"\'");
+            }
         }
         ControlFlow::Continue(())
     }
 
-    /// Two signs in a row would be one token: `--` even starts a comment.
+    /// `~~` would be one operator, and `--` would start a comment.
     fn pre_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<()> {
-        let is_sign =
-            |of: &Expr| matches!(of, Expr::UnaryOp { op, .. } if *op != UnaryOperator::Not);
-        if is_sign(expr)
-            && let Expr::UnaryOp { expr: operand, .. } = expr
-            && is_sign(operand)
+        if let Expr::UnaryOp { op, expr: operand } = expr
+            && matches!(op, UnaryOperator::Minus | UnaryOperator::BitwiseNot)
+            && matches!(&**operand, Expr::UnaryOp { op: inner, .. } if inner == op)
         {
             let inner = std::mem::replace(&mut **operand, Expr::Tuple(Vec::new()));
             **operand = Expr::Nested(Box::new(inner));
