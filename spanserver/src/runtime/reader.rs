@@ -69,7 +69,7 @@ pub fn execute_scan(
     scan: &Scan,
 ) -> Result<Found, StorageError> {
     let read = &scan.read;
-    or_collected(stored_page(engine, group, scan).map(|page| {
+    or_collected(engine.scan_ranges(group, read, scan.tag.at, PAGE_BYTES_MAX).map(|page| {
         let resume = page.resume.clone();
         let newer =
             scan.unapplied.iter().filter(|new| read.reaches(resume.as_ref(), &new.write.key));
@@ -80,31 +80,6 @@ pub fn execute_scan(
         }
         Found::Page(Page { resume: page.resume.or_else(|| scan.until.clone()), ..page })
     }))
-}
-
-/// Fills one page from the ranges of a scan.
-fn stored_page(engine: &dyn Engine, group: GroupId, scan: &Scan) -> Result<Page, StorageError> {
-    let Scan { read, tag, .. } = scan;
-    let mut page = Page::default();
-    for range in read.in_order() {
-        let rows = (read.rows as usize).saturating_sub(page.rows.len());
-        let bytes = PAGE_BYTES_MAX.saturating_sub(page.rows.bytes());
-        if rows == 0 || bytes == 0 {
-            page.resume = Some(read.before(range));
-            break;
-        }
-        let part = if read.is_backward {
-            engine.scan_backward(group, range, tag.at, rows, bytes)?
-        } else {
-            engine.scan(group, range, tag.at, rows, bytes)?
-        };
-        page.rows.append(part.rows);
-        page.resume = part.resume;
-        if page.resume.is_some() {
-            break;
-        }
-    }
-    Ok(page)
 }
 
 /// Runs a read of a few keys on the calling thread, with that thread's reusable cursor. A read

@@ -34,6 +34,7 @@
 #[cfg(test)]
 mod conformance;
 mod cut;
+mod each_range;
 pub mod folder;
 mod memory;
 mod page;
@@ -45,7 +46,7 @@ pub use rocks::Rocks;
 
 use bytes::Bytes;
 use proto::keys::Value;
-use proto::ranges::LastRows;
+use proto::ranges::{LastRows, RangeRead};
 use proto::request::Versioned;
 use proto::{GroupId, Key, KeyRange, Page, Slot};
 use thiserror::Error;
@@ -367,6 +368,21 @@ pub trait Engine: Send + Sync {
             next = page.resume;
         }
         Ok(last.into_page())
+    }
+
+    /// Fills one page from the ranges of a read, in its direction (R8). It ignores the filter.
+    ///
+    /// # Errors
+    /// I/O errors and corruption.
+    #[doc(hidden)]
+    fn scan_ranges(
+        &self,
+        group: GroupId,
+        read: &RangeRead,
+        at: Timestamp,
+        max_bytes: usize,
+    ) -> Result<Page, StorageError> {
+        each_range::scan(self, group, read, at, max_bytes)
     }
 
     /// Reads a key range of the group's live tablet, returning the versions with

@@ -53,6 +53,7 @@ mod options;
 mod parts;
 mod pin;
 mod points;
+mod ranges;
 mod size;
 mod space;
 mod tablets;
@@ -68,7 +69,6 @@ use self::pin::{PinCount, View};
 use self::points::Points;
 use self::space::Space;
 use self::tablets::Tablets;
-use super::cut;
 use super::folder::create_folder;
 use super::memory::below_horizon;
 use super::page::{PageInProgress, Wanted};
@@ -76,8 +76,10 @@ use super::{
     Durability, Engine, EngineStats, LogRecord, MetaRecord, Pinned, PointReads, StorageError,
     VersionPage, WriteOp,
 };
+use super::{cut, each_range};
 use parking_lot::{Mutex, RwLock};
 use proto::keys::prefix_end;
+use proto::ranges::RangeRead;
 use proto::request::Versioned;
 use proto::{GroupId, Key, KeyRange, Page, Slot};
 use rocksdb::statistics::Ticker;
@@ -434,6 +436,19 @@ impl Engine for Rocks {
         self.read_at(at, || {
             self.find_rows(group, range, Order::Descending, at, max_rows, max_bytes)
         })
+    }
+
+    fn scan_ranges(
+        &self,
+        group: GroupId,
+        read: &RangeRead,
+        at: Timestamp,
+        max_bytes: usize,
+    ) -> Result<Page, StorageError> {
+        match self.read_at(at, || self.find_ranges(group, read, at, max_bytes))? {
+            Some(page) => Ok(page),
+            None => each_range::scan(self, group, read, at, max_bytes),
+        }
     }
 
     fn history(

@@ -160,6 +160,7 @@ fn assert_same(rocks: &dyn Engine, points: &mut dyn PointReads, memory: &dyn Eng
                 assert_backward(rocks, group, range, at);
                 assert_backward(memory, group, range, at);
             }
+            assert_same_pages_of_ranges(rocks, memory, group, at);
             for row in whole.rows {
                 assert_eq!(rocks.get(group, &row.key, at).unwrap(), Some((row.written, row.value)));
             }
@@ -208,5 +209,27 @@ proptest! {
         assert_copies(&memory, horizon);
         rocks.settle(true);
         assert_same(&rocks, points.as_mut(), &memory, horizon);
+    }
+}
+
+fn assert_same_pages_of_ranges(
+    rocks: &dyn Engine,
+    memory: &dyn Engine,
+    group: GroupId,
+    at: Timestamp,
+) {
+    let ranges = [
+        range(b"", b"\0\x01"),
+        range(b"\0\xff", b"\x01"),
+        range(b"\x01", b"\x01\xfe"),
+        range(b"\xfe\x01", b"\xff"),
+        range(b"\xff\xfe", b""),
+    ];
+    for ranges in [&ranges[..], &ranges[1..4]] {
+        for (rows, bytes) in [(u32::MAX, FAR), (1, FAR), (2, FAR), (5, 9)] {
+            let read = proto::ranges::RangeRead::new(ranges.to_vec(), rows);
+            let page = |engine: &dyn Engine| engine.scan_ranges(group, &read, at, bytes).unwrap();
+            assert_eq!(page(rocks), page(memory), "{read:?}, {bytes} bytes at {at}");
+        }
     }
 }
