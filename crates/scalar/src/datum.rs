@@ -64,12 +64,13 @@ impl Datum {
     }
 
     /// The memory that the value holds, in bytes. Shared parts count in full.
+    #[inline]
     pub fn size(&self) -> usize {
         size_of::<Datum>()
             + match self {
                 Datum::String(text) | Datum::Json(text) if text.is_heap_allocated() => text.len(),
                 Datum::Bytes(bytes) => bytes.len(),
-                Datum::Array(parts) | Datum::Struct(parts) => parts.iter().map(Datum::size).sum(),
+                Datum::Array(parts) | Datum::Struct(parts) => size_of_parts(parts),
                 _ => 0,
             }
     }
@@ -124,6 +125,12 @@ impl Datum {
             },
         }
     }
+}
+
+/// The recursion is in a function of its own, so that [`Datum::size`] can be inlined.
+#[inline(never)]
+fn size_of_parts(parts: &[Datum]) -> usize {
+    parts.iter().map(Datum::size).sum()
 }
 
 impl From<&Value> for Datum {

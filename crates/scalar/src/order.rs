@@ -23,8 +23,11 @@ pub enum Comparison {
 
 impl Comparison {
     /// Compares two values of one type. Returns `None` if the result is NULL.
+    #[inline]
     pub fn holds(self, left: &Datum, right: &Datum) -> Option<bool> {
         match (left, right) {
+            (Datum::Int64(left), Datum::Int64(right)) => Some(self.accepts(left.cmp(right))),
+            (Datum::Date(left), Datum::Date(right)) => Some(self.accepts(left.cmp(right))),
             (Datum::Null, _) | (_, Datum::Null) => None,
             (Datum::Struct(left), Datum::Struct(right)) => self.holds_for_rows(left, right),
             _ if left.is_nan() || right.is_nan() => Some(self == Comparison::NotEqual),

@@ -11,26 +11,36 @@ use tables::{Code, Error, Type, Value};
 
 pub(super) struct Decoder<'s> {
     scan: &'s Scan,
-    path: &'s Path,
+    /// The columns in the key: the slot, the number of the part, and the type.
+    in_key: Vec<(usize, usize, &'s Type)>,
+    /// The slots of the columns that are not NULL in a row that does not store them.
+    missing: Vec<(usize, Datum)>,
     /// Whether rows may be writes of the transaction itself.
     sees_own_writes: bool,
 }
 
 impl<'s> Decoder<'s> {
     pub fn new(scan: &'s Scan, path: &'s Path, sees_own_writes: bool) -> Decoder<'s> {
-        Decoder { scan, path, sees_own_writes }
+        let mut in_key = Vec::new();
+        let mut missing = Vec::new();
+        for (slot, own) in scan.columns.iter().enumerate() {
+            if let Some(part) = path.places()[own.position] {
+                in_key.push((slot, part, &scan.table.columns()[own.position].data_type));
+            } else if !path.missing(own.position).is_null() {
+                missing.push((slot, path.missing(own.position).into()));
+            }
+        }
+        Decoder { scan, in_key, missing, sees_own_writes }
     }
 
     /// Appends a row. Its key must belong to the path, and `parts` are the parts of that key.
     pub fn push(&self, parts: &[&[u8]], value: &[u8], batch: &mut Batch) -> Result<()> {
-        let columns = self.scan.table.columns();
         let row = batch.push_nulls();
-        for (own, slot) in self.scan.columns.iter().zip(&mut *row) {
-            if let Some(part) = self.path.places()[own.position] {
-                *slot = key_part(parts[part], &columns[own.position].data_type)?;
-            } else if !self.path.missing(own.position).is_null() {
-                *slot = self.path.missing(own.position).into();
-            }
+        for (slot, part, of) in &self.in_key {
+            row[*slot] = key_part(parts[*part], of)?;
+        }
+        for (slot, value) in &self.missing {
+            row[*slot] = value.clone();
         }
         self.unpack(value, row)?;
         let mut read = self.scan.columns.iter().zip(&*row).filter(|(own, _)| !own.is_carried);
@@ -46,28 +56,39 @@ impl<'s> Decoder<'s> {
     /// Reads the stored value. Its cells and the scan's `by_id` are both sorted by id.
     fn unpack(&self, value: &[u8], row: &mut [Datum]) -> Result<()> {
         let column = |slot: usize| &self.scan.table.columns()[self.scan.columns[slot].position];
-        let mut expected = self.scan.by_id.iter().peekable();
+        let mut expected = &self.scan.by_id[..];
         let mut cells = Cells::new(value)?;
-        while expected.peek().is_some()
+        while let [(next, _), ..] = expected
             && let Some(id) = cells.read_id()?
         {
-            while expected.next_if(|(own, _)| *own < id).is_some() {}
-            let Some((_, first)) = expected.next_if(|(own, _)| *own == id) else {
+            if id < *next {
                 cells.skip_value()?;
                 continue;
-            };
-            row[*first] = match cells.read_value()? {
-                Cell::Int64(int) => Datum::Int64(int),
-                Cell::Float64(float) => Datum::Float64(float),
-                Cell::Numeric(units) => Datum::Numeric(units),
-                Cell::Date(days) => Datum::Date(days),
-                other => normal(other.into(), column(*first)),
-            };
-            while let Some((_, again)) = expected.next_if(|(own, _)| *own == id) {
-                row[*again] = row[*first].clone();
+            }
+            let cell = cells.read_value()?;
+            while let [(own, slot), later @ ..] = expected
+                && *own <= id
+            {
+                if *own == id {
+                    put(&mut row[*slot], cell, || column(*slot));
+                }
+                expected = later;
             }
         }
         Ok(())
+    }
+}
+
+/// Each arm writes the slot itself, so that no value is built first and then moved.
+#[inline]
+fn put<'c>(slot: &mut Datum, cell: Cell<'_>, column: impl Fn() -> &'c Column) {
+    match cell {
+        Cell::Int64(int) => *slot = Datum::Int64(int),
+        Cell::Float64(float) => *slot = Datum::Float64(float),
+        Cell::Numeric(units) => *slot = Datum::Numeric(units),
+        Cell::Date(days) => *slot = Datum::Date(days),
+        Cell::String(text) if matches!(column().data_type, Type::String(_)) => *slot = text.into(),
+        other => *slot = normal(other.into(), column()),
     }
 }
 

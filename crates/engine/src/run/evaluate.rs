@@ -101,7 +101,12 @@ impl Run {
         outer: &Outer,
     ) -> Result<(Batch, Reservation<'_>)> {
         let first_seed = self.seeds.fetch_add(rows.len() as u64, Relaxed);
-        let mut values = vec![Datum::Null; rows.len() * codes.len()];
+        if let Some(copies) = self.copies(codes, rows, outer) {
+            self.pause(rows.len()).await;
+            return Ok((copies, self.reservation()));
+        }
+        let mut values = Vec::new();
+        values.resize_with(rows.len() * codes.len(), Datum::default);
         let mut meter = self.meter();
         let mut awaited = Awaited::default();
         let mut stack = Vec::new();
@@ -132,6 +137,37 @@ impl Run {
                 self.answer(questions, &mut meter.kept).await?;
             }
             suspended = Some(again);
+        }
+    }
+
+    /// Returns the values of expressions if none needs computation, as is true of most keys.
+    fn copies(&self, codes: &[Code], rows: &Batch, outer: &Outer) -> Option<Batch> {
+        let mut copies = Batch::new(codes.len());
+        if let Some(first) = rows.rows().next() {
+            codes.iter().try_for_each(|code| self.known(code, first, outer).map(drop))?;
+        }
+        copies.reserve(rows.len());
+        for row in rows.rows() {
+            copies.push(codes.iter().filter_map(|code| self.known(code, row, outer).cloned()));
+        }
+        Some(copies)
+    }
+
+    /// The value of code that needs no computation.
+    #[inline]
+    fn known<'k>(
+        &'k self,
+        code: &'k Code,
+        row: &'k [Datum],
+        outer: &'k Outer,
+    ) -> Option<&'k Datum> {
+        match code {
+            Code::Slot(slot, _) => Some(&row[*slot]),
+            Code::Outer(column) => outer.iter().find(|(own, _)| own == column).map(|(_, of)| of),
+            Code::Parameter(index) => Some(&self.inputs.parameters[*index]),
+            Code::Literal(value) => Some(value),
+            Code::Once(cell, _) => self.cells[*cell].value.get(),
+            _ => None,
         }
     }
 
@@ -279,7 +315,10 @@ impl<'e, 'c, 'r> Evaluator<'e, 'c, 'r> {
             Code::Call(call) => super::stack::with_room(|| self.call(call))?,
             Code::Compare(..) | Code::All(_) => self.truth(code)?.into(),
             Code::In(cell, pair) => self.is_in(*cell, pair)?,
-            Code::IsNull(code) => self.value(code)?.is_null().into(),
+            Code::IsNull(code) => match self.known(code) {
+                Some(value) => value.is_null().into(),
+                None => self.value(code)?.is_null().into(),
+            },
             Code::Not(code) => self.truth(code)?.map(|value| !value).into(),
             Code::And(all) => self.until(false, all)?,
             Code::Or(all) => self.until(true, all)?,
@@ -304,18 +343,17 @@ impl<'e, 'c, 'r> Evaluator<'e, 'c, 'r> {
         })
     }
 
-    /// The value of code that needs no computation, without a copy.
+    /// The value of code that needs no computation, without a copy. A `Let` may hide an outer
+    /// column.
     #[inline]
-    fn known<'k>(&'k self, code: &'k Code) -> Option<&'k Datum> {
-        match code {
-            Code::Slot(slot, _) => Some(&self.row[*slot]),
-            Code::Parameter(index) => Some(&self.run.inputs.parameters[*index]),
-            Code::Literal(value) => Some(value),
-            Code::Once(cell, _) => self.run.cells[*cell].value.get(),
-            _ => None,
-        }
+    fn known<'k>(&self, code: &'k Code) -> Option<&'k Datum>
+    where
+        'e: 'k,
+    {
+        self.run.known(code, self.row, if self.locals.is_empty() { self.outer } else { &[] })
     }
 
+    #[inline]
     fn compare(
         &mut self,
         comparison: Comparison,
@@ -362,6 +400,10 @@ impl<'e, 'c, 'r> Evaluator<'e, 'c, 'r> {
         let base = self.stack.len();
         let mark = self.meter.mark();
         for argument in &call.arguments {
+            if let Some(value) = self.known(argument) {
+                self.stack.push(value.clone());
+                continue;
+            }
             match self.value(argument) {
                 Ok(value) => self.stack.push(value),
                 Err(Stop::Suspended) => {}

@@ -52,7 +52,7 @@ impl State {
         arguments: &[Datum],
     ) -> Result<usize> {
         if call.filter.is_some_and(|slot| !row[slot].is_true())
-            || !self.is_extreme(call, row)
+            || call.extreme.is_some() && !self.is_extreme(call, row)
             || call.skips_null && arguments.first().is_some_and(Datum::is_null)
         {
             return Ok(0);
