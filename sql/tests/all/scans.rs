@@ -200,3 +200,19 @@ async fn a_scan_skips_interleaved_rows() {
     );
     assert_eq!(result_text(&mut s, "SELECT year FROM prizes ORDER BY year").await, "2003\n2004");
 }
+
+#[tokio::test]
+async fn a_chain_of_equalities_joins_its_ends() {
+    let (_, database) = database().await;
+    let mut s = database.session();
+    for (table, count) in [("a", 30), ("b", 600), ("c", 30)] {
+        let create = format!("CREATE TABLE {table} (id INT64, {table}n INT64) PRIMARY KEY (id)");
+        let insert = format!("INSERT INTO {table} VALUES {}", rows(0..count));
+        run_script(&mut s, &format!("{create}; {insert}")).await;
+    }
+    let query =
+        "SELECT COUNT(*) FROM a, b, c WHERE an = bn AND bn = cn AND a.id > 27 AND c.id > 27";
+    let plan = result_text(&mut s, &format!("EXPLAIN {query}")).await;
+    assert!(plan.contains("an = cn") || plan.contains("cn = an"), "{plan}");
+    assert_eq!(result_text(&mut s, query).await, "400");
+}

@@ -3,6 +3,7 @@
 //! | written | hint | rule |
 //! |---|---|---|
 //! | `a = b AND b = @x` | `a = @x` | O5 |
+//! | `c = b AND b = a` | `c = a`, which is checked instead of `c = b` | O5 |
 //! | `(a = b AND p) OR (a = b AND q)` | `a = b` | O5 |
 //! | `(p(a) AND q(b)) OR (r(a) AND s(b))` | `p(a) OR r(a)`, which is also checked | O5 |
 //! | `EXISTS (SELECT … FROM t WHERE t.a = b AND p)` | `b IN (SELECT t.a FROM t WHERE p)` | O12 |
@@ -183,4 +184,39 @@ pub(super) fn equivalences(conditions: &[Condition], own: &BTreeSet<Col>) -> Vec
         }
     }
     hints
+}
+
+/// Replaces `c = b` by `c = a` if `b = a` holds too, and only `a` is joined. The input of `c` can
+/// then be joined before that of `b`. `are_apart` tells whether two columns belong to different
+/// inputs of the join.
+pub(super) fn shorten_chains(
+    conditions: &mut [Condition],
+    joined: &BTreeSet<Col>,
+    are_apart: impl Fn(Col, Col) -> bool,
+) {
+    let is_joined = |column: Col| joined.contains(&column);
+    let links = conditions.iter().flat_map(equal_columns);
+    let links = links.filter(|[(b, _), (a, _)]| !is_joined(*b) && is_joined(*a));
+    let links: BTreeMap<Col, Expr> = links.map(|[(b, _), (_, a)]| (b, a.clone())).collect();
+    for condition in conditions {
+        let shorter = equal_columns(condition).find_map(|[(c, side), (b, _)]| {
+            let a = links.get(&b).filter(|_| !is_joined(c) && are_apart(c, b))?;
+            Some(Expr::compare(Comparison::Equal, side.clone(), a.clone()))
+        });
+        if let Some(shorter) = shorter {
+            *condition = Condition::new(shorter);
+        }
+    }
+}
+
+/// The sides of a checked equality of two columns, in both orders.
+fn equal_columns(condition: &Condition) -> impl Iterator<Item = [(Col, &Expr); 2]> {
+    let sides = match &condition.expr.kind {
+        ExprKind::Compare(Comparison::Equal, sides) if !condition.is_hint => {
+            let [one, other] = sides.each_ref().map(|side| Some((side.as_column()?, side)));
+            one.zip(other)
+        }
+        _ => None,
+    };
+    sides.into_iter().flat_map(|(one, other)| [[one, other], [other, one]])
 }

@@ -1,7 +1,7 @@
 //! Chooses the order of joins, and the side that checks each condition (O4, O11).
 
 use super::condition::{Condition, split};
-use super::derive::{equivalences, implied};
+use super::derive::{equivalences, implied, shorten_chains};
 use super::estimate::Goal;
 use super::node::Node;
 use super::{Planner, Rule};
@@ -48,9 +48,19 @@ impl Group<'_> {
         input.outer.iter().all(|column| joined.contains(column) || !self.columns.contains(column))
     }
 
+    fn are_apart(&self, one: Col, other: Col) -> bool {
+        let input = |column| self.inputs.iter().position(|of| of.columns.contains(&column));
+        input(one).zip(input(other)).is_some_and(|(one, other)| one != other)
+    }
+
     /// The conditions that get their last column from `input`. The first input also gets those
     /// without a column.
-    fn conditions_of(&self, input: &Input<'_>, joined: Option<&BTreeSet<Col>>) -> Vec<Condition> {
+    fn due(
+        &self,
+        conditions: &[Condition],
+        input: &Input<'_>,
+        joined: Option<&BTreeSet<Col>>,
+    ) -> Vec<Condition> {
         let is_there = |column: &Col| {
             input.columns.contains(column)
                 || joined.is_some_and(|joined| joined.contains(column))
@@ -59,7 +69,7 @@ impl Group<'_> {
         let is_due = |of: &&Condition| {
             (joined.is_none() || of.uses_any(&input.columns)) && of.columns.iter().all(is_there)
         };
-        self.conditions.iter().filter(is_due).cloned().collect()
+        conditions.iter().filter(is_due).cloned().collect()
     }
 }
 
@@ -174,7 +184,7 @@ impl Planner {
         for (index, input) in group.inputs.iter().enumerate() {
             if group.is_ready(input, &BTreeSet::new()) && (starts.is_empty() || self.may_compare())
             {
-                let conditions = group.conditions_of(input, None);
+                let conditions = group.due(&group.conditions, input, None);
                 starts.push((index, self.plan(input.rel, conditions, goal)?));
             }
         }
@@ -199,11 +209,15 @@ impl Planner {
         let mut joined = group.inputs[first].columns.clone();
         let mut rest: Vec<usize> =
             (0..group.inputs.len()).filter(|index| *index != first).collect();
+        let mut conditions = group.conditions.clone();
         while !rest.is_empty() {
+            if self.is_informed() && self.has(Rule::Equivalence) {
+                shorten_chains(&mut conditions, &joined, |one, other| group.are_apart(one, other));
+            }
             let ready = rest.iter().map(|index| (*index, &group.inputs[*index]));
             let ready = ready.filter(|(_, input)| group.is_ready(input, &joined));
             let ready =
-                ready.map(|(index, input)| (index, group.conditions_of(input, Some(&joined))));
+                ready.map(|(index, input)| (index, group.due(&conditions, input, Some(&joined))));
             let (connected, apart): (Vec<_>, Vec<_>) = ready.partition(|(index, conditions)| {
                 conditions.iter().any(|of| of.uses_any(&joined))
                     || group.inputs[*index].outer.iter().any(|column| joined.contains(column))
