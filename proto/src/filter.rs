@@ -73,11 +73,11 @@ impl Filter {
         let mut tests = &self.tests[..];
         while !tests.is_empty() {
             let id = take_varint(&mut rest)?;
-            let value = take_value(&mut rest)?;
+            let (tag, bytes) = take_value(&mut rest)?;
             while let [(column, test), later @ ..] = tests
                 && u64::from(*column) <= id
             {
-                if u64::from(*column) == id && !test.admits(&value) {
+                if u64::from(*column) == id && !test.admits(&Stored::new(tag, bytes)?) {
                     return Some(false);
                 }
                 tests = later;
@@ -101,25 +101,37 @@ impl Test {
     }
 }
 
-/// Reads a tag and its value. `tables::encoding::row` defines the tags.
+impl<'r> Stored<'r> {
+    /// `tables::encoding::row` defines the tags.
+    fn new(tag: u8, bytes: &'r [u8]) -> Option<Stored<'r>> {
+        Some(match tag {
+            3 | 8 => Stored::Integer(i64::from_le_bytes(bytes.try_into().ok()?).into()),
+            5 | 6 => Stored::Text(bytes),
+            7 => Stored::Integer(i32::from_le_bytes(bytes.try_into().ok()?).into()),
+            10 => Stored::Integer(i128::from_le_bytes(bytes.try_into().ok()?)),
+            _ => Stored::Other,
+        })
+    }
+}
+
+/// The length of a stored value with this tag, or `None` if the value begins with its length.
+#[doc(hidden)]
 #[inline]
-fn take_value<'r>(rest: &mut &'r [u8]) -> Option<Stored<'r>> {
+pub fn fixed_length(tag: u8) -> Option<usize> {
+    const LENGTHS: [Option<u8>; 9] =
+        [Some(0), Some(0), Some(0), Some(8), Some(8), None, None, Some(4), Some(8)];
+    LENGTHS.get(usize::from(tag)).copied().flatten().map(usize::from)
+}
+
+/// Reads a tag and the bytes of its value.
+#[inline]
+fn take_value<'r>(rest: &mut &'r [u8]) -> Option<(u8, &'r [u8])> {
     let [tag] = take(rest)?;
-    Some(match tag {
-        0..=2 => Stored::Other,
-        3 | 8 => Stored::Integer(i64::from_le_bytes(take(rest)?).into()),
-        4 => take::<8>(rest).map(|_| Stored::Other)?,
-        7 => Stored::Integer(i32::from_le_bytes(take(rest)?).into()),
-        _ => {
-            let length = usize::try_from(take_varint(rest)?).ok()?;
-            let bytes = rest.split_off(..length)?;
-            match tag {
-                5 | 6 => Stored::Text(bytes),
-                10 => Stored::Integer(i128::from_le_bytes(bytes.try_into().ok()?)),
-                _ => Stored::Other,
-            }
-        }
-    })
+    let length = match fixed_length(tag) {
+        Some(length) => length,
+        None => usize::try_from(take_varint(rest)?).ok()?,
+    };
+    Some((tag, rest.split_off(..length)?))
 }
 
 #[inline]

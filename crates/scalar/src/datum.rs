@@ -23,13 +23,14 @@ pub enum Datum {
     Float32(f32),
     Float64(f64),
     Numeric(i128),
-    String(SmolStr),
-    Bytes(Arc<[u8]>),
     Date(i32),
     Timestamp(Timestamp),
     Interval(Interval),
-    Json(SmolStr),
     Uuid([u8; 16]),
+    // The variants that own memory come last, so that one comparison drops any other.
+    String(SmolStr),
+    Json(SmolStr),
+    Bytes(Arc<[u8]>),
     Array(Arc<[Datum]>),
     /// The values of the fields. Their names are in the [`Type`].
     Struct(Arc<[Datum]>),

@@ -233,6 +233,24 @@ impl<'r> Cells<'r> {
         id.map(Some).ok_or_else(damaged)
     }
 
+    /// Like [`read_id`](Self::read_id), but first skips the columns with ids below `least`.
+    ///
+    /// # Errors
+    /// `Internal` if the row is damaged.
+    #[doc(hidden)]
+    #[inline]
+    pub fn read_id_from(&mut self, least: u32) -> Result<Option<u32>> {
+        // The compiler keeps this copy in registers.
+        let mut cells = Cells { rest: self.rest };
+        let mut id = cells.read_id()?;
+        while id.is_some_and(|id| id < least) {
+            cells.skip_value()?;
+            id = cells.read_id()?;
+        }
+        self.rest = cells.rest;
+        Ok(id)
+    }
+
     /// Reads a column value.
     ///
     /// # Errors
@@ -290,12 +308,9 @@ impl<'r> Cells<'r> {
     #[inline]
     fn pass_value(&mut self) -> Option<()> {
         let [tag] = self.take::<1>()?;
-        let length = match tag {
-            TAG_NULL | TAG_FALSE | TAG_TRUE => 0,
-            TAG_DATE => 4,
-            TAG_INT64 | TAG_FLOAT64 | TAG_TIMESTAMP => 8,
-            // All other values are prefixed with their length.
-            _ => usize::try_from(self.take_varint()?).ok()?,
+        let length = match proto::filter::fixed_length(tag) {
+            Some(length) => length,
+            None => usize::try_from(self.take_varint()?).ok()?,
         };
         self.rest = self.rest.get(length..)?;
         Some(())

@@ -90,8 +90,20 @@ pub fn subtract(a: i128, b: i128) -> Option<i128> {
 
 /// `a * b`, rounded.
 pub fn multiply(a: i128, b: i128) -> Option<i128> {
-    let magnitude = scaled(a.unsigned_abs(), b.unsigned_abs(), ONE.unsigned_abs())?;
+    let magnitude = match product(a.unsigned_abs(), b.unsigned_abs()) {
+        (0, low) if low >> 96 == 0 => in_whole_units(low),
+        _ => scaled(a.unsigned_abs(), b.unsigned_abs(), ONE.unsigned_abs())?,
+    };
     signed(magnitude, (a < 0) != (b < 0))
+}
+
+/// `units / ONE`, rounded, for fewer than 2^96 units. Two divisions of 64 bits by a constant are
+/// several times as fast as one of 128 bits.
+fn in_whole_units(units: u128) -> u128 {
+    const DIVISOR: u64 = ONE as u64;
+    let high = (units >> 32) as u64;
+    let low = (high % DIVISOR) << 32 | u64::from(units as u32);
+    (u128::from(high / DIVISOR) << 32) + u128::from((low + DIVISOR / 2) / DIVISOR)
 }
 
 /// `a / b`, rounded.
@@ -385,9 +397,9 @@ mod tests {
         /// Multiplication and division agree with integer arithmetic if the operands are small
         /// enough for it.
         #[test]
-        fn small_numbers_agree_with_integers(a in any::<i64>(), b in any::<i64>()) {
+        fn small_numbers_agree_with_integers(a in any::<i64>(), b in any::<i64>(), cut in 0..64) {
             let a = i128::from(a);
-            let b = i128::from(b);
+            let b = i128::from(b >> cut);
             let half_away = |dividend: i128, divisor: i128| {
                 let whole = dividend / divisor;
                 let rest = dividend % divisor;

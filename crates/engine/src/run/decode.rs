@@ -59,12 +59,8 @@ impl<'s> Decoder<'s> {
         let mut expected = &self.scan.by_id[..];
         let mut cells = Cells::new(value)?;
         while let [(next, _), ..] = expected
-            && let Some(id) = cells.read_id()?
+            && let Some(id) = cells.read_id_from(*next)?
         {
-            if id < *next {
-                cells.skip_value()?;
-                continue;
-            }
             let cell = cells.read_value()?;
             while let [(own, slot), later @ ..] = expected
                 && *own <= id
