@@ -333,6 +333,10 @@ def compare_queries(speeds, postgres):
     """Runs the queries on both sides, and returns the names of those with different answers."""
     options, folder = speeds.options, speeds.folder
     universe, found = folder / "universe", folder / "answers.jsonl"
+    # Both sides settle after their load: Meridian here, and PostgreSQL by VACUUM.
+    run([options.meridian, "bench", "queries", "--data", universe, "--scale", options.scale, "--runs", 1,
+         options.flights])
+    run([options.meridian, "admin", "compact", "--data", universe])
     speeds.bench("Meridian", "queries", "--data", universe, "--scale", options.scale, "--runs",
                  options.rounds, "--answers", found, options.flights)
     for database in ("flights", "tpch"):
