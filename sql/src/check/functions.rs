@@ -135,8 +135,12 @@ impl Calls {
         let has_other =
             self.types.iter().any(|of| matches!(scalar(of), Type::Float32 | Type::Numeric))
                 || self.template.texts.iter().any(|text| text.contains("AS NUMERIC"));
+        // `INTERVAL 1.5 HOUR` and `INTERVAL '5' HOUR` are literals as a whole, without an argument.
+        let is_count = self.template.texts[index].trim_end().ends_with("INTERVAL");
         if matches!(of, Type::Int64 | Type::Float64) && has_other && !value.is_null() {
             format!("({text} * 1)")
+        } else if is_count && *of != Type::Int64 {
+            format!("({text})")
         } else {
             text
         }
@@ -427,6 +431,15 @@ mod tests {
         assert!(!is_unstable("AVG(x", [1.0, -1.0, 0.5]));
         assert!(!is_unstable("AVG(x", [1.0, -1.0, 0.0]));
         assert!(!is_unstable("MIN(x", [1.0, -1.0, 1e-40]));
+    }
+
+    #[test]
+    fn a_fraction_does_not_become_the_literal_of_an_interval() {
+        let template = TEMPLATES.iter().find(|of| of.texts[0].starts_with("JUSTIFY_INTERVAL("));
+        let mut calls = Calls::of(template.expect("a template"), &mut Random::new(1));
+        calls.types = vec![Type::Float64];
+        calls.rows = vec![vec![Value::Float64(1.5)]];
+        assert_eq!(calls.single(0)[0].1, "SELECT JUSTIFY_INTERVAL(INTERVAL (1.5) HOUR)");
     }
 
     #[test]
