@@ -132,9 +132,10 @@ impl Calls {
         // by 1 preserves the literal's own type.
         let scalar =
             |of: &Type| if let Type::Array(element) = of { (*element).into() } else { *of };
-        let has_other =
-            self.types.iter().any(|of| matches!(scalar(of), Type::Float32 | Type::Numeric))
-                || self.template.texts.iter().any(|text| text.contains("AS NUMERIC"));
+        let has_other = self.types.iter().any(|of| matches!(scalar(of), Type::Float32 | Type::Numeric))
+                || self.template.texts.iter().any(|text| text.contains("AS NUMERIC"))
+                // `DIV` takes no float, so it makes such a literal a NUMERIC too.
+                || *of == Type::Float64 && self.template.texts[0].starts_with("DIV(");
         // `INTERVAL 1.5 HOUR` and `INTERVAL '5' HOUR` are literals as a whole, without an argument.
         let is_count = self.template.texts[index].trim_end().ends_with("INTERVAL");
         if matches!(of, Type::Int64 | Type::Float64) && has_other && !value.is_null() {
@@ -434,12 +435,18 @@ mod tests {
     }
 
     #[test]
-    fn a_fraction_does_not_become_the_literal_of_an_interval() {
-        let template = TEMPLATES.iter().find(|of| of.texts[0].starts_with("JUSTIFY_INTERVAL("));
-        let mut calls = Calls::of(template.expect("a template"), &mut Random::new(1));
-        calls.types = vec![Type::Float64];
-        calls.rows = vec![vec![Value::Float64(1.5)]];
-        assert_eq!(calls.single(0)[0].1, "SELECT JUSTIFY_INTERVAL(INTERVAL (1.5) HOUR)");
+    fn a_float_literal_keeps_its_type() {
+        let with_literals = |start: &str, row: Row| {
+            let template = TEMPLATES.iter().find(|template| template.texts[0].starts_with(start));
+            let mut calls = Calls::of(template.expect(start), &mut Random::new(1));
+            calls.types = row.iter().filter_map(Value::type_of).collect();
+            calls.rows = vec![row];
+            calls.single(0)[0].1.clone()
+        };
+        let interval = with_literals("JUSTIFY_INTERVAL(", vec![Value::Float64(1.5)]);
+        assert_eq!(interval, "SELECT JUSTIFY_INTERVAL(INTERVAL (1.5) HOUR)");
+        let quotient = with_literals("DIV(-", vec![Value::Int64(7), Value::Float64(1.5)]);
+        assert_eq!(quotient, "SELECT DIV(-7, (1.5 * 1))");
     }
 
     #[test]
