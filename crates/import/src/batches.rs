@@ -1,10 +1,10 @@
 //! Reads a file's rows in batches, on a separate thread.
 
-use super::cell_parser::{Cell, CellParser};
 use super::columns::Columns;
 use super::options::{BytesForm, ValueFormat};
-use super::rows::{Origin, ReadError, RejectedRow, Rows, Step};
 use super::separators::Separators;
+use crate::file::rows::{Origin, ReadError, RejectedRow, Rows, Step};
+use crate::values::cell_parser::{Cell, CellParser};
 use sql::{Row, Value};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;

@@ -23,29 +23,22 @@
 extern crate meridian_command;
 
 mod batches;
-mod bytes;
-mod cell_error;
-mod cell_parser;
 mod columns;
-mod dates;
-mod json;
-mod layout;
-mod numbers;
+mod file;
 mod options;
-mod records;
 mod rejects;
 mod report;
-mod rows;
 mod separators;
-mod source;
 #[cfg(test)]
 mod tests;
+mod values;
 mod write;
 
 use batches::{Batch, RowReader};
 use clap::Args;
 use client::Database;
 use columns::Columns;
+use file::rows::{ReadError, Rows};
 use futures::StreamExt;
 use futures::stream::FuturesOrdered;
 use meridian_command::exit::Exit;
@@ -53,7 +46,6 @@ use meridian_command::interrupt;
 use options::Format;
 use rejects::Rejects;
 use report::Report;
-use rows::{ReadError, Rows};
 use separators::Separators;
 use sql::{ErrorKind, SqlError};
 use std::collections::{HashSet, VecDeque};
@@ -116,7 +108,7 @@ pub async fn import(database: &Arc<Database>, arguments: &Options) -> Result<(),
         }
         None => None,
     };
-    let forms = bytes::forms(file, format, &columns).map_err(unreadable)?;
+    let forms = values::bytes::forms(file, format, &columns).map_err(unreadable)?;
     let began = Instant::now();
     let separators = Separators::new(file, format, &columns);
     let reader = RowReader::new(rows, columns.clone(), &format.value_format, forms, separators);

@@ -1,6 +1,6 @@
 //! Writes rejected rows to a file, which the user can correct and import.
 
-use super::rows::RejectedRow;
+use crate::file::rows::RejectedRow;
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Write};
 use std::os::unix::fs::MetadataExt;

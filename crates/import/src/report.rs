@@ -1,7 +1,7 @@
 //! Progress and summary output for an import.
 
-use super::source::Progress;
 use super::write::Counts;
+use crate::file::source::Progress;
 use indicatif::{HumanCount, ProgressBar, ProgressStyle};
 use std::collections::HashSet;
 use std::io::{self, IsTerminal, Write};

@@ -4,11 +4,11 @@
 //! can show that this reading is wrong, and they may come later. So the first such number causes the
 //! whole file to be read once more.
 
-use super::cell_parser::Cell;
 use super::columns::Columns;
-use super::numbers::{DECIMAL, Notation, notation};
 use super::options::Format;
-use super::rows::{ReadError, Rows, Step};
+use crate::file::rows::{ReadError, Rows, Step};
+use crate::values::cell_parser::Cell;
+use crate::values::numbers::{DECIMAL, Notation, notation};
 use sql::Type;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

@@ -1,11 +1,11 @@
 //! Tests that import whole files, written either by other tools or by Meridian.
 
 use super::batches::RowReader;
-use super::bytes;
 use super::columns::{Columns, tests::columns};
 use super::options::{DateOrder, Format, Quote};
-use super::rows::{ReadError, Rows};
 use super::separators::Separators;
+use crate::file::rows::{ReadError, Rows};
+use crate::values::bytes;
 use clap::Parser;
 use meridian_command::output::{self, Heading, Printer};
 use proptest::prelude::*;

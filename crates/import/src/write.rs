@@ -2,7 +2,7 @@
 
 use super::batches::FileRow;
 use super::columns::Columns;
-use super::rows::{Origin, RejectedRow};
+use crate::file::rows::{Origin, RejectedRow};
 use client::{Database, Transaction};
 use sql::{ErrorKind, Mutation, MutationKind, SqlError, Value};
 use std::collections::BTreeMap;

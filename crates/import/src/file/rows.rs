@@ -1,12 +1,12 @@
 //! Reads the rows of a CSV or JSON lines file, and matches their cells to the table's columns.
 
-use super::cell_parser::Cell;
-use super::columns::{Columns, Matched};
 use super::json;
 use super::layout::{Layout, recognise};
-use super::options::Format;
 use super::records::{BadLine, NOT_UTF8, NoRecord, Records};
 use super::source::{self, Progress};
+use crate::columns::{Columns, Matched};
+use crate::options::Format;
+use crate::values::cell_parser::Cell;
 use meridian_command::input::{Line, Lines, decode};
 use std::path::Path;
 use std::sync::Arc;

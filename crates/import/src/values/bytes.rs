@@ -4,9 +4,9 @@
 //! notation, so the file is read once before the import begins.
 
 use super::cell_parser::{Cell, CellParser, from_hex, is_base64, marked_hex, shortened};
-use super::columns::Columns;
-use super::options::{BytesForm, Format};
-use super::rows::{ReadError, Rows, Step};
+use crate::columns::Columns;
+use crate::file::rows::{ReadError, Rows, Step};
+use crate::options::{BytesForm, Format};
 use sql::Type;
 use std::path::Path;
 use std::sync::Arc;
@@ -50,7 +50,7 @@ pub fn forms(
             Err(ReadError::File(error)) => return Err(error),
         }
     }
-    let form = |(evidence, target): (&NotationEvidence, &super::columns::Target)| {
+    let form = |(evidence, target): (&NotationEvidence, &crate::columns::Target)| {
         evidence.form().map_err(|reason| format!("column {}: {reason}", target.name))
     };
     evidence.iter().zip(&columns.targets).map(form).collect()

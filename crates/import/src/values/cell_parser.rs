@@ -6,10 +6,10 @@
 //! Other notations are converted to it first, so SQL's rules apply to every value.
 
 use super::cell_error::CellError;
-use super::columns::Target;
 use super::dates;
 use super::numbers;
-use super::options::{BytesForm, DateOrder, ValueFormat};
+use crate::columns::Target;
+use crate::options::{BytesForm, DateOrder, ValueFormat};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use sql::{Type, Value};
@@ -211,8 +211,8 @@ pub fn is_base64(text: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::super::columns::tests::columns;
     use super::*;
+    use crate::columns::tests::columns;
 
     fn read(data_type: &str, text: &str, value_format: &ValueFormat, bytes: BytesForm) -> String {
         let column = columns(&format!("c {data_type}")).targets.remove(0);

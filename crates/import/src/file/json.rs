@@ -3,7 +3,7 @@
 //! `serde_json` reads names and strings. Numbers are kept as text, because the column type
 //! determines whether they convert to an exact INT64 or to the nearest FLOAT64.
 
-use super::cell_parser::{Cell, shortened};
+use crate::values::cell_parser::{Cell, shortened};
 use serde::de::DeserializeOwned;
 use serde_json::{Deserializer, Value as Json};
 
@@ -107,7 +107,7 @@ mod tests {
             ("f", Cell::Nested(r#"{"g": [1]}"#)),
         ];
         assert_eq!(found, expected);
-        assert_eq!(super::members("{ }"), Ok(vec![]));
+        assert_eq!(crate::members("{ }"), Ok(vec![]));
     }
 
     #[test]

@@ -4,10 +4,10 @@
 //! separator, and the separator that yields the most column names is chosen. Lines above the header
 //! are skipped as a title.
 
-use super::columns::Columns;
 use super::json;
-use super::options::{Format, Quote};
 use super::records::{Dialect, Records};
+use crate::columns::Columns;
+use crate::options::{Format, Quote};
 use meridian_command::input::{Line, Lines};
 use std::io::{self, Cursor};
 
@@ -153,7 +153,7 @@ fn late_json(head: &[Line]) -> Option<String> {
 
 fn no_header(first: &Line, columns: &Columns) -> String {
     let names: Vec<&str> = columns.targets.iter().map(|target| &target.name[..]).collect();
-    let shown = super::cell_parser::shortened(first.content());
+    let shown = crate::values::cell_parser::shortened(first.content());
     format!(
         "no line names columns of table {}, which has {}; line {} is: {shown}\nHint: use \
          --no-header for a file without names, --columns to name its cells, or --map 'NAME=COLUMN' \
@@ -188,8 +188,8 @@ impl Layout {
 
 #[cfg(test)]
 mod tests {
-    use super::super::columns::tests::columns;
     use super::*;
+    use crate::columns::tests::columns;
 
     fn layout(text: &str, format: &Format) -> Result<(Layout, Lines), String> {
         let columns = columns("id INT64 NOT NULL KEY, name STRING, born DATE");

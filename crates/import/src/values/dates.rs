@@ -1,7 +1,7 @@
 //! Converts common date and time formats to SQL notation.
 
 use super::cell_error::CellError;
-use super::options::DateOrder;
+use crate::options::DateOrder;
 
 const MONTHS: [&str; 12] =
     ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
