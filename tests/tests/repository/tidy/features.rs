@@ -47,7 +47,11 @@ fn only_embedded_universes_need_rocksdb() -> Result<()> {
 fn programs_need_no_datafusion() -> Result<()> {
     let found = |selection: &[&str]| -> Result<Vec<String>> {
         let all = feature_set(&[selection, &["--edges", "normal,build,dev"]].concat())?;
-        let is_part = |line: &String| line.starts_with("datafusion") || line.starts_with("arrow");
+        let is_part = |line: &String| {
+            // `parquet` needs one small crate of the Arrow project.
+            line.starts_with("datafusion")
+                || line.starts_with("arrow") && !line.starts_with("arrow-bit-utils")
+        };
         Ok(all.into_iter().filter(is_part).collect())
     };
     assert_eq!(found(&["--package", "cli"])?, [""; 0]);
