@@ -138,6 +138,12 @@ impl Database {
         Session::new(self.clone())
     }
 
+    /// Like [`session`](Self::session), for a borrowed database.
+    #[doc(hidden)]
+    pub fn new_session(&self) -> Session {
+        self.with_role(self.role.as_deref()).session()
+    }
+
     /// The transaction-layer client.
     pub fn client(&self) -> &Client {
         &self.client
@@ -320,6 +326,15 @@ impl Database {
         let active = Arc::new(active);
         let written = Arc::new(engine.memory.share());
         let mutations = Arc::default();
-        Transaction { txn, pins, engine, active, written, mutations, request_tag: None }
+        Transaction {
+            txn,
+            pins,
+            engine,
+            active,
+            written,
+            mutations,
+            aborted: Arc::default(),
+            request_tag: None,
+        }
     }
 }

@@ -55,12 +55,15 @@ impl Ddl {
         }
     }
 
-    /// Whether the statement is `ALTER DATABASE` or `ANALYZE`, which a batch cannot contain.
+    /// Whether the statement is `ALTER DATABASE`, `ANALYZE` or `CREATE TABLE … AS`, which a batch
+    /// cannot contain.
     pub fn runs_alone(&self) -> bool {
         match self.0.statement() {
             Ast::Placement(PlacementCommand::SetOptions(set)) => set.keys == Keys::Database,
             Ast::Database(command) => matches!(command, DatabaseCommand::SetStrict { .. }),
-            ast => matches!(ast, Ast::Schema(SchemaCommand::Analyze)),
+            ast => {
+                matches!(ast, Ast::Schema(SchemaCommand::Analyze | SchemaCommand::CreateTableAs(_)))
+            }
         }
     }
 

@@ -159,6 +159,12 @@ impl Session {
 }
 
 impl Transaction {
+    /// Parses a statement, or returns it from the cache.
+    #[doc(hidden)]
+    pub fn parse(&self, sql: &str) -> Result<Arc<Parsed>> {
+        self.engine.parse(sql)
+    }
+
     /// Runs a prepared query or DML statement. If it fails, its writes are undone.
     ///
     /// # Errors
@@ -176,6 +182,12 @@ impl Transaction {
 }
 
 impl ReadOnlyTransaction {
+    /// Parses a statement, or returns it from the cache.
+    #[doc(hidden)]
+    pub fn parse(&self, sql: &str) -> Result<Arc<Parsed>> {
+        self.engine.parse(sql)
+    }
+
     /// Runs a prepared query.
     ///
     /// # Errors

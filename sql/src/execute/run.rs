@@ -18,7 +18,7 @@ use proto::request::Receipt;
 use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
-use tables::{ErrorKind, Result, SqlError, timestamp_text};
+use tables::{Error, ErrorKind, Result, SqlError, timestamp_text};
 use tracing::field::Empty;
 use tracing::{Instrument, Span, info_span};
 use truetime::Timestamp;
@@ -61,6 +61,21 @@ impl Database {
         Fut: Future<Output = Result<T, E>>,
     {
         TransactionBuilder { options, ..self.transaction() }.run(work).await
+    }
+
+    /// Like [`run`](Self::run), but the closure can fail with any type that an [`Error`] converts
+    /// to, such as `anyhow::Error`. If it fails after the transaction was aborted, it is called
+    /// again, whatever its error says.
+    ///
+    /// # Errors
+    /// Returns any error from the closure or the commit.
+    pub async fn transact<T, E, F, Fut>(&self, work: F) -> Result<(T, Receipt), E>
+    where
+        E: From<Error>,
+        F: FnMut(Transaction) -> Fut,
+        Fut: Future<Output = Result<T, E>>,
+    {
+        self.transaction().transact(work).await
     }
 
     /// Returns a builder for a transaction with custom options.
@@ -119,6 +134,33 @@ impl TransactionBuilder<'_> {
         Ok(transaction.with_request_tag(self.tag.as_deref()))
     }
 
+    /// Runs a read-write transaction, like [`Database::transact`].
+    ///
+    /// # Errors
+    /// The same as for [`run`](Self::run).
+    pub async fn transact<T, E, F, Fut>(self, mut work: F) -> Result<(T, Receipt), E>
+    where
+        E: From<Error>,
+        F: FnMut(Transaction) -> Fut,
+        Fut: Future<Output = Result<T, E>>,
+    {
+        let attempt = move |txn: Transaction| {
+            let working = work(txn.clone());
+            async move {
+                match working.await {
+                    Ok(value) => Ok(value),
+                    Err(error) => {
+                        Err(Failure::Closure { error, is_aborted: txn.is_aborted().await })
+                    }
+                }
+            }
+        };
+        self.run(attempt).await.map_err(|failure| match failure {
+            Failure::Closure { error, .. } => error,
+            Failure::Database(error) => error.into(),
+        })
+    }
+
     /// Runs a read-write transaction, like [`Database::run`].
     ///
     /// # Errors
@@ -166,6 +208,33 @@ impl TransactionBuilder<'_> {
             Err(_) => attempts.end(Outcome::Failed),
         }
         done
+    }
+}
+
+/// Why an attempt of [`TransactionBuilder::transact`] has failed.
+enum Failure<E> {
+    Closure { error: E, is_aborted: bool },
+    Database(Error),
+}
+
+impl<E> From<proto::Error> for Failure<E> {
+    fn from(error: proto::Error) -> Self {
+        Failure::Database(error.into())
+    }
+}
+
+impl<E> From<SqlError> for Failure<E> {
+    fn from(error: SqlError) -> Self {
+        Failure::Database(error.into())
+    }
+}
+
+impl<E> Retryable for Failure<E> {
+    fn is_aborted(&self) -> bool {
+        match self {
+            Failure::Closure { is_aborted, .. } => *is_aborted,
+            Failure::Database(error) => error.is_aborted(),
+        }
     }
 }
 

@@ -14,7 +14,9 @@
 //! - A read-write transaction sends a keep-alive to its groups every few seconds (X4).
 
 mod batch;
+mod bulk;
 mod progress;
+mod savepoints;
 mod timeout;
 
 use super::database::Database;
@@ -25,7 +27,7 @@ use crate::parser::session::staleness_text;
 use crate::parser::{Ast, Name, TransactionKind, Variable};
 use crate::parser::{DatabaseCommand, PlacementCommand, SchemaCommand, SessionCommand};
 use crate::query::parsed::Parsed;
-use crate::query::result::{Aborted, ResultSet, Tag};
+use crate::query::result::{ResultSet, Tag};
 use crate::query::{NO_PARAMS, Params, stack};
 use batch::Batch;
 use engine::Settings;
@@ -33,6 +35,7 @@ use futures::future::BoxFuture;
 use language::bind;
 pub use progress::{JobProgress, JobWatcher};
 use proto::request::Receipt;
+use savepoints::Savepoint;
 use std::sync::Arc;
 use std::time::Duration;
 use tables::catalog::Catalog;
@@ -56,7 +59,7 @@ enum State {
     /// read-only and read-write.
     Begun(TransactionKind),
     /// A read-write transaction.
-    ReadWrite(Box<Transaction>, KeepAlive, Aborted),
+    ReadWrite(Box<Transaction>, KeepAlive),
     /// A read-only transaction.
     ReadOnly(Box<ReadOnlyTransaction>),
     /// The transaction was aborted. Holds the reason.
@@ -87,6 +90,8 @@ pub struct Session {
     /// The role that the session was started with, if any. If it is set, `SET ROLE` is rejected.
     role: Option<Arc<str>>,
     state: State,
+    /// The savepoints of the open transaction, oldest first.
+    savepoints: Vec<Savepoint>,
     staleness: TimestampBound,
     commit: Option<Receipt>,
     read: Option<Timestamp>,
@@ -111,6 +116,7 @@ impl Session {
             role: database.role.clone(),
             database,
             state: State::Idle,
+            savepoints: Vec::new(),
             staleness: TimestampBound::Strong,
             commit: None,
             read: None,
@@ -178,6 +184,12 @@ impl Session {
         matches!(self.state, State::Failed(_))
     }
 
+    /// The value of `READ_ONLY_STALENESS`, or `None` if it is `STRONG`.
+    #[doc(hidden)]
+    pub fn staleness(&self) -> Option<String> {
+        (self.staleness != TimestampBound::Strong).then(|| staleness_text(self.staleness))
+    }
+
     /// The receipt of the session's last commit.
     pub fn last_commit(&self) -> Option<&Receipt> {
         self.commit.as_ref()
@@ -233,8 +245,8 @@ impl Session {
 
     /// Marks the transaction as failed if it was aborted while its last result was being read.
     fn notice_abort(&mut self) {
-        let State::ReadWrite(_, _, aborted) = &self.state else { return };
-        let reason = aborted.lock().take();
+        let State::ReadWrite(transaction, _) = &self.state else { return };
+        let reason = transaction.aborted.lock().take();
         if let Some(reason) = reason {
             self.state = State::Failed(reason);
         }
@@ -260,6 +272,17 @@ impl Session {
                 Box::pin(self.database.analyze()).await?;
                 Ok(ResultSet::done(Tag::Analyze))
             }
+            Ast::Schema(SchemaCommand::CreateTableAs(statement)) => {
+                Box::pin(self.create_table_as(statement, parsed, params)).await
+            }
+            Ast::Partitioned(change) => {
+                Box::pin(self.partitioned(&parsed.part(change), params)).await
+            }
+            Ast::Dml(_, clauses)
+                if clauses.is_truncate && !self.in_transaction() && self.timeout.is_none() =>
+            {
+                Box::pin(self.truncate(parsed, params)).await
+            }
             Ast::Schema(_) => self.change_schema(parsed).await,
             Ast::Database(command) => self.database_command(command).await,
             Ast::Placement(command) => self.placement_command(command, params).await,
@@ -279,6 +302,15 @@ impl Session {
             SessionCommand::Begin(kind) => self.begin(kind.unwrap_or(TransactionKind::ReadWrite)),
             SessionCommand::Commit => self.commit().await,
             SessionCommand::Rollback => self.rollback().await,
+            SessionCommand::Savepoint(name) => Box::pin(self.set_savepoint(name)).await,
+            SessionCommand::RollbackTo(name) => self.roll_back_to(name),
+            SessionCommand::Release(name) => self.release(name),
+            SessionCommand::ResetAll => {
+                self.check_idle()?;
+                self.database = self.database.with_role(self.role.as_deref());
+                self.timeout = None;
+                self.set_staleness(TimestampBound::Strong)
+            }
             SessionCommand::SetTransaction(kind) => self.set_transaction(*kind),
             SessionCommand::SetStaleness(bound) => self.set_staleness(*bound),
             SessionCommand::SetRole(role) => self.set_role(role.as_ref()).await,
@@ -299,15 +331,13 @@ impl Session {
         Ok(())
     }
 
-    /// Runs a statement that reads or writes rows, or shows the schema.
-    async fn data(&mut self, parsed: &Parsed, params: &Params) -> Result<ResultSet> {
+    /// Starts the transaction that `BEGIN` has announced.
+    async fn start_transaction(&mut self) -> Result<()> {
         match &self.state {
-            State::Idle => return Box::pin(self.autocommit(parsed, params)).await,
             State::Begun(TransactionKind::ReadWrite) => {
                 let transaction = self.database.begin().await?;
                 let keep_alive = KeepAlive::start(transaction.txn.clone());
-                self.state =
-                    State::ReadWrite(Box::new(transaction), keep_alive, Aborted::default());
+                self.state = State::ReadWrite(Box::new(transaction), keep_alive);
             }
             State::Begun(TransactionKind::ReadOnly) => {
                 let transaction = self.database.begin_read_only(self.bound()).await?;
@@ -315,10 +345,16 @@ impl Session {
             }
             _ => {}
         }
+        Ok(())
+    }
+
+    /// Runs a statement that reads or writes rows, or shows the schema.
+    async fn data(&mut self, parsed: &Parsed, params: &Params) -> Result<ResultSet> {
+        self.start_transaction().await?;
         match &self.state {
-            State::ReadWrite(transaction, _, aborted) => {
+            State::Idle => Box::pin(self.autocommit(parsed, params)).await,
+            State::ReadWrite(transaction, _) => {
                 let result = transaction.run_any(parsed, params).await;
-                let result = result.map(|result| result.watched(aborted));
                 if let Err(error) = &result
                     && error.is_aborted()
                 {
@@ -335,7 +371,7 @@ impl Session {
                 result
             }
             State::Failed(reason) => Err(failed(reason)),
-            State::Idle | State::Begun(_) => Err(Error::internal("the transaction has begun")),
+            State::Begun(_) => Err(Error::internal("the transaction has begun")),
         }
     }
 
@@ -363,6 +399,7 @@ impl Session {
     fn begin(&mut self, kind: TransactionKind) -> Result<ResultSet> {
         match &self.state {
             State::Idle => {
+                self.savepoints.clear();
                 self.state = State::Begun(kind);
                 Ok(ResultSet::done(Tag::Begin))
             }
@@ -449,7 +486,7 @@ impl Session {
                     .with_hint("start one with BEGIN"))
             }
             State::Begun(_) | State::ReadOnly(_) => Ok(ResultSet::done(Tag::Commit)),
-            State::ReadWrite(transaction, keep_alive, _) => {
+            State::ReadWrite(transaction, keep_alive) => {
                 let committed = transaction.commit().await;
                 drop(keep_alive);
                 let receipt = committed?;
@@ -467,7 +504,7 @@ impl Session {
     async fn rollback(&mut self) -> Result<ResultSet> {
         match std::mem::replace(&mut self.state, State::Idle) {
             State::Idle => Err(state_error("there is no transaction to roll back")),
-            State::ReadWrite(transaction, _keep_alive, _) => {
+            State::ReadWrite(transaction, _keep_alive) => {
                 self.give_up(&transaction).await;
                 Ok(ResultSet::done(Tag::Rollback))
             }
@@ -670,6 +707,7 @@ fn check_role(database: &Database, statement: &Ast) -> Result<()> {
             | Ast::Explain { .. }
             | Ast::ExplainChange { .. }
             | Ast::Dml(..)
+            | Ast::Partitioned(_)
             | Ast::Session(_)
     );
     match &database.role {

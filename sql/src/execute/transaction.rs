@@ -12,7 +12,7 @@ use crate::query::explain::{self, explain};
 use crate::query::memory::Share;
 use crate::query::parsed::Parsed;
 use crate::query::program::Occasion;
-use crate::query::result::ResultSet;
+use crate::query::result::{Aborted, ResultSet};
 use crate::system::activity::{Active, Tag as RequestTag, Work};
 use crate::system::statements::Execution;
 use futures::future::BoxFuture;
@@ -43,6 +43,8 @@ pub struct Transaction {
     pub(super) written: Arc<Share>,
     /// In strict mode, the number of mutations so far.
     pub(super) mutations: Arc<AtomicUsize>,
+    /// Why a statement has failed with `Aborted`.
+    pub(super) aborted: Aborted,
     /// The tag for statements that run through this handle.
     pub(super) request_tag: RequestTag,
 }
@@ -187,7 +189,21 @@ impl Transaction {
         let activity = &self.engine.activity;
         let database = self.pins.begun.schema().prefix();
         let execution = Execution::begin(activity, database, &parsed.text, true);
-        execution.of(as_written(self.run_newest(parsed, params).await, parsed, params))
+        match execution.of(as_written(self.run_newest(parsed, params).await, parsed, params)) {
+            Ok(result) => Ok(result.watched(&self.aborted)),
+            Err(error) => {
+                if error.kind() == ErrorKind::Aborted {
+                    *self.aborted.lock() = Some(error.message().to_owned());
+                }
+                Err(error)
+            }
+        }
+    }
+
+    /// Whether the transaction is known to be aborted.
+    pub(super) async fn is_aborted(&self) -> bool {
+        let has_failed = self.aborted.lock().is_some() || self.txn.is_aborted();
+        has_failed || self.enter().await.is_err_and(|error| error.kind == ErrorKind::Aborted)
     }
 
     async fn run_newest(&self, parsed: &Parsed, params: &Params) -> Result<ResultSet> {

@@ -126,9 +126,8 @@ pub enum Statement {
 ///
 /// # Errors
 /// `Syntax`, `Unsupported` or `Limit`, with the position if it is known. [`Statement`] cannot
-/// represent `INSERT … ON CONFLICT`, `ASSERT_ROWS_MODIFIED`, nested statements, the option `strict`
-/// or the `STATEMENT_TIMEOUT` statements, so this function returns `Unsupported` for them. Use a
-/// session to run them.
+/// represent newer statements, such as `INSERT … ON CONFLICT` and `SAVEPOINT`, so this function
+/// returns `Unsupported` for them. Use a session to run them.
 pub fn parse(sql: &str) -> Result<Statement> {
     let ast = parser::parse(sql)?;
     check_time_zone(&ast)?;
@@ -151,6 +150,18 @@ pub fn parse(sql: &str) -> Result<Statement> {
         }
         Ast::Database(DatabaseCommand::SetStrict { .. }) => {
             return Err(needs_session("the option strict"));
+        }
+        Ast::Session(
+            SessionCommand::Savepoint(_)
+            | SessionCommand::RollbackTo(_)
+            | SessionCommand::Release(_),
+        ) => {
+            return Err(needs_session("a savepoint"));
+        }
+        Ast::Session(SessionCommand::ResetAll) => return Err(needs_session("RESET ALL")),
+        Ast::Partitioned(_) => return Err(needs_session("PARTITIONED")),
+        Ast::Schema(SchemaCommand::CreateTableAs(_)) => {
+            return Err(needs_session("CREATE TABLE … AS"));
         }
         Ast::ExplainChange { .. } => return Err(needs_session("EXPLAIN of a change")),
         Ast::Query(query) => Statement::Query(query),

@@ -121,7 +121,7 @@ fn tables() {
             "create t [a INT64] key [a] in Some((\"p\", NoAction))",
         "DROP TABLE IF EXISTS T" => "drop T true",
         "CREATE TABLE t (a INT32) PRIMARY KEY (a)" =>
-            "Unsupported: type INT32 does not exist\n  CREATE TABLE t (a INT32) PRIMARY KEY (a)\n                    ^\nHint: types are BOOL, INT64, FLOAT32, FLOAT64, NUMERIC, STRING(n|MAX), BYTES(n|MAX), JSON, UUID, DATE, TIMESTAMP and ARRAY<…>",
+            "Unsupported: type INT32 does not exist\n  CREATE TABLE t (a INT32) PRIMARY KEY (a)\n                    ^\nHint: use INT64",
         "CREATE TABLE t (a STRING) PRIMARY KEY (a)" =>
             "Syntax: expected a length: (n) or (MAX), found `)`\n  CREATE TABLE t (a STRING) PRIMARY KEY (a)\n                          ^",
         "CREATE TABLE s.t (a INT64) PRIMARY KEY (a)" => "create s.t [a INT64] key [a] in None",

@@ -9,7 +9,8 @@ use super::stack;
 use crate::parser::conflict::OnConflict;
 use crate::parser::hints::StatementHints;
 use crate::parser::{
-    self, Ast, Delete, Dml, Name, PlacementCommand, SessionCommand, Update, pending,
+    self, Ast, DatabaseCommand, Delete, Dml, Name, PlacementCommand, SchemaCommand, SessionCommand,
+    Update, pending,
 };
 use crate::system;
 use engine::Settings;
@@ -67,8 +68,12 @@ impl Parsed {
     pub(crate) fn new(sql: &str) -> Result<Parsed> {
         let (ast, hints) = stack::parsing(|| parser::parse_with_hints(sql))?;
         check_time_zone(&ast)?;
-        let explained = if let Ast::ExplainChange { change, .. } = &ast { change } else { &ast };
-        match explained {
+        let inner = match &ast {
+            Ast::ExplainChange { change, .. } | Ast::Partitioned(change) => change,
+            ast => ast,
+        };
+        match inner {
+            Ast::Schema(SchemaCommand::CreateTableAs(table)) => pending::refuse_in(&table.query)?,
             Ast::Query(query) | Ast::Explain { query, .. } => pending::refuse_in(query)?,
             Ast::Dml(Dml::Update(update), _) => pending::refuse_in(&update.filter)?,
             Ast::Dml(Dml::Delete(delete), _) => pending::refuse_in(&delete.filter)?,
@@ -160,7 +165,12 @@ impl Parsed {
     /// The change that an `EXPLAIN` is about.
     pub(crate) fn explained_change(&self) -> Option<Parsed> {
         let Ast::ExplainChange { change, .. } = self.statement() else { return None };
-        Some(stack::parsing(|| self.with_tree(Ast::clone(change))))
+        Some(self.part(change))
+    }
+
+    /// Returns a statement that is a part of this one.
+    pub(crate) fn part(&self, ast: &Ast) -> Parsed {
+        stack::parsing(|| self.with_tree(ast.clone()))
     }
 
     /// The kind of a change, and its table.
@@ -247,6 +257,28 @@ impl Parsed {
     /// Whether the statement is an `INSERT`, `UPDATE` or `DELETE`, or runs one.
     pub fn is_dml(&self) -> bool {
         matches!(self.statement(), Ast::Dml(..) | Ast::ExplainChange { analyze: true, .. })
+    }
+
+    /// Whether the statement writes rows, in one transaction or in several.
+    pub fn changes_rows(&self) -> bool {
+        self.is_dml()
+            || matches!(
+                self.statement(),
+                Ast::Partitioned(_) | Ast::Schema(SchemaCommand::CreateTableAs(_))
+            )
+    }
+
+    /// Whether the statement only changes or shows the state of a session.
+    pub fn needs_session(&self) -> bool {
+        matches!(
+            self.statement(),
+            Ast::Session(_) | Ast::Batch(_) | Ast::Database(DatabaseCommand::Use(_))
+        )
+    }
+
+    /// Whether the statement is `BEGIN` or `COMMIT`.
+    pub fn is_begin_or_commit(&self) -> bool {
+        matches!(self.statement(), Ast::Session(SessionCommand::Begin(_) | SessionCommand::Commit))
     }
 
     pub(crate) fn statement(&self) -> &Ast {

@@ -153,8 +153,8 @@ impl fmt::Display for Tag {
     }
 }
 
-/// The reason for the abort, if the transaction was aborted while a result's rows were being read.
-/// The session and the result share this value.
+/// The reason for the abort, if a statement or its rows have failed with `Aborted`. The transaction
+/// and its results share this value.
 pub(crate) type Aborted = Arc<Mutex<Option<String>>>;
 
 /// The rows of a result.

@@ -111,7 +111,7 @@ impl Session {
             ["ROLLBACK"] => self.rollback().await,
             ["SET", "ROLE", role] => self.set_role(role).await,
             ["RESET", "ROLE"] => self.set_role("").await,
-            ["INSERT" | "UPDATE" | "DELETE", ..] if self.transaction.is_none() => {
+            ["INSERT" | "UPDATE" | "DELETE" | "TRUNCATE", ..] if self.transaction.is_none() => {
                 self.autocommit(sql).await
             }
             _ => self.execute_sql(sql).await,

@@ -111,6 +111,8 @@ pub(super) struct State {
     pub assumes: bool,
     /// Whether the attempt has assumed that a key has no row.
     pub has_assumed: bool,
+    /// Whether a read has failed with `Aborted`.
+    is_aborted: bool,
     /// The newest commit timestamp that a read depended on, which is the highest `ahead` in any
     /// `ReplyBody::Read`. It may be in the future, because locks can be released to waiting
     /// transactions before the commit wait ends.
@@ -545,6 +547,12 @@ impl ReadWrite {
         self.shared.state.lock().handovers.insert(group, handover);
     }
 
+    /// Whether a read has failed with `Aborted`.
+    #[doc(hidden)]
+    pub fn is_aborted(&self) -> bool {
+        self.shared.state.lock().is_aborted
+    }
+
     /// Marks the current position in the buffered writes, for [`rollback_to`](Self::rollback_to).
     pub fn savepoint(&self) -> Savepoint {
         Savepoint(self.shared.state.lock().undo.len())
@@ -636,16 +644,17 @@ impl ReadWrite {
             what,
         };
         let router = &self.shared.inner.router;
-        let Some(reply) = router.call_within(group, body, terms, held, limits).await? else {
-            return Ok(None);
-        };
+        let answer = router.call_within(group, body, terms, held, limits).await;
         let mut state = self.shared.state.lock();
+        state.is_aborted |= answer.as_ref().is_err_and(Error::is_aborted);
+        let Some(reply) = answer? else { return Ok(None) };
         if let ReplyBody::Read { ahead, .. } = &reply.body {
             state.seen = state.seen.max(*ahead);
         }
         let first = *state.locked.entry(group).or_insert(reply.ballot);
         if first != reply.ballot {
             // X3: the group's leader changed between two reads, so the first read's locks are gone.
+            state.is_aborted = true;
             return Err(Error::aborted(format!("{group} changed its leader")));
         }
         Ok(Some(reply.body))

@@ -5,6 +5,7 @@ use super::join::drops_left;
 use super::scope::{Level, Named};
 use super::{Binder, Form, Operand, Output, Relation, refusal, refuse_if, repeats};
 use crate::googlesql::signature;
+use crate::parse::habits::FROM_FILE;
 use crate::parse::hints::{self, StatementHints};
 use crate::parse::{Ast, is_system_schema, parse_with_hints, position};
 use engine::tree::{Col, Expr, Rel, Scan, ScanColumn};
@@ -165,7 +166,12 @@ impl Binder<'_> {
         if let Some((schema, name)) = name.split_once('.').filter(|(of, _)| is_system_schema(of)) {
             return self.system_table(schema, name, alias);
         }
-        let table = catalog.try_table(name)?;
+        let is_file = [".csv", ".tsv", ".json", ".jsonl", ".parquet", ".xlsx", ".gz"]
+            .iter()
+            .any(|end| name.ends_with(end));
+        let table = catalog
+            .try_table(name)
+            .map_err(|error| if is_file { error.with_hint(FROM_FILE) } else { error })?;
         let (mut scan, names) = self.scan(table, alias);
         if !self.has_all_rights() {
             self.privileges.add_table(table, positions(&scan), true);
@@ -328,7 +334,14 @@ fn refused_table(factor: &TableFactor) -> Error {
         TableFactor::Table { version: Some(_), .. } => refusal("FOR SYSTEM_TIME")
             .with_hint("to read old versions, use SET READ_ONLY_STALENESS = 'READ_TIMESTAMP …'"),
         TableFactor::Table { name, args: Some(_), .. } | TableFactor::Function { name, .. } => {
-            refusal(&format!("the table function {name}"))
+            let error = refusal(&format!("the table function {name}"));
+            match name.to_string().to_lowercase() {
+                name if name.starts_with("read_") => error.with_hint(FROM_FILE),
+                name if name == "generate_series" || name == "range" => {
+                    error.with_hint("write UNNEST(GENERATE_ARRAY(1, 3)) AS n")
+                }
+                _ => error,
+            }
         }
         TableFactor::Pivot { .. } => refusal("PIVOT"),
         TableFactor::Unpivot { .. } => refusal("UNPIVOT"),

@@ -52,7 +52,11 @@ impl Binder<'_> {
             let name = &alias.name.value;
             let key = name.to_lowercase();
             refuse_if(from.is_some(), "this form of WITH")?;
-            refuse_if(*recursive && uses_in(query).contains_key(&key), "WITH RECURSIVE")?;
+            if *recursive && uses_in(query).contains_key(&key) {
+                let hint =
+                    "write UNNEST(GENERATE_ARRAY(1, 3)) for a series, or a join for each level";
+                return Err(super::refusal("WITH RECURSIVE").with_hint(hint));
+            }
             if self.with[first..].iter().any(|own| is_same(&own.name, name)) {
                 return Err(Error::syntax(format!("WITH query `{name}` is defined twice")));
             }

@@ -28,6 +28,8 @@ pub enum Ast {
         change: Box<Ast>,
     },
     Dml(Dml, Box<Clauses>),
+    /// `PARTITIONED` before an `UPDATE` or a `DELETE`.
+    Partitioned(Box<Ast>),
     Show(Show),
     Session(SessionCommand),
     Schema(SchemaCommand),
@@ -51,6 +53,8 @@ pub struct Clauses {
     pub conflict: Option<OnConflict>,
     /// The `ASSERT_ROWS_MODIFIED` count.
     pub asserted: Option<Expr>,
+    /// Whether a `DELETE` is written as `TRUNCATE`.
+    pub is_truncate: bool,
 }
 
 /// A statement that any transaction answers from its catalog.
@@ -71,6 +75,10 @@ pub enum SessionCommand {
     Begin(Option<TransactionKind>),
     Commit,
     Rollback,
+    Savepoint(Name),
+    RollbackTo(Name),
+    Release(Name),
+    ResetAll,
     SetTransaction(TransactionKind),
     SetStaleness(TimestampBound),
     /// `None` is `RESET ROLE`.
@@ -85,11 +93,20 @@ pub enum SessionCommand {
 #[derive(Clone)]
 pub enum SchemaCommand {
     CreateTable(CreateTable),
+    CreateTableAs(CreateTableAs),
     DropTable { name: Name, if_exists: bool },
     Change(change::Statement),
     ShowJobs,
     CancelJob(Name),
     Analyze,
+}
+
+/// `CREATE TABLE … AS`.
+#[derive(Clone)]
+pub struct CreateTableAs {
+    /// The name, and perhaps a key.
+    pub table: CreateTable,
+    pub query: Box<Query>,
 }
 
 /// A statement that begins or ends a batch of schema changes.

@@ -1,20 +1,21 @@
 //! `CREATE TABLE` and `DROP TABLE`.
 
-use super::SchemaCommand;
 use super::constraint::{Constraint, clauses, constraint, deletion};
 use super::dml::Name;
+use super::types::{self, WrongType, column_type};
 use super::{
     Ast, bundle, database, expected, from_parser, object, placement, position, role, schema,
     unsupported_kind,
 };
+use super::{CreateTableAs, SchemaCommand, query};
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
 use tables::Error;
+use tables::Type;
 use tables::catalog::OnDelete;
 pub use tables::change::{ColumnDefinition, CreateTable};
 use tables::internal::Result;
-use tables::{Code, Type};
 
 pub(super) fn create(parser: &mut Parser<'_>) -> Result<Ast> {
     parser.next_token();
@@ -42,17 +43,21 @@ pub(super) fn create(parser: &mut Parser<'_>) -> Result<Ast> {
     let if_not_exists = parser.parse_keywords(&[Keyword::IF, Keyword::NOT, Keyword::EXISTS]);
     let name = Name::parse(parser)?.text;
     let mut table = CreateTable { name, if_not_exists, ..CreateTable::default() };
-    if !parser.consume_token(&Token::LParen) {
-        return Err(expected(parser, "`(` and the columns"));
-    }
-    while !parser.consume_token(&Token::RParen) {
-        item(parser, &mut table)?;
-        if !parser.consume_token(&Token::Comma) && parser.peek_token().token != Token::RParen {
-            return Err(expected(parser, "`,` or `)` after a column"));
-        }
+    let has_columns = parser.consume_token(&Token::LParen);
+    if has_columns {
+        let mut wrong = Vec::new();
+        let parsed = items(parser, &mut table, &mut wrong);
+        types::refuse(wrong).and(parsed)?;
     }
     if parser.parse_keywords(&[Keyword::PRIMARY, Keyword::KEY]) {
         primary_key(parser, &mut table)?;
+    }
+    if !has_columns {
+        if !parser.parse_keyword(Keyword::AS) {
+            return Err(expected(parser, "`(` and the columns"));
+        }
+        let statement = CreateTableAs { table, query: query(parser)? };
+        return Ok(Ast::Schema(SchemaCommand::CreateTableAs(statement)));
     }
     while parser.consume_token(&Token::Comma) {
         if parser.parse_keyword(Keyword::ROW) {
@@ -64,6 +69,24 @@ pub(super) fn create(parser: &mut Parser<'_>) -> Result<Ast> {
         }
     }
     Ok(Ast::Schema(SchemaCommand::CreateTable(table)))
+}
+
+/// Parses the list of `CREATE TABLE` up to its closing parenthesis.
+fn items(
+    parser: &mut Parser<'_>,
+    table: &mut CreateTable,
+    wrong: &mut Vec<WrongType>,
+) -> Result<()> {
+    while !parser.consume_token(&Token::RParen) {
+        match WrongType::skip(parser) {
+            Some(column) => wrong.push(column),
+            None => item(parser, table)?,
+        }
+        if !parser.consume_token(&Token::Comma) && parser.peek_token().token != Token::RParen {
+            return Err(expected(parser, "`,` or `)` after a column"));
+        }
+    }
+    Ok(())
 }
 
 /// Parses one item inside the parentheses of `CREATE TABLE`: a column, the primary key, a
@@ -110,79 +133,6 @@ pub(super) fn column(parser: &mut Parser<'_>, is_new: bool) -> Result<(ColumnDef
     Ok((column, is_key))
 }
 
-/// Parses a type. For a protocol buffer type, stores its name in `proto` and returns `BYTES`.
-fn column_type(parser: &mut Parser<'_>, proto: &mut Option<String>) -> Result<Type> {
-    let token = parser.peek_token();
-    let Token::Word(word) = &token.token else { return Err(expected(parser, "a type")) };
-    if parser.peek_nth_token(1).token == Token::Period {
-        *proto = Some(bundle::type_name(parser)?);
-        return Ok(Type::Bytes(None));
-    }
-    let name = word.value.to_uppercase();
-    parser.next_token();
-    let refuse = |message: String| Error::unsupported(message).at(position(token.span));
-    Ok(match &name[..] {
-        "BOOL" => Type::Bool,
-        "INT64" => Type::Int64,
-        "FLOAT32" => Type::Float32,
-        "FLOAT64" => Type::Float64,
-        "NUMERIC" if parser.peek_token().token == Token::LParen => {
-            return Err(refuse("NUMERIC cannot have a precision or a scale".into())
-                .with_hint("write NUMERIC; it has 29 digits before the point and 9 after it"));
-        }
-        "NUMERIC" => Type::Numeric,
-        "JSON" => Type::Json,
-        "UUID" => Type::Uuid,
-        "DATE" => Type::Date,
-        "TIMESTAMP" => Type::Timestamp,
-        "STRING" => Type::String(length(parser)?),
-        "BYTES" => Type::Bytes(length(parser)?),
-        "ARRAY" => {
-            if !parser.consume_token(&Token::Lt) {
-                return Err(expected(parser, "`<` and the type of the elements"));
-            }
-            if next_is(parser, "ARRAY") {
-                return Err(refuse("a column cannot have arrays inside an array".into())
-                    .with_code(Code::NotAllowed)
-                    .with_hint("use a table for the inner arrays, or JSON"));
-            }
-            let element = column_type(parser, proto)?;
-            if !parser.consume_token(&Token::Gt) {
-                return Err(expected(parser, "`>` after the type of the elements"));
-            }
-            Type::Array(element.as_element().ok_or_else(|| refuse(format!("invalid type {name}")))?)
-        }
-        "STRUCT" => {
-            return Err(refuse("a column cannot have type STRUCT".into())
-                .with_hint("use one column for each field, or JSON"));
-        }
-        _ if word.quote_style.is_some() => {
-            *proto = Some(word.value.clone());
-            Type::Bytes(None)
-        }
-        "TOKENLIST" | "INTERVAL" => {
-            return Err(refuse(format!("columns of type {name} are not supported")));
-        }
-        _ => {
-            let instead = match &name[..] {
-                "VARCHAR" | "CHAR" | "TEXT" => "use STRING(n) or STRING(MAX)",
-                "INT" | "INTEGER" | "BIGINT" | "SMALLINT" => "use INT64",
-                "DOUBLE" | "FLOAT" | "REAL" => "use FLOAT64 or FLOAT32",
-                "DECIMAL" | "BIGNUMERIC" => "use NUMERIC",
-                "DATETIME" => "use TIMESTAMP",
-                "PROTO" | "ENUM" => "write the full name of a type of the proto bundle",
-                _ => {
-                    "types are BOOL, INT64, FLOAT32, FLOAT64, NUMERIC, STRING(n|MAX), \
-                     BYTES(n|MAX), JSON, UUID, DATE, TIMESTAMP and ARRAY<…>"
-                }
-            };
-            return Err(refuse(format!("type {name} does not exist"))
-                .with_code(Code::NotAllowed)
-                .with_hint(instead));
-        }
-    })
-}
-
 /// Parses `vector_length => 4)`.
 fn vector_length(parser: &mut Parser<'_>) -> Result<u32> {
     let is_named = eat(parser, "vector_length") && parser.consume_token(&Token::RArrow);
@@ -192,24 +142,6 @@ fn vector_length(parser: &mut Parser<'_>) -> Result<u32> {
     };
     let Some(length) = length else {
         return Err(expected(parser, "vector_length => and a number"));
-    };
-    parser.next_token();
-    parser.expect_token(&Token::RParen).map_err(from_parser)?;
-    Ok(length)
-}
-
-fn length(parser: &mut Parser<'_>) -> Result<Option<u32>> {
-    if !parser.consume_token(&Token::LParen) {
-        return Err(expected(parser, "a length: (n) or (MAX)"));
-    }
-    let token = parser.peek_token();
-    let length = match &token.token {
-        Token::Word(word) if word.value.eq_ignore_ascii_case("MAX") => None,
-        Token::Number(digits, _) => match digits.parse() {
-            Ok(length) => Some(length),
-            Err(_) => return Err(expected(parser, "a length: (n) or (MAX)")),
-        },
-        _ => return Err(expected(parser, "a length: (n) or (MAX)")),
     };
     parser.next_token();
     parser.expect_token(&Token::RParen).map_err(from_parser)?;
@@ -280,7 +212,7 @@ pub(super) fn on_delete(parser: &mut Parser<'_>) -> Result<OnDelete> {
     }
 }
 
-fn next_is(parser: &Parser<'_>, word: &str) -> bool {
+pub(super) fn next_is(parser: &Parser<'_>, word: &str) -> bool {
     matches!(parser.peek_token().token, Token::Word(found) if found.value.eq_ignore_ascii_case(word))
 }
 

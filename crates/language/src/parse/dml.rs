@@ -4,7 +4,7 @@ use super::ddl::eat;
 use super::{Ast, Clauses, Dml, assertion, conflict, nested};
 use super::{expected, from_parser, position, query, rewrite};
 
-use sqlparser::ast::{Expr, Ident, Query, SelectItem};
+use sqlparser::ast::{Expr, Ident, Query, SelectItem, Value};
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
@@ -138,7 +138,7 @@ pub(super) fn insert(parser: &mut Parser<'_>) -> Result<Ast> {
         return Err(expected(parser, "VALUES or SELECT"));
     };
     let conflict = conflict::clause(parser, kind)?;
-    let clauses = Clauses { conflict, asserted: assertion::clause(parser)? };
+    let clauses = Clauses { conflict, asserted: assertion::clause(parser)?, is_truncate: false };
     let insert = Insert { kind, table, columns, source, returning: returning(parser)? };
     Ok(Ast::Dml(Dml::Insert(insert), Box::new(clauses)))
 }
@@ -218,7 +218,7 @@ pub(super) fn update(parser: &mut Parser<'_>) -> Result<Ast> {
     let alias = alias(parser)?;
     let set = assignments(parser)?;
     let filter = filter(parser, "UPDATE")?;
-    let clauses = Clauses { conflict: None, asserted: assertion::clause(parser)? };
+    let clauses = Clauses { asserted: assertion::clause(parser)?, ..Clauses::default() };
     let update = Update { table, alias, set, filter, returning: returning(parser)? };
     Ok(Ast::Dml(Dml::Update(update), Box::new(clauses)))
 }
@@ -271,9 +271,32 @@ pub(super) fn delete(parser: &mut Parser<'_>) -> Result<Ast> {
     let table = Name::parse(parser)?;
     let alias = alias(parser)?;
     let filter = filter(parser, "DELETE")?;
-    let clauses = Clauses { conflict: None, asserted: assertion::clause(parser)? };
+    let clauses = Clauses { asserted: assertion::clause(parser)?, ..Clauses::default() };
     let delete = Delete { table, alias, filter, returning: returning(parser)? };
     Ok(Ast::Dml(Dml::Delete(delete), Box::new(clauses)))
+}
+
+/// Parses `TRUNCATE [TABLE] name`, which deletes all rows.
+pub(super) fn truncate(parser: &mut Parser<'_>) -> Result<Ast> {
+    parser.next_token();
+    let _ = parser.parse_keyword(Keyword::TABLE);
+    let filter = Expr::value(Value::Boolean(true));
+    let delete = Delete { table: Name::parse(parser)?, alias: None, filter, returning: None };
+    let clauses = Clauses { is_truncate: true, ..Clauses::default() };
+    Ok(Ast::Dml(Dml::Delete(delete), Box::new(clauses)))
+}
+
+/// Parses `PARTITIONED` and the statement after it.
+pub(super) fn partitioned(parser: &mut Parser<'_>) -> Result<Ast> {
+    parser.next_token();
+    let change = if parser.peek_keyword(Keyword::UPDATE) {
+        update(parser)
+    } else if parser.peek_keyword(Keyword::DELETE) {
+        delete(parser)
+    } else {
+        Err(expected(parser, "UPDATE or DELETE"))
+    };
+    Ok(Ast::Partitioned(Box::new(change?)))
 }
 
 pub(super) fn alias(parser: &mut Parser<'_>) -> Result<Option<String>> {

@@ -31,6 +31,7 @@ mod dialect;
 pub mod dml;
 pub mod expression;
 pub(crate) mod forms;
+pub(crate) mod habits;
 pub mod hints;
 mod literal;
 pub mod nested;
@@ -47,11 +48,12 @@ mod spelling;
 pub mod split;
 pub mod timeout;
 mod tokens;
+mod types;
 pub(crate) mod variables;
 
 pub use ast::{
-    Ast, BatchCommand, Clauses, DatabaseCommand, Dml, PlacementCommand, SchemaCommand,
-    SessionCommand, Show,
+    Ast, BatchCommand, Clauses, CreateTableAs, DatabaseCommand, Dml, PlacementCommand,
+    SchemaCommand, SessionCommand, Show,
 };
 pub use dml::{Delete, Insert, InsertKind, InsertSource, Name, Update};
 pub use literal::Literal;
@@ -80,17 +82,6 @@ pub fn is_system_schema(name: &str) -> bool {
     [INFORMATION_SCHEMA, SPANNER_SYS].iter().any(|schema| name.eq_ignore_ascii_case(schema))
 }
 
-/// The hint for an unsupported statement.
-const SUPPORTED: &str = "statements are SELECT, WITH, INSERT, UPDATE, DELETE, CREATE TABLE, \
-    ALTER TABLE, DROP TABLE, CREATE INDEX, DROP INDEX, CREATE VIEW, CREATE SEQUENCE, CREATE SCHEMA, \
-    CREATE ROLE, DROP ROLE, GRANT, REVOKE, CREATE DATABASE, DROP DATABASE, USE, BEGIN, \
-    COMMIT, ROLLBACK, SET TRANSACTION, SET READ_ONLY_STALENESS, SET ROLE, RESET ROLE, \
-    SHOW VARIABLE, SHOW DATABASES, \
-    SHOW TABLES, SHOW INDEXES, SHOW JOBS, CANCEL JOB, SHOW CREATE TABLE, DESCRIBE, EXPLAIN and ANALYZE; \
-    for several schema changes as one: START BATCH DDL, RUN BATCH and ABORT BATCH; to place data: \
-    MOVE DIRECTORY, MOVE TABLE, \
-    ALTER … SET OPTIONS, CREATE PLACEMENT, DROP PLACEMENT, SHOW RANGES and SHOW PLACEMENTS";
-
 /// The deepest nesting. A subquery in `FROM` counts twice, and Cloud Spanner accepts 60 of them.
 const NESTING_MAX: usize = 160;
 
@@ -111,8 +102,8 @@ pub fn parse_with_hints(sql: &str) -> Result<(Ast, hints::StatementHints)> {
     let (mut tokens, hints) = tokens_of(sql)?;
     assertion::mark(&mut tokens);
     let mut parser = parser_for(tokens);
-    let mut statement = statement(&mut parser)?;
-    expect_end(&parser)?;
+    let parsed = statement(&mut parser).and_then(|ast| expect_end(&parser).map(|()| ast));
+    let mut statement = parsed.map_err(|error| habits::explain(error, sql))?;
     complete(&mut statement)?;
     Ok((statement, hints))
 }
@@ -174,8 +165,12 @@ fn expect_end(parser: &Parser<'_>) -> Result<()> {
 /// Rewrites the expressions and queries in a statement.
 fn complete(statement: &mut Ast) -> Result<()> {
     match statement {
-        Ast::Query(query) | Ast::Explain { query, .. } => rewrite(&mut **query),
-        Ast::ExplainChange { change, .. } => complete(change),
+        Ast::Query(query)
+        | Ast::Explain { query, .. }
+        | Ast::Schema(SchemaCommand::CreateTableAs(CreateTableAs { query, .. })) => {
+            rewrite(&mut **query)
+        }
+        Ast::ExplainChange { change, .. } | Ast::Partitioned(change) => complete(change),
         Ast::Dml(Dml::Insert(insert), _) => match &mut insert.source {
             InsertSource::Values(rows) => rewrite(rows),
             InsertSource::Query(query) => rewrite(&mut **query),
@@ -238,6 +233,9 @@ fn statement(parser: &mut Parser<'_>) -> Result<Ast> {
         Keyword::INSERT => dml::insert(parser),
         Keyword::UPDATE => dml::update(parser),
         Keyword::DELETE => dml::delete(parser),
+        Keyword::TRUNCATE => dml::truncate(parser),
+        Keyword::PARTITIONED => dml::partitioned(parser),
+        Keyword::SAVEPOINT | Keyword::RELEASE => session::savepoint(parser),
         Keyword::BEGIN | Keyword::START => session::begin(parser),
         Keyword::COMMIT | Keyword::END | Keyword::ROLLBACK | Keyword::ABORT => session::end(parser),
         Keyword::SET => session::set(parser),
@@ -258,7 +256,8 @@ fn statement(parser: &mut Parser<'_>) -> Result<Ast> {
                 Keyword::RENAME | Keyword::CALL => Error::unsupported(text),
                 _ => Error::new(Code::NotAllowed, text),
             };
-            Err(error.at(position(first.span)).with_hint(SUPPORTED))
+            let hint = habits::statement_like(&first.token.to_string());
+            Err(error.at(position(first.span)).with_hint(hint))
         }
     }
 }
@@ -278,7 +277,7 @@ fn unsupported_kind(parser: &Parser<'_>, verb: &str) -> Error {
     let first = parser.peek_token().token;
     let both = format!("{first} {}", parser.peek_nth_token(1).token).to_uppercase();
     let kind = if KINDS_OF_TWO_WORDS.contains(&both.as_str()) { both } else { first.to_string() };
-    unsupported(parser, &format!("{verb} {kind}")).with_hint(SUPPORTED)
+    unsupported(parser, &format!("{verb} {kind}")).with_hint(habits::STATEMENTS)
 }
 
 /// The error for an unexpected token, with its position.

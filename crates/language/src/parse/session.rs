@@ -51,10 +51,21 @@ pub(super) fn begin(parser: &mut Parser<'_>) -> Result<Ast> {
     Ok(Ast::Session(SessionCommand::Begin(kind(parser))))
 }
 
+/// Parses `SAVEPOINT name` or `RELEASE [SAVEPOINT] name`.
+pub(super) fn savepoint(parser: &mut Parser<'_>) -> Result<Ast> {
+    let is_release = parser.parse_keyword(Keyword::RELEASE);
+    let _ = parser.parse_keyword(Keyword::SAVEPOINT);
+    let command = if is_release { SessionCommand::Release } else { SessionCommand::Savepoint };
+    Ok(Ast::Session(command(Name::parse(parser)?)))
+}
+
 fn kind(parser: &mut Parser<'_>) -> Option<TransactionKind> {
-    if parser.parse_keywords(&[Keyword::READ, Keyword::ONLY]) {
+    if parser.parse_keywords(&[Keyword::ISOLATION, Keyword::LEVEL, Keyword::SERIALIZABLE]) {
+        let _ = parser.consume_token(&Token::Comma);
+    }
+    if parser.parse_keywords(&[Keyword::READ, Keyword::ONLY]) || eat(parser, "RO") {
         Some(TransactionKind::ReadOnly)
-    } else if parser.parse_keywords(&[Keyword::READ, Keyword::WRITE]) {
+    } else if parser.parse_keywords(&[Keyword::READ, Keyword::WRITE]) || eat(parser, "RW") {
         Some(TransactionKind::ReadWrite)
     } else {
         None
@@ -73,6 +84,10 @@ pub(super) fn end(parser: &mut Parser<'_>) -> Result<Ast> {
         }
     }
     let _ = parser.parse_keyword(Keyword::TRANSACTION);
+    if !commit && parser.parse_keyword(Keyword::TO) {
+        let _ = parser.parse_keyword(Keyword::SAVEPOINT);
+        return Ok(Ast::Session(SessionCommand::RollbackTo(Name::parse(parser)?)));
+    }
     Ok(if commit {
         Ast::Session(SessionCommand::Commit)
     } else {
@@ -111,11 +126,15 @@ pub(super) fn set(parser: &mut Parser<'_>) -> Result<Ast> {
 
 pub(super) fn reset(parser: &mut Parser<'_>) -> Result<Ast> {
     parser.next_token();
-    if eat(parser, "ROLE") {
-        Ok(Ast::Session(SessionCommand::SetRole(None)))
-    } else {
-        Err(expected(parser, "ROLE"))
-    }
+    let command = match word(parser).as_deref() {
+        Some("ROLE") => SessionCommand::SetRole(None),
+        Some("READ_ONLY_STALENESS") => SessionCommand::SetStaleness(TimestampBound::Strong),
+        Some(timeout::NAME) => SessionCommand::SetTimeout(None),
+        Some("ALL") => SessionCommand::ResetAll,
+        _ => return Err(expected(parser, "ALL, READ_ONLY_STALENESS, STATEMENT_TIMEOUT or ROLE")),
+    };
+    parser.next_token();
+    Ok(Ast::Session(command))
 }
 
 /// The error for a `STATEMENT_TIMEOUT` statement outside a session.
@@ -145,7 +164,10 @@ pub(super) fn show(parser: &mut Parser<'_>) -> Result<Ast> {
     if parser.parse_keywords(&[Keyword::CREATE, Keyword::TABLE]) {
         return Ok(Ast::Show(Show::CreateTable(Name::parse(parser)?)));
     }
-    if eat(parser, "INDEXES") {
+    if parser.parse_keywords(&[Keyword::COLUMNS, Keyword::FROM]) {
+        return Ok(Ast::Show(Show::Columns(Name::parse(parser)?)));
+    }
+    if eat(parser, "INDEXES") || eat(parser, "INDEX") || eat(parser, "KEYS") {
         let from = parser.parse_keyword(Keyword::FROM).then(|| Name::parse(parser)).transpose()?;
         return Ok(Ast::Show(Show::Indexes(from)));
     }

@@ -193,6 +193,16 @@ impl Scanner {
         self.inside != Inside::Nothing
     }
 
+    /// The quote that is open, or `*` in a comment.
+    #[doc(hidden)]
+    pub fn open_quote(&self) -> Option<char> {
+        match self.inside {
+            Inside::Nothing => None,
+            Inside::Quotes { quote, .. } => Some(quote.into()),
+            Inside::Comment => Some('*'),
+        }
+    }
+
     /// Whether a statement, quote or comment is open.
     pub fn is_open(&self) -> bool {
         self.has_words || self.inside != Inside::Nothing

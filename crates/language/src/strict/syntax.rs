@@ -21,7 +21,10 @@ use tables::internal::Result;
 pub(super) fn statement(ast: &Ast, text: &Text<'_>) -> Result<()> {
     match ast {
         Ast::Query(query) | Ast::Explain { query, .. } => Examiner::default().outermost(query),
-        Ast::ExplainChange { change, .. } => statement(change, text),
+        Ast::ExplainChange { change, .. } | Ast::Partitioned(change) => statement(change, text),
+        Ast::Dml(_, clauses) if clauses.is_truncate => {
+            Err(refusal("TRUNCATE", "write DELETE FROM … WHERE true"))
+        }
         Ast::Dml(change, clauses) => Examiner::default().change(change, clauses, text),
         _ => Ok(()),
     }

@@ -4,6 +4,7 @@ use super::literals;
 use crate::bind::{Binder, Form, Operand};
 use crate::googlesql::conversions::{construct, number};
 use crate::googlesql::time;
+use crate::parse::habits::type_like;
 use engine::tree::{Expr, ExprKind};
 use scalar::functions::casts::{CAST, is_possible};
 use scalar::{Datum, Field, Type};
@@ -157,7 +158,12 @@ pub(super) fn field(field: &StructField) -> Result<Field> {
 }
 
 fn unknown(name: &DataType) -> Error {
-    Error::new(Code::NotAllowed, format!("type {name} does not exist")).with_hint(
+    let error = Error::new(Code::NotAllowed, format!("type {name} does not exist"));
+    let written = name.to_string().to_uppercase();
+    if let Some(like) = written.split([' ', '(']).next().and_then(type_like) {
+        return error.with_hint(format!("use {}", like.split([' ', '(']).next().unwrap_or(like)));
+    }
+    error.with_hint(
         "types are BOOL, INT64, FLOAT32, FLOAT64, NUMERIC, STRING, BYTES, JSON, UUID, DATE, \
          TIMESTAMP, INTERVAL, ARRAY<…> and STRUCT<…>",
     )

@@ -126,6 +126,9 @@ fn checked(
     }
     let error = Error::type_error(format!("{} does not accept {unit}", function.name));
     Err(error.with_hint(match time {
+        Type::Date if function.name == "DATE_TRUNC" => {
+            "write DATE_TRUNC(date, MONTH), with DAY, WEEK, MONTH, QUARTER or YEAR"
+        }
         Type::Date => "use DAY, WEEK, MONTH, QUARTER or YEAR",
         _ => "use MICROSECOND, MILLISECOND, SECOND, MINUTE, HOUR or DAY",
     }))

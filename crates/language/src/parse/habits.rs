@@ -1,0 +1,125 @@
+//! Hints for the spellings of other databases: each names the spelling that works here.
+
+use super::split::{Part, PartKind, parts};
+use tables::{Error, Position, nearest};
+
+/// The hint for a statement that resembles none.
+pub const STATEMENTS: &str = "the shell's \\h lists the statements, and so does the SQL reference";
+
+/// The first words of all statements, for typos.
+const FIRST_WORDS: &str = "ABORT ALTER ANALYZE BEGIN CANCEL COMMIT CREATE DELETE DESCRIBE DROP \
+    EXPLAIN GRANT INSERT MOVE PARTITIONED RELEASE RESET REVOKE ROLLBACK RUN SAVEPOINT SELECT SET \
+    SHOW START TRUNCATE UPDATE USE WITH";
+
+/// The hint for a query that names a file.
+pub const FROM_FILE: &str = "load the file first: \\copy NAME from FILE --create at the prompt, or \
+    meridian sql FILE";
+
+/// The first words of a statement, words at the place of its error, and a hint. `*` is any part,
+/// and `'` any string.
+#[rustfmt::skip]
+const HABITS: &[(&str, &str, &str)] = &[
+    ("", "AS OF", "write SET READ_ONLY_STALENESS = 'EXACT_STALENESS 1s' before the query"),
+    ("", "INTERVAL '", "write the count and the unit without quotes: INTERVAL 1 DAY"),
+    ("ALTER", "DEFAULT *", DEFAULT),
+    ("BEGIN", "ISOLATION LEVEL *", "write BEGIN; every transaction is serializable"),
+    ("BEGIN", "RO *", "write SET READ_ONLY_STALENESS = 'EXACT_STALENESS 60s' before BEGIN RO"),
+    ("CLOSE", "", "write COMMIT"),
+    ("COMMENT", "", "the schema stores no comments; write -- and a comment in your script"),
+    ("COPY", "", "write \\copy TABLE from FILE or \\copy TABLE to FILE at the prompt"),
+    ("CREATE INDEX ON", "", INDEX_NAME),
+    ("CREATE UNIQUE INDEX ON", "", INDEX_NAME),
+    ("CREATE OR REPLACE TABLE", "", "write DROP TABLE IF EXISTS name, then CREATE TABLE"),
+    ("CREATE TEMP", "", TEMPORARY),
+    ("CREATE TEMPORARY", "", TEMPORARY),
+    ("CREATE", "DEFAULT *", DEFAULT),
+    ("DESCRIBE SELECT", "", "write SELECT … LIMIT 0 for the columns, or EXPLAIN SELECT … for the plan"),
+    ("DROP", "CASCADE", "write DROP TABLE name, after DROP for each index, view and child table of it"),
+    ("EXPLAIN (", "", "write EXPLAIN or EXPLAIN ANALYZE, without parentheses"),
+    ("FROM", "", "write SELECT * FROM name"),
+    ("MERGE", "", UPSERT),
+    ("REPLACE", "", UPSERT),
+    ("UPSERT", "", UPSERT),
+    ("SET TIME ZONE", "", TIME_ZONE),
+    ("SET TIMEZONE", "", TIME_ZONE),
+    ("SUMMARIZE", "", "write SELECT COUNT(x), MIN(x), MAX(x), AVG(x) FROM name; DESCRIBE name lists the columns"),
+    ("TABLE", "", "write SELECT * FROM name"),
+    ("TRUNCATE", "", "write TRUNCATE TABLE name, once for each table"),
+    ("UPDATE", "FROM", "write UPDATE t SET a = (SELECT u.a FROM u WHERE u.id = t.id) WHERE id IN (SELECT id FROM u)"),
+    ("DELETE", "USING", "write DELETE FROM t WHERE id IN (SELECT id FROM u)"),
+    ("VACUUM", "", "old versions are removed in the background; meridian admin compact frees their space now"),
+];
+
+const DEFAULT: &str = "write the expression in parentheses: DEFAULT (0)";
+const INDEX_NAME: &str = "give the index a name: CREATE INDEX name ON table (column)";
+const TEMPORARY: &str = "write CREATE TABLE, and DROP TABLE when you are done";
+const TIME_ZONE: &str = "write the zone in the query, as in DATE(time, 'Europe/Paris'); \
+    before the first table, ALTER DATABASE SET OPTIONS (default_time_zone = 'Europe/Paris')";
+const UPSERT: &str = "write INSERT OR UPDATE INTO …, or INSERT … ON CONFLICT (key) DO UPDATE SET …";
+
+/// Gives the error of a statement that cannot be parsed the hint for a habit that it shows.
+pub(super) fn explain(error: Error, sql: &str) -> Error {
+    let mut parts = parts(sql);
+    parts.retain(|part| part.kind != PartKind::Comment);
+    let has_at = |index: usize, words: &str| {
+        words
+            .split_whitespace()
+            .zip(index..)
+            .all(|(word, index)| parts.get(index).is_some_and(|part| is_word(sql, part, word)))
+    };
+    let offset = error.position().map_or(sql.len(), |position| offset_of(sql, position));
+    let place = parts.partition_point(|part| part.range.end <= offset);
+    let is_near = |words: &str| {
+        let count = words.split_whitespace().count();
+        (place.saturating_sub(count)..=place).any(|index| has_at(index, words))
+    };
+    let is_parenthesised = |words: &str| words == "DEFAULT *" && is_near("DEFAULT (");
+    let found = HABITS
+        .iter()
+        .find(|(first, near, _)| has_at(0, first) && is_near(near) && !is_parenthesised(near));
+    match found {
+        Some((.., hint)) => error.with_hint(*hint),
+        None => error,
+    }
+}
+
+fn is_word(sql: &str, part: &Part, word: &str) -> bool {
+    match word {
+        "*" => true,
+        "'" => part.kind == PartKind::String,
+        _ => sql[part.range.clone()].eq_ignore_ascii_case(word),
+    }
+}
+
+fn offset_of(sql: &str, position: Position) -> usize {
+    let above = sql.split_inclusive('\n').take((position.line as usize).saturating_sub(1));
+    let start: usize = above.map(str::len).sum();
+    let column = sql[start..].char_indices().nth((position.column as usize).saturating_sub(1));
+    column.map_or(sql.len(), |(at, _)| start + at)
+}
+
+/// The hint for a statement with an unknown first word.
+pub(super) fn statement_like(word: &str) -> String {
+    match nearest(&word.to_uppercase(), FIRST_WORDS.split_whitespace()) {
+        Some(meant) => format!("did you mean {meant}?"),
+        None => STATEMENTS.into(),
+    }
+}
+
+/// The column type that stands for a type of another database. `name` is in upper case.
+pub fn type_like(name: &str) -> Option<&'static str> {
+    Some(match name {
+        "VARCHAR" | "NVARCHAR" | "CHAR" | "CHARACTER" | "TEXT" | "CLOB" | "TIME" => "STRING(MAX)",
+        "INT" | "INTEGER" | "BIGINT" | "SMALLINT" | "TINYINT" | "INT2" | "INT4" | "INT8"
+        | "INT32" => "INT64",
+        "SERIAL" | "BIGSERIAL" | "SMALLSERIAL" => "INT64 AUTO_INCREMENT",
+        "DOUBLE" | "FLOAT" | "FLOAT8" => "FLOAT64",
+        "REAL" | "FLOAT4" => "FLOAT32",
+        "DECIMAL" | "BIGNUMERIC" | "MONEY" | "NUMBER" => "NUMERIC",
+        "BOOLEAN" => "BOOL",
+        "DATETIME" | "TIMESTAMPTZ" => "TIMESTAMP",
+        "BYTEA" | "BLOB" | "BINARY" | "VARBINARY" => "BYTES(MAX)",
+        "JSONB" => "JSON",
+        _ => return None,
+    })
+}

@@ -1,0 +1,76 @@
+//! `SAVEPOINT`, `ROLLBACK TO` and `RELEASE`. Rolling back discards writes, and keeps locks.
+
+use super::{Session, State, failed, state_error};
+use crate::parser::Name;
+use crate::query::result::{ResultSet, Tag};
+use std::sync::atomic::Ordering;
+use tables::internal::Result;
+use tables::{Error, ErrorKind};
+
+/// The most savepoints that a transaction can have at a time.
+const SAVEPOINTS_MAX: usize = 100_000;
+
+/// A named place in the open transaction.
+pub(super) struct Savepoint {
+    name: String,
+    /// The writes so far, and their count for strict mode. `None` in a read-only transaction.
+    writes: Option<(txn::client::Savepoint, usize)>,
+}
+
+impl Session {
+    pub(super) async fn set_savepoint(&mut self, name: &Name) -> Result<ResultSet> {
+        self.start_transaction().await?;
+        let writes = match &self.state {
+            State::Idle => return Err(no_transaction()),
+            State::Failed(reason) => return Err(failed(reason)),
+            State::ReadWrite(transaction, _) => {
+                Some((transaction.txn.savepoint(), transaction.mutations.load(Ordering::Relaxed)))
+            }
+            State::Begun(_) | State::ReadOnly(_) => None,
+        };
+        if self.savepoints.len() == SAVEPOINTS_MAX {
+            let message = format!("a transaction can have {SAVEPOINTS_MAX} savepoints");
+            return Err(Error::new(ErrorKind::Limit, message).with_hint("RELEASE the old ones"));
+        }
+        self.savepoints.push(Savepoint { name: name.text.clone(), writes });
+        Ok(ResultSet::done(Tag::Set))
+    }
+
+    /// Discards the writes and savepoints after a savepoint, which stays.
+    pub(super) fn roll_back_to(&mut self, name: &Name) -> Result<ResultSet> {
+        let index = self.find_savepoint(name)?;
+        self.savepoints.truncate(index + 1);
+        if let (State::ReadWrite(transaction, _), Some((writes, mutations))) =
+            (&self.state, self.savepoints[index].writes)
+        {
+            transaction.txn.rollback_to(writes);
+            transaction.mutations.store(mutations, Ordering::Relaxed);
+            transaction.written.set(transaction.txn.written_bytes())?;
+        }
+        Ok(ResultSet::done(Tag::Rollback))
+    }
+
+    /// Forgets a savepoint and the later ones.
+    pub(super) fn release(&mut self, name: &Name) -> Result<ResultSet> {
+        let index = self.find_savepoint(name)?;
+        self.savepoints.truncate(index);
+        Ok(ResultSet::done(Tag::Set))
+    }
+
+    /// Finds the newest savepoint with a name.
+    fn find_savepoint(&self, name: &Name) -> Result<usize> {
+        match &self.state {
+            State::Idle => return Err(no_transaction()),
+            State::Failed(reason) => return Err(failed(reason)),
+            _ => {}
+        }
+        let has_name = |savepoint: &Savepoint| savepoint.name.eq_ignore_ascii_case(&name.text);
+        self.savepoints.iter().rposition(has_name).ok_or_else(|| {
+            state_error(&format!("savepoint `{}` does not exist", name.text)).at(name.position)
+        })
+    }
+}
+
+fn no_transaction() -> Error {
+    state_error("a savepoint needs an open transaction").with_hint("start one with BEGIN")
+}
