@@ -11,7 +11,7 @@ use axum::Router;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::routing::get;
-use client::{Connection, Database, SqlError, Typed, params};
+use client::prelude::*;
 use std::sync::Arc;
 
 #[tokio::main]
@@ -23,7 +23,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let schema =
         "CREATE TABLE IF NOT EXISTS visits (page STRING(200) NOT NULL, count INT64 NOT NULL)
                   PRIMARY KEY (page)";
-    db.session().execute(schema).await?;
+    db.exec(schema).await?;
     let service = Router::new().route("/visits/{page}", get(count).post(visit)).with_state(db);
     let listener = tokio::net::TcpListener::bind(setting("LISTEN", "127.0.0.1:8080")).await?;
     println!("listening on http://{}", listener.local_addr()?);
@@ -37,27 +37,17 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
 type Answer = Result<String, (StatusCode, String)>;
 
 async fn count(State(db): State<Arc<Database>>, Path(page): Path<String>) -> Answer {
-    let select = "SELECT count FROM visits WHERE page = @page";
-    let found = db.session().execute_with(select, &params! { "page" => page }).await;
-    let first = found.map_err(failed)?.first::<(i64,)>().await.map_err(failed)?;
-    Ok(format!("{}\n", first.map_or(0, |(count,)| count)))
+    let select = "SELECT IFNULL(MAX(count), 0) FROM visits WHERE page = @page";
+    answer(db.query_scalar((select, params! { "page" => page })).await)
 }
 
 async fn visit(State(db): State<Arc<Database>>, Path(page): Path<String>) -> Answer {
-    let page = &page;
-    let visited = db.run(|txn| async move {
-        let page = params! { "page" => &page[..] };
-        let found = txn.query("SELECT count FROM visits WHERE page = @page", &page).await?;
-        let count = found.first::<(i64,)>().await?.map_or(1, |(count,)| count + 1);
-        let write = "INSERT OR UPDATE INTO visits (page, count) VALUES (@page, @count)";
-        txn.execute(write, &[page, params! { "count" => count }].into_iter().flatten().collect())
-            .await?;
-        Ok::<i64, SqlError>(count)
-    });
-    let (count, _) = visited.await.map_err(failed)?;
-    Ok(format!("{count}\n"))
+    let add = "INSERT INTO visits (page, count) VALUES (@page, 1)
+               ON CONFLICT (page) DO UPDATE SET count = visits.count + 1 THEN RETURN count";
+    answer(db.query_scalar((add, params! { "page" => page })).await)
 }
 
-fn failed(error: SqlError) -> (StatusCode, String) {
-    (StatusCode::INTERNAL_SERVER_ERROR, format!("{error}\n"))
+fn answer(count: Result<i64, client::Error>) -> Answer {
+    let failed = |error| (StatusCode::INTERNAL_SERVER_ERROR, format!("{error}\n"));
+    count.map(|count| format!("{count}\n")).map_err(failed)
 }

@@ -7,7 +7,8 @@
 //! Server n1's clock is 30 ms ahead. With an honest error bound of 40 ms, there are no anomalies.
 //! With a false bound of 1 ms, customers do not see the seats that they have just booked.
 
-use client::{ClockSpecs, Database, SqlError, Story, Typed, Universe, params};
+use client::prelude::*;
+use client::{ClockSpecs, Story};
 use std::error::Error;
 use std::sync::Arc;
 
@@ -21,30 +22,20 @@ const SEATS: i64 = 6;
 const GUESTS: [&str; 3] = ["Ada", "Bob", "Cyd"];
 
 /// Application code that books a seat, unless another guest already has it.
-async fn book(db: &Database, seat: i64, guest: &str) -> Result<bool, SqlError> {
-    let booking = &params! { "seat" => seat, "guest" => guest };
-    let booked = db.run(|txn| async move {
-        let taken = txn.query("SELECT guest FROM bookings WHERE seat = @seat", booking).await?;
-        if taken.first::<(String,)>().await?.is_some() {
-            return Ok(false);
-        }
-        let insert = "INSERT INTO bookings (seat, guest) VALUES (@seat, @guest)";
-        txn.execute(insert, booking).await?;
-        Ok::<bool, SqlError>(true)
-    });
-    Ok(booked.await?.0)
+async fn book(db: &Database, seat: i64, guest: &str) -> Result<bool, client::Error> {
+    let insert = "INSERT OR IGNORE INTO bookings (seat, guest) VALUES (@seat, @guest)";
+    Ok(db.exec((insert, params! { "seat" => seat, "guest" => guest })).await? == 1)
 }
 
 /// Application code that counts the seats shown on a guest's booking page.
-async fn seats_of(db: &Arc<Database>, guest: &str) -> Result<i64, SqlError> {
+async fn seats_of(db: &Database, guest: &str) -> Result<i64, client::Error> {
     let count = "SELECT COUNT(*) FROM bookings WHERE guest = @guest";
-    let found = db.session().execute_with(count, &params! { "guest" => guest }).await?;
-    Ok(found.first::<(i64,)>().await?.map_or(0, |(count,)| count))
+    db.query_scalar((count, params! { "guest" => guest })).await
 }
 
 /// Simulates a guest that books seats and reloads the booking page after each booking. Returns how
 /// many times a booked seat was missing from the page.
-async fn visit(db: Arc<Database>, guest: &str) -> Result<u32, SqlError> {
+async fn visit(db: Arc<Database>, guest: &str) -> Result<u32, client::Error> {
     let (mut booked, mut lacking) = (0, 0);
     for seat in 0..SEATS {
         if book(&db, seat, guest).await? {
@@ -62,13 +53,13 @@ fn simulate(seed: u64, clock: &str) -> Result<(u32, Vec<Story>), Box<dyn Error>>
     let run = Universe::builder().clocks(clocks).simulated(seed).run(|universe| async move {
         let db = universe.database();
         let schema = "CREATE TABLE bookings (seat INT64, guest STRING(20)) PRIMARY KEY (seat)";
-        db.session().execute(schema).await?;
+        db.exec(schema).await?;
         let visits = GUESTS.map(|guest| tokio::spawn(visit(db.clone(), guest)));
         let mut lacking = 0;
         for visit in visits {
             lacking += visit.await.expect("a visit does not panic")?;
         }
-        Ok::<u32, SqlError>(lacking)
+        Ok::<u32, client::Error>(lacking)
     })?;
     Ok((run.value?, run.anomalies))
 }

@@ -5,7 +5,7 @@
 //! cargo run --profile quick -p client --example stale_reads
 //! ```
 
-use client::{Database, SqlError, TimestampBound, Typed, Universe, params};
+use client::prelude::*;
 use std::time::Duration;
 
 #[tokio::main]
@@ -13,15 +13,12 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let universe = Universe::temporary().await?;
     let db = universe.database();
     let schema = "CREATE TABLE prices (item STRING(20) NOT NULL, cents INT64) PRIMARY KEY (item)";
-    db.session().execute(schema).await?;
+    db.exec(schema).await?;
+    let write = "INSERT OR UPDATE INTO prices (item, cents) VALUES ('tea', @cents)";
     let mut commits = Vec::new();
     for cents in [100, 120, 90] {
-        let (_, receipt) = db
-            .run(|txn| async move {
-                let write = "INSERT OR UPDATE INTO prices (item, cents) VALUES ('tea', @cents)";
-                txn.execute(write, &params! { "cents" => cents }).await
-            })
-            .await?;
+        let price = &params! { "cents" => cents };
+        let (_, receipt) = db.transact(|txn| async move { txn.exec((write, price)).await }).await?;
         commits.push(receipt.timestamp);
     }
     for at in &commits {
@@ -35,8 +32,6 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     Ok(())
 }
 
-async fn price(db: &Database, bound: TimestampBound) -> Result<i64, SqlError> {
-    let reads = db.read_only(bound).await?;
-    let found = reads.query("SELECT cents FROM prices WHERE item = 'tea'", &params! {}).await?;
-    Ok(found.first::<(i64,)>().await?.map_or(0, |(cents,)| cents))
+async fn price(db: &Database, bound: TimestampBound) -> Result<i64, client::Error> {
+    db.read_only(bound).await?.query_scalar("SELECT cents FROM prices WHERE item = 'tea'").await
 }

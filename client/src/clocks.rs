@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use thiserror::Error;
 use truetime::providers::{HostTime, Opened, Skew, open};
-use truetime::spec::{ClockChange, ClockSpec, ClockSpecs};
+use truetime::spec::{Adjustment, ClockChange, ClockSpec, ClockSpecs};
 use truetime::{ClockError, Reading, Sources, TrueTime};
 
 /// How often to poll a clock that has no bound.
@@ -158,7 +158,12 @@ impl Clocks {
             };
             NodeClock {
                 whose: *whose,
-                spec: clock.spec.clone(),
+                spec: match (&clock.spec, simulated) {
+                    (ClockSpec::Simulated(spec), Some(now)) => {
+                        ClockSpec::Simulated(now.with_check(spec))
+                    }
+                    (spec, _) => spec.clone(),
+                },
                 reading: clock.opened.clock.read(),
                 sources: clock.opened.clock.sources(),
                 skew,
@@ -173,6 +178,12 @@ impl Clocks {
     /// # Errors
     /// See [`ClockChangeError`]. On error, the clock is unchanged.
     pub fn set(&self, whose: Whose, change: &ClockChange) -> Result<(), ClockChangeError> {
+        self.adjust(whose, &change.clone().into())
+    }
+
+    /// Like [`set`](Self::set), for all settings of a simulated clock.
+    #[doc(hidden)]
+    pub fn adjust(&self, whose: Whose, adjustment: &Adjustment) -> Result<(), ClockChangeError> {
         let unknown = || ClockChangeError::Unknown(whose.to_string());
         let clock = self.inner.clocks.get(&whose).ok_or_else(unknown)?;
         if !self.inner.faults_allowed {
@@ -182,10 +193,10 @@ impl Clocks {
             let provider = clock.spec.provider();
             return Err(ClockChangeError::NotSimulated { whose, provider });
         };
-        if let Some(epsilon_us) = change.epsilon_us {
+        if let Some(epsilon_us) = adjustment.change.epsilon_us {
             self.inner.settings.validate(epsilon_us).map_err(ClockChangeError::TooWide)?;
         }
-        simulated.set(|skew| change.apply(simulated.absolute_ns(), skew));
+        adjustment.apply(simulated);
         Ok(())
     }
 

@@ -5,16 +5,18 @@
 //!
 //! ```no_run
 //! # async fn example() -> Result<(), Box<dyn std::error::Error>> {
-//! let universe = client::Universe::open("flights").await?;
+//! use client::prelude::*;
+//!
+//! let universe = Universe::open("flights").await?;
 //! let db = universe.database();
-//! let (moved, receipt) = db
-//!     .run(|txn| async move {
-//!         let none = sql::params(&[]);
-//!         txn.execute("UPDATE account SET units = units - 1 WHERE id = 'a'", &none).await?;
-//!         txn.execute("UPDATE account SET units = units + 1 WHERE id = 'b'", &none).await
+//! let (units, receipt) = db
+//!     .transact(|txn| async move {
+//!         txn.exec("UPDATE account SET units = units - 1 WHERE id = 'a'").await?;
+//!         let add = "UPDATE account SET units = units + 1 WHERE id = 'b' THEN RETURN units";
+//!         txn.query_scalar::<i64>(add).await
 //!     })
 //!     .await?;
-//! println!("{moved:?} committed at {}", receipt.timestamp);
+//! println!("b has {units} units since {}", receipt.timestamp);
 //! # Ok(())
 //! # }
 //! ```
@@ -26,7 +28,9 @@
 //! - [`Clocks`]: every node has its own clock, and so do the clients. [`Builder::clock`] selects
 //!   them. Faults can be injected into simulated clocks while the universe is running.
 //! - [`Database`], [`Transaction`], [`ReadOnlyTransaction`], [`Session`]: re-exported from `sql`.
-//!   `run` retries its closure when the transaction is aborted.
+//!   `transact` and `run` retry their closure when the transaction is aborted.
+//! - [`Queries`], [`Writes`], [`Scripts`]: a statement and its typed rows in one call. The
+//!   [`prelude`] imports them.
 //! - [`CommitReceipt`]: the commit timestamp and its proof.
 //! - [`TimestampBound`]: how fresh a read without locks must be. [`SessionToken`]: the newest
 //!   timestamp that a session has seen. Passing the token to another session lets it read data that
@@ -37,7 +41,7 @@
 //!
 //! ```no_run
 //! # async fn example(db: std::sync::Arc<client::Database>) -> Result<(), client::SqlError> {
-//! use client::{SessionToken, TimestampBound};
+//! use client::{SessionToken, TimestampBound, Writes};
 //! use std::time::Duration;
 //!
 //! // Three reads: of everything acknowledged so far, of the state ten seconds ago, and of the
@@ -53,11 +57,8 @@
 //!
 //! // A session in another process that gets the token of a commit sees at least its writes.
 //! // The token is a short text.
-//! let (_, receipt) = db
-//!     .run(|txn| async move {
-//!         txn.execute("DELETE FROM account WHERE units = 0", &client::params(&[])).await
-//!     })
-//!     .await?;
+//! let delete = "DELETE FROM account WHERE units = 0";
+//! let (_, receipt) = db.transact(|txn| async move { txn.exec(delete).await }).await?;
 //! let cookie = SessionToken::at(receipt.timestamp).to_string();
 //! let token: SessionToken = cookie.parse()?;
 //! let mine = db.read_only(TimestampBound::Session(token)).await?;
@@ -147,7 +148,10 @@ mod error;
 mod faults;
 #[cfg(feature = "embedded")]
 mod folder;
+mod migrations;
+mod queries;
 mod rows;
+mod scripts;
 #[cfg(feature = "simulated")]
 mod simulated;
 #[cfg(feature = "embedded")]
@@ -165,29 +169,56 @@ pub use self::{
 #[cfg(feature = "embedded")]
 #[doc(hidden)]
 pub mod internal {
-    pub use crate::universe::replace_client;
+    pub use crate::universe::{group_status, replace_client};
 }
 
 pub use connect::{Cluster, ConnectError, ConnectOptions, ControlError};
-pub use derive::FromRow;
+pub use derive::{FromRow, SqlValue, ToRow};
 pub use proto::control::{ControlReply, ControlRequest, NodeReport};
 pub use proto::request::{Certificate, GroupStatus, Receipt as CommitReceipt};
 pub use proto::universe::UniverseMap;
-pub use rows::{ColumnIndex, FromRow, FromValue, Record, ToValue, Typed, decimal};
+pub use proto::{GroupId, NodeId};
+pub use queries::{Pending, Queries, Sql, Writes};
+pub use rows::{
+    ArrayElement, ColumnIndex, FromRow, FromValue, Record, ToRow, ToValue, Typed, decimal,
+};
 pub use rpc::security::{Security, SecurityError};
+pub use scripts::Scripts;
 #[cfg(feature = "simulated")]
 pub use simulated::{
     Anomaly, FaultRates, SimulatedRun, SimulatedUniverse, Simulation, SimulationError, Story, Tally,
 };
+pub use sql::catalog::{Catalog, Column, Table};
 pub use sql::{
     Code, Database, Databases, Element, Error, ErrorKind, Field, JobKind, JobProgress, JobWatcher,
     MoveWatcher, Mutation, MutationKind, Params, Prepared, ReadOnlyTransaction, ResultSet, Session,
     SqlError, StatementKind, Transaction, TransactionBuilder, Type, Value, params,
 };
+pub use sql::{Position, Profile, ProfileStep, ResultColumn, Row, Struct, Tag, timestamp_text};
+pub use truetime::Timestamp;
 pub use truetime::spec::{ClockChange, ClockSpec, ClockSpecs};
 pub use txn::client::{
     MoveStep, MovedRange, Retryable, SessionToken, TimestampBound, TransactionOptions,
 };
+
+/// What most programs need: `use client::prelude::*`.
+pub mod prelude {
+    #[cfg(feature = "embedded")]
+    pub use crate::{Connection, Universe};
+    pub use crate::{
+        Database, FromRow, Queries, Scripts, SqlValue, TimestampBound, ToRow, Transaction, Typed,
+        Writes, params,
+    };
+}
+
+/// The types of other crates that rows and streams use, so that a program need not depend on them.
+pub mod types {
+    pub use bigdecimal::BigDecimal;
+    pub use chrono::{DateTime, NaiveDate, Utc};
+    pub use futures::stream::{BoxStream, StreamExt, TryStreamExt};
+    pub use serde_json::Value as Json;
+    pub use uuid::Uuid;
+}
 
 /// Builds statement parameters, as in `params! { "id" => 5, "day" => date }`. The values can be of
 /// any type that implements [`ToValue`].

@@ -302,19 +302,7 @@ impl Universe {
 
     /// Returns the status of each group at each replica. Replicas that do not respond are omitted.
     pub async fn status(&self) -> Vec<GroupStatus> {
-        let mut all = Vec::new();
-        for group in 0..=self.description.groups {
-            for node in self.client.router().nodes() {
-                let answer =
-                    self.client.router().ask_node(node, GroupId(group), Body::Status).await;
-                if let Ok(reply) = answer
-                    && let ReplyBody::Status(status) = reply.body
-                {
-                    all.push(status);
-                }
-            }
-        }
-        all
+        group_status(&self.client, self.description.groups + 1).await
     }
 
     /// Returns the counters.
@@ -401,6 +389,22 @@ impl Drop for Universe {
         self.worker.abort();
         Node::close(&self.nodes, RETIRE_MAX);
     }
+}
+
+/// Asks each server of an embedded universe about the first `groups` groups.
+pub async fn group_status(client: &Client, groups: u32) -> Vec<GroupStatus> {
+    let mut all = Vec::new();
+    for group in 0..groups {
+        for node in client.router().nodes() {
+            let answer = client.router().ask_node(node, GroupId(group), Body::Status).await;
+            if let Ok(reply) = answer
+                && let ReplyBody::Status(status) = reply.body
+            {
+                all.push(status);
+            }
+        }
+    }
+    all
 }
 
 /// Returns a new client, as a restarted process would have. Its requests pass through the transport

@@ -38,7 +38,7 @@ use tokio::sync::{oneshot, watch};
 use tokio::task::JoinHandle;
 use truetime::Interval;
 use truetime::providers::{Opened, SharedHostTime};
-use truetime::spec::ClockChange;
+use truetime::spec::Adjustment;
 use txn::client::Client;
 
 /// How long calls in progress may keep running once shutdown begins.
@@ -239,7 +239,7 @@ impl Inner {
 
     /// Changes the faults injected into a simulated clock.
     pub fn change_clock(&self, text: &str) -> Result<(), Error> {
-        let change: ClockChange =
+        let adjustment: Adjustment =
             text.parse().map_err(|error| Error::InvalidArgument(format!("{error}")))?;
         let simulated = self.clock.simulated.as_ref().ok_or_else(|| {
             Error::FailedPrecondition(
@@ -247,11 +247,11 @@ impl Inner {
                     .into(),
             )
         })?;
-        if let Some(epsilon_us) = change.epsilon_us {
+        if let Some(epsilon_us) = adjustment.change.epsilon_us {
             // L7: the leases must be long enough for this ε.
             Settings::default().validate(epsilon_us).map_err(Error::InvalidArgument)?;
         }
-        simulated.set(|skew| change.apply(simulated.absolute_ns(), skew));
+        adjustment.apply(simulated);
         Ok(())
     }
 

@@ -253,6 +253,31 @@ impl ClockChange {
     }
 }
 
+/// A change to any settings of a running simulated clock.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Adjustment {
+    /// The change to its errors.
+    pub change: ClockChange,
+    pub(crate) evict: Option<bool>,
+    pub(crate) applied_ppm: Option<u32>,
+    pub(crate) check_ms: Option<u64>,
+}
+
+impl From<ClockChange> for Adjustment {
+    fn from(change: ClockChange) -> Adjustment {
+        Adjustment { change, ..Adjustment::default() }
+    }
+}
+
+impl FromStr for Adjustment {
+    type Err = SpecError;
+
+    fn from_str(text: &str) -> Result<Adjustment, SpecError> {
+        parse::adjustment(text, &parse::CHANGES)
+    }
+}
+
 /// An error from parsing a clock specification.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("{}", self.render())]
@@ -294,7 +319,7 @@ impl FromStr for ClockChange {
     type Err = SpecError;
 
     fn from_str(text: &str) -> Result<ClockChange, SpecError> {
-        parse::change(text)
+        parse::adjustment(text, &parse::CHANGES[..parse::ERRORS]).map(|all| all.change)
     }
 }
 

@@ -3,9 +3,11 @@
 //! - [`Record`] is a row with its column names. [`Record::get`] reads a value.
 //! - [`FromRow`] reads a whole row, either as a struct with `#[derive(FromRow)]` or as a tuple.
 //! - [`Record::deserialize`] reads a row as any type that `serde` can deserialize.
+//! - [`ToRow`] writes a struct as a row.
 //! - [`Typed`] extends [`ResultSet`] with methods that return these types.
 
 mod deserializer;
+mod to_row;
 mod value;
 
 use futures::future::BoxFuture;
@@ -14,13 +16,23 @@ use futures::{StreamExt, TryStreamExt};
 use serde::de::DeserializeOwned;
 use sql::{ErrorKind, ResultSet, SqlError, Value};
 use std::sync::Arc;
-pub use value::{FromValue, ToValue, decimal};
+pub use to_row::ToRow;
+pub use value::{ArrayElement, FromValue, ToValue, decimal};
 
 /// A result row with its column names.
 #[derive(Clone, Debug)]
 pub struct Record {
     columns: Arc<[String]>,
     values: Vec<Value>,
+}
+
+/// Gives rows the names of their columns.
+pub(crate) fn records<'n>(
+    names: impl Iterator<Item = &'n String>,
+    rows: Vec<Vec<Value>>,
+) -> Vec<Record> {
+    let columns: Arc<[String]> = names.cloned().collect();
+    rows.into_iter().map(|values| Record { columns: columns.clone(), values }).collect()
 }
 
 /// Identifies a column in a [`Record`], by case-insensitive name or by zero-based position.

@@ -25,7 +25,8 @@ const SCALE: i64 = 9;
 /// | `JSON` | `serde_json::Value` |
 /// | `UUID` | `uuid::Uuid` |
 /// | `ARRAY<T>` | `Vec<T>`; for `ARRAY<STRUCT>` see [`Record::rows`](crate::Record::rows) |
-/// | any, with NULL | `Option<T>`, `sql::Value` |
+/// | `STRING`, `INT64`, any | an enum or a newtype with `#[derive(SqlValue)]` |
+/// | any, with NULL | `Option<T>`, [`Value`] |
 pub trait FromValue: Sized {
     /// Converts a value, or returns `None` if it does not fit the type.
     fn from_value(value: &Value) -> Option<Self>;
@@ -39,7 +40,7 @@ pub trait ToValue {
 }
 
 /// A type that can be an array element. `u8` is excluded, because a `Vec<u8>` is a BYTES value.
-trait Element {}
+pub trait ArrayElement {}
 
 /// Implements [`FromValue`] and [`ToValue`] for types that correspond to one variant of [`Value`].
 macro_rules! values {
@@ -60,7 +61,7 @@ macro_rules! values {
             }
         }
 
-        impl Element for $type {}
+        impl ArrayElement for $type {}
     )+};
 }
 
@@ -82,7 +83,7 @@ values! {
         own => document(own.to_string());
 }
 
-impl Element for f64 {}
+impl ArrayElement for f64 {}
 
 impl FromValue for f64 {
     fn from_value(value: &Value) -> Option<Self> {
@@ -112,7 +113,7 @@ macro_rules! unsigned {
             }
         }
 
-        impl Element for $type {}
+        impl ArrayElement for $type {}
     )+};
 }
 
@@ -139,7 +140,15 @@ impl FromValue for BigDecimal {
     }
 }
 
-impl Element for BigDecimal {}
+/// A number that NUMERIC cannot hold exactly becomes a STRING, so that writing it fails.
+impl ToValue for BigDecimal {
+    fn to_value(self) -> Value {
+        let text = self.normalized().to_scientific_notation();
+        decimal(&text).unwrap_or(Value::String(text))
+    }
+}
+
+impl ArrayElement for BigDecimal {}
 
 impl FromValue for Vec<u8> {
     fn from_value(value: &Value) -> Option<Self> {
@@ -174,14 +183,13 @@ impl<T: ToValue + Clone> ToValue for &T {
     }
 }
 
-impl Element for Vec<u8> {}
-impl Element for &[u8] {}
-impl Element for &str {}
-impl Element for Value {}
-impl<T: Element> Element for Option<T> {}
+impl ArrayElement for Vec<u8> {}
+impl ArrayElement for &[u8] {}
+impl ArrayElement for &str {}
+impl ArrayElement for Value {}
+impl<T: ArrayElement> ArrayElement for Option<T> {}
 
-#[allow(private_bounds, reason = "the trait only tells Vec<u8> from other vectors")]
-impl<T: FromValue + Element> FromValue for Vec<T> {
+impl<T: FromValue + ArrayElement> FromValue for Vec<T> {
     fn from_value(value: &Value) -> Option<Self> {
         match value {
             Value::Array(elements) => elements.iter().map(T::from_value).collect(),
@@ -190,8 +198,7 @@ impl<T: FromValue + Element> FromValue for Vec<T> {
     }
 }
 
-#[allow(private_bounds, reason = "the trait only tells Vec<u8> from other vectors")]
-impl<T: ToValue + Element> ToValue for Vec<T> {
+impl<T: ToValue + ArrayElement> ToValue for Vec<T> {
     fn to_value(self) -> Value {
         Value::Array(self.into_iter().map(T::to_value).collect())
     }
@@ -225,7 +232,7 @@ macro_rules! tuples {
             }
         }
 
-        impl<$($name),+> Element for ($($name,)+) {}
+        impl<$($name),+> ArrayElement for ($($name,)+) {}
     };
 }
 

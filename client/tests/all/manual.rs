@@ -1,16 +1,21 @@
 //! The Rust code blocks from `docs/guide/rust.md`. `tests/tests/repository/documents/passages.rs`
 //! checks that each of them is in this file.
 
-use client::{
-    Code, Database, ErrorKind, FaultRates, FromRow, SqlError, TimestampBound, Typed, Universe,
-    params,
-};
+use client::prelude::*;
+use client::{Code, FaultRates, SqlError};
 use std::sync::Arc;
 use std::time::Duration;
 
 #[allow(dead_code, reason = "only compiled: it would create a folder in the repository")]
 mod quick_start {
-    use client::{Connection, Typed, params};
+    use client::prelude::*;
+
+    #[derive(Debug, FromRow, ToRow)]
+    struct Book {
+        id: i64,
+        title: String,
+        pages: Option<i64>,
+    }
 
     #[tokio::main]
     async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -19,14 +24,11 @@ mod quick_start {
         let schema = "CREATE TABLE IF NOT EXISTS books (
                     id INT64 NOT NULL, title STRING(200) NOT NULL, pages INT64
                   ) PRIMARY KEY (id)";
-        db.session().execute(schema).await?;
-        let insert = "INSERT OR UPDATE INTO books (id, title, pages) VALUES (@id, @title, @pages)";
-        let book = params! { "id" => 1, "title" => "Transactions", "pages" => Some(312) };
-        db.session().execute_with(insert, &book).await?;
-        let found = db.session().execute("SELECT title, pages FROM books").await?;
-        for (title, pages) in found.all::<(String, Option<i64>)>().await? {
-            println!("{title}: {pages:?}");
-        }
+        db.run_script(schema).await?;
+        db.upsert("books", [Book { id: 1, title: "Clocks".into(), pages: Some(312) }]).await?;
+        let thick = "SELECT * FROM books WHERE pages > @pages";
+        let books: Vec<Book> = db.query_all((thick, params! { "pages" => 300 })).await?;
+        println!("{books:?}");
         Ok(())
     }
 }
@@ -64,24 +66,34 @@ fn rows_and_transactions_behave_as_described() -> Result<(), Box<dyn std::error:
     Ok(())
 }
 
-async fn rows(db: &Arc<Database>) -> Result<(), SqlError> {
-    let schema = "CREATE TABLE books (id INT64, title STRING(200), pages INT64) PRIMARY KEY (id)";
-    db.session().execute(schema).await?;
-    db.session().execute("INSERT INTO books (id, title) VALUES (1, 'Clocks')").await?;
+async fn rows(db: &Database) -> anyhow::Result<()> {
+    let schema =
+        "CREATE TABLE copies (id INT64 AUTO_INCREMENT PRIMARY KEY, book_id INT64, state STRING(9))";
+    db.exec(schema).await?;
 
-    #[derive(FromRow)]
-    struct Book {
-        id: i64,
-        #[row(rename = "title")]
-        name: String,
-        pages: Option<i64>,
+    #[derive(Clone, Debug, PartialEq, SqlValue)]
+    #[row(rename_all = "snake_case")]
+    enum State {
+        OnShelf,
+        Lent,
     }
 
-    let found = db.session().execute("SELECT * FROM books ORDER BY id").await?;
-    let books: Vec<Book> = found.all().await?;
+    #[derive(FromRow, ToRow)]
+    struct Copy {
+        #[row(generated)]
+        id: i64,
+        #[row(rename = "book_id")]
+        book: i64,
+        state: State,
+    }
 
-    assert_eq!(books.len(), 1);
-    assert_eq!((books[0].id, books[0].name.as_str(), books[0].pages), (1, "Clocks", None));
+    db.insert("copies", [Copy { id: 0, book: 1, state: State::OnShelf }]).await?;
+    let lend = "UPDATE copies SET state = @state WHERE book_id = 1 THEN RETURN id";
+    let id: i64 = db.query_scalar((lend, params! { "state" => State::Lent })).await?;
+    let copy: Option<Copy> = db.get("copies", id).await?;
+
+    assert_eq!(copy.map(|copy| (copy.id, copy.state)), Some((id, State::Lent)));
+    assert_eq!(db.query_scalar::<String>("SELECT state FROM copies").await?, "lent");
     Ok(())
 }
 
@@ -101,33 +113,33 @@ async fn prepared_statements(db: &Arc<Database>) -> Result<(), SqlError> {
     Ok(())
 }
 
-async fn transactions(db: &Arc<Database>) -> Result<(), SqlError> {
+async fn transactions(db: &Arc<Database>) -> anyhow::Result<()> {
     create_accounts(db).await?;
 
-    let change = "UPDATE accounts SET units = units + @by WHERE id = @id";
     let (_, receipt) = db
-        .run(|txn| async move {
-            txn.execute(change, &params! { "by" => -30, "id" => 1 }).await?;
-            txn.execute(change, &params! { "by" => 30, "id" => 2 }).await
+        .transact(|txn| async move {
+            let take = "UPDATE accounts SET units = units - 30 WHERE id = 1 THEN RETURN units";
+            let left: i64 = txn.query_scalar(take).await?;
+            anyhow::ensure!(left >= 0, "account 1 has too few units");
+            txn.exec("UPDATE accounts SET units = units + 30 WHERE id = 2").await?;
+            Ok(())
         })
         .await?;
     println!("committed at {}", receipt.timestamp);
 
     let delete = "DELETE FROM accounts WHERE units = 0";
     let closing = db.transaction().tag("closing").timeout(Duration::from_secs(2));
-    let (rows, _) =
-        closing.run(|txn| async move { txn.execute(delete, &params! {}).await }).await?;
+    let (rows, _) = closing.transact(|txn| async move { txn.exec(delete).await }).await?;
     assert_eq!(rows, 1);
 
     let before = TimestampBound::ReadTimestamp(receipt.timestamp.prev());
     let past = db.read_only(before).await?;
-    let found = past.query("SELECT id, units FROM accounts ORDER BY id", &params! {}).await?;
-    let accounts: Vec<(i64, i64)> = found.all().await?;
+    let accounts: Vec<(i64, i64)> = past.query_all("SELECT * FROM accounts ORDER BY id").await?;
     assert_eq!(accounts, [(1, 100), (2, 100), (3, 0)]);
 
     let insert = "INSERT INTO accounts (id, units) VALUES (1, 100)";
-    match db.session().execute(insert).await {
-        Err(error) if error.kind == ErrorKind::AlreadyExists => println!("account 1 exists"),
+    match db.exec(insert).await {
+        Err(error) if error.code() == Code::AlreadyExists => println!("account 1 exists"),
         Err(error) => eprintln!("{}", error.render(insert)),
         Ok(_) => println!("created"),
     }
@@ -141,9 +153,8 @@ async fn transactions(db: &Arc<Database>) -> Result<(), SqlError> {
 async fn a_new_account_is_empty() -> Result<(), Box<dyn std::error::Error>> {
     let universe = Universe::temporary().await?;
     let db = universe.database();
-    db.session().execute("CREATE TABLE accounts (id INT64, units INT64) PRIMARY KEY (id)").await?;
-    let found = db.session().execute("SELECT COUNT(*) FROM accounts").await?;
-    assert_eq!(found.first::<(i64,)>().await?, Some((0,)));
+    db.exec("CREATE TABLE accounts (id INT64, units INT64) PRIMARY KEY (id)").await?;
+    assert_eq!(db.query_scalar::<i64>("SELECT COUNT(*) FROM accounts").await?, 0);
     Ok(())
 }
 

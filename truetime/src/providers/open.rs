@@ -7,7 +7,7 @@ use super::{
 };
 use crate::daemon::DaemonConfig;
 use crate::key::Key;
-use crate::spec::{ClockSpec, SimulatedSpec};
+use crate::spec::{Adjustment, ClockSpec, SimulatedSpec};
 use crate::{Clock, TrueTime};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
@@ -84,9 +84,33 @@ pub fn open(spec: &ClockSpec, host: HostTime) -> Result<Opened, OpenClockError> 
 impl SimulatedSpec {
     /// Opens a clock with these errors relative to `absolute`.
     pub fn open(&self, absolute: Absolute) -> Simulated {
-        let guard = Guard::new(f64::from(self.applied_ppm), self.check_ms * 1_000_000);
         let skew = self.skew(absolute.now_ns());
-        Simulated::with(absolute, skew, self.evict.then_some(guard))
+        let clock = Simulated::with(absolute, skew, self.evict.then(|| self.guard()));
+        if !self.evict {
+            clock.set_check(self);
+        }
+        clock
+    }
+
+    pub(super) fn guard(&self) -> Guard {
+        Guard::new(f64::from(self.applied_ppm), self.check_ms * 1_000_000)
+    }
+}
+
+impl Adjustment {
+    /// Changes a running clock.
+    pub fn apply(&self, clock: &Simulated) {
+        let before = clock.with_check(&SimulatedSpec::default());
+        let after = SimulatedSpec {
+            evict: self.evict.unwrap_or(before.evict),
+            applied_ppm: self.applied_ppm.unwrap_or(before.applied_ppm),
+            check_ms: self.check_ms.unwrap_or(before.check_ms),
+            ..before
+        };
+        if after != before {
+            clock.set_check(&after);
+        }
+        clock.set(|skew| self.change.apply(clock.absolute_ns(), skew));
     }
 }
 

@@ -2,6 +2,7 @@
 
 use super::guard::Guard;
 use super::host::{self, HostTime};
+use crate::spec::SimulatedSpec;
 use crate::{Clock, ClockError, Interval, Reading, Sources, Status};
 use arc_swap::ArcSwap;
 use rand::Rng;
@@ -155,7 +156,15 @@ impl Skew {
 pub struct Simulated {
     absolute: Absolute,
     skew: Arc<ArcSwap<Skew>>,
-    guard: Option<Arc<Guard>>,
+    first_guard: Option<Arc<Guard>>,
+    check: Arc<ArcSwap<Check>>,
+}
+
+/// Whether and how a clock checks itself now.
+struct Check {
+    /// It keeps its limits while it is off.
+    guard: Arc<Guard>,
+    is_on: bool,
 }
 
 impl Simulated {
@@ -169,7 +178,23 @@ impl Simulated {
     /// periodically and can declare it broken.
     pub fn with(absolute: Absolute, skew: Skew, guard: Option<Guard>) -> Self {
         let skew = Arc::new(ArcSwap::from_pointee(skew));
-        Simulated { absolute, skew, guard: guard.map(Arc::new) }
+        let first_guard = guard.map(Arc::new);
+        let guard = first_guard.clone().unwrap_or_else(|| SimulatedSpec::default().guard().into());
+        let check = Arc::new(ArcSwap::from_pointee(Check { guard, is_on: first_guard.is_some() }));
+        Simulated { absolute, skew, first_guard, check }
+    }
+
+    /// Returns `spec` with the settings `evict`, `applied` and `check` that the clock has now.
+    #[doc(hidden)]
+    pub fn with_check(&self, spec: &SimulatedSpec) -> SimulatedSpec {
+        let Check { guard, is_on } = &**self.check.load();
+        let applied_ppm = guard.applied_ppm as u32;
+        SimulatedSpec { evict: *is_on, applied_ppm, check_ms: guard.every_ns / 1_000_000, ..*spec }
+    }
+
+    /// Checks the clock afresh, with the settings `evict`, `applied` and `check` of `spec`.
+    pub(crate) fn set_check(&self, spec: &SimulatedSpec) {
+        self.check.store(Arc::new(Check { guard: spec.guard().into(), is_on: spec.evict }));
     }
 
     /// Returns how the clock currently deviates from absolute time, and the bound that it claims.
@@ -191,18 +216,18 @@ impl Simulated {
         self.absolute.now_ns()
     }
 
-    /// Returns the guard that detects a wrong clock, if there is one.
+    /// Returns the guard that the clock was created with, if any.
     pub fn guard(&self) -> Option<&Guard> {
-        self.guard.as_deref()
+        self.first_guard.as_deref()
     }
 }
 
 impl Clock for Simulated {
     fn read(&self) -> Result<Reading, ClockError> {
         let absolute_ns = self.absolute.now_ns();
-        let skew = match &self.guard {
-            None => self.skew(),
-            Some(guard) => {
+        let skew = match &**self.check.load() {
+            Check { is_on: false, .. } => self.skew(),
+            Check { guard, .. } => {
                 let resynchronize = || self.set(|skew| skew.set_offset(absolute_ns, 0));
                 let broken = |reason| ClockError { status: Status::Broken, reason, provider: NAME };
                 guard.check(absolute_ns, || self.skew(), resynchronize).map_err(broken)?
@@ -227,9 +252,11 @@ impl Clock for Simulated {
     }
 
     fn sources(&self) -> Sources {
-        let measured = self.guard.as_ref().and_then(|guard| guard.measured_ppm());
+        let check = self.check.load();
+        let guard = check.is_on.then_some(&check.guard);
+        let measured = guard.and_then(|guard| guard.measured_ppm());
         Sources {
-            drift_applied_ppm: self.guard.as_ref().map(|guard| guard.applied_ppm),
+            drift_applied_ppm: guard.map(|guard| guard.applied_ppm),
             drift_measured_ppm: measured.map(|rate| (rate, rate)),
             ..Sources::default()
         }

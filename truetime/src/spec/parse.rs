@@ -1,13 +1,19 @@
 //! Parses clock specifications and reports the position of an error.
 
-use super::{ClockChange, ClockSpec, ClockSpecs, MastersSpec, SimulatedSpec, SpecError};
+use super::{
+    Adjustment, ClockChange, ClockSpec, ClockSpecs, MastersSpec, SimulatedSpec, SpecError,
+};
 use crate::duration::{UNITS, parse_nanoseconds};
 use crate::providers::Local;
+use std::ops::RangeInclusive;
 
 /// The maximum offset or bound: one day, in microseconds. Larger values are assumed to be typos.
 const DAY_US: i64 = 86_400_000_000;
 /// The maximum drift rate, in microseconds per second.
 const PPM_MAX: i64 = 500_000;
+
+/// The possible intervals between two checks of a simulated clock.
+const CHECK_MS: RangeInclusive<u64> = 1..=60_000;
 
 const US: u64 = 1_000;
 const MS: u64 = 1_000_000;
@@ -100,7 +106,7 @@ fn simulated(mut settings: Settings<'_>) -> Result<SimulatedSpec, SpecError> {
         hasty: settings.switch("hasty")?.unwrap_or(usual.hasty),
         evict: settings.switch("evict")?.unwrap_or(usual.evict),
         applied_ppm: settings.applied("applied")?.unwrap_or(usual.applied_ppm),
-        check_ms: settings.within("check", MS, 1..=60_000)?.unwrap_or(usual.check_ms),
+        check_ms: settings.within("check", MS, CHECK_MS)?.unwrap_or(usual.check_ms),
     })
 }
 
@@ -134,10 +140,14 @@ fn masters(mut settings: Settings<'_>, text: &str, start: usize) -> Result<Maste
     Ok(spec)
 }
 
-/// Parses a change to a simulated clock, written as a space-separated list of settings.
-pub fn change(text: &str) -> Result<ClockChange, SpecError> {
-    let keys = ["honest", "offset", "drift", "epsilon", "lie", "hasty"];
-    let mut settings = Settings::new(text, 0, ' ', &keys)?;
+/// The settings of a running simulated clock. The first [`ERRORS`] are those of a [`ClockChange`].
+pub const CHANGES: [&str; 9] =
+    ["honest", "offset", "drift", "epsilon", "lie", "hasty", "evict", "applied", "check"];
+pub const ERRORS: usize = 6;
+
+/// Parses a change to a simulated clock, written as a space-separated list of these settings.
+pub fn adjustment(text: &str, keys: &[&str]) -> Result<Adjustment, SpecError> {
+    let mut settings = Settings::new(text, 0, ' ', keys)?;
     let change = ClockChange {
         honest: settings.switch("honest")?.unwrap_or(false),
         offset_us: settings.offset("offset")?,
@@ -146,11 +156,17 @@ pub fn change(text: &str) -> Result<ClockChange, SpecError> {
         lie_us: settings.size("lie", US)?,
         hasty: settings.switch("hasty")?,
     };
-    if change == ClockChange::default() {
+    let adjustment = Adjustment {
+        change,
+        evict: settings.switch("evict")?,
+        applied_ppm: settings.applied("applied")?,
+        check_ms: settings.within("check", MS, CHECK_MS)?,
+    };
+    if adjustment == Adjustment::default() {
         let hint = "drift=2000 offset=-3ms epsilon=5ms lie=2ms hasty=on, or honest";
         return Err(error("the change is empty".into(), text, 0, Some(hint.into())));
     }
-    Ok(change)
+    Ok(adjustment)
 }
 
 /// The `key=value` settings parsed from a string.
@@ -236,11 +252,7 @@ impl<'t> Settings<'t> {
         }
     }
 
-    fn number(
-        &mut self,
-        key: &str,
-        range: std::ops::RangeInclusive<i64>,
-    ) -> Result<Option<i64>, SpecError> {
+    fn number(&mut self, key: &str, range: RangeInclusive<i64>) -> Result<Option<i64>, SpecError> {
         let Some((value, at)) = self.take(key) else { return Ok(None) };
         let parsed = value.parse::<i64>().ok().filter(|number| range.contains(number));
         let hint = || format!("a whole number from {} to {}, in µs/s", range.start(), range.end());
@@ -275,7 +287,7 @@ impl<'t> Settings<'t> {
         &mut self,
         key: &str,
         unit: u64,
-        range: std::ops::RangeInclusive<u64>,
+        range: RangeInclusive<u64>,
     ) -> Result<Option<u64>, SpecError> {
         self.scaled(key, unit, unit, range)
     }
@@ -287,7 +299,7 @@ impl<'t> Settings<'t> {
         key: &str,
         plain: u64,
         unit: u64,
-        range: std::ops::RangeInclusive<u64>,
+        range: RangeInclusive<u64>,
     ) -> Result<Option<u64>, SpecError> {
         let Some((value, at)) = self.take(key) else { return Ok(None) };
         let name = |ns| UNITS.iter().find(|(_, of)| *of == ns).map_or("", |(name, _)| *name);

@@ -9,8 +9,10 @@
 //!
 //! The tests wait with `db.client().pause(…)`, because tokio timers are not simulated.
 
+mod calls;
 mod cancelled;
 mod errors;
+mod migrations;
 mod mutations;
 mod rows;
 pub mod servers;
@@ -49,6 +51,14 @@ macro_rules! suite {
 }
 
 suite! {
+    calls::a_call_checks_the_shape_of_its_result,
+    calls::a_change_whose_rows_do_not_fit_has_no_effect,
+    calls::structs_enums_and_newtypes_are_written_and_read,
+    calls::any_error_leaves_a_transaction,
+    calls::an_abort_is_retried_even_if_its_error_is_replaced,
+    calls::a_script_names_the_line_of_its_error,
+    migrations::each_statement_is_applied_once,
+    migrations::one_of_several_processes_applies_a_file,
     cancelled::a_transaction_can_be_dropped_at_any_await,
     cancelled::a_lock_that_is_left_is_noticed,
     cancelled::a_closure_that_panics_leaves_no_locks,

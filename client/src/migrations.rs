@@ -1,0 +1,252 @@
+//! Applies numbered files of statements once.
+//!
+//! A schema change cannot be part of a transaction, so a file is not atomic. Its row in
+//! `meridian_migrations` counts the statements that are done. Changes of rows that follow each other
+//! commit together with that count. The row also names the process that is applying the file, with
+//! a lease.
+
+use crate::params;
+use crate::queries::{Queries, Writes};
+use crate::scripts::{check_ended, in_script, run};
+use futures::future::{Either, select};
+use sha2::{Digest, Sha256};
+use sql::{Code, Database, Error, Session, StatementText, Transaction, split};
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::Path;
+use std::pin::pin;
+use std::time::Duration;
+
+const TABLE: &str = "meridian_migrations";
+const CREATE: &str = "CREATE TABLE IF NOT EXISTS meridian_migrations (
+  version INT64 NOT NULL,
+  name STRING(MAX) NOT NULL,
+  statements INT64 NOT NULL,
+  checksum BYTES(32) NOT NULL,
+  applied_at TIMESTAMP,
+  owner INT64,
+  owned_until TIMESTAMP,
+) PRIMARY KEY (version)";
+
+/// Another process takes a file over if its owner has been silent this long.
+const LEASE_SECONDS: i64 = 15;
+const RENEW_EVERY: Duration = Duration::from_secs(3);
+const POLL_EVERY: Duration = Duration::from_millis(100);
+
+pub struct Migration {
+    version: i64,
+    name: String,
+    script: String,
+}
+
+/// Reads the files of a folder, ordered by their numbers.
+pub fn read(folder: &Path) -> Result<Vec<Migration>, Error> {
+    let invalid = |path: &Path, reason: &dyn std::fmt::Display| {
+        Error::new(Code::InvalidArgument, format!("{}: {reason}", path.display()))
+    };
+    let mut all: BTreeMap<i64, Migration> = BTreeMap::new();
+    for entry in fs::read_dir(folder).map_err(|error| invalid(folder, &error))? {
+        let path = entry.map_err(|error| invalid(folder, &error))?.path();
+        let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
+        let lower = name.to_lowercase();
+        if !lower.ends_with(".sql") || lower.ends_with(".down.sql") || name.starts_with('.') {
+            continue;
+        }
+        let digits = name.split(|letter: char| !letter.is_ascii_digit()).next().unwrap_or_default();
+        let version = digits.parse().map_err(|_| {
+            invalid(&path, &"the name does not begin with a number").with_hint("write 001_name.sql")
+        })?;
+        let text = fs::read_to_string(&path).map_err(|error| invalid(&path, &error))?;
+        let script = text.trim_start_matches('\u{feff}').replace("\r\n", "\n");
+        if let Some(other) = all.insert(version, Migration { version, name, script }) {
+            return Err(invalid(&path, &format!("{} has the same number", other.name)));
+        }
+    }
+    Ok(all.into_values().collect())
+}
+
+/// Applies the migrations that are not complete, and returns their names.
+pub async fn apply(database: &Database, migrations: Vec<Migration>) -> Result<Vec<String>, Error> {
+    if database.catalog().await.find(TABLE).is_none() {
+        database.exec(CREATE).await?;
+    }
+    let mut applied = Vec::new();
+    for migration in &migrations {
+        let statements = split(&migration.script);
+        let work = Work { database, migration, statements, owner: rand::random() };
+        if work.apply().await.map_err(|error| error.within(&migration.name))? {
+            applied.push(migration.name.clone());
+        }
+    }
+    Ok(applied)
+}
+
+/// One process's attempt at one file.
+struct Work<'w> {
+    database: &'w Database,
+    migration: &'w Migration,
+    statements: Vec<StatementText<'w>>,
+    owner: i64,
+}
+
+enum Claim {
+    Complete,
+    Busy,
+    /// This process owns the file, of which so many statements are done.
+    Owned(usize),
+}
+
+impl Work<'_> {
+    /// Returns whether this process has completed the file.
+    async fn apply(&self) -> Result<bool, Error> {
+        let done = loop {
+            match self.database.run(|txn| self.claim(txn)).await?.0 {
+                Claim::Complete => return Ok(false),
+                Claim::Busy => self.database.client().pause(POLL_EVERY).await,
+                Claim::Owned(done) => break done,
+            }
+        };
+        let renewing = async {
+            loop {
+                self.database.client().pause(RENEW_EVERY).await;
+                // If this fails for long, the lease ends, and the next record of progress fails.
+                let _ = self
+                    .database
+                    .run(|txn| async move { self.set(&txn, LEASE, params! {}).await })
+                    .await;
+            }
+        };
+        let result = match select(pin!(self.run_from(done)), pin!(renewing)).await {
+            Either::Left((result, _)) => result,
+            Either::Right((never, _)) => never,
+        };
+        let end = if result.is_ok() { COMPLETE } else { RELEASED };
+        let ended =
+            self.database.run(|txn| async move { self.set(&txn, end, params! {}).await }).await;
+        result.and(ended).map(|_| true)
+    }
+
+    async fn claim(&self, txn: Transaction) -> Result<Claim, Error> {
+        let Migration { version, name, .. } = self.migration;
+        let select = "SELECT statements, checksum, applied_at IS NOT NULL, \
+                      IFNULL(owned_until > CURRENT_TIMESTAMP(), false) \
+                      FROM meridian_migrations WHERE version = @version";
+        let found = txn.query_optional((select, params! { "version" => version })).await?;
+        let (done, checksum, is_complete, is_owned) =
+            found.unwrap_or((0, self.checksum(0), false, false));
+        let count = self.statements.len();
+        if done > count || checksum != self.checksum(done) || is_complete && done < count {
+            return Err(Error::new(Code::Schema, "the file has changed since it was applied")
+                .with_hint("restore it, and put the change into a new file"));
+        }
+        if is_complete || is_owned {
+            return Ok(if is_complete { Claim::Complete } else { Claim::Busy });
+        }
+        let write = "INSERT OR UPDATE INTO meridian_migrations \
+                     (version, name, statements, checksum, owner) \
+                     VALUES (@version, @name, @done, @checksum, @owner)";
+        let mut row = self.progress(done);
+        row.extend(params! { "version" => version, "name" => name, "owner" => self.owner });
+        txn.exec((write, row)).await?;
+        self.set(&txn, LEASE, params! {}).await?;
+        Ok(Claim::Owned(done))
+    }
+
+    async fn run_from(&self, mut done: usize) -> Result<(), Error> {
+        let mut session = self.database.new_session();
+        while done < self.statements.len() {
+            let changes =
+                self.statements[done..].iter().take_while(|of| self.is_of_transaction(of)).count();
+            let end = done + changes.max(1);
+            let part = &self.statements[done..end];
+            let in_transaction = if changes == 0 || session.in_batch() {
+                self.run_each(&mut session, part).await?;
+                &[]
+            } else {
+                part
+            };
+            if !session.in_batch() {
+                self.database.run(|txn| self.commit(txn, in_transaction, end)).await?;
+            }
+            done = end;
+        }
+        check_ended(&session)
+    }
+
+    /// Whether a statement is a change of rows, or `BEGIN` or `COMMIT` around such changes.
+    fn is_of_transaction(&self, statement: &StatementText<'_>) -> bool {
+        self.database
+            .parse(statement.sql)
+            .is_ok_and(|parsed| parsed.is_dml() || parsed.is_begin_or_commit())
+    }
+
+    async fn run_each(
+        &self,
+        session: &mut Session,
+        statements: &[StatementText<'_>],
+    ) -> Result<(), Error> {
+        for statement in statements {
+            let done = run(session, statement.sql).await;
+            done.map_err(|error| in_script(error, statement, &self.migration.script))?;
+        }
+        Ok(())
+    }
+
+    /// Runs changes of rows, and records that `done` statements are done.
+    async fn commit(
+        &self,
+        txn: Transaction,
+        changes: &[StatementText<'_>],
+        done: usize,
+    ) -> Result<(), Error> {
+        for change in changes {
+            if txn.parse(change.sql)?.is_dml() {
+                let changed = txn.exec(change.sql).await;
+                changed.map_err(|error| in_script(error, change, &self.migration.script))?;
+            }
+        }
+        let assignments = format!("statements = @done, checksum = @checksum, {LEASE}");
+        self.set(&txn, &assignments, self.progress(done)).await
+    }
+
+    /// Changes the file's row, if this process still owns it.
+    async fn set(
+        &self,
+        txn: &Transaction,
+        assignments: &str,
+        mut values: sql::Params,
+    ) -> Result<(), Error> {
+        let update =
+            format!("UPDATE {TABLE} SET {assignments} WHERE version = @version AND owner = @owner");
+        values.extend(params! {
+            "version" => self.migration.version, "owner" => self.owner, "lease" => LEASE_SECONDS,
+        });
+        if txn.exec((&update, values)).await? == 0 {
+            return Err(Error::new(Code::Unavailable, "another process has taken the file over"));
+        }
+        Ok(())
+    }
+
+    fn progress(&self, done: usize) -> sql::Params {
+        params! { "done" => done as i64, "checksum" => self.checksum(done) }
+    }
+
+    /// The checksum of the first statements. Comments and white space between words do not count.
+    fn checksum(&self, count: usize) -> Vec<u8> {
+        let mut hash = Sha256::new();
+        for statement in &self.statements[..count] {
+            for part in
+                sql::parts(statement.sql).into_iter().filter(|of| of.kind != sql::PartKind::Comment)
+            {
+                hash.update(&statement.sql[part.range]);
+                hash.update(" ");
+            }
+            hash.update(";");
+        }
+        hash.finalize().to_vec()
+    }
+}
+
+const LEASE: &str = "owned_until = TIMESTAMP_ADD(CURRENT_TIMESTAMP(), INTERVAL @lease SECOND)";
+const RELEASED: &str = "owner = NULL, owned_until = NULL";
+const COMPLETE: &str = "owner = NULL, owned_until = NULL, applied_at = CURRENT_TIMESTAMP()";
