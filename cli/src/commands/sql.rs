@@ -4,13 +4,14 @@ use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, value_pars
 use client::Universe;
 use meridian_command::clock::Faults;
 use meridian_command::exit::Exit;
-use meridian_command::output::RowFormat;
+use meridian_command::output::{RowFormat, print_line, print_message};
 use meridian_command::target::{DatabaseChoice, Target};
 use meridian_command::temporary::TemporaryFolder;
+use meridian_import::{Options, import};
 use meridian_shell::source::{Script, Source, run_script};
 use meridian_shell::{ClockView, Next, Shell, prompt};
 use std::io::{self, IsTerminal};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 const AFTER_HELP: &str = "\
 Without -e and -f, statements are read from standard input. On a terminal, a prompt with a history
@@ -23,10 +24,12 @@ it into later statements, in quotes too.
 
 Formats: `table` aligns columns; `csv` has a header line, an empty cell for NULL, and \"\" for an
 empty string; `spreadsheet` is CSV in which no text is read as a formula; `json` prints one object
-per row, each on its own line; `markdown` prints a table, and `insert` INSERT statements.
+per row, each on its own line; `markdown` prints a table, and `insert` INSERT statements;
+`parquet` writes a Parquet file for one query.
 
 Examples:
   meridian sql                                       a prompt on a temporary universe
+  meridian sql flights.csv                           the same, with the table `flights`
   meridian sql --data ./universe
   meridian sql --data ./universe --replicas 3 -f schema.sql -f tour.sql
   meridian sql --data ./universe -e 'SELECT COUNT(*) AS n FROM flights' --format json
@@ -57,6 +60,10 @@ pub struct Arguments {
     /// Choose the format of results.
     #[arg(long, value_enum, default_value_t = RowFormat::Table)]
     format: RowFormat,
+    /// Load these files first, each into a new table with its name, as `import --create` does.
+    /// Without --data or --connect, the universe is temporary.
+    #[arg(value_name = "DATA_FILE")]
+    tables: Vec<PathBuf>,
 }
 
 /// The statement sources, in command-line order.
@@ -116,12 +123,14 @@ impl FromArgMatches for Sources {
 /// # Errors
 /// The universe cannot be opened, a statement fails, or a transaction is left open.
 pub async fn run(arguments: Arguments) -> Result<(), Exit> {
-    let Arguments { mut target, temporary, choice, faults, sources, format } = arguments;
+    let Arguments { mut target, temporary, choice, faults, sources, format, tables } = arguments;
+    let tables =
+        tables.iter().map(|file| table_of(file)).collect::<Result<Vec<Options>, Exit>>()?;
     faults.check(target.is_remote())?;
     let is_prompt = sources.0.is_empty() && io::stdin().is_terminal();
     let mut folder = None;
     if !target.is_given() {
-        if !temporary && !is_prompt {
+        if !temporary && !is_prompt && tables.is_empty() {
             return Err(Exit::Usage(NO_UNIVERSE.into()));
         }
         let parent = std::env::temp_dir();
@@ -140,6 +149,10 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
     let builder = Universe::builder().allow_clock_faults(faults.allow_clock_faults);
     let opened = target.open_with(builder).await?;
     let database = choice.open(&opened).await?;
+    for table in &tables {
+        // Standard output has only the results of a script.
+        import(&database, table, if is_prompt { print_line } else { print_message }).await?;
+    }
     let mut shell = Shell::new(database, ClockView::of(&opened), format);
     let mut ended = Ok(());
     if is_prompt {
@@ -162,6 +175,20 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
     opened.close();
     drop(folder);
     ended
+}
+
+fn table_of(file: &Path) -> Result<Options, Exit> {
+    if file.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("sql")) {
+        return Err(Exit::Usage(format!("{0} is a script; run it with -f {0}", file.display())));
+    }
+    if file.is_dir() {
+        return Err(Exit::Usage(format!(
+            "{0} is a folder; open it with --data {0}",
+            file.display()
+        )));
+    }
+    let options = Options::creating(file);
+    options.check_file().map(|()| options)
 }
 
 fn scripts(sources: Sources) -> Result<Vec<Script>, Exit> {

@@ -1,10 +1,8 @@
-//! Reads a file's rows in batches, on a separate thread.
+//! Converts a file's rows to values, and reads them in batches on a separate thread.
 
-use super::columns::Columns;
-use super::options::{BytesForm, ValueFormat};
-use super::separators::Separators;
-use crate::file::rows::{Origin, ReadError, RejectedRow, Rows, Step};
-use crate::values::cell_parser::{Cell, CellParser};
+use crate::columns::{Columns, Matched};
+use crate::file::rows::{Input, RawRow, ReadError, RejectedRow, Rows};
+use crate::values::parser::CellParser;
 use sql::{Row, Value};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
@@ -16,36 +14,50 @@ const BATCHES_AHEAD: usize = 2;
 /// A row from the imported file, converted to the table's column types.
 #[derive(Clone, Debug)]
 pub struct FileRow {
-    /// The row's position in the file.
-    pub origin: Origin,
-    /// One value for each column in `origin.places`.
+    /// The line number on which the row starts.
+    pub line: u64,
+    /// The row's original lines.
+    pub raw: String,
+    pub matched: Arc<Matched>,
+    /// One value for each column in `matched.written`.
     pub values: Row,
-    /// The row's primary key.
-    pub key: Row,
-    /// A hash of the key.
-    pub key_hash: u64,
+    /// `None` if the table supplies a part of the key.
+    pub key: Option<Key>,
+}
+
+/// A primary key.
+#[derive(Clone, Debug)]
+pub struct Key {
+    pub values: Row,
+    pub hash: u64,
 }
 
 impl FileRow {
-    fn new(origin: Origin, values: Row, columns: &Columns) -> FileRow {
-        let value = |index: &usize| {
-            let given = origin.column_indexes.iter().position(|column| column == index);
-            given.map_or(Value::Null, |given| values[given].clone())
-        };
-        let key: Row = columns.key.iter().map(value).collect();
-        let mut hasher = DefaultHasher::new();
-        for value in &key {
-            match value {
-                // Positive and negative zero are the same key, so they need the same hash.
-                Value::Float64(float) => (float + 0.0).to_bits().hash(&mut hasher),
-                Value::Float32(float) => (float + 0.0).to_bits().hash(&mut hasher),
-                Value::Int64(number) => number.hash(&mut hasher),
-                Value::String(text) => text.hash(&mut hasher),
-                other => other.to_string().hash(&mut hasher),
-            }
-        }
-        FileRow { origin, values, key, key_hash: hasher.finish() }
+    /// The value for the column at a position, if the row has one.
+    pub fn value(&self, column: usize) -> Option<&Value> {
+        let given = self.matched.written.iter().position(|written| *written == column)?;
+        Some(&self.values[given])
     }
+
+    pub fn rejected(&self, reason: String) -> RejectedRow {
+        RejectedRow { line: self.line, raw: self.raw.clone(), column: None, reason }
+    }
+}
+
+/// A hash that is equal for values that are the same key.
+pub fn hash_of(values: &[Value]) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    for value in values {
+        match value {
+            // Adding zero turns negative zero into positive zero.
+            Value::Float64(float) => (float + 0.0).to_bits().hash(&mut hasher),
+            Value::Float32(float) => (float + 0.0).to_bits().hash(&mut hasher),
+            Value::Int64(number) => number.hash(&mut hasher),
+            Value::String(text) => text.hash(&mut hasher),
+            other => (other.is_null(), other.to_string()).hash(&mut hasher),
+        }
+    }
+    hasher.finish()
 }
 
 /// Rows to write in one transaction, plus any rejected rows from the same stretch of the file.
@@ -59,23 +71,27 @@ pub struct Batch {
 
 /// Converts a file's cells to rows.
 pub struct RowReader {
-    rows: Rows,
+    pub rows: Rows,
     columns: Arc<Columns>,
     parser: CellParser,
-    bytes: Vec<BytesForm>,
-    separators: Separators,
+    /// Whether a line of separators is skipped even if the file has no part of the key.
+    pub skips_separators: bool,
+    /// The number of rows so far.
+    count: i64,
 }
 
 impl RowReader {
-    /// Creates a reader. `bytes` gives each column's notation, and is used only for BYTES columns.
-    pub fn new(
-        rows: Rows,
-        columns: Arc<Columns>,
-        value_format: &ValueFormat,
-        bytes: Vec<BytesForm>,
-        separators: Separators,
-    ) -> RowReader {
-        RowReader { rows, columns, parser: CellParser::new(value_format), bytes, separators }
+    /// # Errors
+    /// The file cannot be read, or does not fit the table.
+    pub fn new(input: &Input) -> Result<RowReader, String> {
+        let columns = input.columns.clone();
+        Ok(RowReader {
+            rows: input.rows()?,
+            columns,
+            parser: CellParser::new(input),
+            skips_separators: false,
+            count: 0,
+        })
     }
 
     /// Returns the next row, or `None` at the end of the file.
@@ -83,25 +99,41 @@ impl RowReader {
     /// # Errors
     /// The file cannot be read, or a row does not fit the table.
     pub fn next(&mut self) -> Result<Option<FileRow>, ReadError> {
-        loop {
-            let mut values = Vec::with_capacity(self.columns.targets.len());
-            let mut visit = |index: usize, cell: Cell<'_>| {
-                let column = &self.columns.targets[index];
-                let value = self.parser.read(cell, column, self.bytes[index])?;
-                if !value.is_null() {
-                    self.separators.check(index, cell)?;
-                }
-                values.push(value);
-                Ok(())
-            };
-            match self.rows.step(&mut visit)? {
-                Step::Row(origin) if origin.has_content || values.iter().all(Value::is_null) => {
-                    return Ok(Some(FileRow::new(origin, values, &self.columns)));
-                }
-                Step::Row(_) | Step::Blank => {}
-                Step::End => return Ok(None),
+        while let Some(row) = self.rows.next()? {
+            if row.cells.spans.is_empty() || !row.cells.iter().all(|cell| cell.is_blank()) {
+                return self.convert(row).map(Some);
+            }
+            let is_key = |column: &usize| self.columns.targets[*column].in_key;
+            if !self.skips_separators && !row.matched.written.iter().any(is_key) {
+                self.rows.remarks.add("read as a row, although all its cells are empty", row.line);
+                return self.convert(row).map(Some);
+            }
+            if row.cells.spans.len() > 1 {
+                self.rows.remarks.add("skipped, because it has only separators", row.line);
             }
         }
+        Ok(None)
+    }
+
+    fn convert(&mut self, row: RawRow) -> Result<FileRow, ReadError> {
+        self.count += 1;
+        let read = row.cells().map(|(column, cell)| {
+            self.parser.read(cell, column).map_err(|reason| (column, reason))
+        });
+        let values: Result<Row, (usize, String)> = read.collect();
+        let RawRow { line, raw, matched, .. } = row;
+        let mut values = match values {
+            Ok(values) => values,
+            Err((column, reason)) => {
+                let column = Some(self.columns.targets[column].name.clone());
+                return Err(ReadError::Row(RejectedRow { line, raw, column, reason }));
+            }
+        };
+        values.resize(matched.written.len(), Value::Int64(self.count));
+        let mut row = FileRow { line, raw, matched, values, key: None };
+        let key = self.columns.key.iter().map(|column| row.value(*column).cloned());
+        row.key = key.collect::<Option<Row>>().map(|values| Key { hash: hash_of(&values), values });
+        Ok(row)
     }
 
     /// Reads the file on a separate thread, a few batches ahead. With `collect_rejected`, batches

@@ -1,7 +1,11 @@
 //! Matches the column names in a file to the table's columns.
 
+use icu_normalizer::DecomposingNormalizerBorrowed;
 use sql::Type;
 use sql::catalog::Table;
+
+/// The longest name that is made from a name in a file. A number can still be added to it.
+const NAME_BYTES_MAX: usize = 120;
 
 /// A table column.
 #[derive(Clone, Debug)]
@@ -10,10 +14,42 @@ pub struct Target {
     pub name: String,
     /// The type.
     pub data_type: Type,
-    /// Whether the column is part of the primary key, so that every row needs a value for it.
+    /// Whether the column is part of the primary key.
     pub in_key: bool,
     /// Whether the column is declared as NOT NULL.
     pub not_null: bool,
+    pub omitted: Omitted,
+}
+
+/// The value of a column that a file omits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Omitted {
+    Null,
+    Default,
+    /// The next value of a sequence.
+    Identity,
+    /// A value that the table computes, even if the file has one.
+    Generated,
+    /// The number of the row in the file.
+    RowNumber,
+}
+
+impl Target {
+    /// Creates a column without constraints.
+    pub fn new(name: &str, data_type: Type) -> Target {
+        Target {
+            name: name.into(),
+            data_type,
+            in_key: false,
+            not_null: false,
+            omitted: Omitted::Null,
+        }
+    }
+
+    /// Whether every row must have a cell for the column.
+    fn is_needed(&self) -> bool {
+        self.omitted == Omitted::Null && (self.in_key || self.not_null)
+    }
 }
 
 /// A table's columns, and the names that --map assigns to them.
@@ -35,8 +71,22 @@ pub struct Columns {
 pub struct Matched {
     /// For each name, the position of its table column, or `None` if the file's column is skipped.
     pub column_indexes: Vec<Option<usize>>,
+    /// The columns that a row writes: those of its cells, then that of its number.
+    pub written: Vec<usize>,
     /// Names that match no column, except those that --map skips.
     pub unknown: Vec<String>,
+    /// Names of generated columns.
+    pub generated: Vec<String>,
+}
+
+impl Matched {
+    /// Says which names are skipped, and why.
+    pub fn remarks(&self) -> impl Iterator<Item = String> {
+        let lists =
+            [("has no such column", &self.unknown), ("computes the values", &self.generated)];
+        let lists = lists.into_iter().filter(|(_, names)| !names.is_empty());
+        lists.map(|(why, names)| format!("skipped, because the table {why}: {}", names.join(", ")))
+    }
 }
 
 impl Columns {
@@ -48,9 +98,26 @@ impl Columns {
             data_type: column.data_type,
             in_key: index.is_some(),
             not_null: column.not_null,
+            omitted: match (&column.generated, column.sequence, &column.default) {
+                (Some(_), ..) => Omitted::Generated,
+                (_, Some(_), _) => Omitted::Identity,
+                (.., Some(_)) => Omitted::Default,
+                _ => Omitted::Null,
+            },
         });
         let key = table.key().iter().map(|part| part.column).collect();
         Columns { table: table.name().into(), targets: targets.collect(), key, map: map.to_vec() }
+    }
+
+    /// The names that a file without a header can have: all columns, or those that the table does
+    /// not fill itself.
+    pub fn orders(&self) -> Vec<Vec<String>> {
+        let without = |left_out: &[Omitted]| {
+            let targets = self.targets.iter().filter(|target| !left_out.contains(&target.omitted));
+            targets.map(|target| target.name.clone()).collect()
+        };
+        let filled = [Omitted::Generated, Omitted::Identity];
+        vec![without(&[]), without(&filled[..1]), without(&filled)]
     }
 
     /// Returns how many of the names match at least one column.
@@ -58,35 +125,73 @@ impl Columns {
         names.filter(|name| !matches!(self.find(name), Ok(None))).count()
     }
 
+    /// Finds the table column for each name in a file, and [checks](Self::check) the result.
+    pub fn match_names<'n>(&self, names: impl Iterator<Item = &'n str>) -> Result<Matched, String> {
+        let matched = self.find_all(names)?;
+        self.check(&matched).map(|()| matched)
+    }
+
     /// Finds the table column for each name in a file.
+    ///
+    /// # Errors
+    /// A name is ambiguous, or two names match the same column.
+    pub fn find_all<'n>(&self, names: impl Iterator<Item = &'n str>) -> Result<Matched, String> {
+        let mut matched = Matched::default();
+        for name in names {
+            let mut index = self.find(name)?;
+            match index {
+                Some(found) if self.targets[found].omitted == Omitted::Generated => {
+                    matched.generated.push(name.trim().to_owned());
+                    index = None;
+                }
+                Some(found) if matched.written.contains(&found) => {
+                    return Err(format!(
+                        "column {name} occurs twice\nHint: skip it with --map '{name}='"
+                    ));
+                }
+                Some(found) => matched.written.push(found),
+                None if name.trim().is_empty() || self.mapped(name).is_some() => {}
+                None => matched.unknown.push(name.trim().to_owned()),
+            }
+            matched.column_indexes.push(index);
+        }
+        let numbered = self.targets.iter().position(|of| of.omitted == Omitted::RowNumber);
+        matched.written.extend(numbered);
+        Ok(matched)
+    }
+
+    /// Checks that a file has the columns that it needs.
     ///
     /// Names that match no column are skipped if the file covers all of the table's columns.
     /// Otherwise an unknown name may be a misspelling of a missing column, so the error reports
     /// both.
-    ///
-    /// # Errors
-    /// Names are unknown or ambiguous, two names match the same column, or a required column is
-    /// missing.
-    pub fn match_names<'n>(&self, names: impl Iterator<Item = &'n str>) -> Result<Matched, String> {
-        let mut matched = Matched::default();
-        for name in names {
-            let index = self.find(name)?;
-            if index.is_some() && matched.column_indexes.contains(&index) {
-                return Err(format!(
-                    "column {name} occurs twice\nHint: skip it with --map '{name}='"
-                ));
+    pub fn check(&self, matched: &Matched) -> Result<(), String> {
+        self.check_with(matched, |_, _| false)
+    }
+
+    /// Like [`check`](Self::check). `is_apart` says whether an unknown name is known to differ from
+    /// the column at a position.
+    pub fn check_with(
+        &self,
+        matched: &Matched,
+        is_apart: impl Fn(&str, usize) -> bool,
+    ) -> Result<(), String> {
+        let mut needed = Vec::new();
+        let mut optional = Vec::new();
+        for (index, target) in self.targets.iter().enumerate() {
+            if matched.written.contains(&index) {
+                continue;
             }
-            if index.is_none() && !name.trim().is_empty() && self.mapped(name).is_none() {
-                matched.unknown.push(name.trim().to_owned());
+            if target.is_needed() {
+                needed.push(target);
+            } else if matches!(target.omitted, Omitted::Null | Omitted::Default)
+                && matched.unknown.iter().any(|name| !is_apart(name, index))
+            {
+                optional.push(target);
             }
-            matched.column_indexes.push(index);
         }
-        let all = self.targets.iter().enumerate();
-        let missing = all.filter(|(index, _)| !matched.column_indexes.contains(&Some(*index)));
-        let (needed, optional): (Vec<_>, Vec<_>) =
-            missing.map(|(_, target)| target).partition(|target| target.in_key || target.not_null);
-        if needed.is_empty() && (optional.is_empty() || matched.unknown.is_empty()) {
-            return Ok(matched);
+        if needed.is_empty() && optional.is_empty() {
+            return Ok(());
         }
         Err(self.describe_mismatch(&matched.unknown, &needed, &optional))
     }
@@ -127,7 +232,7 @@ impl Columns {
     }
 
     /// Finds the column that matches `name`, ignoring case. If none matches, tries again ignoring
-    /// spaces, hyphens and underscores too. It is an error if this second pass matches several
+    /// accents, spaces and punctuation too. It is an error if this second pass matches several
     /// columns.
     fn find(&self, name: &str) -> Result<Option<usize>, String> {
         let mapped = self.mapped(name);
@@ -140,10 +245,17 @@ impl Columns {
                 (0..self.targets.len()).filter(|index| same(&self.targets[*index].name));
             (column_indexes.next(), column_indexes.next())
         };
-        if let (Some(index), _) = matching(&|column| column.to_lowercase() == lower_name) {
+        if let (Some(index), _) = matching(&|column| column.eq_ignore_ascii_case(&lower_name)) {
             return Ok(Some(index));
         }
-        match matching(&|column| bare(column) == bare(&lower_name)) {
+        let bare = words(&lower_name).concat();
+        let made = identifier(&lower_name);
+        let is_same = |column: &str| {
+            let letters = column.bytes().filter(|byte| *byte != b'_');
+            letters.map(|byte| byte.to_ascii_lowercase()).eq(bare.bytes())
+                || !bare.starts_with(char::is_alphabetic) && column == made
+        };
+        match matching(&is_same) {
             (Some(one), Some(other)) => Err(format!(
                 "column {name} can be {} or {}\nHint: name its column with --map '{name}={}'",
                 self.targets[one].name, self.targets[other].name, self.targets[one].name
@@ -156,9 +268,34 @@ impl Columns {
     }
 }
 
-/// Returns `name` in lower case, without spaces, hyphens or underscores.
-fn bare(name: &str) -> String {
-    name.to_lowercase().replace(|letter: char| letter.is_whitespace() || "-_".contains(letter), "")
+/// The runs of letters and digits in a name, in lower case and without accents.
+fn words(name: &str) -> Vec<String> {
+    let decomposed = DecomposingNormalizerBorrowed::new_nfkd().normalize(name).to_lowercase();
+    let mut plain = String::new();
+    for letter in decomposed.chars() {
+        match letter {
+            '\u{300}'..='\u{36f}' => {}
+            'ß' => plain += "ss",
+            'æ' => plain += "ae",
+            'œ' => plain += "oe",
+            'ø' => plain += "o",
+            'ł' => plain += "l",
+            'đ' => plain += "d",
+            'ı' => plain += "i",
+            other => plain.push(other),
+        }
+    }
+    let words = plain.split(|letter: char| !letter.is_alphanumeric());
+    words.filter(|word| !word.is_empty()).map(str::to_owned).collect()
+}
+
+/// Makes a column name from a name in a file. It is empty if the name has no Latin letter or digit.
+pub fn identifier(name: &str) -> String {
+    let mut words = words(name);
+    words.retain(|word| word.is_ascii());
+    let mut made = words.join("_");
+    made.truncate(NAME_BYTES_MAX);
+    if made.starts_with(|first: char| first.is_ascii_digit()) { format!("c_{made}") } else { made }
 }
 
 #[cfg(test)]
@@ -181,7 +318,11 @@ pub mod tests {
                 other => other.parse().unwrap_or_else(|_| panic!("{other} is not a type")),
             };
             let in_key = declared.ends_with("KEY");
-            Target { name, data_type, in_key, not_null: declared.contains("NOT NULL") }
+            Target {
+                in_key,
+                not_null: declared.contains("NOT NULL"),
+                ..Target::new(&name, data_type)
+            }
         };
         let targets: Vec<Target> = list.split(',').map(target).collect();
         let key = (0..targets.len()).filter(|index| targets[*index].in_key).collect();
@@ -198,6 +339,7 @@ pub mod tests {
     #[test]
     fn names_match_without_regard_to_case_blanks_and_hyphens() {
         assert_eq!(matched("Flight-Date, ID ", &[]), Ok(vec![Some(3), Some(0)]));
+        assert_eq!(matched("Id.,Flight dàte (*)", &[]), Ok(vec![Some(0), Some(3)]));
         assert_eq!(matched("id,LAST_SEEN", &[]), Ok(vec![Some(0), Some(1)]));
         assert_eq!(matched("id,,Day", &[("Day", "flight date")]), Ok(vec![Some(0), None, Some(3)]));
         assert_eq!(matched("id,Notes", &[("Notes", "")]), Ok(vec![Some(0), None]));
@@ -222,5 +364,19 @@ pub mod tests {
             }
         }
         assert!(matched("id,a", &[("a", "b")]).expect_err("no column b").contains("--map a=b"));
+    }
+
+    #[test]
+    fn names_become_identifiers() {
+        for (name, expected) in [
+            ("Document no.", "document_no"),
+            (" Größe (cm) ", "grosse_cm"),
+            ("userId", "userid"),
+            ("2024", "c_2024"),
+            ("_id", "id"),
+            ("名前", ""),
+        ] {
+            assert_eq!(identifier(name), expected);
+        }
     }
 }

@@ -2,6 +2,7 @@
 
 use clap::{Args, ValueEnum};
 use encoding_rs::Encoding;
+use sql::Type;
 
 /// The format of a file. Options that are not given are detected automatically.
 #[derive(Clone, Debug, Default, Args)]
@@ -19,6 +20,9 @@ pub struct Format {
     /// Read the text in this encoding, for example `windows-1252`, `utf-16le` or `shift_jis`.
     #[arg(long, value_name = "NAME", value_parser = encoding)]
     pub encoding: Option<&'static Encoding>,
+    /// Read this sheet of a workbook [default: the first that fits the table].
+    #[arg(long, value_name = "NAME")]
+    pub sheet: Option<String>,
     /// Skip this many lines at the beginning of the file.
     #[arg(long, value_name = "LINES", default_value_t = 0, hide_default_value = true)]
     pub skip_lines: u64,
@@ -40,6 +44,18 @@ pub struct Format {
     pub value_format: ValueFormat,
 }
 
+impl Format {
+    /// Returns the format of the CSV text that stands for a sheet.
+    pub fn of_sheet(&self) -> Format {
+        Format {
+            delimiter: Some(b','),
+            quote: Some(Quote(Some(b'"'))),
+            escape: None,
+            ..self.clone()
+        }
+    }
+}
+
 /// The notation of values.
 #[derive(Clone, Debug, Default, Args)]
 #[command(next_help_heading = "Values")]
@@ -51,15 +67,27 @@ pub struct ValueFormat {
     /// Choose the order of day and month in dates such as 03/04/2024.
     #[arg(long, value_enum, value_name = "ORDER")]
     pub date_format: Option<DateOrder>,
+    /// Read two-digit years as the hundred years from this one: with 1950, 49 is 2049.
+    #[arg(long, value_name = "YEAR", value_parser = clap::value_parser!(i32).range(1..=9900))]
+    pub years_from: Option<i32>,
+    /// Read a number in a TIMESTAMP or DATE column as the time since 1970, in this unit.
+    #[arg(long, value_enum, value_name = "UNIT")]
+    pub epoch: Option<EpochUnit>,
     /// Choose the decimal separator, `.` or `,`; the other one separates thousands.
     #[arg(long, value_name = "CHAR", value_parser = [".", ","])]
     pub decimal: Option<String>,
     /// Choose the notation of BYTES columns.
     #[arg(long, value_enum, value_name = "FORM")]
     pub bytes: Option<BytesForm>,
+    /// Choose what the strings of a JSON file are in a JSON column.
+    #[arg(long, value_enum, value_name = "FORM")]
+    pub json_strings: Option<JsonStrings>,
     /// Truncate timestamps to whole microseconds.
     #[arg(long)]
     pub truncate: bool,
+    /// Whether texts such as `NA` are NULL in columns other than STRING, as for a new table.
+    #[arg(skip)]
+    pub knows_nulls: bool,
 }
 
 /// The quote character, or `None` if quotes are ordinary characters.
@@ -73,6 +101,25 @@ pub enum DateOrder {
     Dmy,
     /// 12/31/2024
     Mdy,
+    /// 24/12/31
+    Ymd,
+}
+
+/// The unit of a time since 1970.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum EpochUnit {
+    Seconds,
+    Milliseconds,
+    Microseconds,
+}
+
+/// The meaning of a string for a JSON column.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum JsonStrings {
+    /// "5" is a string.
+    Text,
+    /// "5" is the text of a document: a number.
+    Documents,
 }
 
 /// The notation of BYTES values.
@@ -116,6 +163,15 @@ fn encoding(name: &str) -> Result<&'static Encoding, String> {
          iso-8859-2 to iso-8859-16, shift_jis, gb18030, big5, euc-kr or another one of the WHATWG"
             .into()
     })
+}
+
+/// Parses `COLUMN=TYPE`. STRING and BYTES need no length.
+pub fn typed(text: &str) -> Result<(String, Type), String> {
+    let (column, name) = text.rsplit_once('=').ok_or("expected COLUMN=TYPE")?;
+    let name = name.trim().to_uppercase();
+    let data_type = name.parse().or_else(|_| format!("{name}(MAX)").parse());
+    let data_type = data_type.map_err(|_| "expected a type such as STRING, INT64 or DATE")?;
+    Ok((column.trim().to_owned(), data_type))
 }
 
 fn pair(text: &str) -> Result<(String, String), String> {

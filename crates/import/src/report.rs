@@ -7,8 +7,8 @@ use std::collections::HashSet;
 use std::io::{self, IsTerminal, Write};
 use std::time::Duration;
 
-/// How many keys are remembered in order to detect duplicates. They take about 300 MB of memory.
-const KEYS_MAX: usize = 1 << 24;
+/// How many keys are remembered in order to detect duplicates. They take 5 MB of memory.
+const KEYS_MAX: usize = 400_000;
 
 /// Counts rows and shows progress.
 pub struct Report {
@@ -55,10 +55,13 @@ impl Repeats {
     pub fn remark(&self) -> String {
         let first = &self.first;
         let count = self.count;
+        let at_least = if self.seen.len() < KEYS_MAX { "" } else { "at least " };
         match count {
             0 => String::new(),
             _ => {
-                format!(", of which {count} replaced an earlier line of the file (first: {first}),")
+                format!(
+                    ", of which {at_least}{count} replaced an earlier line of the file (first: {first}),"
+                )
             }
         }
     }
@@ -98,8 +101,10 @@ impl Report {
     /// since the last message.
     pub fn print_progress(&mut self) {
         if self.bar.is_none() && self.committed > self.printed_rows {
-            let percent = self.progress.read() * 100 / self.progress.total.max(1);
-            eprintln!("{percent}% of the file read, {} rows committed", self.committed);
+            let percent = (self.progress.read() * 100).checked_div(self.progress.total);
+            let read =
+                percent.map_or(String::new(), |percent| format!("{percent}% of the file read, "));
+            eprintln!("{read}{} rows committed", self.committed);
             self.printed_rows = self.committed;
         }
     }

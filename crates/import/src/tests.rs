@@ -2,45 +2,52 @@
 
 use super::batches::RowReader;
 use super::columns::{Columns, tests::columns};
+use super::create::{Request, design};
+use super::file::document::Document;
+use super::file::rows::{Input, ReadError};
 use super::options::{DateOrder, Format, Quote};
-use super::separators::Separators;
-use crate::file::rows::{ReadError, Rows};
-use crate::values::bytes;
 use clap::Parser;
-use meridian_command::output::{self, Heading, Printer};
+use meridian_command::output::{Heading, Printer, RowFormat};
 use proptest::prelude::*;
 use sql::numeric::MAX;
 use sql::{Element, Row, Type, Value};
 use std::sync::Arc;
 
-/// Reads a file. For each row, returns its values in table column order, or the reason it was
-/// rejected.
-fn read(file: &[u8], columns: &Columns, format: &Format) -> Vec<Result<Row, String>> {
+fn open<T>(
+    file: &[u8],
+    format: &Format,
+    examine: impl Fn(Document) -> Result<T, String>,
+) -> Result<T, String> {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let path = folder.path().join("file");
     std::fs::write(&path, file).expect("a temporary file");
+    Document::open(&path, format, examine)
+}
+
+/// Reads a file. For each row, returns its values in table column order, or the reason it was
+/// rejected.
+fn read(file: &[u8], columns: &Columns, format: &Format) -> Vec<Result<Row, String>> {
     let columns = Arc::new(columns.clone());
-    let opened = Rows::open(&path, format, &columns)
-        .and_then(|(rows, _)| Ok((rows, bytes::forms(&path, format, &columns)?)));
-    let (rows, forms) = match opened {
-        Ok(opened) => opened,
+    let reader = |document| {
+        RowReader::new(&Input { document, format: format.clone(), columns: columns.clone() })
+    };
+    let mut reader = match open(file, format, reader) {
+        Ok(reader) => reader,
         Err(message) => return vec![Err(message)],
     };
-    let separators = Separators::new(&path, format, &columns);
-    let mut reader = RowReader::new(rows, columns.clone(), &format.value_format, forms, separators);
     let mut found = Vec::new();
     loop {
         found.push(match reader.next() {
             Ok(Some(row)) => {
                 let mut values = vec![Value::Null; columns.targets.len()];
-                for (column, value) in row.origin.column_indexes.iter().zip(row.values) {
+                for (column, value) in row.matched.written.iter().zip(row.values) {
                     values[*column] = value;
                 }
                 Ok(values)
             }
             Ok(None) => return found,
             Err(ReadError::Row(rejected)) => Err(rejected.describe("file")),
-            Err(ReadError::File(error)) => panic!("the file can be read: {error}"),
+            Err(ReadError::File(error)) => return [found, vec![Err(error)]].concat(),
         });
     }
 }
@@ -74,6 +81,15 @@ fn files_of_other_tools_give_the_clean_table() {
         (b"id,name,Remarks\n1,Ada,checked\n", PERSON, &["1|Ada"]),
         (b"id, name\n1, \"Lind, Ada\"\n", PERSON, &["1|Lind, Ada"]),
         (b"Members,\n,\nid,name\n1,Ada\n   \n2,Sam\n,\n,\n", PERSON, &["1|Ada", "2|Sam"]),
+        (b"id,name\n1,Ada\n\xef\xbb\xbfID,Name\n2,Sam\n", PERSON, &["1|Ada", "2|Sam"]),
+        (b"\"Id\n(no.)\",name,id\n7,Ada,1\n", PERSON, &["1|Ada"]),
+        (b"id,n\n1,5\n,\n", "id INT64 KEY, n INT64", &["1|5"]),
+        (b"a,b\n1,5\n,\n", "a INT64, b INT64", &["1|5", "NULL|NULL"]),
+        (b"id;;\n1;;\n", PERSON, &["1|NULL"]),
+        (b"[id],[name]\n1,Ada\n", PERSON, &["1|Ada"]),
+        (b" [{\"id\":1,\n\"name\":\"]}\"}, {\"id\":2}]\n", PERSON, &["1|]}", "2|NULL"]),
+        (b"{\n \"id\": 1\n}\n{\n \"id\": 2, \"name\": NaN\n}", PERSON, &["1|NULL", "2|NULL"]),
+        (b"{\"id\":1,\"x\":0}\n{\"id\":2,\"name\":\"a\",\"x\":0}", PERSON, &["1|NULL", "2|a"]),
         (b"id,Last Seen\n1,2024-01-31\n", &with("last_seen DATE"), &["1|2024-01-31"]),
         (b"id,visits\n1,3.0\n2,\n", &with("visits INT64"), &["1|3", "2|NULL"]),
         (b"id,paid\n1,t\n2,0\n", &with("paid BOOL"), &["1|true", "2|false"]),
@@ -108,7 +124,15 @@ fn errors_name_the_line_the_column_and_the_option() {
         ("id,born\n1,03/04/2024\n", "id INT64 KEY, born DATE", &["'03/04/2024'", "--date-format"]),
         ("1,Ada\n", PERSON, &["no line names columns of table t", "--no-header"]),
         ("id,nom\n1,Ada\n", PERSON, &["no column nom", "--map 'nom=name'"]),
-        ("[{\"id\":1}]", PERSON, &["JSON array", "jq"]),
+        ("[{\"id\":1},", PERSON, &["ends before the `]`"]),
+        ("[\n{\"id\":1},\n7]", PERSON, &["line 3: is not a JSON object"]),
+        ("id\tname\n1\t\"Big\n2\t12\"\n", PERSON, &["line 2: ", "line 3", "--quote none"]),
+        ("tea\nword\nzebra\n", "word STRING KEY", &["line 1 above it", "--no-header"]),
+        ("a,b\n1,2\nb,a\n", "a STRING KEY, b STRING", &["line 3 repeats", "another order"]),
+        ("{\"id\":1,\"name\":\"a\"}\n{\"id\":2,\"nme\":1}", PERSON, &["line 2: ", "no column nme"]),
+        ("PK\x03\x04rest", PERSON, &["zip archive", "Hint: "]),
+        ("PAR1\x15\x04rest", PERSON, &["cannot be read as Parquet"]),
+        ("BZh9", PERSON, &["bzip2 -d"]),
         ("{\"id\":1}\n{\"id\":\"x\"}\n", PERSON, &["line 2, column id", "'x'"]),
         ("// exported\n{\"id\":1}\n", PERSON, &["start on line 2", "--skip-lines 1"]),
         ("{}\n", PERSON, &["line 1: ", "every row needs: id"]),
@@ -190,6 +214,9 @@ fn the_first_line_can_be_declared_a_row() {
     let words = "word STRING KEY, kind STRING";
     assert_eq!(with_flags("", file, words), "tea|noun");
     assert_eq!(with_flags("--no-header", file, words), "word|kind\ntea|noun");
+    let named = with_flags("--columns word,kind", "word,noun\ntea,noun\n", words);
+    assert!(named.contains("line 1 can be a header or a row"), "{named}");
+    assert!(with_flags("", "tea,\nword,\n", words).contains("line 1 above it"));
     assert!(flags("--header --no-header").expect_err("a conflict").contains("cannot be used with"));
 }
 
@@ -222,36 +249,178 @@ fn numbers(line: &str, data_type: &str, cells: &str) -> String {
 }
 
 #[test]
-fn zero_is_not_a_group_of_thousands() {
-    assert_eq!(numbers("", "INT64", "0,125;-0,500;00,250;0 125;3"), "?;?;?;?;3");
-    assert_eq!(numbers("", "INT64", "1,234;10,000;1,000,125"), "1234;10000;1000125");
-    for data_type in ["INT64", "FLOAT32", "FLOAT64", "NUMERIC"] {
-        assert_eq!(numbers("--decimal .", data_type, "0,125;1,125"), "?;1125", "{data_type}");
-        assert_eq!(numbers("--decimal ,", data_type, "0.125;1.125"), "?;1125", "{data_type}");
+fn a_column_of_whole_numbers_has_one_notation() {
+    for (line, cells, expected) in [
+        ("", "0,125;3", "?;3"),
+        ("", "1,234;10,000", "1234;10000"),
+        ("", "1,250;4;2,5", "?;4;?"),
+        ("", "1.250;1.000.125", "1250;1000125"),
+        ("", "1.000;7", "?;7"),
+        ("--decimal .", "0,125;1,125", "?;1125"),
+        ("--decimal ,", "0.125;1.125", "?;1125"),
+    ] {
+        assert_eq!(numbers(line, "INT64", cells), expected, "{line} {cells}");
     }
 }
 
 #[test]
-fn a_decimal_comma_makes_other_numbers_ambiguous() {
+fn a_column_of_decimals_has_one_notation() {
     for data_type in ["FLOAT32", "FLOAT64", "NUMERIC"] {
         for (line, cells, expected) in [
-            ("", "1.250;7;980,50;-12.500", "?;7;?;?"),
-            ("", "1.250;1.000.000,5", "?;?"),
-            ("--decimal ,", "1.250;980,50", "1250;980.5"),
+            ("", "1.250;7;980,50;-12.500", "1250;7;980.5;-12500"),
+            ("", "1,250;0.5", "1250;0.5"),
+            ("", "1.250;0.5", "1.25;0.5"),
+            ("", "1,250;7", "?;7"),
+            // The file has semicolons, so a point is not taken for granted.
+            ("", "1.250;12.500", "?;?"),
+            ("", "1.250;0.5;3,5", "?;0.5;?"),
             ("--decimal .", "1.250;980,50", "1.25;?"),
-            ("", "1.250;12.500", "1.25;12.5"),
-            // One stray comma does not outweigh the points.
-            ("", "1.250;0.5;2.75;3,5", "1.25;0.5;2.75;?"),
+            ("", "$1,200.50;($3);\u{2212}2", "1200.5;-3;-2"),
+            ("", "12,5 %;0;7%", "12.5;0;7"),
         ] {
             assert_eq!(numbers(line, data_type, cells), expected, "{line} {cells} as {data_type}");
         }
     }
-    assert_eq!(numbers("", "INT64", "1,250;4;2,5"), "?;4;?");
     let declared = "id INT64 KEY, kg FLOAT64, price NUMERIC";
-    let rows = with_flags("", "id;kg;price\n1;1.250;3\n2;4;9,99\n", declared);
-    assert!(rows.starts_with("file, line 2, column kg: '1.250' is ambiguous"), "{rows}");
-    let rows = with_flags("", "id;kg;price\n1;1.250;3\n2;4.5;9,99\n", declared);
-    assert!(rows.starts_with("1|1.25|3\n"), "{rows}");
+    assert_eq!(with_flags("", "id,kg\n1,1.250\n", declared), "1|1.25|NULL");
+    assert_eq!(with_flags("", "id;kg;price\n1;1.250;9.99\n", declared), "1|1.25|9.99");
+    let rows = with_flags("", "id|kg|price\n1|1.250|3\n2|4|9,99\n", declared);
+    assert!(rows.contains("column kg") && rows.contains("'9,99' on line 3 has"), "{rows}");
+}
+
+#[test]
+fn a_contradiction_names_both_lines() {
+    for (data_type, cells, hint) in [
+        ("FLOAT64", "0.5\n2,5", "--decimal"),
+        ("DATE", "1/31/2024\n31/1/2024", "--date-format"),
+        ("NUMERIC", "$5\n5 €", "one unit"),
+        ("FLOAT64", "0.5\n5%", "one unit"),
+    ] {
+        let rows = with_flags("--delimiter ;", &format!("n\n{cells}\n"), &format!("n {data_type}"));
+        assert!(["on line 2", "on line 3", hint].iter().all(|word| rows.contains(word)), "{rows}");
+    }
+}
+
+#[test]
+fn cells_are_read_in_the_notation_of_their_column() {
+    for (line, data_type, cells, expected) in [
+        ("", "BOOL", "No\nt", "false\ntrue"),
+        ("", "INT64", " 7 \n+5\n1.2e1", "7\n5\n12"),
+        ("", "FLOAT64", "NaN\n-inf\n1e2", "NaN\n-inf\n100"),
+        ("", "DATE", "2/1/2024\n1/31/2024", "2024-02-01\n2024-01-31"),
+        ("", "DATE", "2.1.2024\n31.1.2024", "2024-01-02\n2024-01-31"),
+        ("", "DATE", "4/4/2024\n20170429", "2024-04-04\n2017-04-29"),
+        ("--years-from 1950", "DATE", "1/31/99\n2/1/49", "1999-01-31\n2049-02-01"),
+        ("--epoch seconds", "TIMESTAMP", "86400.5", "1970-01-02T00:00:00.500000Z"),
+        ("", "TIMESTAMP", "1/31/2024 3:15 PM", "2024-01-31T15:15:00.000000Z"),
+        ("--null NA --null -", "INT64", "NA\n-", "NULL\nNULL"),
+        ("--null NA", "STRING", "NA\n\"NA\"\n a ", "NULL\nNA\n a "),
+        ("", "UUID", "F47AC10B58CC4372A5670E02B2C3D479", "f47ac10b-58cc-4372-a567-0e02b2c3d479"),
+    ] {
+        let declared = format!("n {data_type}");
+        assert_eq!(with_flags(line, &format!("n\n{cells}\n"), &declared), expected, "{cells}");
+    }
+}
+
+#[test]
+fn other_cells_are_refused_with_a_hint() {
+    for (data_type, text, expected) in [
+        ("BOOL", "2", "yes or no"),
+        ("FLOAT64", "n/a", "--null 'n/a'"),
+        ("INT64", "3.5", "cannot read '3.5' as INT64"),
+        ("DATE", "31-Jan-24", "--years-from"),
+        ("TIMESTAMP", "1706700000", "--epoch"),
+        ("BYTES", "hi", "--bytes"),
+        ("NUMERIC", "0.0000000001", "at most 9 digits"),
+        ("JSON", "{a:1}", "expected a name in double quotes"),
+        ("ARRAY<INT64>", "1", "write an array as JSON"),
+    ] {
+        let found = with_flags("", &format!("n\n{text}\n"), &format!("n {data_type}"));
+        assert!(found.contains(expected), "{text} as {data_type}: no {expected} in {found}");
+    }
+}
+
+#[test]
+fn a_json_string_stays_one_unless_its_column_has_only_documents() {
+    let read = |line: &str, first: &str, second: &str| {
+        with_flags(line, &format!("{{\"j\":{first}}}\n{{\"j\":{second}}}\n"), "j JSON")
+    };
+    assert_eq!(read("", r#""123""#, "5"), "\"123\"\n5");
+    assert_eq!(read("", r#""null""#, r#""hello""#), "\"null\"\n\"hello\"");
+    assert_eq!(read("", r#""null""#, r#""\"x\"""#), "null\n\"x\"");
+    assert_eq!(read("--json-strings documents", r#""123""#, "5"), "123\n5");
+    assert_eq!(read("--json-strings text", r#""null""#, "5"), "\"null\"\n5");
+}
+
+/// Returns the columns and the key of a new table for a file, or the reason for its refusal.
+fn designed(line: &str, file: &str) -> String {
+    let format = flags(line).expect(line);
+    let document = open(file.as_bytes(), &format, Ok).expect("it opens");
+    let request = Request { table: "t".into(), format, types: Vec::new(), may_reject: false };
+    match design(document, &request) {
+        Ok(design) => {
+            let words: Vec<&str> = design.statement.split_whitespace().skip(4).collect();
+            words.join(" ").replace(", ) PRIMARY KEY", ";").replace("(MAX)", "")
+        }
+        Err(ReadError::File(reason)) => reason,
+        Err(ReadError::Row(row)) => row.describe("file"),
+    }
+}
+
+#[test]
+fn a_new_column_gets_the_type_that_keeps_all_its_cells() {
+    for (cells, expected) in [
+        ("1|NA|-3", "INT64"),
+        ("1|2.5|NaN", "FLOAT64"),
+        ("1,5|2", "FLOAT64"),
+        ("1,234|7", "INT64"),
+        ("$1.50|$2", "NUMERIC"),
+        ("12345678901234567890|1", "NUMERIC"),
+        ("01234|99501", "STRING"),
+        ("+4712345678|1", "STRING"),
+        ("Yes|no", "BOOL"),
+        ("1/31/2024|2/1/2024", "DATE"),
+        ("2024-01-31|2024-01-31 10:00", "TIMESTAMP"),
+        ("1.2.10|1.3.11", "STRING"),
+        ("NA|", "STRING"),
+    ] {
+        let file = cells
+            .split('|')
+            .zip(1..)
+            .fold("id\tx\n".to_owned(), |all, (cell, id)| format!("{all}{id}\t{cell}\n"));
+        assert_eq!(
+            designed("", &file),
+            format!("id INT64 NOT NULL, x {expected}; (id)"),
+            "{cells}"
+        );
+    }
+}
+
+#[test]
+fn a_new_table_gets_names_and_a_key() {
+    for (line, file, expected) in [
+        (
+            "",
+            "Stock;;\n;;\nOrder;Item no.;Item no\n1;a;2\n1;b;3\n;;\n",
+            "`order` INT64, item_no STRING NOT NULL, item_no_2 INT64; (item_no)",
+        ),
+        ("", ",id\n0,7\n1,8\n", "column_1 INT64, id INT64 NOT NULL; (id)"),
+        ("", ",id\n,7\n,8\n", "id INT64 NOT NULL; (id)"),
+        ("--no-header", "1,a\n", "column_1 INT64 NOT NULL, column_2 STRING; (column_1)"),
+        ("--map b= --map a=c", "a,b\n1,x\n", "c INT64 NOT NULL; (c)"),
+        (
+            "",
+            "{\"a\":\"1\",\"b\":[1]}\n{\"a\":\"2\",\"c\":{}}",
+            "a STRING NOT NULL, b ARRAY<INT64>, c JSON; (a)",
+        ),
+        ("", "n\n1\n1.0e0\n", "n FLOAT64, rowid INT64 NOT NULL GENERATED BY DEFAULT"),
+        ("", "n\n\"1,000\"\n1000\n", "n INT64, rowid INT64"),
+        ("", "1,Ada\n2,Sam\n", "line 1 can be a header or a row"),
+        ("", "id,day\n1,2/1/2024\n", "file, line 2, column day"),
+    ] {
+        let found = designed(line, file);
+        assert!(found.starts_with(expected), "{file}: {found}");
+    }
 }
 
 #[test]
@@ -261,7 +430,7 @@ fn a_point_in_a_json_number_is_the_decimal_point() {
             let file = "{\"n\":1.125}\n{\"n\":-2.5}\n{\"n\":\"3,5\"}\n";
             let rows = with_flags(line, file, &format!("n {data_type} KEY"));
             assert!(rows.starts_with("1.125\n-2.5\n"), "{line} {data_type}: {rows}");
-            assert_eq!(rows.ends_with("\n3.5"), line == "--decimal ,", "{line} {data_type}");
+            assert_eq!(rows.ends_with("\n3.5"), line != "--decimal .", "{line} {data_type}");
         }
         let rows = with_flags(line, "{\"n\":2.000}\n{\"n\":1.125}\n", "n INT64 KEY");
         assert!(rows.starts_with("2\n") && rows.contains("a whole number"), "{line}: {rows}");
@@ -340,7 +509,7 @@ proptest! {
     #[test]
     fn export_then_import_gives_the_same_table(
         rows in proptest::collection::vec(row(), 0..8),
-        format in prop_oneof![Just(output::Format::Csv), Just(output::Format::Json)],
+        format in prop_oneof![Just(RowFormat::Csv), Just(RowFormat::Json), Just(RowFormat::Parquet)],
         column_indexes in proptest::sample::subsequence((0..TYPES.len()).collect::<Vec<_>>(), 1..=TYPES.len()),
     ) {
         let pick = |row: &Row| column_indexes.iter().map(|column| row[*column].clone()).collect::<Row>();
@@ -354,7 +523,7 @@ proptest! {
         let columns = columns(&declared.join(","));
         let expected: Vec<_> = rows.into_iter().map(Ok).collect();
         let shown = String::from_utf8_lossy(&file).into_owned();
-        if !(expected.is_empty() && format == output::Format::Json) {
+        if !(expected.is_empty() && format == RowFormat::Json) {
             prop_assert_eq!(read(&file, &columns, &Format::default()), expected, "{}", shown);
         }
     }

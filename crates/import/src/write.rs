@@ -1,16 +1,16 @@
 //! Writes batches in transactions.
 
-use super::batches::FileRow;
-use super::columns::Columns;
-use crate::file::rows::{Origin, RejectedRow};
+use super::batches::{FileRow, Key};
+use super::columns::{Columns, Omitted};
+use crate::file::rows::RejectedRow;
 use client::{Database, Transaction};
-use sql::{ErrorKind, Mutation, MutationKind, SqlError, Value};
+use sql::catalog::Table;
+use sql::{Code, Error, ErrorKind, Mutation, MutationKind, Value};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// Maximum number of attempts to write a batch. Retries are harmless because the writes are
-/// idempotent.
+/// Maximum number of attempts to write a batch.
 const ATTEMPTS_MAX: u32 = 5;
 
 /// Counts of committed rows.
@@ -58,20 +58,40 @@ pub struct Writer {
     /// repeated within a batch. While this holds, batches are inserted without reading the stored
     /// rows first.
     finds_none: Arc<AtomicBool>,
+    /// Whether a foreign key of the table refers to the same table.
+    refers_to_itself: bool,
+    /// Whether a unique index, or a key that the file may lack, relates rows with different keys.
+    has_hidden_conflicts: bool,
 }
 
 impl Writer {
     /// Creates a writer. Its clones write to the same table.
-    pub fn new(database: Arc<Database>, columns: Arc<Columns>) -> Writer {
-        Writer { database, columns, finds_none: Arc::new(AtomicBool::new(true)) }
+    pub fn new(database: Arc<Database>, table: &Table, columns: Arc<Columns>) -> Writer {
+        let definition = table.definition();
+        let is_computed = |column: &usize| {
+            matches!(columns.targets[*column].omitted, Omitted::Generated | Omitted::Default)
+        };
+        Writer {
+            database,
+            finds_none: Arc::new(AtomicBool::new(true)),
+            refers_to_itself: definition.foreign_keys.iter().any(|key| key.table == table.id()),
+            has_hidden_conflicts: definition.indexes.iter().any(|index| index.unique)
+                || columns.key.iter().any(is_computed),
+            columns,
+        }
+    }
+
+    /// Whether the result depends on the order of batches that have no key in common.
+    pub fn needs_order(&self) -> bool {
+        self.refers_to_itself || self.has_hidden_conflicts
     }
 
     /// Describes a row by its line and key: `line 4, id 1`.
-    pub fn describe_row(&self, row: &FileRow) -> String {
-        let parts = self.columns.key.iter().zip(&row.key);
+    pub fn describe_row(&self, line: u64, key: &Key) -> String {
+        let parts = self.columns.key.iter().zip(&key.values);
         let parts =
             parts.map(|(column, value)| format!("{} {value}", self.columns.targets[*column].name));
-        format!("line {}, {}", row.origin.line, parts.collect::<Vec<_>>().join(", "))
+        format!("line {line}, {}", parts.collect::<Vec<_>>().join(", "))
     }
 
     /// Writes rows in one transaction. With `collect_rejected`, a rejected batch is split
@@ -79,57 +99,73 @@ impl Writer {
     ///
     /// # Errors
     /// Returns the database's error if it rejects the batch.
-    pub async fn write(
-        self,
-        rows: Vec<FileRow>,
-        collect_rejected: bool,
-    ) -> Result<Written, SqlError> {
-        let mut written = Written::default();
-        let mut parts = vec![&rows[..]];
+    pub async fn write(self, rows: Vec<FileRow>, collect_rejected: bool) -> Result<Written, Error> {
+        if !collect_rejected {
+            return Ok(Written { counts: self.commit(&rows).await?, refused: Vec::new() });
+        }
+        let mut counts = Counts::default();
+        let mut refused = self.isolate(&rows, &mut counts).await?;
+        // A row may refer to a later row of the same table, which is stored by now.
+        let mut tried = rows.len();
+        while refused.len() < tried
+            && refused.iter().any(|(_, of)| of.code() == Code::ForeignKey)
+            && self.refers_to_itself
+        {
+            tried = refused.len();
+            let rows: Vec<FileRow> = refused.into_iter().map(|(row, _)| row).collect();
+            refused = self.isolate(&rows, &mut counts).await?;
+        }
+        let refused = refused.iter().map(|(row, error)| row.rejected(error.message().to_owned()));
+        Ok(Written { counts, refused: refused.collect() })
+    }
+
+    /// Writes the rows that the table accepts, and returns the others.
+    async fn isolate(
+        &self,
+        rows: &[FileRow],
+        counts: &mut Counts,
+    ) -> Result<Vec<(FileRow, Error)>, Error> {
+        let mut refused = Vec::new();
+        let mut parts = vec![rows];
         while let Some(part) = parts.pop() {
-            match self.commit(part).await {
-                Ok(counts) => written.counts.add(counts),
-                Err(error) if !collect_rejected || !is_about_a_row(&error) => return Err(error),
-                Err(error) if part.len() == 1 => {
-                    let Origin { line, raw, .. } = part[0].origin.clone();
-                    written.refused.push(RejectedRow {
-                        line,
-                        raw,
-                        column: None,
-                        reason: error.message,
-                    });
-                }
-                Err(_) => {
+            match (self.commit(part).await, part) {
+                (Ok(more), _) => counts.add(more),
+                (Err(error), _) if !is_about_a_row(&error) => return Err(error),
+                (Err(error), [row]) => refused.push((row.clone(), error)),
+                (Err(_), _) => {
                     let (first, second) = part.split_at(part.len() / 2);
                     parts.extend([second, first]);
                 }
             }
         }
-        Ok(written)
+        Ok(refused)
     }
 
-    async fn commit(&self, rows: &[FileRow]) -> Result<Counts, SqlError> {
+    async fn commit(&self, rows: &[FileRow]) -> Result<Counts, Error> {
+        // A row whose key the table supplies would be stored twice by a second commit.
+        let may_repeat = |error: &Error| {
+            let is_unknown = error.code() == Code::OutcomeUnknown;
+            is_passing(error) && !(is_unknown && rows.iter().any(|row| row.key.is_none()))
+        };
         if self.finds_none.load(Ordering::Relaxed) {
             match self.insert(rows).await {
                 // The file contains a duplicate key, or one of its rows is already stored. From now
                 // on, compare rows with the stored ones.
-                Err(error) if error.kind == ErrorKind::AlreadyExists => {
+                Err(error) if error.kind() == ErrorKind::AlreadyExists => {
                     self.finds_none.store(false, Ordering::Relaxed);
                 }
-                Err(error) if is_passing(&error) => {}
+                Err(error) if may_repeat(&error) => {}
                 inserted => return inserted,
             }
         }
         let mut attempt = 1;
         loop {
-            let keys: Vec<&[Value]> = rows.iter().map(|row| &row.key[..]).collect();
-            let keys = &keys;
-            let work = |txn: Transaction| async move { self.change(&txn, keys, rows).await };
+            let work = |txn: Transaction| async move { self.change(&txn, rows).await };
             let error = match self.database.run(work).await {
                 Ok((counts, _)) => return Ok(counts),
                 Err(error) => error,
             };
-            if !is_passing(&error) || attempt == ATTEMPTS_MAX {
+            if !may_repeat(&error) || attempt == ATTEMPTS_MAX {
                 return Err(error);
             }
             attempt += 1;
@@ -137,66 +173,101 @@ impl Writer {
     }
 
     /// Inserts rows without reading first. Fails if any of the keys already exists.
-    async fn insert(&self, rows: &[FileRow]) -> Result<Counts, SqlError> {
+    async fn insert(&self, rows: &[FileRow]) -> Result<Counts, Error> {
         let changes = rows.iter().map(|row| self.mutation(MutationKind::Insert, row)).collect();
-        self.database.apply(changes).await?;
+        self.database.try_apply(changes).await?;
         Ok(Counts { inserted: rows.len() as u64, ..Counts::default() })
     }
 
     fn mutation(&self, kind: MutationKind, row: &FileRow) -> Mutation {
         let names =
-            row.origin.column_indexes.iter().map(|column| &self.columns.targets[*column].name[..]);
+            row.matched.written.iter().map(|column| &self.columns.targets[*column].name[..]);
         let names: Vec<&str> = names.collect();
         Mutation::new(kind, &self.columns.table, &names, row.values.clone())
     }
 
+    async fn change(&self, txn: &Transaction, rows: &[FileRow]) -> Result<Counts, Error> {
+        let mut counts = Counts::default();
+        for run in rows.chunk_by(|a, b| a.key.is_some() == b.key.is_some()) {
+            counts.add(
+                match run.iter().map(|row| row.key.as_ref()).collect::<Option<Vec<&Key>>>() {
+                    Some(keys) => self.compare(txn, &keys, run).await?,
+                    None => self.add(txn, run).await?,
+                },
+            );
+        }
+        Ok(counts)
+    }
+
     /// Compares the rows with the stored ones, and writes those that differ.
-    async fn change(
+    async fn compare(
         &self,
         txn: &Transaction,
-        keys: &[&[Value]],
+        keys: &[&Key],
         rows: &[FileRow],
-    ) -> Result<Counts, SqlError> {
-        let table = &self.columns.table;
-        let stored = txn.read_to_change(table, keys).await?;
+    ) -> Result<Counts, Error> {
+        let values: Vec<&[Value]> = keys.iter().map(|key| &key.values[..]).collect();
+        let stored = txn.try_read_to_change(&self.columns.table, &values).await?;
         let mut counts = Counts::default();
         let mut changes = Vec::with_capacity(rows.len());
         // If two rows in the batch have the same key, the later row is compared with the earlier
         // one, not with the stored row.
         let mut earlier: BTreeMap<u64, &FileRow> = BTreeMap::new();
-        for (row, stored) in rows.iter().zip(stored) {
-            let column_indexes = &row.origin.column_indexes;
-            let is_same = match earlier.insert(row.key_hash, row) {
-                Some(before) => Some(
-                    before.origin.column_indexes == *column_indexes && before.values == row.values,
-                ),
+        for ((row, key), stored) in rows.iter().zip(keys).zip(stored) {
+            let columns = &row.matched.written;
+            let is_same = match earlier.insert(key.hash, row) {
+                Some(before) => {
+                    Some(before.matched.written == *columns && before.values == row.values)
+                }
                 None => stored.map(|stored| {
-                    column_indexes
-                        .iter()
-                        .zip(&row.values)
-                        .all(|(column, value)| stored[*column] == *value)
+                    columns.iter().zip(&row.values).all(|(column, value)| stored[*column] == *value)
                 }),
             };
-            match is_same {
-                None => counts.inserted += 1,
-                Some(false) => counts.replaced += 1,
+            let kind = match is_same {
+                None => {
+                    counts.inserted += 1;
+                    MutationKind::Insert
+                }
+                Some(false) => {
+                    counts.replaced += 1;
+                    MutationKind::Update
+                }
                 Some(true) => {
                     counts.unchanged += 1;
                     continue;
                 }
-            }
-            changes.push(self.mutation(MutationKind::InsertOrUpdate, row));
+            };
+            changes.push(self.mutation(kind, row));
         }
-        txn.buffer_all(&changes).await?;
+        txn.try_buffer_all(&changes).await?;
+        Ok(counts)
+    }
+
+    /// Writes rows whose keys the table supplies. A default or an expression can repeat a key.
+    async fn add(&self, txn: &Transaction, rows: &[FileRow]) -> Result<Counts, Error> {
+        let mut counts = Counts::default();
+        let mut parts = vec![rows];
+        while let Some(part) = parts.pop() {
+            let inserts: Vec<Mutation> =
+                part.iter().map(|row| self.mutation(MutationKind::Insert, row)).collect();
+            match (txn.try_buffer_all(&inserts).await, part) {
+                (Ok(()), _) => counts.inserted += part.len() as u64,
+                (Err(error), _) if error.code() != Code::AlreadyExists => return Err(error),
+                (Err(_), [row]) => {
+                    txn.try_buffer_all(&[self.mutation(MutationKind::InsertOrUpdate, row)]).await?;
+                    counts.replaced += 1;
+                }
+                (Err(_), _) => parts.extend(part.chunks(1).rev()),
+            }
+        }
         Ok(counts)
     }
 }
 
-/// Whether retrying the write may succeed. The write is idempotent, so it can be retried even after
-/// an unknown outcome.
-fn is_passing(error: &SqlError) -> bool {
+/// Whether retrying the write may succeed.
+fn is_passing(error: &Error) -> bool {
     matches!(
-        error.kind,
+        error.kind(),
         ErrorKind::Aborted
             | ErrorKind::OutcomeUnknown
             | ErrorKind::Unavailable
@@ -205,10 +276,13 @@ fn is_passing(error: &SqlError) -> bool {
 }
 
 /// Whether the error concerns a single row, so that the other rows in the batch may succeed.
-fn is_about_a_row(error: &SqlError) -> bool {
+fn is_about_a_row(error: &Error) -> bool {
     matches!(
-        error.kind,
+        error.kind(),
         ErrorKind::ParentMissing
+            | ErrorKind::AlreadyExists
+            | ErrorKind::CheckFailed
+            | ErrorKind::ForeignKey
             | ErrorKind::NotNull
             | ErrorKind::Type
             | ErrorKind::OutOfRange

@@ -1,14 +1,23 @@
 //! `\clock`: shows and changes a universe's clocks.
 
-use client::{ClockChange, ClockChangeError, Clocks, Cluster, ControlReply, ControlRequest, Whose};
+use client::{ClockChangeError, Clocks, Cluster, ControlReply, ControlRequest, Whose};
 use meridian_command::clock::show;
 use meridian_command::target::{Opened, reports};
+use std::path::PathBuf;
 use std::sync::Arc;
+use truetime::spec::Adjustment;
 
 /// The clocks of a universe.
 pub enum ClockView {
     /// The servers run in this process, so their clocks can be read directly.
-    Here(Clocks),
+    Here {
+        /// The clocks of the servers and the client.
+        clocks: Clocks,
+        /// The number of groups, including the root group.
+        groups: u32,
+        /// The universe's folder.
+        folder: PathBuf,
+    },
     /// The servers run in other processes, and are asked for their clocks.
     Elsewhere(Arc<Cluster>),
 }
@@ -17,7 +26,11 @@ impl ClockView {
     /// Returns a view of an open universe's clocks.
     pub fn of(opened: &Opened) -> ClockView {
         match opened {
-            Opened::Folder(universe) => ClockView::Here(universe.clock_handle()),
+            Opened::Folder(universe) => ClockView::Here {
+                clocks: universe.clock_handle(),
+                groups: universe.stats().groups,
+                folder: universe.folder().to_owned(),
+            },
             Opened::Servers(cluster) => ClockView::Elsewhere(cluster.clone()),
         }
     }
@@ -33,12 +46,12 @@ impl ClockView {
             "" => None,
             name => Some(name.parse().map_err(refused)?),
         };
-        let change: Option<ClockChange> = match change.trim() {
+        let change: Option<Adjustment> = match change.trim() {
             "" => None,
             change => Some(change.parse().map_err(|error| format!("{error}"))?),
         };
         match self {
-            ClockView::Here(clocks) => local(clocks, whose, change.as_ref()),
+            ClockView::Here { clocks, .. } => local(clocks, whose, change.as_ref()),
             ClockView::Elsewhere(cluster) => remote(cluster, whose, change.map(|_| argument)).await,
         }
     }
@@ -51,14 +64,14 @@ fn refused(error: ClockChangeError) -> String {
 fn local(
     clocks: &Clocks,
     whose: Option<Whose>,
-    change: Option<&ClockChange>,
+    change: Option<&Adjustment>,
 ) -> Result<Vec<String>, String> {
     if let Some(whose) = whose {
         if !clocks.all().iter().any(|clock| clock.whose == whose) {
             return Err(refused(ClockChangeError::Unknown(whose.to_string())));
         }
         if let Some(change) = change {
-            clocks.set(whose, change).map_err(refused)?;
+            clocks.adjust(whose, change).map_err(refused)?;
         }
     }
     let mut all = clocks.all();

@@ -2,7 +2,9 @@
 
 use super::screen::Screen;
 use super::source::run_file;
-use super::{Next, Shell, ShellError, certificate, copy, describe, settings};
+use super::{
+    ClockView, Next, Shell, ShellError, certificate, copy, describe, help, leaders, settings,
+};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use meridian_command::exit::Exit;
@@ -20,57 +22,35 @@ use std::time::Duration;
 use tokio::task::block_in_place;
 
 /// The help text for shell commands. It fits an 80×24 terminal.
-pub const COMMANDS: &str = r"\d  \dt \dv \di     list tables, views, indexes
-\d TABLE  \d+ TABLE describe a table; + also indexes, rules, rows and size
-\df [TEXT]          list the functions whose name contains the text
-\l  \c NAME         list the databases; use another one
+pub const COMMANDS: &str = r"\h [STATEMENT]      list the statements of SQL, or explain one
+\dt \dv \di [fl*]   list tables, views, indexes; \df [TEXT] lists functions
+\d TABLE  \d+ TABLE describe a table, its indexes and constraints; + its size
+\l  \c NAME         list the databases; use another one; \conninfo shows it
 \format F           table, csv, spreadsheet, json, markdown or insert [TABLE]
-\x [on|off|auto]    print a line for each value instead of each row
-\null TEXT          print this text for NULL
+\x [on|off|auto]    print a line for each value; \null TEXT prints it for NULL
 \pager  \timing     show long results in $PAGER; print durations [on|off]
-\g [FILE]  \gx      run the statement before it, or the last one, with its
+\g [FILE]  \G \gx   run the statement before it, or the last one, with its
                     result in a file, or a line for each value
-\watch [N]          run it every N seconds [default: 2] until Ctrl-C
-\e                  edit it in $EDITOR
+\watch [N]  \e      run it every N seconds until Ctrl-C; edit it in $EDITOR
 \i FILE  \o [FILE]  run a script; write results to a file, or print them again
-\copy T from FILE   load a file into a table, with the options of import
-\copy T to FILE     write a table, or a (QUERY), as .csv, .json, .md or .sql
-\set [NAME]         list variables, or store the first cell of the last result
-                    in one; :{NAME} inserts it into later statements
-\clock [n2 drift=9] show all clocks, or change a simulated one: offset, drift,
-                    epsilon, lie=TIME, hasty=on|off; `honest` removes errors
+\copy T from FILE   load a file, with the options of import, such as --create
+\copy T to FILE     write a table or (QUERY) as .csv .json .parquet .md .sql
+\set [NAME [VALUE]] list variables, or store a value or the first cell of the
+                    last result; :{NAME} inserts it; \unset NAME removes it
+\echo TEXT  \! CMD  print a text; run a command of the system's shell
+\leaders [g1 n2]    list the groups with leaders and clocks, or move a leader
+\clock [n2 drift=9] show all clocks, or set a simulated one's offset, drift,
+                    epsilon, lie, hasty, evict, applied, check; or `honest`
 \certificate        show the proof of the last commit, and its duration
 \?  \q              show this help; quit, as Ctrl-D does";
 
 /// Names of all commands, for completion.
-pub const NAMES: [&str; 27] = [
-    "\\?",
-    "\\c",
-    "\\certificate",
-    "\\clock",
-    "\\copy",
-    "\\d",
-    "\\d+",
-    "\\df",
-    "\\di",
-    "\\dt",
-    "\\dv",
-    "\\e",
-    "\\format",
-    "\\g",
-    "\\gx",
-    "\\h",
-    "\\i",
-    "\\l",
-    "\\null",
-    "\\o",
-    "\\pager",
-    "\\q",
-    "\\set",
-    "\\timing",
-    "\\watch",
-    "\\x",
-    "\\pset",
+#[rustfmt::skip]
+pub const NAMES: [&str; 33] = [
+    "\\!", "\\?", "\\G", "\\c", "\\certificate", "\\clock", "\\conninfo", "\\copy", "\\d", "\\d+",
+    "\\df", "\\di", "\\dt", "\\dv", "\\e", "\\echo", "\\format", "\\g", "\\gx", "\\h", "\\i", "\\l",
+    "\\leaders", "\\null", "\\o", "\\pager", "\\pset", "\\q", "\\set", "\\timing", "\\unset",
+    "\\watch", "\\x",
 ];
 
 /// Maximum nesting depth of scripts that run other scripts with `\i`.
@@ -91,13 +71,23 @@ impl Shell {
                 "\\q" => return Ok(Next::Quit),
                 "\\e" => return self.edit().await,
                 "\\i" => return self.include(argument).await,
-                "\\?" | "\\h" => println!("{COMMANDS}\n"),
+                "\\?" => println!("{COMMANDS}\n"),
+                "\\h" | "\\help" => {
+                    println!("{}\n", help::about(argument).map_err(ShellError::command)?)
+                }
+                "\\echo" => println!("{}", self.variables.substitute_words(unquoted(argument))),
+                "\\conninfo" => println!("{}", self.connection()),
+                "\\leaders" => {
+                    let rows = leaders::command(&self.clocks, &self.database, argument).await?;
+                    self.show(&leaders::COLUMNS, rows)?;
+                }
+                "\\unset" => self.variables.unset(argument),
                 "\\d" | "\\d+" | "\\dt" | "\\dv" | "\\di" | "\\df" | "\\l" => {
                     self.describe(command, argument).await?;
                 }
                 "\\c" if argument.is_empty() => println!("{}", self.database.name()),
                 "\\c" => self.internal(&format!("USE {argument}")).await?,
-                "\\g" | "\\gx" | "\\watch" => self.again(command, argument).await?,
+                "\\g" | "\\gx" | "\\G" | "\\watch" => self.again(command, argument).await?,
                 "\\copy" => copy::run(self, argument).await?,
                 "\\set" => self.set(argument)?,
                 "\\clock" => {
@@ -125,34 +115,74 @@ impl Shell {
     }
 
     async fn describe(&mut self, command: &str, argument: &str) -> Result<(), ShellError> {
-        match (command, argument) {
-            ("\\d" | "\\dt", "") => self.internal("SHOW TABLES").await,
-            ("\\d" | "\\dt", table) => self.internal(&format!("DESCRIBE {table}")).await,
-            ("\\l", _) => self.internal("SHOW DATABASES").await,
-            ("\\di", "") => self.internal("SHOW INDEXES").await,
-            ("\\di", table) => self.internal(&format!("SHOW INDEXES FROM {table}")).await,
-            ("\\dv", _) => self.internal(describe::VIEWS).await,
-            ("\\df", part) => {
-                self.show(&["function", "types", "result"], describe::functions(part))
+        let list = match command {
+            "\\df" => {
+                return self.show(&["function", "types", "result"], describe::functions(argument));
             }
-            (_, "") => self.internal(describe::TABLES).await,
-            (_, table) => {
-                self.internal(&format!("DESCRIBE {table}")).await?;
-                let lines = tokio::select! {
-                    lines = describe::table(&self.database, table) => lines,
-                    () = ctrl_c() => return Err(ShellError::Interrupted),
-                };
-                let lines = lines.map_err(|error| ShellError::command(error.message))?;
-                lines.iter().for_each(|line| println!("{line}"));
-                Ok(())
-            }
+            "\\l" => "SHOW DATABASES",
+            "\\di" => "SHOW INDEXES",
+            "\\dv" => describe::VIEWS,
+            "\\d+" => describe::TABLES,
+            _ => "SHOW TABLES",
+        };
+        match command {
+            _ if argument.is_empty() => self.internal(list).await,
+            _ if argument.contains(['*', '?']) => self.list_matching(list, argument).await,
+            "\\l" | "\\dv" => self.list_matching(list, argument).await,
+            "\\di" => self.internal(&format!("SHOW INDEXES FROM {argument}")).await,
+            _ => self.describe_table(argument, command == "\\d+").await,
         }
+    }
+
+    /// Prints the rows of a statement whose first cells match a pattern.
+    async fn list_matching(&self, sql: &str, pattern: &str) -> Result<(), ShellError> {
+        let failed = |error| ShellError::statement(&error, sql);
+        let result = self.database.session().execute(sql).await.map_err(failed)?;
+        let columns = result.columns.clone();
+        let mut rows = result.collect().await.map_err(failed)?;
+        rows.retain(|row| describe::matches(unquoted(pattern), &row[0].to_string()));
+        self.show(&columns.iter().map(|column| &column.name[..]).collect::<Vec<&str>>(), rows)
+    }
+
+    async fn describe_table(&mut self, table: &str, with_size: bool) -> Result<(), ShellError> {
+        self.internal(&format!("DESCRIBE {table}")).await?;
+        // Programs read the other formats, and expect only rows.
+        if !with_size && self.settings.format() != RowFormat::Table {
+            return Ok(());
+        }
+        let lines = tokio::select! {
+            lines = describe::table(&self.database, table, with_size) => lines,
+            () = ctrl_c() => return Err(ShellError::Interrupted),
+        };
+        let lines = lines.map_err(|error| ShellError::command(error.message))?;
+        if !lines.is_empty() {
+            println!("{}\n", lines.join("\n"));
+        }
+        Ok(())
+    }
+
+    /// Describes the database and the universe, for `\conninfo`.
+    fn connection(&self) -> String {
+        let universe = match &self.clocks {
+            ClockView::Here { folder, .. } => format!("the universe in {}", folder.display()),
+            ClockView::Elsewhere(cluster) => {
+                let map = cluster.map();
+                let nodes = map.nodes.iter().map(|(id, node)| format!("{id} at {}", node.address));
+                format!(
+                    "the universe {} of {}",
+                    cluster.id(),
+                    nodes.collect::<Vec<String>>().join(", ")
+                )
+            }
+        };
+        format!("database {} of {universe}", self.database.name())
     }
 
     /// Prints rows that a shell command produced.
     fn show(&self, names: &[&str], rows: Vec<Row>) -> Result<(), ShellError> {
         let mut screen = Screen::new(&self.settings, None, self.is_paging.clone());
-        let printed = print_texts(&mut screen, self.settings.style(), names, rows);
+        let style = Style { hides_columns: false, ..self.settings.style() };
+        let printed = print_texts(&mut screen, style, names, rows);
         // Ignore write errors if the user has quit the pager, because they are expected in that
         // case.
         if !screen.is_closed() {
@@ -162,8 +192,14 @@ impl Shell {
         Ok(())
     }
 
-    fn set(&mut self, name: &str) -> Result<(), ShellError> {
-        if name.is_empty() {
+    fn set(&mut self, argument: &str) -> Result<(), ShellError> {
+        if let Some((name, value)) = argument.split_once(char::is_whitespace) {
+            return self
+                .variables
+                .set(name, unquoted(value).to_owned())
+                .map_err(ShellError::command);
+        }
+        if argument.is_empty() {
             for (name, value) in self.variables.iter() {
                 println!("{name} = {}", escape(value));
             }
@@ -171,7 +207,7 @@ impl Shell {
         }
         let message = "\\set needs a result with at least one row before it";
         let value = self.first_cell.clone().ok_or_else(|| ShellError::command(message))?;
-        self.variables.set(name, value).map_err(ShellError::command)
+        self.variables.set(argument, value).map_err(ShellError::command)
     }
 
     /// Runs a command that changes a setting.
@@ -221,7 +257,7 @@ impl Shell {
             settings.pager = false;
             return self.watch(&statement, pause, settings).await;
         }
-        if command == "\\gx" {
+        if matches!(command, "\\gx" | "\\G") {
             settings.set_vertical("on").map_err(ShellError::command)?;
         }
         if !argument.is_empty() {
@@ -312,10 +348,11 @@ impl Shell {
         let format = match ending.unwrap_or_default().to_lowercase().as_str() {
             "csv" => RowFormat::Csv,
             "json" | "jsonl" | "ndjson" => RowFormat::Json,
+            "parquet" => RowFormat::Parquet,
             "md" => RowFormat::Markdown,
             "sql" => RowFormat::Insert,
             _ => {
-                let message = format!("{path}: name the file .csv, .json, .md or .sql");
+                let message = format!("{path}: name the file .csv, .json, .parquet, .md or .sql");
                 return Err(ShellError::command(message));
             }
         };
@@ -325,6 +362,17 @@ impl Shell {
         self.statement_with(query, settings).await?;
         println!("{} written to {path}", super::plural(self.rows, "row"));
         Ok(())
+    }
+}
+
+/// Runs a command of the system's shell, or that shell itself if the line is empty.
+pub(super) fn system(line: &str) -> Result<(), ShellError> {
+    let line = if line.trim().is_empty() { "\"${SHELL:-sh}\"" } else { line };
+    let status = block_in_place(|| Command::new("sh").args(["-c", line]).status())?;
+    if status.success() {
+        Ok(())
+    } else {
+        Err(ShellError::command(format!("the command failed: {status}")))
     }
 }
 
@@ -359,7 +407,7 @@ mod tests {
     fn the_help_fits_one_screen() {
         assert!(COMMANDS.lines().count() <= 22);
         assert!(COMMANDS.lines().all(|line| line.chars().count() <= 80));
-        for name in NAMES.iter().filter(|name| !["\\h", "\\pset", "\\dt"].contains(name)) {
+        for name in NAMES.iter().filter(|name| **name != "\\pset") {
             assert!(COMMANDS.contains(name), "{name}");
         }
     }

@@ -5,6 +5,7 @@ use super::{Shell, ShellError};
 use clap::Parser;
 use clap::error::ContextKind;
 use meridian_command::exit::Exit;
+use meridian_command::output::print_line;
 use meridian_import::{Options, import};
 use sql::catalog::{Column, quoted_name};
 use sql::parts;
@@ -54,7 +55,7 @@ pub async fn run(shell: &mut Shell, argument: &str) -> Result<(), ShellError> {
             error.remove(ContextKind::Usage);
             ShellError::command(error.to_string().trim_start_matches("error: ").trim())
         })?;
-    import(&shell.database, &options).await.map_err(|exit| match exit {
+    import(&shell.database, &options, print_line).await.map_err(|exit| match exit {
         Exit::Interrupted(message) => {
             eprintln!("{message}");
             ShellError::Interrupted
@@ -65,8 +66,8 @@ pub async fn run(shell: &mut Shell, argument: &str) -> Result<(), ShellError> {
     })
 }
 
-/// Returns the table columns that `\copy TABLE from` can load back in. Generated columns cannot be
-/// written, and queries do not see columns that a job is still filling. Returns `*` for a view.
+/// Returns the table columns that `\copy TABLE from` loads back in. The table computes generated
+/// columns, and queries do not see columns that a job is still filling. Returns `*` for a view.
 async fn columns(shell: &Shell, table: &str) -> String {
     let catalog = shell.database.catalog().await;
     let Some(table) = catalog.find(&table.replace('`', "")) else { return "*".into() };

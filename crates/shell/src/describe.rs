@@ -3,6 +3,7 @@
 use client::{Database, SqlError, TimestampBound};
 use meridian_command::output::units;
 use sql::Row;
+use sql::catalog::Column;
 use sql::functions::Function;
 use std::sync::Arc;
 
@@ -35,17 +36,44 @@ pub fn functions(part: &str) -> Vec<Row> {
     found.map(row).collect()
 }
 
-/// Returns the table properties that `DESCRIBE` does not show, one per line.
+/// Whether a name matches a pattern in which `*` is any text and `?` any character.
+pub fn matches(pattern: &str, name: &str) -> bool {
+    let name: Vec<char> = name.to_lowercase().chars().collect();
+    // Whether the pattern so far matches the name up to each length.
+    let mut reached: Vec<bool> = (0..=name.len()).map(|length| length == 0).collect();
+    for symbol in pattern.to_lowercase().chars() {
+        let before = std::mem::take(&mut reached);
+        reached.push(symbol == '*' && before[0]);
+        for (at, letter) in name.iter().enumerate() {
+            reached.push(match symbol {
+                '*' => reached[at] || before[at + 1],
+                _ => before[at] && (symbol == '?' || symbol == *letter),
+            });
+        }
+    }
+    reached[name.len()]
+}
+
+/// Returns the table properties that `DESCRIBE` does not show, one per line. The size takes a scan.
 ///
 /// # Errors
 /// The table does not exist, or cannot be read.
-pub async fn table(database: &Arc<Database>, name: &str) -> Result<Vec<String>, SqlError> {
+pub async fn table(
+    database: &Arc<Database>,
+    name: &str,
+    with_size: bool,
+) -> Result<Vec<String>, SqlError> {
     let reads = database.read_only(TimestampBound::Strong).await?;
     let catalog = reads.current_catalog().await?;
     let statements = reads.statements(&catalog).await?;
     let table = catalog.table(&name.replace('`', ""))?;
     let definition = table.definition();
     let mut lines = Vec::new();
+    for Column { name, default, generated, sequence, .. } in table.columns() {
+        lines.extend(default.iter().map(|of| format!("{name} DEFAULT ({})", of.text)));
+        lines.extend(generated.iter().map(|of| format!("{name} AS ({})", of.text)));
+        lines.extend(sequence.iter().map(|_| format!("{name} takes its default from a sequence")));
+    }
     if let (Some(parent), Some(interleave)) = (catalog.parent(table), table.interleave()) {
         let on_delete = sql::catalog::action(interleave.on_delete);
         lines.push(format!("interleaved in {}, ON DELETE {on_delete}", parent.name()));
@@ -63,9 +91,25 @@ pub async fn table(database: &Arc<Database>, name: &str) -> Result<Vec<String>, 
     }));
     lines
         .extend(statements.deletion(table).map(|policy| format!("ROW DELETION POLICY ({policy})")));
-    let (rows, bytes) = reads.rows(table)?.measure().await?;
-    let noun = if rows == 1 { "row" } else { "rows" };
-    lines.push(format!("{} {noun}, {}", units::count(rows), units::bytes(bytes)));
-    lines.push(String::new());
+    if with_size {
+        let (rows, bytes) = reads.rows(table)?.measure().await?;
+        let noun = if rows == 1 { "row" } else { "rows" };
+        lines.push(format!("{} {noun}, {}", units::count(rows), units::bytes(bytes)));
+    }
     Ok(lines)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn patterns_match_whole_names() {
+        for pattern in ["fl*", "*", "F?ights", "*g*s", "flights*"] {
+            assert!(matches(pattern, "Flights"), "{pattern}");
+        }
+        for pattern in ["l*", "*t", "flights?", "?"] {
+            assert!(!matches(pattern, "Flights"), "{pattern}");
+        }
+    }
 }

@@ -4,7 +4,6 @@
 
 use indicatif::HumanCount;
 use meridian_command::output::progress::ProgressDisplay;
-use rustyline::DefaultEditor;
 use sql::{JobKind, JobProgress, JobWatcher};
 use std::io::{self, IsTerminal};
 use std::ops::ControlFlow;
@@ -167,10 +166,7 @@ fn activity(kind: JobKind) -> &'static str {
 
 /// Asks whether to cancel a job. Ctrl-C, Ctrl-D and an empty line all mean no.
 fn wants_to_cancel(job: &JobProgress) -> bool {
-    let question = format!("{}. Cancel the work? [y/N] ", unfinished(job));
-    let ask = || DefaultEditor::new()?.readline(&question);
-    let answer = tokio::task::block_in_place(ask).unwrap_or_default();
-    matches!(&answer.trim().to_lowercase()[..], "y" | "yes")
+    crate::prompt::asks(&format!("{}. Cancel the work?", unfinished(job)))
 }
 
 fn unfinished(job: &JobProgress) -> String {

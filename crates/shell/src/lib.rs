@@ -23,9 +23,12 @@ mod commands;
 mod copy;
 mod describe;
 mod editor;
+mod help;
 mod jobs;
+mod leaders;
 mod progress;
 pub mod prompt;
+mod quotes;
 mod screen;
 mod script;
 mod settings;
@@ -37,12 +40,12 @@ pub use clocks::ClockView;
 use jobs::{Decision, JobView};
 use meridian_command::interrupt::ctrl_c;
 use meridian_command::output::progress::{ProgressDisplay, of_move};
-use meridian_command::output::{Heading, Printer, RowFormat, Style, escape};
+use meridian_command::output::{Heading, Printer, RowFormat, Style, Vertical, escape};
 use progress::QueryProgress;
 use screen::Screen;
 pub use script::Piece;
 use settings::Settings;
-use sql::{MoveWatcher, Position, ResultSet, Session, SqlError, timestamp_text};
+use sql::{MoveWatcher, Position, ResultSet, Session, SqlError, Tag, timestamp_text};
 use std::io::{self, IsTerminal, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -138,6 +141,10 @@ impl Shell {
     /// # Errors
     /// The piece fails. The session remains usable.
     pub async fn run(&mut self, piece: &Piece) -> Result<Next, ShellError> {
+        // Variables can hold stored text, which must not reach the system's shell.
+        if let Some(line) = piece.text.strip_prefix("\\!") {
+            return commands::system(line).map(|()| Next::Continue);
+        }
         let text = self.variables.substitute(&piece.text).map_err(ShellError::command)?;
         if piece.is_command() {
             if let Some(statement) = &piece.statement {
@@ -201,6 +208,9 @@ impl Shell {
 
     /// Like [`statement`](Self::statement), but uses `settings` instead of the shell's own.
     async fn statement_with(&mut self, sql: &str, settings: Settings) -> Result<(), ShellError> {
+        if self.is_prompt && self.depth == 0 {
+            quotes::confirm(sql, &self.database).await?;
+        }
         let successor = self.session.successor();
         let session = std::mem::replace(&mut self.session, successor);
         let was_in_transaction = session.in_transaction();
@@ -265,7 +275,7 @@ impl Shell {
     fn continues(&self) -> &'static str {
         match (&self.clocks, self.is_prompt) {
             (_, true) => "in the background",
-            (ClockView::Here(_), false) => "when the universe is opened again",
+            (ClockView::Here { .. }, false) => "when the universe is opened again",
             (ClockView::Elsewhere(_), false) => "at a server",
         }
     }
@@ -343,11 +353,24 @@ async fn print_result(
     session.watch_jobs(None);
     view.jobs.end();
     let mut result = executed.map_err(|error| ShellError::statement(&error, sql))?;
+    if !result.columns.is_empty()
+        && settings.format() == RowFormat::Parquet
+        && settings.is_watched()
+    {
+        return Err(ShellError::command(
+            "Parquet is not text\nHint: redirect the output, or write \\copy (QUERY) to FILE.parquet",
+        ));
+    }
     let mut screen = Screen::new(settings, progress, view.is_paging.clone());
     let mut rows = None;
     let mut first_cell = None;
     if !result.columns.is_empty() {
-        let style = settings.style();
+        let mut style = settings.style();
+        // A description of the schema is useful only with all its columns.
+        style.hides_columns = result.tag != Tag::Show;
+        if result.tag == Tag::Explain {
+            style.vertical = Vertical::Off;
+        }
         match print_rows(&mut result, sql, &mut screen, style, &mut first_cell).await {
             Ok(count) => rows = Some(count),
             // The user quit the pager early.
@@ -357,7 +380,7 @@ async fn print_result(
             Err(error) => return Err(error),
         }
     }
-    let remarked = remark(&mut screen, rows, began.elapsed(), &result, settings);
+    let remarked = remark(&mut screen, rows, began.elapsed(), &result, sql, settings);
     // Ignore write errors if the user has quit the pager, because they are expected in that case.
     if !screen.is_closed() {
         remarked?;
@@ -399,6 +422,7 @@ fn remark(
     rows: Option<u64>,
     took: Duration,
     result: &ResultSet,
+    sql: &str,
     settings: &Settings,
 ) -> io::Result<()> {
     let affected = result.affected.map(|count| format!("{} affected", plural(count, "row")));
@@ -406,7 +430,11 @@ fn remark(
     let is_timed = settings.timing && settings.output.is_none();
     let time = if is_timed { format!(", {}", milliseconds(took)) } else { String::new() };
     if settings.is_watched() {
-        let summary = affected.or(returned).unwrap_or_else(|| result.tag.to_string());
+        let summary = affected.or(returned).unwrap_or_else(|| match result.tag {
+            // `RESET`, `SAVEPOINT` and `RELEASE` have this tag too.
+            Tag::Set => sql.split_whitespace().next().unwrap_or_default().to_uppercase(),
+            tag => tag.to_string(),
+        });
         let at = result.receipt.as_ref().map(|receipt| timestamp_text(receipt.timestamp));
         let at = at.map_or(String::new(), |at| format!(", committed at {at}"));
         writeln!(out, "({summary}{time}{at})\n")?;

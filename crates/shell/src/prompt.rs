@@ -2,13 +2,13 @@
 
 use super::editor::{self, EditorHelper};
 use super::script::Splitter;
-use super::{Next, Shell, ShellError, commands};
+use super::{Next, Piece, Shell, ShellError, commands, plural};
 use meridian_command::exit::Exit;
 use meridian_command::interrupt;
 use meridian_command::private_files;
-use rustyline::Editor;
 use rustyline::error::ReadlineError;
 use rustyline::history::FileHistory;
+use rustyline::{DefaultEditor, Editor};
 use std::env;
 use std::io::ErrorKind;
 use std::path::PathBuf;
@@ -20,6 +20,9 @@ const WELCOME: &str =
 
 /// How long the prompt waits for the servers to return the names for completion.
 const NAMES_WAIT: Duration = Duration::from_millis(200);
+
+/// The longest statement whose earlier lines help with completion.
+const ABOVE_BYTES_MAX: usize = 20_000;
 
 /// Reads and runs statements until the user quits.
 ///
@@ -49,29 +52,43 @@ async fn read_and_run(
 ) -> Result<(), Exit> {
     // The text that the user is still editing.
     let mut initial = String::new();
+    let mut splitter = Splitter::default();
+    // The lines since the last complete statement, which become one entry of the history.
+    let mut entry = String::new();
     loop {
         if let Some(assistant) = editor.helper_mut() {
-            learn_names(shell, assistant).await;
+            prepare(shell, assistant, &splitter).await;
         }
-        let prompt = prompt_of(shell);
+        let prompt = prompt_of(shell, &splitter);
         let text = std::mem::take(&mut initial);
         let read = || editor.readline_with_initial(&prompt, (&text, ""));
-        let entry = match tokio::task::block_in_place(read) {
-            Ok(entry) => entry,
-            Err(ReadlineError::Interrupted | ReadlineError::Signal(_)) => continue,
+        let lines = match tokio::task::block_in_place(read) {
+            Ok(lines) => lines,
+            Err(ReadlineError::Interrupted | ReadlineError::Signal(_)) => {
+                splitter.clear();
+                let _ = editor.add_history_entry(std::mem::take(&mut entry).trim());
+                continue;
+            }
             Err(ReadlineError::Eof) => return Ok(()),
             Err(error) => return Err(Exit::failed(error)),
         };
-        let _ = editor.add_history_entry(entry.trim());
-        match entry.trim().trim_end_matches(';').to_lowercase().as_str() {
-            "help" | "?" => {
+        match lines.trim().trim_end_matches(';').to_lowercase().as_str() {
+            "help" | "?" if !splitter.is_pending() => {
                 println!("{}\n", commands::COMMANDS);
                 continue;
             }
-            "exit" | "quit" => return Ok(()),
+            "exit" | "quit" if !splitter.is_pending() => return Ok(()),
+            "\\q" if splitter.open_quote().is_none() => return Ok(()),
             _ => {}
         }
-        match run_entry(shell, &entry).await {
+        entry += &format!("{lines}\n");
+        let pieces: Vec<Piece> =
+            lines.split('\n').flat_map(|line| splitter.line(line.trim_end_matches('\r'))).collect();
+        let next = run_pieces(shell, &pieces, &mut splitter).await;
+        if !splitter.is_pending() {
+            let _ = editor.add_history_entry(std::mem::take(&mut entry).trim());
+        }
+        match next {
             Next::Continue => {}
             Next::Edit(text) => initial = text,
             Next::Quit => return Ok(()),
@@ -79,47 +96,79 @@ async fn read_and_run(
     }
 }
 
-/// Runs the statements that the user has entered. Stops at the first failure, and prints its error.
-async fn run_entry(shell: &mut Shell, entry: &str) -> Next {
-    let mut splitter = Splitter::default();
-    for piece in entry.lines().flat_map(|line| splitter.line(line)).collect::<Vec<_>>() {
-        match shell.run(&piece).await {
-            Ok(Next::Continue) => {}
+/// Runs the statements that the user has entered at once. After a failure, drops the rest.
+async fn run_pieces(shell: &mut Shell, pieces: &[Piece], splitter: &mut Splitter) -> Next {
+    for (index, piece) in pieces.iter().enumerate() {
+        let error = match shell.run(piece).await {
+            Ok(Next::Continue) => continue,
             Ok(next) => return next,
-            Err(ShellError::Statement(message, _)) => {
-                eprintln!("error: {message}");
-                if let Some(note) = shell.transaction_note() {
-                    eprintln!("{note}");
-                }
-                eprintln!();
-                break;
-            }
-            Err(ShellError::Interrupted) => {
-                eprintln!("stopped\n");
-                break;
-            }
-            Err(ShellError::Output(error)) => {
-                // Do not report `BrokenPipe`, which only means that the program reading the output
-                // has exited.
-                if error.kind() != ErrorKind::BrokenPipe {
-                    eprintln!("error: {error}\n");
-                }
-                break;
-            }
+            Err(error) => error,
+        };
+        report(shell, error);
+        let unfinished = splitter.end();
+        let mut dropped = pieces[index + 1..].iter().chain(&unfinished);
+        if let Some(first) = dropped.next() {
+            let count = plural(1 + dropped.count() as u64, "statement");
+            let start: String = first.text.chars().take_while(|of| *of != '\n').take(40).collect();
+            eprintln!("Dropped the rest of the input: {count}, from `{start}` on.");
         }
+        eprintln!();
+        break;
     }
     Next::Continue
 }
 
-/// Returns the prompt text, such as `meridian> `. It names the database unless that is `main`. It
-/// includes an asterisk while a transaction or a batch is open.
-fn prompt_of(shell: &Shell) -> String {
+fn report(shell: &Shell, error: ShellError) {
+    match error {
+        ShellError::Statement(message, _) => {
+            eprintln!("error: {message}");
+            if let Some(note) = shell.transaction_note() {
+                eprintln!("{note}");
+            }
+        }
+        ShellError::Interrupted => eprintln!("stopped"),
+        // The program that reads the output has exited.
+        ShellError::Output(error) if error.kind() == ErrorKind::BrokenPipe => {}
+        ShellError::Output(error) => eprintln!("error: {error}"),
+    }
+}
+
+/// Returns the prompt text, such as `meridian> `. It names the database unless that is `main`, and
+/// the staleness unless it is `STRONG`. It has an asterisk while a transaction or a batch is open.
+/// Within a statement, it is `->`, or shows the open quote.
+fn prompt_of(shell: &Shell, splitter: &Splitter) -> String {
+    if splitter.is_pending() {
+        let open = match splitter.open_quote() {
+            Some('*') => "/*".to_owned(),
+            quote => quote.unwrap_or('-').to_string(),
+        };
+        return format!("{open:>8}> ");
+    }
     let database = match shell.database.name() {
         sql::MAIN => String::new(),
         other => format!(":{other}"),
     };
+    let staleness = shell.session.staleness().map_or(String::new(), |text| format!("[{text}]"));
     let star = if shell.is_open() { "*" } else { "" };
-    format!("meridian{database}{star}> ")
+    format!("meridian{database}{staleness}{star}> ")
+}
+
+/// Asks a question whose usual answer is no.
+pub(crate) fn asks(question: &str) -> bool {
+    let ask = || DefaultEditor::new()?.readline(&format!("{question} [y/N] "));
+    let answer = tokio::task::block_in_place(ask).unwrap_or_default();
+    matches!(&answer.trim().to_lowercase()[..], "y" | "yes")
+}
+
+/// Tells the editor what it needs for the next line.
+async fn prepare(shell: &Shell, assistant: &mut EditorHelper, splitter: &Splitter) {
+    // A long statement is pasted, not completed, and copying it for each line would be slow.
+    let above = Some(splitter.pending()).filter(|above| above.len() <= ABOVE_BYTES_MAX);
+    assistant.above = above.unwrap_or_default().to_owned();
+    assistant.is_quoted = splitter.open_quote().is_some();
+    if !splitter.is_pending() {
+        learn_names(shell, assistant).await;
+    }
 }
 
 /// Fetches the names for completion. Keeps the previous names if the servers do not answer.

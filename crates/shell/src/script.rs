@@ -16,7 +16,7 @@ pub struct Piece {
 
 /// The commands that can follow a statement without a semicolon. `\e` opens it in an editor, and
 /// the other commands run it.
-const TAILS: [&str; 4] = ["\\g", "\\gx", "\\watch", "\\e"];
+const TAILS: [&str; 5] = ["\\g", "\\gx", "\\G", "\\watch", "\\e"];
 
 impl Piece {
     /// Creates a piece for one statement.
@@ -79,10 +79,7 @@ impl Splitter {
     fn tail(&self, line: &str) -> Option<usize> {
         let at = line.rfind('\\')?;
         let word = line[at..].split_whitespace().next()?;
-        let before = &line[..at];
-        let is_apart =
-            before.is_empty() || before.ends_with(|c: char| c.is_whitespace() || c == ';');
-        if !is_apart || !TAILS.contains(&word.trim_end_matches(';')) {
+        if !TAILS.contains(&word.trim_end_matches(';')) {
             return None;
         }
         let is_comment = |part: &Part| part.kind == PartKind::Comment && part.range.contains(&at);
@@ -107,6 +104,16 @@ impl Splitter {
     /// Whether a statement or a comment is incomplete.
     pub fn is_pending(&self) -> bool {
         self.scanner.is_open()
+    }
+
+    /// The incomplete statement.
+    pub fn pending(&self) -> &str {
+        if self.is_pending() { &self.pending } else { "" }
+    }
+
+    /// The character that has opened a quote or a comment which is still open.
+    pub fn open_quote(&self) -> Option<char> {
+        self.scanner.open_quote()
     }
 
     /// Discards the pending text.

@@ -89,7 +89,7 @@ impl Settings {
         Ok(match self.style.vertical {
             Vertical::On => "each value has its own line",
             Vertical::Off => "each row has one line",
-            Vertical::Auto => "rows that are wider than the terminal have a line for each value",
+            Vertical::Auto => "a wide table leaves out columns, or has a line for each value",
         })
     }
 

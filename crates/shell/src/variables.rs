@@ -1,7 +1,8 @@
-//! `\set NAME` and `:{NAME}`: insert the first cell of a result into later statements.
+//! `\set` and `:{NAME}`: insert a text, or the first cell of a result, into later statements.
 
-use sql::quoted;
+use sql::{Literal, Part, PartKind, Value, parts, quoted};
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 /// The shell's variables.
 #[derive(Debug, Default)]
@@ -24,6 +25,11 @@ impl Variables {
         Ok(())
     }
 
+    /// Removes a variable.
+    pub fn unset(&mut self, name: &str) {
+        self.values.remove(name);
+    }
+
     /// All variables, sorted by name.
     pub fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
         self.values.iter().map(|(name, value)| (name.as_str(), value.as_str()))
@@ -36,10 +42,23 @@ impl Variables {
     /// # Errors
     /// A variable is not set.
     pub fn substitute(&self, sql: &str) -> Result<String, String> {
-        let mut result = String::with_capacity(sql.len());
+        let mut places = self.in_braces(sql)?;
+        if !self.values.is_empty() && !sql.starts_with('\\') {
+            places.extend(self.as_in_psql(sql));
+            places.sort_by_key(|(range, _)| range.start);
+        }
+        Ok(replaced(sql, places))
+    }
+
+    /// Like [`substitute`](Self::substitute) for the forms of psql alone.
+    pub fn substitute_words(&self, text: &str) -> String {
+        replaced(text, self.as_in_psql(text))
+    }
+
+    fn in_braces(&self, sql: &str) -> Result<Vec<Place>, String> {
         let leaves_texts = self.values.is_empty() && sql.contains(":{");
         let texts = if leaves_texts { quoted(sql) } else { Vec::new() };
-        let mut done = 0;
+        let mut places = Vec::new();
         for (at, _) in sql.match_indices(":{") {
             let text = texts.partition_point(|text| text.end <= at);
             let name = sql[at + 2..].split_once('}').map(|(name, _)| name);
@@ -53,13 +72,45 @@ impl Variables {
                      or write '\\x3a{{{name}}}' for the characters themselves"
                 )
             })?;
-            result.push_str(&sql[done..at]);
-            result.push_str(value);
-            done = at + name.len() + 3;
+            places.push((at..at + name.len() + 3, value.clone()));
         }
-        result.push_str(&sql[done..]);
-        Ok(result)
+        Ok(places)
     }
+
+    /// Finds `:NAME`, and `:'NAME'` for a string, outside of strings and comments.
+    fn as_in_psql(&self, sql: &str) -> Vec<Place> {
+        let place = |pair: &[Part]| {
+            let [colon, next] = pair else { return None };
+            let is_apart =
+                !sql[..colon.range.start].ends_with(|of: char| of == ':' || of.is_alphanumeric());
+            if &sql[colon.range.clone()] != ":" || colon.range.end != next.range.start || !is_apart
+            {
+                return None;
+            }
+            let value = self.values.get(sql[next.range.clone()].trim_matches('\''))?.clone();
+            let value = if next.kind == PartKind::String {
+                Literal(&Value::String(value)).to_string()
+            } else {
+                value
+            };
+            Some((colon.range.start..next.range.end, value))
+        };
+        parts(sql).windows(2).filter_map(place).collect()
+    }
+}
+
+/// The place of a variable in a text, and its replacement.
+type Place = (Range<usize>, String);
+
+fn replaced(text: &str, places: Vec<Place>) -> String {
+    let mut result = String::with_capacity(text.len());
+    let mut done = 0;
+    for (range, value) in places {
+        result.push_str(&text[done..range.start]);
+        result.push_str(&value);
+        done = range.end;
+    }
+    result + &text[done..]
 }
 
 fn is_name(text: &str) -> bool {
@@ -79,6 +130,14 @@ mod tests {
         assert!(variables.substitute(":{other}").unwrap_err().contains("other"));
         assert!(variables.substitute("'http://localhost:{other}'").is_err());
         assert!(variables.set("a b", String::new()).is_err());
+    }
+
+    #[test]
+    fn the_forms_of_psql_work_outside_of_strings() {
+        let mut variables = Variables::default();
+        variables.set("x", "it's".into()).unwrap();
+        let found = variables.substitute(":x, :'x', ':x', 1::x, :y");
+        assert_eq!(found, Ok(r"it's, 'it\'s', ':x', 1::x, :y".into()));
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! Exports and imports tables with the real binary. Existing rows are replaced, and rejected rows
 //! are written to a file.
 
-use crate::support::{Universe, run};
+use crate::support::{Universe, feed, run};
 
 const SCHEMA: &str = "CREATE TABLE things (
   id      INT64 NOT NULL,
@@ -99,4 +99,70 @@ fn the_last_line_with_a_key_wins() {
                   (first: line 4, id 7), in ";
     assert!(summary.starts_with(wanted), "{summary}");
     assert_eq!(universe.query("SELECT id, word FROM things ORDER BY id"), ["7,late", "8,other"]);
+}
+
+#[test]
+fn a_file_may_omit_what_the_table_supplies() {
+    let schema = "CREATE TABLE t (
+      id INT64 NOT NULL AUTO_INCREMENT, n INT64, state STRING(9) NOT NULL DEFAULT ('new'),
+      twice INT64 NOT NULL AS (n * 2) STORED) PRIMARY KEY (id);
+    CREATE TABLE u (n INT64, half INT64 AS (DIV(n, 2)) STORED, note STRING(9)) PRIMARY KEY (half, n);";
+    let universe = Universe::with(1, schema);
+    let ended = universe.import("t", &universe.file("t.csv", "n,twice\n5,0\n5,0\n"));
+    assert!(ended.stderr.contains("computes the values: twice"), "{}", ended.stderr);
+    assert_eq!(universe.query("SELECT n, state, twice FROM t"), ["5,new,10", "5,new,10"]);
+    let summary = universe.import("u", &universe.file("u.csv", "n,note\n4,a\n6,b\n4,c\n")).ok();
+    assert!(summary.contains("2 inserted, 1 replaced"), "{summary}");
+    assert_eq!(universe.query("SELECT * FROM u ORDER BY n"), ["4,2,c", "6,3,b"]);
+}
+
+#[test]
+fn rows_that_break_constraints_are_collected() {
+    let schema = "CREATE TABLE t (id INT64, badge INT64, boss INT64, CHECK (badge > 0),
+      FOREIGN KEY (boss) REFERENCES t (id)) PRIMARY KEY (id);
+    CREATE UNIQUE INDEX badges ON t (badge);";
+    let universe = Universe::with(1, schema);
+    let file = universe.file("t.csv", "id,badge,boss\n1,5,4\n2,-1,\n3,7,9\n4,6,\n5,5,\n6,8,1\n");
+    let rejects = universe.beside("refused.csv");
+    let mut import = universe.command("import");
+    run(import.args(["--table", "t", "--batch", "4", "--rejects"]).arg(&rejects).arg(&file)).ok();
+    assert_eq!(universe.query("SELECT id FROM t ORDER BY id"), ["1", "4", "6"]);
+    let refused = std::fs::read_to_string(&rejects).expect("it is written");
+    assert_eq!(refused, "\u{feff}id,badge,boss\n2,-1,\n3,7,9\n5,5,\n");
+}
+
+#[test]
+fn a_table_is_created_from_parquet_and_from_a_pipe() {
+    let universe = Universe::with(1, SCHEMA);
+    universe.sql(THINGS).ok();
+    let file = universe.beside("copy.parquet");
+    universe.sql(&format!("\\copy things to {}\n", file.display())).ok();
+    let printed = run(universe.command("import").arg("--create").arg(&file)).ok();
+    assert!(printed.starts_with("CREATE TABLE copy (\n  id INT64 NOT NULL,"), "{printed}");
+    assert_eq!(universe.query("SELECT * FROM copy"), universe.query("SELECT * FROM things"));
+    run(universe.command("import").arg("--create").arg(&file)).fails(&["already exists"]);
+
+    let mut piped = universe.command("import");
+    piped.args(["--create", "--table", "days", "/dev/stdin"]);
+    let ended = feed(&mut piped, "day\n2/1/2024\n1/31/2024\nNA\n2/1/2024\n");
+    assert!(ended.stderr.contains("'NA' is NULL in day"), "{}", ended.stderr);
+    let days = universe.query("SELECT rowid, * FROM days ORDER BY rowid");
+    assert_eq!(days, ["1,2024-02-01", "2,2024-01-31", "3,", "4,2024-02-01"]);
+}
+
+/// The workbook has a sheet of notes, and then one with a title, a date, a time and a formula.
+#[test]
+fn a_workbook_gives_the_sheet_that_fits() {
+    let universe = Universe::with(1, SCHEMA);
+    let file = crate::support::repository().join("tests/files/things.xlsx");
+    let ended = universe.import("things", &file);
+    assert!(
+        ended.stderr.contains("sheet Things (--sheet reads another: Notes)"),
+        "{}",
+        ended.stderr
+    );
+    let rows =
+        universe.query("SELECT id, word, weight, is_good, day, moment FROM things ORDER BY id");
+    let first = "1,\"a, \"\"b\"\"\",1.125,true,2024-01-31,2024-01-31T15:15:00.000000Z";
+    assert_eq!(rows, [first, "2,007,,,,"]);
 }

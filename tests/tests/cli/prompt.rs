@@ -69,6 +69,13 @@ fn a_statement_of_several_lines_is_one_entry_of_the_history() {
 fn a_wide_result_fits_a_narrow_terminal() {
     let Prompt { mut terminal, universe: _universe } = prompt_with(&[], 24, 40);
     let query = "SELECT id, name, REPEAT('x', 30) AS long FROM singers WHERE id = 1;\r";
+    terminal.types("SELECT id, REPEAT('x', 30) AS long, name FROM singers WHERE id = 1;\r");
+    terminal.shows(" id | … | name");
+    terminal.shows("(2 of 3 columns; \\G shows all)");
+    terminal.types("\\G\r");
+    terminal.shows("long | xxx");
+    terminal.types("EXPLAIN SELECT name FROM singers WHERE id > 1 ORDER BY name;\r");
+    terminal.shows("\n plan\r\n");
     terminal.types(query);
     terminal.shows("-[ 1 ]");
     terminal.shows("name | Ada");
@@ -130,6 +137,113 @@ fn an_error_says_what_became_of_the_transaction() {
     terminal.shows("did you mean `name`?");
     terminal.shows("The transaction is still open, without this statement.");
     terminal.waits_at("meridian*>");
+}
+
+#[test]
+fn the_prompt_shows_staleness_quotes_and_continued_statements() {
+    let Prompt { mut terminal, universe: _universe } = prompt();
+    terminal.types("SET READ_ONLY_STALENESS = 'MAX_STALENESS 10s';\r");
+    terminal.waits_at("meridian[MAX_STALENESS 10s]>");
+    terminal.types("RESET ALL;\r");
+    terminal.waits_at("meridian>");
+    terminal.types("SELECT 'a;\r");
+    terminal.waits_at("       '>");
+    terminal.types("\x03");
+    terminal.waits_at("meridian>");
+    terminal.types("SELECT /* a\r");
+    terminal.waits_at("      /*>");
+    terminal.types("*/ s.name FROM singers AS s\r");
+    terminal.waits_at("       ->");
+    terminal.types("WHERE s.bo\t");
+    terminal.waits_at("       -> WHERE s.born");
+    terminal.types(" IS NULL\\G\r");
+    terminal.shows("name | Bo");
+}
+
+#[test]
+fn an_error_says_how_much_of_a_paste_is_dropped() {
+    let Prompt { mut terminal, universe: _universe } = prompt();
+    terminal.types("\x1b[200~SELECT nothing;\nTRUNCATE singers;\nSELECT 1;\nSELECT\x1b[201~\r");
+    terminal.shows("Dropped the rest of the input: 3 statements, from `TRUNCATE singers` on.");
+    terminal.waits_at("meridian>");
+    terminal.types("SELECT name FROM singers;\r");
+    terminal.shows("(2 rows");
+}
+
+#[test]
+fn a_change_with_a_column_in_double_quotes_asks() {
+    let Prompt { mut terminal, universe: _universe } = prompt();
+    terminal.types("DELETE FROM singers WHERE name = \"Cy\";\r");
+    terminal.shows("(0 rows affected");
+    for (answer, result) in [("\r", "has not run"), ("y\r", "(2 rows affected")] {
+        terminal.waits_at("meridian>");
+        terminal.types("DELETE FROM singers WHERE \"name\" <> 'Ada';\r");
+        terminal.waits_at("Run the statement with the string? [y/N]");
+        terminal.types(answer);
+        terminal.shows(result);
+    }
+}
+
+#[test]
+fn commands_of_psql_work() {
+    let Prompt { mut terminal, universe } = prompt_with(&[], 50, 100);
+    let folder = universe.data().display().to_string();
+    for (typed, shown) in [
+        ("CREATE INDEX by_name ON singers (name);", "(CREATE INDEX"),
+        ("\\d singers", "CREATE INDEX by_name"),
+        ("\\dt s*S", " singers | id"),
+        ("\\h select", "[GROUP BY"),
+        ("\\conninfo", &folder),
+        ("\\set x 20\r\\echo x is :x", "x is 20"),
+        ("SELECT :x + :{x} AS n;", " 40"),
+        ("\\! echo $((6 * 7))", "42"),
+    ] {
+        terminal.types(&format!("{typed}\r"));
+        terminal.shows(shown);
+        terminal.waits_at("meridian>");
+    }
+}
+
+#[test]
+fn a_file_becomes_the_table_of_a_temporary_universe() {
+    let folder = Universe::new(1);
+    let mut command = crate::support::meridian();
+    command.arg("sql").arg(folder.file("My Stock.csv", "Item;Price\nnut;0,5\nnut;1.250\n"));
+    let mut terminal =
+        Terminal::open(command.env("XDG_STATE_HOME", folder.beside("state")), 24, 80);
+    terminal.shows("CREATE TABLE my_stock");
+    terminal.waits_at("meridian>");
+    terminal.types("SELECT SUM(price) FROM my_stock;\r");
+    terminal.shows("1250.5");
+    terminal.types("\\q\r");
+    assert_eq!(terminal.code(), 0);
+}
+
+/// The steps of the tutorial.
+#[test]
+fn a_leader_with_a_wrong_clock_causes_a_stale_read() {
+    let universe = Universe::with(3, SCHEMA);
+    let mut command = universe.command("sql");
+    command.args(["--clock", "simulated:epsilon=5ms", "--allow-clock-faults"]);
+    let mut terminal =
+        Terminal::open(command.env("XDG_STATE_HOME", universe.beside("state")), 40, 120);
+    for (typed, shown) in [
+        ("\\leaders g1 n1", "| n1     | n1 n2 n3 | ±5 ms"),
+        ("\\leaders g9 n1", "unknown group g9"),
+        (
+            "\\clock n2 evict=off offset=5s applied=50 check=2s",
+            "evict=off, applied=50, check=2000ms",
+        ),
+        ("\\leaders g1 n2", "ahead by 5 s"),
+        (
+            "UPDATE singers SET name = 'Cy' WHERE id = 1; SELECT name FROM singers WHERE id = 1;",
+            " Ada",
+        ),
+    ] {
+        terminal.waits_at("meridian>");
+        terminal.types(&format!("{typed}\r"));
+        terminal.shows(shown);
+    }
 }
 
 #[test]
@@ -327,7 +441,10 @@ fn the_log_of_a_server_has_colours_unless_they_are_disabled() {
 /// update the file.
 #[test]
 fn the_picture_of_the_shell_is_up_to_date() {
-    let Prompt { mut terminal, universe: _universe } = prompt_with(&[], 22, 76);
+    let Prompt { mut terminal, universe: _universe } = prompt_with(&[], 24, 76);
+    terminal.types("CREATE INDEX singers_by_name ON singers (name);\r");
+    terminal.shows("(CREATE INDEX");
+    terminal.waits_at("meridian>");
     terminal.types("\\timing off\r\x0c"); // Ctrl-L clears the screen
     terminal.waits_at("meridian>");
     terminal.types("\\d singers\r");

@@ -7,6 +7,7 @@ use serde_json::json;
 use sql::{Row, Type, timestamp_text};
 use std::io::{self, Write};
 use std::time::Duration;
+use truetime::spec::{ClockSpec, SimulatedSpec};
 use truetime::{ClockError, MasterSeen, Reading, Sources, Status, Verdict};
 
 /// Prints clock readings. `at` is the time since the command's first reading.
@@ -266,6 +267,17 @@ fn remark(clock: &NodeClock) -> String {
         if skew.hasty {
             words.push("hasty".to_owned());
         }
+        if let ClockSpec::Simulated(spec) = &clock.spec {
+            let usual = SimulatedSpec::default();
+            words.extend((!spec.evict).then(|| "evict=off".to_owned()));
+            words.extend(
+                (spec.applied_ppm != usual.applied_ppm)
+                    .then(|| format!("applied={}", spec.applied_ppm)),
+            );
+            words.extend(
+                (spec.check_ms != usual.check_ms).then(|| format!("check={}ms", spec.check_ms)),
+            );
+        }
         words.join(", ")
     });
     [reason, skew].into_iter().flatten().collect::<Vec<_>>().join("; ")
@@ -405,7 +417,7 @@ mod tests {
             "200,-3.2,11.9,1500,\"it, \"\"fell\"\"\",b:2,gps,50000000,85400,100000,1234,rejected"
         ));
         let commas = |line: &str| line.matches(',').count();
-        assert_eq!(commas(lines[0]), commas(CSV_HEADER) + 2, "two in the remark: {text}");
+        assert_eq!(commas(lines[0]), commas(CSV_HEADER) + 3, "three in the remark: {text}");
     }
 
     #[test]

@@ -63,6 +63,20 @@ impl Lines {
         Ok(Some(Line { text, number: self.read, is_damaged }))
     }
 
+    /// Returns some of the text after the lines that have been read, without consuming it. It is
+    /// empty at the end of the input.
+    ///
+    /// # Errors
+    /// The source cannot be read.
+    pub fn peek(&mut self) -> io::Result<&[u8]> {
+        self.source.fill_buf()
+    }
+
+    /// Returns the text after the lines that have been read, and the number of those lines.
+    pub fn into_rest(self) -> (Box<dyn BufRead + Send>, u64) {
+        (self.source, self.read)
+    }
+
     /// Puts lines back, so that [`read_line`](Self::read_line) returns them again in the same order.
     pub fn put_back(&mut self, lines: impl DoubleEndedIterator<Item = Line>) {
         self.again.extend(lines.rev());

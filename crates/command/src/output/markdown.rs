@@ -7,7 +7,7 @@ use std::io::{self, Write};
 /// Prints the column names, and the line that aligns the columns.
 pub fn write_header(out: &mut dyn Write, headings: &[Heading]) -> io::Result<()> {
     write_line(out, headings.iter().map(|heading| cell(&heading.name)))?;
-    let rule = |heading: &Heading| if heading.is_number { "--:" } else { "---" };
+    let rule = |heading: &Heading| if heading.is_number() { "--:" } else { "---" };
     write_line(out, headings.iter().map(|heading| rule(heading).to_owned()))
 }
 

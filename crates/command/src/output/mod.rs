@@ -1,4 +1,4 @@
-//! Prints results as aligned tables, CSV, JSON, Markdown or INSERT statements.
+//! Prints results as aligned tables, CSV, JSON, Markdown, INSERT statements or Parquet.
 //!
 //! | format | a row | NULL | other values |
 //! |---|---|---|---|
@@ -8,11 +8,13 @@
 //! | `json` | an object on one line | `null` | JSON values; NUMERIC, BYTES, dates … as strings |
 //! | `markdown` | a line with a bar between cells | `NULL` | as in a table, Markdown's characters escaped |
 //! | `insert` | a line in an INSERT statement | `NULL` | literals |
+//! | `parquet` | part of a row group | null | the nearest Parquet type |
 //!
 //! CSV, JSON and Markdown rows are printed as they arrive. An INSERT statement is printed once it
 //! is complete. A table is printed in pages of [`PAGE_ROWS`] rows, because the column widths depend
-//! on the values in the page. A column never gets narrower from one page to the next. In the
-//! [vertical layout](Vertical), each value has its own line.
+//! on the values in the page. A column never gets narrower from one page to the next. A table that
+//! is too wide leaves out columns in its middle. In the [vertical layout](Vertical), each value has
+//! its own line.
 //!
 //! Messages can quote stored text, so [`print_line`] and [`print_message`] escape all that they print.
 
@@ -21,20 +23,23 @@ mod escape;
 mod inserts;
 mod json;
 mod markdown;
+mod parquet;
 pub mod progress;
 mod style;
 mod table;
 pub mod units;
 mod vertical;
 
+use self::parquet::Parquet;
 use crate::exit::Exit;
 use csv::Reader;
 use escape::escape_message;
 pub use escape::{escape, escape_json};
 use inserts::Inserts;
-use sql::{Row, Type};
+use sql::{Row, Type, Value};
 use std::fmt;
 use std::io::{self, Write};
+use std::ops::Range;
 pub use style::{Format, RowFormat, Style, Vertical};
 
 /// A result column.
@@ -42,16 +47,19 @@ pub use style::{Format, RowFormat, Style, Vertical};
 pub struct Heading {
     /// The column name.
     pub name: String,
-    /// Whether values are right-aligned.
-    pub is_number: bool,
+    /// The type of its values.
+    pub data_type: Type,
 }
 
 impl Heading {
     /// Creates a column heading with the given name and type.
     pub fn new(name: impl Into<String>, data_type: Type) -> Heading {
-        let is_number =
-            matches!(data_type, Type::Int64 | Type::Float64 | Type::Float32 | Type::Numeric);
-        Heading { name: name.into(), is_number }
+        Heading { name: name.into(), data_type }
+    }
+
+    /// Whether values are right-aligned.
+    fn is_number(&self) -> bool {
+        matches!(self.data_type, Type::Int64 | Type::Float64 | Type::Float32 | Type::Numeric)
     }
 }
 
@@ -70,19 +78,30 @@ pub fn print_message(text: fmt::Arguments<'_>) {
     let _ = writeln!(io::stderr(), "{}", escape_message(&text.to_string()));
 }
 
+/// How a table is arranged.
+#[derive(Clone)]
+enum Layout {
+    /// A line for each row.
+    Rows,
+    /// A line for each row, without these columns.
+    Without(Range<usize>),
+    /// A line for each value.
+    Vertical,
+}
+
 /// Prints one result.
 pub struct Printer<'w> {
     out: &'w mut (dyn Write + Send),
     style: Style,
     headings: Vec<Heading>,
-    /// Whether the table uses the vertical layout, with a line for each value. `None` until the
-    /// width of the first page is known.
-    is_vertical: Option<bool>,
+    /// `None` until the width of the first page is known.
+    layout: Option<Layout>,
     /// Table rows that have not been printed yet.
     page: Vec<Row>,
     /// The table's column widths so far.
     widths: Vec<u16>,
     inserts: Inserts,
+    parquet: Option<Parquet>,
     rows: u64,
 }
 
@@ -97,23 +116,25 @@ impl<'w> Printer<'w> {
         headings: Vec<Heading>,
     ) -> io::Result<Self> {
         let style = style.into();
-        let headings =
-            if style.format == RowFormat::Json { json::distinct(headings) } else { headings };
+        let needs_names = matches!(style.format, RowFormat::Json | RowFormat::Parquet);
+        let headings = if needs_names { json::distinct(headings) } else { headings };
+        let mut parquet = None;
         match style.format {
             RowFormat::Csv => csv::write_header(out, &headings, Reader::Exact)?,
             RowFormat::Spreadsheet => csv::write_header(out, &headings, Reader::Spreadsheet)?,
             RowFormat::Markdown => markdown::write_header(out, &headings)?,
+            RowFormat::Parquet => parquet = Some(Parquet::new(&headings)?),
             RowFormat::Table | RowFormat::Json | RowFormat::Insert => {}
         }
-        let is_vertical = match style.vertical {
-            Vertical::Off => Some(false),
-            Vertical::On => Some(true),
+        let layout = match style.vertical {
+            Vertical::Off => Some(Layout::Rows),
+            Vertical::On => Some(Layout::Vertical),
             Vertical::Auto => None,
         };
         let inserts = Inserts::new(&style.table, &headings);
         let page = Vec::new();
         let widths = Vec::new();
-        Ok(Printer { out, style, headings, is_vertical, page, widths, inserts, rows: 0 })
+        Ok(Printer { out, style, headings, layout, page, widths, inserts, parquet, rows: 0 })
     }
 
     /// Prints a row or, for a table, adds it to the current page.
@@ -128,6 +149,9 @@ impl<'w> Printer<'w> {
             RowFormat::Json => json::write_row(self.out, &self.headings, &row),
             RowFormat::Markdown => markdown::write_row(self.out, &row, &self.style.null),
             RowFormat::Insert => self.inserts.row(self.out, &row),
+            RowFormat::Parquet => {
+                self.parquet.as_mut().map_or(Ok(()), |file| file.row(self.out, row))
+            }
             RowFormat::Table => {
                 self.page.push(row);
                 if self.page.len() == PAGE_ROWS { self.write_page() } else { Ok(()) }
@@ -144,6 +168,13 @@ impl<'w> Printer<'w> {
         if self.style.format == RowFormat::Table && (nothing_printed || !self.page.is_empty()) {
             self.write_page()?;
         }
+        if let Some(Layout::Without(hidden)) = &self.layout {
+            let all = self.headings.len();
+            writeln!(self.out, "({} of {all} columns; \\G shows all)", all - hidden.len())?;
+        }
+        if let Some(parquet) = self.parquet {
+            parquet.end(self.out)?;
+        }
         self.inserts.end(self.out)?;
         self.out.flush()?;
         Ok(self.rows)
@@ -151,19 +182,31 @@ impl<'w> Printer<'w> {
 
     fn write_page(&mut self) -> io::Result<()> {
         let null = &self.style.null;
-        let is_vertical = *self.is_vertical.get_or_insert_with(|| {
-            let width = table::width(&self.headings, &self.page, null);
-            self.style.width.is_some_and(|available| width > available)
-        });
-        // Use the vertical layout only if there are rows. An empty result is printed as a table
-        // with only its header.
-        if is_vertical && self.rows > 0 {
-            let first = self.rows - self.page.len() as u64 + 1;
-            for (row, number) in self.page.iter().zip(first..) {
-                vertical::write_row(self.out, &self.headings, row, number, null)?;
+        let layout = self.layout.get_or_insert_with(|| {
+            let widths = table::widths(&self.headings, &self.page, null);
+            match table::hidden(&widths, self.style.width.unwrap_or(usize::MAX)) {
+                Some(hidden) if hidden.is_empty() => Layout::Rows,
+                Some(hidden) if self.style.hides_columns => Layout::Without(hidden),
+                _ => Layout::Vertical,
             }
-        } else {
-            table::write_page(self.out, &self.headings, &self.page, &mut self.widths, null)?;
+        });
+        match layout {
+            // An empty result is printed as a table with only its header.
+            Layout::Vertical if self.rows > 0 => {
+                let first = self.rows - self.page.len() as u64 + 1;
+                for (row, number) in self.page.iter().zip(first..) {
+                    vertical::write_row(self.out, &self.headings, row, number, null)?;
+                }
+            }
+            Layout::Without(hidden) => {
+                let mut headings = self.headings.clone();
+                headings.splice(hidden.clone(), [Heading::new(table::GAP, Type::String(None))]);
+                for row in &mut self.page {
+                    row.splice(hidden.clone(), [Value::from(table::GAP)]);
+                }
+                table::write_page(self.out, &headings, &self.page, &mut self.widths, null)?;
+            }
+            _ => table::write_page(self.out, &self.headings, &self.page, &mut self.widths, null)?,
         }
         self.page.clear();
         Ok(())
@@ -173,7 +216,6 @@ impl<'w> Printer<'w> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sql::Value;
 
     fn print(style: impl Into<Style>, rows: Vec<Row>) -> String {
         let mut out = Vec::new();
@@ -316,6 +358,20 @@ mod tests {
             print(Style { vertical: Vertical::On, ..style }, vec![]),
             " name | n\n------+---\n"
         );
+    }
+
+    #[test]
+    fn a_wide_table_leaves_out_its_middle() {
+        let style = Style { vertical: Vertical::Auto, width: Some(26), ..Format::Table.into() };
+        let headings =
+            ["aaa", "bbb", "ccc", "ddd", "eee"].map(|name| Heading::new(name, Type::Int64));
+        let mut out = Vec::new();
+        let mut printer = Printer::new(&mut out, style, headings.into()).unwrap();
+        printer.row((1..=5).map(Value::Int64).collect()).unwrap();
+        printer.end().unwrap();
+        let expected = " aaa | bbb | … | eee\n-----+-----+---+-----\n   1 |   2 | … |   5\n\
+                        (3 of 5 columns; \\G shows all)\n";
+        assert_eq!(String::from_utf8(out).unwrap(), expected);
     }
 
     #[test]

@@ -30,6 +30,8 @@ pub enum RowFormat {
     Markdown,
     /// Print INSERT statements for the table `result`.
     Insert,
+    /// Write a Parquet file.
+    Parquet,
 }
 
 impl From<Format> for RowFormat {
@@ -51,7 +53,7 @@ pub enum Vertical {
     Off,
     /// Always.
     On,
-    /// If the table is wider than the terminal.
+    /// If the terminal is too narrow even for the first and the last column.
     Auto,
 }
 
@@ -66,6 +68,8 @@ pub struct Style {
     pub vertical: Vertical,
     /// The terminal width in columns, or `None` if the output is not a terminal.
     pub width: Option<usize>,
+    /// Whether a table that is too wide may leave out columns.
+    pub hides_columns: bool,
     /// The table name to use in INSERT statements.
     pub table: String,
 }
@@ -77,6 +81,7 @@ impl<F: Into<RowFormat>> From<F> for Style {
             null: "NULL".into(),
             vertical: Vertical::Off,
             width: None,
+            hides_columns: true,
             table: "result".into(),
         }
     }

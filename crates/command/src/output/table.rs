@@ -7,6 +7,7 @@ use comfy_table::{
 };
 use sql::Value;
 use std::io::{self, Write};
+use std::ops::Range;
 use unicode_width::UnicodeWidthStr;
 
 /// The table style: no borders, a line below the header, and a bar between columns.
@@ -14,6 +15,9 @@ const STYLE: TableStyle = TableStyle::new()
     .header_lines(ContentLineStyle::none().junction('|'))
     .header_separator(LineStyle::none().fill('-').junction('+'))
     .content_lines(ContentLineStyle::none().junction('|'));
+
+/// Stands for the columns that are left out.
+pub const GAP: &str = "…";
 
 /// Prints a page of rows, preceded by the header on the first page. `widths` holds the column
 /// widths from earlier pages, and grows if this page needs more room. `null` is the string shown
@@ -42,7 +46,7 @@ pub fn write_page(
     for (index, heading) in headings.iter().enumerate() {
         widths[index] = widths[index].max(contents.get(index).copied().unwrap_or(0));
         let Some(column) = table.column_mut(index) else { continue };
-        if heading.is_number {
+        if heading.is_number() {
             column.set_cell_alignment(CellAlignment::Right);
         }
         // In comfy-table, a cell's width includes the space on either side.
@@ -55,14 +59,37 @@ pub fn write_page(
     Ok(())
 }
 
-/// Returns the width of a table with these rows, in characters. The result is the length of the
-/// longest line plus one.
-pub fn width(headings: &[Heading], rows: &[Vec<Value>], null: &str) -> usize {
+/// Returns the characters that each column takes, with its bar and two spaces.
+pub fn widths(headings: &[Heading], rows: &[Vec<Value>], null: &str) -> Vec<usize> {
     let widths = headings.iter().enumerate().map(|(column, heading)| {
         let cells = rows.iter().filter_map(|row| Some(text(row.get(column)?, null).width()));
         cells.max().unwrap_or(0).max(escape(&heading.name).width())
     });
-    widths.map(|width| width + 3).sum()
+    widths.map(|width| width + 3).collect()
+}
+
+/// Returns the columns in the middle that do not fit the `available` width. Returns `None` if not
+/// even the first and the last column fit.
+pub fn hidden(widths: &[usize], available: usize) -> Option<Range<usize>> {
+    if widths.iter().sum::<usize>() <= available {
+        return Some(0..0);
+    }
+    let mut hidden = 1..widths.len() - 1;
+    let mut left = available.checked_sub(widths[0] + widths[hidden.end] + GAP.width() + 3)?;
+    loop {
+        let before = hidden.len();
+        if hidden.len() > 1 && widths[hidden.start] <= left {
+            left -= widths[hidden.start];
+            hidden.start += 1;
+        }
+        if hidden.len() > 1 && widths[hidden.end - 1] <= left {
+            hidden.end -= 1;
+            left -= widths[hidden.end];
+        }
+        if hidden.len() == before {
+            return Some(hidden);
+        }
+    }
 }
 
 fn text(value: &Value, null: &str) -> String {

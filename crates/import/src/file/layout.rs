@@ -1,15 +1,18 @@
 //! Detects the layout of a CSV file: separator, quotes, and the header line.
 //!
-//! The header is the line that names the most table columns. Each line is split on each possible
-//! separator, and the separator that yields the most column names is chosen. Lines above the header
-//! are skipped as a title.
+//! For an existing table, the header is the line that names the most columns, with the separator
+//! that yields them. For a new table, the separator is the one that gives most lines the same number
+//! of cells, and the header is the first line that fills them. Lines above the header are a title.
 
+use super::cells::shortened;
+use super::document::unreadable;
 use super::json;
-use super::records::{Dialect, Records};
+use super::records::{Dialect, Record, Records};
 use crate::columns::Columns;
 use crate::options::{Format, Quote};
 use meridian_command::input::{Line, Lines};
-use std::io::{self, Cursor};
+use std::cmp::Reverse;
+use std::io::Cursor;
 
 /// Number of lines at the start of the file that are searched for the header.
 const HEAD_LINES: usize = 20;
@@ -22,114 +25,200 @@ pub struct Layout {
     /// Separator, quote and escape characters.
     pub dialect: Dialect,
     /// The header, or `None` if the file has none.
-    pub header: Option<Line>,
+    pub header: Option<Record>,
+    /// The lines above the header.
+    pub above: Vec<Record>,
     /// The cell names, taken from the command line, the header or the table's columns.
     pub names: Vec<String>,
 }
 
-/// Detects the layout, and reads up to the first row.
-///
-/// # Errors
-/// The file cannot be read, or a required header is missing.
-pub fn recognise(lines: &mut Lines, format: &Format, columns: &Columns) -> Result<Layout, String> {
-    let mut head = read_head(lines).map_err(|error| error.to_string())?;
-    let marked = head.first().and_then(|line| separator_line(line.content()));
-    if marked.is_some() {
-        head.remove(0);
-    }
-    head.drain(..head.iter().take_while(|line| line.content().trim().is_empty()).count());
-    if head.is_empty() {
-        return Err("is empty; its first line must name the columns".into());
-    }
-    let delimiters = match format.delimiter.or(marked) {
-        Some(given) => vec![given],
-        None => DELIMITERS.to_vec(),
-    };
-    let mut dialects = Vec::new();
-    for quote in format.quote.map_or(QUOTES.to_vec(), |given| vec![given]) {
-        dialects.extend(delimiters.iter().map(|delimiter| Dialect {
-            delimiter: *delimiter,
-            quote: quote.0,
-            escape: format.escape,
-            skips_blanks: false,
-        }));
-    }
-    let found =
-        if format.no_header { None } else { find_header(&head, &dialects, format, columns) };
-    let layout = match found {
-        Some((index, dialect)) => {
-            let header = head.drain(..=index).next_back();
-            let cells = header.as_ref().map_or(Vec::new(), |line| cells(line, dialect));
-            let names = if format.columns.is_empty() { cells } else { format.columns.clone() };
-            Layout { dialect, header, names }
-        }
-        None if format.no_header || !format.columns.is_empty() => {
-            let declared = || columns.targets.iter().map(|target| target.name.clone()).collect();
-            let given = format.columns.clone();
-            let names: Vec<String> = if given.is_empty() { declared() } else { given };
-            let fits = |dialect: &&Dialect| cells(&head[0], **dialect).len() == names.len();
-            let dialect = dialects.iter().find(fits).copied().unwrap_or(dialects[0]);
-            let skips_blanks = head.iter().all(|line| has_blanks(line, dialect));
-            Layout { dialect: Dialect { skips_blanks, ..dialect }, header: None, names }
-        }
-        None => return Err(late_json(&head).unwrap_or_else(|| no_header(&head[0], columns))),
-    };
-    lines.put_back(head.into_iter());
-    Ok(layout)
+/// The first lines of a file, and the dialects that it can have.
+struct Head {
+    lines: Vec<Line>,
+    dialects: Vec<Dialect>,
 }
 
-fn read_head(lines: &mut Lines) -> io::Result<Vec<Line>> {
-    let mut head = Vec::new();
-    while head.len() < HEAD_LINES
-        && let Some(line) = lines.read_line()?
-    {
-        head.push(line);
+impl Head {
+    fn read(source: &mut Lines, format: &Format) -> Result<Head, String> {
+        let mut lines = Vec::new();
+        let mut marked = None;
+        while lines.len() < HEAD_LINES
+            && let Some(line) = source.read_line().map_err(unreadable)?
+        {
+            let separator = separator_line(line.content()).filter(|_| lines.is_empty());
+            marked = marked.or(separator);
+            if separator.is_none() && !(lines.is_empty() && line.content().trim().is_empty()) {
+                lines.push(line);
+            }
+        }
+        if lines.is_empty() {
+            return Err("is empty; its first line must name the columns".into());
+        }
+        let delimiters = format.delimiter.or(marked).map_or(DELIMITERS.to_vec(), |one| vec![one]);
+        let mut dialects = Vec::new();
+        for Quote(quote) in format.quote.map_or(QUOTES.to_vec(), |given| vec![given]) {
+            dialects.extend(delimiters.iter().map(|delimiter| Dialect {
+                delimiter: *delimiter,
+                quote,
+                escape: format.escape,
+                skips_blanks: false,
+            }));
+        }
+        Ok(Head { lines, dialects })
     }
-    Ok(head)
-}
 
-/// Finds the line that names the most columns, and its separator and quotes.
-fn find_header(
-    head: &[Line],
-    dialects: &[Dialect],
-    format: &Format,
-    columns: &Columns,
-) -> Option<(usize, Dialect)> {
-    let head = if format.header { &head[..1] } else { head };
-    let mut best = None;
-    let mut most = 0;
-    for (index, line) in head.iter().enumerate() {
-        for dialect in dialects {
-            let dialect = Dialect { skips_blanks: has_blanks(line, *dialect), ..*dialect };
-            let names = cells(line, dialect);
-            let names = names.iter().map(String::as_str);
-            // Every name on this line matches a column, so the line is the header. Do not examine
-            // later lines.
-            if columns.match_names(names.clone()).is_ok_and(|matched| matched.unknown.is_empty()) {
+    /// The record that starts at the line with this index. It is empty if the line is invalid.
+    fn record(&self, index: usize, dialect: Dialect) -> Record {
+        let lines = &self.lines[index..];
+        let mut text = Lines::new(Box::new(Cursor::new([])));
+        // A header that cannot be decoded is still recognised by its other names.
+        text.put_back(lines.iter().map(|line| Line { is_damaged: false, ..line.clone() }));
+        Records::new(text, dialect).next().ok().flatten().unwrap_or_default()
+    }
+
+    /// Lets a dialect skip spaces if one follows every separator in a line.
+    fn with_blanks(&self, index: usize, dialect: Dialect) -> Dialect {
+        let cells = self.record(index, dialect).cells;
+        let has_blanks = cells.iter().skip(1).all(|cell| cell.text.starts_with(' '));
+        Dialect { skips_blanks: cells.spans.len() > 1 && has_blanks, ..dialect }
+    }
+
+    /// Finds the line that names the most columns, and its separator and quotes.
+    fn find_header(&self, format: &Format, columns: &Columns) -> Option<(usize, Dialect)> {
+        let mut best = None;
+        let mut most = 0;
+        for index in 0..if format.header { 1 } else { self.lines.len() } {
+            let readings = self.dialects.iter().map(|dialect| {
+                let dialect = self.with_blanks(index, *dialect);
+                let names = self.record(index, dialect).cells.texts();
+                (columns.count_known(names.iter().map(String::as_str)), dialect, names)
+            });
+            // Names match despite punctuation, so the right dialect leaves the least of it.
+            let (known, dialect, names) =
+                readings.min_by_key(|(known, _, names)| (Reverse(*known), names.concat().len()))?;
+            let matched = columns.match_names(names.iter().map(String::as_str));
+            // Every name on this line matches a column, so later lines are not examined.
+            if known > 0 && matched.is_ok_and(|all| all.unknown.is_empty()) {
                 return Some((index, dialect));
             }
-            let known = columns.count_known(names);
             if known > most {
                 (best, most) = (Some((index, dialect)), known);
             }
         }
+        best.or_else(|| format.header.then(|| (0, self.with_blanks(0, self.regular_dialect()))))
     }
-    best.or_else(|| format.header.then_some((0, dialects[0])))
+
+    /// The records of the lines, each with the index of its first line.
+    fn records(&self, dialect: Dialect) -> Vec<(usize, Record)> {
+        let mut records = Vec::new();
+        let mut index = 0;
+        while index < self.lines.len() {
+            let record = self.record(index, self.with_blanks(index, dialect));
+            let length = record.breaks() as usize + 1;
+            records.push((index, record));
+            index += length;
+        }
+        records
+    }
+
+    /// The dialect in which most lines have the same number of cells.
+    fn regular_dialect(&self) -> Dialect {
+        let regularity = |dialect: &Dialect| {
+            let records = self.records(*dialect);
+            let widths: Vec<usize> = records.iter().map(|(_, of)| of.cells.spans.len()).collect();
+            let lines = |width: usize| widths.iter().filter(|other| **other == width).count();
+            let best = widths.iter().filter(|width| **width > 1).map(|of| (lines(*of), *of)).max();
+            best.filter(|(count, _)| *count > 1 || widths[0] > 1)
+        };
+        let has_single_quotes = |line: &Line| {
+            let text = line.content();
+            text.starts_with('\'') && text.ends_with('\'') && text.matches('\'').count() > 2
+        };
+        let quote = match self.dialects.last() {
+            Some(last) if has_single_quotes(&self.lines[0]) => last.quote,
+            _ => self.dialects[0].quote,
+        };
+        let candidates = self.dialects.iter().filter(|dialect| dialect.quote == quote);
+        let best = candidates.filter_map(|of| Some((regularity(of)?, *of))).max_by_key(|of| of.0);
+        // A single column has no separator, so its commas are text.
+        let last = self.dialects.iter().rfind(|dialect| dialect.quote == quote);
+        best.map(|(_, dialect)| dialect).or(last.copied()).unwrap_or(self.dialects[0])
+    }
 }
 
-/// Whether every separator in the line is followed by a space.
-fn has_blanks(line: &Line, dialect: Dialect) -> bool {
-    let cells = cells(line, dialect);
-    cells.len() > 1 && cells[1..].iter().all(|cell| cell.starts_with(' '))
+/// Detects the layout for an existing table, and reads up to the first row.
+///
+/// # Errors
+/// The file cannot be read, or a required header is missing.
+pub fn recognise(lines: &mut Lines, format: &Format, columns: &Columns) -> Result<Layout, String> {
+    let head = Head::read(lines, format)?;
+    let given = Some(format.columns.clone()).filter(|names| !names.is_empty());
+    let found = if format.no_header { None } else { head.find_header(format, columns) };
+    let (layout, skipped) = match found {
+        Some((index, dialect)) => {
+            let header = head.record(index, dialect);
+            let names = given.unwrap_or_else(|| header.cells.texts());
+            let above = (0..index).map(|above| head.record(above, dialect)).collect();
+            let skipped = index + header.breaks() as usize + 1;
+            (Layout { dialect, header: Some(header), above, names }, skipped)
+        }
+        None if format.no_header || given.is_some() => {
+            let width = |dialect: &Dialect| head.record(0, *dialect).cells.spans.len();
+            let lists = given.map_or_else(|| columns.orders(), |names| vec![names]);
+            let fitting = lists.iter().find_map(|names| {
+                Some((*head.dialects.iter().find(|of| width(of) == names.len())?, names))
+            });
+            let (dialect, names) = fitting.unwrap_or((head.dialects[0], &lists[0]));
+            let skips_blanks =
+                (0..head.lines.len()).all(|index| head.with_blanks(index, dialect).skips_blanks);
+            let dialect = Dialect { skips_blanks, ..dialect };
+            (Layout { dialect, header: None, above: Vec::new(), names: names.clone() }, 0)
+        }
+        None => {
+            let lines = &head.lines;
+            return Err(late_json(lines).unwrap_or_else(|| no_header(&lines[0], columns)));
+        }
+    };
+    lines.put_back(head.lines.into_iter().skip(skipped));
+    Ok(layout)
 }
 
-fn cells(line: &Line, dialect: Dialect) -> Vec<String> {
-    let text = Lines::new(Box::new(Cursor::new(line.text.clone())));
-    match Records::new(text, dialect).next() {
-        Ok(Some(record)) => record.cells().map(|(cell, _)| cell.to_owned()).collect(),
-        // A line that is not a complete record cannot be the header.
-        _ => Vec::new(),
+/// Detects the layout for a new table. Returns the dialect, and the header or else the first row.
+///
+/// # Errors
+/// The file cannot be read.
+pub fn guess(lines: &mut Lines, format: &Format) -> Result<(Dialect, Record), String> {
+    let head = Head::read(lines, format)?;
+    if let Some(reason) = late_json(&head.lines).filter(|_| format.delimiter.is_none()) {
+        return Err(reason);
     }
+    let dialect = head.regular_dialect();
+    let records = head.records(dialect);
+    let mut filled: Vec<usize> = records.iter().map(|(_, of)| of.cells.filled()).collect();
+    filled.retain(|count| *count > 0);
+    filled.sort_unstable();
+    let usual = filled.get(filled.len() / 2).copied().unwrap_or(0);
+    // A header may lack one name: that of a column of row numbers.
+    let is_wide = |record: &Record| match usual {
+        0..=1 => record.cells.filled() > 0,
+        2 => {
+            record.cells.filled() > 1 || record.cells.iter().nth(1).is_some_and(|of| !of.is_blank())
+        }
+        _ => record.cells.filled() + 1 >= usual,
+    };
+    let is_above_gap = |at: usize| {
+        let next = records.get(at + 1);
+        next.is_some_and(|(_, next)| next.cells.filled() == 0)
+            && records[at].1.cells.filled() < usual
+    };
+    let is_fixed = format.header || format.no_header;
+    let found =
+        (0..records.len()).find(|at| is_fixed || is_wide(&records[*at].1) && !is_above_gap(*at));
+    let (index, record) = &records[found.unwrap_or(0)];
+    if head.lines[*index].is_damaged {
+        return Err(format!("line {}: {}", record.line, super::records::NOT_UTF8));
+    }
+    Ok((dialect, record.clone()))
 }
 
 /// Returns the separator from a line such as `sep=;`, which Excel writes.
@@ -153,7 +242,7 @@ fn late_json(head: &[Line]) -> Option<String> {
 
 fn no_header(first: &Line, columns: &Columns) -> String {
     let names: Vec<&str> = columns.targets.iter().map(|target| &target.name[..]).collect();
-    let shown = crate::values::cell_parser::shortened(first.content());
+    let shown = shortened(first.content());
     format!(
         "no line names columns of table {}, which has {}; line {} is: {shown}\nHint: use \
          --no-header for a file without names, --columns to name its cells, or --map 'NAME=COLUMN' \
@@ -171,18 +260,14 @@ impl Layout {
             b'\t' => "tab".to_owned(),
             byte => format!("`{}`", char::from(byte)),
         };
-        let quote = self
-            .dialect
-            .quote
-            .map_or("no quotes".into(), |quote| format!("quote {}", shown(quote)));
-        let escape = self
-            .dialect
-            .escape
-            .map_or(String::new(), |escape| format!(", escape {}", shown(escape)));
-        let header = self.header.as_ref();
-        let header =
-            header.map_or("no header".into(), |line| format!("header on line {}", line.number));
-        format!("separator {}, {quote}{escape}, {header}", shown(self.dialect.delimiter))
+        let Dialect { delimiter, quote, escape, .. } = self.dialect;
+        let quote = quote.map_or("no quotes".into(), |quote| format!("quote {}", shown(quote)));
+        let escape = escape.map_or(String::new(), |escape| format!(", escape {}", shown(escape)));
+        format!("separator {}, {quote}{escape}, {}", shown(delimiter), self.describe_header())
+    }
+
+    pub fn describe_header(&self) -> String {
+        self.header.as_ref().map_or("no header".into(), |of| format!("header on line {}", of.line))
     }
 }
 
@@ -247,9 +332,6 @@ mod tests {
         );
         let format = Format { header: true, columns: vec!["id".into()], ..Format::default() };
         let (found, _) = layout("Nr\n1\n", &format).expect("it has a header");
-        assert_eq!(
-            (found.header.map(|line| line.number), found.names),
-            (Some(1), vec!["id".into()])
-        );
+        assert_eq!((found.header.map(|line| line.line), found.names), (Some(1), vec!["id".into()]));
     }
 }

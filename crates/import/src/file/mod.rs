@@ -1,7 +1,20 @@
 //! Reads the rows of a file as cells.
+//!
+//! ```text
+//!  source ─┬─ text ─┬─ layout, records ─► delimited ─┬─► rows
+//!          │        └─ json ─┬─► objects ────────────┘
+//!          ├─ parquet ───────┘
+//!          └─ workbook ─► a temporary CSV text
+//! ```
 
-pub mod json;
+pub mod cells;
+mod delimited;
+pub mod document;
+mod json;
 pub mod layout;
-pub mod records;
+pub mod objects;
+mod parquet;
+mod records;
 pub mod rows;
 pub mod source;
+mod workbook;

@@ -4,13 +4,13 @@
 //! to distinguish an empty string from NULL. It also checks that a closing quote ends its cell, so
 //! that a stray quote affects only one line, not the rest of the file.
 
+use super::cells::{Cells, Kind};
 use csv_core::{ReadFieldResult, Reader, ReaderBuilder};
 use meridian_command::input::{Line, Lines};
 use std::io;
-use std::ops::Range;
 
 /// Maximum record size, in bytes. A longer record probably has an unclosed quote.
-const RECORD_BYTES_MAX: usize = 64 << 20;
+pub const RECORD_BYTES_MAX: usize = 64 << 20;
 
 /// The special characters that a file uses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,21 +26,19 @@ pub struct Dialect {
 }
 
 /// The cells of a record.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Record {
     /// The line number on which the record starts.
     pub line: u64,
     /// The record's original lines.
     pub raw: String,
-    text: String,
-    /// The range of each cell in `text`, and whether it was quoted.
-    cells: Vec<(Range<usize>, bool)>,
+    pub cells: Cells,
 }
 
 impl Record {
-    /// The cells, and whether each was quoted.
-    pub fn cells(&self) -> impl ExactSizeIterator<Item = (&str, bool)> {
-        self.cells.iter().map(|(range, is_quoted)| (&self.text[range.clone()], *is_quoted))
+    /// The number of line breaks inside the record's cells.
+    pub fn breaks(&self) -> u64 {
+        self.cells.text.bytes().filter(|byte| *byte == b'\n').count() as u64
     }
 }
 
@@ -110,9 +108,9 @@ impl Records {
     pub fn next(&mut self) -> Result<Option<Record>, NoRecord> {
         let Some(first) = self.lines.read_line().map_err(NoRecord::File)? else { return Ok(None) };
         if first.content().trim_matches(' ').is_empty() {
-            let text = first.content().to_owned();
-            let cells = vec![(0..text.len(), false)];
-            return Ok(Some(Record { line: first.number, raw: first.text, text, cells }));
+            let mut cells = Cells::default();
+            cells.push(Kind::Bare, first.content());
+            return Ok(Some(Record { line: first.number, raw: first.text, cells }));
         }
         let mut record = Record { line: first.number, ..Record::default() };
         let mut cutting = CellState::default();
@@ -137,9 +135,9 @@ impl Records {
                     None => never_closed(open),
                 },
             };
-            return Err(NoRecord::Line(self.refuse(lines, record.cells.len(), reason)));
+            return Err(NoRecord::Line(self.refuse(lines, record.cells.spans.len(), reason)));
         }
-        record.text = String::from_utf8_lossy(&self.output[..cutting.written]).into_owned();
+        record.cells.text = String::from_utf8_lossy(&self.output[..cutting.written]).into_owned();
         Ok(Some(record))
     }
 
@@ -184,7 +182,8 @@ impl Records {
                         return Cut::Wrong(reason);
                     }
                     let range = cutting.cell_start..cutting.written;
-                    record.cells.push((range, cutting.opened_on.is_some()));
+                    let kind = cutting.opened_on.map_or(Kind::Bare, |_| Kind::Quoted);
+                    record.cells.spans.push((range, kind));
                     cutting.in_cell = false;
                     if record_end {
                         return match &record.raw[at..] {
@@ -270,8 +269,9 @@ mod tests {
         loop {
             match records.next() {
                 Ok(Some(record)) => {
-                    let cells = record.cells().map(|(text, is_quoted)| {
-                        if is_quoted { format!("«{text}»") } else { text.to_owned() }
+                    let cells = record.cells.iter().map(|cell| match cell.kind {
+                        Kind::Quoted => format!("«{}»", cell.text),
+                        _ => cell.text.to_owned(),
                     });
                     found.push(format!("{} {}", record.line, cells.collect::<Vec<_>>().join("|")));
                 }

@@ -1,112 +1,104 @@
-//! Opens a file, counts the bytes read, and decompresses gzip. Rejects workbooks and other binary
-//! files.
+//! The bytes of a file or a pipe, which any number of readers can read from the beginning.
 
 use flate2::bufread::MultiGzDecoder;
 use std::fs::File;
-use std::io::{self, BufRead, BufReader, Read};
+use std::io::{self, BufRead, BufReader, Read, Write};
+use std::os::unix::fs::FileExt;
 use std::path::Path;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 
-/// The number of bytes read, and the size of the file.
+const BUFFER_BYTES: usize = 1 << 16;
+
+/// How much of a file has been read.
 #[derive(Clone, Debug)]
 pub struct Progress {
     read: Arc<AtomicU64>,
-    /// The file size.
+    /// The file size, or 0 for a pipe.
     pub total: u64,
 }
 
 impl Progress {
+    pub fn new(total: u64) -> Progress {
+        Progress { read: Arc::default(), total }
+    }
+
     /// Bytes read so far.
     pub fn read(&self) -> u64 {
         self.read.load(Ordering::Relaxed)
     }
+
+    pub fn set(&self, bytes: u64) {
+        self.read.store(bytes, Ordering::Relaxed);
+    }
 }
 
-/// The magic bytes of binary formats, each with a name and a hint.
-const BINARY: &[(&[u8], &str, &str)] = &[
-    (b"PK\x03\x04", "an Excel workbook or another zip archive", SAVE_AS_CSV),
-    (b"\xd0\xcf\x11\xe0", "an old Excel workbook", SAVE_AS_CSV),
-    (
-        b"PAR1",
-        "a Parquet file",
-        "export it as CSV, for example with DuckDB: COPY 'FILE' TO 'FILE.csv'",
-    ),
-    (b"ARROW1", "an Arrow file", "export it as CSV"),
-    (b"ORC", "an ORC file", "export it as CSV"),
-    (b"Obj\x01", "an Avro file", "export it as JSON lines: avro-tools tojson FILE"),
-    (
-        b"SQLite format 3\0",
-        "an SQLite database",
-        "sqlite3 -header -csv FILE 'SELECT * FROM t' > t.csv",
-    ),
-    (b"%PDF", "a PDF document", "save the table as CSV"),
-    (b"\x28\xb5\x2f\xfd", "compressed with Zstandard", "decompress it: zstd -d FILE"),
-    (b"\xfd7zXZ", "compressed with xz", "decompress it: xz -d FILE"),
-    (b"BZh", "compressed with bzip2", "decompress it: bzip2 -d FILE"),
-];
+/// A file, or a pipe with a temporary copy of what has arrived.
+#[derive(Clone)]
+pub struct Source {
+    file: Arc<File>,
+    pipe: Option<Arc<Mutex<File>>>,
+}
 
-const SAVE_AS_CSV: &str =
-    "open it, and save each sheet as \"CSV UTF-8\"; extract CSV files from other archives";
-
-/// Opens a file, which may be compressed with gzip.
-///
-/// # Errors
-/// The file cannot be read, or has a binary format.
-pub fn open(path: &Path) -> Result<(Box<dyn BufRead + Send>, Progress), String> {
-    let unreadable = |error: io::Error| error.to_string();
-    let file = File::open(path).map_err(unreadable)?;
-    let metadata = file.metadata().map_err(unreadable)?;
-    if metadata.is_dir() {
-        return Err("is a folder, not a file".into());
-    }
-    let progress = Progress { read: Arc::default(), total: metadata.len() };
-    let counted = Counted { file, read: progress.read.clone() };
-    let mut source: Box<dyn BufRead + Send> = Box::new(BufReader::with_capacity(1 << 16, counted));
-    if source.fill_buf().map_err(unreadable)?.starts_with(&[0x1f, 0x8b]) {
-        source = Box::new(BufReader::with_capacity(1 << 16, MultiGzDecoder::new(source)));
-    }
-    let head = source.fill_buf().map_err(unreadable)?;
-    match BINARY.iter().find(|(magic, ..)| head.starts_with(magic)) {
-        Some((_, description, instead)) => {
-            Err(format!("is {description}, not CSV or JSON lines\nHint: {instead}"))
+impl Source {
+    pub fn open(path: &Path) -> io::Result<Source> {
+        let file = File::open(path)?;
+        let metadata = file.metadata()?;
+        if metadata.is_dir() {
+            return Err(io::Error::other("is a folder, not a file"));
         }
-        None => Ok((source, progress)),
+        if metadata.is_file() {
+            return Ok(Source::of(file));
+        }
+        Ok(Source { pipe: Some(Arc::new(Mutex::new(file))), ..Source::of(tempfile::tempfile()?) })
+    }
+
+    pub fn of(file: File) -> Source {
+        Source { file: Arc::new(file), pipe: None }
+    }
+
+    /// Reads from the beginning, and decompresses gzip.
+    pub fn read(&self) -> io::Result<(Box<dyn BufRead + Send>, Progress)> {
+        let total = if self.pipe.is_some() { 0 } else { self.file.metadata()?.len() };
+        let progress = Progress::new(total);
+        let reader = Reader { source: self.clone(), progress: progress.clone() };
+        let mut bytes = BufReader::with_capacity(BUFFER_BYTES, reader);
+        if bytes.fill_buf()?.starts_with(&[0x1f, 0x8b]) {
+            let plain = BufReader::with_capacity(BUFFER_BYTES, MultiGzDecoder::new(bytes));
+            return Ok((Box::new(plain), progress));
+        }
+        Ok((Box::new(bytes), progress))
+    }
+
+    /// Returns the whole file, for formats that are read from their end. All files from this method
+    /// share one position.
+    pub fn whole(&self) -> io::Result<File> {
+        if let Some(pipe) = &self.pipe {
+            let mut pipe = pipe.lock().unwrap_or_else(PoisonError::into_inner);
+            io::copy(&mut *pipe, &mut &*self.file)?;
+        }
+        self.file.try_clone()
     }
 }
 
-/// Counts the bytes read, before decompression.
-struct Counted {
-    file: File,
-    read: Arc<AtomicU64>,
+struct Reader {
+    source: Source,
+    /// Its count of bytes is the reader's position.
+    progress: Progress,
 }
 
-impl Read for Counted {
+impl Read for Reader {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let bytes = self.file.read(buffer)?;
-        self.read.fetch_add(bytes as u64, Ordering::Relaxed);
-        Ok(bytes)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn binary_files_are_refused_with_a_hint() {
-        let folder = tempfile::tempdir().expect("a temporary folder");
-        let path = folder.path().join("table");
-        for (bytes, words) in [
-            (&b"PK\x03\x04rest"[..], "Excel workbook"),
-            (b"PAR1rest", "Parquet"),
-            (b"\x28\xb5\x2f\xfdrest", "zstd -d"),
-        ] {
-            std::fs::write(&path, bytes).expect("a file");
-            let message = open(&path).err().expect(words);
-            assert!(message.contains(words) && message.contains("Hint: "), "{message}");
+        let Source { file, pipe } = &self.source;
+        let mut pipe =
+            pipe.as_ref().map(|pipe| pipe.lock().unwrap_or_else(PoisonError::into_inner));
+        let position = self.progress.read();
+        let mut bytes = file.read_at(buffer, position)?;
+        if let (0, Some(pipe)) = (bytes, &mut pipe) {
+            bytes = pipe.read(buffer)?;
+            (&**file).write_all(&buffer[..bytes])?;
         }
-        std::fs::write(&path, "id\n1\n").expect("a file");
-        assert!(open(&path).is_ok());
+        self.progress.set(position + bytes as u64);
+        Ok(bytes)
     }
 }

@@ -1,64 +1,42 @@
-//! Detects the notation of BYTES columns in a file.
-//!
-//! A short string can be valid as both hexadecimal and base64. Only the whole column can settle the
-//! notation, so the file is read once before the import begins.
+//! The notations of BYTES values. A short string can be both hexadecimal and base64.
 
-use super::cell_parser::{Cell, CellParser, from_hex, is_base64, marked_hex, shortened};
-use crate::columns::Columns;
-use crate::file::rows::{ReadError, Rows, Step};
-use crate::options::{BytesForm, Format};
-use sql::Type;
-use std::path::Path;
-use std::sync::Arc;
+use super::error::CellError;
+use crate::file::cells::shortened;
+use crate::options::BytesForm;
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD as BASE64;
+use sql::Value;
 
-/// Returns each column's notation. The result is meaningful only for BYTES columns.
-///
-/// # Errors
-/// No single notation fits all of a column's cells, or two notations do.
-pub fn forms(
-    path: &Path,
-    format: &Format,
-    columns: &Arc<Columns>,
-) -> Result<Vec<BytesForm>, String> {
-    let all = columns.targets.len();
-    if let Some(given) = format.value_format.bytes {
-        return Ok(vec![given; all]);
-    }
-    let is_bytes = |column: usize| matches!(columns.targets[column].data_type, Type::Bytes(_));
-    // A pipe can be read only once, so its columns cannot be examined first.
-    let can_be_read_twice = path.metadata().is_ok_and(|metadata| metadata.is_file());
-    if !can_be_read_twice || !(0..all).any(is_bytes) {
-        return Ok(vec![BytesForm::Literal; all]);
-    }
-    let (mut rows, _) = Rows::open(path, format, columns)?;
-    let parser = CellParser::new(&format.value_format);
-    let mut evidence = vec![NotationEvidence::default(); all];
-    loop {
-        let mut visit = |column: usize, cell: Cell<'_>| {
-            if is_bytes(column)
-                && !parser.is_null(cell, columns.targets[column].data_type)
-                && let Cell::Bare(text) | Cell::Word(text) | Cell::Quoted(text) = cell
-            {
-                evidence[column].add(text.trim());
-            }
-            Ok(())
-        };
-        match rows.step(&mut visit) {
-            Ok(Step::End) => break,
-            // Ignore rejected rows here. The import reports them later.
-            Ok(Step::Row(_) | Step::Blank) | Err(ReadError::Row(_)) => {}
-            Err(ReadError::File(error)) => return Err(error),
-        }
-    }
-    let form = |(evidence, target): (&NotationEvidence, &crate::columns::Target)| {
-        evidence.form().map_err(|reason| format!("column {}: {reason}", target.name))
+/// Spells bytes as a SQL literal.
+pub fn literal(text: &str, form: BytesForm) -> Result<String, CellError> {
+    let (bytes, name) = match form {
+        BytesForm::Literal => return Ok(text.to_owned()),
+        BytesForm::Base64 => (BASE64.decode(text).ok(), "base64"),
+        BytesForm::Hex => (from_hex(text), "hexadecimal"),
     };
-    evidence.iter().zip(&columns.targets).map(form).collect()
+    let hint = "choose another notation with --bytes";
+    let bytes = bytes.ok_or_else(|| CellError::new(format!("it is not {name}")).with_hint(hint))?;
+    Ok(Value::Bytes(bytes).to_string())
+}
+
+/// The digits after `\x` or `0x`, if the text has such a prefix.
+fn marked_hex(text: &str) -> Option<&str> {
+    text.strip_prefix("\\x").or_else(|| text.strip_prefix("0x")).or_else(|| text.strip_prefix("0X"))
+}
+
+/// Decodes hexadecimal digits.
+fn from_hex(text: &str) -> Option<Vec<u8>> {
+    hex::decode(marked_hex(text).unwrap_or(text)).ok()
+}
+
+/// Whether `text` is valid padded base64.
+fn is_base64(text: &str) -> bool {
+    BASE64.decode(text).is_ok()
 }
 
 /// What a column's cells reveal about its notation.
 #[derive(Clone, Debug, Default)]
-struct NotationEvidence {
+pub struct BytesEvidence {
     /// The first cell, for error messages.
     example: Option<String>,
     /// Each of these flags is set when a cell rules out the corresponding notation. The notations
@@ -72,8 +50,8 @@ struct NotationEvidence {
     odd: Option<String>,
 }
 
-impl NotationEvidence {
-    fn add(&mut self, text: &str) {
+impl BytesEvidence {
+    pub fn add(&mut self, text: &str) {
         if text.is_empty() || self.odd.is_some() {
             return;
         }
@@ -88,7 +66,7 @@ impl NotationEvidence {
         self.example.get_or_insert_with(|| shortened(text));
     }
 
-    fn form(&self) -> Result<BytesForm, String> {
+    pub fn form(&self) -> Result<BytesForm, String> {
         let Some(example) = &self.example else { return Ok(BytesForm::Literal) };
         if let Some(odd) = &self.odd {
             let cells = if example == odd {
@@ -118,7 +96,7 @@ mod tests {
     use super::*;
 
     fn form(cells: &[&str]) -> Result<BytesForm, String> {
-        let mut evidence = NotationEvidence::default();
+        let mut evidence = BytesEvidence::default();
         cells.iter().for_each(|cell| evidence.add(cell));
         evidence.form()
     }

@@ -1,7 +1,12 @@
 //! Converts cells to values.
+//!
+//! A column has one notation. Most cells are the same value in every notation, and [`parser`]
+//! converts them alone. The first cell that is not makes [`survey`] read the whole file once more.
 
-pub mod bytes;
-pub mod cell_error;
-pub mod cell_parser;
-pub mod dates;
-pub mod numbers;
+mod bytes;
+mod dates;
+mod error;
+pub mod guess;
+mod numbers;
+pub mod parser;
+mod survey;

@@ -1,86 +1,27 @@
 //! Converts common number formats to SQL notation.
 
-use super::cell_error::CellError;
-use std::ops::ControlFlow;
+use super::error::CellError;
 
-/// Converts a whole number to decimal digits.
-///
-/// # Errors
-/// The text is not a whole number, or is ambiguous.
-pub fn integer(text: &str, decimal: Option<char>) -> Result<String, CellError> {
-    let plain = match plain(text, decimal) {
-        // In a string such as `1,234`, the comma could be a decimal separator. Whole numbers have
-        // no decimals, so treat it as a thousands separator.
-        Err(_) if decimal.is_none() && is_grouped(text, ',') => text.replace(',', ""),
-        plain => plain?,
-    };
-    let (sign, digits) = plain.split_at(usize::from(plain.starts_with(['-', '+'])));
-    let (mantissa, exponent) = digits.split_once(['e', 'E']).unwrap_or((digits, "0"));
-    let (whole, decimals) = mantissa.split_once('.').unwrap_or((mantissa, ""));
-    let all = format!("{whole}{decimals}");
-    let point = exponent
-        .parse::<i64>()
-        .ok()
-        .and_then(|by| i64::try_from(whole.len()).ok()?.checked_add(by));
-    let is_number = !whole.is_empty() && all.bytes().all(|byte| byte.is_ascii_digit());
-    let Some(point) = point.and_then(|point| usize::try_from(point).ok()).filter(|_| is_number)
-    else {
-        return Err(CellError::new("expected a whole number"));
-    };
-    if decimal.is_none() && !digits.contains(['e', 'E']) && is_ambiguous(whole, decimals) {
-        return Err(
-            CellError::new("the point can separate decimals or thousands").with_hint(DECIMAL)
-        );
-    }
-    match all.split_at_checked(point) {
-        None => {
-            let hint = "spreadsheets shorten long numbers; format the column as text and save it \
-                        again";
-            Err(CellError::new("the last digits are missing").with_hint(hint))
-        }
-        Some((_, rest)) if rest.bytes().any(|byte| byte != b'0') => {
-            Err(CellError::new("expected a whole number"))
-        }
-        Some((number, _)) => Ok(format!("{sign}{number}")),
-    }
-}
+/// The signs that can stand before or after a number. They do not change its value.
+const UNITS: &[&str] = &[
+    "%", "$", "€", "£", "¥", "₹", "₩", "₽", "₺", "₪", "₫", "฿", "¢", "US$", "R$", "kr", "kr.",
+    "zł", "Kč", "CHF", "EUR", "USD", "GBP",
+];
+
+/// The characters that separate thousands in every notation.
+const SPACES: [char; 6] = [' ', '\u{a0}', '\u{202f}', '\u{2009}', '\'', '’'];
 
 /// The hint for a number whose separators are ambiguous.
 pub const DECIMAL: &str = "choose the decimal separator with --decimal . or --decimal ,";
 
-/// Removes thousands separators, and normalises the decimal separator to a point.
-///
-/// # Errors
-/// A separator is ambiguous.
-pub fn plain(text: &str, decimal: Option<char>) -> Result<String, CellError> {
-    let (point, group) = if decimal == Some(',') { (',', '.') } else { ('.', ',') };
-    if !text.contains([',', ' ', '\u{a0}', '\u{202f}']) && decimal != Some(',') {
-        return Ok(text.to_owned());
-    }
-    let (whole, decimals) = match text.rsplit_once(point) {
-        Some((whole, decimals)) => (whole, Some(decimals)),
-        None => (text, None),
-    };
-    let groups = [group, ' ', '\u{a0}', '\u{202f}'];
-    let used = groups.into_iter().find(|group| whole.contains(*group));
-    if decimal.is_none() && text.contains(',') {
-        // `1,234` can mean 1234 or 1.234. A decimal point or a second comma resolves this.
-        let is_clear = decimals.is_some() || whole.matches(',').count() > 1;
-        if !is_clear || !is_grouped(whole, ',') {
-            return Err(
-                CellError::new("the comma can separate decimals or thousands").with_hint(DECIMAL)
-            );
-        }
-    }
-    if let Some(used) = used
-        && !is_grouped(whole, used)
-    {
-        return Err(
-            CellError::new(format!("`{used}` does not separate thousands here")).with_hint(DECIMAL)
-        );
-    }
-    let whole = used.map_or(whole.to_owned(), |used| whole.replace(used, ""));
-    Ok(decimals.map_or(whole.clone(), |decimals| format!("{whole}.{decimals}")))
+/// A number, cut into its parts.
+#[derive(Clone, Copy, Debug)]
+pub struct Number<'t> {
+    is_negative: bool,
+    /// The digits with their separators.
+    digits: &'t str,
+    /// A currency or percent sign.
+    pub unit: Option<&'static str>,
 }
 
 /// What a cell reveals about the decimal separator of its column.
@@ -94,42 +35,129 @@ pub enum Notation {
     Either,
 }
 
-/// Returns `None` if the text has no point or comma, or is not a number.
-pub fn notation(text: &str) -> Option<Notation> {
-    if !text.contains(['.', ',']) {
-        return None;
-    }
-    let fits = |decimal| plain(text, Some(decimal)).is_ok_and(|text| text.parse::<f64>().is_ok());
-    match (fits('.'), fits(',')) {
-        (true, true) => Some(Notation::Either),
-        (true, false) => Some(Notation::Point),
-        (false, true) => Some(Notation::Comma),
-        (false, false) => None,
-    }
-}
-
-/// Whether the digits are in groups of three. The first group may be shorter.
-fn is_grouped(text: &str, separator: char) -> bool {
-    let digits = text.trim_start_matches(['-', '+']);
-    // No notation writes 125 as `0,125`.
-    if digits.rsplit_once(separator).is_some_and(|(rest, _)| rest.bytes().all(|byte| byte == b'0'))
-    {
-        return false;
-    }
-    let groups = digits.split(separator).enumerate().try_fold((), |(), (index, group)| {
-        let is_long = if index == 0 { (1..=3).contains(&group.len()) } else { group.len() == 3 };
-        if is_long && group.bytes().all(|byte| byte.is_ascii_digit()) {
-            ControlFlow::Continue(())
-        } else {
-            ControlFlow::Break(())
+impl<'t> Number<'t> {
+    /// Cuts off a sign, or the parentheses of accountants, and a unit.
+    pub fn of(text: &'t str) -> Number<'t> {
+        let enclosed = text.strip_prefix('(').and_then(|text| text.strip_suffix(')'));
+        let mut number = Number {
+            is_negative: enclosed.is_some(),
+            digits: enclosed.unwrap_or(text),
+            unit: None,
+        };
+        let is_signed = enclosed.is_some() || number.take_sign();
+        let is_digit = |letter: char| letter.is_ascii_digit();
+        if !(number.digits.starts_with(is_digit) && number.digits.ends_with(is_digit)) {
+            number.take_unit();
         }
-    });
-    groups.is_continue()
+        if !is_signed {
+            number.take_sign();
+        }
+        number
+    }
+
+    fn take_sign(&mut self) -> bool {
+        let Some(rest) = self.digits.strip_prefix(['-', '\u{2212}', '+']) else { return false };
+        self.is_negative = !self.digits.starts_with('+');
+        self.digits = rest;
+        true
+    }
+
+    fn take_unit(&mut self) {
+        let digits = self.digits;
+        let rest = |unit: &str| digits.strip_prefix(unit).or_else(|| digits.strip_suffix(unit));
+        let found = UNITS.iter().filter_map(|unit| Some((*unit, rest(unit)?)));
+        if let Some((unit, rest)) = found.max_by_key(|(unit, _)| unit.len()) {
+            self.unit = Some(unit);
+            self.digits = rest.trim();
+        }
+    }
+
+    /// Returns `None` if the text has no point or comma, or is not a number.
+    pub fn notation(self) -> Option<Notation> {
+        if !self.digits.contains(['.', ',']) {
+            return None;
+        }
+        match (self.plain('.').is_some(), self.plain(',').is_some()) {
+            (true, true) => Some(Notation::Either),
+            (true, false) => Some(Notation::Point),
+            (false, true) => Some(Notation::Comma),
+            (false, false) => None,
+        }
+    }
+
+    /// Spells the number for SQL, if it is one with this decimal separator.
+    pub fn plain(self, decimal: char) -> Option<String> {
+        let (mantissa, exponent) =
+            self.digits.split_at(self.digits.find(['e', 'E']).unwrap_or(self.digits.len()));
+        let (whole, decimals) = mantissa.split_once(decimal).unwrap_or((mantissa, ""));
+        let group = if decimal == ',' { '.' } else { ',' };
+        let whole = match whole.chars().find(|letter| *letter == group || SPACES.contains(letter)) {
+            Some(used) if is_grouped(whole, used) => whole.replace(used, ""),
+            _ => whole.to_owned(),
+        };
+        let exponent = exponent.replace('\u{2212}', "-");
+        let is_number = is_digits(&whole)
+            && is_digits(decimals)
+            && !(whole.is_empty() && decimals.is_empty())
+            && exponent.get(1..).is_none_or(|power| power.parse::<i32>().is_ok());
+        let sign = if self.is_negative { "-" } else { "" };
+        let point = if decimals.is_empty() { "" } else { "." };
+        is_number.then(|| format!("{sign}{whole:0>1}{point}{decimals}{exponent}"))
+    }
+
+    pub fn has_comma(self) -> bool {
+        self.digits.contains(',')
+    }
 }
 
-/// Whether a number such as `1.000` can mean either one or a thousand.
-fn is_ambiguous(whole: &str, decimals: &str) -> bool {
-    decimals == "000" && whole.len() <= 3 && !whole.starts_with('0')
+/// Whether a number in SQL notation, such as `1.250`, could also have a point between thousands.
+pub fn may_group(text: &str) -> bool {
+    text.split_once('.').is_some_and(|(whole, decimals)| whole.len() <= 4 && decimals.len() == 3)
+}
+
+/// Converts a [plain](Number::plain) number to the digits of a whole number.
+///
+/// # Errors
+/// The number is not whole, or has lost digits.
+pub fn integer(plain: &str) -> Result<String, CellError> {
+    let (sign, digits) = plain.split_at(usize::from(plain.starts_with('-')));
+    let (mantissa, exponent) = digits.split_once(['e', 'E']).unwrap_or((digits, "0"));
+    let (whole, decimals) = mantissa.split_once('.').unwrap_or((mantissa, ""));
+    let all = format!("{whole}{decimals}");
+    let not_whole = || CellError::new("expected a whole number");
+    let point = exponent.parse().ok().and_then(|by| whole.len().checked_add_signed(by));
+    match all.split_at_checked(point.ok_or_else(not_whole)?) {
+        None => {
+            let hint = "spreadsheets shorten long numbers; format the column as text and save it \
+                        again";
+            Err(CellError::new("the last digits are missing").with_hint(hint))
+        }
+        Some((_, rest)) if rest.bytes().any(|byte| byte != b'0') => Err(not_whole()),
+        Some((number, _)) => Ok(format!("{sign}{number:0>1}")),
+    }
+}
+
+/// Rounds the shortest text of a float to the fifteen digits that a spreadsheet shows.
+pub fn without_float_noise(text: &str) -> Option<String> {
+    let float: f64 = text.parse().ok().filter(|float: &f64| float.to_string() == text)?;
+    Some(format!("{float:.14e}").parse::<f64>().ok()?.to_string())
+}
+
+pub fn is_digits(text: &str) -> bool {
+    text.bytes().all(|byte| byte.is_ascii_digit())
+}
+
+/// Whether the digits are in groups of three, after a first one that may be shorter. In India, the
+/// groups in the middle have two digits.
+fn is_grouped(text: &str, separator: char) -> bool {
+    let groups: Vec<&str> = text.split(separator).collect();
+    let [first, middle @ .., last] = &groups[..] else { return false };
+    let has_middle = |digits: usize| middle.iter().all(|group| group.len() == digits);
+    // No notation writes 125 as `0,125`.
+    (1..=3).contains(&first.len())
+        && !first.starts_with('0')
+        && (has_middle(3) || separator == ',' && first.len() < 3 && has_middle(2))
+        && last.len() == 3
 }
 
 #[cfg(test)]
@@ -137,51 +165,38 @@ mod tests {
     use super::*;
 
     #[test]
-    fn whole_numbers() {
+    fn numbers_are_spelled_for_sql() {
         let table = [
-            ("-12", None, "-12"),
-            ("3.0", None, "3"),
-            ("-3.", None, "-3"),
-            ("1234567.000", None, "1234567"),
-            ("1,234", None, "1234"),
-            ("1.25e2", None, "125"),
-            ("1.000", Some('.'), "1"),
-            ("1.000", Some(','), "1000"),
-            ("1.234,0", Some(','), "1234"),
-            ("1\u{a0}234", None, "1234"),
+            ("1.5", '.', "1.5"),
+            ("1,234.5", '.', "1234.5"),
+            ("12,34,567", '.', "1234567"),
+            ("1'234.50", '.', "1234.50"),
+            ("1.234,5", ',', "1234.5"),
+            ("1\u{a0}234,5 €", ',', "1234.5"),
+            (",5", ',', "0.5"),
+            ("-$1,200", '.', "-1200"),
+            ("R$ -3,5", ',', "-3.5"),
+            ("($7.25)", '.', "-7.25"),
+            ("\u{2212}12.5 %", '.', "-12.5"),
+            ("1,5E+3", ',', "1.5E+3"),
         ];
         for (text, decimal, expected) in table {
-            assert_eq!(integer(text, decimal), Ok(expected.into()), "{text}");
+            assert_eq!(Number::of(text).plain(decimal).as_deref(), Some(expected), "{text}");
         }
         for text in
-            ["", "-", "x", "3.5", "1.000", "1.23457E+15", "1e99999999999999999999", "0x10", "12,34"]
+            ["", "-", "$", "x", "12,5", "1,2345.6", "0,125", "--1", "(-1)", "1e", "$1%", "1 2"]
         {
-            assert!(integer(text, None).is_err(), "{text}");
+            assert_eq!(Number::of(text).plain('.'), None, "{text}");
         }
     }
 
     #[test]
-    fn numbers_with_decimals() {
-        let table = [
-            ("1.5", None, "1.5"),
-            ("-inf", None, "-inf"),
-            ("1,234.5", None, "1234.5"),
-            ("1,234,567", None, "1234567"),
-            ("12,5", Some(','), "12.5"),
-            ("1.234,5", Some(','), "1234.5"),
-            ("1.234", Some(','), "1234"),
-            ("1 234,5", Some(','), "1234.5"),
-        ];
-        for (text, decimal, expected) in table {
-            assert_eq!(plain(text, decimal), Ok(expected.into()), "{text}");
+    fn whole_numbers() {
+        for (text, expected) in [("-12", "-12"), ("3.0", "3"), ("1.25e2", "125"), ("0e-1", "0")] {
+            assert_eq!(integer(text), Ok(expected.into()), "{text}");
         }
-        for (text, decimal) in
-            [("12,5", None), ("1,234", None), ("12.5", Some(',')), ("1,2345.6", None)]
-        {
-            assert!(
-                plain(text, decimal).expect_err(text).to_string().contains("--decimal"),
-                "{text}"
-            );
+        for text in ["3.5", "1.23457E+15", "1e-3"] {
+            assert!(integer(text).is_err(), "{text}");
         }
     }
 }

@@ -1,312 +1,239 @@
 //! Converts cells to column values.
 //!
-//! A cell may use any notation that is unambiguous for its column's type, for example `3.0` for an
-//! INT64, `yes` for a BOOL, and `20240131` for a DATE. An ambiguous cell is rejected, and the error
-//! names the option that resolves the ambiguity. [`Value::parse`] parses cells in SQL notation.
-//! Other notations are converted to it first, so SQL's rules apply to every value.
+//! A cell may use any notation that is unambiguous in its column, for example `3.0` for an INT64,
+//! `yes` for a BOOL, and `20240131` for a DATE. An ambiguous cell is rejected, and the error names
+//! the option that decides. Other notations are converted to SQL notation, which [`Value::parse`]
+//! reads, so SQL's rules apply to every value.
 
-use super::cell_error::CellError;
-use super::dates;
-use super::numbers;
-use crate::columns::Target;
-use crate::options::{BytesForm, DateOrder, ValueFormat};
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD as BASE64;
+use super::bytes;
+use super::dates::{self, Moment};
+use super::error::CellError;
+use super::numbers::{self, DECIMAL, Notation, Number};
+use super::survey::Survey;
+use crate::file::cells::{Cell, Kind, shortened};
+use crate::file::rows::Input;
+use crate::options::{JsonStrings, ValueFormat};
 use sql::{Type, Value};
+use std::cell::OnceCell;
 
-/// A cell in a file.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Cell<'c> {
-    /// `null` in JSON.
-    Null,
-    /// An unquoted cell.
-    Bare(&'c str),
-    /// A JSON number or boolean. A point in it is always the decimal point.
-    Word(&'c str),
-    /// A quoted cell, or a JSON string.
-    Quoted(&'c str),
-    /// The source text of a JSON array or object.
-    Nested(&'c str),
-}
+/// The texts that other programs write for a missing value.
+pub const USUAL_NULLS: [&str; 7] = ["NA", "N/A", "n/a", "#N/A", "NULL", "null", "\\N"];
 
 /// Converts a file's cells to values, according to the import options.
-#[derive(Clone, Debug, Default)]
 pub struct CellParser {
-    nulls: Vec<String>,
-    dates: Option<DateOrder>,
-    decimal: Option<char>,
-    truncate: bool,
+    input: Input,
+    survey: OnceCell<Result<Survey, String>>,
+}
+
+/// Whether a cell is NULL in a column of type `data_type`.
+///
+/// A quoted cell is never NULL in a STRING or BYTES column. Any other cell is NULL if --null lists
+/// its text; by default, --null lists only the empty string. An empty cell is also NULL if the
+/// column is not a STRING. Python writes `NaN` into JSON for a missing value of any type.
+pub fn is_null(cell: Cell<'_>, data_type: Type, options: &ValueFormat) -> bool {
+    let is_listed = |text: &str| match &options.null[..] {
+        [] => text.is_empty(),
+        listed => listed.iter().any(|null| null == text),
+    };
+    match (cell.kind, data_type) {
+        (Kind::Null, _) => true,
+        (Kind::Nested | Kind::Bytes, _) => false,
+        (Kind::Word, of) if cell.text == "NaN" && !matches!(of, Type::Float64 | Type::Float32) => {
+            true
+        }
+        (Kind::Bare | Kind::Word, Type::String(_)) => is_listed(cell.text),
+        (Kind::Quoted | Kind::Text, Type::String(_) | Type::Bytes(_)) => false,
+        _ => {
+            let text = cell.text.trim();
+            text.is_empty()
+                || is_listed(text)
+                || options.knows_nulls
+                    && USUAL_NULLS.contains(&text)
+                    && (cell.kind, data_type) != (Kind::Text, Type::Json)
+        }
+    }
 }
 
 impl CellParser {
-    /// Creates a parser with the given options.
-    pub fn new(value_format: &ValueFormat) -> CellParser {
-        let nulls = if value_format.null.is_empty() {
-            vec![String::new()]
-        } else {
-            value_format.null.clone()
-        };
-        let decimal = value_format.decimal.as_deref().and_then(|text| text.chars().next());
-        CellParser {
-            nulls,
-            dates: value_format.date_format,
-            decimal,
-            truncate: value_format.truncate,
-        }
+    pub fn new(input: &Input) -> CellParser {
+        CellParser { input: input.clone(), survey: OnceCell::new() }
     }
 
-    /// Whether a cell is NULL in a column of type `data_type`. `null` in JSON is always NULL. An
-    /// array or object in JSON is never NULL, and neither is a quoted cell in a STRING or BYTES
-    /// column. Any other cell is NULL if --null lists its text. By default, --null lists only the
-    /// empty string. An empty cell is also NULL if the column is not a STRING.
-    pub fn is_null(&self, cell: Cell<'_>, data_type: Type) -> bool {
-        let is_listed = |text: &str| self.nulls.iter().any(|null| null == text);
-        match (cell, data_type) {
-            (Cell::Null, _) => true,
-            (Cell::Nested(_), _) => false,
-            (Cell::Bare(text) | Cell::Word(text), Type::String(_)) => is_listed(text),
-            (Cell::Quoted(_), Type::String(_) | Type::Bytes(_)) => false,
-            (Cell::Bare(text) | Cell::Word(text) | Cell::Quoted(text), _) => {
-                text.trim().is_empty() || is_listed(text.trim())
-            }
-        }
+    fn options(&self) -> &ValueFormat {
+        &self.input.format.value_format
     }
 
-    /// Converts a cell to a value for `column`. For a BYTES column, `bytes` gives the notation.
+    fn survey(&self) -> Result<&Survey, CellError> {
+        let survey = || Survey::of(&self.input, |cell, of| is_null(cell, of, self.options()));
+        self.survey.get_or_init(survey).as_ref().map_err(CellError::new)
+    }
+
+    /// Converts a cell to a value for the column at position `column`.
     ///
     /// # Errors
     /// Returns why the cell cannot be converted, and which option would help.
-    pub fn read(&self, cell: Cell<'_>, column: &Target, bytes: BytesForm) -> Result<Value, String> {
-        self.convert(cell, column, bytes).map_err(|error| error.to_string())
-    }
-
-    fn convert(
-        &self,
-        cell: Cell<'_>,
-        column: &Target,
-        bytes: BytesForm,
-    ) -> Result<Value, CellError> {
-        let text = match cell {
-            _ if !self.is_null(cell, column.data_type) => match cell {
-                Cell::Null => "",
-                Cell::Bare(text) | Cell::Word(text) | Cell::Quoted(text) => text,
-                Cell::Nested(text) => return read_nested(text, column),
-            },
-            _ if !column.not_null => return Ok(Value::Null),
-            Cell::Null | Cell::Bare("") | Cell::Quoted("") => {
-                return Err(CellError::new(
-                    "is empty, which means NULL, but the column is NOT NULL",
-                ));
-            }
-            Cell::Bare(text) | Cell::Word(text) | Cell::Quoted(text) | Cell::Nested(text) => {
-                return Err(CellError::new(format!(
-                    "'{text}' means NULL, but the column is NOT NULL"
-                )));
-            }
-        };
-        let decimal = if matches!(cell, Cell::Word(_)) { Some('.') } else { self.decimal };
-        // Try SQL notation first, because it is unambiguous. Skip this step for numbers with a
-        // decimal comma.
-        let has_decimals =
-            matches!(column.data_type, Type::Float64 | Type::Float32 | Type::Numeric);
-        let is_plain = !(has_decimals && decimal == Some(','));
-        if is_plain && let Ok(value) = Value::parse(text, &column.data_type) {
+    pub fn read(&self, cell: Cell<'_>, column: usize) -> Result<Value, String> {
+        let target = &self.input.columns.targets[column];
+        let data_type = target.data_type;
+        let text = cell.text;
+        if (cell.kind, data_type) == (Kind::Text, Type::Json)
+            && !self.has_documents(column).map_err(|error| error.to_string())?
+        {
+            return Ok(Value::Json(sql::json::Json::String(text.to_owned()).to_string()));
+        }
+        if is_null(cell, data_type, self.options()) {
+            return match (target.not_null, text) {
+                (false, _) => Ok(Value::Null),
+                (true, "") => Err("is empty, which means NULL, but the column is NOT NULL".into()),
+                (true, _) => Err(format!("'{text}' means NULL, but the column is NOT NULL")),
+            };
+        }
+        if self.may_be_sql(cell, data_type)
+            && let Ok(value) = Value::parse(text, &data_type)
+        {
             return Ok(value);
         }
-        let spelled = match column.data_type {
-            Type::String(_) => return parse(text, text, column),
-            Type::Bool => truth(text.trim()).map(str::to_owned),
-            Type::Int64 => numbers::integer(text.trim(), decimal),
-            Type::Float64 | Type::Float32 | Type::Numeric => numbers::plain(text.trim(), decimal),
-            Type::Date => dates::date(text.trim(), self.dates),
-            Type::Timestamp => dates::timestamp(text.trim(), self.dates, self.truncate),
-            Type::Bytes(_) => return read_bytes(text.trim(), column, bytes),
-            Type::Json | Type::Uuid | Type::Array(_) | Type::Struct => {
-                return parse(text.trim(), text, column);
-            }
-        };
-        let value = match spelled {
-            Ok(spelled) => parse(&spelled, text, column),
+        let value = match self.spell(cell, column, data_type) {
+            Ok(spelled) => parse(&spelled, text, data_type),
             Err(CellError { reason, hint }) => {
-                let reason =
-                    format!("cannot read '{}' as {}: {reason}", shortened(text), column.data_type);
+                let reason = format!("cannot read '{}' as {data_type}: {reason}", shortened(text));
                 Err(CellError { reason, hint })
             }
         };
         value.map_err(|error| {
-            let may_be_null = !column.not_null && !text.contains(char::is_numeric);
-            if may_be_null && error.hint.is_none() {
-                error.with_hint(format!("read it as NULL with --null '{}'", text.trim()))
-            } else {
+            let is_word = !text.contains(char::is_numeric) && cell.kind != Kind::Nested;
+            let is_text = matches!(data_type, Type::String(_) | Type::Bytes(_));
+            if is_word && !is_text && !target.not_null && error.hint.is_none() {
                 error
+                    .with_hint(format!("read it as NULL with --null '{}'", text.trim()))
+                    .to_string()
+            } else {
+                error.to_string()
             }
         })
     }
-}
 
-/// Converts an array or object from a JSON file.
-fn read_nested(text: &str, column: &Target) -> Result<Value, CellError> {
-    match column.data_type {
-        Type::Json | Type::Array(_) => parse(text, text, column),
-        other => Err(CellError::new(format!(
-            "is an array or an object, which a column of type {} cannot store",
-            sql::kind_name(&other)
-        ))),
+    /// Whether SQL notation has the same meaning in this column as in every other.
+    fn may_be_sql(&self, cell: Cell<'_>, data_type: Type) -> bool {
+        match (cell.kind, data_type) {
+            (Kind::Nested, _) => matches!(data_type, Type::Json | Type::Array(_)),
+            (Kind::Bytes, _) => matches!(data_type, Type::Bytes(_)),
+            (Kind::Word, _) => true,
+            (_, Type::Float64 | Type::Float32 | Type::Numeric) => {
+                match self.options().decimal.as_deref() {
+                    Some(decimal) => decimal == "." || !cell.text.contains('.'),
+                    None => !numbers::may_group(cell.text),
+                }
+            }
+            _ => true,
+        }
+    }
+
+    /// Spells a cell in SQL notation.
+    fn spell(&self, cell: Cell<'_>, column: usize, data_type: Type) -> Result<String, CellError> {
+        let text = cell.text.trim();
+        match (cell.kind, data_type) {
+            (_, Type::Json | Type::Array(_) | Type::Struct) => Ok(text.to_owned()),
+            (Kind::Nested, _) => Err(CellError::new("it is an array or an object")),
+            (Kind::Bytes, Type::Bytes(_)) => Ok(text.to_owned()),
+            (Kind::Bytes, _) => match Value::parse(text, &Type::Bytes(None)) {
+                Ok(Value::Bytes(bytes)) => String::from_utf8(bytes).ok(),
+                _ => None,
+            }
+            .ok_or_else(|| CellError::new("the bytes are not UTF-8")),
+            (_, Type::String(_)) => Ok(cell.text.to_owned()),
+            (_, Type::Uuid) => Ok(text.to_owned()),
+            (_, Type::Bool) => truth(text).map(str::to_owned),
+            (_, Type::Int64 | Type::Float64 | Type::Float32 | Type::Numeric) => {
+                self.number(cell, column, data_type)
+            }
+            (_, Type::Date | Type::Timestamp) => self.moment(text, column, data_type),
+            (_, Type::Bytes(_)) if text.is_empty() => Ok("b''".into()),
+            (_, Type::Bytes(_)) => {
+                let form = self.options().bytes.map_or_else(|| self.survey()?.bytes(column), Ok)?;
+                bytes::literal(text, form)
+            }
+        }
+    }
+
+    fn number(&self, cell: Cell<'_>, column: usize, data_type: Type) -> Result<String, CellError> {
+        let text = cell.text.trim();
+        let number = Number::of(text);
+        let is_whole = data_type == Type::Int64;
+        let given = self.options().decimal.as_deref().and_then(|text| text.chars().next());
+        let notation = number.notation();
+        let decimal = match (cell.kind, given, notation) {
+            (Kind::Word, ..) | (_, None, None | Some(Notation::Point)) => '.',
+            (_, Some(given), _) => given,
+            (_, None, Some(_)) => self.survey()?.decimal(column, number, is_whole)?,
+        };
+        let Some(plain) = number.plain(decimal) else {
+            return match notation {
+                Some(_) => Err(CellError::new(format!("the decimal separator is `{decimal}`"))
+                    .with_hint(DECIMAL)),
+                None if is_whole => Err(CellError::new("expected a whole number")),
+                // SQL has words for some floats, such as `inf`.
+                None => Ok(text.replace('\u{2212}', "-")),
+            };
+        };
+        if number.unit.is_some() {
+            self.survey()?.check_units(column)?;
+        }
+        match (cell.kind, data_type) {
+            (_, Type::Int64) => numbers::integer(&plain).map_err(|error| match notation {
+                Some(Notation::Comma | Notation::Either) if given.is_none() => {
+                    error.with_hint(DECIMAL)
+                }
+                _ => error,
+            }),
+            (Kind::Word, Type::Numeric) => Ok(numbers::without_float_noise(text).unwrap_or(plain)),
+            _ => Ok(plain),
+        }
+    }
+
+    fn moment(&self, text: &str, column: usize, data_type: Type) -> Result<String, CellError> {
+        let ValueFormat { date_format, years_from, epoch, truncate, .. } = *self.options();
+        let is_compact_date = data_type == Type::Date && text.len() == 8;
+        let since =
+            epoch.filter(|_| !is_compact_date).and_then(|unit| dates::since_epoch(text, unit));
+        let moment = Moment::of(since.as_deref().unwrap_or(text))?;
+        let order = match date_format {
+            None if moment.needs_order()
+                && dates::ORDERS.iter().any(|order| moment.fits(*order)) =>
+            {
+                Some(self.survey()?.date_order(column)?)
+            }
+            given => given,
+        };
+        if data_type == Type::Date {
+            moment.date(order, years_from)
+        } else {
+            moment.timestamp(order, years_from, truncate)
+        }
+    }
+
+    fn has_documents(&self, column: usize) -> Result<bool, CellError> {
+        match self.options().json_strings {
+            Some(given) => Ok(given == JsonStrings::Documents),
+            None => Ok(self.survey()?.has_documents(column)),
+        }
     }
 }
 
 /// Parses `spelled`, which is the cell in SQL notation. Error messages show `text`, which is the
 /// cell as it appears in the file.
-fn parse(spelled: &str, text: &str, column: &Target) -> Result<Value, CellError> {
-    Value::parse(spelled, &column.data_type).map_err(|error| {
+fn parse(spelled: &str, text: &str, data_type: Type) -> Result<Value, CellError> {
+    Value::parse(spelled, &data_type).map_err(|error| {
         let reason =
             error.message.replace(&format!("'{spelled}'"), &format!("'{}'", shortened(text)));
         CellError { reason, hint: error.hint }
     })
 }
 
-/// Returns the start of a cell, for use in messages.
-pub fn shortened(text: &str) -> String {
-    match text.char_indices().nth(40) {
-        Some((end, _)) => format!("{}…", &text[..end]),
-        None => text.to_owned(),
-    }
-}
-
-fn truth(text: &str) -> Result<&str, CellError> {
+pub fn truth(text: &str) -> Result<&'static str, CellError> {
     match &text.to_lowercase()[..] {
         "true" | "t" | "yes" | "y" | "on" | "1" | "1.0" => Ok("true"),
         "false" | "f" | "no" | "n" | "off" | "0" | "0.0" => Ok("false"),
         _ => Err(CellError::new("expected true or false, t or f, yes or no, 1 or 0")),
-    }
-}
-
-fn read_bytes(text: &str, column: &Target, form: BytesForm) -> Result<Value, CellError> {
-    let (bytes, name) = match form {
-        BytesForm::Literal => return parse(text, text, column),
-        BytesForm::Base64 => (BASE64.decode(text).ok(), "base64"),
-        BytesForm::Hex => (from_hex(text), "hexadecimal"),
-    };
-    let bytes = bytes.ok_or_else(|| {
-        CellError::new(format!("'{}' is not {name}", shortened(text)))
-            .with_hint("choose another notation with --bytes")
-    })?;
-    Value::Bytes(bytes).coerce(&column.data_type).map_err(|error| CellError::new(error.message))
-}
-
-/// The digits after `\x` or `0x`, if the text has such a prefix.
-pub fn marked_hex(text: &str) -> Option<&str> {
-    text.strip_prefix("\\x").or_else(|| text.strip_prefix("0x")).or_else(|| text.strip_prefix("0X"))
-}
-
-/// Decodes hexadecimal digits.
-pub fn from_hex(text: &str) -> Option<Vec<u8>> {
-    hex::decode(marked_hex(text).unwrap_or(text)).ok()
-}
-
-/// Whether `text` is valid padded base64.
-pub fn is_base64(text: &str) -> bool {
-    BASE64.decode(text).is_ok()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::columns::tests::columns;
-
-    fn read(data_type: &str, text: &str, value_format: &ValueFormat, bytes: BytesForm) -> String {
-        let column = columns(&format!("c {data_type}")).targets.remove(0);
-        let cell = match text.strip_prefix('"').and_then(|text| text.strip_suffix('"')) {
-            Some(quoted) => Cell::Quoted(quoted),
-            None => Cell::Bare(text),
-        };
-        match CellParser::new(value_format).read(cell, &column, bytes) {
-            Ok(value) => value.to_string(),
-            Err(message) => message.replace('\n', " "),
-        }
-    }
-
-    #[test]
-    fn unambiguous_values_are_read() {
-        let table: &[(&str, &[(&str, &str)])] = &[
-            (
-                "BOOL",
-                &[("t", "true"), ("No", "false"), ("1", "true"), ("0", "false"), ("", "NULL")],
-            ),
-            (
-                "INT64",
-                &[("3.0", "3"), (" 7 ", "7"), ("+5", "5"), ("1.2e1", "12"), ("\"\"", "NULL")],
-            ),
-            ("FLOAT64", &[("1e2", "100"), ("NaN", "NaN"), ("1,234.5", "1234.5"), ("-0", "-0")]),
-            ("DATE", &[("20170429", "2017-04-29"), ("31/12/2024", "2024-12-31")]),
-            (
-                "TIMESTAMP",
-                &[
-                    ("2024-03-01T10:00:00+0100", "2024-03-01T09:00:00.000000Z"),
-                    ("2024-03-01 10:00:00.000000000+00:00", "2024-03-01T10:00:00.000000Z"),
-                ],
-            ),
-            ("STRING", &[("", "NULL"), ("\"\"", ""), (" a ", " a "), ("NULL", "NULL")]),
-            ("BYTES", &[("", "NULL"), ("b'a\\x00'", "b'a\\x00'")]),
-            ("FLOAT32", &[("0.10", "0.1"), ("1,234.5", "1234.5")]),
-            ("NUMERIC", &[("12.50", "12.5"), ("1,234.5", "1234.5"), (" 7 ", "7"), ("", "NULL")]),
-            ("JSON", &[("{\"b\": 1, \"a\": 2}", "{\"a\":2,\"b\":1}"), ("\"5\"", "5")]),
-            (
-                "UUID",
-                &[("F47AC10B58CC4372A5670E02B2C3D479", "f47ac10b-58cc-4372-a567-0e02b2c3d479")],
-            ),
-            ("ARRAY<INT64>", &[("[1, null]", "[1,null]"), ("\"[]\"", "[]"), ("", "NULL")]),
-        ];
-        for (data_type, cells) in table {
-            for (text, expected) in *cells {
-                let found = read(data_type, text, &ValueFormat::default(), BytesForm::Literal);
-                assert_eq!(found, *expected, "{text} as {data_type}");
-            }
-        }
-        let bytes = |text, form| read("BYTES", text, &ValueFormat::default(), form);
-        assert_eq!(bytes("aGk=", BytesForm::Base64), "b'hi'");
-        assert_eq!(bytes("\\x6869", BytesForm::Hex), "b'hi'");
-        assert_eq!(bytes("\"\"", BytesForm::Hex), "b''");
-    }
-
-    #[test]
-    fn ambiguous_values_are_refused_with_a_hint() {
-        let table: &[(&str, &str, &str)] = &[
-            ("BOOL", "2", "yes or no"),
-            ("INT64", "x", "cannot read 'x' as INT64"),
-            ("FLOAT64", "n/a", "--null 'n/a'"),
-            ("INT64", "3.5", "cannot read '3.5' as INT64"),
-            ("DATE", "03/04/2024", "--date-format"),
-            ("FLOAT64", "12,5", "--decimal"),
-            ("TIMESTAMP", "2024-03-01 10:00:00.000000001", "--truncate"),
-            ("BYTES", "hi", "cannot read 'hi' as BYTES"),
-            ("NUMERIC", "0.0000000001", "at most 9 digits"),
-            ("NUMERIC", "12,5", "--decimal"),
-            ("JSON", "{a:1}", "expected a name in double quotes"),
-            ("ARRAY<INT64>", "1,2", "write an array as JSON"),
-            ("INT64 NOT NULL", "", "NOT NULL"),
-        ];
-        for (data_type, text, expected) in table {
-            let found = read(data_type, text, &ValueFormat::default(), BytesForm::Literal);
-            assert!(found.contains(expected), "{text} as {data_type}: no {expected} in {found}");
-        }
-    }
-
-    #[test]
-    fn digits_of_other_scripts_are_not_offered_as_null() {
-        let found = read("FLOAT64", "１２．５", &ValueFormat::default(), BytesForm::Literal);
-        assert!(found.starts_with("cannot read") && !found.contains("--null"), "{found}");
-    }
-
-    #[test]
-    fn several_texts_can_stand_for_null() {
-        let value_format =
-            ValueFormat { null: vec!["NA".into(), "-".into()], ..ValueFormat::default() };
-        let read = |data_type, text| read(data_type, text, &value_format, BytesForm::Literal);
-        for (data_type, text) in [("INT64", "NA"), ("INT64", "-"), ("INT64", ""), ("STRING", "-")] {
-            assert_eq!(read(data_type, text), "NULL", "{text} as {data_type}");
-        }
-        assert_eq!(read("STRING", "\"NA\""), "NA");
-        assert_eq!(read("STRING", ""), "");
     }
 }

@@ -52,6 +52,7 @@ pub fn complete(
             None => Ok((0, plain(before, commands::NAMES.iter().copied()))),
             Some(("i" | "o" | "g", _)) => paths(line, cursor, context),
             Some(("copy", rest)) if rest.trim_start().contains(' ') => paths(line, cursor, context),
+            Some(("h", _)) => Ok((start, matching(word, crate::help::first_words()))),
             Some(("c", _)) => {
                 Ok((start, matching(word, names.databases.iter().map(String::as_str))))
             }

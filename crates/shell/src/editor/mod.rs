@@ -1,29 +1,30 @@
-//! The prompt's line editor, with syntax highlighting, bracket matching, completion and multi-line
-//! statements.
+//! The prompt's line editor, with syntax highlighting, bracket matching and completion.
 
 mod colours;
 mod completion;
 mod keywords;
 
-use super::script::Splitter;
 pub use completion::Names;
 use rustyline::completion::{Completer, Pair};
 use rustyline::highlight::{CmdKind, Highlighter};
 use rustyline::hint::Hinter;
 use rustyline::history::FileHistory;
-use rustyline::validate::{ValidationContext, ValidationResult, Validator};
+use rustyline::validate::Validator;
 use rustyline::{CompletionType, Config, Context, Editor, Helper};
 use std::borrow::Cow;
 
 /// Input longer than this is not highlighted, so that a pasted script appears immediately.
 const COLOURED_MAX: usize = 20_000;
 
-/// The line editor's helper. It completes words, colours the input, and decides whether a statement
-/// is complete.
+/// The line editor's helper. It completes words and colours the input.
 #[derive(Default)]
 pub struct EditorHelper {
     /// The names that can be completed.
     pub names: Names,
+    /// The earlier lines of the statement.
+    pub above: String,
+    /// Whether the line begins inside a quote or a comment.
+    pub is_quoted: bool,
 }
 
 /// Creates an editor.
@@ -43,25 +44,11 @@ impl Hinter for EditorHelper {
     type Hint = String;
 }
 
-impl Validator for EditorHelper {
-    /// Enter submits the input unless a statement is incomplete, in which case it starts a new
-    /// line.
-    fn validate(&self, context: &mut ValidationContext<'_>) -> rustyline::Result<ValidationResult> {
-        let input = context.input();
-        let mut splitter = Splitter::default();
-        input.lines().for_each(|line| drop(splitter.line(line)));
-        let is_word = ["help", "exit", "quit"].contains(&input.trim().to_lowercase().as_str());
-        Ok(if splitter.is_pending() && !is_word {
-            ValidationResult::Incomplete
-        } else {
-            ValidationResult::Valid(None)
-        })
-    }
-}
+impl Validator for EditorHelper {}
 
 impl Highlighter for EditorHelper {
     fn highlight<'l>(&self, line: &'l str, position: usize) -> Cow<'l, str> {
-        if line.len() > COLOURED_MAX {
+        if line.len() > COLOURED_MAX || self.is_quoted {
             return Cow::Borrowed(line);
         }
         Cow::Owned(colours::paint(line, position))
@@ -81,6 +68,9 @@ impl Completer for EditorHelper {
         position: usize,
         context: &Context<'_>,
     ) -> rustyline::Result<(usize, Vec<Pair>)> {
-        completion::complete(&self.names, line, position, context)
+        let offset = self.above.len();
+        let whole = format!("{}{line}", self.above);
+        let (start, pairs) = completion::complete(&self.names, &whole, offset + position, context)?;
+        Ok((start.saturating_sub(offset), pairs))
     }
 }

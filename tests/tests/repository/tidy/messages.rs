@@ -18,7 +18,7 @@ const READERS: &[(&str, &str)] = &[
     ("sim/src/run.rs", "finds the rule that a panic names; a panic is text"),
     ("gateway/src/faults/file.rs", "rewords a message of the TOML parser for people"),
     ("crates/import/src/file/json.rs", "removes the position from a message of the JSON parser"),
-    ("crates/import/src/values/cell_parser.rs", "shows people a cell as their file spells it"),
+    ("crates/import/src/values/parser.rs", "shows people a cell as their file spells it"),
 ];
 
 /// The beginnings of the names of methods that search a text.

@@ -1,0 +1,149 @@
+//! Makes the column names of a new table from the names in a file.
+
+use crate::columns::identifier;
+use crate::file::cells::shortened;
+use crate::file::document::{Content, Document};
+use crate::file::layout;
+use crate::file::objects::Objects;
+use crate::options::{Format, Quote};
+use crate::values::guess::is_data;
+use meridian_command::input::Lines;
+use sql::Type;
+use std::collections::HashSet;
+
+/// The most columns that a table can have, less one for its key.
+const COLUMNS_MAX: usize = 1_023;
+
+/// The columns of a file, and the format that assigns its cells to them.
+pub struct Named {
+    pub format: Format,
+    pub columns: Vec<NewColumn>,
+}
+
+pub struct NewColumn {
+    pub name: String,
+    /// The type, if the file declares one.
+    pub declared: Option<Type>,
+    /// Whether the header has no name for the column.
+    pub is_unnamed: bool,
+}
+
+pub fn of(document: &Document, format: &Format) -> Result<Named, String> {
+    let named = match document.read(format)?.content {
+        Content::Text(lines) => of_header(lines, format.clone())?,
+        Content::Sheet(lines) => of_header(lines, format.of_sheet())?,
+        Content::Objects(objects) => of_objects(objects, format.clone())?,
+    };
+    match named.columns.len() {
+        0 => Err("has no columns".into()),
+        1..=COLUMNS_MAX => Ok(named),
+        _ => Err(too_many()),
+    }
+}
+
+fn too_many() -> String {
+    format!("has more than {COLUMNS_MAX} columns")
+}
+
+fn of_header(mut lines: Lines, mut format: Format) -> Result<Named, String> {
+    format.no_header |= !format.columns.is_empty() && !format.header;
+    let (dialect, first) = layout::guess(&mut lines, &format)?;
+    if !format.header
+        && !format.no_header
+        && let Some(cell) = first.cells.iter().find(|cell| is_data(*cell))
+    {
+        return Err(format!(
+            "line {} can be a header or a row, because it has '{}'\n\
+             Hint: use --header (with --skip-lines {}) or --no-header",
+            first.line,
+            shortened(cell.text),
+            first.line - 1
+        ));
+    }
+    let mut written = first.cells.texts();
+    if !format.columns.is_empty() {
+        written.clone_from(&format.columns);
+    } else if format.no_header {
+        written = (1..=written.len()).map(|number| format!("column_{number}")).collect();
+    }
+    // A separator at the end of each line starts no column.
+    while written.last().is_some_and(|name| name.trim().is_empty()) {
+        written.pop();
+    }
+    let is_listed = !format.columns.is_empty();
+    format.columns = assign(&written, &format.map)?;
+    let mut columns = Vec::new();
+    for (name, written) in format.columns.iter_mut().zip(written) {
+        let is_unnamed = written.trim().is_empty();
+        if is_unnamed && is_listed {
+            name.clear();
+        } else if !name.is_empty() {
+            columns.push(NewColumn { name: name.clone(), declared: None, is_unnamed });
+        }
+    }
+    format.map.clear();
+    format.header = !format.no_header;
+    format.skip_lines = first.line - 1;
+    format.delimiter = Some(dialect.delimiter);
+    format.quote = format.quote.or(Some(Quote(dialect.quote)).filter(|of| of.0 != Some(b'"')));
+    Ok(Named { format, columns })
+}
+
+fn of_objects(mut objects: Box<dyn Objects>, mut format: Format) -> Result<Named, String> {
+    let declared = objects.declared();
+    let mut written: Vec<String> = declared.iter().map(|(name, _)| name.clone()).collect();
+    let mut seen = HashSet::new();
+    while declared.is_empty()
+        && let Some(object) = objects.next_valid()?
+    {
+        written.extend(object.names.into_iter().filter(|name| seen.insert(name.trim().to_owned())));
+        if written.len() > COLUMNS_MAX {
+            return Err(too_many());
+        }
+    }
+    let names = assign(&written, &format.map)?;
+    let column = |(index, name): (usize, &String)| NewColumn {
+        name: name.clone(),
+        declared: declared.get(index).map(|(_, data_type)| *data_type),
+        is_unnamed: false,
+    };
+    let columns =
+        names.iter().enumerate().filter(|(_, name)| !name.is_empty()).map(column).collect();
+    format.map = written.iter().map(|name| name.trim().to_owned()).zip(names).collect();
+    Ok(Named { format, columns })
+}
+
+/// Returns a distinct column name for each name in a file. It is empty if --map skips the column.
+fn assign(written: &[String], map: &[(String, String)]) -> Result<Vec<String>, String> {
+    if let Some((name, _)) =
+        map.iter().find(|(from, _)| !written.iter().any(|of| of.trim() == from))
+    {
+        return Err(format!("--map: the file has no column {name}"));
+    }
+    let mut taken = HashSet::new();
+    let mut names = Vec::new();
+    for (index, name) in written.iter().enumerate() {
+        let mapped = map.iter().find(|(from, _)| from == name.trim()).map(|(_, to)| &to[..]);
+        let name = match identifier(mapped.unwrap_or(name)) {
+            made if made.is_empty() && mapped == Some("") => made,
+            made if made.is_empty() => {
+                unused_name(&format!("column_{}", index + 1), |of| taken.contains(of))
+            }
+            made => unused_name(&made, |of| taken.contains(of)),
+        };
+        taken.insert(name.clone());
+        names.push(name);
+    }
+    Ok(names)
+}
+
+/// Returns `name`, or else `name_2`, `name_3` and so on.
+pub fn unused_name(name: &str, is_taken: impl Fn(&str) -> bool) -> String {
+    let mut unused = name.to_owned();
+    let mut number = 1;
+    while is_taken(&unused) {
+        number += 1;
+        unused = format!("{name}_{number}");
+    }
+    unused
+}

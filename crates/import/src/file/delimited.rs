@@ -1,0 +1,210 @@
+//! The rows of CSV and of sheets. Tells rows from the other lines that such files have.
+
+use super::cells::{Cell, Kind, shortened};
+use super::layout::{Layout, recognise};
+use super::records::{BadLine, NoRecord, Record, Records};
+use super::rows::{Input, RawRow, ReadError, RejectedRow, Remarks};
+use crate::columns::{Columns, Matched};
+use crate::values::guess::may_be;
+use meridian_command::input::Lines;
+use std::sync::Arc;
+
+pub struct DelimitedRows {
+    records: Records,
+    pub layout: Layout,
+    columns: Arc<Columns>,
+    matched: Arc<Matched>,
+    is_sheet: bool,
+    /// Whether a quote may be an ordinary character, as in most files with tabs.
+    doubts_quotes: bool,
+    /// The line breaks inside the cells of a sheet so far. They do not start a row.
+    breaks: u64,
+}
+
+impl DelimitedRows {
+    pub fn new(mut lines: Lines, is_sheet: bool, input: &Input) -> Result<DelimitedRows, String> {
+        let Input { format, columns, .. } = input;
+        let sheet_format = is_sheet.then(|| format.of_sheet());
+        let layout = recognise(&mut lines, sheet_format.as_ref().unwrap_or(format), columns)?;
+        let matched = columns.match_names(layout.names.iter().map(String::as_str))?;
+        let rows = DelimitedRows {
+            records: Records::new(lines, layout.dialect),
+            columns: columns.clone(),
+            matched: Arc::new(matched),
+            is_sheet,
+            doubts_quotes: layout.dialect.delimiter == b'\t' && format.quote.is_none(),
+            breaks: layout.header.as_ref().map_or(0, Record::breaks),
+            layout,
+        };
+        if !format.header {
+            rows.check_header()?;
+        }
+        Ok(rows)
+    }
+
+    /// Refuses a header that can be a row which happens to have the name of a column.
+    fn check_header(&self) -> Result<(), String> {
+        let Some(header) = &self.layout.header else { return Ok(()) };
+        let is_row = |line: &Record| {
+            let filled = line.cells.filled();
+            (2 * filled > line.cells.spans.len() || filled >= header.cells.filled())
+                && self.may_be_row(line)
+        };
+        let above = &self.layout.above;
+        let rows: Vec<&Record> = above.iter().filter(|line| is_row(line)).collect();
+        if let Some(row) =
+            rows.last().filter(|_| rows.len() > 1 || above.last().is_some_and(is_row))
+        {
+            return Err(format!(
+                "line {} names columns, but line {} above it can be a row: {}\nHint: use \
+                 --no-header if the file has no header, or skip a title with --skip-lines {}",
+                header.line,
+                row.line,
+                shortened(row.raw.trim_end()),
+                header.line - 1
+            ));
+        }
+        let is_replaced = header.cells.texts() != self.layout.names;
+        let known = self.columns.count_known(header.cells.iter().map(|cell| cell.text));
+        if is_replaced && known < self.matched.written.len() && is_row(header) {
+            return Err(format!(
+                "line {} can be a header or a row: {}\nHint: use --header or --no-header",
+                header.line,
+                shortened(header.raw.trim_end())
+            ));
+        }
+        Ok(())
+    }
+
+    /// Whether all cells of a line fit their columns.
+    fn may_be_row(&self, record: &Record) -> bool {
+        let columns = &self.matched.column_indexes;
+        let fits = |(column, cell): (&Option<usize>, Cell<'_>)| {
+            column.is_none_or(|column| may_be(cell, &self.columns.targets[column]))
+        };
+        record.cells.spans.len() == columns.len()
+            && columns.iter().zip(record.cells.iter()).all(fits)
+    }
+
+    /// Describes the layout around the description of the `document`.
+    pub fn describe(&self, document: &str) -> String {
+        let layout = if self.is_sheet {
+            format!("{document}, {}", self.layout.describe_header())
+        } else {
+            format!("{}, {document}", self.layout.describe())
+        };
+        self.matched.remarks().fold(layout, |all, remark| format!("{all}; {remark}"))
+    }
+
+    pub fn next(&mut self, remarks: &Remarks) -> Result<Option<RawRow>, ReadError> {
+        loop {
+            let mut record = match self.records.next() {
+                Ok(Some(record)) => record,
+                Ok(None) => return Ok(None),
+                Err(NoRecord::File(error)) => return Err(ReadError::File(error.to_string())),
+                Err(NoRecord::Line(bad)) => return Err(self.refuse_line(bad)),
+            };
+            let width = self.matched.column_indexes.len();
+            if self.is_sheet {
+                self.complete_sheet_row(&mut record);
+            }
+            let found = record.cells.spans.len();
+            let is_empty = record.raw.trim_matches([',', ' ', '\r', '\n']).is_empty();
+            if self.is_sheet && is_empty || found != width && record.cells.filled() == 0 {
+                continue;
+            }
+            if self.repeats_header(&record, remarks)? {
+                continue;
+            }
+            let reason = if self.swallows_rows(&record) {
+                Some(swallowed(&record))
+            } else {
+                let has_more = record.cells.iter().skip(width).any(|cell| !cell.is_blank());
+                (found < width || has_more).then(|| count(found, width))
+            };
+            let Record { line, raw, cells } = record;
+            return match reason {
+                Some(reason) => {
+                    Err(ReadError::Row(RejectedRow { line, raw, column: None, reason }))
+                }
+                None => Ok(Some(RawRow { line, raw, cells, matched: self.matched.clone() })),
+            };
+        }
+    }
+
+    /// Gives a sheet's row its number, the kinds of its cells, and the empty cells at its end.
+    fn complete_sheet_row(&mut self, record: &mut Record) {
+        record.line -= self.breaks;
+        self.breaks += record.breaks();
+        for (range, kind) in &mut record.cells.spans {
+            let is_typed = *kind == Kind::Bare && range.start < range.end;
+            *kind = if is_typed { Kind::Word } else { Kind::Bare };
+        }
+        for _ in record.cells.spans.len()..self.matched.column_indexes.len() {
+            record.cells.push(Kind::Bare, "");
+            record.raw.insert(record.raw.trim_end_matches('\n').len(), ',');
+        }
+    }
+
+    /// Whether a record is the header again, as in files that were joined.
+    fn repeats_header(&self, record: &Record, remarks: &Remarks) -> Result<bool, ReadError> {
+        let Some(header) = &self.layout.header else { return Ok(false) };
+        let is_same = |(a, b): (Cell<'_>, Cell<'_>)| {
+            let a = a.text.trim_start_matches('\u{feff}').trim().trim_matches('"');
+            a.eq_ignore_ascii_case(b.text.trim())
+        };
+        let is_name = |cell: Cell<'_>| header.cells.iter().any(|name| is_same((cell, name)));
+        if !record.cells.iter().all(is_name) || record.cells.filled() != header.cells.filled() {
+            return Ok(false);
+        }
+        if header.cells.filled() == 1 && self.may_be_row(record) {
+            remarks.add("read as a row, although it equals the header", record.line);
+            return Ok(false);
+        }
+        if record.cells.iter().zip(header.cells.iter()).all(is_same) {
+            remarks.add("skipped, because it repeats the header", record.line);
+            return Ok(true);
+        }
+        if header.cells.iter().all(|name| record.cells.iter().any(|cell| is_same((cell, name)))) {
+            return Err(ReadError::File(format!(
+                "line {} repeats the header with its columns in another order\n\
+                 Hint: import each part as a file of its own",
+                record.line
+            )));
+        }
+        Ok(false)
+    }
+
+    /// Whether a quoted cell spans lines of which the first and the last look like whole rows.
+    fn swallows_rows(&self, record: &Record) -> bool {
+        if !self.doubts_quotes || record.breaks() == 0 {
+            return false;
+        }
+        let is_row = |line: &str| line.split('\t').count() == self.matched.column_indexes.len();
+        let mut lines = record.raw.lines();
+        lines.next().is_some_and(is_row) && lines.next_back().is_some_and(is_row)
+    }
+
+    fn refuse_line(&self, bad: BadLine) -> ReadError {
+        let column = bad.cell.and_then(|cell| *self.matched.column_indexes.get(cell)?);
+        let column = column.map(|index| self.columns.targets[index].name.clone());
+        let BadLine { line, reason, .. } = bad;
+        ReadError::Row(RejectedRow { line: line.number, raw: line.text, column, reason })
+    }
+}
+
+fn swallowed(record: &Record) -> String {
+    format!(
+        "a quote that opens here closes on line {}, but each of these lines can be a row\n\
+         Hint: use --quote none if quotes are ordinary characters, or --quote '\"' if they \
+         enclose cells",
+        record.line + record.breaks()
+    )
+}
+
+fn count(found: usize, expected: usize) -> String {
+    let cells = if found == 1 { "cell" } else { "cells" };
+    format!(
+        "{found} {cells} where {expected} are expected\nHint: a text with a separator needs quotes"
+    )
+}

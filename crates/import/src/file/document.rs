@@ -1,0 +1,189 @@
+//! Recognises the format of a file by its first bytes.
+
+use super::json::{JsonLines, JsonValues};
+use super::objects::Objects;
+use super::parquet::ParquetRows;
+use super::source::{Progress, Source};
+use super::workbook::Workbook;
+use crate::options::Format;
+use meridian_command::input::{Lines, decode};
+use std::io;
+use std::path::Path;
+
+const SAVE_AS: &str = "open it, and save it as an Excel workbook (.xlsx) or as \"CSV UTF-8\"";
+
+/// The magic bytes of formats that cannot be read, each with a name and a hint.
+const UNREAD: &[(&[u8], &str, &str)] = &[
+    (b"\xd0\xcf\x11\xe0", "an old or encrypted Excel workbook", SAVE_AS),
+    (b"ARROW1\0\0", "an Arrow file", "export it as Parquet or CSV"),
+    (b"Obj\x01", "an Avro file", "export it as JSON lines: avro-tools tojson FILE"),
+    (
+        b"SQLite format 3\0",
+        "an SQLite database",
+        "sqlite3 -header -csv FILE 'SELECT * FROM t' > t.csv",
+    ),
+    (b"%PDF", "a PDF document", "save the table as CSV"),
+    (b"\x28\xb5\x2f\xfd", "compressed with Zstandard", "decompress it: zstd -d FILE"),
+    (b"\xfd7zXZ", "compressed with xz", "decompress it: xz -d FILE"),
+    (b"BZh", "compressed with bzip2", "decompress it: bzip2 -d FILE"),
+];
+
+/// A file with one table, or one sheet of a workbook. It can be read many times.
+#[derive(Clone)]
+pub struct Document {
+    source: Source,
+    form: Form,
+}
+
+#[derive(Clone)]
+enum Form {
+    Text {
+        is_named_json: bool,
+    },
+    /// A sheet, with its description. The source is the sheet as CSV.
+    Sheet(String),
+    Parquet,
+}
+
+/// One reading of a document.
+pub struct Reading {
+    pub content: Content,
+    pub progress: Progress,
+    /// The format, for the user. For [`Content::Text`], it lacks the layout.
+    pub description: String,
+}
+
+pub enum Content {
+    /// Lines of cells.
+    Text(Lines),
+    /// Lines of cells in which only texts are quoted.
+    Sheet(Lines),
+    /// Rows that name their cells.
+    Objects(Box<dyn Objects>),
+}
+
+impl Document {
+    /// Opens a file, and returns what `examine` makes of it. In a workbook, takes the first sheet
+    /// that `examine` accepts.
+    ///
+    /// # Errors
+    /// The file cannot be read, or `examine` refuses it.
+    pub fn open<T>(
+        path: &Path,
+        format: &Format,
+        examine: impl Fn(Document) -> Result<T, String>,
+    ) -> Result<T, String> {
+        let source = Source::open(path).map_err(unreadable)?;
+        let (mut bytes, _) = source.read().map_err(unreadable)?;
+        let head = bytes.fill_buf().map_err(unreadable)?;
+        if head.starts_with(b"PK\x03\x04") {
+            return first_sheet(&source, format, examine);
+        }
+        if format.sheet.is_some() {
+            return Err("is not a workbook, so --sheet does not apply".into());
+        }
+        if let Some((_, name, hint)) = UNREAD.iter().find(|(magic, ..)| head.starts_with(magic)) {
+            return Err(format!("is {name}, not CSV, JSON, xlsx or Parquet\nHint: {hint}"));
+        }
+        // A header can begin with the same letters, but a control character follows only these.
+        let has_magic = |magic: &[u8]| {
+            let rest = head.strip_prefix(magic).unwrap_or_default();
+            rest.iter().take(8).any(|byte| matches!(byte, 0..=8 | 0x0e..=0x1f))
+        };
+        if has_magic(b"ORC") {
+            return Err("is an ORC file\nHint: export it as Parquet or CSV".into());
+        }
+        let text = Form::Text { is_named_json: is_named_json(path) };
+        examine(Document { source, form: if has_magic(b"PAR1") { Form::Parquet } else { text } })
+    }
+
+    /// Reads from the beginning.
+    pub fn read(&self, format: &Format) -> Result<Reading, String> {
+        match &self.form {
+            Form::Text { is_named_json } => self.text(format, *is_named_json).map_err(unreadable),
+            Form::Sheet(description) => {
+                let (bytes, progress) = self.source.read().map_err(unreadable)?;
+                let content = Content::Sheet(skip(Lines::new(bytes), format).map_err(unreadable)?);
+                Ok(Reading { content, progress, description: description.clone() })
+            }
+            Form::Parquet => {
+                let (rows, progress) = ParquetRows::open(self.source.whole().map_err(unreadable)?)?;
+                let content = Content::Objects(Box::new(rows));
+                Ok(Reading { content, progress, description: "Parquet".into() })
+            }
+        }
+    }
+
+    fn text(&self, format: &Format, is_named_json: bool) -> io::Result<Reading> {
+        let (bytes, progress) = self.source.read()?;
+        let (text, encoding) = decode(bytes, format.encoding)?;
+        let mut lines = skip(Lines::new(text), format)?;
+        let encoding = encoding.name();
+        let start = lines.peek()?.trim_ascii_start();
+        let first_line = start.split(|byte| matches!(byte, b'\n' | b'\r')).next();
+        let is_open = first_line.is_some_and(|line| line.trim_ascii_end() == b"{");
+        let is_array = start
+            .strip_prefix(b"[")
+            .is_some_and(|rest| matches!(rest.trim_ascii_start(), [] | [b'{' | b']', ..]));
+        // JSON lines have no header, so the export of an empty table is an empty file.
+        let is_lines = start.starts_with(b"{") || start.is_empty() && is_named_json;
+        let (content, description) = if is_array || is_open {
+            let name = if is_array { "a JSON array" } else { "JSON objects" };
+            (Content::Objects(Box::new(JsonValues::new(lines))), format!("{name}, {encoding}"))
+        } else {
+            let description = format!("{encoding}, line ends {}", line_end(&mut lines)?);
+            if is_lines {
+                (Content::Objects(Box::new(JsonLines(lines))), format!("JSON lines, {description}"))
+            } else {
+                (Content::Text(lines), description)
+            }
+        };
+        Ok(Reading { content, progress, description })
+    }
+}
+
+fn first_sheet<T>(
+    source: &Source,
+    format: &Format,
+    examine: impl Fn(Document) -> Result<T, String>,
+) -> Result<T, String> {
+    let mut workbook = Workbook::open(source.whole().map_err(unreadable)?)?;
+    let mut refusal = None;
+    for name in workbook.choose(format.sheet.as_deref())? {
+        let Some(text) = workbook.csv(&name)? else { continue };
+        let form = Form::Sheet(workbook.describe(&name));
+        match examine(Document { source: Source::of(text), form }) {
+            Ok(found) => return Ok(found),
+            Err(reason) => refusal.get_or_insert(format!("{}: {reason}", workbook.describe(&name))),
+        };
+    }
+    Err(refusal.unwrap_or_else(|| "is empty; a row must name the columns".into()))
+}
+
+fn skip(mut lines: Lines, format: &Format) -> io::Result<Lines> {
+    let mut left = format.skip_lines;
+    while left > 0 && lines.read_line()?.is_some() {
+        left -= 1;
+    }
+    Ok(lines)
+}
+
+fn line_end(lines: &mut Lines) -> io::Result<&'static str> {
+    let first = lines.read_line()?;
+    let name = match first.as_ref().map(|line| line.text.as_bytes()) {
+        Some([.., b'\r', b'\n']) => "CRLF",
+        Some([.., b'\r']) => "CR",
+        _ => "LF",
+    };
+    lines.put_back(first.into_iter());
+    Ok(name)
+}
+
+fn is_named_json(path: &Path) -> bool {
+    let extension = path.extension().unwrap_or_default();
+    ["json", "jsonl", "ndjson"].iter().any(|known| extension.eq_ignore_ascii_case(known))
+}
+
+pub fn unreadable(error: io::Error) -> String {
+    error.to_string()
+}

@@ -1,0 +1,108 @@
+//! Writes a sheet of an Excel workbook as CSV, so that headers and titles follow the same rules.
+//! Only numbers and booleans are unquoted.
+
+use super::document::unreadable;
+use calamine::{DataRef, ExcelDateTime, Reader, SheetType, SheetVisible, Xlsx, XlsxError};
+use std::fs::File;
+use std::io::{BufReader, BufWriter, Write};
+
+/// The number of rows and of columns that a sheet can have.
+const SHEET_SIZE: (u32, u32) = (1 << 20, 1 << 14);
+
+pub struct Workbook {
+    file: Xlsx<BufReader<File>>,
+    /// The names of the visible worksheets.
+    sheets: Vec<String>,
+}
+
+impl Workbook {
+    pub fn open(file: File) -> Result<Workbook, String> {
+        let file: Xlsx<_> = Xlsx::new(BufReader::new(file)).map_err(|error| {
+            format!(
+                "is a zip archive, but not an Excel workbook: {error}\n\
+                 Hint: save a spreadsheet as .xlsx; extract the files of other archives"
+            )
+        })?;
+        let visible = file.sheets_metadata().iter().filter(|sheet| {
+            sheet.typ == SheetType::WorkSheet && sheet.visible == SheetVisible::Visible
+        });
+        let sheets = visible.map(|sheet| sheet.name.clone()).collect();
+        Ok(Workbook { file, sheets })
+    }
+
+    /// Returns the sheet with the `requested` name, or else all visible sheets.
+    pub fn choose(&self, requested: Option<&str>) -> Result<Vec<String>, String> {
+        let Some(requested) = requested else { return Ok(self.sheets.clone()) };
+        let all = self.file.sheet_names();
+        match all.iter().find(|name| name.to_lowercase() == requested.to_lowercase()) {
+            Some(name) => Ok(vec![name.clone()]),
+            None => Err(format!("has no sheet {requested}; it has {}", all.join(", "))),
+        }
+    }
+
+    /// Names a sheet, and the sheets that are left out.
+    pub fn describe(&self, name: &str) -> String {
+        let others: Vec<&str> =
+            self.sheets.iter().map(String::as_str).filter(|other| *other != name).collect();
+        if others.is_empty() {
+            format!("sheet {name}")
+        } else {
+            format!("sheet {name} (--sheet reads another: {})", others.join(", "))
+        }
+    }
+
+    /// Writes a sheet to a temporary file. Returns `None` if it has no values.
+    pub fn csv(&mut self, name: &str) -> Result<Option<File>, String> {
+        let damaged = |error: XlsxError| format!("sheet {name} cannot be read: {error}");
+        let mut cells = self.file.worksheet_cells_reader(name).map_err(damaged)?;
+        let mut out = BufWriter::new(tempfile::tempfile().map_err(unreadable)?);
+        let mut last: Option<(u32, u32)> = None;
+        while let Some(cell) = cells.next_cell().map_err(damaged)? {
+            let Some(text) = spelled(cell.get_value()) else { continue };
+            let (row, column) = cell.get_position();
+            if last >= Some((row, column)) || row >= SHEET_SIZE.0 || column >= SHEET_SIZE.1 {
+                return Err(format!("sheet {name} cannot be read: a cell has an invalid position"));
+            }
+            let (last_row, last_column) = last.replace((row, column)).unwrap_or((0, 0));
+            let commas = if row == last_row { column - last_column } else { column };
+            let gap = "\n".repeat((row - last_row) as usize) + &",".repeat(commas as usize);
+            write!(out, "{gap}{text}").map_err(unreadable)?;
+        }
+        writeln!(out).map_err(unreadable)?;
+        let file = out.into_inner().map_err(|error| unreadable(error.into_error()))?;
+        Ok(last.map(|_| file))
+    }
+}
+
+/// Spells a cell for CSV. Returns `None` if it is empty.
+fn spelled(value: &DataRef<'_>) -> Option<String> {
+    let text = match value {
+        DataRef::Empty => return None,
+        DataRef::Int(number) => return Some(number.to_string()),
+        DataRef::Float(number) => return Some(number.to_string()),
+        DataRef::Bool(truth) => return Some(truth.to_string()),
+        DataRef::SharedString(text) => (*text).to_owned(),
+        DataRef::String(text) | DataRef::DateTimeIso(text) | DataRef::DurationIso(text) => {
+            text.clone()
+        }
+        DataRef::DateTime(time) => time_text(time),
+        DataRef::Error(error) => error.to_string(),
+    };
+    (!text.is_empty()).then(|| format!("\"{}\"", text.replace('"', "\"\"")))
+}
+
+/// Spells a date, a date with a time, or a number of hours.
+fn time_text(time: &ExcelDateTime) -> String {
+    if time.is_duration() || time.as_f64() < 1.0 {
+        let sign = if time.as_f64() < 0.0 { "-" } else { "" };
+        let seconds = (time.as_f64().abs() * 86_400.0).round() as u64;
+        return format!("{sign}{:02}:{:02}:{:02}", seconds / 3600, seconds / 60 % 60, seconds % 60);
+    }
+    let (year, month, day, hour, minute, second, millis) = time.to_ymd_hms_milli();
+    let date = format!("{year:04}-{month:02}-{day:02}");
+    match (hour, minute, second, millis) {
+        (0, 0, 0, 0) => date,
+        (.., 0) => format!("{date} {hour:02}:{minute:02}:{second:02}"),
+        _ => format!("{date} {hour:02}:{minute:02}:{second:02}.{millis:03}"),
+    }
+}

@@ -1,0 +1,179 @@
+//! Guesses types from cells, whatever their notation turns out to be.
+
+use super::dates::{Moment, ORDERS};
+use super::numbers::{self, Number};
+use super::parser::{USUAL_NULLS, truth};
+use crate::columns::Target;
+use crate::file::cells::{Cell, Kind};
+use crate::options::ValueFormat;
+use sql::{Element, Type, Value};
+
+/// The types that a new column can get, best first. A column that fits none is a STRING.
+const CANDIDATES: [Type; 12] = [
+    Type::Bool,
+    Type::Int64,
+    Type::Float64,
+    Type::Numeric,
+    Type::Date,
+    Type::Timestamp,
+    Type::Uuid,
+    Type::Array(Element::Int64),
+    Type::Array(Element::Float64),
+    Type::Array(Element::Bool),
+    Type::Array(Element::String(None)),
+    Type::Json,
+];
+
+/// The most digits that every FLOAT64 keeps, and the most that the text of one has.
+const FLOAT_DIGITS: (usize, usize) = (15, 17);
+
+/// The types that all cells of a column fit so far.
+#[derive(Clone, Debug)]
+pub struct TypeGuess {
+    possible: Vec<Type>,
+    has_values: bool,
+    has_nested: bool,
+    has_nan: bool,
+    /// The first text, such as `NA`, that is NULL unless the column is a STRING.
+    pub null_text: Option<&'static str>,
+}
+
+impl Default for TypeGuess {
+    fn default() -> TypeGuess {
+        let possible = CANDIDATES.to_vec();
+        TypeGuess {
+            possible,
+            has_values: false,
+            has_nested: false,
+            has_nan: false,
+            null_text: None,
+        }
+    }
+}
+
+impl TypeGuess {
+    pub fn add(&mut self, cell: Cell<'_>, options: &ValueFormat) {
+        let text = cell.text.trim();
+        if text.is_empty() || options.null.iter().any(|null| null == text) {
+            return;
+        }
+        if let Some(null) = USUAL_NULLS.iter().find(|null| **null == text) {
+            self.null_text.get_or_insert(null);
+        } else if (cell.kind, text) == (Kind::Word, "NaN") {
+            self.has_nan = true;
+        } else {
+            self.has_values = true;
+            self.has_nested |= cell.kind == Kind::Nested;
+            self.possible.retain(|candidate| suggests(cell, *candidate));
+        }
+    }
+
+    /// Whether all cells are empty.
+    pub fn is_empty(&self) -> bool {
+        !self.has_values && !self.has_nan && self.null_text.is_none()
+    }
+
+    pub fn data_type(&self) -> Type {
+        match self.possible.first() {
+            _ if !self.has_values && self.has_nan => Type::Float64,
+            Some(best) if self.has_values && (*best != Type::Json || self.has_nested) => *best,
+            _ => Type::String(None),
+        }
+    }
+}
+
+/// Whether a cell is a number or a date, which a header seldom is.
+pub fn is_data(cell: Cell<'_>) -> bool {
+    [Type::Float64, Type::Timestamp].iter().any(|of| suggests(cell, *of))
+        && cell.text.contains(|letter: char| letter.is_ascii_digit())
+}
+
+/// Whether a cell can be a value of a column in some notation.
+pub fn may_be(cell: Cell<'_>, target: &Target) -> bool {
+    let text = cell.text.trim();
+    match target.data_type {
+        _ if cell.is_blank() => !target.not_null && !target.in_key,
+        Type::Bool => truth(text).is_ok(),
+        Type::Int64 | Type::Float64 | Type::Float32 | Type::Numeric => !readings(cell).is_empty(),
+        Type::Date | Type::Timestamp => suggests(cell, Type::Timestamp),
+        other => Value::parse(text, &other).is_ok(),
+    }
+}
+
+/// The numbers that a cell can be, with a decimal point first.
+fn readings(cell: Cell<'_>) -> Vec<String> {
+    let number = Number::of(cell.text.trim());
+    let decimals: &[char] = if cell.kind == Kind::Word { &['.'] } else { &['.', ','] };
+    decimals.iter().filter_map(|decimal| number.plain(*decimal)).collect()
+}
+
+/// Whether a column of this type would keep all that a cell says.
+fn suggests(cell: Cell<'_>, candidate: Type) -> bool {
+    let text = cell.text.trim();
+    match (cell.kind, candidate) {
+        (_, Type::Json) => matches!(cell.kind, Kind::Nested | Kind::Word | Kind::Text),
+        (Kind::Nested, Type::Array(element)) => is_array_of(text, element),
+        (Kind::Nested, _) | (_, Type::Array(_)) => false,
+        (_, Type::Date | Type::Timestamp) => Moment::of(text).is_ok_and(|moment| {
+            let is_day = |order| moment.timestamp(Some(order), Some(2000), true).ok();
+            let Some(spelled) = ORDERS.into_iter().find_map(is_day) else { return false };
+            // `1.2.10` is more often a version, and `20240131` a number.
+            let is_other = numbers::is_digits(text) || text.contains('.') && text.len() < 8;
+            !is_other
+                && Value::parse(&spelled, &Type::Timestamp).is_ok()
+                && (candidate == Type::Timestamp || !moment.has_time())
+        }),
+        (_, Type::Uuid) => text.len() == 36 && Value::parse(text, &candidate).is_ok(),
+        (Kind::Text, _) => false,
+        (_, Type::Bool) => {
+            ["true", "false", "yes", "no"].iter().any(|of| text.eq_ignore_ascii_case(of))
+        }
+        _ => suggests_number(cell, candidate),
+    }
+}
+
+fn suggests_number(cell: Cell<'_>, candidate: Type) -> bool {
+    let text = cell.text.trim();
+    let is_small_integer = text.len() <= FLOAT_DIGITS.0 && numbers::is_digits(text);
+    if is_small_integer {
+        return text == "0" || !text.starts_with('0');
+    }
+    let Some(plain) = readings(cell).into_iter().next() else {
+        return candidate == Type::Float64
+            && ["NaN", "nan", "inf", "-inf", "Inf", "-Inf", "Infinity", "-Infinity"]
+                .contains(&text);
+    };
+    let digits = plain.trim_start_matches('-');
+    let is_whole = numbers::is_digits(digits);
+    // Postal codes and telephone numbers would lose their first character.
+    if matches!(digits.as_bytes(), [b'0', b'0'..=b'9', ..]) || text.starts_with('+') && is_whole {
+        return false;
+    }
+    let is_money = Number::of(text).unit.is_some_and(|unit| unit != "%");
+    let mantissa = digits.split(['e', 'E']).next().unwrap_or_default().replace('.', "");
+    let significant = mantissa.trim_matches('0').len();
+    match candidate {
+        Type::Int64 if !is_whole => false,
+        Type::Float64 if is_money => false,
+        Type::Float64 if significant > if is_whole { FLOAT_DIGITS.0 } else { FLOAT_DIGITS.1 } => {
+            false
+        }
+        _ => Value::parse(&plain, &candidate).is_ok(),
+    }
+}
+
+fn is_array_of(text: &str, element: Element) -> bool {
+    use serde_json::Value as Json;
+    let Ok(Json::Array(elements)) = serde_json::from_str(text) else { return false };
+    elements.iter().all(|json| match (json, element) {
+        (Json::Number(number), Element::Int64) => number.is_i64(),
+        (Json::String(text), Element::Float64) => {
+            ["NaN", "Infinity", "-Infinity"].contains(&&text[..])
+        }
+        (Json::Null, _)
+        | (Json::Number(_), Element::Float64)
+        | (Json::Bool(_), Element::Bool)
+        | (Json::String(_), Element::String(_)) => true,
+        _ => false,
+    })
+}
