@@ -194,6 +194,10 @@ impl TransactionBuilder<'_> {
                 }
                 let working = (work.lock())(transaction.clone());
                 let value = working.await?;
+                if transaction.has_been_aborted() {
+                    let message = "the transaction was aborted, and its closure ignored the error";
+                    return Err(SqlError::new(ErrorKind::Aborted, message).into());
+                }
                 transaction.enter().await?.bind(&transaction.txn).await?;
                 attempts.commit(&transaction);
                 Ok::<T, E>(value)

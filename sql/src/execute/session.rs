@@ -15,6 +15,7 @@
 
 mod batch;
 mod bulk;
+mod create_as;
 mod progress;
 mod savepoints;
 mod timeout;

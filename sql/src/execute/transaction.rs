@@ -200,10 +200,15 @@ impl Transaction {
         }
     }
 
-    /// Whether the transaction is known to be aborted.
+    /// Whether a statement or a read has failed with `Aborted`.
+    pub(super) fn has_been_aborted(&self) -> bool {
+        self.aborted.lock().is_some() || self.txn.is_aborted()
+    }
+
+    /// Whether that has happened, or the schema has changed.
     pub(super) async fn is_aborted(&self) -> bool {
-        let has_failed = self.aborted.lock().is_some() || self.txn.is_aborted();
-        has_failed || self.enter().await.is_err_and(|error| error.kind == ErrorKind::Aborted)
+        self.has_been_aborted()
+            || self.enter().await.is_err_and(|error| error.kind == ErrorKind::Aborted)
     }
 
     async fn run_newest(&self, parsed: &Parsed, params: &Params) -> Result<ResultSet> {

@@ -123,7 +123,7 @@ fn tables() {
         "CREATE TABLE t (a INT32) PRIMARY KEY (a)" =>
             "Unsupported: type INT32 does not exist\n  CREATE TABLE t (a INT32) PRIMARY KEY (a)\n                    ^\nHint: use INT64",
         "CREATE TABLE t (a STRING) PRIMARY KEY (a)" =>
-            "Syntax: expected a length: (n) or (MAX), found `)`\n  CREATE TABLE t (a STRING) PRIMARY KEY (a)\n                          ^",
+            "Syntax: expected a length: (n) or (MAX), found `)`\n  CREATE TABLE t (a STRING) PRIMARY KEY (a)\n                          ^\nHint: use STRING(MAX)",
         "CREATE TABLE s.t (a INT64) PRIMARY KEY (a)" => "create s.t [a INT64] key [a] in None",
     );
     assert!(short("CREATE MODEL m").starts_with("Unsupported: CREATE MODEL is not supported"));

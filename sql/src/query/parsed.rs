@@ -276,9 +276,26 @@ impl Parsed {
         )
     }
 
-    /// Whether the statement is `BEGIN` or `COMMIT`.
-    pub fn is_begin_or_commit(&self) -> bool {
-        matches!(self.statement(), Ast::Session(SessionCommand::Begin(_) | SessionCommand::Commit))
+    /// Whether the statement is `COMMIT`.
+    pub fn is_commit(&self) -> bool {
+        matches!(self.statement(), Ast::Session(SessionCommand::Commit))
+    }
+
+    /// Whether the statement returns rows and changes nothing.
+    pub fn only_reads(&self) -> bool {
+        !self.is_dml()
+            && matches!(
+                self.statement(),
+                Ast::Query(_)
+                    | Ast::Explain { .. }
+                    | Ast::ExplainChange { .. }
+                    | Ast::Show(_)
+                    | Ast::Schema(SchemaCommand::ShowJobs)
+                    | Ast::Database(DatabaseCommand::Show)
+                    | Ast::Placement(
+                        PlacementCommand::ShowRanges(_) | PlacementCommand::ShowPlacements
+                    )
+            )
     }
 
     pub(crate) fn statement(&self) -> &Ast {

@@ -83,7 +83,7 @@ pub(super) fn end(parser: &mut Parser<'_>) -> Result<Ast> {
             parser.next_token();
         }
     }
-    let _ = parser.parse_keyword(Keyword::TRANSACTION);
+    let _ = parser.parse_one_of_keywords(&[Keyword::TRANSACTION, Keyword::WORK]);
     if !commit && parser.parse_keyword(Keyword::TO) {
         let _ = parser.parse_keyword(Keyword::SAVEPOINT);
         return Ok(Ast::Session(SessionCommand::RollbackTo(Name::parse(parser)?)));

@@ -121,20 +121,20 @@ impl WrongType {
         {
             return None;
         }
-        let written = word.value.to_uppercase();
-        let has_size = open == Token::LParen;
-        let instead = match (&written[..], type_like(&written), size) {
-            ("STRING" | "BYTES", ..) if !has_size => Some(format!("{written}(MAX)")),
-            ("NUMERIC", ..) if has_size => Some(written.clone()),
-            (_, Some(like), Token::Number(digits, _)) if has_size => {
-                Some(like.replace("MAX", &digits))
-            }
-            (_, Some(like), _) => Some(like.to_owned()),
-            _ if TYPES.split([' ', ',', '(', '<']).any(|known| known == written) => return None,
-            _ => None,
-        };
+        let (written, instead) = spellings(&word.value, &open, &size)?;
         parser.next_token();
-        let error = column_type(parser, &mut None).err()?;
+        let location = position(parser.peek_token().span);
+        // The first word of `TIMESTAMP WITH TIME ZONE` is a valid type.
+        let error = match column_type(parser, &mut None) {
+            Err(error) => error,
+            Ok(_) => Error::syntax(format!("type {written} does not exist")).at(location),
+        };
+        let error = match &instead {
+            Some(instead) if error.code() != Code::Unsupported => {
+                error.with_hint(format!("use {instead}"))
+            }
+            _ => error,
+        };
         let mut depth = 0_usize;
         loop {
             match parser.peek_token().token {
@@ -148,6 +148,38 @@ impl WrongType {
         }
         Some(WrongType { column: column.value, written, instead, error })
     }
+}
+
+/// If a type that begins with this word and these tokens is invalid, returns its name and the type
+/// that resembles it.
+fn spellings(word: &str, second: &Token, third: &Token) -> Option<(String, Option<String>)> {
+    let written = word.to_uppercase();
+    let is_known = |name: &str| TYPES.split([' ', ',', '(', '<']).any(|known| known == name);
+    let whole = |name: &str| match name {
+        "STRING" | "BYTES" => Some(format!("{name}(MAX)")),
+        _ => type_like(name).or(is_known(name).then_some(name)).map(str::to_owned),
+    };
+    let array = |element: &str| whole(element).map(|of| format!("ARRAY<{of}>"));
+    Some(match (&written[..], second, third) {
+        (_, Token::LBracket, _) => (format!("{written}[]"), array(&written)),
+        ("ARRAY", Token::Lt, Token::Word(element)) => {
+            let element = element.value.to_uppercase();
+            type_like(&element)?;
+            (format!("ARRAY<{element}>"), array(&element))
+        }
+        ("TIMESTAMP", Token::Word(next), _)
+            if matches!(next.keyword, Keyword::WITH | Keyword::WITHOUT) =>
+        {
+            (format!("TIMESTAMP {} TIME ZONE", next.value.to_uppercase()), whole("TIMESTAMP"))
+        }
+        ("STRING" | "BYTES", Token::LParen, _) => return None,
+        ("NUMERIC" | "TIMESTAMP", Token::LParen, _) => (format!("{written}(…)"), whole(&written)),
+        (name, Token::LParen, Token::Number(digits, _)) if !is_known(name) => {
+            (written.clone(), whole(name).map(|like| like.replace("MAX", digits)))
+        }
+        (name, ..) if is_known(name) && !matches!(name, "STRING" | "BYTES") => return None,
+        (name, ..) => (written.clone(), whole(name)),
+    })
 }
 
 /// Refuses all wrong types of a table in one error.

@@ -6,7 +6,7 @@
 
 use super::{Session, state_error, view_query};
 use crate::execute::strict;
-use crate::parser::BatchCommand;
+use crate::parser::{Ast, BatchCommand, SchemaCommand};
 use crate::query::parsed::Parsed;
 use crate::query::result::{ResultSet, Tag};
 use tables::ErrorKind;
@@ -39,6 +39,9 @@ impl Session {
 
     /// Adds a statement to the open batch. If it is invalid, the batch is left unchanged.
     pub(super) async fn add_to_batch(&mut self, parsed: &Parsed) -> Result<ResultSet> {
+        if let Ast::Schema(SchemaCommand::CreateTableAs(_)) = parsed.statement() {
+            return Err(state_error("CREATE TABLE … AS cannot be part of a batch").with_hint(END));
+        }
         let Some(change) = parsed.statement().schema_change() else {
             let message =
                 "a batch consists of CREATE, ALTER and DROP statements for tables and indexes";
