@@ -198,17 +198,17 @@ pub use sql::{Position, Profile, ProfileStep, ResultColumn, Row, Struct, Tag, ti
 pub use truetime::Timestamp;
 pub use truetime::spec::{ClockChange, ClockSpec, ClockSpecs};
 pub use txn::client::{
-    MoveStep, MovedRange, Retryable, SessionToken, TimestampBound, TransactionOptions,
+    Client, MoveStep, MovedRange, Retryable, SessionToken, TimestampBound, TransactionOptions,
 };
 
 /// What most programs need: `use client::prelude::*`.
 pub mod prelude {
+    pub use crate::{
+        Code, Database, FromRow, Mutation, Params, Queries, Record, Scripts, SqlValue,
+        TimestampBound, ToRow, Transaction, Typed, Writes, params,
+    };
     #[cfg(feature = "embedded")]
     pub use crate::{Connection, Universe};
-    pub use crate::{
-        Database, FromRow, Queries, Scripts, SqlValue, TimestampBound, ToRow, Transaction, Typed,
-        Writes, params,
-    };
 }
 
 /// The types of other crates that rows and streams use, so that a program need not depend on them.

@@ -1,16 +1,17 @@
 //! Applies numbered files of statements once.
 //!
 //! A schema change cannot be part of a transaction, so a file is not atomic. Its row in
-//! `meridian_migrations` counts the statements that are done. Changes of rows that follow each other
-//! commit together with that count. The row also names the process that is applying the file, with
+//! `meridian_migrations` counts the statements that are done. A transaction, or changes of rows that
+//! follow each other, commit together with that count. The row also names the process that is applying the file, with
 //! a lease.
 
 use crate::params;
 use crate::queries::{Queries, Writes};
-use crate::scripts::{check_ended, in_script, run};
+use crate::scripts::{in_script, run, unended};
 use futures::future::{Either, select};
 use sha2::{Digest, Sha256};
-use sql::{Code, Database, Error, Session, StatementText, Transaction, split};
+use sql::internal::Parsed;
+use sql::{Code, Database, Error, Params, Session, StatementText, Transaction, split};
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
@@ -31,6 +32,8 @@ const CREATE: &str = "CREATE TABLE IF NOT EXISTS meridian_migrations (
 /// Another process takes a file over if its owner has been silent this long.
 const LEASE_SECONDS: i64 = 15;
 const RENEW_EVERY: Duration = Duration::from_secs(3);
+/// How often a transaction of a file is run again after an abort.
+const RETRIES_MAX: u32 = 100;
 const POLL_EVERY: Duration = Duration::from_millis(100);
 
 pub struct Migration {
@@ -49,6 +52,9 @@ pub fn read(folder: &Path) -> Result<Vec<Migration>, Error> {
         let path = entry.map_err(|error| invalid(folder, &error))?.path();
         let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
         let lower = name.to_lowercase();
+        if path.is_dir() && name.starts_with(|first: char| first.is_ascii_digit()) {
+            return Err(invalid(&path, &"a migration is a file, not a folder"));
+        }
         if !lower.ends_with(".sql") || lower.ends_with(".down.sql") || name.starts_with('.') {
             continue;
         }
@@ -110,10 +116,7 @@ impl Work<'_> {
             loop {
                 self.database.client().pause(RENEW_EVERY).await;
                 // If this fails for long, the lease ends, and the next record of progress fails.
-                let _ = self
-                    .database
-                    .run(|txn| async move { self.set(&txn, LEASE, params! {}).await })
-                    .await;
+                let _ = self.set(&mut self.database.new_session(), LEASE, 0).await;
             }
         };
         let result = match select(pin!(self.run_from(done)), pin!(renewing)).await {
@@ -121,13 +124,12 @@ impl Work<'_> {
             Either::Right((never, _)) => never,
         };
         let end = if result.is_ok() { COMPLETE } else { RELEASED };
-        let ended =
-            self.database.run(|txn| async move { self.set(&txn, end, params! {}).await }).await;
+        let ended = self.set(&mut self.database.new_session(), end, 0).await;
         result.and(ended).map(|_| true)
     }
 
     async fn claim(&self, txn: Transaction) -> Result<Claim, Error> {
-        let Migration { version, name, .. } = self.migration;
+        let version = self.migration.version;
         let select = "SELECT statements, checksum, applied_at IS NOT NULL, \
                       IFNULL(owned_until > CURRENT_TIMESTAMP(), false) \
                       FROM meridian_migrations WHERE version = @version";
@@ -145,90 +147,88 @@ impl Work<'_> {
         let write = "INSERT OR UPDATE INTO meridian_migrations \
                      (version, name, statements, checksum, owner) \
                      VALUES (@version, @name, @done, @checksum, @owner)";
-        let mut row = self.progress(done);
-        row.extend(params! { "version" => version, "name" => name, "owner" => self.owner });
-        txn.exec((write, row)).await?;
-        self.set(&txn, LEASE, params! {}).await?;
+        let values = self.values(done);
+        txn.exec((write, &values)).await?;
+        txn.exec((format!("UPDATE {TABLE} SET {LEASE} WHERE version = @version"), values)).await?;
         Ok(Claim::Owned(done))
     }
 
     async fn run_from(&self, mut done: usize) -> Result<(), Error> {
         let mut session = self.database.new_session();
+        let mut aborts = 0;
         while done < self.statements.len() {
-            let changes =
-                self.statements[done..].iter().take_while(|of| self.is_of_transaction(of)).count();
-            let end = done + changes.max(1);
-            let part = &self.statements[done..end];
-            let in_transaction = if changes == 0 || session.in_batch() {
-                self.run_each(&mut session, part).await?;
-                &[]
-            } else {
-                part
-            };
-            if !session.in_batch() {
-                self.database.run(|txn| self.commit(txn, in_transaction, end)).await?;
+            match self.step(&mut session, done).await {
+                Ok(next) => (done, aborts) = (next, 0),
+                Err(error) if error.code() == Code::Aborted && aborts < RETRIES_MAX => {
+                    aborts += 1;
+                    if session.in_transaction() {
+                        run(&mut session, "ROLLBACK").await?;
+                    }
+                }
+                Err(error) => return Err(error),
             }
-            done = end;
-        }
-        check_ended(&session)
-    }
-
-    /// Whether a statement is a change of rows, or `BEGIN` or `COMMIT` around such changes.
-    fn is_of_transaction(&self, statement: &StatementText<'_>) -> bool {
-        self.database
-            .parse(statement.sql)
-            .is_ok_and(|parsed| parsed.is_dml() || parsed.is_begin_or_commit())
-    }
-
-    async fn run_each(
-        &self,
-        session: &mut Session,
-        statements: &[StatementText<'_>],
-    ) -> Result<(), Error> {
-        for statement in statements {
-            let done = run(session, statement.sql).await;
-            done.map_err(|error| in_script(error, statement, &self.migration.script))?;
         }
         Ok(())
     }
 
-    /// Runs changes of rows, and records that `done` statements are done.
-    async fn commit(
-        &self,
-        txn: Transaction,
-        changes: &[StatementText<'_>],
-        done: usize,
-    ) -> Result<(), Error> {
-        for change in changes {
-            if txn.parse(change.sql)?.is_dml() {
-                let changed = txn.exec(change.sql).await;
-                changed.map_err(|error| in_script(error, change, &self.migration.script))?;
+    /// Runs the statements from `first` on that belong together: changes of rows, a transaction, a
+    /// batch, or one other statement. Records and returns how many statements are then done.
+    async fn step(&self, session: &mut Session, first: usize) -> Result<usize, Error> {
+        let is = |statement: &StatementText<'_>, kind: fn(&Parsed) -> bool| {
+            self.database.parse(statement.sql).is_ok_and(|parsed| kind(&parsed))
+        };
+        let changes =
+            self.statements[first..].iter().take_while(|of| is(of, Parsed::is_dml)).count();
+        if changes > 0 {
+            run(session, "BEGIN").await?;
+        }
+        let mut has_changes = false;
+        for (statement, done) in self.statements[first..].iter().zip(first + 1..) {
+            if has_changes && is(statement, Parsed::is_commit) {
+                return self.commit(session, done).await;
+            }
+            let result = run(session, statement.sql).await;
+            result.map_err(|error| in_script(error, statement, &self.migration.script))?;
+            has_changes |= is(statement, Parsed::is_dml);
+            if done == first + changes {
+                return self.commit(session, done).await;
+            }
+            if !session.in_transaction() && !session.in_batch() {
+                self.set(&mut self.database.new_session(), PROGRESS, done).await?;
+                return Ok(done);
             }
         }
-        let assignments = format!("statements = @done, checksum = @checksum, {LEASE}");
-        self.set(&txn, &assignments, self.progress(done)).await
+        Err(unended())
+    }
+
+    /// Commits the session's changes, together with the fact that `done` statements are done.
+    async fn commit(&self, session: &mut Session, done: usize) -> Result<usize, Error> {
+        self.set(session, PROGRESS, done).await?;
+        run(session, "COMMIT").await.map(|()| done)
     }
 
     /// Changes the file's row, if this process still owns it.
     async fn set(
         &self,
-        txn: &Transaction,
+        session: &mut Session,
         assignments: &str,
-        mut values: sql::Params,
+        done: usize,
     ) -> Result<(), Error> {
         let update =
             format!("UPDATE {TABLE} SET {assignments} WHERE version = @version AND owner = @owner");
-        values.extend(params! {
-            "version" => self.migration.version, "owner" => self.owner, "lease" => LEASE_SECONDS,
-        });
-        if txn.exec((&update, values)).await? == 0 {
+        if session.execute_with(&update, &self.values(done)).await?.affected == Some(0) {
             return Err(Error::new(Code::Unavailable, "another process has taken the file over"));
         }
         Ok(())
     }
 
-    fn progress(&self, done: usize) -> sql::Params {
-        params! { "done" => done as i64, "checksum" => self.checksum(done) }
+    /// The parameters of the statements about the file's row.
+    fn values(&self, done: usize) -> Params {
+        let Migration { version, name, .. } = self.migration;
+        params! {
+            "version" => version, "name" => name, "owner" => self.owner, "lease" => LEASE_SECONDS,
+            "done" => done as i64, "checksum" => self.checksum(done),
+        }
     }
 
     /// The checksum of the first statements. Comments and white space between words do not count.
@@ -248,5 +248,6 @@ impl Work<'_> {
 }
 
 const LEASE: &str = "owned_until = TIMESTAMP_ADD(CURRENT_TIMESTAMP(), INTERVAL @lease SECOND)";
+const PROGRESS: &str = "statements = @done, checksum = @checksum";
 const RELEASED: &str = "owner = NULL, owned_until = NULL";
 const COMPLETE: &str = "owner = NULL, owned_until = NULL, applied_at = CURRENT_TIMESTAMP()";

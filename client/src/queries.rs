@@ -12,31 +12,31 @@ use txn::client::TimestampBound;
 /// `("SELECT @a", params! { "a" => 1 })`.
 #[derive(Clone, Debug)]
 pub struct Sql<'a> {
-    text: &'a str,
+    text: Cow<'a, str>,
     params: Cow<'a, Params>,
 }
 
-impl<'a> From<&'a str> for Sql<'a> {
-    fn from(text: &'a str) -> Sql<'a> {
-        Sql { text, params: Cow::default() }
+macro_rules! from_texts {
+    ($($text:ty),+) => {$(
+        impl<'a> From<$text> for Sql<'a> {
+            fn from(text: $text) -> Sql<'a> {
+                (text, Params::new()).into()
+            }
+        }
+    )+};
+}
+
+from_texts!(&'a str, &'a String, String);
+
+impl<'a, S: Into<Cow<'a, str>>> From<(S, Params)> for Sql<'a> {
+    fn from((text, params): (S, Params)) -> Sql<'a> {
+        Sql { text: text.into(), params: Cow::Owned(params) }
     }
 }
 
-impl<'a> From<&'a String> for Sql<'a> {
-    fn from(text: &'a String) -> Sql<'a> {
-        text.as_str().into()
-    }
-}
-
-impl<'a, S: AsRef<str> + ?Sized> From<(&'a S, Params)> for Sql<'a> {
-    fn from((text, params): (&'a S, Params)) -> Sql<'a> {
-        Sql { text: text.as_ref(), params: Cow::Owned(params) }
-    }
-}
-
-impl<'a, S: AsRef<str> + ?Sized> From<(&'a S, &'a Params)> for Sql<'a> {
-    fn from((text, params): (&'a S, &'a Params)) -> Sql<'a> {
-        Sql { text: text.as_ref(), params: Cow::Borrowed(params) }
+impl<'a, S: Into<Cow<'a, str>>> From<(S, &'a Params)> for Sql<'a> {
+    fn from((text, params): (S, &'a Params)) -> Sql<'a> {
+        Sql { text: text.into(), params: Cow::Borrowed(params) }
     }
 }
 
@@ -150,7 +150,11 @@ impl Executor for Database {
         convert: Convert<T>,
     ) -> Pending<'a, T> {
         Box::pin(async move {
-            if !self.parse(sql.text)?.is_dml() {
+            let parsed = self.parse(&sql.text)?;
+            if !parsed.is_dml() {
+                if !parsed.only_reads() {
+                    return Err(no_rows());
+                }
                 return convert(&collect(run_alone(self, &sql).await?, rows_max).await?);
             }
             let sql = &sql;
@@ -185,7 +189,7 @@ impl Executor for Transaction {
         convert: Convert<T>,
     ) -> Pending<'a, T> {
         Box::pin(async move {
-            let parsed = self.parse(sql.text)?;
+            let parsed = self.parse(&sql.text)?;
             let before = self.inner().savepoint();
             let result = self.run_parsed(&parsed, &sql.params).await?;
             let converted = collect(result, rows_max).await.and_then(|rows| convert(&rows));
@@ -207,7 +211,7 @@ impl Executor for Transaction {
 impl Writer for Transaction {
     fn change<'a>(&'a self, sql: Sql<'a>) -> Pending<'a, u64> {
         Box::pin(async move {
-            affected(self.run_parsed(&*self.parse(sql.text)?, &sql.params).await?).await
+            affected(self.run_parsed(&*self.parse(&sql.text)?, &sql.params).await?).await
         })
     }
 
@@ -224,7 +228,7 @@ impl Executor for ReadOnlyTransaction {
         convert: Convert<T>,
     ) -> Pending<'a, T> {
         Box::pin(async move {
-            let result = self.run_parsed(&*self.parse(sql.text)?, &sql.params).await?;
+            let result = self.run_parsed(&*self.parse(&sql.text)?, &sql.params).await?;
             convert(&collect(result, rows_max).await?)
         })
     }
@@ -239,7 +243,7 @@ impl Executor for ReadOnlyTransaction {
 
 /// Runs a statement in a session of its own.
 async fn run_alone(database: &Database, sql: &Sql<'_>) -> Result<ResultSet, Error> {
-    let parsed = database.parse(sql.text)?;
+    let parsed = database.parse(&sql.text)?;
     if parsed.needs_session() {
         return Err(Error::new(
             Code::TransactionState,
@@ -258,8 +262,7 @@ pub(crate) async fn affected(mut result: ResultSet) -> Result<u64, Error> {
 
 async fn collect(mut result: ResultSet, rows_max: usize) -> Result<Vec<Record>, Error> {
     if result.columns.is_empty() {
-        let error = Error::new(Code::NotAllowed, "the statement returns no rows");
-        return Err(error.with_hint("add THEN RETURN, or call exec"));
+        return Err(no_rows());
     }
     let mut rows = Vec::new();
     while let Some(batch) = result.try_next_batch().await? {
@@ -272,8 +275,18 @@ async fn collect(mut result: ResultSet, rows_max: usize) -> Result<Vec<Record>, 
     Ok(records(result.columns.iter().map(|column| &column.name), rows))
 }
 
+/// Names the values of a row. Hidden columns come last, so that a tuple reads it like `SELECT *`.
 fn named(table: &Table, row: Row) -> Record {
-    records(table.columns().iter().map(|column| &column.name), vec![row]).remove(0)
+    let mut cells: Vec<_> = table.columns().iter().zip(row).collect();
+    cells.sort_by_key(|(column, _)| column.hidden);
+    let (names, values): (Vec<&String>, Row) =
+        cells.into_iter().map(|(column, value)| (&column.name, value)).unzip();
+    records(names.into_iter(), vec![values]).remove(0)
+}
+
+fn no_rows() -> Error {
+    Error::new(Code::NotAllowed, "the statement returns no rows")
+        .with_hint("add THEN RETURN to a change, or call exec")
 }
 
 fn only(rows: &[Record]) -> Result<&Record, Error> {

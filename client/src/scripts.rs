@@ -8,7 +8,8 @@ use std::path::Path;
 /// Runs many statements on a [`Database`].
 pub trait Scripts: Sealed {
     /// Runs the statements of a script in one session, and discards their rows. It stops at the
-    /// first error, whose position refers to the script. Earlier statements stay committed.
+    /// first error, whose position refers to the script. Earlier statements stay committed, and an
+    /// aborted `BEGIN … COMMIT` is not run again.
     fn run_script<'a>(&'a self, script: &'a str) -> Pending<'a, ()>;
 
     /// Applies those of a folder's numbered files, such as `001_books.sql`, that the table
@@ -33,7 +34,7 @@ impl Scripts for Database {
                 let done = run(&mut session, statement.sql).await;
                 done.map_err(|error| in_script(error, &statement, script))?;
             }
-            check_ended(&session)
+            if session.in_transaction() || session.in_batch() { Err(unended()) } else { Ok(()) }
         })
     }
 
@@ -48,14 +49,9 @@ pub(crate) async fn run(session: &mut Session, sql: &str) -> Result<(), Error> {
     affected(session.run_parsed(&parsed, &Params::new()).await?).await.map(drop)
 }
 
-pub(crate) fn check_ended(session: &Session) -> Result<(), Error> {
-    if session.in_transaction() || session.in_batch() {
-        let message = "the script ends inside a transaction or a batch, which has no effect";
-        return Err(
-            Error::new(Code::TransactionState, message).with_hint("add COMMIT or RUN BATCH")
-        );
-    }
-    Ok(())
+pub(crate) fn unended() -> Error {
+    let message = "the script ends inside a transaction or a batch, which has no effect";
+    Error::new(Code::TransactionState, message).with_hint("add COMMIT or RUN BATCH")
 }
 
 /// Gives the error of a statement its position in the script, and names that line.

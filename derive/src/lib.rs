@@ -19,7 +19,8 @@ use syn::{DeriveInput, parse_macro_input};
 /// | `#[row(rename = "…")]` | uses a different column |
 /// | `#[row(default)]` | uses `Default::default()` if the result has no such column |
 /// | `#[row(rows)]` | reads an array of STRUCTs as a vector of a type that implements `FromRow` |
-/// | `#[row(generated)]` | is read, but `ToRow` leaves it to the table |
+/// | `#[row(auto)]` | is left to its default by an insert, but written by an update or upsert |
+/// | `#[row(generated)]` | is read, but never written |
 /// | `#[row(skip)]` | is no column, and gets `Default::default()` |
 ///
 /// On the struct, `#[row(crate = "…")]` sets the path to the `client` crate, in case the program

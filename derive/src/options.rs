@@ -21,6 +21,7 @@ pub(crate) struct MemberOptions {
     pub name: String,
     pub has_default: bool,
     pub has_rows: bool,
+    pub is_automatic: bool,
     pub is_generated: bool,
     pub is_skipped: bool,
 }
@@ -50,10 +51,12 @@ impl TypeOptions {
                 Some("rename") => options.name = meta.value()?.parse::<LitStr>()?.value(),
                 Some("default") => options.has_default = true,
                 Some("rows") => options.has_rows = true,
+                Some("auto") => options.is_automatic = true,
                 Some("generated") => options.is_generated = true,
                 Some("skip") => options.is_skipped = true,
                 _ => {
-                    let all = "the options are rename = \"…\", default, rows, generated and skip";
+                    let all =
+                        "the options are rename = \"…\", default, rows, auto, generated and skip";
                     return Err(meta.error(all));
                 }
             }

@@ -44,9 +44,11 @@ pub fn to_row(input: &DeriveInput) -> syn::Result<Code> {
     let krate = &options.krate;
     let mut generics = input.generics.clone();
     let mut cells = Vec::new();
+    let mut automatic = Vec::new();
     for (field, own) in fields(input, &options, "ToRow")? {
         if !(own.has_rows || own.is_generated || own.is_skipped) {
             let column = own.name;
+            automatic.extend(own.is_automatic.then(|| column.clone()));
             let name = &field.ident;
             let value = quote!(::std::clone::Clone::clone(&self.#name));
             cells.push(quote!((#column, #krate::ToValue::to_value(#value))));
@@ -57,6 +59,8 @@ pub fn to_row(input: &DeriveInput) -> syn::Result<Code> {
     let (generics, arguments, bounds) = generics.split_for_impl();
     Ok(quote! {
         impl #generics #krate::ToRow for #name #arguments #bounds {
+            const AUTOMATIC: &'static [&'static str] = &[#(#automatic),*];
+
             fn to_row(&self) -> ::std::vec::Vec<(&'static str, #krate::Value)> {
                 ::std::vec![#(#cells),*]
             }

@@ -163,6 +163,19 @@ impl FromRow for Record {
     }
 }
 
+/// Lets a row of one column be read as its value.
+macro_rules! single_values {
+    ($($type:ty),+) => {$(
+        impl FromRow for $type {
+            fn from_row(row: &Record) -> Result<Self, SqlError> {
+                row.get(0)
+            }
+        }
+    )+};
+}
+
+single_values!(bool, i32, i64, f64, String);
+
 macro_rules! tuples {
     ($($name:ident $index:tt),+) => {
         impl<$($name: FromValue),+> FromRow for ($($name,)+) {

@@ -4,6 +4,9 @@ use sql::{Mutation, MutationKind, Params, Value};
 
 /// A type that can be written as a row. `#[derive(ToRow)]` implements it for a struct.
 pub trait ToRow {
+    /// The columns that an insert leaves to their defaults, such as an identity key.
+    const AUTOMATIC: &'static [&'static str] = &[];
+
     /// Returns the name and the value of each column.
     fn to_row(&self) -> Vec<(&'static str, Value)>;
 
@@ -14,7 +17,9 @@ pub trait ToRow {
 
     /// Returns the mutation that inserts the row.
     fn to_insert(&self, table: &str) -> Mutation {
-        mutation(MutationKind::Insert, table, self.to_row())
+        let mut row = self.to_row();
+        row.retain(|(name, _)| !Self::AUTOMATIC.contains(name));
+        mutation(MutationKind::Insert, table, row)
     }
 
     /// Returns the mutation that writes the row, whether its key exists or not.
@@ -29,6 +34,8 @@ pub trait ToRow {
 }
 
 impl<T: ToRow + ?Sized> ToRow for &T {
+    const AUTOMATIC: &'static [&'static str] = T::AUTOMATIC;
+
     fn to_row(&self) -> Vec<(&'static str, Value)> {
         T::to_row(self)
     }

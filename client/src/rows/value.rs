@@ -2,8 +2,9 @@
 
 use bigdecimal::BigDecimal;
 use bigdecimal::num_bigint::BigInt;
-use chrono::{DateTime, Days, NaiveDate, Utc};
+use chrono::{DateTime, Datelike, Days, NaiveDate, Utc};
 use sql::json::{Json, Numbers};
+use sql::numeric::{self, Digits};
 use sql::{Struct, Value};
 use uuid::Uuid;
 
@@ -75,9 +76,9 @@ values! {
     u16: Value::Int64(value) => (*value).try_into().ok(), own => Value::Int64(own.into());
     f32: Value::Float32(value) => Some(*value), own => Value::Float32(own);
     String: Value::String(value) => Some(value.clone()), own => Value::String(own);
-    NaiveDate: Value::Date(days) => date(*days), own => Value::Date(days(own));
+    NaiveDate: Value::Date(days) => date(*days), own => within_years(own, Value::Date(days(own)));
     DateTime<Utc>: Value::Timestamp(micros) => DateTime::from_timestamp_micros(*micros),
-        own => Value::Timestamp(own.timestamp_micros());
+        own => within_years(own.date_naive(), Value::Timestamp(own.timestamp_micros()));
     Uuid: Value::Uuid(bytes) => Some(Uuid::from_bytes(*bytes)), own => Value::Uuid(own.into_bytes());
     serde_json::Value: Value::Json(text) => serde_json::from_str(text).ok(),
         own => document(own.to_string());
@@ -140,11 +141,11 @@ impl FromValue for BigDecimal {
     }
 }
 
-/// A number that NUMERIC cannot hold exactly becomes a STRING, so that writing it fails.
+/// Rounds as `CAST` does. A number that is too large becomes a STRING, so that writing it fails.
 impl ToValue for BigDecimal {
     fn to_value(self) -> Value {
         let text = self.normalized().to_scientific_notation();
-        decimal(&text).unwrap_or(Value::String(text))
+        numeric::parse(&text, Digits::Rounded).map_or(Value::String(text), Value::Numeric)
     }
 }
 
@@ -201,6 +202,21 @@ impl<T: FromValue + ArrayElement> FromValue for Vec<T> {
 impl<T: ToValue + ArrayElement> ToValue for Vec<T> {
     fn to_value(self) -> Value {
         Value::Array(self.into_iter().map(T::to_value).collect())
+    }
+}
+
+impl<T: ToValue + ArrayElement + Clone> ToValue for &[T] {
+    fn to_value(self) -> Value {
+        self.to_vec().to_value()
+    }
+}
+
+impl<T, const N: usize> ToValue for [T; N]
+where
+    Vec<T>: ToValue,
+{
+    fn to_value(self) -> Value {
+        Vec::from(self).to_value()
     }
 }
 
@@ -266,6 +282,11 @@ fn document(text: String) -> Value {
         Ok(json) => Value::Json(json.to_string()),
         Err(_) => Value::String(text),
     }
+}
+
+/// SQL has the years 1 to 9999. Any other day becomes its text, so that writing it fails.
+fn within_years(day: NaiveDate, value: Value) -> Value {
+    if (1..=9999).contains(&day.year()) { value } else { Value::String(day.to_string()) }
 }
 
 fn date(days: i32) -> Option<NaiveDate> {
@@ -355,6 +376,8 @@ mod tests {
 
     #[test]
     fn values_that_do_not_fit_are_refused() {
+        assert!(NaiveDate::MAX.to_value().coerce(&sql::Type::Date).is_err());
+        assert!(DateTime::<Utc>::MIN_UTC.to_value().coerce(&sql::Type::Timestamp).is_err());
         assert_eq!(i8::from_value(&Value::Int64(300)), None);
         assert_eq!(u8::from_value(&Value::Int64(256)), None);
         assert_eq!(u64::from_value(&Value::Int64(-1)), None);

@@ -2,7 +2,7 @@
 //! checks that each of them is in this file.
 
 use client::prelude::*;
-use client::{Code, FaultRates, SqlError};
+use client::{FaultRates, SqlError};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -80,7 +80,7 @@ async fn rows(db: &Database) -> anyhow::Result<()> {
 
     #[derive(FromRow, ToRow)]
     struct Copy {
-        #[row(generated)]
+        #[row(auto)]
         id: i64,
         #[row(rename = "book_id")]
         book: i64,
@@ -92,6 +92,7 @@ async fn rows(db: &Database) -> anyhow::Result<()> {
     let id: i64 = db.query_scalar((lend, params! { "state" => State::Lent })).await?;
     let copy: Option<Copy> = db.get("copies", id).await?;
 
+    db.upsert("copies", &copy).await?;
     assert_eq!(copy.map(|copy| (copy.id, copy.state)), Some((id, State::Lent)));
     assert_eq!(db.query_scalar::<String>("SELECT state FROM copies").await?, "lent");
     Ok(())

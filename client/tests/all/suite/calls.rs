@@ -1,8 +1,8 @@
 //! Statements and typed rows in one call, errors of any type, and scripts.
 
+use client::Error;
 use client::prelude::*;
 use client::types::BigDecimal;
-use client::{Code, Error};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
@@ -24,6 +24,10 @@ pub async fn a_call_checks_the_shape_of_its_result(db: Arc<Database>) {
     assert_eq!(code(db.query_optional::<(i64,)>(all).await), Some(Code::OutOfRange));
     assert_eq!(code(db.query_one::<(i64,)>(none).await), Some(Code::NotFound));
     assert_eq!(code(db.query_scalar::<i64>("SELECT 1, 2").await), Some(Code::Type));
+    assert_eq!(code(db.query_all::<i64>("DROP TABLE stock").await), Some(Code::NotAllowed));
+    let among =
+        ("SELECT units FROM stock WHERE units IN UNNEST(@all)", params! { "all" => [5, 6] });
+    assert_eq!(db.query_all::<i64>(among).await, Ok(vec![5]));
     assert_eq!(code(db.exec("BEGIN").await), Some(Code::TransactionState));
     let reads = db.read_only(TimestampBound::Strong).await.expect("it begins");
     assert_eq!(reads.query_scalar(("SELECT @a + 1", params! { "a" => 1 })).await, Ok(2));
@@ -90,7 +94,7 @@ pub async fn structs_enums_and_newtypes_are_written_and_read(db: Arc<Database>) 
     assert_eq!(db.query_scalar((count, shirt.to_params())).await, Ok(1));
     assert_eq!(db.get::<Shirt>("shirts", Id(1)).await.expect("it fits").as_ref(), Some(&shirt));
     assert_eq!(code(db.query_scalar::<Size>("SELECT 'Large'").await), Some(Code::Type));
-    shirt.price = "0.0000000001".parse().expect("a number");
+    shirt.price = "1e40".parse().expect("a number");
     assert_eq!(code(db.upsert("shirts", [shirt]).await), Some(Code::Type));
 }
 
@@ -123,6 +127,22 @@ pub async fn an_abort_is_retried_even_if_its_error_is_replaced(db: Arc<Database>
     });
     assert_eq!(run.await.expect("it runs again").0, Some((1, "bolt".to_owned(), 9)));
     assert_eq!(attempts.load(Ordering::Relaxed), 2);
+}
+
+pub async fn an_abort_is_retried_even_if_its_error_is_ignored(db: Arc<Database>) {
+    db.run_script(SCHEMA).await.expect("it is valid");
+    let add_to_both = |items: [&'static str; 2]| {
+        db.transact(move |txn| async move {
+            for item in items {
+                let add = "UPDATE stock SET units = units + 1 WHERE shop = 1 AND item = @item";
+                let _ = txn.exec((add, params! { "item" => item })).await;
+            }
+            Ok::<(), Error>(())
+        })
+    };
+    let orders = [["nut", "bolt"], ["bolt", "nut"]].into_iter().cycle().take(12);
+    futures::future::try_join_all(orders.map(add_to_both)).await.expect("all commit");
+    assert_eq!(db.query_scalar(TOTAL).await, Ok(36));
 }
 
 pub async fn a_script_names_the_line_of_its_error(db: Arc<Database>) {

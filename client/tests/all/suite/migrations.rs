@@ -1,6 +1,5 @@
 //! Folders of numbered files.
 
-use client::Code;
 use client::prelude::*;
 use std::fs;
 use std::sync::Arc;
@@ -39,4 +38,23 @@ pub async fn one_of_several_processes_applies_a_file(db: Arc<Database>) {
     let all = futures::future::try_join_all((0..3).map(|_| db.migrate(&folder))).await;
     assert_eq!(all.map(|applied| applied.concat()), Ok(vec!["1.sql".to_owned()]));
     assert_eq!(db.query_scalar(SUM).await, Ok(1));
+}
+
+pub async fn a_transaction_of_a_file_is_atomic(db: Arc<Database>) {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    for (rest, is_valid, sum) in [
+        ("SELECT 1; SELECT 1 / 0; COMMIT", false, 1),
+        ("DROP TABLE log; COMMIT", false, 1),
+        ("SELECT 1", false, 1),
+        (
+            "SAVEPOINT a; TRUNCATE log; ROLLBACK TO a; COMMIT; BEGIN; TRUNCATE log; ROLLBACK",
+            true,
+            2,
+        ),
+    ] {
+        let script = format!("{FIRST} BEGIN; UPDATE log SET n = n + 1 WHERE true; {rest}");
+        fs::write(folder.path().join("1.sql"), script).expect("a file");
+        assert_eq!(db.migrate(&folder).await.is_ok(), is_valid, "{rest}");
+        assert_eq!(db.query_scalar(SUM).await, Ok(sum), "{rest}");
+    }
 }
