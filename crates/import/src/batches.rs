@@ -85,13 +85,9 @@ impl RowReader {
     /// The file cannot be read, or does not fit the table.
     pub fn new(input: &Input) -> Result<RowReader, String> {
         let columns = input.columns.clone();
-        Ok(RowReader {
-            rows: input.rows()?,
-            columns,
-            parser: CellParser::new(input),
-            skips_separators: false,
-            count: 0,
-        })
+        let rows = input.rows()?;
+        let parser = CellParser::new(input, rows.remarks.clone());
+        Ok(RowReader { rows, columns, parser, skips_separators: false, count: 0 })
     }
 
     /// Returns the next row, or `None` at the end of the file.

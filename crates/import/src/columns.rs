@@ -137,8 +137,16 @@ impl Columns {
     /// A name is ambiguous, or two names match the same column.
     pub fn find_all<'n>(&self, names: impl Iterator<Item = &'n str>) -> Result<Matched, String> {
         let mut matched = Matched::default();
-        for name in names {
-            let mut index = self.find(name)?;
+        let names: Vec<&str> = names.collect();
+        for name in &names {
+            // `price %` does not stand for `price` if the file has that too.
+            let is_taken = |found: &usize| {
+                let is_exact =
+                    |name: &&str| name.trim().eq_ignore_ascii_case(&self.targets[*found].name);
+                let is_rival = |other: &&str| is_exact(other) && self.mapped(other).is_none();
+                !is_exact(name) && self.mapped(name).is_none() && names.iter().any(is_rival)
+            };
+            let mut index = self.find(name)?.filter(|found| !is_taken(found));
             match index {
                 Some(found) if self.targets[found].omitted == Omitted::Generated => {
                     matched.generated.push(name.trim().to_owned());
@@ -146,7 +154,8 @@ impl Columns {
                 }
                 Some(found) if matched.written.contains(&found) => {
                     return Err(format!(
-                        "column {name} occurs twice\nHint: skip it with --map '{name}='"
+                        "column {name} occurs twice\nHint: skip every such column with --map \
+                         '{name}=', or name all cells with --header --columns"
                     ));
                 }
                 Some(found) => matched.written.push(found),

@@ -62,9 +62,11 @@ fn guess_columns(document: Document, request: &Request) -> Result<(Input, Vec<Ty
     let mut guesses = vec![TypeGuess::default(); columns.len()];
     if columns.iter().any(|column| column.declared.is_none()) {
         let mut rows = input.rows()?;
+        let options = &input.format.value_format;
+        let prefers_comma = options.decimal.as_ref().map_or(rows.has_semicolons(), |of| of == ",");
         while let Some(row) = rows.next_valid()? {
             for (column, cell) in row.cells() {
-                guesses[column].add(cell, &input.format.value_format);
+                guesses[column].add(cell, options, prefers_comma);
             }
         }
     }

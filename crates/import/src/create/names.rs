@@ -66,10 +66,6 @@ fn of_header(mut lines: Lines, mut format: Format) -> Result<Named, String> {
     } else if format.no_header {
         written = (1..=written.len()).map(|number| format!("column_{number}")).collect();
     }
-    // A separator at the end of each line starts no column.
-    while written.last().is_some_and(|name| name.trim().is_empty()) {
-        written.pop();
-    }
     let is_listed = !format.columns.is_empty();
     format.columns = assign(&written, &format.map)?;
     let mut columns = Vec::new();
@@ -101,7 +97,10 @@ fn of_objects(mut objects: Box<dyn Objects>, mut format: Format) -> Result<Named
             return Err(too_many());
         }
     }
-    let names = assign(&written, &format.map)?;
+    // A Parquet file does not declare a column that it cannot read.
+    let is_unread = |(from, to): &(String, String)| to.is_empty() && !written.contains(from);
+    let (unread, map): (Vec<_>, Vec<_>) = format.map.into_iter().partition(is_unread);
+    let names = assign(&written, &map)?;
     let column = |(index, name): (usize, &String)| NewColumn {
         name: name.clone(),
         declared: declared.get(index).map(|(_, data_type)| *data_type),
@@ -109,7 +108,8 @@ fn of_objects(mut objects: Box<dyn Objects>, mut format: Format) -> Result<Named
     };
     let columns =
         names.iter().enumerate().filter(|(_, name)| !name.is_empty()).map(column).collect();
-    format.map = written.iter().map(|name| name.trim().to_owned()).zip(names).collect();
+    format.map =
+        written.iter().map(|name| name.trim().to_owned()).zip(names).chain(unread).collect();
     Ok(Named { format, columns })
 }
 

@@ -5,7 +5,7 @@ use super::layout::{Layout, recognise};
 use super::records::{BadLine, NoRecord, Record, Records};
 use super::rows::{Input, RawRow, ReadError, RejectedRow, Remarks};
 use crate::columns::{Columns, Matched};
-use crate::values::guess::may_be;
+use crate::values::guess::{is_data, may_be};
 use meridian_command::input::Lines;
 use std::sync::Arc;
 
@@ -14,6 +14,8 @@ pub struct DelimitedRows {
     pub layout: Layout,
     columns: Arc<Columns>,
     matched: Arc<Matched>,
+    /// The positions that have no name in the header, and have had no value so far.
+    unnamed: Vec<usize>,
     is_sheet: bool,
     /// Whether a quote may be an ordinary character, as in most files with tabs.
     doubts_quotes: bool,
@@ -26,11 +28,23 @@ impl DelimitedRows {
         let Input { format, columns, .. } = input;
         let sheet_format = is_sheet.then(|| format.of_sheet());
         let layout = recognise(&mut lines, sheet_format.as_ref().unwrap_or(format), columns)?;
-        let matched = columns.match_names(layout.names.iter().map(String::as_str))?;
+        let matched =
+            columns.match_names(layout.names.iter().map(String::as_str)).map_err(|reason| {
+                let may_be_row =
+                    layout.header.as_ref().is_some_and(|header| header.cells.iter().any(is_data));
+                if may_be_row {
+                    format!("{reason}; a file without a header needs --no-header")
+                } else {
+                    reason
+                }
+            })?;
+        let is_unnamed =
+            |index: &usize| format.columns.is_empty() && layout.names[*index].trim().is_empty();
         let rows = DelimitedRows {
             records: Records::new(lines, layout.dialect),
             columns: columns.clone(),
             matched: Arc::new(matched),
+            unnamed: (0..layout.names.len()).filter(is_unnamed).collect(),
             is_sheet,
             doubts_quotes: layout.dialect.delimiter == b'\t' && format.quote.is_none(),
             breaks: layout.header.as_ref().map_or(0, Record::breaks),
@@ -50,11 +64,12 @@ impl DelimitedRows {
             (2 * filled > line.cells.spans.len() || filled >= header.cells.filled())
                 && self.may_be_row(line)
         };
+        let has_data = |line: &&Record| line.cells.iter().next().is_some_and(is_data);
         let above = &self.layout.above;
         let rows: Vec<&Record> = above.iter().filter(|line| is_row(line)).collect();
-        if let Some(row) =
-            rows.last().filter(|_| rows.len() > 1 || above.last().is_some_and(is_row))
-        {
+        if let Some(row) = rows.last().filter(|_| {
+            rows.len() > 1 || above.last().is_some_and(is_row) || rows.iter().any(has_data)
+        }) {
             return Err(format!(
                 "line {} names columns, but line {} above it can be a row: {}\nHint: use \
                  --no-header if the file has no header, or skip a title with --skip-lines {}",
@@ -116,7 +131,8 @@ impl DelimitedRows {
             if self.repeats_header(&record, remarks)? {
                 continue;
             }
-            let reason = if self.swallows_rows(&record) {
+            self.remark_on(&record, remarks);
+            let reason = if self.doubts_quotes && self.swallows_rows(&record) {
                 Some(swallowed(&record))
             } else {
                 let has_more = record.cells.iter().skip(width).any(|cell| !cell.is_blank());
@@ -143,6 +159,26 @@ impl DelimitedRows {
         for _ in record.cells.spans.len()..self.matched.column_indexes.len() {
             record.cells.push(Kind::Bare, "");
             record.raw.insert(record.raw.trim_end_matches('\n').len(), ',');
+        }
+    }
+
+    /// Reports a value that is skipped, and a quote that may have joined rows.
+    fn remark_on(&mut self, record: &Record, remarks: &Remarks) {
+        self.unnamed.retain(|index| {
+            let is_blank = record.cells.iter().nth(*index).is_none_or(Cell::is_blank);
+            if !is_blank {
+                remarks.add(
+                    &format!("column {} is left out, because it has no name", index + 1),
+                    record.line,
+                );
+            }
+            is_blank
+        });
+        if !self.doubts_quotes && self.layout.names.len() > 1 && self.swallows_rows(record) {
+            remarks.add(
+                "a quoted cell spans lines that look like rows; --quote none reads them so",
+                record.line,
+            );
         }
     }
 
@@ -177,10 +213,13 @@ impl DelimitedRows {
 
     /// Whether a quoted cell spans lines of which the first and the last look like whole rows.
     fn swallows_rows(&self, record: &Record) -> bool {
-        if !self.doubts_quotes || record.breaks() == 0 {
+        if self.is_sheet || !record.cells.text.contains('\n') {
             return false;
         }
-        let is_row = |line: &str| line.split('\t').count() == self.matched.column_indexes.len();
+        let is_row = |line: &str| {
+            line.split(char::from(self.layout.dialect.delimiter)).count()
+                == self.matched.column_indexes.len()
+        };
         let mut lines = record.raw.lines();
         lines.next().is_some_and(is_row) && lines.next_back().is_some_and(is_row)
     }

@@ -107,7 +107,8 @@ impl Document {
                 Ok(Reading { content, progress, description: description.clone() })
             }
             Form::Parquet => {
-                let (rows, progress) = ParquetRows::open(self.source.whole().map_err(unreadable)?)?;
+                let (rows, progress) =
+                    ParquetRows::open(self.source.whole().map_err(unreadable)?, &format.map)?;
                 let content = Content::Objects(Box::new(rows));
                 Ok(Reading { content, progress, description: "Parquet".into() })
             }

@@ -10,6 +10,7 @@ use super::json;
 use super::records::{Dialect, Record, Records};
 use crate::columns::Columns;
 use crate::options::{Format, Quote};
+use crate::values::guess::is_data;
 use meridian_command::input::{Line, Lines};
 use std::cmp::Reverse;
 use std::io::Cursor;
@@ -214,7 +215,19 @@ pub fn guess(lines: &mut Lines, format: &Format) -> Result<(Dialect, Record), St
     let is_fixed = format.header || format.no_header;
     let found =
         (0..records.len()).find(|at| is_fixed || is_wide(&records[*at].1) && !is_above_gap(*at));
-    let (index, record) = &records[found.unwrap_or(0)];
+    let found = found.unwrap_or(0);
+    let (index, record) = &records[found];
+    // Only numbers or dates below a line show that it is the header, and not the first row.
+    let has_data = records[found + 1..].iter().any(|(_, row)| row.cells.iter().any(is_data));
+    if found > 0 && records[found - 1].1.cells.filled() > 0 && !has_data {
+        return Err(format!(
+            "the header can be line {} or line {}\nHint: use --header, with --skip-lines {} for \
+             the second; --quote, --delimiter and --no-header describe other files",
+            records[0].1.line,
+            record.line,
+            record.line - 1
+        ));
+    }
     if head.lines[*index].is_damaged {
         return Err(format!("line {}: {}", record.line, super::records::NOT_UTF8));
     }
@@ -230,11 +243,13 @@ fn separator_line(text: &str) -> Option<u8> {
     }
 }
 
-/// Returns the error for JSON lines that start below the first line, for example after a comment.
+/// Returns the error for JSON that starts below the first line, for example after a comment.
 fn late_json(head: &[Line]) -> Option<String> {
-    let first = head.iter().find(|line| json::members(line.content()).is_ok())?.number;
+    let is_json =
+        |text: &str| text == "[" || text.starts_with("[{\"") || json::members(text).is_ok();
+    let first = head.iter().find(|line| is_json(line.content().trim()))?.number;
     Some(format!(
-        "has JSON lines, but they start on line {first}\nHint: skip the lines above with \
+        "has JSON, but its rows start on line {first}\nHint: skip the lines above with \
          --skip-lines {}",
         first - 1
     ))

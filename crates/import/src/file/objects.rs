@@ -78,7 +78,9 @@ impl ObjectRows {
                 return Err(ReadError::Row(RejectedRow { line, raw, column: None, reason }));
             }
         };
-        matched.remarks().for_each(|remark| remarks.add_once(remark, line));
+        matched
+            .remarks()
+            .for_each(|remark| remarks.add_once(format!("a member is {remark}"), line));
         self.previous = Some((names, matched.clone()));
         Ok(Some(RawRow { line, raw, cells, matched }))
     }

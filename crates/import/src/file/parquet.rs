@@ -25,13 +25,26 @@ pub struct ParquetRows {
 }
 
 impl ParquetRows {
-    pub fn open(file: File) -> Result<(ParquetRows, Progress), String> {
+    /// Refuses a column of intervals, unless `map` skips it.
+    pub fn open(file: File, map: &[(String, String)]) -> Result<(ParquetRows, Progress), String> {
         let progress = Progress::new(file.metadata().map_err(damaged)?.len());
         let reader = guarded(|| SerializedFileReader::new(file))?.map_err(damaged)?;
         let metadata = reader.metadata().file_metadata();
-        let columns = metadata.schema().get_fields().to_vec();
+        let is_skipped =
+            |column: &TypePtr| map.iter().any(|(from, to)| from == column.name() && to.is_empty());
+        let mut columns = metadata.schema().get_fields().to_vec();
+        columns.retain(|column| !(has_interval(column) && is_skipped(column)));
+        if let Some(name) = columns.iter().find(|column| has_interval(column)).map(|of| of.name()) {
+            return Err(format!(
+                "column {name} has the type INTERVAL, which no table can store\nHint: skip it with --map '{name}='"
+            ));
+        }
+        let schema =
+            Schema::group_type_builder(metadata.schema().name()).with_fields(columns.clone());
+        let schema = schema.build().map_err(damaged)?;
         let total = u64::try_from(metadata.num_rows()).unwrap_or(0);
-        let rows = RowIter::from_file_into(Box::new(reader));
+        let rows =
+            RowIter::from_file_into(Box::new(reader)).project(Some(schema)).map_err(damaged)?;
         Ok((ParquetRows { rows, columns, read: 0, total, progress: progress.clone() }, progress))
     }
 }
@@ -70,6 +83,13 @@ fn guarded<T>(read: impl FnOnce() -> T) -> Result<T, String> {
 
 fn damaged(error: impl std::fmt::Display) -> String {
     format!("cannot be read as Parquet: {error}")
+}
+
+fn has_interval(schema: &Schema) -> bool {
+    match schema {
+        Schema::GroupType { fields, .. } => fields.iter().any(|field| has_interval(field)),
+        primitive => primitive.get_basic_info().converted_type() == ConvertedType::INTERVAL,
+    }
 }
 
 /// The column type for a Parquet type.

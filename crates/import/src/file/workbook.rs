@@ -57,9 +57,16 @@ impl Workbook {
         let mut cells = self.file.worksheet_cells_reader(name).map_err(damaged)?;
         let mut out = BufWriter::new(tempfile::tempfile().map_err(unreadable)?);
         let mut last: Option<(u32, u32)> = None;
-        while let Some(cell) = cells.next_cell().map_err(damaged)? {
-            let Some(text) = spelled(cell.get_value()) else { continue };
-            let (row, column) = cell.get_position();
+        while let Some(cell) = cells.next_cell_with_formula().map_err(damaged)? {
+            let (row, column) = cell.pos;
+            if let (DataRef::Empty, Some(formula)) = (&cell.value, &cell.formula) {
+                return Err(format!(
+                    "sheet {name}, row {}: the formula ={formula} has no stored result\n\
+                     Hint: open the workbook in a spreadsheet, and save it",
+                    u64::from(row) + 1
+                ));
+            }
+            let Some(text) = spelled(&cell.value) else { continue };
             if last >= Some((row, column)) || row >= SHEET_SIZE.0 || column >= SHEET_SIZE.1 {
                 return Err(format!("sheet {name} cannot be read: a cell has an invalid position"));
             }
@@ -79,6 +86,8 @@ fn spelled(value: &DataRef<'_>) -> Option<String> {
     let text = match value {
         DataRef::Empty => return None,
         DataRef::Int(number) => return Some(number.to_string()),
+        // The exponent shows that the last digits of such a number are unknown.
+        DataRef::Float(number) if number.abs() >= 1e16 => return Some(format!("{number:e}")),
         DataRef::Float(number) => return Some(number.to_string()),
         DataRef::Bool(truth) => return Some(truth.to_string()),
         DataRef::SharedString(text) => (*text).to_owned(),

@@ -3,7 +3,7 @@
 use super::error::CellError;
 use super::numbers::is_digits;
 use crate::options::{DateOrder, EpochUnit};
-use chrono::{DateTime, Month, NaiveDate, SecondsFormat, Weekday};
+use chrono::{DateTime, Datelike, Month, NaiveDate, SecondsFormat, Weekday};
 
 pub const ORDERS: [DateOrder; 3] = [DateOrder::Dmy, DateOrder::Mdy, DateOrder::Ymd];
 
@@ -176,6 +176,7 @@ pub fn since_epoch(text: &str, unit: EpochUnit) -> Option<String> {
     let nanos = billionths.checked_mul(nanos_per_unit)? / 1_000_000_000;
     let seconds = i64::try_from(nanos.div_euclid(1_000_000_000)).ok()?;
     let at = DateTime::from_timestamp(seconds, nanos.rem_euclid(1_000_000_000) as u32)?;
+    let at = Some(at).filter(|at| (1..=9999).contains(&at.year()))?;
     Some(at.to_rfc3339_opts(SecondsFormat::AutoSi, true))
 }
 

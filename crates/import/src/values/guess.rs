@@ -1,7 +1,7 @@
 //! Guesses types from cells, whatever their notation turns out to be.
 
 use super::dates::{Moment, ORDERS};
-use super::numbers::{self, Number};
+use super::numbers::{self, Notation, Number};
 use super::parser::{USUAL_NULLS, truth};
 use crate::columns::Target;
 use crate::file::cells::{Cell, Kind};
@@ -34,6 +34,8 @@ pub struct TypeGuess {
     has_values: bool,
     has_nested: bool,
     has_nan: bool,
+    /// The currency or percent sign of the numbers so far.
+    unit: Option<&'static str>,
     /// The first text, such as `NA`, that is NULL unless the column is a STRING.
     pub null_text: Option<&'static str>,
 }
@@ -46,13 +48,15 @@ impl Default for TypeGuess {
             has_values: false,
             has_nested: false,
             has_nan: false,
+            unit: None,
             null_text: None,
         }
     }
 }
 
 impl TypeGuess {
-    pub fn add(&mut self, cell: Cell<'_>, options: &ValueFormat) {
+    /// `prefers_comma` says whether `1,250` has decimals, unless other cells show the opposite.
+    pub fn add(&mut self, cell: Cell<'_>, options: &ValueFormat, prefers_comma: bool) {
         let text = cell.text.trim();
         if text.is_empty() || options.null.iter().any(|null| null == text) {
             return;
@@ -64,7 +68,16 @@ impl TypeGuess {
         } else {
             self.has_values = true;
             self.has_nested |= cell.kind == Kind::Nested;
-            self.possible.retain(|candidate| suggests(cell, *candidate));
+            self.possible.retain(|candidate| suggests(cell, *candidate, prefers_comma));
+            if self
+                .possible
+                .iter()
+                .any(|of| matches!(of, Type::Int64 | Type::Float64 | Type::Numeric))
+                && let Some(unit) = Number::of(text).unit
+                && *self.unit.get_or_insert(unit) != unit
+            {
+                self.possible.clear();
+            }
         }
     }
 
@@ -84,7 +97,7 @@ impl TypeGuess {
 
 /// Whether a cell is a number or a date, which a header seldom is.
 pub fn is_data(cell: Cell<'_>) -> bool {
-    [Type::Float64, Type::Timestamp].iter().any(|of| suggests(cell, *of))
+    [Type::Float64, Type::Timestamp].iter().any(|of| suggests(cell, *of, false))
         && cell.text.contains(|letter: char| letter.is_ascii_digit())
 }
 
@@ -94,21 +107,27 @@ pub fn may_be(cell: Cell<'_>, target: &Target) -> bool {
     match target.data_type {
         _ if cell.is_blank() => !target.not_null && !target.in_key,
         Type::Bool => truth(text).is_ok(),
-        Type::Int64 | Type::Float64 | Type::Float32 | Type::Numeric => !readings(cell).is_empty(),
-        Type::Date | Type::Timestamp => suggests(cell, Type::Timestamp),
+        Type::Int64 | Type::Float64 | Type::Float32 | Type::Numeric => {
+            reading(cell, false).is_some()
+        }
+        Type::Date | Type::Timestamp => suggests(cell, Type::Timestamp, false),
         other => Value::parse(text, &other).is_ok(),
     }
 }
 
-/// The numbers that a cell can be, with a decimal point first.
-fn readings(cell: Cell<'_>) -> Vec<String> {
+/// The number that a cell is with the preferred decimal separator, or else with the other.
+fn reading(cell: Cell<'_>, prefers_comma: bool) -> Option<String> {
     let number = Number::of(cell.text.trim());
-    let decimals: &[char] = if cell.kind == Kind::Word { &['.'] } else { &['.', ','] };
-    decimals.iter().filter_map(|decimal| number.plain(*decimal)).collect()
+    let decimals: &[char] = match (cell.kind, prefers_comma) {
+        (Kind::Word, _) => &['.'],
+        (_, true) => &[',', '.'],
+        (_, false) => &['.', ','],
+    };
+    decimals.iter().find_map(|decimal| number.plain(*decimal))
 }
 
 /// Whether a column of this type would keep all that a cell says.
-fn suggests(cell: Cell<'_>, candidate: Type) -> bool {
+fn suggests(cell: Cell<'_>, candidate: Type, prefers_comma: bool) -> bool {
     let text = cell.text.trim();
     match (cell.kind, candidate) {
         (_, Type::Json) => matches!(cell.kind, Kind::Nested | Kind::Word | Kind::Text),
@@ -128,17 +147,17 @@ fn suggests(cell: Cell<'_>, candidate: Type) -> bool {
         (_, Type::Bool) => {
             ["true", "false", "yes", "no"].iter().any(|of| text.eq_ignore_ascii_case(of))
         }
-        _ => suggests_number(cell, candidate),
+        _ => suggests_number(cell, candidate, prefers_comma),
     }
 }
 
-fn suggests_number(cell: Cell<'_>, candidate: Type) -> bool {
+fn suggests_number(cell: Cell<'_>, candidate: Type, prefers_comma: bool) -> bool {
     let text = cell.text.trim();
     let is_small_integer = text.len() <= FLOAT_DIGITS.0 && numbers::is_digits(text);
     if is_small_integer {
         return text == "0" || !text.starts_with('0');
     }
-    let Some(plain) = readings(cell).into_iter().next() else {
+    let Some(plain) = reading(cell, prefers_comma) else {
         return candidate == Type::Float64
             && ["NaN", "nan", "inf", "-inf", "Inf", "-Inf", "Infinity", "-Infinity"]
                 .contains(&text);
@@ -149,7 +168,18 @@ fn suggests_number(cell: Cell<'_>, candidate: Type) -> bool {
     if matches!(digits.as_bytes(), [b'0', b'0'..=b'9', ..]) || text.starts_with('+') && is_whole {
         return false;
     }
-    let is_money = Number::of(text).unit.is_some_and(|unit| unit != "%");
+    // Addresses and codes are no numbers either: `10.100.200.123`, `555 123 456` and `USD100`.
+    let unit = Number::of(text).unit;
+    let has_spaces = text.contains(' ') && unit.is_none() && is_whole;
+    let has_letters = unit.is_some_and(|unit| unit.ends_with(char::is_alphabetic))
+        && !text.contains(char::is_whitespace);
+    if has_spaces || has_letters || text.matches('.').count() == 3 && is_whole {
+        return false;
+    }
+    // Only other cells can show that `1.250` is whole.
+    let is_whole =
+        is_whole && !(Number::of(text).notation() == Some(Notation::Either) && text.contains('.'));
+    let is_money = unit.is_some_and(|unit| unit != "%");
     let mantissa = digits.split(['e', 'E']).next().unwrap_or_default().replace('.', "");
     let significant = mantissa.trim_matches('0').len();
     match candidate {

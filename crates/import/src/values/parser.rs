@@ -11,7 +11,7 @@ use super::error::CellError;
 use super::numbers::{self, DECIMAL, Notation, Number};
 use super::survey::Survey;
 use crate::file::cells::{Cell, Kind, shortened};
-use crate::file::rows::Input;
+use crate::file::rows::{Input, Remarks};
 use crate::options::{JsonStrings, ValueFormat};
 use sql::{Type, Value};
 use std::cell::OnceCell;
@@ -22,6 +22,7 @@ pub const USUAL_NULLS: [&str; 7] = ["NA", "N/A", "n/a", "#N/A", "NULL", "null", 
 /// Converts a file's cells to values, according to the import options.
 pub struct CellParser {
     input: Input,
+    remarks: Remarks,
     survey: OnceCell<Result<Survey, String>>,
 }
 
@@ -55,8 +56,8 @@ pub fn is_null(cell: Cell<'_>, data_type: Type, options: &ValueFormat) -> bool {
 }
 
 impl CellParser {
-    pub fn new(input: &Input) -> CellParser {
-        CellParser { input: input.clone(), survey: OnceCell::new() }
+    pub fn new(input: &Input, remarks: Remarks) -> CellParser {
+        CellParser { input: input.clone(), remarks, survey: OnceCell::new() }
     }
 
     fn options(&self) -> &ValueFormat {
@@ -64,7 +65,12 @@ impl CellParser {
     }
 
     fn survey(&self) -> Result<&Survey, CellError> {
-        let survey = || Survey::of(&self.input, |cell, of| is_null(cell, of, self.options()));
+        let survey = || {
+            let survey = Survey::of(&self.input, |cell, of| is_null(cell, of, self.options()))?;
+            let remarks = survey.remarks(&self.input.columns.targets);
+            remarks.for_each(|(text, line)| self.remarks.add_once(text, line));
+            Ok(survey)
+        };
         self.survey.get_or_init(survey).as_ref().map_err(CellError::new)
     }
 
@@ -201,7 +207,7 @@ impl CellParser {
             None if moment.needs_order()
                 && dates::ORDERS.iter().any(|order| moment.fits(*order)) =>
             {
-                Some(self.survey()?.date_order(column)?)
+                Some(self.survey()?.date_order(column, moment)?)
             }
             given => given,
         };

@@ -4,6 +4,7 @@ use super::bytes::BytesEvidence;
 use super::dates::{Moment, ORDERS};
 use super::error::CellError;
 use super::numbers::{DECIMAL, Notation, Number};
+use crate::columns::Target;
 use crate::file::cells::{Cell, Kind, shortened};
 use crate::file::rows::Input;
 use crate::options::{BytesForm, DateOrder};
@@ -37,12 +38,16 @@ struct Evidence {
     /// A number that needs a decimal point, and one that needs a decimal comma.
     point: Option<Witness>,
     comma: Option<Witness>,
+    /// A number that fits both.
+    either: Option<Witness>,
     /// The first two currency or percent signs that differ.
     units: Vec<(&'static str, Witness)>,
     /// A number other than zero without such a sign.
     without_unit: Option<Witness>,
     /// For each of [`ORDERS`], a date that is valid only in other orders.
     not_in_order: [Option<Witness>; 3],
+    /// The first two such dates whose parts have different separators.
+    date_styles: Vec<(Option<char>, Witness)>,
     bytes: BytesEvidence,
     /// Whether a string is not the text of a JSON string, array, object or null.
     has_plain_string: bool,
@@ -64,6 +69,12 @@ impl Evidence {
                 let Some(moment) = Moment::of(text).ok().filter(|of| of.needs_order()) else {
                     return;
                 };
+                let style = text.chars().find(|letter| !letter.is_ascii_digit());
+                if self.date_styles.len() < 2
+                    && self.date_styles.iter().all(|(known, _)| *known != style)
+                {
+                    self.date_styles.push((style, witness()));
+                }
                 let fits = ORDERS.map(|order| moment.fits(order));
                 for (fits_order, first) in fits.iter().zip(&mut self.not_in_order) {
                     if !fits_order && fits.contains(&true) {
@@ -79,7 +90,8 @@ impl Evidence {
         match number.notation() {
             Some(Notation::Point) => _ = self.point.get_or_insert_with(&witness),
             Some(Notation::Comma) => _ = self.comma.get_or_insert_with(&witness),
-            Some(Notation::Either) | None => {}
+            Some(Notation::Either) => _ = self.either.get_or_insert_with(&witness),
+            None => {}
         }
         let is_new = |unit: &str| self.units.iter().all(|(known, _)| *known != unit);
         let is_sought = number
@@ -137,6 +149,10 @@ impl Survey {
                 ));
             }
             (Some(_), None) => return Ok('.'),
+            // A cell that its column refuses must not decide what the others are.
+            (None, Some(comma)) if is_whole && comma.text.contains(',') => {
+                return refuse(format!("{comma} has a decimal comma"));
+            }
             (None, Some(_)) => return Ok(','),
             (None, None) => {}
         }
@@ -153,6 +169,36 @@ impl Survey {
         }
     }
 
+    /// Says which numbers are read in a way that the user may not expect, each with its line.
+    pub fn remarks<'s>(
+        &'s self,
+        targets: &'s [Target],
+    ) -> impl Iterator<Item = (String, u64)> + 's {
+        let has_commas = self.columns.iter().any(|column| column.comma.is_some());
+        self.columns.iter().zip(targets).filter_map(
+            move |(column, Target { name, data_type, .. })| match (
+                &column.point,
+                &column.comma,
+                &column.either,
+            ) {
+                (None, Some(comma), _) if *data_type != Type::Int64 => Some((
+                    format!("'{}' gives column {name} a decimal comma", comma.text),
+                    comma.line,
+                )),
+                (None, None, Some(either))
+                    if has_commas && *data_type == Type::Int64 && either.text.contains(',') =>
+                {
+                    let text = format!(
+                        "the comma in '{}' separates thousands, unlike that of other columns",
+                        either.text
+                    );
+                    Some((text, either.line))
+                }
+                _ => None,
+            },
+        )
+    }
+
     /// Checks that a column's numbers have one unit. Amounts of money may omit theirs.
     pub fn check_units(&self, column: usize) -> Result<(), CellError> {
         let Evidence { units, without_unit, .. } = &self.columns[column];
@@ -165,14 +211,25 @@ impl Survey {
         }
     }
 
-    /// The order of day, month and year.
-    pub fn date_order(&self, column: usize) -> Result<DateOrder, CellError> {
-        let against = &self.columns[column].not_in_order;
-        let mut possible = ORDERS.into_iter().zip(against).filter(|(_, against)| against.is_none());
-        let reason = match (possible.next(), possible.next(), against) {
-            (Some((order, _)), None, _) => return Ok(order),
-            (None, _, [Some(month_first), Some(day_first), _]) => {
+    /// The order of day, month and year, for a date that needs one.
+    pub fn date_order(&self, column: usize, moment: Moment<'_>) -> Result<DateOrder, CellError> {
+        let Evidence { not_in_order, date_styles, .. } = &self.columns[column];
+        let mut possible =
+            ORDERS.into_iter().zip(not_in_order).filter(|(_, against)| against.is_none());
+        let is_clear = ORDERS.iter().filter(|order| moment.fits(**order)).count() == 1;
+        let reason = match (possible.next(), possible.next(), not_in_order, &date_styles[..]) {
+            (None, _, [Some(month_first), Some(day_first), _], _) => {
                 format!("{day_first} has the day first, but {month_first} does not")
+            }
+            (.., [(_, one), (_, other)]) if !is_clear => {
+                format!("{one} and {other} have different notations")
+            }
+            (Some((order, _)), None, ..) => return Ok(order),
+            (.., [_, _, None], _) => {
+                let hint = "choose their order with --date-format dmy, mdy or ymd";
+                return Err(
+                    CellError::new("the year can be the first or the last number").with_hint(hint)
+                );
             }
             _ => "no date of the column shows the order of day and month".into(),
         };
