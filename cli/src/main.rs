@@ -5,7 +5,7 @@
 //! | command | purpose |
 //! |---|---|
 //! | `sql` | runs SQL from a prompt or a script |
-//! | `import` | loads a CSV or JSON lines file into a table, in batches of one transaction each |
+//! | `import` | loads a CSV, JSON, xlsx or Parquet file into a table, in batches |
 //! | `backup` | writes the tables of a universe at one timestamp to files |
 //! | `restore` | creates the tables of a backup in an empty universe |
 //! | `dump` | writes the tables of a database as SQL statements |
@@ -100,7 +100,7 @@ Exit codes:
 enum Command {
     /// Run SQL from a prompt or a script.
     Sql(commands::sql::Arguments),
-    /// Load a CSV or JSON lines file into a table.
+    /// Load a CSV, JSON, xlsx or Parquet file into a table.
     Import(commands::import::Arguments),
     /// Write a universe or one database, at one timestamp, to a folder.
     Backup(commands::backup::Arguments),

@@ -41,6 +41,8 @@ impl ClockView {
     /// # Errors
     /// The argument is invalid, or the clock cannot be changed. The message includes a hint.
     pub async fn command(&self, argument: &str) -> Result<Vec<String>, String> {
+        // `--clock` separates its settings by commas.
+        let argument = &argument.replace(',', " ")[..];
         let (name, change) = argument.split_once(char::is_whitespace).unwrap_or((argument, ""));
         let whose: Option<Whose> = match name {
             "" => None,

@@ -75,18 +75,22 @@ impl Shell {
                 "\\h" | "\\help" => {
                     println!("{}\n", help::about(argument).map_err(ShellError::command)?)
                 }
-                "\\echo" => println!("{}", self.variables.substitute_words(unquoted(argument))),
+                "\\echo" => println!("{}", self.variables.words(argument).join(" ")),
                 "\\conninfo" => println!("{}", self.connection()),
                 "\\leaders" => {
                     let rows = leaders::command(&self.clocks, &self.database, argument).await?;
                     self.show(&leaders::COLUMNS, rows)?;
                 }
                 "\\unset" => self.variables.unset(argument),
+                "\\dt+" => self.describe("\\d+", argument).await?,
                 "\\d" | "\\d+" | "\\dt" | "\\dv" | "\\di" | "\\df" | "\\l" => {
                     self.describe(command, argument).await?;
                 }
                 "\\c" if argument.is_empty() => println!("{}", self.database.name()),
                 "\\c" => self.internal(&format!("USE {argument}")).await?,
+                "\\G" if !argument.is_empty() => {
+                    return Err(ShellError::command("\\G must be the end of its line"));
+                }
                 "\\g" | "\\gx" | "\\G" | "\\watch" => self.again(command, argument).await?,
                 "\\copy" => copy::run(self, argument).await?,
                 "\\set" => self.set(argument)?,
@@ -196,7 +200,7 @@ impl Shell {
         if let Some((name, value)) = argument.split_once(char::is_whitespace) {
             return self
                 .variables
-                .set(name, unquoted(value).to_owned())
+                .set(name, self.variables.words(value).join(" "))
                 .map_err(ShellError::command);
         }
         if argument.is_empty() {
@@ -231,10 +235,10 @@ impl Shell {
                     .map(|state| settings.timing = state),
                 ("\\o", _) => match argument {
                     "" => {
-                        settings.output = None;
+                        settings.set_output(None);
                         Ok(())
                     }
-                    path => create(path).map(|file| settings.output = Some(file)),
+                    path => create(path).map(|file| settings.set_output(Some(file))),
                 },
                 _ => Err(format!("unknown command {command}; \\? lists all commands")),
             };
@@ -261,7 +265,7 @@ impl Shell {
             settings.set_vertical("on").map_err(ShellError::command)?;
         }
         if !argument.is_empty() {
-            settings.output = Some(create(argument).map_err(ShellError::command)?);
+            settings.set_output(Some(create(argument).map_err(ShellError::command)?));
         }
         self.statement_with(&statement, settings).await
     }
@@ -358,7 +362,7 @@ impl Shell {
         };
         let mut settings = settings::Settings::new(format);
         settings.set_table(table);
-        settings.output = Some(create(path).map_err(ShellError::command)?);
+        settings.set_output(Some(create(path).map_err(ShellError::command)?));
         self.statement_with(query, settings).await?;
         println!("{} written to {path}", super::plural(self.rows, "row"));
         Ok(())

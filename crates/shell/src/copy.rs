@@ -5,7 +5,7 @@ use super::{Shell, ShellError};
 use clap::Parser;
 use clap::error::ContextKind;
 use meridian_command::exit::Exit;
-use meridian_command::output::print_line;
+use meridian_command::output::{RowFormat, print_line, print_message};
 use meridian_import::{Options, import};
 use sql::catalog::{Column, quoted_name};
 use sql::parts;
@@ -55,15 +55,18 @@ pub async fn run(shell: &mut Shell, argument: &str) -> Result<(), ShellError> {
             error.remove(ContextKind::Usage);
             ShellError::command(error.to_string().trim_start_matches("error: ").trim())
         })?;
-    import(&shell.database, &options, print_line).await.map_err(|exit| match exit {
-        Exit::Interrupted(message) => {
-            eprintln!("{message}");
-            ShellError::Interrupted
-        }
-        Exit::Failed(message) | Exit::Usage(message) | Exit::Disk(message) => {
-            ShellError::command(message)
-        }
-    })
+    let is_binary = shell.settings.format() == RowFormat::Parquet;
+    import(&shell.database, &options, if is_binary { print_message } else { print_line })
+        .await
+        .map_err(|exit| match exit {
+            Exit::Interrupted(message) => {
+                eprintln!("{message}");
+                ShellError::Interrupted
+            }
+            Exit::Failed(message) | Exit::Usage(message) | Exit::Disk(message) => {
+                ShellError::command(message)
+            }
+        })
 }
 
 /// Returns the table columns that `\copy TABLE from` loads back in. The table computes generated

@@ -69,10 +69,11 @@ pub async fn table(
     let table = catalog.table(&name.replace('`', ""))?;
     let definition = table.definition();
     let mut lines = Vec::new();
-    for Column { name, default, generated, sequence, .. } in table.columns() {
+    for Column { name, default, generated, sequence, hidden, .. } in table.columns() {
         lines.extend(default.iter().map(|of| format!("{name} DEFAULT ({})", of.text)));
         lines.extend(generated.iter().map(|of| format!("{name} AS ({})", of.text)));
         lines.extend(sequence.iter().map(|_| format!("{name} takes its default from a sequence")));
+        lines.extend(hidden.then(|| format!("{name} is hidden from SELECT *")));
     }
     if let (Some(parent), Some(interleave)) = (catalog.parent(table), table.interleave()) {
         let on_delete = sql::catalog::action(interleave.on_delete);

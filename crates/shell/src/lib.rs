@@ -218,7 +218,12 @@ impl Shell {
         let view = View { settings, jobs: jobs.clone(), is_paging: self.is_paging.clone() };
         let work = tokio::spawn(execute(session, sql.to_owned(), view));
         let Some(ended) = self.end_of(work, &jobs).await else {
-            if was_in_transaction {
+            let may_commit = self.database.parse(sql).is_ok_and(|parsed| {
+                if was_in_transaction { parsed.is_commit() } else { parsed.changes_rows() }
+            });
+            if may_commit {
+                eprintln!("meridian: if its commit had begun, the statement may have taken effect");
+            } else if was_in_transaction {
                 eprintln!("meridian: the transaction of the stopped statement is rolled back");
             }
             return Err(ShellError::Interrupted);
@@ -353,13 +358,8 @@ async fn print_result(
     session.watch_jobs(None);
     view.jobs.end();
     let mut result = executed.map_err(|error| ShellError::statement(&error, sql))?;
-    if !result.columns.is_empty()
-        && settings.format() == RowFormat::Parquet
-        && settings.is_watched()
-    {
-        return Err(ShellError::command(
-            "Parquet is not text\nHint: redirect the output, or write \\copy (QUERY) to FILE.parquet",
-        ));
+    if !result.columns.is_empty() {
+        settings.claim_output().map_err(ShellError::command)?;
     }
     let mut screen = Screen::new(settings, progress, view.is_paging.clone());
     let mut rows = None;
@@ -433,6 +433,9 @@ fn remark(
         let summary = affected.or(returned).unwrap_or_else(|| match result.tag {
             // `RESET`, `SAVEPOINT` and `RELEASE` have this tag too.
             Tag::Set => sql.split_whitespace().next().unwrap_or_default().to_uppercase(),
+            Tag::Rollback if sql.split_whitespace().any(|of| of.eq_ignore_ascii_case("TO")) => {
+                "ROLLBACK TO".into()
+            }
             tag => tag.to_string(),
         });
         let at = result.receipt.as_ref().map(|receipt| timestamp_text(receipt.timestamp));

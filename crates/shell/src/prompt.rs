@@ -69,7 +69,12 @@ async fn read_and_run(
                 let _ = editor.add_history_entry(std::mem::take(&mut entry).trim());
                 continue;
             }
-            Err(ReadlineError::Eof) => return Ok(()),
+            Err(ReadlineError::Eof) => {
+                if splitter.is_pending() {
+                    eprintln!("meridian: the statement without a semicolon has not run");
+                }
+                return Ok(());
+            }
             Err(error) => return Err(Exit::failed(error)),
         };
         match lines.trim().trim_end_matches(';').to_lowercase().as_str() {

@@ -60,7 +60,9 @@ impl Splitter {
         }
         if let Some(at) = self.tail(line) {
             let mut pieces = self.add(&line[..at]);
-            let statement = self.end().map(|piece| piece.text);
+            // MySQL's habit `;\G` runs the statement once.
+            let last = self.end().or_else(|| pieces.pop_if(|_| line[at..].starts_with("\\G")));
+            let statement = last.map(|piece| piece.text);
             pieces.push(command(&line[at..], self.lines, statement));
             return pieces;
         }
@@ -212,6 +214,10 @@ mod tests {
         assert_eq!(found, [expected]);
         splitter.line("SELECT 2");
         assert_eq!(splitter.line("\\gx"), [command("\\gx", 4, Some("SELECT 2".into()))]);
+        assert_eq!(
+            Splitter::default().line("SELECT 2;\\G"),
+            [command("\\G", 1, Some("SELECT 2".into()))]
+        );
         let found = splitter.line("SELECT 1; \\watch 2;");
         assert_eq!(found[0].text, "SELECT 1");
         assert_eq!(found[1], command("\\watch 2;", 5, None));

@@ -6,6 +6,7 @@ use meridian_command::output::{RowFormat, Style, Vertical};
 use std::fs::File;
 use std::io::{self, IsTerminal};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 /// How results are shown.
 #[derive(Clone)]
@@ -18,19 +19,47 @@ pub struct Settings {
     pub pager: bool,
     /// The file set by `\o`. `None` means standard output.
     pub output: Option<Arc<File>>,
+    /// Whether the output has a Parquet file already.
+    has_parquet: Arc<AtomicBool>,
 }
 
 impl Settings {
     /// Creates the settings for a script. Durations are printed only on a terminal.
     pub fn new(format: RowFormat) -> Settings {
         let timing = io::stdout().is_terminal();
-        Settings { style: format.into(), timing, pager: false, output: None }
+        Settings {
+            style: format.into(),
+            timing,
+            pager: false,
+            output: None,
+            has_parquet: Arc::default(),
+        }
     }
 
     /// Switches to the defaults for an interactive prompt.
     pub fn at_prompt(&mut self) {
         self.style.vertical = Vertical::Auto;
         self.pager = true;
+    }
+
+    /// Sends results to a file, or to standard output.
+    pub fn set_output(&mut self, file: Option<Arc<File>>) {
+        self.output = file;
+        self.has_parquet = Arc::default();
+    }
+
+    /// Checks that the output can take one more result.
+    ///
+    /// # Errors
+    /// The result is Parquet, and the output is a terminal or has a result already.
+    pub fn claim_output(&self) -> Result<(), &'static str> {
+        let is_parquet = self.format() == RowFormat::Parquet;
+        if is_parquet && (self.is_watched() || self.has_parquet.swap(true, Ordering::Relaxed)) {
+            return Err(
+                "each result in Parquet needs a file of its own\nHint: redirect the output of one query, or write \\copy (QUERY) to FILE.parquet",
+            );
+        }
+        Ok(())
     }
 
     /// The row format.

@@ -50,9 +50,25 @@ impl Variables {
         Ok(replaced(sql, places))
     }
 
-    /// Like [`substitute`](Self::substitute) for the forms of psql alone.
-    pub fn substitute_words(&self, text: &str) -> String {
-        replaced(text, self.as_in_psql(text))
+    /// Splits the argument of a command at spaces, as psql does. Single quotes enclose spaces, and
+    /// `:NAME` outside of them is a variable.
+    pub fn words(&self, text: &str) -> Vec<String> {
+        let mut words = Vec::new();
+        let mut rest = text.trim_start();
+        while !rest.is_empty() {
+            let mut is_quoted = false;
+            let end = rest.find(|letter: char| {
+                is_quoted ^= letter == '\'';
+                !is_quoted && letter.is_whitespace()
+            });
+            let (word, behind) = rest.split_at(end.unwrap_or(rest.len()));
+            words.push(match word.strip_prefix('\'').and_then(|word| word.strip_suffix('\'')) {
+                Some(inner) => inner.replace("''", "'"),
+                None => replaced(word, self.as_in_psql(word)),
+            });
+            rest = behind.trim_start();
+        }
+        words
     }
 
     fn in_braces(&self, sql: &str) -> Result<Vec<Place>, String> {
@@ -138,6 +154,10 @@ mod tests {
         variables.set("x", "it's".into()).unwrap();
         let found = variables.substitute(":x, :'x', ':x', 1::x, :y");
         assert_eq!(found, Ok(r"it's, 'it\'s', ':x', 1::x, :y".into()));
+        assert_eq!(
+            variables.words("a  'O''Brien, Al' :x ':x'"),
+            ["a", "O'Brien, Al", "it's", ":x"]
+        );
     }
 
     #[test]
