@@ -9,7 +9,7 @@ use crate::terminal::Terminal;
 use std::os::unix::fs::symlink;
 use std::process::Command;
 
-const PROMPTS: [&str; 3] = ["$ ", "meridian> ", "meridian*> "];
+const SHELL_PROMPT: &str = "$ ";
 
 #[test]
 fn the_session_of_the_readme_can_be_typed() {
@@ -30,13 +30,20 @@ fn type_session(page: &str) {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let mut terminal = open_shell(folder.path());
     for (index, line) in lines.iter().enumerate() {
-        let Some(prompt) = PROMPTS.iter().find(|prompt| line.starts_with(**prompt)) else {
-            continue;
-        };
+        let Some(prompt) = prompt_of(line) else { continue };
         waits_after(&terminal, &lines[..index], prompt);
         terminal.types(&input(&lines[index..], prompt));
     }
-    waits_after(&terminal, &lines, PROMPTS[0]);
+    waits_after(&terminal, &lines, SHELL_PROMPT);
+}
+
+/// The prompt with which a line begins, such as `$ `, `meridian*> ` or `meridian[STRONG]> `.
+fn prompt_of(line: &str) -> Option<&str> {
+    if line.starts_with(SHELL_PROMPT) {
+        return Some(SHELL_PROMPT);
+    }
+    let end = line.strip_prefix("meridian").filter(|rest| rest.starts_with(['>', '*', '[']));
+    end.and(line.find("> ")).map(|end| &line[..end + 2])
 }
 
 /// Starts a shell in `folder`, which gets the examples and the `meridian` command.
@@ -52,9 +59,10 @@ fn open_shell(folder: &std::path::Path) -> Terminal {
 /// The keys for the input that begins in the first of `lines`.
 fn input(lines: &[&str], prompt: &str) -> String {
     let first = &lines[0][prompt.len()..];
-    let is_sql = prompt != PROMPTS[0] && !first.starts_with('\\');
+    let is_sql = prompt != SHELL_PROMPT && !first.starts_with('\\');
     let last = lines.iter().position(|line| !is_sql || line.ends_with(';')).expect("a semicolon");
-    format!("{}\r", &lines[..=last].join("\r")[prompt.len()..])
+    // The prompt of a continued statement is as wide as the first one.
+    lines[..=last].iter().flat_map(|line| [&line[prompt.len()..], "\r"]).collect()
 }
 
 /// Waits until the screen has `lines`, and then the prompt.
@@ -64,8 +72,8 @@ fn waits_after(terminal: &Terminal, lines: &[&str], prompt: &str) {
     terminal.displays_like(&expected, without_times);
 }
 
-/// Removes what varies between runs: each line ends before its first timestamp or duration. Also
-/// removes empty lines.
+/// Removes what varies between runs: each line ends before its first timestamp or duration, and a
+/// prompt loses its digits. Also removes empty lines.
 fn without_times(text: &str) -> String {
     let is_time = |word: &str| {
         let is_number = word.starts_with(|c: char| c.is_ascii_digit()) && word.contains('.');
@@ -74,6 +82,8 @@ fn without_times(text: &str) -> String {
     let is_unit = |word: &str| ["ms", "s"].contains(&word.trim_end_matches([',', ')']));
     let mut kept = Vec::new();
     for line in text.lines().map(str::trim_end).filter(|line| !line.is_empty()) {
+        let (prompt, rest) = line.split_at(line.find("Z]>").unwrap_or(0));
+        let line = prompt.replace(|c: char| c.is_ascii_digit(), "") + rest;
         let words: Vec<&str> = line.split(' ').collect();
         let varies = |index: &usize| {
             let has_unit = words.get(index + 1).is_some_and(|next| is_unit(next));
@@ -87,7 +97,8 @@ fn without_times(text: &str) -> String {
 
 #[test]
 fn only_times_are_ignored() {
-    let page = " a | 7.2\n(1 row, 0.4 ms)\n 9 | 2026-01-02T03:04:05.678901Z\nahead by 5 s";
+    let page = " a | 7.2\n(1 row, 0.4 ms)\n 9 | 2026-01-02T03:04:05.678901Z\nahead by 5 s\n\
+        meridian[READ_TIMESTAMP 2026-01-02T03:04:05.678901Z]> SELECT 42;";
     for (old, new, is_same) in [
         ("0.4 ms", "12.0 s", true),
         ("2026", "2031", true),
@@ -96,6 +107,7 @@ fn only_times_are_ignored() {
         ("1 row", "2 rows", false),
         (" 9 ", " 8 ", false),
         ("5 s", "6 s", false),
+        ("42", "43", false),
     ] {
         assert_eq!(without_times(page) == without_times(&page.replace(old, new)), is_same, "{new}");
     }
