@@ -19,7 +19,7 @@ use crate::explanation::{Story, StoryWriter};
 use crate::real_time::{self, Late, RealTime, Stale};
 use crate::table::{EMPTY, Table, TransactionState, Twice, Value, longer};
 use crate::versions::{self, Versions};
-use crate::{Anomaly, Operation, Violation, unknown, witness};
+use crate::{Anomaly, Cycle, Operation, Violation, unknown, witness};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The checker's name in a [`Violation`].
@@ -184,6 +184,11 @@ impl Judgement {
 
     /// Returns up to `most` stories for each kind of anomaly.
     pub fn stories_of_each(&self, most: usize) -> impl Iterator<Item = Story> {
+        self.cycles_of_each(most).map(|(story, _)| story)
+    }
+
+    /// Like [`stories_of_each`](Judgement::stories_of_each), with the cycle of each story.
+    pub fn cycles_of_each(&self, most: usize) -> impl Iterator<Item = (Story, Cycle)> {
         let writer = self.writer();
         let mut counts: BTreeMap<Anomaly, usize> = BTreeMap::new();
         let few = self.classified.iter().filter(move |one| {
@@ -191,7 +196,7 @@ impl Judgement {
             *counts += 1;
             *counts <= most
         });
-        few.map(move |one| writer.write(one))
+        few.map(move |one| writer.write_with_cycle(one))
     }
 
     fn writer(&self) -> StoryWriter<'_> {

@@ -2,7 +2,7 @@
 
 use crate::classify::{Classified, Evidence};
 use crate::table::{NONE, Table, TransactionState, Value};
-use crate::{Anomaly, Kind};
+use crate::{Anomaly, Cycle, Kind};
 use proto::TxnId;
 use std::fmt;
 use truetime::Timestamp;
@@ -77,6 +77,11 @@ struct Roles {
 impl StoryWriter<'_> {
     /// Writes the story of an anomaly.
     pub fn write(&self, classified: &Classified) -> Story {
+        self.write_with_cycle(classified).0
+    }
+
+    /// Writes the story of an anomaly, and its cycle with the same names.
+    pub fn write_with_cycle(&self, classified: &Classified) -> (Story, Cycle) {
         let roles = self.roles(&classified.evidence);
         let name = |row: u32| match roles.rows.iter().position(|other| *other == row) {
             Some(index) => format!("T{}", index + 1),
@@ -86,7 +91,8 @@ impl StoryWriter<'_> {
         let began = roles.rows.iter().map(|row| self.table.rows[*row as usize].began_ns).min();
         let zero_ns = began.unwrap_or_default();
         let actors = roles.rows.iter().map(|row| self.actor(&name(*row), *row, &roles, zero_ns));
-        Story { anomaly: classified.anomaly, headline, actors: actors.collect(), why }
+        let story = Story { anomaly: classified.anomaly, headline, actors: actors.collect(), why };
+        (story, self.cycle(classified.evidence, &name))
     }
 
     /// Returns the story's transactions in name order (T1, T2 and so on), and the relevant keys.

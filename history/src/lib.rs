@@ -19,9 +19,9 @@
 //! O(n log n) time.
 //!
 //! Each contradiction is reported as an [`Anomaly`] under its conventional name, and a [`Story`]
-//! explains it using the few transactions that contradict each other. To check a history from a
-//! file ([`mod@file`]), add the lines one by one to a [`Checker`], which uses much less memory than
-//! the operations would.
+//! explains it using the few transactions that contradict each other. Their [`Cycle`] shows why
+//! no serial order exists. To check a history from a file ([`mod@file`]), add the lines one by one
+//! to a [`Checker`], which uses much less memory than the operations would.
 //!
 //! ## Deliberately absent
 //! The crate has no clocks, threads, servers or protocol code, so that the checker is independent
@@ -35,6 +35,7 @@ mod cell;
 pub mod certificates;
 mod check;
 mod classify;
+mod cycle;
 mod explanation;
 pub mod file;
 pub mod lines;
@@ -50,6 +51,7 @@ mod witness;
 pub use anomaly::Anomaly;
 pub use cell::{Cell, CellValue};
 pub use check::{Checker, Counts, Judgement, check};
+pub use cycle::Cycle;
 pub use explanation::{Actor, Story};
 pub use operation::{Ending, Kind, Operation};
 pub use real_time::{Disorder, disorders};

@@ -1,7 +1,7 @@
 //! `meridian check history`: checks recorded transactions for anomalies.
 
 use ::history::file::{Header, Lines, Malformed};
-use ::history::{Actor, Checker, Judgement, Kind, Story, Violation};
+use ::history::{Actor, Checker, Cycle, Judgement, Kind, Story, Violation};
 use indicatif::{ProgressBar, ProgressStyle};
 use meridian_command::exit::Exit;
 use serde_json::{Value, json};
@@ -141,8 +141,8 @@ impl Verdict {
         if anomalies.is_empty() {
             return writeln!(out, "history: no violation");
         }
-        for story in self.judgement.stories_of_each(stories) {
-            writeln!(out, "VIOLATION of history ({}): {story}", story.anomaly.rule())?;
+        for (story, cycle) in self.judgement.cycles_of_each(stories) {
+            writeln!(out, "VIOLATION of history ({}): {story}\n{cycle}", story.anomaly.rule())?;
         }
         let found: Vec<String> =
             anomalies.iter().map(|(anomaly, count)| format!("{anomaly} {count}")).collect();
@@ -172,19 +172,21 @@ impl Verdict {
             "clocks": self.header.clocks,
             "out_of_order": self.judgement.out_of_order(),
             "anomalies": anomalies,
-            "stories": self.judgement.stories_of_each(stories).map(object).collect::<Vec<_>>(),
+            "stories": self.judgement.cycles_of_each(stories).map(object).collect::<Vec<_>>(),
             "conservation": self.sums.as_ref().err().map(|violation| violation.what.clone()),
         })
     }
 }
 
-fn object(story: Story) -> Value {
+fn object((story, cycle): (Story, Cycle)) -> Value {
+    let edge = |(from, to, why)| json!({ "from": from, "to": to, "why": why });
     json!({
         "anomaly": story.anomaly.name(),
         "rule": story.anomaly.rule(),
         "headline": story.headline,
         "transactions": story.actors.iter().map(actor).collect::<Vec<_>>(),
         "why": story.why,
+        "cycle": cycle.edges().map(edge).collect::<Vec<_>>(),
     })
 }
 
