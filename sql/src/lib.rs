@@ -66,7 +66,6 @@ use language::parse as parser;
 pub mod internal {
     pub use crate::execute::databases::{finish_batch, run_batch_once};
     pub use crate::execute::ddl::Ddl;
-    pub use crate::execute::manual_transaction::try_index_of;
     pub use crate::execute::prepared::example_value;
     pub use crate::query::lines::CONTINUATION;
     pub use crate::query::memory::{Memory, Share};

@@ -115,3 +115,34 @@ async fn two_clients_change_the_schema_under_load() {
     assert!(done > 0);
     universe.close();
 }
+
+/// Each process has read the catalog during the fill, and its lease still runs afterwards.
+#[test]
+fn other_processes_use_an_index_as_soon_as_it_is_filled() {
+    const QUERY: &str = "SELECT id FROM t@{FORCE_INDEX=by_n} WHERE n = 1";
+    let run = client::Universe::simulated(1).run(|universe| async move {
+        let mut session = universe.database().session();
+        session.execute("CREATE TABLE t (id INT64, n INT64) PRIMARY KEY (id)").await?;
+        session.execute("INSERT INTO t (id, n) VALUES (1, 1)").await?;
+        let connect = async {
+            universe.database().client().pause(sql::SCHEMA_LEASE).await;
+            futures::future::try_join_all([(); 4].map(|()| universe.connect())).await
+        };
+        let (_, others) =
+            futures::try_join!(session.execute("CREATE INDEX by_n ON t (n)"), connect)?;
+        for other in &others {
+            let table = other.begin_transaction(None).await?.try_table("t").await?;
+            assert!(!table.indexes()[0].is_public(), "the catalog is outdated");
+        }
+        others[0].session().execute(QUERY).await?;
+        others[1].begin_transaction(None).await?.run_statement(QUERY, &client::params! {}).await?;
+        others[2].begin_transaction(None).await?.try_source("t", Some("by_n")).await?;
+        others[3]
+            .begin_read_only(client::TimestampBound::Strong)
+            .await?
+            .try_source("t", Some("by_n"))
+            .await?;
+        Ok::<(), client::SqlError>(())
+    });
+    run.unwrap().value.unwrap();
+}

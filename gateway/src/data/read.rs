@@ -72,13 +72,16 @@ struct Wanted {
     spans: Vec<Span>,
 }
 
+fn index_name(request: &ReadRequest) -> Option<&str> {
+    Some(&request.index[..]).filter(|name| !name.is_empty())
+}
+
 impl Wanted {
-    fn new(table: Arc<Table>, request: &ReadRequest) -> Result<Wanted, Status> {
+    fn new(
+        (table, index): (Arc<Table>, Option<usize>),
+        request: &ReadRequest,
+    ) -> Result<Wanted, Status> {
         let status = |error| failure::status(&error, Request::Rows);
-        let index = match &request.index[..] {
-            "" => None,
-            name => Some(sql::internal::try_index_of(&table, name).map_err(status)?),
-        };
         if request.columns.is_empty() {
             return Err(failure::invalid("The request names no columns"));
         }
@@ -237,8 +240,11 @@ async fn begin(
     let gateway = gateway.clone();
     match choose(&gateway, &session, request.transaction.clone(), resumed).await? {
         Chosen::ReadOnly(transaction, reply) => {
-            let table = transaction.try_table(&request.table).await.map_err(status)?;
-            let Wanted { table, index, columns, spans } = Wanted::new(table, &request)?;
+            let source = transaction
+                .try_source(&request.table, index_name(&request))
+                .await
+                .map_err(status)?;
+            let Wanted { table, index, columns, spans } = Wanted::new(source, &request)?;
             let head = head(&table, &columns, reply.map(|reply| *reply));
             let rows =
                 transaction.try_rows_within(&table, index, &spans, &columns).map_err(status)?;
@@ -269,11 +275,11 @@ async fn under_locks(
     let mut guard = open.lock().await;
     let transaction = Tags::of(request.request_options.as_ref()).apply(guard.transaction()?);
     let (transaction, start) = results::origin_of(&transaction, open.database.prefix(), resume);
-    let table = match transaction.try_table(&request.table).await {
-        Ok(table) => table,
+    let source = match transaction.try_source(&request.table, index_name(request)).await {
+        Ok(source) => source,
         Err(error) => return Err(guard.failed(error, Request::Rows).await),
     };
-    let Wanted { table, index, columns, spans } = Wanted::new(table, request)?;
+    let Wanted { table, index, columns, spans } = Wanted::new(source, request)?;
     let access = Access::Select(&columns);
     let rows = transaction.try_rows_within(&table, index, &spans, LockMode::Shared, access);
     let rows = rows.map_err(|error| failure::status(&error, Request::Rows))?;

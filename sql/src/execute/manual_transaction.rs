@@ -104,6 +104,19 @@ impl Transaction {
         self.catalog_with(&[name]).await?.try_table(name).cloned()
     }
 
+    /// Finds a table, and the position of its `index`. Another client may have just filled that.
+    #[doc(hidden)]
+    pub async fn try_source(&self, table: &str, index: Option<&str>) -> Result<Source> {
+        let pin = self.enter().await?;
+        let mut catalog = pin.catalog().clone();
+        loop {
+            match source(&catalog, table, index) {
+                Err(error) => catalog = Box::pin(pin.try_newer(&catalog, error)).await?,
+                found => return found,
+            }
+        }
+    }
+
     /// Returns a catalog that the transaction may use, and that has these tables.
     ///
     /// # Errors
@@ -173,10 +186,15 @@ impl ReadOnlyTransaction {
     /// Like [`table`](Self::table), but an error has its code and its subject.
     #[doc(hidden)]
     pub async fn try_table(&self, name: &str) -> Result<Arc<Table>> {
-        let known: Arc<Catalog> = self.schema.settle().await?;
-        match known.try_table(name) {
-            Ok(table) => Ok(table.clone()),
-            Err(error) => self.schema.try_newer(error).await?.try_table(name).cloned(),
+        Ok(self.try_source(name, None).await?.0)
+    }
+
+    /// Finds a table, and the position of its `index`. Another client may have just filled that.
+    #[doc(hidden)]
+    pub async fn try_source(&self, table: &str, index: Option<&str>) -> Result<Source> {
+        match source(&*self.schema.settle().await?, table, index) {
+            Err(error) => source(&*self.schema.try_newer(error).await?, table, index),
+            found => found,
         }
     }
 
@@ -215,6 +233,14 @@ fn check_span_access(
         None => table.key().iter().map(|part| part.column).collect(),
     };
     catalog.try_check(table, Access::Select(&key))
+}
+
+/// A table, and the position of the index to read.
+type Source = (Arc<Table>, Option<usize>);
+
+fn source(catalog: &Catalog, table: &str, index: Option<&str>) -> Result<Source> {
+    let table = catalog.try_table(table)?;
+    Ok((table.clone(), index.map(|name| try_index_of(table, name)).transpose()?))
 }
 
 /// Looks up an index by name, and returns its position among the table's indexes.

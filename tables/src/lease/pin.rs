@@ -171,7 +171,7 @@ impl SchemaPin {
     }
 
     /// Returns a newer catalog that the transaction may use, after a statement has failed because
-    /// of an unknown table. The table may have just been created.
+    /// of an unknown table or an unfilled index. Another client may have just finished it.
     ///
     /// # Errors
     /// Returns `error` itself if there is no newer catalog, or `Aborted` if the newer catalog
@@ -179,7 +179,7 @@ impl SchemaPin {
     #[doc(hidden)]
     pub async fn try_newer(&self, catalog: &Catalog, error: Error) -> Result<Arc<Catalog>> {
         let schema = &self.schema;
-        if error.kind() != ErrorKind::UnknownTable {
+        if !may_be_outdated(catalog, &error) {
             return Err(error);
         }
         let (mut newest, mut era) = schema.current().await?;
@@ -208,5 +208,17 @@ impl SchemaPin {
         } else {
             Err(changed())
         }
+    }
+}
+
+/// Whether a newer catalog may cure an error. A new table and a filled index count at once, so a
+/// catalog can lack them while its lease still runs.
+pub(super) fn may_be_outdated(catalog: &Catalog, error: &Error) -> bool {
+    match error.kind() {
+        ErrorKind::UnknownTable => true,
+        ErrorKind::Schema => {
+            catalog.tables().flat_map(|table| table.indexes()).any(|index| !index.is_public())
+        }
+        _ => false,
     }
 }

@@ -21,9 +21,10 @@
 //! that has since been revoked.
 
 use super::Schema;
+use super::pin::may_be_outdated;
 use crate::SqlError;
 use crate::catalog::{Catalog, Rights};
-use crate::error::{Error, ErrorKind, Result};
+use crate::error::{Error, Result};
 use crate::value::timestamp_text;
 use std::future::Future;
 use std::sync::{Arc, OnceLock};
@@ -95,7 +96,7 @@ impl SnapshotSchema {
     ) -> Option<Result<T>> {
         let outcome = read.await;
         match (&outcome, self.snapshot.fixed()) {
-            (Err(error), _) if error.kind() == ErrorKind::UnknownTable => return None,
+            (Err(error), _) if may_be_outdated(&self.expected, error) => return None,
             (Err(_), None) => return Some(outcome),
             (Ok(_), None) => return None, // a key part is NULL, so nothing was read
             (_, Some(_)) => {}
@@ -136,15 +137,15 @@ impl SnapshotSchema {
         Ok(limited(catalog, self.rights.as_ref()))
     }
 
-    /// Rereads the schema after a statement has failed because of an unknown table. Another client
-    /// may have just created the table.
+    /// Rereads the schema after a statement has failed because of an unknown table or an unfilled
+    /// index. Another client may have just created the table, or filled the index.
     ///
     /// # Errors
     /// Returns `error`, possibly with a hint, if the statement already used the correct schema for
     /// the timestamp. Otherwise, the same as for [`settle`](Self::settle).
     #[doc(hidden)]
     pub async fn try_newer(&self, error: Error) -> Result<Arc<Catalog>> {
-        if error.kind() != ErrorKind::UnknownTable {
+        if !may_be_outdated(self.catalog(), &error) {
             return Err(error);
         }
         let catalog = self.fresh().await?;
@@ -156,7 +157,7 @@ impl SnapshotSchema {
 
     /// Adds a hint to the error if the table was missing at the read timestamp but exists now.
     async fn not_then(&self, error: Error) -> Error {
-        let name = error.table();
+        let name = error.table().filter(|name| self.catalog().find(name).is_none());
         let newest = self.schema.current().await;
         let is_there = |name: &str| newest.as_ref().is_ok_and(|(now, _)| now.find(name).is_some());
         if !name.is_some_and(is_there) {
