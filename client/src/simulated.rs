@@ -140,8 +140,7 @@ impl Simulation {
     /// [`tokio::spawn`].
     ///
     /// A run is reproducible only if the program itself is deterministic: it must use no other
-    /// threads, and only seeded random numbers. `RAND`, `GENERATE_UUID` and the times in
-    /// `SPANNER_SYS` differ between runs.
+    /// threads, and only seeded random numbers. The times in `SPANNER_SYS` differ between runs.
     ///
     /// # Errors
     /// See [`SimulationError`].

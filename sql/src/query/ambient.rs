@@ -7,6 +7,9 @@ use tables::Error;
 use tables::internal::Result;
 use txn::client::Client;
 
+/// An odd factor that moves neighbouring numbers far apart.
+const SPREAD: u128 = 0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835;
+
 pub(crate) struct Ambient {
     /// The client of a simulated universe, whose clock replaces that of the machine.
     simulated: Option<Client>,
@@ -16,10 +19,13 @@ pub(crate) struct Ambient {
 }
 
 impl Ambient {
-    /// A simulation must be deterministic, so it gets no random secret.
+    /// A simulation must be deterministic, so its secret comes from the client's seed and number.
     pub(crate) fn new(simulated: Option<Client>) -> Result<Ambient> {
         let mut secret = [0; 16];
-        if simulated.is_none() {
+        if let Some(config) = simulated.as_ref().map(Client::config) {
+            let identity = u128::from(config.seed) << 64 | u128::from(config.client);
+            secret = identity.wrapping_mul(SPREAD).to_le_bytes();
+        } else {
             getrandom::fill(&mut secret).map_err(|error| {
                 Error::internal(format!("the system gives no random bytes: {error}"))
             })?;

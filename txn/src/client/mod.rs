@@ -293,6 +293,12 @@ impl Client {
         self.inner.clock.sleep(duration).await;
     }
 
+    /// The settings of this client.
+    #[doc(hidden)]
+    pub fn config(&self) -> &ClientConfig {
+        &self.inner.config
+    }
+
     /// The placement that this client uses.
     pub fn placement(&self) -> &dyn Placement {
         self.inner.placement.as_ref()
