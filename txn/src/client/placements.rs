@@ -238,8 +238,8 @@ impl Client {
     }
 
     /// Returns all groups listed in the universe's map. A single-process universe has no map, but
-    /// its groups are numbered without gaps, so the client probes the first node with consecutive
-    /// group ids.
+    /// its groups are numbered without gaps, so the client probes consecutive group ids, each
+    /// at its first replica.
     ///
     /// # Errors
     /// Returns transient errors once retries are exhausted.
@@ -248,9 +248,11 @@ impl Client {
             self.snapshot(TimestampBound::Strong)?.scan_all(&rows(root_rows::GROUP)).await?;
         let group = |row: &Row| rest(&row.key).try_into().ok().map(u32::from_be_bytes).map(GroupId);
         let mut groups: BTreeSet<GroupId> = mapped.iter().filter_map(group).collect();
-        let asked = self.router().nodes().first().copied().filter(|_| groups.is_empty());
-        let Some(node) = asked else { return Ok(groups) };
+        if !groups.is_empty() {
+            return Ok(groups);
+        }
         for group in (0..).map(GroupId) {
+            let Some(node) = self.router().replicas(group).first().copied() else { break };
             match self.router().ask_node(node, group, Body::Status).await {
                 Ok(_) => groups.insert(group),
                 Err(Error::StaleRoute { .. }) => break,

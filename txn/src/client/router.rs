@@ -393,7 +393,7 @@ impl Router {
     }
 
     /// The nodes that may have a replica of a group, or all nodes if none is known.
-    fn replicas(&self, group: GroupId) -> Vec<NodeId> {
+    pub(super) fn replicas(&self, group: GroupId) -> Vec<NodeId> {
         let known = self.routes.lock().nodes(group, self.transport.as_ref());
         if known.is_empty() { self.transport.nodes() } else { known }
     }
