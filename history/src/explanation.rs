@@ -199,12 +199,13 @@ impl StoryWriter<'_> {
             u64::MAX => "its client never received the end".into(),
             ended_ns => format!("its client received the end at {}", since(ended_ns)),
         };
+        let txn = self.table.attempts[row.attempt as usize];
+        let id = if txn == TxnId::default() { "a read".into() } else { txn.to_string() };
         let mut did = vec![
-            format!("{} of client {}, {kind}, {ending}", self.id(number), row.client),
+            format!("{id} of client {}, {kind}, {ending}", row.client),
             format!("began at {}; {received}", since(row.began_ns)),
         ];
         did.extend(self.accesses(number, roles));
-        let txn = self.table.attempts[row.attempt as usize];
         Actor {
             name: name.into(),
             txn: (txn != TxnId::default()).then_some(txn),

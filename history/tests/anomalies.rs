@@ -166,3 +166,25 @@ fn hide(mut op: Operation, from_ns: u64, renamed: impl Fn(TxnId) -> TxnId) -> Op
     op.writes = op.writes.into_iter().map(|(k, written)| (key(k), cell(written))).collect();
     op
 }
+
+#[test]
+fn every_anomaly_has_a_cycle_of_its_transactions() {
+    for (name, ..) in EXPECTED {
+        let (story, cycle) = judge(&read(name)).cycles_of_each(1).next().expect(name);
+        let actor = |short: &str| story.actors.iter().find(|actor| actor.name == short);
+        assert!(cycle.edges().count() >= 2, "{name}");
+        for (from, to, why) in cycle.edges().filter(|(from, to, _)| ![from, to].contains(&&"T?")) {
+            let from = actor(from).expect(name);
+            let to = actor(to).expect(name);
+            assert_ne!(from, to, "{name}");
+            assert!(!why.starts_with("ended") || from.ended_ns < Some(to.began_ns), "{name}");
+            assert!(!why.starts_with("has a timestamp") || from.at <= to.at, "{name}");
+        }
+    }
+    let (_, fork) = judge(&read("long-fork")).cycles_of_each(1).next().unwrap();
+    let edges = fork.edges().map(|(from, _, why)| (from, why.split(' ').next().unwrap()));
+    assert!(
+        edges.eq([("T1", "wrote"), ("T4", "missed"), ("T2", "wrote"), ("T3", "missed")]),
+        "{fork}"
+    );
+}

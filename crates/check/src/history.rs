@@ -131,7 +131,8 @@ impl Verdict {
         let counts = self.judgement.counts();
         let share = few as f64 * 1e3 / (counts.committed + counts.reads).max(1) as f64;
         writeln!(out, "VIOLATION of external_consistency (X7/X8): {}", first.headline)?;
-        writeln!(out, "  {few} transactions are out of order, {share:.1} of 1,000; the first:")?;
+        let are = if few == 1 { "transaction is" } else { "transactions are" };
+        writeln!(out, "  {few} {are} out of order, {share:.1} of 1,000; the first:")?;
         let text = first.to_string();
         text.lines().skip(1).try_for_each(|line| writeln!(out, "{line}"))
     }
@@ -267,7 +268,7 @@ mod tests {
         let text = printed(&verdict, 3);
         for words in [
             "VIOLATION of external_consistency (X7/X8): t1f.1 ended",
-            "1 transactions are out of order, 500.0 of 1,000",
+            "1 transaction is out of order, 500.0 of 1,000",
             "T1 t1f.1 of client 3, read-write, committed at 0.009 ms (s9)",
             "T2 began 2.000 ms after T1 had ended, and its timestamp is 4µs below",
             "VIOLATION of history (X7/X8): wrong order of timestamps",

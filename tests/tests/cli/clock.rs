@@ -49,7 +49,7 @@ fn a_clock_beyond_its_bound_is_named_by_the_checker_and_eviction_prevents_it() {
     assert_eq!(judged.code, Some(1), "{}\n{}", judged.stdout, judged.stderr);
     for words in [
         "VIOLATION of external_consistency (X7/X8): t",
-        "transactions are out of order",
+        " out of order, ",
         "  T1 t",
         "  T2 t",
         "after T1 had ended, and its timestamp is",
