@@ -72,7 +72,7 @@ fmt-check:
 clippy: ## lints, warnings are errors
 	@$(ENV) && cargo clippy $(CARGO_FLAGS) --workspace --all-targets -- -D warnings
 
-lint-scripts: ## shellcheck, ruff and mypy on the scripts
+lint-scripts: ## shellcheck, ruff, mypy and deno on the scripts
 	@scripts/lint-scripts.sh
 
 doc: ## the API documentation, warnings are errors

@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# Installs ruff, mypy and shellcheck into the cache if they are missing, and prints their folder.
+# Installs ruff, mypy, deno and shellcheck into the cache if missing, and prints their folder.
 #
-# ruff and mypy come from PyPI, and shellcheck comes from conda-forge. Without micromamba, the
+# ruff, mypy and deno come from PyPI, and shellcheck from conda-forge. Without micromamba, the
 # system's shellcheck is used, whatever its version. If there is none, apt-get installs it.
 set -euo pipefail
 
-PYTHON=(ruff==0.17.8 mypy==2.5.0)
+PYTHON=(ruff==0.17.8 mypy==2.5.0 deno==2.9.9)
 SHELLCHECK=shellcheck=0.11.0
 
 say() { printf 'linters: %s\n' "$*" >&2; }

@@ -64,12 +64,16 @@ fn each_linter_rejects_a_planted_fault() {
     write(folder, "no-extension", UNQUOTED);
     write(folder, "tests/unused.py", "import os\n");
     write(folder, "wrong_type.py", WRONG_TYPE);
+    write(folder, "tests/unused.js", "const unused = 1;\n");
+    write(folder, "wrong_type.js", "/** @type {number} */\nexport const count = 'one';\n");
     let ended = lint();
     assert_eq!(ended.code, Some(1), "{ended:?}");
     let findings = ended.stderr.lines().filter_map(|line| line.strip_prefix("lint-scripts: "));
     let mut findings: Vec<&str> = findings.collect();
     findings.sort_unstable();
     let expected = [
+        "deno rejects tests/unused.js",
+        "deno rejects wrong_type.js",
         "mypy rejects wrong_type.py",
         "ruff rejects tests/unused.py",
         "shellcheck rejects no-extension",
