@@ -66,7 +66,7 @@ QUESTIONS = r"""
     if (frame.width < 200 || frame.height < 150) wrong.push(`${title}: too small`);
     const drawn = chart.querySelectorAll("polyline, polygon, circle, line").length;
     if (drawn < 5) wrong.push(`${title}: nothing is drawn`);
-    const items = figure.querySelectorAll(".legend li").length;
+    const items = figure.querySelectorAll(".legend li, .legend text").length;
     if (items === 0) wrong.push(`${title}: no legend`);
     const words = [...chart.querySelectorAll("text")].map((t) => [t.textContent.trim(), t.getBoundingClientRect()]);
     if (words.length < 4) wrong.push(`${title}: axes without numbers`);
@@ -282,4 +282,5 @@ def main():
     sys.exit(1 if wrong else 0)
 
 
-main()
+if __name__ == "__main__":
+    main()

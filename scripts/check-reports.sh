@@ -7,6 +7,8 @@
 #   scripts/check-reports.sh DIR --screenshots   also save screenshots beside each page
 #   scripts/check-reports.sh DIR --self-test     plant errors in copies of a report; exit with code 1
 #                                                if one is not found
+#   scripts/check-reports.sh URL [DIR]           use the page of `meridian lab serve`, and save
+#                                                screenshots in DIR
 #
 # Needs Chromium and Python 3 without packages. On Debian, as root, the script installs them.
 set -euo pipefail
@@ -15,12 +17,18 @@ here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 say() { printf 'check-reports: %s\n' "$*" >&2; }
 
 usage() {
-    say "usage: check-reports.sh DIR [--screenshots | --self-test]"
+    say "usage: check-reports.sh DIR [--screenshots | --self-test], or URL [DIR]"
     exit 2
 }
 
-[ $# -ge 1 ] && [ $# -le 2 ] && [ -d "$1" ] || usage
-case "${2:-}" in '' | --screenshots | --self-test) ;; *) usage ;; esac
+[ $# -ge 1 ] && [ $# -le 2 ] || usage
+if [[ $1 == http://* ]]; then
+    script=check_sliders.py
+else
+    script=check-reports.py
+    [ -d "$1" ] || usage
+    case "${2:-}" in '' | --screenshots | --self-test) ;; *) usage ;; esac
+fi
 
 # The first of some commands that is there.
 first_of() {
@@ -35,6 +43,9 @@ find_browser() {
     first_of ${CHROMIUM:+"$CHROMIUM"} chromium chromium-browser google-chrome google-chrome-stable
 }
 
+# Tests run this script side by side, and only one may install.
+exec 9<"${BASH_SOURCE[0]}"
+flock 9
 missing=()
 find_browser >/dev/null || missing+=(chromium)
 command -v python3 >/dev/null || missing+=(python3)
@@ -46,7 +57,9 @@ if [ ${#missing[@]} -gt 0 ]; then
     fi
     say "installing ${missing[*]} with apt-get"
     apt-get update -qq >&2 || say "apt-get update failed; trying with the lists that are there"
-    DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${missing[@]}" >&2
+    DEBIAN_FRONTEND=noninteractive apt-get -o DPkg::Lock::Timeout=300 install -y -qq \
+        --no-install-recommends "${missing[@]}" >&2
 fi
 
-exec python3 "$here/check-reports.py" "$(find_browser)" "$@"
+exec 9<&-
+exec python3 "$here/$script" "$(find_browser)" "$@"

@@ -4,6 +4,7 @@
 use crate::executor::ClientPort;
 use crate::history::Violation;
 use crate::lines::Lines;
+use crate::recording::Recording;
 use crate::verdicts::Verdicts;
 use crate::world::{Handled, World};
 use proto::{GroupId, NodeId, TxnId};
@@ -16,9 +17,29 @@ const TURN_NS_MAX: u64 = 1_000_000_000;
 impl World {
     /// Handles the clients' requests and then the next event. Use this method if the clients are
     /// polled by an external executor.
-    pub(crate) fn turn(&mut self) -> Result<(), Violation> {
+    #[doc(hidden)]
+    pub fn turn(&mut self) -> Result<(), Violation> {
         self.poll_tasks();
         self.next(self.now_ns() + TURN_NS_MAX).map(drop)
+    }
+
+    /// Starts to record messages and clock readings.
+    #[doc(hidden)]
+    pub fn start_recording(&mut self) {
+        self.calls.lock().recording = Some(Recording::default());
+    }
+
+    /// Ends the recording, and returns it.
+    #[doc(hidden)]
+    pub fn take_recording(&mut self) -> Recording {
+        self.calls.lock().recording.take().unwrap_or_default()
+    }
+
+    /// Stops hashing the trace and comparing tablets. A measurement needs neither.
+    #[doc(hidden)]
+    pub fn measure_only(&mut self) {
+        self.hashes_trace = false;
+        self.contents_every = u64::MAX;
     }
 
     /// Replaces a node's clock. Call it before the world runs.

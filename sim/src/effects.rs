@@ -5,6 +5,7 @@ use crate::checkers::durability::ReplicaId;
 use crate::checkers::{lease_disjoint, receipt, visibility};
 use crate::history::Violation;
 use crate::node::{Action, PendingFault, SimNode};
+use crate::surroundings::Party;
 use crate::world::World;
 use paxos::{Accepted, ChunkWanted, Message as Paxos, Position, SnapshotId};
 use proto::request::{Found, Reply, ReplyBody};
@@ -14,7 +15,7 @@ use spanserver::storage::{Durability, Engine, WriteOp};
 use spanserver::{Actions, Answer, Event, Input, Message, Output, Persist};
 use std::collections::VecDeque;
 use truetime::{ClockError, Status};
-use txn::server::{Purpose, ReadJob, ReadTag, RequestId, Scan};
+use txn::server::{Purpose, ReadJob, ReadTag, Scan};
 
 /// The maximum duration of a sync on a slow disk.
 const SLOW_SYNC_NS: u64 = 300_000_000;
@@ -86,6 +87,9 @@ impl World {
                 let stamped = self.watch.stamps.stored(node, &ops);
                 self.judge(stamped)?;
                 self.node(node).engine.write(&ops, Durability::Buffered).expect("memory writes");
+                if self.contents_every == u64::MAX {
+                    return Ok(());
+                }
                 self.compare_contents(node, self.contents_every)
             }
             Effect::Persist(Persist { batch, ops }) => {
@@ -104,7 +108,11 @@ impl World {
                 self.record_promises(node, &message)?;
                 let lines = self.network.lines.as_mut().filter(|_| to != node);
                 let leaves = lines.map_or(0, |lines| lines.take(now_ns, node, &message));
-                for delay in self.network.carry(&self.options, Some((node, to))) {
+                for delay in self.delays(Party::Server(node), Party::Server(to)) {
+                    if node != to {
+                        let during = now_ns..now_ns + leaves + delay;
+                        self.record(|recording| recording.message(node, to, &message, during));
+                    }
                     let message = message.clone();
                     self.schedule(leaves + delay, Action::Deliver { to, from: node, message });
                 }
@@ -198,14 +206,6 @@ impl World {
         }
         self.answer(node, id, answer);
         Ok(())
-    }
-
-    /// Sends an answer to its client.
-    fn answer(&mut self, node: NodeId, id: RequestId, answer: Result<Reply, Error>) {
-        self.answered(node, id, &answer);
-        for delay in self.network.carry(&self.options, None) {
-            self.schedule(delay, Action::Reply { id, answer: answer.clone() });
-        }
     }
 
     /// Handles events at a node whose clock has no bound. As in production, the node makes no

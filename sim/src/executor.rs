@@ -1,6 +1,8 @@
 //! Polls the clients. Their futures wait only on the simulated world's answers and timers.
 
 use crate::faults::Damage;
+use crate::recording::Recording;
+use crate::surroundings::{Party, Replicas};
 use crate::upgrade::machines::Order;
 use crate::workloads::Life;
 use futures::FutureExt;
@@ -8,12 +10,14 @@ use futures::channel::oneshot;
 use futures::future::BoxFuture;
 use futures::task::{ArcWake, waker};
 use parking_lot::Mutex;
-use proto::request::{Reply, Request};
+use proto::request::{Members, Reply, Request};
 use proto::terms::Call;
+use proto::universe::Descriptor;
 use proto::{Error, GroupId, NodeId};
 use spanserver::Levels;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::{Context, Poll};
 use std::time::Duration;
 use truetime::{Interval, TrueTime};
@@ -45,12 +49,19 @@ pub struct Wishes {
     pub deaths: u64,
 }
 
-/// State that clients and the world share for requests with terms (X14). It is not part of
-/// [`Wishes`], because that released struct cannot get new fields.
+/// More state that clients and the world share. It is not part of [`Wishes`], because that
+/// released struct cannot get new fields.
 #[derive(Default)]
 pub(crate) struct Calls {
-    /// The requests that the world has not collected yet.
-    pub sent: Vec<(NodeId, Call, Option<Answer>)>,
+    /// The requests with terms (X14) that the world has not collected yet, each with its client.
+    pub sent: Vec<(u32, NodeId, Call, Option<Answer>)>,
+    /// The client of each request in [`Wishes::calls`].
+    pub senders: Vec<u32>,
+    /// The members of the groups. Empty if they may change.
+    pub replicas: Replicas,
+    /// `None` unless the world records.
+    pub recording: Option<Recording>,
+    pub absolute_ns: Arc<AtomicU64>,
     /// The nodes whose programs read terms.
     pub accepting: BTreeSet<NodeId>,
 }
@@ -60,6 +71,8 @@ pub(crate) struct Calls {
 pub struct ClientPort {
     pub(crate) wishes: Arc<Mutex<Wishes>>,
     pub(crate) calls: Arc<Mutex<Calls>>,
+    /// The number that the world has given to the client.
+    pub(crate) number: u32,
     nodes: Vec<NodeId>,
     clock: TrueTime,
     /// Whether the client's process is alive. All clones of the port belong to this process.
@@ -69,7 +82,7 @@ pub struct ClientPort {
 impl ClientPort {
     /// Creates a port with its own clock.
     pub fn new(wishes: Arc<Mutex<Wishes>>, nodes: Vec<NodeId>, clock: TrueTime) -> ClientPort {
-        ClientPort { wishes, calls: Arc::default(), nodes, clock, life: Arc::default() }
+        ClientPort { wishes, calls: Arc::default(), number: 0, nodes, clock, life: Arc::default() }
     }
 
     /// Spawns a task.
@@ -90,6 +103,11 @@ impl ClientPort {
         let (sender, done) = oneshot::channel();
         self.wishes.lock().groups.push((group, founder, sender));
         done.await.unwrap_or(false)
+    }
+
+    fn post(&self, node: NodeId, request: Request, answer: Option<Answer>) {
+        self.wishes.lock().calls.push((node, request, answer));
+        self.calls.lock().senders.push(self.number);
     }
 
     /// Sends a request by calling `post`, unless the process is dead, and waits for the answer.
@@ -113,7 +131,7 @@ impl ClientPort {
 
 impl Transport for ClientPort {
     fn call(&self, node: NodeId, request: Request) -> BoxFuture<'static, Result<Reply, Error>> {
-        self.ask(|sender| self.wishes.lock().calls.push((node, request, Some(sender))))
+        self.ask(|sender| self.post(node, request, Some(sender)))
     }
 
     fn accepts_terms(&self, node: NodeId) -> bool {
@@ -121,24 +139,36 @@ impl Transport for ClientPort {
     }
 
     fn send(&self, node: NodeId, call: Call) -> BoxFuture<'static, Option<Result<Reply, Error>>> {
-        self.ask(|sender| self.calls.lock().sent.push((node, call, Some(sender)))).map(Some).boxed()
+        self.ask(|sender| self.calls.lock().sent.push((self.number, node, call, Some(sender))))
+            .map(Some)
+            .boxed()
     }
 
     fn cast(&self, node: NodeId, request: Request) {
         if !self.life.lock().goes_on() {
             return;
         }
-        self.wishes.lock().calls.push((node, request, None));
+        self.post(node, request, None);
     }
 
     fn nodes(&self) -> Vec<NodeId> {
         self.nodes.clone()
     }
+
+    fn locate(&self, group: GroupId) -> Option<Descriptor> {
+        let voters = self.calls.lock().replicas.get(&group)?.iter().copied().collect();
+        Some(Descriptor { group, generation: 0, members: Members { voters, ..Members::default() } })
+    }
 }
 
 impl ClientClock for ClientPort {
     fn now(&self) -> Result<Interval, Error> {
-        self.clock.now().map_err(|error| Error::ClockUnavailable { reason: error.to_string() })
+        let now = self.clock.now();
+        let now = now.map_err(|error| Error::ClockUnavailable { reason: error.to_string() })?;
+        if let Calls { recording: Some(recording), absolute_ns, .. } = &mut *self.calls.lock() {
+            recording.reading(Party::Client(self.number), absolute_ns.load(Ordering::Relaxed), now);
+        }
+        Ok(now)
     }
 
     fn sleep(&self, duration: Duration) -> BoxFuture<'static, ()> {

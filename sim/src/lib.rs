@@ -32,6 +32,8 @@
 //! - [`lab`]: the clock laboratory, which runs experiments on simulated worlds and reports on them.
 //!   [`controls`]: how an experiment controls a world. [`verdicts`]: violations, which either end a
 //!   run or are collected.
+//! - `surroundings`: the seam for a laboratory's own network and clocks. `recording`: messages and
+//!   clock readings for pictures. `subjects`: the transactions that a message is about.
 //! - [`timekeeping`]: clocks that time daemons synchronize with masters, which may lie.
 //! - [`program`]: a world that a program uses through the `client` crate.
 //! - [`run`]: runs many seeds in parallel. [`tally`]: counters. [`trace`]: the trace notation.
@@ -69,12 +71,15 @@ pub mod operator;
 pub mod options;
 pub mod plants;
 pub mod program;
+mod recording;
 pub mod run;
 pub mod scenario;
 pub mod schema;
 mod shutdowns;
 mod state;
 mod step_checks;
+mod subjects;
+mod surroundings;
 pub mod tally;
 #[doc(hidden)]
 pub mod terms;
@@ -84,3 +89,18 @@ pub mod upgrade;
 pub mod verdicts;
 pub mod workloads;
 pub mod world;
+
+/// What other crates of the workspace need. It is not part of the API.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::lab::picture::{Picture, Subject};
+    pub use crate::lab::report::csv::write as csv;
+    pub use crate::lab::report::files::{write_file, write_study};
+    pub use crate::lab::report::html::{chart_html, picture_html, style_sheet, table_html};
+    pub use crate::lab::statistics::{deviation, highest, percentile};
+    pub use crate::lab::study::{Figure, Study, study};
+    pub use crate::program::notebook::Notebook;
+    pub use crate::recording::{Hop, Recording};
+    pub use crate::surroundings::{Party, Replicas, Surroundings};
+    pub use crate::trace::only_transaction;
+}

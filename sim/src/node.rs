@@ -3,6 +3,7 @@
 use crate::crash_points::Point;
 use crate::disturbances::Disturbance;
 use crate::effects::Effect;
+use crate::surroundings::OpenClock;
 use crate::timekeeping::NodeTime;
 use proto::request::Reply;
 use proto::terms::Call;
@@ -149,6 +150,8 @@ pub(crate) struct SimNode {
     pub skew: Simulated,
     /// The time daemon that maintains the clock's bound. If `None`, the clock follows `skew`.
     pub node_time: Option<NodeTime>,
+    /// A laboratory's clock, which replaces `skew` and `node_time`.
+    pub open_clock: Option<OpenClock>,
     /// The clock, as the process reads it.
     pub clock: TrueTime,
     /// The format levels of the installed program and the data folder. A new process starts with
@@ -185,6 +188,7 @@ impl SimNode {
             engine,
             clock: TrueTime::new(skew.clone()),
             node_time: None,
+            open_clock: None,
             skew,
             levels,
             server: None,
@@ -213,12 +217,13 @@ impl SimNode {
     /// Terminates the process and discards its in-memory state.
     pub fn stop(&mut self) {
         self.server = None;
-        self.clock = match &mut self.node_time {
-            Some(node_time) => {
+        self.clock = match (&self.open_clock, &mut self.node_time) {
+            (Some(open), _) => open(),
+            (None, Some(node_time)) => {
                 node_time.restart();
                 node_time.clock()
             }
-            None => TrueTime::new(self.skew.clone()),
+            (None, None) => TrueTime::new(self.skew.clone()),
         };
         self.pins = Pins::default();
         self.needed_from = None;

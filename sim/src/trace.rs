@@ -1,10 +1,48 @@
 //! The `--trace` notation, with one line per event.
 
+use crate::subjects::Subjects;
 use paxos::{Accept, Accepted, Entry, Gap, Message as M, Payload, Prepare, SnapshotId};
+use proto::TxnId;
 use proto::request::{Body, ReadAt, Request};
 use proto::terms::Call;
 use spanserver::{Beat, BeatTaken, Message};
+use std::cell::Cell;
 use std::fmt::Write;
+
+thread_local! {
+    /// The transaction to trace, and whether a line of it was printed. It is no argument, because
+    /// the released functions that create worlds cannot get one.
+    static ONLY: Cell<Option<(TxnId, bool)>> = const { Cell::new(None) };
+}
+
+/// Calls `run`. The worlds that it creates print only the lines of `txn` in their trace: its
+/// requests, answers, log entries and two-phase commit. Also returns whether there was such a line.
+#[doc(hidden)]
+pub fn only_transaction<T>(txn: TxnId, run: impl FnOnce() -> T) -> (T, bool) {
+    ONLY.set(Some((txn, false)));
+    let result = run();
+    (result, ONLY.take() == Some((txn, true)))
+}
+
+/// Selects the lines of one transaction.
+pub(crate) struct Filter {
+    txn: TxnId,
+    pub subjects: Subjects,
+}
+
+impl Filter {
+    pub fn of_this_thread() -> Option<Filter> {
+        ONLY.get().map(|(txn, _)| Filter { txn, subjects: Subjects::default() })
+    }
+
+    pub fn shows(&self, subjects: &[TxnId]) -> bool {
+        let is_shown = subjects.contains(&self.txn);
+        if is_shown {
+            ONLY.set(Some((self.txn, true)));
+        }
+        is_shown
+    }
+}
 
 /// Formats a message between servers, for example
 /// `g1 r1 accept b3.n1 after b2.n2#7 +2 chosen #6 truncate #2`.

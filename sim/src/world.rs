@@ -9,10 +9,13 @@ use crate::history::Violation;
 use crate::network::Network;
 use crate::node::{Action, SimNode};
 use crate::options::Options;
+use crate::recording::{Hop, Recording, answer_label, request_label};
 use crate::step_checks::Watch;
+use crate::subjects;
+use crate::surroundings::{Party, Replicas, Surroundings};
 use crate::tally::{FastPaths, Fault, Tally};
 use crate::timekeeping::Master;
-use crate::trace;
+use crate::trace::{self, Filter};
 use crate::workloads::settling::Asked;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
@@ -22,6 +25,7 @@ use proto::terms::{self, Call};
 use proto::{Error, GroupId, NodeId, TxnId};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
+use spanserver::group::Group;
 use spanserver::runtime::{execute, execute_scan};
 use spanserver::storage::{Engine, Memory};
 use spanserver::{Event, Input, Message, Places, Server, Settings};
@@ -59,12 +63,15 @@ pub struct World {
     places: Arc<Places>,
     pub(crate) masters: Vec<Master>,
     pub(crate) network: Network,
+    pub(crate) surroundings: Option<Arc<dyn Surroundings>>,
     pub(crate) disk: SmallRng,
     pub(crate) faults: Faults,
     clocks: SmallRng,
     executor: Executor,
     wishes: Arc<Mutex<Wishes>>,
-    calls: Arc<Mutex<Calls>>,
+    pub(crate) calls: Arc<Mutex<Calls>>,
+    /// The number of clients that have connected.
+    clients: u32,
     answers: BTreeMap<RequestId, Answer>,
     /// Commits that were requested.
     commits: BTreeMap<RequestId, Commit>,
@@ -73,7 +80,8 @@ pub struct World {
     asked: Asked,
     /// Snapshot reads that have not been answered yet.
     snapshots: BTreeSet<RequestId>,
-    next_request: u64,
+    /// The origin of each request. Requests are numbered from 1.
+    callers: Vec<Caller>,
     pub(crate) disturbances: Disturbances,
     pub(crate) watch: Watch,
     pub(crate) tally: Tally,
@@ -82,8 +90,18 @@ pub struct World {
     pub(crate) events_max: u64,
     /// Tablets are compared at slots that are multiples of this number.
     pub(crate) contents_every: u64,
+    /// Whether events are described and hashed, which takes much of the time of a run.
+    pub(crate) hashes_trace: bool,
     trace_hash: u64,
     trace: bool,
+    filter: Option<Filter>,
+}
+
+/// The origin of a request.
+#[derive(Clone, Copy)]
+pub(crate) struct Caller {
+    pub client: u32,
+    txn: Option<TxnId>,
 }
 
 /// A requested commit.
@@ -120,6 +138,12 @@ pub fn stream(seed: u64, concern: u64) -> SmallRng {
 impl World {
     /// Creates the servers according to the options, without faults.
     pub fn new(seed: u64, options: Options, trace: bool) -> World {
+        World { trace, ..World::with_replicas(seed, options, Replicas::new()) }
+    }
+
+    /// Like [`new`](World::new), but only the given nodes have a replica of a group in `replicas`.
+    #[doc(hidden)]
+    pub fn with_replicas(seed: u64, options: Options, replicas: Replicas) -> World {
         let absolute_ns = Arc::new(AtomicU64::new(options.start_ns));
         let mut settings = Settings {
             lease_ms: options.lease_ms,
@@ -146,12 +170,15 @@ impl World {
             let drift = Drift::honest(&mut clocks, epsilon_ns);
             let clock = Simulated::new(absolute_ns.clone(), drift, claimed_ns(epsilon_ns));
             let engine = Arc::new(Memory::default());
-            if founders.contains(&node) {
-                let founded = spanserver::found(engine.as_ref(), groups.clone(), &founders);
-                founded.expect("memory writes");
+            for group in &groups {
+                let members = replicas.get(group).unwrap_or(&founders);
+                if members.contains(&node) {
+                    spanserver::found(engine.as_ref(), [*group], members).expect("memory writes");
+                }
             }
             nodes.insert(node, SimNode::new(engine, clock, options.levels));
         }
+        let calls = Calls { replicas, absolute_ns: absolute_ns.clone(), ..Calls::default() };
         let mut world = World {
             absolute_ns,
             queue: BTreeMap::new(),
@@ -164,26 +191,30 @@ impl World {
             places: Arc::default(),
             masters: Vec::new(),
             network: Network::new(stream(seed, 3)),
+            surroundings: None,
             disk: stream(seed, 4),
             faults: Faults::new(stream(seed, 5), stream(seed, 6), stream(seed, 8)),
             clocks,
             executor: Executor::default(),
             wishes: Arc::default(),
-            calls: Arc::default(),
+            calls: Arc::new(Mutex::new(calls)),
+            clients: 0,
             answers: BTreeMap::new(),
             commits: BTreeMap::new(),
             handled: BTreeMap::new(),
             asked: Asked::default(),
             snapshots: BTreeSet::new(),
-            next_request: 1,
+            callers: Vec::new(),
             disturbances: Disturbances::default(),
             watch: Watch::default(),
             tally: Tally::default(),
             fast_paths: FastPaths::default(),
             events_max: EVENTS_MAX,
             contents_every: CONTENTS_EVERY,
+            hashes_trace: true,
             trace_hash: 0xcbf2_9ce4_8422_2325,
-            trace,
+            trace: false,
+            filter: Filter::of_this_thread(),
         };
         for node in world.node_ids() {
             world.install(node, world.options.levels.program);
@@ -211,9 +242,13 @@ impl World {
         self.open_port(self.node_ids(), TrueTime::new(clock))
     }
 
-    pub(crate) fn open_port(&mut self, nodes: Vec<NodeId>, clock: TrueTime) -> ClientPort {
+    /// Connects a client that reads `clock`.
+    #[doc(hidden)]
+    pub fn open_port(&mut self, nodes: Vec<NodeId>, clock: TrueTime) -> ClientPort {
         let mut port = ClientPort::new(self.wishes.clone(), nodes, clock);
         port.calls = self.calls.clone();
+        port.number = self.clients;
+        self.clients += 1;
         port
     }
 
@@ -328,12 +363,20 @@ impl World {
 
     /// Adds a line to the trace and to its hash.
     pub(crate) fn note(&mut self, line: impl FnOnce() -> String) {
+        self.note_about(&[], line);
+    }
+
+    /// Like [`note`](Self::note), for a line that belongs to these transactions.
+    fn note_about(&mut self, subjects: &[TxnId], line: impl FnOnce() -> String) {
+        if !self.hashes_trace {
+            return;
+        }
         let line = line();
         for byte in line.bytes().chain(self.now_ns().to_le_bytes()) {
             self.trace_hash =
                 (self.trace_hash ^ u64::from(byte)).wrapping_mul(0x0000_0100_0000_01b3);
         }
-        if self.trace {
+        if self.trace && self.filter.as_ref().is_none_or(|filter| filter.shows(subjects)) {
             let since_ns = self.now_ns() - self.options.start_ns;
             println!("{:>12.6} {line}", since_ns as f64 / 1e9);
         }
@@ -357,13 +400,18 @@ impl World {
         let Some(action) = self.disturb_on_arrival(action) else { return Ok(()) };
         match action {
             Action::Deliver { to, from, message } if self.up(to) => {
-                self.note(|| format!("{from} -> {to} {}", trace::message(&message)));
+                let filter = self.filter.as_mut();
+                let subjects = filter.map(|filter| filter.subjects.of_message(from, to, &message));
+                self.note_about(&subjects.unwrap_or_default(), || {
+                    format!("{from} -> {to} {}", trace::message(&message))
+                });
                 self.step(to, vec![Event::Message { from, message }])
             }
             Action::Request { to, id, call } if self.up(to) => {
-                let group = call.base().group;
-                let reason = trace::call(&call);
-                self.note(|| format!("client -> {to} r{} {group} {reason}", id.0));
+                let Some(call) = self.admit(to, id, call) else { return Ok(()) };
+                self.note_about(self.caller(id).txn.as_slice(), || {
+                    format!("client -> {to} r{} {} {}", id.0, call.base().group, trace::call(&call))
+                });
                 self.judge(levels::readable(to, self.nodes[&to].levels.program, &call))?;
                 if let Some(Commit { txn, .. }) = self.commits.get(&id) {
                     let now_ns = self.now_ns();
@@ -424,7 +472,7 @@ impl World {
         match action {
             Action::Reply { id, answer } => {
                 let Some(sender) = self.answers.remove(&id) else { return Ok(()) };
-                self.note(|| match &answer {
+                self.note_about(self.caller(id).txn.as_slice(), || match &answer {
                     Ok(_) => format!("answer r{}", id.0),
                     Err(error) => format!("answer r{}: {error}", id.0),
                 });
@@ -465,8 +513,12 @@ impl World {
     }
 
     pub(crate) fn replica(&self, node: NodeId, group: GroupId) -> Option<&paxos::Replica> {
+        self.group(node, group).map(Group::replica)
+    }
+
+    pub(crate) fn group(&self, node: NodeId, group: GroupId) -> Option<&Group> {
         let server = self.nodes.get(&node)?.server.as_ref()?;
-        server.groups().find(|(id, _)| *id == group).map(|(_, group)| group.replica())
+        server.groups().find(|(id, _)| *id == group).map(|(_, group)| group)
     }
 
     pub(crate) fn up(&self, node: NodeId) -> bool {
@@ -494,6 +546,7 @@ impl World {
     ) -> Result<Result<Interval, ClockError>, Violation> {
         let reading = self.nodes[&node].clock.now();
         if let Ok(now) = &reading {
+            self.record(|recording| recording.reading(Party::Server(node), self.now_ns(), *now));
             self.judge(truetime_contains::check(self.now_ns(), *now))?;
         }
         Ok(reading)
@@ -565,7 +618,7 @@ impl World {
         self.rot(node);
         let engine = self.node(node).engine.clone();
         let settings = self.settings_of(node);
-        let server = Server::recover(node, self.groups.clone(), &settings, engine.as_ref())
+        let server = Server::recover(node, self.groups_of(node), &settings, engine.as_ref())
             .map_err(|e| {
                 Violation::new("durability", "P1", format!("{node} cannot restart: {e}"))
             })?;
@@ -579,6 +632,13 @@ impl World {
         self.collect(node);
         self.compare_contents(node, 1)?;
         self.step(node, Vec::new())
+    }
+
+    /// The groups of which a node has a replica, or may get one.
+    fn groups_of(&self, node: NodeId) -> Vec<GroupId> {
+        let replicas = &self.calls.lock().replicas;
+        let is_hosted = |group: &GroupId| replicas.get(group).is_none_or(|of| of.contains(&node));
+        self.groups.iter().copied().filter(is_hosted).collect()
     }
 
     /// The settings for a node's current process. Each restart uses a different seed.
@@ -616,7 +676,9 @@ impl World {
     /// Tells all nodes each group's members. This happens periodically, so nodes learn about a
     /// membership change with some delay.
     fn send_places(&mut self) {
-        let members = |group: &GroupId| (*group, self.members(*group));
+        let fixed = |group: &GroupId| self.calls.lock().replicas.get(group).cloned();
+        let members =
+            |group: &GroupId| (*group, fixed(group).unwrap_or_else(|| self.members(*group)));
         self.places = Arc::new(self.groups.iter().map(members).collect());
         for server in self.nodes.values_mut().filter_map(|node| node.server.as_mut()) {
             server.set_places(self.places.clone());
@@ -643,16 +705,83 @@ impl World {
         self.commits.get(&id).map(|commit| commit.txn)
     }
 
-    /// Records an answer that a node sends to a client.
-    pub(crate) fn answered(&mut self, node: NodeId, id: RequestId, answer: &Result<Reply, Error>) {
+    pub(crate) fn caller(&self, id: RequestId) -> Caller {
+        self.callers[id.0 as usize - 1]
+    }
+
+    /// Whether the client still waits for the answer to a request.
+    pub(crate) fn is_awaited(&self, id: RequestId) -> bool {
+        self.answers.get(&id).is_some_and(|answer| !answer.is_canceled())
+    }
+
+    /// Adds to the recording, if the world has one.
+    pub(crate) fn record(&self, add: impl FnOnce(&mut Recording)) {
+        if let Some(recording) = &mut self.calls.lock().recording {
+            add(recording);
+        }
+    }
+
+    /// Sends an answer to its client.
+    pub(crate) fn answer(&mut self, node: NodeId, id: RequestId, answer: Result<Reply, Error>) {
         let now_ns = self.now_ns();
         if self.snapshots.remove(&id)
-            && let Ok(Reply { ballot, .. }) = answer
+            && let Ok(Reply { ballot, .. }) = &answer
         {
             self.tally.follower_reads += u64::from(ballot.node != node);
         }
         if let Some(handled) = self.commit_of(id).and_then(|txn| self.handled.get_mut(&txn)) {
             handled.left_ns = Some(now_ns);
+            let during = handled.arrived_ns..now_ns;
+            self.record(|recording| recording.commit(node, &answer, during));
+        }
+        let Caller { client, txn } = self.caller(id);
+        let label = answer_label(&answer);
+        for delay in self.hop(Party::Server(node), Party::Client(client), label, txn) {
+            self.schedule(delay, Action::Reply { id, answer: answer.clone() });
+        }
+    }
+
+    /// Records a message from or to a client. Returns the delay of each copy.
+    #[doc(hidden)]
+    pub fn hop(
+        &mut self,
+        from: Party,
+        to: Party,
+        label: &'static str,
+        txn: Option<TxnId>,
+    ) -> Vec<u64> {
+        let delays = self.delays(from, to);
+        if let Some(delay) = delays.first() {
+            let during = self.now_ns()..self.now_ns() + delay;
+            self.record(|recording| recording.hops.push(Hop { from, to, during, label, txn }));
+        }
+        delays
+    }
+
+    /// Sends a client's request to a node.
+    fn request(&mut self, client: u32, to: NodeId, call: Call, sender: Option<Answer>) {
+        let request = call.base();
+        let txn = subjects::of_request(&request.body);
+        self.callers.push(Caller { client, txn });
+        let id = RequestId(self.callers.len() as u64);
+        if let Body::Commit { txn, writes, participants, .. }
+        | Body::CommitStamped { txn, writes, participants, .. }
+        | Body::CommitIfAbsent { txn, writes, participants, .. } = &request.body
+        {
+            let recorded = !writes.is_empty() || !participants.is_empty();
+            self.commits.insert(id, Commit { txn: *txn, recorded });
+            self.disturbances.commit(*txn, request.group, participants);
+            self.asked.lock().insert(*txn, request.group);
+        }
+        if let Body::Snapshot { .. } = &request.body {
+            self.snapshots.insert(id);
+        }
+        if let Some(sender) = sender {
+            self.answers.insert(id, sender);
+        }
+        let label = request_label(&request.body);
+        for delay in self.hop(Party::Client(client), Party::Server(to), label, txn) {
+            self.schedule(delay, Action::Request { to, id, call: call.clone() });
         }
     }
 
@@ -660,8 +789,11 @@ impl World {
         loop {
             let wishes = std::mem::take(&mut *self.wishes.lock());
             let Wishes { calls, sleeps, damage, groups, orders, tasks, deaths } = wishes;
-            let plain = calls.into_iter().map(|(to, request, sender)| (to, request.into(), sender));
-            let mut calls: Vec<(NodeId, Call, Option<Answer>)> = plain.collect();
+            let clients = std::mem::take(&mut self.calls.lock().senders);
+            let plain = clients.into_iter().zip(calls);
+            let plain =
+                plain.map(|(client, (to, request, sender))| (client, to, request.into(), sender));
+            let mut calls: Vec<(u32, NodeId, Call, Option<Answer>)> = plain.collect();
             calls.append(&mut self.calls.lock().sent);
             self.faults.count_many(Fault::ClientDied, deaths);
             let began = !tasks.is_empty();
@@ -677,28 +809,8 @@ impl World {
                 let ns = u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX);
                 self.schedule(ns, Action::Timer(sender));
             }
-            for (to, call, sender) in calls {
-                let request = call.base();
-                let id = RequestId(self.next_request);
-                self.next_request += 1;
-                if let Body::Commit { txn, writes, participants, .. }
-                | Body::CommitStamped { txn, writes, participants, .. }
-                | Body::CommitIfAbsent { txn, writes, participants, .. } = &request.body
-                {
-                    let recorded = !writes.is_empty() || !participants.is_empty();
-                    self.commits.insert(id, Commit { txn: *txn, recorded });
-                    self.disturbances.commit(*txn, request.group, participants);
-                    self.asked.lock().insert(*txn, request.group);
-                }
-                if let Body::Snapshot { .. } = &request.body {
-                    self.snapshots.insert(id);
-                }
-                if let Some(sender) = sender {
-                    self.answers.insert(id, sender);
-                }
-                for delay in self.network.carry(&self.options, None) {
-                    self.schedule(delay, Action::Request { to, id, call: call.clone() });
-                }
+            for (client, to, call, sender) in calls {
+                self.request(client, to, call, sender);
             }
             for (node, what, sender) in damage {
                 let _ = sender.send(self.damage(node, what));

@@ -21,9 +21,13 @@
 //! - [`Report`]: the answer. Each of its **findings** has a measured value and the value that
 //!   theory predicts, and fails if they disagree. An experiment that deliberately demonstrates a
 //!   failure, such as a faulty clock, *expects* violations and fails without them.
+//! - `study`: a report with its key figures, and with a `picture` of each anomaly.
 //! - [`Progress`]: reports a run's progress, and can stop the run.
 //! - [`experiments()`]: all experiments in reading order, covering how a bound is maintained, what
 //!   it costs, and what happens without a correct bound.
+//!
+//! The crate `meridian-lab` adds scenario files, sweeps, and the experiments that need regions or
+//! SQL.
 //!
 //! ## What is absent, on purpose
 //! Nothing here uses real time or measures the speed of this machine, so a report describes the
@@ -33,12 +37,16 @@
 
 pub mod experiments;
 mod parameters;
+pub(crate) mod picture;
 pub mod report;
+pub(crate) mod statistics;
+pub(crate) mod study;
 
 pub use parameters::{Parameter, Setup, SetupError, nearest};
 pub use report::Report;
 
 use std::panic::{self, AssertUnwindSafe};
+use study::Study;
 
 /// A question about clocks, and a run that answers it.
 ///
@@ -62,6 +70,12 @@ pub trait Experiment: Sync {
     /// Returns [`LabError::Stopped`] if the run was asked to stop, and [`LabError::Failed`] if the
     /// run itself failed. A finding that does not hold is *not* an error and appears in the report.
     fn run(&self, setup: &Setup, progress: &dyn Progress) -> Result<Report, LabError>;
+
+    /// Like [`run`](Self::run), with key figures and pictures.
+    #[doc(hidden)]
+    fn study(&self, setup: &Setup, progress: &dyn Progress) -> Result<Study, LabError> {
+        self.run(setup, progress).map(Study::from)
+    }
 }
 
 /// Receives a run's progress. The code that starts the run implements this trait, and experiments
@@ -129,7 +143,11 @@ pub fn run(
     setup: &Setup,
     progress: &dyn Progress,
 ) -> Result<Report, LabError> {
-    let result = panic::catch_unwind(AssertUnwindSafe(|| experiment.run(setup, progress)));
+    guarded(|| experiment.run(setup, progress))
+}
+
+fn guarded<T>(run: impl FnOnce() -> Result<T, LabError>) -> Result<T, LabError> {
+    let result = panic::catch_unwind(AssertUnwindSafe(run));
     result.unwrap_or_else(|payload| {
         let text = payload.downcast_ref::<String>().cloned();
         let text = text.or_else(|| payload.downcast_ref::<&str>().map(|text| text.to_string()));
@@ -171,6 +189,14 @@ mod tests {
         let failed = run(&Faulty, &setup(0), &Silent).unwrap_err();
         assert_eq!(failed, LabError::failed("P1: seed 0 is unlucky"));
         assert_eq!(run(&Faulty, &setup(1), &Silent).unwrap_err(), LabError::Stopped);
+    }
+
+    #[test]
+    fn a_failed_run_has_a_report() {
+        let study = |seed| study::study(&Faulty, &Setup::new(&[], seed, &[]).unwrap(), &Silent);
+        let failed = study(0).unwrap();
+        assert!(!failed.holds() && failed.summary.contains("seed 0 is unlucky"));
+        assert!(study(1).is_none());
     }
 
     #[test]

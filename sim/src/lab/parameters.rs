@@ -124,7 +124,7 @@ pub enum SetupError {
 
 impl Setup {
     /// Creates a setup from the defaults in `parameters` and the name-value pairs in `overrides`.
-    /// Numbers may contain `_` between digits. A time may have a unit of its own, as in `2min`.
+    /// Numbers may contain `_` between digits. A value may have a unit: `2min`, `50ppm`.
     ///
     /// # Errors
     /// Fails on an unknown name, an invalid number, an out-of-range value, or a parameter that is
@@ -197,7 +197,7 @@ impl Setup {
 fn parse(parameter: &Parameter, text: &str) -> Result<f64, SetupError> {
     let Parameter { name, unit, default, min, max, whole, .. } = *parameter;
     let number = text.trim().replace('_', "").parse::<f64>().ok();
-    let number = number.or_else(|| duration_in(unit, text.trim()));
+    let number = number.or_else(|| in_unit(unit, &text.replace([' ', '_'], "")));
     let number = number.filter(|number| number.is_finite() && !(whole && number.fract() != 0.0));
     let Some(number) = number else {
         return Err(SetupError::NotANumber { name, text: text.into(), whole, example: default });
@@ -208,8 +208,11 @@ fn parse(parameter: &Parameter, text: &str) -> Result<f64, SetupError> {
     Ok(number)
 }
 
-/// Converts a duration such as `2min` to a number of `unit`, if that is a unit of time.
-fn duration_in(unit: &str, text: &str) -> Option<f64> {
+/// Converts a duration such as `2min`, or a rate such as `50ppm`, to a number of `unit`.
+fn in_unit(unit: &str, text: &str) -> Option<f64> {
+    if unit == "µs/s" {
+        return ["ppm", "us/s", unit].iter().find_map(|name| text.strip_suffix(name)?.parse().ok());
+    }
     Some(parse_nanoseconds(text, None)? as f64 / unit_nanoseconds(unit)? as f64)
 }
 
@@ -265,7 +268,8 @@ mod tests {
     }
 
     #[test]
-    fn only_times_may_have_a_unit() {
+    fn a_unit_must_fit_its_parameter() {
+        assert_eq!(setup(&[("applied_drift", "50 ppm")]).unwrap().get("applied_drift"), 50.0);
         assert_eq!(setup(&[("poll", "2m")]).unwrap().get("poll"), 120.0);
         assert_eq!(setup(&[("poll", "1500ms")]).unwrap().get("poll"), 1.5);
         assert!(matches!(setup(&[("applied_drift", "2s")]), Err(SetupError::NotANumber { .. })));

@@ -15,6 +15,7 @@
 //! rather than by its key. The writes are taken from the groups' logs, so unanswered commits are
 //! included.
 
+pub(crate) mod notebook;
 mod notes;
 mod port;
 mod rows;
@@ -28,7 +29,7 @@ use crate::options::Options;
 use crate::run::guarded;
 use crate::world::{World, stream};
 use futures::FutureExt;
-use notes::Notes;
+use notebook::Notebook;
 use parking_lot::Mutex;
 use rand::rngs::SmallRng;
 use std::sync::Arc;
@@ -82,7 +83,7 @@ pub struct ProgramWorld {
     client_clock: ClockSpec,
     /// The number of processes in the program.
     clients: u32,
-    notes: Arc<Mutex<Notes>>,
+    notebook: Notebook,
     /// The orders for the operator, which transfers leadership.
     desk: Desk,
     /// What the operators have done.
@@ -115,7 +116,7 @@ impl ProgramWorld {
             errors,
             client_clock,
             clients: 0,
-            notes: Arc::default(),
+            notebook: Notebook::default(),
             desk: Desk::default(),
             done: Arc::default(),
             heals: false,
@@ -128,9 +129,8 @@ impl ProgramWorld {
         let clock = TrueTime::new(clock.expect("`new` has checked it"));
         self.clients += 1;
         let nodes = self.world.nodes();
-        let absolute = self.world.absolute();
         let port = self.world.open_port(nodes, clock);
-        Port::new(self.clients, port, absolute, self.notes.clone())
+        self.notebook.watch(&self.world, self.clients, port)
     }
 
     /// Handles the program's requests and then the next event.
@@ -210,8 +210,7 @@ impl ProgramWorld {
     /// and explains each anomaly. The explanations show a row's version number in place of its
     /// value.
     pub fn anomalies(&self, databases: &[NamedCatalog]) -> Vec<Story> {
-        let notes = self.notes.lock();
-        let history = notes.history(&self.world.commits(), &|key| rows::name(databases, key));
+        let history = self.notebook.history(&self.world, databases);
         let mut checker = Checker::default();
         for operation in &history {
             checker.add(operation).expect("each attempt has one operation");

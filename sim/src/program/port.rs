@@ -9,7 +9,8 @@ use parking_lot::Mutex;
 use proto::ranges::RangeRead;
 use proto::request::{Reply, Request};
 use proto::terms::Call;
-use proto::{Error, NodeId};
+use proto::universe::Descriptor;
+use proto::{Error, GroupId, NodeId};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -77,6 +78,10 @@ impl Transport for Port {
 
     fn nodes(&self) -> Vec<NodeId> {
         self.port.nodes()
+    }
+
+    fn locate(&self, group: GroupId) -> Option<Descriptor> {
+        self.port.locate(group)
     }
 }
 

@@ -1,13 +1,15 @@
 //! Tests for `meridian lab`, covering experiment lists, runs, reports, and invalid arguments.
 
-use crate::support::{Ended, Process, meridian, run};
+use crate::support::{Ended, Process, meridian, repository, run};
 use std::fs;
+use std::io::{Read, Write};
+use std::net::TcpStream;
 use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
 /// The experiments, in the order that `meridian lab list` shows them.
-const NAMES: [&str; 9] = [
+const NAMES: [&str; 14] = [
     "sawtooth",
     "masters",
     "commit-wait",
@@ -17,6 +19,11 @@ const NAMES: [&str; 9] = [
     "lying-clock",
     "lease-overlap",
     "failover",
+    "who-pays",
+    "replicas",
+    "f1",
+    "epsilon-fleet",
+    "schema-change",
 ];
 
 /// The arguments for an experiment that takes less than a second.
@@ -112,6 +119,9 @@ fn what_cannot_be_chosen_is_refused_before_anything_is_done() {
         (&["run", "commit-wait", "--set", "points"], &["a name and a value"]),
         (&["run", "commit-wait", "--seed", "x"], &["--seed"]),
         (&["run", "commit-wait", "--set", "points=4", "--set", "points=5"], &["set twice"]),
+        (&["run", "commit-wait", "--set", "points=4,3"], &["points=3", "out of range"]),
+        (&["run", "commit-wait", "--seeds", "0..99999999"], &["the limit is 10000"]),
+        (&["run", "missing.toml"], &["cannot read missing.toml"]),
         (&["run"], &["NAME"]),
         (&["run-all", "--threads", "0"], &["--threads"]),
     ];
@@ -169,4 +179,89 @@ fn ctrl_c_ends_all_runs_and_keeps_what_is_whole() {
         assert!(page.ends_with("</html>\n"));
         assert!(names(&inside).iter().all(|name| !name.starts_with('.')));
     }
+}
+
+/// Checks a folder of reports, or the address of `lab serve`, in Chromium.
+fn check_in_a_browser(target: impl AsRef<std::ffi::OsStr>) {
+    let checked = run(Command::new(repository().join("scripts/check-reports.sh")).arg(target));
+    assert_eq!(checked.code, Some(0), "{}{}", checked.stdout, checked.stderr);
+}
+
+#[test]
+fn a_scenario_and_a_sweep_have_pages_in_which_text_stays_text() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let out = folder.path().join("out");
+    let text = "title = '<script>1</script>'\nduration = '1s'\nclocks.n1.offset = '20ms'\n\
+                network = { regions = ['=1+1', '<b>ü'], distance = '1ms' }\n";
+    let windows = format!("\u{feff}{}", text.replace('\n', "\r\n"));
+    let utf16: Vec<u8> = windows.encode_utf16().flat_map(u16::to_le_bytes).collect();
+    let read = |name: &str| fs::read_to_string(out.join(name)).expect("it was written");
+    let tables = [text.as_bytes(), &utf16].map(|bytes| {
+        let file = folder.path().join("mine.toml");
+        fs::write(&file, bytes).expect("a temporary file");
+        run(meridian().args(["lab", "new"]).arg(&file)).fails(&["exists already"]);
+        run(meridian().args(["lab", "run"]).arg(&file).arg("--out").arg(&out)).ok();
+        read("mine/tables.csv")
+    });
+    assert_eq!(tables[0], tables[1]);
+    assert!(tables[0].contains(",region,'=1+1\n"));
+    let page = read("mine/report.html");
+    assert!(page.contains("&lt;b&gt;ü") && !page.contains("<b>") && !page.contains("<script"));
+
+    let said = quick(&out, &["--set", "epsilon_max=4ms,8ms", "--seeds", "0..2", "--json"]).ok();
+    let said: serde_json::Value = serde_json::from_str(&said).expect("JSON");
+    assert_eq!(said["sweep"][1]["set"]["epsilon_max"], "8ms");
+    assert_eq!(said["sweep"][1]["mean"].as_f64().map(f64::round), Some(17.0));
+    assert!(
+        read("commit-wait/sweep.csv")
+            .starts_with("epsilon_max,figure,unit,seeds,mean,low,high\n4ms,")
+    );
+    let sweep = ["lab", "run", "mine.toml", "--seeds", "0..2", "--out", "out/seeds"];
+    run(meridian().args(sweep).current_dir(folder.path())).ok();
+    check_in_a_browser(&out);
+}
+
+#[test]
+fn the_sliders_work_in_a_browser_and_other_sites_are_refused() {
+    let mut server = Process::start(meridian().args(["lab", "serve", "--port", "0"]));
+    let line = server.line().expect("the address");
+    let host = line.split('/').nth(2).expect("the address has a host");
+    let own = format!("Host: {host}\r\nOrigin: http://{host}\r\n");
+    let cases = [
+        ("POST /run", own.clone(), "{}", "200"),
+        ("POST /run", own.clone(), r#"{"duration":"1h"}"#, "400"),
+        ("POST /run", own.clone(), r#"{"epsilon":"-1ms"}"#, "400"),
+        ("POST /run", format!("Host: {host}\r\n"), "{}", "403"),
+        ("POST /run", format!("Host: {host}\r\nOrigin: http://127.0.0.1:1\r\n"), "{}", "403"),
+        ("POST /run", own.replace(host, "example.org"), "{}", "403"),
+        ("GET /", "Host: localhost.example.org\r\n".into(), "", "403"),
+        ("GET /", String::new(), "", "403"),
+    ];
+    for (request, headers, body, status) in cases {
+        let mut stream = TcpStream::connect(host).expect("it listens");
+        let text =
+            format!("{request} HTTP/1.1\r\n{headers}Content-Length: {}\r\n\r\n{body}", body.len());
+        stream.write_all(text.as_bytes()).expect("it reads");
+        let mut start = [0; 12];
+        stream.read_exact(&mut start).expect("it answers");
+        assert_eq!(String::from_utf8_lossy(&start), format!("HTTP/1.1 {status}"), "{text}");
+    }
+    check_in_a_browser(format!("http://{host}/"));
+    assert_eq!(server.interrupt().1, Some(0));
+}
+
+#[test]
+fn a_trace_can_be_filtered_to_one_transaction() {
+    let trace =
+        |more: &[&str]| run(meridian().args(["sim", "bank", "--seed", "1", "--trace"]).args(more));
+    let whole = trace(&[]).ok();
+    let decided = whole.lines().find(|line| line.contains("Decided(Committed")).expect("a commit");
+    let txn = decided.split_whitespace().nth(4).expect("its id");
+    let part = trace(&["--txn", txn]).ok();
+    for event in [&format!("commit {txn} "), " accept ", " accepted ", " answer r", decided] {
+        assert!(part.contains(event), "no {event} in {part}");
+    }
+    assert!(part.lines().filter(|line| line.contains("client ->")).all(|line| line.contains(txn)));
+    assert_eq!(part.lines().last(), whole.lines().last(), "the hash of the run");
+    assert_eq!(trace(&["--txn", "tff.1"]).code, Some(2));
 }

@@ -6,9 +6,10 @@
 //! scanning functions take text and return findings, so they can be tested with violations too.
 //!
 //! [`tables`] checks that lists are complete, and [`passages`] checks the Rust code blocks.
-//! [`pages`] checks the manual as a whole, and [`chart`] the chart from the laboratory.
+//! [`pages`] checks the manual as a whole, and [`laboratory`] its figures and pictures.
 
 mod chart;
+mod laboratory;
 mod pages;
 mod passages;
 mod tables;

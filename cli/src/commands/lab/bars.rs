@@ -40,11 +40,12 @@ impl Bars {
     }
 
     /// Adds a bar for an experiment.
-    pub fn bar(&self, name: &'static str) -> Bar {
+    pub fn bar(&self, name: &str) -> Bar {
         let style =
             ProgressStyle::with_template("{prefix:14} {bar:40} {pos}/{len} steps, {elapsed}");
         let style = style.unwrap_or_else(|_| ProgressStyle::default_bar());
-        let bar = ProgressBar::new(0).with_style(style).with_prefix(name);
+        let bar =
+            ProgressBar::new(0).with_style(style).with_prefix(name.escape_debug().to_string());
         let bar = self.all.add(bar);
         bar.enable_steady_tick(std::time::Duration::from_millis(250));
         Bar { bar, stopped: Arc::clone(&self.stopped) }

@@ -1,14 +1,21 @@
 //! `meridian lab`: runs experiments on clocks, and writes reports.
 
 mod bars;
+mod files;
 mod print;
 
 use bars::{Bar, Bars};
 use clap::Args;
 use meridian_command::exit::Exit;
-use sim::lab::report::{files, json};
-use sim::lab::{self, Experiment, LabError, Report, Setup};
+use meridian_command::interrupt;
+use meridian_lab::{Failure, Question, Sweep, experiments};
+use serde_json::{Value, json};
+use sim::internal::{Figure, Study};
+use sim::lab::report::files::write_index;
+use sim::lab::{self, Experiment, Report};
 use std::io::{self, Write};
+use std::net::{Ipv4Addr, TcpListener};
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -28,12 +35,24 @@ pub enum Command {
         /// Name of the experiment (see `meridian lab list`).
         name: String,
     },
-    /// Run one experiment and write its report.
+    /// Write a commented scenario file, to edit and run.
+    New {
+        /// Path of the file.
+        #[arg(default_value = "scenario.toml")]
+        file: PathBuf,
+    },
+    /// Run an experiment or a scenario file, and write its report.
     #[command(after_help = AFTER_HELP_RUN)]
     Run(RunArguments),
     /// Run all experiments and write an index of their reports.
     #[command(after_help = AFTER_HELP_RUN_ALL)]
     RunAll(RunAllArguments),
+    /// Serve a page with sliders for ε, drift, distance and ordering, to this machine only.
+    Serve {
+        /// Listen on this port of 127.0.0.1; 0 takes a free one.
+        #[arg(long, value_name = "N", default_value_t = 7180)]
+        port: u16,
+    },
 }
 
 const AFTER_HELP_RUN: &str = "\
@@ -41,9 +60,13 @@ An experiment runs the production servers on simulated clocks, disks and network
 time is known. It prints measured and expected results, and writes these files to DIR/NAME:
 
   report.html       the full report with charts, in one file that works offline
-  data.csv          the points of all charts: chart, series, x, y
+  data.csv          the points of all charts: chart, series, x and y with their units
   tables.csv        the cells of all tables, if there are any
   parameters.json   the seed, the parameters, and the command that repeats the run
+  picture-*.svg     a picture of each kind of anomaly
+
+Several values or seeds make a sweep, which uses all cores. It adds sweep.csv and sweep.json, with
+means and 95 % intervals, and runs.csv, with the figures of each run.
 
 The same seed and parameters always give the same results.
 
@@ -52,13 +75,16 @@ Examples:
   meridian lab show sawtooth                          show the parameters of one
   meridian lab run sawtooth                           run it, and write to lab-out/sawtooth
   meridian lab run sawtooth --seed 7 --set poll=10    change the seed and a parameter
+  meridian lab run mine.toml --set drift=2000ppm      run a file from `meridian lab new`
+  meridian lab run mine.toml --set epsilon=1ms,2ms,4ms --seeds 0..10
+                                                      run a sweep
 
-The exit code is 1 when a result differs from the expected one, 2 when a parameter is invalid, and
-130 after Ctrl-C, which leaves no incomplete file.";
+The exit code is 1 when a result differs from the expected one, 2 when a parameter or the scenario is
+invalid, and 130 after Ctrl-C, which leaves no incomplete file.";
 
 const AFTER_HELP_RUN_ALL: &str = "\
 This command writes the reports of `meridian lab run` to DIR/NAME, and an index with all results to
-DIR/index.html. Each experiment runs on one thread, several at the same time.
+DIR/index.html. Several experiments run at the same time.
 
 The exit code is 1 when a result differs from the expected one or an experiment fails, and 130 after
 Ctrl-C.";
@@ -66,12 +92,16 @@ Ctrl-C.";
 /// Arguments for `meridian lab run`.
 #[derive(Debug, Args)]
 pub struct RunArguments {
-    /// Name of the experiment (see `meridian lab list`).
+    /// Name of the experiment (see `meridian lab list`), or path of a scenario file.
     name: String,
     /// Use this seed for all random choices.
     #[arg(long, value_name = "N", default_value_t = 0)]
     seed: u64,
-    /// Set a parameter (see `meridian lab show NAME`); may be repeated.
+    /// Run the seeds from A up to, but not including, B.
+    #[arg(long, value_name = "A..B", value_parser = super::sim::parse_seeds, conflicts_with = "seed")]
+    seeds: Option<Range<u64>>,
+    /// Set a parameter (see `meridian lab show NAME`) or a key of the file, to one value or to several
+    /// with commas; may be repeated.
     #[arg(long = "set", value_name = "KEY=VALUE", value_parser = parse_choice)]
     choices: Vec<(String, String)>,
     /// Write the files to DIR/NAME.
@@ -108,45 +138,72 @@ pub fn run(command: Command) -> Result<(), Exit> {
     match command {
         Command::List { verbose } => print::list(&mut io::stdout(), verbose),
         Command::Show { name } => print::experiment(&mut io::stdout(), find_experiment(&name)?),
+        Command::New { file } => files::new_scenario(&file),
+        Command::Serve { port } => serve(port),
         Command::Run(arguments) => one(&arguments),
         Command::RunAll(arguments) => all(&arguments),
     }
 }
 
-fn one(arguments: &RunArguments) -> Result<(), Exit> {
-    let experiment = find_experiment(&arguments.name)?;
-    let name = experiment.name();
-    let setup = Setup::new(experiment.parameters(), arguments.seed, &arguments.choices);
-    let setup = setup.map_err(|error| {
-        Exit::Usage(format!("{error}\nHint: `meridian lab show {name}` lists the parameters"))
+fn serve(port: u16) -> Result<(), Exit> {
+    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).map_err(|error| {
+        Exit::failed(format!(
+            "cannot listen on port {port}: {error}\nHint: choose another with --port"
+        ))
     })?;
+    let stop = interrupt::ctrl_c();
+    println!("The laboratory is at http://{}/ (Ctrl-C ends it)", listener.local_addr()?);
+    meridian_lab::serve::run(listener, stop).map_err(Exit::failed)
+}
+
+/// The experiment or file with this name, and the name of its report's folder.
+fn find_question(name: &str) -> Result<(Question, &str), Exit> {
+    match find_experiment(name) {
+        Ok(experiment) => Ok((Question::Experiment(experiment), name)),
+        Err(unknown) if !name.contains(['.', '/']) && !Path::new(name).is_file() => Err(unknown),
+        Err(_) => {
+            let stem = Path::new(name).file_stem().and_then(|stem| stem.to_str());
+            let stem = stem.filter(|stem| !stem.starts_with('.')).unwrap_or("scenario");
+            Ok((Question::File { path: name.into(), text: files::read_scenario(name)? }, stem))
+        }
+    }
+}
+
+fn exit(failure: Failure) -> Exit {
+    match failure {
+        Failure::Stopped => Exit::Interrupted("stopped; no report was written".into()),
+        Failure::Invalid(message) => Exit::Usage(message),
+    }
+}
+
+fn one(arguments: &RunArguments) -> Result<(), Exit> {
+    let RunArguments { seed, seeds, choices, .. } = arguments;
+    let (question, name) = find_question(&arguments.name)?;
+    let all_seeds = seeds.as_ref().map_or(*seed..=*seed, |seeds| seeds.start..=seeds.end - 1);
+    let sweep = Sweep::new(&question, choices, all_seeds).map_err(exit)?;
     // Install the Ctrl-C handler before anything is written.
     let bars = Bars::new();
     let folder = make_folder(&arguments.out.join(name))?;
     let bar = bars.bar(name);
     let began = Instant::now();
-    let result = lab::run(experiment, &setup, &bar);
-    bar.end();
-    let report = match result {
-        Ok(report) => report,
-        Err(LabError::Stopped) => {
-            return Err(Exit::Interrupted("stopped; no report was written".into()));
-        }
-        Err(LabError::Failed(reason)) => {
-            return Err(Exit::failed(format!(
-                "{name} failed: {reason}\nRepeat it with: {}",
-                Report::new(experiment, "", &setup).command
-            )));
-        }
-    };
-    let written = files::write(&report, &folder).map_err(Exit::failed)?;
-    let mut out = io::stdout();
-    if arguments.json {
-        print_json(&mut out, &report, &written)?;
+    let result = if sweep.has_lists() || seeds.is_some() {
+        sweep.run(&bar).map(|swept| (swept.study, swept.files, Some(swept.json)))
     } else {
-        print::report(&mut out, &report, &written, began.elapsed())?;
+        question.answer(*seed, choices, &bar).map(|study| (study, Vec::new(), None))
+    };
+    bar.end();
+    let (study, more, estimates) = result.map_err(exit)?;
+    let written = files::save(&study, &more, &folder).map_err(Exit::failed)?;
+    if arguments.json {
+        let mut object = as_json(&study, &written);
+        if let Some(estimates) = estimates {
+            object["sweep"] = estimates;
+        }
+        writeln!(io::stdout(), "{object}")?;
+    } else {
+        print::report(&mut io::stdout(), &study, &written, began.elapsed())?;
     }
-    conclude(&report)
+    conclude(&study)
 }
 
 /// Returns an error if any result in the report is not as expected.
@@ -157,14 +214,14 @@ fn conclude(report: &Report) -> Result<(), Exit> {
 /// The result of one experiment in `run-all`.
 struct Ended {
     name: &'static str,
-    result: Result<(Report, Vec<PathBuf>), String>,
+    result: Result<(Study, Vec<PathBuf>), String>,
     took: Duration,
 }
 
 fn all(arguments: &RunAllArguments) -> Result<(), Exit> {
     let bars = Bars::new();
     let folder = make_folder(&arguments.out)?;
-    let experiments = lab::experiments();
+    let experiments = experiments();
     let threads = arguments.threads.map_or_else(
         || std::thread::available_parallelism().map_or(1, |cores| cores.get()),
         usize::from,
@@ -202,23 +259,19 @@ fn all(arguments: &RunAllArguments) -> Result<(), Exit> {
     ended.sort_by_key(|(position, _)| *position);
     let ended: Vec<Ended> = ended.into_iter().map(|(_, ended)| ended).collect();
     let reports: Vec<&Report> =
-        ended.iter().filter_map(|ended| Some(&ended.result.as_ref().ok()?.0)).collect();
+        ended.iter().filter_map(|ended| Some(&ended.result.as_ref().ok()?.0.report)).collect();
     let failed: Vec<(&str, String)> = ended
         .iter()
         .filter_map(|ended| Some((ended.name, ended.result.as_ref().err()?.clone())))
         .collect();
-    let index = files::write_index(&reports, &failed, &folder).map_err(Exit::failed)?;
+    let index = write_index(&reports, &failed, &folder).map_err(Exit::failed)?;
     let mut out = io::stdout();
     if arguments.json {
         for Ended { name, result, .. } in &ended {
             match result {
-                Ok((report, written)) => print_json(&mut out, report, written)?,
+                Ok((report, written)) => writeln!(out, "{}", as_json(report, written))?,
                 Err(reason) => {
-                    writeln!(
-                        out,
-                        "{}",
-                        serde_json::json!({ "experiment": name, "failed": reason })
-                    )?;
+                    writeln!(out, "{}", json!({ "experiment": name, "failed": reason }))?;
                 }
             }
         }
@@ -248,22 +301,18 @@ fn run_one_of_all(
 ) -> Option<Ended> {
     let name = experiment.name();
     let began = Instant::now();
-    let setup = Setup::new(experiment.parameters(), seed, &[]).expect("defaults are in range");
-    let result = match lab::run(experiment, &setup, bar) {
-        Ok(report) => match files::write(&report, &folder.join(name)) {
-            Ok(written) => Ok((report, written)),
-            Err(error) => Err(error.to_string()),
-        },
-        Err(LabError::Stopped) => return None,
-        Err(LabError::Failed(reason)) => Err(reason),
-    };
+    let study = Question::Experiment(experiment).answer(seed, &[], bar).ok()?;
+    let written = files::save(&study, &[], &folder.join(name));
+    let result = written.map(|written| (study, written)).map_err(|error| error.to_string());
     Some(Ended { name, result, took: began.elapsed() })
 }
 
-fn print_json(out: &mut dyn Write, report: &Report, written: &[PathBuf]) -> io::Result<()> {
-    let mut outcome = json::outcome(report);
+fn as_json(study: &Study, written: &[PathBuf]) -> Value {
+    let figure = |it: &Figure| json!({ "name": it.name, "unit": it.unit, "value": it.value });
+    let mut outcome = lab::report::json::outcome(study);
+    outcome["figures"] = study.figures.iter().map(figure).collect();
     outcome["files"] = written.iter().map(|path| path.display().to_string()).collect();
-    writeln!(out, "{outcome}")
+    outcome
 }
 
 /// Creates the folder before an experiment starts, so that errors surface early.
@@ -274,12 +323,12 @@ fn make_folder(folder: &Path) -> Result<PathBuf, Exit> {
 }
 
 fn find_experiment(name: &str) -> Result<&'static dyn Experiment, Exit> {
-    lab::find(name).ok_or_else(|| {
-        let names: Vec<&str> = lab::experiments().iter().map(|known| known.name()).collect();
+    experiments().into_iter().find(|known| known.name() == name).ok_or_else(|| {
+        let names: Vec<&str> = experiments().iter().map(|known| known.name()).collect();
         let nearest =
             lab::nearest(name, &names).map(|nearest| format!(" (did you mean '{nearest}'?)"));
         Exit::Usage(format!(
-            "unknown experiment '{name}'{}; choose one of {}",
+            "unknown experiment '{name}'{}; choose one of {}, or a scenario file",
             nearest.unwrap_or_default(),
             names.join(", ")
         ))
@@ -311,7 +360,7 @@ mod tests {
     #[test]
     fn a_failed_finding_fails_the_command() {
         let experiment = lab::experiments()[0];
-        let setup = Setup::new(experiment.parameters(), 0, &[]).unwrap();
+        let setup = lab::Setup::new(experiment.parameters(), 0, &[]).unwrap();
         let mut report = Report::new(experiment, "title", &setup);
         report.summarize("All is well.");
         report.find("violations", "0", "none", true);
@@ -325,7 +374,7 @@ mod tests {
         report.find("leaders", "2", "1", false);
         let Err(Exit::Failed(message)) = conclude(&report) else { panic!("the report holds") };
         assert_eq!(message, "one result differs from the expected one");
-        assert!(printed(&report).contains("✗ NO") && printed(&report).contains("Otherwise"));
+        assert!(printed(&report).contains("✗ NO") && printed(&report).contains("differ"));
         report.findings.clear();
         assert!(conclude(&report).is_err(), "a report without results fails");
     }

@@ -3,6 +3,7 @@
 use super::Ended;
 use meridian_command::exit::Exit;
 use meridian_command::output::{Format, Heading, Printer};
+use meridian_lab::experiments;
 use sim::lab::report::Table;
 use sim::lab::{self, Experiment, Parameter, Report};
 use sql::{Type, Value};
@@ -24,7 +25,7 @@ type Out<'o> = &'o mut (dyn Write + Send);
 /// Prints all experiments, with their parameters if `verbose`.
 pub fn list(out: Out<'_>, verbose: bool) -> Result<(), Exit> {
     if verbose {
-        for (index, known) in lab::experiments().iter().enumerate() {
+        for (index, known) in experiments().iter().enumerate() {
             if index > 0 {
                 writeln!(out)?;
             }
@@ -34,7 +35,7 @@ pub fn list(out: Out<'_>, verbose: bool) -> Result<(), Exit> {
     }
     let row =
         |known: &&dyn Experiment| vec![known.name().to_string(), known.question().to_string()];
-    table(out, &["experiment", "question"], lab::experiments().iter().map(row))?;
+    table(out, &["experiment", "question"], experiments().iter().map(row))?;
     Ok(())
 }
 
@@ -70,12 +71,9 @@ pub fn report(
     wrapped(out, report.question)?;
     writeln!(out)?;
     if !report.holds() {
-        wrapped(
-            out,
-            "✗ Some results differ from the expected ones. Otherwise, the answer would be:",
-        )?;
+        wrapped(out, "✗ Some results differ from the expected ones.")?;
     }
-    wrapped(out, &report.summary)?;
+    wrapped(out, &lab::report::html::printable(&report.summary))?;
     writeln!(out)?;
     findings(out, report)?;
     for Table { title, columns, rows } in &report.tables {
@@ -95,6 +93,11 @@ pub fn report(
         if history.lines.len() > LINES_MAX {
             writeln!(out, "  … {} more lines in the report", history.lines.len() - LINES_MAX)?;
         }
+    }
+    // A scenario has no parameters, and its notes say why transactions failed.
+    for note in report.notes.iter().filter(|_| !report.holds() || report.parameters.is_empty()) {
+        writeln!(out)?;
+        wrapped(out, &lab::report::html::printable(note))?;
     }
     writeln!(out)?;
     for (index, path) in written.iter().enumerate() {

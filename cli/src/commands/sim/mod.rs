@@ -7,6 +7,7 @@ use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
 use meridian_command::exit::Exit;
 use print::ScenarioResult;
+use proto::TxnId;
 use proto::plant::{self, Plant};
 use scenario::AnyScenario;
 use sim::history::Violation;
@@ -109,6 +110,8 @@ Examples:
   meridian sim all --seeds 0..1000 --json    run more seeds, and print JSON
   meridian sim paxos --seeds 0..10000        run 10,000 clusters on all cores
   meridian sim paxos --seed 42 --trace       run one of them, and print one line per event
+  meridian sim bank --seed 42 --trace --txn t2.5
+                                             print the events of one transaction
   meridian sim --list-plants                 list the faults that can be planted
   meridian sim bank --seeds 0..200 --plant commit-wait-off
                                              plant a fault, which a checker must find (needs a build
@@ -129,6 +132,9 @@ pub struct Arguments {
     /// Print one line per event (with --seed).
     #[arg(long, requires = "seed", conflicts_with = "json")]
     trace: bool,
+    /// Print only the events of this transaction, for example t2.5 (with --trace).
+    #[arg(long, value_name = "ID", requires = "trace", value_parser = parse_txn)]
+    txn: Option<TxnId>,
     /// Print only one JSON object per scenario.
     #[arg(long)]
     json: bool,
@@ -232,7 +238,16 @@ fn one(scenario: AnyScenario, seed: u64, arguments: &Arguments) -> Result<(), Ex
         summary: Summary { seeds: 1, ..Summary::default() },
         seconds: 0.0,
     };
-    let result = scenario.run(seed, arguments.trace);
+    let run = || scenario.run(seed, arguments.trace);
+    let result = match arguments.txn.map(|txn| (txn, sim::internal::only_transaction(txn, run))) {
+        None => run(),
+        Some((txn, (Ok(_), false))) => {
+            return Err(Exit::Usage(format!(
+                "this run has no transaction {txn}\nHint: the trace without --txn shows all ids"
+            )));
+        }
+        Some((_, (result, _))) => result,
+    };
     done.seconds = began.elapsed().as_secs_f64();
     match result {
         Ok(report) => {
@@ -313,6 +328,14 @@ fn bar(seeds: u64) -> ProgressBar {
     let template = "{bar:40} {pos}/{len} seeds, {per_sec}, {eta} left {msg}";
     let style = ProgressStyle::with_template(template);
     ProgressBar::new(seeds).with_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()))
+}
+
+fn parse_txn(text: &str) -> Result<TxnId, String> {
+    let parse = || {
+        let (client, seq) = text.strip_prefix(['t', 'T'])?.split_once('.')?;
+        Some(TxnId { client: u64::from_str_radix(client, 16).ok()?, seq: seq.parse().ok()? })
+    };
+    parse().ok_or_else(|| "expected an id as the trace prints it, for example t2.5".into())
 }
 
 fn parse_plant(text: &str) -> Result<Plant, String> {

@@ -5,6 +5,7 @@ use super::support::sweep::{failed, seed_of, sweep};
 use super::support::{as_ms, mean, ms_ns, ms_us};
 use crate::history::Violation;
 use crate::lab::report::{Axis, Chart, Report, Style, Table};
+use crate::lab::study::Study;
 use crate::lab::{Experiment, LabError, Parameter, Progress, Setup};
 use crate::options::Options;
 use crate::run::guarded;
@@ -16,9 +17,13 @@ use rand::Rng;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use truetime::providers::Skew;
+use txn::client::ClientConfig;
 
 /// Duration of a disk sync, in milliseconds.
 const SYNC_MS: f64 = 0.1;
+
+/// The lease and the client's time-out. Both outlast the slowest commit that can be asked for.
+const PATIENCE_MS: u64 = 4_000;
 
 const PARAMETERS: &[Parameter] = &[
     Parameter::measure(
@@ -96,6 +101,7 @@ pub fn measure(point: Point) -> Result<f64, Violation> {
         latency_us: (ms_us(point.replica_delay_ms), ms_us(point.replica_delay_ms)),
         client_latency_us: (ms_us(point.client_delay_ms), ms_us(point.client_delay_ms)),
         sync_us: (ms_us(SYNC_MS), ms_us(SYNC_MS)),
+        lease_ms: PATIENCE_MS,
         ..Options::quiet()
     };
     let mut rng = stream(point.seed, 40);
@@ -105,7 +111,8 @@ pub fn measure(point: Point) -> Result<f64, Violation> {
         .collect();
     let leaders = in_turn(options.groups, options.nodes);
     let mut stage = Stage::open(point.seed, options, &clocks, &leaders)?;
-    let client = stage.client();
+    let config = ClientConfig { attempt_ms: PATIENCE_MS, ..ClientConfig::default() };
+    let (client, _) = stage.client_of(stage.world.nodes(), config);
     let absolute = stage.world.absolute();
     let took = Arc::new(Mutex::new(Vec::new()));
     let taken = took.clone();
@@ -153,6 +160,10 @@ impl Experiment for CommitWait {
     }
 
     fn run(&self, setup: &Setup, progress: &dyn Progress) -> Result<Report, LabError> {
+        Ok(self.study(setup, progress)?.report)
+    }
+
+    fn study(&self, setup: &Setup, progress: &dyn Progress) -> Result<Study, LabError> {
         let steps = setup.count("points");
         let delays: Vec<f64> =
             [0.25, 1.0, 4.0].iter().map(|times| times * setup.get("replica_delay")).collect();
@@ -176,8 +187,8 @@ impl Experiment for CommitWait {
 }
 
 impl CommitWait {
-    fn report(&self, setup: &Setup, delays: &[f64], measured: &[(Point, f64)]) -> Report {
-        let mut report = Report::new(self, "Commit wait: hidden, then 2ε̄", setup);
+    fn report(&self, setup: &Setup, delays: &[f64], measured: &[(Point, f64)]) -> Study {
+        let mut report = Study::new(self, "Commit wait: hidden, then 2ε̄", setup);
         let error = |(point, ms): &(Point, f64)| (ms / point.predicted_ms() - 1.0).abs() * 100.0;
         let worst = measured.iter().map(error).fold(0.0, f64::max);
         let waiting: Vec<_> = measured.iter().filter(|(point, _)| point.waits()).copied().collect();
@@ -193,7 +204,7 @@ impl CommitWait {
         let columns =
             ["replication (ms)", "ε̄ (ms)", "measured (ms)", "predicted (ms)", "difference (%)"];
         let mut table = Table::new("Commit latency", &columns);
-        for delay in delays {
+        for (delay, reach) in delays.iter().zip(["near", "given", "far"]) {
             let mine: Vec<_> =
                 measured.iter().filter(|(point, _)| point.replica_delay_ms == *delay).collect();
             let line = |y: fn(&(Point, f64)) -> f64| {
@@ -210,7 +221,9 @@ impl CommitWait {
             if beyond.len() > 1 {
                 slopes.push(slope(&beyond));
             }
-            for at in mine.iter().step_by((mine.len() / 5).max(1)) {
+            let longest = mine.last().map_or(f64::NAN, |at| at.1);
+            report.figure(format!("commit at the largest ε, {reach} replicas"), "ms", longest);
+            for at in mine.iter().rev().step_by((mine.len() / 5).max(1)).rev() {
                 let (point, ms) = at;
                 let cells = [replication, point.epsilon_ms, *ms, point.predicted_ms(), error(at)];
                 table.row(cells.iter().map(|cell| format!("{cell:.2}")).collect());
@@ -251,6 +264,7 @@ impl CommitWait {
             worst <= 10.0,
         );
         if !slopes.is_empty() {
+            report.figure("increase with each ms of ε", "ms", steepness);
             report.find(
                 "increase with each ms of ε where the wait is longer",
                 format!("{steepness:.3} ms"),

@@ -5,6 +5,7 @@ use super::support::stage::{Stage, key_in, steady};
 use super::support::sweep::{failed, seed_of, sweep};
 use crate::history::Violation;
 use crate::lab::report::{Axis, Chart, Report, Style, Table};
+use crate::lab::study::Study;
 use crate::lab::{Experiment, LabError, Parameter, Progress, Setup};
 use crate::options::Options;
 use crate::run::guarded;
@@ -163,6 +164,7 @@ pub fn measure(point: Point) -> Result<Outcome, Violation> {
         .collect();
     let leaders = vec![LEADER; point.groups as usize];
     let mut stage = Stage::open(point.seed, options, &clocks, &leaders)?;
+    stage.world.hashes_trace = false;
     let zero_ns = stage.world.absolute_ns();
     let outcome = Arc::new(Mutex::new(Outcome {
         groups_s: vec![Vec::new(); point.groups as usize],
@@ -256,7 +258,7 @@ fn start_client(
 
 /// The cumulative number of completed operations at each tenth of a second.
 fn cumulated(ended_s: &[f64], length_s: f64) -> Vec<(f64, f64)> {
-    let bins = (length_s * 1_000.0) as u64 / BIN_MS;
+    let bins = (length_s * 1_000.0 / BIN_MS as f64).ceil() as u64;
     let mut done = 0;
     let mut points = Vec::new();
     for bin in 0..=bins {
@@ -289,6 +291,10 @@ impl Experiment for Failover {
     }
 
     fn run(&self, setup: &Setup, progress: &dyn Progress) -> Result<Report, LabError> {
+        Ok(self.study(setup, progress)?.report)
+    }
+
+    fn study(&self, setup: &Setup, progress: &dyn Progress) -> Result<Study, LabError> {
         let point = |blow| Point {
             blow,
             lease_s: setup.get("lease"),
@@ -310,8 +316,8 @@ impl Experiment for Failover {
 }
 
 impl Failover {
-    fn report(&self, setup: &Setup, measured: &[(Point, Outcome)]) -> Report {
-        let mut report = Report::new(self, "Killing a server (Figure 5)", setup);
+    fn report(&self, setup: &Setup, measured: &[(Point, Outcome)]) -> Study {
+        let mut report = Study::new(self, "Killing a server (Figure 5)", setup);
         let length_s = length_s(setup);
         let lease_s = setup.get("lease");
         let chart = |title: &str, of: fn(&Outcome) -> &Vec<f64>| {
@@ -336,6 +342,8 @@ impl Failover {
             "of one group (s)",
             "per second before",
             "in the last 5 s",
+            "reads",
+            "commits",
         ];
         let mut table = Table::new("What clients feel", &columns);
         let mut gaps = Vec::new();
@@ -353,16 +361,18 @@ impl Failover {
                 format!("{gap_s:.3}"),
                 format!("{before:.0}"),
                 format!("{after:.0}"),
+                outcome.reads_s.len().to_string(),
+                outcome.writes_s.len().to_string(),
             ]);
         }
         report.tabulate(table);
         let gap = |blow| gaps.iter().find(|(of, _)| *of == blow).map_or(f64::NAN, |(_, gap)| *gap);
-        let other = gap(Blow::NonLeader);
-        let hard = gap(Blow::Hard);
-        let soft = gap(Blow::Soft);
+        let other = report.figure("gap when a follower dies", "s", gap(Blow::NonLeader));
+        let hard = report.figure("gap when the leader dies", "s", gap(Blow::Hard));
+        let soft = report.figure("gap when the leader steps down", "s", gap(Blow::Soft));
         report.summarize(format!(
             "The death of a follower interrupts no client. The death of a leader interrupts its \
-             groups for {hard:.1} s, until its leases of {lease_s:.0} s have expired. A leader \
+             groups for {hard:.1} s, until its leases of {lease_s} s have expired. A leader \
              that steps down first interrupts them for {soft:.2} s."
         ));
         report.find(

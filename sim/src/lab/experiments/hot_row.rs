@@ -5,6 +5,7 @@ use super::support::sweep::{failed, seed_of, sweep};
 use super::support::{ms_ns, ms_us};
 use crate::history::Violation;
 use crate::lab::report::{Axis, Chart, Report, Style, Table, number};
+use crate::lab::study::Study;
 use crate::lab::{Experiment, LabError, Parameter, Progress, Setup};
 use crate::options::Options;
 use crate::run::guarded;
@@ -61,6 +62,7 @@ fn measure(point: Point) -> Result<f64, Violation> {
     let mut world = World::new(point.seed, options.clone(), false);
     world.change_settings(|settings| settings.txn.early_release = point.early_release);
     world.allow_events(u64::MAX);
+    world.hashes_trace = false;
     for node in world.nodes() {
         let offset_ns = (rng.random_range(-0.9..=0.9) * epsilon_ns as f64) as i64;
         let skew: Skew = steady(offset_ns, epsilon_ns);
@@ -88,7 +90,9 @@ fn measure(point: Point) -> Result<f64, Violation> {
                         Ok::<u64, Error>(before + 1)
                     }
                 });
-                if let Ok((count, _)) = increment.await {
+                if let Ok((count, _)) = increment.await
+                    && absolute.load(Ordering::Relaxed) <= until_ns
+                {
                     done.fetch_max(count, Ordering::Relaxed);
                 }
             }
@@ -116,6 +120,10 @@ impl Experiment for HotRow {
     }
 
     fn run(&self, setup: &Setup, progress: &dyn Progress) -> Result<Report, LabError> {
+        Ok(self.study(setup, progress)?.report)
+    }
+
+    fn study(&self, setup: &Setup, progress: &dyn Progress) -> Result<Study, LabError> {
         let steps = setup.count("points");
         let mut widths: Vec<f64> = (0..=steps)
             .map(|step| setup.get("epsilon_max") * step as f64 / steps as f64)
@@ -145,8 +153,8 @@ impl Experiment for HotRow {
 }
 
 impl HotRow {
-    fn report(&self, setup: &Setup, measured: &[(Point, f64)]) -> Report {
-        let mut report = Report::new(self, "A hot row: limited by replication, not by ε̄", setup);
+    fn report(&self, setup: &Setup, measured: &[(Point, f64)]) -> Study {
+        let mut report = Study::new(self, "A hot row: limited by replication, not by ε̄", setup);
         let rate = |early: bool, epsilon_ms: f64| {
             let at =
                 |(p, _): &&(Point, f64)| p.early_release == early && p.epsilon_ms == epsilon_ms;
@@ -175,8 +183,8 @@ impl HotRow {
             table.row(vec![number(ms, 1), number(held, 0), number(released, 0)]);
         }
         report.tabulate(table);
-        let off = rate(false, EPSILON_MS);
-        let on = rate(true, EPSILON_MS);
+        let off = report.figure("increments, locks held", "1/s", rate(false, EPSILON_MS));
+        let on = report.figure("increments, locks released", "1/s", rate(true, EPSILON_MS));
         let exact = rate(true, 0.0);
         report.summarize(format!(
             "With ε̄ = 5 ms one row takes {} increments per second when locks end as the commit is \

@@ -5,14 +5,17 @@ use super::support::sweep::{failed, seed_of, sweep};
 use super::support::{ms_ns, ms_us};
 use crate::executor::ClientPort;
 use crate::history::Violation;
+use crate::lab::picture::{Picture, Subject};
 use crate::lab::report::{Axis, Chart, Report, Style, Table, number};
+use crate::lab::study::Study;
 use crate::lab::{Experiment, LabError, Parameter, Progress, Setup};
 use crate::options::Options;
+use crate::recording::Recording;
 use crate::run::guarded;
 use bytes::Bytes;
 use futures::FutureExt;
 use parking_lot::Mutex;
-use proto::{GroupId, Key, NodeId};
+use proto::{GroupId, Key, NodeId, TxnId};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -108,7 +111,7 @@ pub struct Outcome {
     pub stale: u64,
     /// The number of violations that the lease checker found.
     pub objections: u64,
-    /// The events behind the first stale read.
+    /// The events behind one of the first stale reads.
     pub story: Option<Vec<String>>,
 }
 
@@ -117,6 +120,8 @@ pub struct Outcome {
 struct Operation {
     /// The number written or read.
     number: u64,
+    client: u32,
+    txn: Option<TxnId>,
     began_ns: u64,
     ended_ns: u64,
     timestamp: Timestamp,
@@ -136,6 +141,11 @@ struct Operations {
 /// Fails if a violation occurs even though the clock is within its bound, or if the expected leader
 /// is missing.
 pub fn measure(point: Point) -> Result<Outcome, Violation> {
+    Ok(observe(point)?.0)
+}
+
+/// Like [`measure`], with a picture of the stale read.
+fn observe(point: Point) -> Result<(Outcome, Option<Picture>), Violation> {
     let epsilon_ns = ms_ns(point.epsilon_ms);
     let off_ns = ms_ns(point.off_ms) as i64;
     let options = Options {
@@ -146,6 +156,7 @@ pub fn measure(point: Point) -> Result<Outcome, Violation> {
     let right = steady(0, epsilon_ns);
     let at_first = if point.error == Error::Slow { right } else { steady(off_ns, epsilon_ns) };
     let mut stage = Stage::open(point.seed, options, &[right, right, right], &[OLD])?;
+    stage.world.hashes_trace = false;
     if point.off_ms > point.epsilon_ms {
         stage.world.collect_violations();
     }
@@ -164,6 +175,7 @@ pub fn measure(point: Point) -> Result<Outcome, Violation> {
     // than here, because a sleeping group does not yet know that heartbeats have renewed its lease.
     let mut lease_end = Timestamp::MIN;
     stage.world.cut_off(OLD);
+    stage.world.start_recording();
     // How long a slow clock takes to lose `off_ms`. It must be longer than `off_ms`, so that the
     // clock never runs backwards.
     let slow_ms = point.lease_ms.max(1.25 * point.off_ms);
@@ -202,13 +214,21 @@ pub fn measure(point: Point) -> Result<Outcome, Violation> {
     let reads = operations.reads.iter().filter(|read| read.began_ns >= elected_ns);
     outcome.reads = reads.clone().count() as u64;
     let mut stale = reads.filter_map(|read| Some((read, missed(&operations, read)?)));
-    let first = stale.next();
+    // The first write spends the whole election on retries, which would fill the picture.
+    let clearest = stale.clone().find(|(_, write)| write.began_ns >= elected_ns);
+    let first = clearest.or(stale.next());
     outcome.stale = u64::from(first.is_some()) + stale.count() as u64;
     outcome.objections = stage.world.verdicts().count("lease_disjoint");
-    outcome.story = first.map(|(read, write)| {
-        StaleRead { point, cut_ns, elected_ns, lease_end, write, read: *read }.describe()
+    let first = first.map(|(read, write)| StaleRead {
+        point,
+        cut_ns,
+        elected_ns,
+        lease_end,
+        write,
+        read: *read,
     });
-    Ok(outcome)
+    outcome.story = first.as_ref().map(StaleRead::describe);
+    Ok((outcome, first.map(|first| first.picture(&stage.world.take_recording()))))
 }
 
 /// The newest write that was acknowledged before a read began, if the read missed it.
@@ -247,7 +267,14 @@ fn start_clients(stage: &mut Stage, row: &Key, readers: u32, operations: &Arc<Mu
                 if let Ok(receipt) = txn.commit().await {
                     let ended_ns = absolute.load(Ordering::Relaxed);
                     let timestamp = receipt.timestamp;
-                    let write = Operation { number, began_ns, ended_ns, timestamp };
+                    let write = Operation {
+                        number,
+                        client: port.number,
+                        txn: Some(txn.id()),
+                        began_ns,
+                        ended_ns,
+                        timestamp,
+                    };
                     operations.lock().writes.push(write);
                     next = numbers.next();
                 }
@@ -279,7 +306,14 @@ async fn read(
         {
             let ended_ns = absolute.load(Ordering::Relaxed);
             let timestamp = snapshot.timestamp();
-            operations.lock().reads.push(Operation { number, began_ns, ended_ns, timestamp });
+            operations.lock().reads.push(Operation {
+                number,
+                client: port.number,
+                txn: None,
+                began_ns,
+                ended_ns,
+                timestamp,
+            });
         }
         port.sleep(Duration::from_millis(1)).await;
     }
@@ -299,6 +333,25 @@ struct StaleRead {
 }
 
 impl StaleRead {
+    fn picture(&self, recording: &Recording) -> Picture {
+        let subject = |name: &str, operation: Operation| Subject {
+            name: name.into(),
+            client: operation.client,
+            txn: operation.txn,
+            began_ns: operation.began_ns,
+            ended_ns: Some(operation.ended_ns),
+            at: Some(operation.timestamp),
+        };
+        let caption = "n1 is cut off, and a new leader commits T1. By the clock of n1, its own \
+                       lease has not ended, so it answers T2 without the write of T1.";
+        Picture::new(
+            "Stale read",
+            caption,
+            &[subject("T1", self.write), subject("T2", self.read)],
+            recording,
+        )
+    }
+
     /// Lists the events. Times are in milliseconds since the old leader was cut off.
     fn describe(&self) -> Vec<String> {
         let StaleRead { point, cut_ns, elected_ns, write, read, .. } = self;
@@ -351,6 +404,10 @@ impl Experiment for LeaseOverlap {
     }
 
     fn run(&self, setup: &Setup, progress: &dyn Progress) -> Result<Report, LabError> {
+        Ok(self.study(setup, progress)?.report)
+    }
+
+    fn study(&self, setup: &Setup, progress: &dyn Progress) -> Result<Study, LabError> {
         let mut points = Vec::new();
         for error in Error::ALL {
             let near = STEPS.map(|part| part * setup.get("epsilon"));
@@ -368,15 +425,18 @@ impl Experiment for LeaseOverlap {
             }
         }
         progress.begin(points.len() as u64);
-        let outcomes =
-            sweep(&points, progress, |point| guarded(|| measure(*point)).map_err(failed))?;
+        let observed =
+            sweep(&points, progress, |point| guarded(|| observe(*point)).map_err(failed))?;
+        let (outcomes, pictures): (Vec<_>, Vec<_>) = observed.into_iter().unzip();
         let trials = setup.count("trials") as usize;
         let measured: Vec<(Point, Outcome)> = points
             .chunks(trials)
             .zip(outcomes.chunks(trials))
             .map(|(points, outcomes)| (points[0], sum(outcomes)))
             .collect();
-        Ok(self.report(setup, &measured))
+        let mut study = self.report(setup, &measured);
+        study.pictures.extend(pictures.into_iter().flatten().next());
+        Ok(study)
     }
 }
 
@@ -395,8 +455,8 @@ fn sum(outcomes: &[Outcome]) -> Outcome {
 }
 
 impl LeaseOverlap {
-    fn report(&self, setup: &Setup, measured: &[(Point, Outcome)]) -> Report {
-        let mut report = Report::new(self, "Leases, and clocks beyond their bound", setup);
+    fn report(&self, setup: &Setup, measured: &[(Point, Outcome)]) -> Study {
+        let mut report = Study::new(self, "Leases, and clocks beyond their bound", setup);
         let of = |error| measured.iter().filter(move |(point, _)| point.error == error);
         let off = || Axis::new("how far the leader's clock is off", "ms");
         let mut stale = Chart::new("Stale strong reads", off(), Axis::new("stale reads", ""))
@@ -438,6 +498,9 @@ impl LeaseOverlap {
         let back = stale_of(Error::AheadThenSlow);
         let first =
             of(Error::AheadThenSlow).find(|(_, o)| o.stale > 0).map(|(point, _)| point.off_ms);
+        report.figure("stale reads within the bound", "", bad as f64);
+        report.figure("stale reads, clock ahead and then slow", "", back as f64);
+        report.figure("smallest error with a stale read", "ms", first.unwrap_or(f64::NAN));
         report.summarize(match first {
             Some(off_ms) => format!(
                 "Within its bound a leader's clock never lets it serve beside another. One that was \
@@ -511,7 +574,7 @@ impl LeaseOverlap {
         );
         if let Some(lines) = of(Error::AheadThenSlow).find_map(|(_, outcome)| outcome.story.clone())
         {
-            report.tell("The first stale read", lines);
+            report.tell("A stale read", lines);
         }
         report
     }

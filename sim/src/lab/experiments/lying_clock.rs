@@ -8,7 +8,9 @@ use super::support::sweep::{failed, seed_of, sweep};
 use super::support::{as_ms, ms_ns, ms_us, per_thousand};
 use crate::checkers::external_consistency;
 use crate::history::Violation;
+use crate::lab::picture::Picture;
 use crate::lab::report::{Axis, Chart, Report, Style, Table, number};
+use crate::lab::study::Study;
 use crate::lab::{Experiment, LabError, Parameter, Progress, Setup};
 use crate::options::Options;
 use crate::run::guarded;
@@ -117,6 +119,17 @@ pub struct Outcome {
     pub story: Option<Story>,
 }
 
+/// What a world shows beyond its [`Outcome`]. Times are in seconds since the drift began.
+#[derive(Default)]
+struct Course {
+    /// How far absolute time was outside of the faulty clock's interval, in milliseconds. NaN
+    /// while the clock has no bound.
+    outside_ms: Vec<(f64, f64)>,
+    /// When each transaction with a violation began.
+    violations_s: Vec<f64>,
+    picture: Option<Picture>,
+}
+
 impl Point {
     /// Whether the clock stays within its bound.
     pub fn honest(&self) -> bool {
@@ -132,9 +145,14 @@ impl Point {
 /// Fails if a violation occurs even though all clocks are correct, or if a group does not get the
 /// requested leader.
 pub fn measure(point: Point) -> Result<Outcome, Violation> {
+    Ok(observe(point)?.0)
+}
+
+fn observe(point: Point) -> Result<(Outcome, Course), Violation> {
+    let mut course = Course::default();
     let track = Arc::new(Mutex::new(Track::default()));
     let mut outcome = Outcome::default();
-    let result = guarded(|| work(point, &track, &mut outcome));
+    let result = guarded(|| work(point, &track, &mut outcome, &mut course));
     match result {
         Err(violation) if point.honest() || violation.checker == "progress" => {
             return Err(violation);
@@ -147,19 +165,30 @@ pub fn measure(point: Point) -> Result<Outcome, Violation> {
     let track = track.lock();
     outcome.transactions = track.done();
     outcome.violations = external_consistency::disorders(&track.history).len() as u64;
-    Ok(outcome)
+    Ok((outcome, course))
 }
 
-fn work(point: Point, track: &SharedTrack, outcome: &mut Outcome) -> Result<(), Violation> {
+fn work(
+    point: Point,
+    track: &SharedTrack,
+    outcome: &mut Outcome,
+    course: &mut Course,
+) -> Result<(), Violation> {
     let mut world = open(point)?;
     world.run_for((WARM_UP_POLLS * point.poll_s * 1e6) as u64)?;
     // Any node with a bounded clock can be a leader, including the one with the faulty clock.
     let nodes = world.nodes();
     let able: Vec<NodeId> =
         nodes.iter().copied().filter(|node| world.reading(*node).is_ok()).collect();
+    if able.len() < 2 {
+        let message = "the masters are too far away to measure a clock's rate, so no majority of \
+                       the clocks has a bound";
+        return Err(Violation::new("progress", "T5", message));
+    }
     let leaders: Vec<NodeId> =
         nodes.iter().map(|node| if able.contains(node) { *node } else { able[0] }).collect();
     let mut stage = Stage::around(point.seed, world, &leaders)?;
+    stage.world.start_recording();
     let began_ns = stage.world.absolute_ns();
     let end_ns = began_ns + ms_ns(point.length_s * 1_000.0);
     let race =
@@ -179,9 +208,19 @@ fn work(point: Point, track: &SharedTrack, outcome: &mut Outcome) -> Result<(), 
         }
         stage.world.run_for(LOOK_MS * 1_000)?;
         look(&stage.world, lies_since_ns, outcome);
+        if let Some(since_ns) = lies_since_ns {
+            let now_ns = stage.world.absolute_ns();
+            let off_ms =
+                stage.world.reading(LIAR).map_or(f64::NAN, |it| outside_ms(now_ns, it.interval));
+            course.outside_ms.push((as_ms(now_ns - since_ns) / 1e3, off_ms));
+        }
     }
     let track = track.lock();
     outcome.story = story::first(&track, &stage.world);
+    course.picture = story::picture(&track, &mut stage.world);
+    let since_s = |at_ns: u64| (as_ms(at_ns) - as_ms(lies_since_ns.unwrap_or(began_ns))) / 1e3;
+    let disorders = external_consistency::disorders(&track.history);
+    course.violations_s = disorders.iter().map(|pair| since_s(pair.later.began_ns)).collect();
     Ok(())
 }
 
@@ -212,6 +251,7 @@ fn open(point: Point) -> Result<World, Violation> {
         Timekeeping { daemon, delay_ns: ms_ns(point.delay_ms), oscillators: oscillators.to_vec() };
     let mut world = World::new(point.seed, options, false);
     world.allow_events(u64::MAX);
+    world.hashes_trace = false;
     world.keep_time(vec![Master::honest(); 3], &how);
     if !point.honest() {
         world.collect_violations();
@@ -264,6 +304,10 @@ impl Experiment for LyingClock {
     }
 
     fn run(&self, setup: &Setup, progress: &dyn Progress) -> Result<Report, LabError> {
+        Ok(self.study(setup, progress)?.report)
+    }
+
+    fn study(&self, setup: &Setup, progress: &dyn Progress) -> Result<Study, LabError> {
         let mut points = Vec::new();
         let mut add = |times, late, evict| {
             points.push(Point {
@@ -283,15 +327,73 @@ impl Experiment for LyingClock {
             add(LATE, true, evict);
         }
         progress.begin(points.len() as u64);
-        let outcomes = sweep(&points, progress, |point| measure(*point).map_err(failed))?;
+        let observed = sweep(&points, progress, |point| observe(*point).map_err(failed))?;
+        let (outcomes, courses): (Vec<_>, Vec<_>) = observed.into_iter().unzip();
         let measured: Vec<(Point, Outcome)> = points.into_iter().zip(outcomes).collect();
-        Ok(self.report(setup, &measured))
+        Ok(self.report(setup, &measured, &courses))
     }
 }
 
+/// Reports the time between the start of a drift and the eviction. Returns a sentence about it.
+fn report_window(report: &mut Study, point: &Point, outcome: &Outcome, course: &Course) -> String {
+    let after = outcome.evicted_s.unwrap_or(f64::INFINITY);
+    let violations = outcome.violations;
+    report.figure("from the start of a drift to the eviction", "s", after);
+    report.figure("violations before the eviction", "", violations as f64);
+    let shown = course.outside_ms.iter().copied().filter(|(at_s, _)| *at_s <= 1.2 * after);
+    let since = Axis::new("since the drift began", "s");
+    let chart = Chart::new(
+        "The window before the eviction",
+        since,
+        Axis::new("distance of absolute time from the interval", "ms"),
+    )
+    .caption("Eviction is on. The node trusts its clock until a poll proves the drift.")
+    .series("error beyond the bound", Style::Area, shown.collect())
+    .series(
+        "a transaction out of order",
+        Style::Points,
+        course.violations_s.iter().map(|s| (*s, 0.0)).collect(),
+    )
+    .mark(0.0, "drift begins");
+    report.draw(if after.is_finite() { chart.mark(after, "evicted") } else { chart });
+    // The last wrong timestamp stays ahead of absolute time for as long as the clock was wrong by.
+    let window = 0.0..=after + outcome.worst_ms / 1e3;
+    let outside = course.violations_s.iter().filter(|at_s| !window.contains(at_s)).count();
+    report.find(
+        "violations with eviction on, of a clock that begins to drift",
+        format!("{} before the eviction, {outside} at other times", violations - outside as u64),
+        "only between the start of the drift and the eviction",
+        outside == 0,
+    );
+    // A poll proves the fault only when the excess drift has outgrown the uncertainty of two round
+    // trips, and has made up for the time since the poll before.
+    let excess_ms_per_s = (LATE - 1.0) * f64::from(point.applied_ppm) / 1e3;
+    let limit_s = point.poll_s * (1.0 + 1.0 / LATE) + 4.0 * point.delay_ms / excess_ms_per_s + 1.0;
+    if limit_s < point.length_s / 2.0 + point.poll_s {
+        report.find(
+            format!("until a clock that begins to drift at {LATE}× evicts itself"),
+            outcome.evicted_s.map_or("never".into(), |after| format!("{after:.1} s")),
+            format!("at most {limit_s:.0} s: the first poll that can prove it"),
+            after <= limit_s,
+        );
+    }
+    report.note(
+        "No check closes the window before the eviction; a shorter poll interval narrows it. The \
+         paper argues that oscillators fail less often than processors.",
+    );
+    let trusted =
+        outcome.evicted_s.map_or("to the end of the run".into(), |s| format!("for {s:.1} s"));
+    format!(
+        "One that begins to drift later is trusted {trusted}, and brings {violations} out of order."
+    )
+}
+
 impl LyingClock {
-    fn report(&self, setup: &Setup, measured: &[(Point, Outcome)]) -> Report {
-        let mut report = Report::new(self, "A clock that drifts too fast", setup);
+    fn report(&self, setup: &Setup, measured: &[(Point, Outcome)], courses: &[Course]) -> Study {
+        let mut report = Study::new(self, "A clock that drifts too fast", setup);
+        // The last world has eviction on, and a drift that begins late.
+        let (late, late_outcome) = &measured[measured.len() - 1];
+        let window = report_window(&mut report, late, late_outcome, &courses[courses.len() - 1]);
         let of = |evict: bool| {
             measured.iter().filter(move |(point, _)| point.evict == evict && !point.late)
         };
@@ -302,7 +404,7 @@ impl LyingClock {
         let drift = || Axis::new("drift of one clock", "× the applied rate");
         report.draw(
             Chart::new("Violations", drift(), Axis::new("violations per 1,000 transactions", ""))
-                .caption("There are none up to the applied rate.")
+                .caption("For a clock that drifts from the start. There are none up to the applied rate.")
                 .series("eviction off", Style::Line, of(false).map(rate).collect())
                 .series("eviction on", Style::Line, of(true).map(rate).collect())
                 .mark(1.0, "applied rate"),
@@ -356,12 +458,12 @@ impl LyingClock {
         let (lied, lied_bad) = sums(&|point| !point.honest() && !point.evict);
         let (safe, safe_bad) = sums(&|point| point.evict && !point.late);
         let top = of(false).map(rate).map(|(_, rate)| rate).fold(0.0, f64::max);
+        report.figure("most violations without eviction", "per 1,000", top);
         report.summarize(format!(
             "While every clock drifts within the applied rate, {honest_bad} of {} transactions are \
-             out of order. Beyond it, one clock brings up to {top:.0} of 1,000 out of order; with \
-             eviction on, {safe_bad} of {}, for its node finds out before it serves.",
+             out of order. Beyond it, one clock brings up to {top:.0} of 1,000 out of order. \
+             With eviction, a clock that drifts from the start does no harm. {window}",
             number(honest as f64, 0),
-            number(safe as f64, 0)
         ));
         report.find(
             "violations with a drift within the applied rate",
@@ -384,29 +486,6 @@ impl LyingClock {
             "none: its rate is known before it serves",
             safe_bad == 0 && safe > 0,
         );
-        let late = measured.iter().find(|(point, _)| point.late && point.evict);
-        if let Some((point, outcome)) = late {
-            let after = outcome.evicted_s.unwrap_or(f64::INFINITY);
-            // The daemon can prove the fault at the next poll only if the excess drift accumulated
-            // by then exceeds the round-trip uncertainty.
-            let provable = (LATE - 1.0) * setup.get("applied_drift") * point.poll_s / 1e3
-                > 8.0 * point.delay_ms;
-            if provable {
-                report.find(
-                    format!("until a clock that begins to drift at {LATE}× evicts itself"),
-                    format!("{after:.1} s"),
-                    format!("at most {:.0} s: the next poll, and its answers", point.poll_s + 1.0),
-                    after <= point.poll_s + 1.0,
-                );
-            }
-            report.note(format!(
-                "A clock that begins to drift during service is trusted until the next poll: {:.1} \
-                 s here. For {:.1} s of that its interval was wrong, and {} of {} transactions \
-                 were out of order. A shorter poll interval reduces this risk. The paper argues \
-                 that oscillators fail less often than processors.",
-                after, outcome.wrong_s, outcome.violations, outcome.transactions
-            ));
-        }
         let asserted = measured.iter().find_map(|(_, outcome)| outcome.assertion.clone());
         if let Some(what) = asserted {
             report.note(format!(
@@ -425,9 +504,10 @@ impl LyingClock {
              experiment its group is transferred back to it every second, as by an operator who \
              trusts the clock.",
         );
-        let mut told = of(false).filter_map(|(point, o)| Some((point, o.story.as_ref()?)));
-        let plain = told.clone().find(|(_, story)| story.is_plain);
-        if let Some((point, story)) = plain.or(told.next()) {
+        let told = measured.iter().zip(courses).filter(|((point, _), _)| !point.evict);
+        let told = told.filter_map(|((point, o), course)| Some((point, o.story.as_ref()?, course)));
+        if let Some((point, story, course)) = told.min_by_key(|(_, story, _)| !story.is_plain) {
+            report.pictures.extend(course.picture.clone());
             let times = point.times;
             let title = format!("A violation, at {times}× the applied rate, eviction off");
             report.tell(title, story.lines.clone());
@@ -456,5 +536,9 @@ mod tests {
         assert_eq!(violations("1×", "off"), 0);
         assert!(violations("10×", "off") > 0);
         assert_eq!(violations("10×", "on"), 0);
+        let in_window = violations("10×, from the middle on", "on");
+        assert!(in_window > 0);
+        assert!(report.summary.ends_with(&format!("brings {in_window} out of order.")));
+        assert_eq!(report.charts[0].series[1].points.len() as u64, in_window);
     }
 }

@@ -4,6 +4,7 @@ use super::support::sweep::{failed, seed_of, sweep};
 use super::support::{as_ms, ms_ns};
 use crate::history::Violation;
 use crate::lab::report::{Axis, Chart, Report, Style, Table};
+use crate::lab::study::Study;
 use crate::lab::{Experiment, LabError, Parameter, Progress, Setup};
 use crate::options::Options;
 use crate::run::guarded;
@@ -207,6 +208,7 @@ pub fn measure(point: Point) -> Result<Outcome, Violation> {
     let options = Options { nodes: 1, founders: 1, ..Options::quiet() };
     let mut world = World::new(point.seed, options, false);
     world.allow_events(u64::MAX);
+    world.hashes_trace = false;
     if !case.is_minority() {
         world.collect_violations();
     }
@@ -287,6 +289,10 @@ impl Experiment for Masters {
     }
 
     fn run(&self, setup: &Setup, progress: &dyn Progress) -> Result<Report, LabError> {
+        Ok(self.study(setup, progress)?.report)
+    }
+
+    fn study(&self, setup: &Setup, progress: &dyn Progress) -> Result<Study, LabError> {
         let point = |case| Point {
             case,
             poll_s: setup.get("poll"),
@@ -305,8 +311,8 @@ impl Experiment for Masters {
 }
 
 impl Masters {
-    fn report(&self, setup: &Setup, measured: &[(Case, Outcome)]) -> Report {
-        let mut report = Report::new(self, "Masters that lie", setup);
+    fn report(&self, setup: &Setup, measured: &[(Case, Outcome)]) -> Study {
+        let mut report = Study::new(self, "Masters that lie", setup);
         let high_ms = setup.get("delay") + setup.get("poll") * setup.get("applied_drift") / 1_000.0;
         let of = |desired: Case| measured.iter().find(|(case, _)| *case == desired).map(|(_, o)| o);
         let since = || Axis::new("since the lies began", "s");
@@ -373,7 +379,7 @@ impl Masters {
         }
         let none = Outcome::default();
         let apart = of(Case::TwoOfThree).unwrap_or(&none);
-        let grown_ms = apart.epsilon_max_ms();
+        let grown_ms = report.figure("ε without a majority", "ms", apart.epsilon_max_ms());
         report.find(
             Case::TwoOfThree.name(),
             format!("{} accepted, ε ≤ {grown_ms:.1} ms, {}", apart.accepted, wrong(apart)),
@@ -382,6 +388,7 @@ impl Masters {
         );
         let alike = of(Case::TwoOfThreeAlike).unwrap_or(&none);
         let broken_s = alike.since_s(Status::Broken).unwrap_or(f64::INFINITY);
+        report.figure("until a lying majority stops the node", "s", broken_s);
         let stood_s = alike.wrong_since_s.unwrap_or(WATCHED_POLLS * setup.get("poll")) - broken_s;
         report.find(
             Case::TwoOfThreeAlike.name(),
@@ -403,8 +410,8 @@ impl Masters {
         report.summarize(format!(
             "A minority of lying masters is rejected without any cost. An inconsistent majority is \
              not trusted, and ε grows, to {grown_ms:.0} ms here. A consistent majority that begins \
-             to lie at once stops the node after {broken_s:.0} s. Only one that lies from the \
-             start, or drifts away slowly, makes the clock wrong."
+             to lie at once stops the node after {broken_s:.0} s, and is believed a few polls \
+             later. One that lies from the start, or drifts away slowly, is never noticed."
         ));
         report.note(
             "A round of answers is accepted when more than half of all masters, including silent \

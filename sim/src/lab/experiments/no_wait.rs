@@ -8,7 +8,9 @@ use super::support::sweep::{failed, seed_of, sweep};
 use super::support::{mean, ms_ns, ms_us, per_thousand};
 use crate::checkers::{external_consistency, snapshot};
 use crate::history::Violation;
+use crate::lab::picture::Picture;
 use crate::lab::report::{Axis, Chart, Report, Style, Table, number};
+use crate::lab::study::Study;
 use crate::lab::{Experiment, LabError, Parameter, Progress, Setup};
 use crate::options::Options;
 use crate::run::guarded;
@@ -79,6 +81,11 @@ pub struct Outcome {
 /// # Errors
 /// Fails if a violation occurs even though commit wait is on, or if the relays do not finish.
 pub fn measure(point: Point) -> Result<Outcome, Violation> {
+    Ok(observe(point)?.0)
+}
+
+/// Like [`measure`], with a picture of the violation that the outcome describes.
+fn observe(point: Point) -> Result<(Outcome, Option<Picture>), Violation> {
     let epsilon_ns = ms_ns(point.epsilon_ms);
     let delay_us = ms_us(point.delay_ms);
     let options = Options {
@@ -92,8 +99,10 @@ pub fn measure(point: Point) -> Result<Outcome, Violation> {
     let clocks: Vec<Skew> = OFFSETS.iter().map(|part| steady(off(*part), epsilon_ns)).collect();
     let leaders = in_turn(options.groups, options.nodes);
     let mut stage = Stage::open(point.seed, options, &clocks, &leaders)?;
+    stage.world.hashes_trace = false;
     if !point.wait {
         stage.world.collect_violations();
+        stage.world.start_recording();
         for node in stage.world.nodes() {
             stage.world.skew(node).set(|skew| skew.hasty = true);
         }
@@ -111,13 +120,14 @@ pub fn measure(point: Point) -> Result<Outcome, Violation> {
         snapshot::check(&track.history)?;
     }
     let disorders = external_consistency::disorders(&track.history);
-    Ok(Outcome {
+    let outcome = Outcome {
         transactions: track.done(),
         violations: disorders.len() as u64,
         commit_ms: mean(&track.commit_ms()),
         leader_changes: stage.world.tally().leader_changes - changes,
         story: story::first(&track, &stage.world),
-    })
+    };
+    Ok((outcome, story::picture(&track, &mut stage.world)))
 }
 
 impl Experiment for NoWait {
@@ -134,6 +144,10 @@ impl Experiment for NoWait {
     }
 
     fn run(&self, setup: &Setup, progress: &dyn Progress) -> Result<Report, LabError> {
+        Ok(self.study(setup, progress)?.report)
+    }
+
+    fn study(&self, setup: &Setup, progress: &dyn Progress) -> Result<Study, LabError> {
         let mut points = Vec::new();
         for wait in [true, false] {
             for step in STEPS {
@@ -147,16 +161,22 @@ impl Experiment for NoWait {
             }
         }
         progress.begin(points.len() as u64);
-        let outcomes =
-            sweep(&points, progress, |point| guarded(|| measure(*point)).map_err(failed))?;
+        let observed =
+            sweep(&points, progress, |point| guarded(|| observe(*point)).map_err(failed))?;
+        let (outcomes, pictures): (Vec<_>, Vec<_>) = observed.into_iter().unzip();
         let measured: Vec<(Point, Outcome)> = points.into_iter().zip(outcomes).collect();
-        Ok(self.report(setup, &measured))
+        Ok(self.report(setup, &measured, &pictures))
     }
 }
 
 impl NoWait {
-    fn report(&self, setup: &Setup, measured: &[(Point, Outcome)]) -> Report {
-        let mut report = Report::new(self, "Commit wait off", setup);
+    fn report(
+        &self,
+        setup: &Setup,
+        measured: &[(Point, Outcome)],
+        pictures: &[Option<Picture>],
+    ) -> Study {
+        let mut report = Study::new(self, "Commit wait off", setup);
         let of = |wait: bool| measured.iter().filter(move |(point, _)| point.wait == wait);
         let sums = |wait: bool| {
             of(wait).fold((0, 0), |(done, bad), (_, outcome)| {
@@ -197,10 +217,13 @@ impl NoWait {
             ]);
         }
         report.tabulate(table);
-        let per = per_thousand(hasty_bad, hasty);
+        report.figure("violations without commit wait", "", hasty_bad as f64);
+        report.figure("violations with commit wait", "", waited_bad as f64);
         report.summarize(format!(
-            "Correct clocks alone do not order transactions: without commit wait {per:.0} of 1,000 \
+            "Correct clocks alone do not order transactions: without commit wait {} of {} \
              transactions are out of order, with it {waited_bad} of {}.",
+            number(hasty_bad as f64, 0),
+            number(hasty as f64, 0),
             number(waited as f64, 0)
         ));
         let none = format!("{waited_bad} of {} transactions", number(waited as f64, 0));
@@ -238,9 +261,15 @@ impl NoWait {
              as s is chosen. A write becomes visible when it is replicated, while other leaders \
              may assign lower timestamps for up to twice ε.",
         );
-        let mut told = of(false).filter_map(|(point, o)| Some((point, o.story.as_ref()?)));
-        let plain = told.clone().find(|(_, story)| story.is_plain);
-        if let Some((point, story)) = plain.or(told.next()) {
+        let told = measured.iter().zip(pictures);
+        let told =
+            told.filter_map(|((point, o), picture)| Some((point, o.story.as_ref()?, picture)));
+        if let Some((point, story, picture)) = told.min_by_key(|(_, story, _)| !story.is_plain) {
+            if let Some(mut picture) = picture.clone() {
+                picture.caption += " Without the wait, a server acts as if its interval were only \
+                                    its latest time.";
+                report.pictures.push(picture);
+            }
             let title = format!("A violation without the wait, at ε = {:.1} ms", point.epsilon_ms);
             report.tell(title, story.lines.clone());
         }

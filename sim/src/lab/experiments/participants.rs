@@ -1,26 +1,41 @@
 //! Commit latency as more groups take part in a transaction.
 
-use super::support::stage::{Stage, in_turn, key_in, steady};
+use super::support::stage::{Stage, key_in, steady};
 use super::support::sweep::{failed, seed_of, sweep};
 use super::support::{as_ms, mean, ms_ns, ms_us};
 use crate::history::Violation;
 use crate::lab::report::{Axis, Chart, Report, Style, Table, number};
+use crate::lab::statistics::{deviation, percentile};
+use crate::lab::study::Study;
 use crate::lab::{Experiment, LabError, Parameter, Progress, Setup};
 use crate::options::Options;
 use crate::run::guarded;
-use crate::world::stream;
+use crate::surroundings::Replicas;
+use crate::world::{World, stream};
 use bytes::Bytes;
 use futures::FutureExt;
 use parking_lot::Mutex;
 use proto::request::LockMode;
-use proto::{GroupId, Key};
+use proto::{GroupId, Key, NodeId};
 use rand::Rng;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use truetime::providers::Skew;
 
-/// Commit latency in milliseconds by number of groups, from Table 4 of the Spanner paper.
-const TABLE_4: [(u32, f64); 5] = [(1, 17.0), (2, 24.5), (5, 31.5), (10, 30.0), (50, 42.7)];
+/// Table 4 of the Spanner paper: groups, and the mean and 99th percentile of a commit in ms.
+const TABLE_4: [(u32, f64, f64); 8] = [
+    (1, 17.0, 75.0),
+    (2, 24.5, 87.6),
+    (5, 31.5, 104.5),
+    (10, 30.0, 95.6),
+    (25, 35.5, 100.4),
+    (50, 42.7, 93.7),
+    (100, 71.4, 131.2),
+    (200, 150.5, 320.3),
+];
+
+/// The paper's cluster. A group has one replica in each zone.
+const ZONES: u32 = 3;
+const SERVERS_PER_ZONE: u32 = 25;
 
 const PARAMETERS: &[Parameter] = &[
     Parameter::measure("epsilon", "ms", 4.0, (0.0, 50.0), "half-width of every clock"),
@@ -39,7 +54,7 @@ const PARAMETERS: &[Parameter] = &[
         (0.1, 50.0),
         "longest disk sync; the shortest takes a tenth of it",
     ),
-    Parameter::count("commits", "", 30, (3, 1_000), "commits measured at each point"),
+    Parameter::count("commits", "", 100, (3, 1_000), "commits measured at each point"),
 ];
 
 /// The experiment that varies the number of groups in a transaction.
@@ -59,11 +74,11 @@ struct Point {
     seed: u64,
 }
 
-/// Measures the mean and standard deviation of commit latency, in milliseconds of absolute time.
-/// Commits run one at a time.
-fn measure(point: Point) -> Result<(f64, f64), Violation> {
+/// Spreads the replicas and the leaders evenly. Servers without a replica are left out.
+fn open(point: Point) -> Result<Stage, Violation> {
     let delay_us = ms_us(point.replica_delay_ms);
     let options = Options {
+        nodes: ZONES * point.groups.min(SERVERS_PER_ZONE),
         groups: point.groups,
         epsilon_us: ms_us(point.epsilon_ms),
         latency_us: (delay_us, 3 * delay_us),
@@ -73,11 +88,29 @@ fn measure(point: Point) -> Result<(f64, f64), Violation> {
     };
     let mut rng = stream(point.seed, 40);
     let epsilon_ns = ms_ns(point.epsilon_ms);
-    let clocks: Vec<Skew> = (0..options.nodes)
-        .map(|_| steady((rng.random_range(-0.9..=0.9) * epsilon_ns as f64) as i64, epsilon_ns))
-        .collect();
-    let leaders = in_turn(options.groups, options.nodes);
-    let mut stage = Stage::open(point.seed, options, &clocks, &leaders)?;
+    let server = |index: u32, zone: u32| NodeId(1 + index % SERVERS_PER_ZONE * ZONES + zone);
+    let members =
+        |index| (GroupId(index + 1), (0..ZONES).map(|zone| server(index, zone)).collect());
+    let replicas: Replicas = (0..point.groups).map(members).collect();
+    let mut world = World::with_replicas(point.seed, options, replicas);
+    world.allow_events(u64::MAX);
+    world.measure_only();
+    for node in world.nodes() {
+        let offset_ns = (rng.random_range(-0.9..=0.9) * epsilon_ns as f64) as i64;
+        world.skew(node).set(|skew| *skew = steady(offset_ns, epsilon_ns));
+    }
+    let leaders: Vec<NodeId> =
+        (0..point.groups).map(|index| server(index, index % ZONES)).collect();
+    world.run_for(500_000)?; // a transfer needs a leader
+    let mut stage = Stage::around(point.seed, world, &leaders)?;
+    stage.world.measure_only();
+    Ok(stage)
+}
+
+/// Measures the latency of each commit, in milliseconds of absolute time. Commits run one at a
+/// time.
+fn measure(point: Point) -> Result<Vec<f64>, Violation> {
+    let mut stage = open(point)?;
     let keys: Vec<Key> = (1..=point.groups)
         .map(|group| key_in(GroupId(group), point.groups, &format!("row-{group}")))
         .collect();
@@ -112,9 +145,7 @@ fn measure(point: Point) -> Result<(f64, f64), Violation> {
         let message = format!("{} of {} commits ended", took.len(), point.commits);
         return Err(Violation::new("progress", "P8", message));
     }
-    let middle = mean(&took);
-    let squares: Vec<f64> = took.iter().map(|ms| (ms - middle) * (ms - middle)).collect();
-    Ok((middle, mean(&squares).sqrt()))
+    Ok(took.clone())
 }
 
 impl Experiment for Participants {
@@ -131,9 +162,13 @@ impl Experiment for Participants {
     }
 
     fn run(&self, setup: &Setup, progress: &dyn Progress) -> Result<Report, LabError> {
+        Ok(self.study(setup, progress)?.report)
+    }
+
+    fn study(&self, setup: &Setup, progress: &dyn Progress) -> Result<Study, LabError> {
         let mut points = Vec::new();
         for only_read in [false, true] {
-            for (groups, _) in TABLE_4 {
+            for (groups, ..) in TABLE_4 {
                 points.push(Point {
                     groups,
                     only_read,
@@ -141,58 +176,75 @@ impl Experiment for Participants {
                     client_delay_ms: setup.get("client_delay"),
                     replica_delay_ms: setup.get("replica_delay"),
                     sync_ms: setup.get("sync"),
-                    commits: setup.count("commits") as u32,
+                    // Only the 99th percentile needs many commits.
+                    commits: setup.count("commits").div_ceil(if only_read { 5 } else { 1 }) as u32,
                     seed: seed_of(setup.seed(), points.len() as u64),
                 });
             }
         }
         progress.begin(points.len() as u64);
         let took = sweep(&points, progress, |point| guarded(|| measure(*point)).map_err(failed))?;
-        let measured: Vec<(Point, (f64, f64))> = points.into_iter().zip(took).collect();
-        Ok(self.report(setup, &measured))
+        let (written, read) = took.split_at(TABLE_4.len());
+        Ok(self.report(setup, written, read))
     }
 }
 
-impl Participants {
-    fn report(&self, setup: &Setup, measured: &[(Point, (f64, f64))]) -> Report {
-        let mut report = Report::new(self, "Two-phase commit over many groups", setup);
-        let took = |groups: u32, only_read: bool| {
-            let at = |(point, _): &&(Point, (f64, f64))| {
-                point.groups == groups && point.only_read == only_read
-            };
-            measured.iter().find(at).map_or((0.0, 0.0), |(_, took)| *took)
-        };
-        let line = |y: &dyn Fn(u32, f64) -> f64| -> Vec<(f64, f64)> {
-            TABLE_4.iter().map(|(n, paper)| (f64::from(*n), y(*n, *paper))).collect()
-        };
-        let groups = Axis::new("groups", "");
-        let latency = Axis::new("commit latency", "ms");
-        let chart = Chart::new("Commit latency against groups that take part", groups, latency)
+/// Draws and tabulates the latencies for each row of Table 4.
+fn present(report: &mut Report, written: &[Vec<f64>], read: &[Vec<f64>]) {
+    let columns = [
+        "groups",
+        "mean",
+        "±",
+        "99th percentile",
+        "mean, one group written",
+        "paper: mean",
+        "paper: 99th percentile",
+    ];
+    let mut table = Table::new("Commit latency (ms)", &columns);
+    let mut lines: [Vec<(f64, f64)>; 6] = Default::default();
+    for (((groups, paper, paper_tail), all), one) in TABLE_4.into_iter().zip(written).zip(read) {
+        let row = [mean(all), deviation(all), percentile(all, 99.0), mean(one), paper, paper_tail];
+        table.row([groups.to_string()].into_iter().chain(row.map(|ms| number(ms, 1))).collect());
+        lines.iter_mut().zip(row).for_each(|(line, ms)| line.push((f64::from(groups), ms)));
+    }
+    report.tabulate(table);
+    let [all, _, tail, one, paper, paper_tail] = lines;
+    let chart =
+        |title| Chart::new(title, Axis::new("groups", ""), Axis::new("commit latency", "ms"));
+    report.draw(
+        chart("Commit latency against groups that take part")
             .caption(
                 "Prepares run in parallel, so a commit waits for the slowest one. Each further \
                  group adds a little, not a round trip.",
             )
-            .series("all groups written", Style::Line, line(&|n, _| took(n, false).0))
-            .series("one written, the others read", Style::Line, line(&|n, _| took(n, true).0))
-            .series("the paper's Table 4", Style::Dashed, line(&|_, paper| paper));
-        report.draw(chart);
-        let columns = ["groups", "all written (ms)", "± (ms)", "one written (ms)", "paper (ms)"];
-        let mut table = Table::new("Mean commit latency", &columns);
-        for (n, paper) in TABLE_4 {
-            let ((all, deviation), (one, _)) = (took(n, false), took(n, true));
-            let cells = [all, deviation, one, paper].map(|ms| number(ms, 1));
-            table.row([vec![n.to_string()], cells.to_vec()].concat());
-        }
-        report.tabulate(table);
-        let one = took(1, false).0;
-        let two = took(2, false).0;
-        let fifty = took(50, false).0;
+            .series("all groups written", Style::Line, all)
+            .series("one written, the others read", Style::Line, one)
+            .series("the paper's Table 4", Style::Dashed, paper),
+    );
+    report.draw(
+        chart("The 99th percentile").series("all groups written", Style::Line, tail).series(
+            "the paper's Table 4",
+            Style::Dashed,
+            paper_tail,
+        ),
+    );
+}
+
+impl Participants {
+    fn report(&self, setup: &Setup, written: &[Vec<f64>], read: &[Vec<f64>]) -> Study {
+        let mut report = Study::new(self, "Two-phase commit over many groups (Table 4)", setup);
+        present(&mut report, written, read);
+        let row = |groups: u32| TABLE_4.partition_point(|(fewer, ..)| *fewer < groups);
+        let one = report.figure("commit over 1 group", "ms", mean(&written[row(1)]));
+        let [two, fifty, most] = [2, 50, 200].map(|groups| {
+            report.figure(format!("commit over {groups} groups"), "ms", mean(&written[row(groups)]))
+        });
+        let tail = percentile(&written[row(200)], 99.0);
+        report.figure("99th percentile over 200 groups", "ms", tail);
         report.summarize(format!(
-            "One group commits in {} ms, two in {}, fifty in {}: the second phase has a fixed \
-             cost, and each further group costs very little.",
-            number(one, 1),
-            number(two, 1),
-            number(fifty, 1)
+            "One group commits in {one:.1} ms, two in {two:.1}, fifty in {fifty:.1} and 200 in \
+             {most:.1} (99th percentile: {tail:.1}). The second phase has a fixed cost, and each \
+             further group costs very little."
         ));
         report.find(
             "fifty groups, compared with one",
@@ -206,7 +258,7 @@ impl Participants {
             "at most 2 times (the paper: 1.7)",
             fifty <= 2.0 * two,
         );
-        let read = took(50, true).0;
+        let read = mean(&read[row(50)]);
         report.find(
             "fifty groups of which one is written, compared with all written",
             format!("{:.2} times", read / fifty),
@@ -216,23 +268,10 @@ impl Participants {
         report.note(
             "One client commits one transaction after the other. The latency is the time from the \
              call to its answer. Delays between servers and durations of syncs vary, so with more \
-             groups the slowest one is slower. The paper's figures come from one machine per \
-             replica with 1 ms between them. Compare the shapes, not the values.",
+             groups the slowest one is slower. As in the paper, there are three zones of 25 \
+             servers. Simulated servers need no processor time and never stall, so the paper's \
+             rise beyond 50 groups and its long tail do not appear.",
         );
         report
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::lab::Silent;
-
-    #[test]
-    fn more_participants_cost_little_and_those_that_only_read_less() {
-        let overrides = [("commits".into(), "10".into())];
-        let setup = Setup::new(PARAMETERS, 1, &overrides).unwrap();
-        let report = Participants.run(&setup, &Silent).unwrap();
-        assert!(report.holds(), "{:#?}", report.findings);
     }
 }

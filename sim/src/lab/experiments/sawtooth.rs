@@ -4,6 +4,8 @@ use super::support::sweep::{failed, seed_of};
 use super::support::{as_ms, mean, ms_ns};
 use crate::history::Violation;
 use crate::lab::report::{Axis, Chart, Report, Style, Table, number};
+use crate::lab::statistics::highest;
+use crate::lab::study::Study;
 use crate::lab::{Experiment, LabError, Parameter, Progress, Setup};
 use crate::options::Options;
 use crate::run::guarded;
@@ -26,6 +28,9 @@ const PEACE_POLLS: f64 = 6.0;
 
 /// The number of polls observed after the masters come back.
 const AFTER_POLLS: f64 = 2.0;
+
+/// Intervals are rounded to microseconds, so a smaller fall of ε is none.
+const ROUNDING_MS: f64 = 0.002;
 
 const NODE: NodeId = NodeId(1);
 
@@ -133,15 +138,24 @@ impl Run {
 /// # Errors
 /// A violation that a checker found, usually an interval that does not contain absolute time.
 pub fn measure(run: Run, on_progress: &dyn Fn()) -> Result<Vec<Look>, Violation> {
+    observe(run, true, on_progress)
+}
+
+/// Like [`measure`]. Without `evict`, the daemon trusts its oscillator, and the bound may be wrong.
+fn observe(run: Run, evict: bool, on_progress: &dyn Fn()) -> Result<Vec<Look>, Violation> {
     let names = (1..=run.masters).map(|n| format!("m{n}")).collect();
     let poll_ns = ms_ns(run.poll_s * 1_000.0);
     let config = DaemonConfig::new(names, run.seed);
     let answer_within_ns = config.answer_within_ns.max(3 * ms_ns(run.delay_ms));
-    let daemon = DaemonConfig { poll_ns, drift_ppm: run.applied_ppm, answer_within_ns, ..config };
+    let daemon =
+        DaemonConfig { poll_ns, drift_ppm: run.applied_ppm, answer_within_ns, evict, ..config };
     let oscillator = Drift::Linear { offset_ns: 0, rate_ppm: run.real_ppm, since_ns: 0 };
     let options = Options { nodes: 1, founders: 1, ..Options::quiet() };
     let mut world = World::new(run.seed, options, false);
     world.allow_events(u64::MAX);
+    if !evict {
+        world.collect_violations();
+    }
     let how = Timekeeping { daemon, delay_ns: ms_ns(run.delay_ms), oscillators: vec![oscillator] };
     world.keep_time(vec![Master::honest(); run.masters as usize], &how);
     world.run_for((WARM_UP_POLLS * run.poll_s * 1e6) as u64)?;
@@ -176,7 +190,7 @@ pub fn measure(run: Run, on_progress: &dyn Fn()) -> Result<Vec<Look>, Violation>
 /// The times at which ε falls because a poll was answered. ε falls gradually, because the `latest`
 /// end of a node's intervals never goes back.
 fn polls(looks: &[Look], poll_s: f64) -> Vec<f64> {
-    let fell = |pair: &&[Look]| pair[1].epsilon_ms < pair[0].epsilon_ms - 0.05;
+    let fell = |pair: &&[Look]| pair[1].epsilon_ms < pair[0].epsilon_ms - ROUNDING_MS;
     let mut found: Vec<f64> = Vec::new();
     for pair in looks.windows(2).filter(fell) {
         if found.last().is_none_or(|last| pair[1].at_s - last > poll_s / 2.0) {
@@ -200,6 +214,10 @@ impl Experiment for Sawtooth {
     }
 
     fn run(&self, setup: &Setup, progress: &dyn Progress) -> Result<Report, LabError> {
+        Ok(self.study(setup, progress)?.report)
+    }
+
+    fn study(&self, setup: &Setup, progress: &dyn Progress) -> Result<Study, LabError> {
         let run = Run {
             poll_s: setup.get("poll"),
             applied_ppm: setup.get("applied_drift").round() as u32,
@@ -218,82 +236,147 @@ impl Experiment for Sawtooth {
         if progress.stopped() {
             return Err(LabError::Stopped);
         }
-        if looks.is_empty() {
-            let message =
-                "the clock never had a bound: its oscillator drifts beyond the applied rate";
-            return Err(LabError::failed(message));
+        if (looks.len() as u64) < steps && run.real_ppm.abs() > f64::from(run.applied_ppm) {
+            let unchecked = guarded(|| observe(run, false, &|| ())).map_err(failed)?;
+            return Ok(self.eviction_report(setup, run, &looks, &unchecked));
         }
         Ok(self.report(setup, run, &looks))
     }
 }
 
+fn epsilons(looks: &[Look]) -> Vec<f64> {
+    looks.iter().map(|look| look.epsilon_ms).collect()
+}
+
+fn lowest(looks: &[Look]) -> f64 {
+    epsilons(looks).into_iter().fold(f64::NAN, f64::min)
+}
+
+/// Splits the readings into those before, during and after the outage. For the clock, the outage
+/// lasts until its next poll is answered and ε has fallen.
+fn phases(run: Run, looks: &[Look]) -> [&[Look]; 3] {
+    if run.outage_s == 0.0 {
+        return [looks, &[], &[]];
+    }
+    let from = |at_s: f64| looks.partition_point(|look| look.at_s < at_s);
+    let falls =
+        |index: &usize| looks[*index + 1].epsilon_ms < looks[*index].epsilon_ms - ROUNDING_MS;
+    let later = from(run.back_s())..looks.len().saturating_sub(1);
+    let fallen = later.skip_while(|index| !falls(index)).find(|index| !falls(index));
+    let (before, after) = looks.split_at(fallen.unwrap_or(looks.len()));
+    let (calm, outage) = before.split_at(from(run.lost_s()));
+    [calm, outage, after]
+}
+
+/// Draws all readings, and tabulates the same readings by phase.
+fn present(report: &mut Report, title: &str, run: Run, looks: &[Look]) {
+    let line = |y: fn(&Look) -> f64| {
+        let bounded = looks.chunk_by(|a, b| (b.at_s - a.at_s) * 1e3 < 2.0 * LOOK_MS as f64);
+        let pieces = bounded.map(|piece| piece.iter().map(|look| (look.at_s, y(look))).collect());
+        pieces.collect::<Vec<Vec<_>>>().join(&(f64::NAN, f64::NAN))
+    };
+    let mut chart = Chart::new(
+        title,
+        Axis::new("time", "s"),
+        Axis::new("ε, and the actual error", "ms"),
+    )
+    .caption("ε grows by the applied drift and falls with each poll. It must stay above the error.")
+    .series("ε", Style::Line, line(|look| look.epsilon_ms))
+    .series("actual error", Style::Line, line(|look| look.error_ms));
+    if run.outage_s > 0.0 {
+        chart = chart.mark(run.lost_s(), "masters lost").mark(run.back_s(), "masters back");
+    }
+    report.draw(chart);
+    let mut table =
+        Table::new("ε (ms)", &["phase", "least", "mean", "most", "largest error", "status"]);
+    let names = ["masters answer", "masters lost, until a poll is answered", "masters are back"];
+    for (name, phase) in names.into_iter().zip(phases(run, looks)).filter(|(_, of)| !of.is_empty())
+    {
+        let error = highest(phase.iter().map(|look| look.error_ms));
+        let cells = [lowest(phase), mean(&epsilons(phase)), highest(epsilons(phase)), error];
+        let seen =
+            Status::ALL.iter().filter(|status| phase.iter().any(|look| look.status == **status));
+        let mut row = vec![name.to_owned()];
+        row.extend(cells.map(|ms| format!("{ms:.2}")));
+        row.push(seen.map(Status::to_string).collect::<Vec<_>>().join(", "));
+        table.row(row);
+    }
+    report.tabulate(table);
+}
+
 impl Sawtooth {
-    fn report(&self, setup: &Setup, run: Run, looks: &[Look]) -> Report {
-        let mut report = Report::new(self, "The sawtooth of ε", setup);
-        let between = |from_s: f64, to_s: f64| {
-            looks.iter().filter(move |look| (from_s..to_s).contains(&look.at_s))
-        };
-        let epsilons =
-            |looks: &[&Look]| looks.iter().map(|look| look.epsilon_ms).collect::<Vec<_>>();
-        let calm: Vec<&Look> = between(0.0, run.lost_s()).collect();
-        let calm_ms = epsilons(&calm);
-        let low = calm_ms.iter().copied().fold(f64::INFINITY, f64::min);
-        let high = calm_ms.iter().copied().fold(0.0, f64::max);
-        let average = mean(&calm_ms);
-        let calm_looks: Vec<Look> = calm.iter().map(|look| **look).collect();
-        let falls = polls(&calm_looks, run.poll_s);
+    /// Explains a run in which the daemon withdrew the bound. `unchecked` is the same run with a
+    /// daemon that does not.
+    fn eviction_report(
+        &self,
+        setup: &Setup,
+        run: Run,
+        looks: &[Look],
+        unchecked: &[Look],
+    ) -> Study {
+        let mut report = Study::new(self, "An oscillator beyond the applied rate", setup);
+        present(
+            &mut report,
+            "ε over time, if the daemon did not check its oscillator",
+            run,
+            unchecked,
+        );
+        let share = |count: usize| 100.0 * count as f64 / unchecked.len().max(1) as f64;
+        let wrong = |looks: &[Look]| looks.iter().filter(|look| !look.contains).count();
+        let unbounded = report.figure("time without a bound", "%", 100.0 - share(looks.len()));
+        let avoided =
+            report.figure("wrong readings without the check", "%", share(wrong(unchecked)));
+        report.summarize(format!(
+            "The oscillator drifts by {} µs/s, but ε allows for {}. The daemon measures that and \
+             withdraws the bound: for {unbounded:.0} % of the time the node serves nothing. Without \
+             this check, {avoided:.0} % of its intervals would miss true time.",
+            run.real_ppm, run.applied_ppm
+        ));
+        report.find(
+            "readings without absolute time in them",
+            format!(
+                "{} of {}; no bound for {unbounded:.0} % of the time",
+                wrong(looks),
+                looks.len()
+            ),
+            "none: the clock has no bound rather than a wrong one",
+            wrong(looks) == 0,
+        );
+        let excess_ppm = run.real_ppm.abs() - f64::from(run.applied_ppm);
+        let outgrows = excess_ppm * run.poll_s.max(run.outage_s) / 1e3 > 1.2 * run.delay_ms;
+        report.find(
+            "such readings if the daemon does not check its oscillator",
+            format!("{avoided:.1} %"),
+            if outgrows { "some: the error outgrows ε" } else { "any: a poll may come in time" },
+            avoided > 0.0 || !outgrows,
+        );
+        report.note(
+            "The chart and the table show the run without the check. An applied_drift above \
+             real_drift makes the bound honest again, at the price of a larger ε.",
+        );
+        report
+    }
+
+    fn report(&self, setup: &Setup, run: Run, looks: &[Look]) -> Study {
+        let mut report = Study::new(self, "The sawtooth of ε", setup);
+        present(&mut report, "ε over time", run, looks);
+        let [calm, outage, after] = phases(run, looks);
+        let low = report.figure("ε after a poll", "ms", lowest(calm));
+        let high = report.figure("ε before a poll", "ms", highest(epsilons(calm)));
+        let average = report.figure("mean ε", "ms", mean(&epsilons(calm)));
+        let top = report.figure("largest ε", "ms", highest(epsilons(looks)));
+        let falls = polls(calm, run.poll_s);
         let periods: Vec<f64> = falls.windows(2).map(|pair| pair[1] - pair[0]).collect();
         let period = mean(&periods);
-        let outage: Vec<&Look> = between(run.lost_s(), run.back_s() + 2.0).collect();
-        let top = epsilons(&outage).into_iter().fold(0.0, f64::max);
-        let after: Vec<&Look> = between(run.back_s() + run.poll_s, run.end_s()).collect();
-        let after_top = epsilons(&after).into_iter().fold(0.0, f64::max);
-        let chart = Chart::new(
-            "ε over time",
-            Axis::new("time", "s"),
-            Axis::new("ε, and the actual error", "ms"),
-        )
-        .caption(
-            "ε grows by the applied drift and falls with each poll. The actual error stays below.",
-        )
-        .series("ε", Style::Line, looks.iter().map(|look| (look.at_s, look.epsilon_ms)).collect())
-        .series(
-            "actual error",
-            Style::Line,
-            looks.iter().map(|look| (look.at_s, look.error_ms)).collect(),
-        )
-        .mark(run.lost_s(), "masters lost")
-        .mark(run.back_s(), "masters back");
-        report.draw(chart);
-        let mut table = Table::new("ε (ms)", &["phase", "least", "mean", "most", "status"]);
-        for (phase, of) in
-            [("masters answer", &calm), ("masters lost", &outage), ("masters are back", &after)]
-        {
-            let ms = epsilons(of);
-            let mut seen: Vec<String> = Vec::new();
-            for look in of {
-                let status = look.status.to_string();
-                if !seen.contains(&status) {
-                    seen.push(status);
-                }
-            }
-            table.row(vec![
-                phase.into(),
-                format!("{:.2}", ms.iter().copied().fold(f64::INFINITY, f64::min)),
-                format!("{:.2}", mean(&ms)),
-                format!("{:.2}", ms.iter().copied().fold(0.0, f64::max)),
-                seen.join(", "),
-            ]);
-        }
-        report.tabulate(table);
+        let after_top = highest(epsilons(after));
         let low_ms = run.low_ms();
         let high_ms = run.high_ms();
         let middle_ms = (low_ms + high_ms) / 2.0;
+        let peak = format!(" With no masters for {} s, it reaches {top:.1} ms.", run.outage_s);
         report.summarize(format!(
-            "ε is a sawtooth from {low:.1} to {high:.1} ms, with a mean of {average:.1} ms. \
-             Without masters it grows to {top:.1} ms after {:.0} s, and the interval always \
-             contains absolute time.",
-            run.outage_s
+            "ε is a sawtooth from {low:.1} to {high:.1} ms, with a mean of {average:.1} ms.{} The \
+             interval always contains absolute time.",
+            if outage.is_empty() { "" } else { &peak }
         ));
         // If the daemon does not know the oscillator's rate accurately, the prediction is only an
         // upper bound on ε.
@@ -328,12 +411,12 @@ impl Sawtooth {
         );
         if run.outage_s > 0.0 {
             // The outage may begin at any time between two polls, so ε at its start lies between
-            // `low_ms` and `high_ms`.
+            // `low_ms` and `high_ms`. After it, the daemon asks again within a poll interval.
             let grown_ms = run.outage_s * run.grows_ppm() / 1_000.0;
             let least = if plain { low_ms + 0.95 * grown_ms } else { low_ms };
-            let most = high_ms + 1.05 * grown_ms + 1.0;
+            let most = 2.0 * high_ms - low_ms + 1.05 * grown_ms + 1.0;
             report.find(
-                "ε when the masters come back",
+                "ε before the first answered poll after the outage",
                 format!("{top:.1} ms"),
                 format!("{least:.1} to {most:.1} ms: it grows on by the applied drift"),
                 (least..=most).contains(&top),
@@ -381,6 +464,8 @@ mod tests {
         let report = Sawtooth.run(&setup, &Silent).unwrap();
         assert!(report.holds(), "{:#?}", report.findings);
         let points = &report.charts[0].series[0].points;
+        let peak = highest(points.iter().map(|point| point.1));
+        assert!(report.summary.contains(&format!("reaches {peak:.1} ms")), "{}", report.summary);
         let calm: Vec<f64> = points.iter().filter(|(s, _)| *s < 180.0).map(|(_, ms)| *ms).collect();
         let (low, high) = calm.iter().fold((f64::MAX, 0.0_f64), |(l, h), e| (l.min(*e), h.max(*e)));
         assert!((0.9..1.2).contains(&low) && (6.5..7.1).contains(&high), "{low} to {high}");
@@ -388,10 +473,18 @@ mod tests {
     }
 
     #[test]
-    fn an_oscillator_beyond_the_applied_rate_has_no_sawtooth() {
+    fn an_oscillator_beyond_the_applied_rate_loses_its_bound() {
         let overrides = [("applied_drift", "50"), ("real_drift", "150")];
         let overrides = overrides.map(|(name, value)| (name.to_string(), value.to_string()));
         let setup = Setup::new(PARAMETERS, 1, &overrides).unwrap();
-        assert!(matches!(Sawtooth.run(&setup, &Silent), Err(LabError::Failed(_))));
+        let report = Sawtooth.run(&setup, &Silent).unwrap();
+        assert!(
+            report.holds() && report.summary.contains("for 100 % of the time"),
+            "{}",
+            report.summary
+        );
+        let peak =
+            |index: usize| highest(report.charts[0].series[index].points.iter().map(|p| p.1));
+        assert!(peak(1) > peak(0), "the error outgrows ε");
     }
 }

@@ -23,7 +23,7 @@ pub fn points(report: &Report) -> String {
             })
         })
     });
-    write(POINT_COLUMNS, lines)
+    write(&POINT_COLUMNS, lines)
 }
 
 /// The cells from all tables, as CSV. Rows are numbered from 1.
@@ -35,19 +35,29 @@ pub fn cells(report: &Report) -> String {
             })
         })
     });
-    write(CELL_COLUMNS, lines)
+    write(&CELL_COLUMNS, lines)
 }
 
 fn number(value: f64) -> String {
     if value.is_finite() { value.to_string() } else { String::new() }
 }
 
-fn write<const N: usize>(header: [&str; N], lines: impl Iterator<Item = [String; N]>) -> String {
+/// Puts an apostrophe before a text that a spreadsheet would take for a formula.
+fn as_text(cell: &str) -> String {
+    let is_formula = cell.trim_start().starts_with(['=', '+', '-', '@']);
+    if is_formula && cell.parse::<f64>().is_err() { format!("'{cell}") } else { cell.into() }
+}
+
+/// Formats a header and lines of the same length as CSV.
+#[doc(hidden)]
+pub fn write(header: &[&str], lines: impl Iterator<Item = impl AsRef<[String]>>) -> String {
     let mut writer = Writer::from_writer(Vec::new());
-    // Writing to memory cannot fail, and every line has N fields.
-    writer.write_record(header).expect("a line in memory");
+    // Writing to memory cannot fail.
+    writer.write_record(header.iter().copied().map(as_text)).expect("a line in memory");
     for line in lines {
-        writer.write_record(&line).expect("a line in memory");
+        writer
+            .write_record(line.as_ref().iter().map(|cell| as_text(cell)))
+            .expect("a line in memory");
     }
     let bytes = writer.into_inner().expect("lines in memory");
     String::from_utf8(bytes).expect("texts are UTF-8")
@@ -89,6 +99,15 @@ mod tests {
                 assert_eq!(line[4].parse::<f64>().unwrap(), *y);
             }
         }
+    }
+
+    #[test]
+    fn text_does_not_become_a_formula() {
+        let line = ["=1+1", " @a", "-2.5", "-a"].map(String::from);
+        assert_eq!(
+            write(&["a", "b", "c", "+d"], [line].iter()),
+            "a,b,c,'+d\n'=1+1,' @a,-2.5,'-a\n"
+        );
     }
 
     #[test]

@@ -2,6 +2,7 @@
 //! renamed, so a process that exits early never leaves an incomplete file under the final name.
 
 use super::{Report, csv, html, json};
+use crate::lab::study::Study;
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
@@ -13,13 +14,22 @@ use std::path::{Path, PathBuf};
 /// # Errors
 /// If the folder or a file cannot be written. The error includes the path.
 pub fn write(report: &Report, folder: &Path) -> io::Result<Vec<PathBuf>> {
+    write_study(&report.clone().into(), folder)
+}
+
+/// Like [`write()`], with a file for each picture.
+#[doc(hidden)]
+pub fn write_study(study: &Study, folder: &Path) -> io::Result<Vec<PathBuf>> {
+    let Study { report, pictures, .. } = study;
+    let names: Vec<String> = pictures.iter().map(|picture| picture.file_name()).collect();
     let parameters = format!("{:#}\n", json::setup(report));
     let mut files = vec![("data.csv", csv::points(report)), ("parameters.json", parameters)];
     if !report.tables.is_empty() {
         files.push(("tables.csv", csv::cells(report)));
     }
+    files.extend(names.iter().zip(pictures).map(|(name, picture)| (&**name, picture.svg())));
     // Write the page last, so that all other files exist by the time it appears.
-    files.push(("report.html", html::page(report)));
+    files.push(("report.html", html::page_with(report, pictures)));
     let written: io::Result<Vec<PathBuf>> =
         files.iter().map(|(name, text)| write_file(folder, name, text)).collect();
     let mut written = written?;
@@ -39,7 +49,9 @@ pub fn write_index(
     write_file(folder, "index.html", &html::index(reports, failed))
 }
 
-fn write_file(folder: &Path, name: &str, text: &str) -> io::Result<PathBuf> {
+/// Writes one file into `folder`, whole or not at all.
+#[doc(hidden)]
+pub fn write_file(folder: &Path, name: &str, text: &str) -> io::Result<PathBuf> {
     let path = folder.join(name);
     let hidden = folder.join(format!(".{name}.part"));
     let whole = || {

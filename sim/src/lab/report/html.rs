@@ -10,6 +10,7 @@ use super::chart::{self, Frame, SCALE, described};
 use super::marker::{self, Shape};
 use super::palette;
 use super::{Chart, Finding, History, Report, Series, Style, Table};
+use crate::lab::picture::{Picture, Step};
 use std::borrow::Cow;
 
 /// The style sheet, excluding the chart colours.
@@ -17,15 +18,20 @@ pub(super) const STYLE: &str = include_str!("page.css");
 
 /// Generates a report's page.
 pub fn page(report: &Report) -> String {
+    page_with(report, &[])
+}
+
+pub(super) fn page_with(report: &Report, pictures: &[Picture]) -> String {
     let mut body = String::new();
     body += &format!("<header>\n<p class=\"name\">meridian lab · {}</p>\n", escape(report.name));
     body += &format!("<h1>{}</h1>\n", escape(&report.title));
     body += &format!("<p class=\"question\">{}</p>\n", escape(report.question));
     body += &format!("{}</header>\n<main>\n", answer(report));
     body += &findings(report);
-    body += &section("Charts", report.charts.iter().map(figure));
+    body += &section("Pictures", pictures.iter().map(picture_html));
+    body += &section("Charts", report.charts.iter().map(chart_html));
     body += &report.history.as_ref().map(story).unwrap_or_default();
-    body += &section("Numbers", report.tables.iter().map(table));
+    body += &section("Numbers", report.tables.iter().map(table_html));
     let paragraph = |note: &String| format!("<p>{}</p>\n", escape(note));
     body += &section("How to read this", report.notes.iter().map(paragraph));
     body += &repeat(report);
@@ -77,17 +83,45 @@ fn document(title: &str, body: &str) -> String {
          <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\"/>\n\
          <meta name=\"color-scheme\" content=\"light dark\"/>\n\
          <link rel=\"icon\" href=\"data:,\"/>\n\
-         <title>{} – meridian lab</title>\n<style>\n{STYLE}{}</style>\n</head>\n<body>\n{body}\
+         <title>{} – meridian lab</title>\n<style>\n{}</style>\n</head>\n<body>\n{body}\
          </body>\n</html>\n",
         escape(title),
-        palette::style_rules(SCALE)
+        style_sheet()
+    )
+}
+
+/// The style sheet of all pages.
+#[doc(hidden)]
+pub fn style_sheet() -> String {
+    format!("{STYLE}{}", palette::style_rules(SCALE))
+}
+
+/// A picture with its caption, and its events as a list.
+#[doc(hidden)]
+pub fn picture_html(picture: &Picture) -> String {
+    let step = |Step { subject, at_ns, text }: Step<'_>| {
+        format!(
+            "<li data-subject=\"{}\" data-x=\"{:.1}\">At {:.2} ms, {}</li>\n",
+            escape(subject),
+            picture.x(at_ns),
+            picture.ms(at_ns),
+            escape(&text)
+        )
+    };
+    format!(
+        "<figure>\n<figcaption><strong>{0}.</strong> {1}</figcaption>\n\
+         <div class=\"scroll picture\" tabindex=\"0\" role=\"region\" aria-label=\"{0}\">{2}</div>\n\
+         <details><summary>Step by step</summary>\n<ol>\n{3}</ol></details>\n</figure>\n",
+        escape(&picture.title),
+        escape(&picture.caption),
+        picture.svg(),
+        picture.steps().into_iter().map(step).collect::<String>()
     )
 }
 
 /// The answer, with a warning if a finding does not hold.
 fn answer(report: &Report) -> String {
-    let caution = "<p class=\"fails\">✗ Not every finding is as expected. If they were, the answer \
-                   would be:</p>\n";
+    let caution = "<p class=\"fails\">✗ Not every finding is as expected.</p>\n";
     let caution = if report.holds() { "" } else { caution };
     format!("{caution}<p class=\"answer\">{}</p>\n", escape(&report.summary))
 }
@@ -136,7 +170,9 @@ fn findings_table(findings: &[Finding]) -> String {
     )
 }
 
-fn figure(chart: &Chart) -> String {
+/// A chart with its caption and legend.
+#[doc(hidden)]
+pub fn chart_html(chart: &Chart) -> String {
     let label = label(chart);
     let drawings: String =
         Frame::ALL.iter().map(|frame| chart::svg(chart, *frame, &label)).collect();
@@ -227,7 +263,9 @@ fn story(History { title, lines }: &History) -> String {
     )
 }
 
-fn table(Table { title, columns, rows }: &Table) -> String {
+/// A table that scrolls if it is too wide.
+#[doc(hidden)]
+pub fn table_html(Table { title, columns, rows }: &Table) -> String {
     // A column is numeric if every cell other than a placeholder is a number.
     let says_number =
         |row: &Vec<String>, index: usize| !says(&row[index]) || is_number(&row[index]);
@@ -336,6 +374,6 @@ fn is_forbidden(c: char) -> bool {
 }
 
 #[cfg(test)]
-pub(super) mod check;
+pub(crate) mod check;
 #[cfg(test)]
 mod tests;

@@ -1,37 +1,11 @@
-//! Checks that the chart in the guide is the one that the laboratory draws.
-
-use std::fs;
-
-use anyhow::{Context, Result, ensure};
-
-use super::read;
-use crate::support::{meridian, repository, run};
-
-const PICTURE: &str = "docs/images/latency.svg";
+//! Turns a chart of a report into a picture for the guide.
 
 /// The height of the legend, in the units of the chart.
 const LEGEND_HEIGHT: usize = 240;
 
-/// Set `MERIDIAN_WRITE_DOCS=1` to update the file.
-#[test]
-fn the_chart_of_the_laboratory_is_up_to_date() -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    run(meridian().args(["lab", "run", "commit-wait", "--out"]).arg(folder.path())).ok();
-    let report = fs::read_to_string(folder.path().join("commit-wait/report.html"))?;
-    let picture = first_chart(&report).context("the report has no chart with a legend")?;
-    if std::env::var_os("MERIDIAN_WRITE_DOCS").is_some() {
-        fs::write(repository().join(PICTURE), &picture)?;
-    }
-    ensure!(
-        read(PICTURE)? == picture,
-        "run this test with MERIDIAN_WRITE_DOCS=1 and commit {PICTURE}"
-    );
-    Ok(())
-}
-
 /// Joins the first chart of a report and its legend into one picture. The white background keeps it
 /// readable on a dark page.
-fn first_chart(report: &str) -> Option<String> {
+pub fn first_chart(report: &str) -> Option<String> {
     let chart = between(report, "<div class=\"chart\">", "</svg>")?;
     let (size, drawing) = chart.split_once("viewBox=\"0 0 ")?.1.split_once("\">")?;
     let (width, height) = size.split_once(' ')?;

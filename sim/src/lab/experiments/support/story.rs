@@ -4,6 +4,7 @@
 use super::relay::Track;
 use crate::checkers::external_consistency::{Disorder, disorders};
 use crate::history::Operation;
+use crate::lab::picture::{Picture, Subject};
 use crate::world::World;
 use proto::NodeId;
 use truetime::{Interval, Timestamp};
@@ -15,10 +16,23 @@ type Line = (u64, String, String);
 /// read that misses a written row. If there is no such violation, describes the first violation of
 /// any kind.
 pub fn first(track: &Track, world: &World) -> Option<Story> {
+    let pair = clearest(track)?;
+    Some(Story { is_plain: is_plain(&pair), lines: describe(&pair, track, world) })
+}
+
+/// Draws the violation that [`first`] describes, and ends the world's recording.
+pub(crate) fn picture(track: &Track, world: &mut World) -> Option<Picture> {
+    let pair = clearest(track)?;
+    let caption = describe(&pair, track, world).pop()?;
+    let is_stale = misses_write(pair.earlier, pair.later);
+    let title = if is_stale { "Stale read" } else { "Wrong order of timestamps" };
+    let subjects = [Subject::new("T1", pair.earlier), Subject::new("T2", pair.later)];
+    Some(Picture::new(title, &caption, &subjects, &world.take_recording()))
+}
+
+fn clearest(track: &Track) -> Option<Disorder<'_>> {
     let disorders = disorders(&track.history);
-    let plain = disorders.iter().find(|pair| is_plain(pair));
-    let pair = plain.or(disorders.first())?;
-    Some(Story { is_plain: plain.is_some(), lines: describe(pair, track, world) })
+    disorders.iter().find(|pair| is_plain(pair)).or(disorders.first()).copied()
 }
 
 /// The description of a violation.

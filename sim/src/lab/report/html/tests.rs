@@ -77,7 +77,7 @@ fn everything_of_a_report_is_on_its_page() {
 #[test]
 fn failed_findings_are_marked_in_words() {
     let mut report = sample();
-    let caution = "If they were, the answer would be:";
+    let caution = "Not every finding is as expected.";
     assert!(page(&report).contains("✓ The finding is as expected."));
     assert!(!page(&report).contains(caution) && !index(&[&report], &[]).contains(caution));
     report.find("violations", "0", "at least 1", false);
@@ -118,7 +118,7 @@ fn columns_of_numbers_are_aligned_to_the_right() {
     let mut mixed = Table::new("t", &["count", "what"]);
     mixed.row(vec!["7".into(), "8 of them".into()]);
     mixed.row(vec!["–".into(), "none".into()]);
-    let html = table(&mixed);
+    let html = table_html(&mixed);
     assert!(html.contains("<th scope=\"col\" class=\"number\">count"));
     assert!(html.contains("<td class=\"number\">–") && html.contains("<td>8 of them"));
 }

@@ -1,0 +1,65 @@
+//! The files of `meridian lab`: scenarios in, reports out.
+
+use meridian_command::exit::Exit;
+use meridian_command::input::decode;
+use meridian_lab::{FILE_BYTES_MAX, Sweep, TEMPLATE};
+use sim::internal::{Study, write_file, write_study};
+use std::fs::{self, File};
+use std::io::{self, Cursor, ErrorKind, Read, Write};
+use std::path::{Path, PathBuf};
+
+/// Writes the commented scenario, unless the file exists.
+pub fn new_scenario(path: &Path) -> Result<(), Exit> {
+    let shown = path.display();
+    let written = File::create_new(path).and_then(|mut file| file.write_all(TEMPLATE.as_bytes()));
+    written.map_err(|error| match error.kind() {
+        ErrorKind::AlreadyExists => {
+            Exit::failed(format!("{shown} exists already; name another file"))
+        }
+        _ => Exit::failed(format!("cannot write {shown}: {error}")),
+    })?;
+    println!("written   {shown}\nnext      meridian lab run {shown}");
+    Ok(())
+}
+
+/// Reads a scenario in UTF-8 or UTF-16, with any kind of line ends.
+pub fn read_scenario(path: &str) -> Result<String, Exit> {
+    let unreadable = |error: io::Error| Exit::Usage(format!("cannot read {path}: {error}"));
+    let mut raw = Vec::new();
+    File::open(path)
+        .and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut raw))
+        .map_err(unreadable)?;
+    if raw.len() as u64 > FILE_BYTES_MAX {
+        return Err(Exit::Usage(format!(
+            "{path} is too large; the limit is {FILE_BYTES_MAX} bytes"
+        )));
+    }
+    let mut bytes = Vec::new();
+    decode(Box::new(Cursor::new(raw)), None)
+        .and_then(|(mut text, _)| text.read_to_end(&mut bytes))
+        .map_err(unreadable)?;
+    let text = str::from_utf8(&bytes).map_err(|error| {
+        let line = bytes[..error.valid_up_to()].split(|byte| *byte == b'\n').count();
+        Exit::Usage(format!("{path}, line {line}: the text is not UTF-8; save the file as UTF-8"))
+    })?;
+    Ok(text.replace("\r\n", "\n").replace('\r', "\n"))
+}
+
+/// Writes a report and `more` files. Removes the files of an earlier report that this one lacks,
+/// because they would contradict it.
+pub fn save(study: &Study, more: &[(&str, String)], folder: &Path) -> io::Result<Vec<PathBuf>> {
+    let more: Vec<PathBuf> =
+        more.iter().map(|(name, text)| write_file(folder, name, text)).collect::<Result<_, _>>()?;
+    let written = [write_study(study, folder)?, more].concat();
+    for entry in fs::read_dir(folder)? {
+        let path = entry?.path();
+        let name = path.file_name().unwrap_or_default().to_string_lossy();
+        let is_picture = name.starts_with("picture-") && name.ends_with(".svg");
+        if (is_picture || name == "tables.csv" || Sweep::FILES.contains(&&*name))
+            && !written.contains(&path)
+        {
+            fs::remove_file(&path)?;
+        }
+    }
+    Ok(written)
+}

@@ -1,0 +1,105 @@
+//! What `meridian lab run` is asked: an experiment by name, or a scenario file.
+
+use crate::report;
+use crate::run::{Halt, play};
+use crate::scenario::{Scenario, quantity};
+use sim::internal::{Study, study};
+use sim::lab::{Experiment, Progress, Setup};
+
+/// The key and the value of a `--set`.
+pub type Choice = (String, String);
+
+/// Why there is no report.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Failure {
+    /// The progress asked to stop.
+    Stopped,
+    /// The input is wrong. The message names the place.
+    Invalid(String),
+}
+
+/// A question that a seed and some choices turn into a report.
+pub enum Question {
+    /// A prepared experiment.
+    Experiment(&'static dyn Experiment),
+    /// A scenario.
+    File {
+        /// The path, for messages and for the command that repeats a run.
+        path: String,
+        /// The contents.
+        text: String,
+    },
+}
+
+fn setup(experiment: &dyn Experiment, seed: u64, choices: &[Choice]) -> Result<Setup, Failure> {
+    Setup::new(experiment.parameters(), seed, choices).map_err(|error| {
+        let name = experiment.name();
+        Failure::Invalid(format!("{error}\nHint: `meridian lab show {name}` lists the parameters"))
+    })
+}
+
+fn scenario(path: &str, text: &str, choices: &[Choice]) -> Result<Scenario, Failure> {
+    Scenario::read(text, choices).map_err(|error| Failure::Invalid(format!("{path}, {error}")))
+}
+
+impl Question {
+    /// Checks the input, without running anything.
+    pub(crate) fn check(&self, choices: &[Choice]) -> Result<(), Failure> {
+        match self {
+            Question::Experiment(experiment) => setup(*experiment, 0, choices).map(drop),
+            Question::File { path, text } => scenario(path, text, choices).map(drop),
+        }
+    }
+
+    /// Runs once. A cluster that breaks down has a report too.
+    pub fn answer(
+        &self,
+        seed: u64,
+        choices: &[Choice],
+        progress: &dyn Progress,
+    ) -> Result<Study, Failure> {
+        match self {
+            Question::Experiment(experiment) => {
+                study(*experiment, &setup(*experiment, seed, choices)?, progress)
+                    .ok_or(Failure::Stopped)
+            }
+            Question::File { path, text } => {
+                let scenario = scenario(path, text, choices)?;
+                let outcome = play(&scenario, seed, progress).map_err(|halt| match halt {
+                    Halt::Invalid(error) => Failure::Invalid(format!("{path}, {error}")),
+                    Halt::Stopped | Halt::Broken(_) => Failure::Stopped,
+                })?;
+                Ok(report::study(
+                    &scenario,
+                    &outcome,
+                    seed,
+                    self.command(&format!("--seed {seed}"), choices),
+                ))
+            }
+        }
+    }
+
+    /// The command line with these flags for the seeds, and these choices.
+    pub(crate) fn command(&self, seeds: &str, choices: &[Choice]) -> String {
+        let target = match self {
+            Question::Experiment(experiment) => experiment.name(),
+            Question::File { path, .. } => path,
+        };
+        let flags = choices
+            .iter()
+            .map(|(key, value)| format!(" --set {}", shell_word(&format!("{key}={value}"))));
+        format!("meridian lab run {} {seeds}{}", shell_word(target), flags.collect::<String>())
+    }
+
+    /// The value of a choice as a number with a unit, if it is one.
+    pub(crate) fn number(&self, key: &str, value: &str) -> Option<(f64, &'static str)> {
+        let Question::Experiment(experiment) = self else { return quantity(value) };
+        let setup = setup(*experiment, 0, &[(key.into(), value.into())]).ok()?;
+        setup.values().find(|(it, _)| it.name == key).map(|(it, number)| (number, it.unit))
+    }
+}
+
+fn shell_word(text: &str) -> String {
+    let is_plain = text.chars().all(|c| c.is_alphanumeric() || "_-+=.,/%".contains(c));
+    if is_plain { text.into() } else { format!("'{}'", text.replace('\'', "'\\''")) }
+}

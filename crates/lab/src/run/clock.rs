@@ -1,0 +1,153 @@
+//! The physical clock of a machine: an oscillator with errors, and perhaps a time daemon.
+
+use crate::poller::{Environment, Poller};
+use crate::scenario::{ClockSettings, Happening, Role, Scenario};
+use rand::Rng;
+use rand::rngs::SmallRng;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, OnceLock};
+use truetime::daemon::DaemonConfig;
+use truetime::{ClockError, Interval};
+
+pub const PROVIDER: &str = "scenario";
+
+/// A daemon starts this many polls before the servers, to learn the rate of its oscillator.
+const WARM_UP_POLLS: u64 = 8;
+/// The cluster is set up with exact clocks. Then each clock glides to its offset, in this multiple
+/// of the offset.
+pub const GLIDE: i64 = 10;
+
+/// A scenario on the axis of absolute time.
+pub struct Timeline {
+    pub scenario: Scenario,
+    pub absolute_ns: Arc<AtomicU64>,
+    /// When the workload starts. It is known once the cluster is set up.
+    pub zero_ns: OnceLock<u64>,
+}
+
+impl Timeline {
+    pub fn now_ns(&self) -> u64 {
+        self.absolute_ns.load(Relaxed)
+    }
+
+    /// Converts an absolute time to a time of the scenario.
+    pub fn relative(&self, at_ns: u64) -> i64 {
+        self.zero_ns.get().map_or(i64::MIN, |zero_ns| at_ns.wrapping_sub(*zero_ns).cast_signed())
+    }
+
+    pub fn elapsed_ns(&self) -> i64 {
+        self.relative(self.now_ns())
+    }
+}
+
+/// What a physical clock says.
+#[derive(Clone, Copy, Debug)]
+pub struct Claim {
+    /// Its time minus absolute time.
+    pub error_ns: i64,
+    pub epsilon_ns: u64,
+}
+
+impl Claim {
+    pub fn interval(self, now_ns: u64) -> Interval {
+        Interval::around_ns(now_ns.saturating_add_signed(self.error_ns), self.epsilon_ns)
+    }
+}
+
+pub struct PhysicalClock {
+    host: Host,
+    poller: Option<Poller>,
+    /// The most by which the error has exceeded ε.
+    pub worst_miss_ns: u64,
+}
+
+/// A machine as its daemon sees it.
+struct Host {
+    timeline: Arc<Timeline>,
+    machine: usize,
+    rng: SmallRng,
+}
+
+impl PhysicalClock {
+    pub fn new(timeline: Arc<Timeline>, machine: usize, rng: SmallRng) -> PhysicalClock {
+        let mut host = Host { timeline, machine, rng };
+        PhysicalClock { poller: host.start_daemon(true), host, worst_miss_ns: 0 }
+    }
+
+    /// Starts a daemon that has measured nothing, as after a crash.
+    pub fn restart(&mut self) {
+        self.poller = self.host.start_daemon(false);
+    }
+
+    pub fn read(&mut self) -> Result<Claim, ClockError> {
+        let now_ns = self.host.timeline.now_ns();
+        let mut middle_ns = self.host.local_ns(now_ns);
+        let mut measured_ns = 0;
+        if let Some(poller) = &mut self.poller {
+            while poller.next_bound(now_ns, &mut self.host).is_some() {}
+            let interval = poller.bound.read(middle_ns, PROVIDER)?.interval;
+            measured_ns = (interval.latest().micros() - interval.earliest().micros()) * 500;
+            middle_ns = interval.earliest().micros() * 1_000 + measured_ns;
+        }
+        let ClockSettings { offset_ns, epsilon_ns, .. } = *self.host.settings();
+        let reached_ns = (offset_ns.abs() + self.host.timeline.elapsed_ns().min(0) / GLIDE).max(0);
+        let error_ns =
+            middle_ns.wrapping_sub(now_ns).cast_signed() + offset_ns.signum() * reached_ns;
+        let epsilon_ns = epsilon_ns.map_or(measured_ns, i64::unsigned_abs);
+        self.worst_miss_ns =
+            self.worst_miss_ns.max(error_ns.unsigned_abs().saturating_sub(epsilon_ns));
+        Ok(Claim { error_ns, epsilon_ns })
+    }
+}
+
+impl Host {
+    fn settings(&self) -> &ClockSettings {
+        &self.timeline.scenario.machines[self.machine].clock
+    }
+
+    fn start_daemon(&mut self, is_warm: bool) -> Option<Poller> {
+        let ClockSettings { poll_ns, applied_ppm, evict, .. } = *self.settings();
+        let poll_ns = poll_ns?.unsigned_abs();
+        let scenario = &self.timeline.scenario;
+        let masters = scenario.all(Role::Master).map(|(_, master)| master.to_string()).collect();
+        let usual = DaemonConfig::new(masters, self.rng.random());
+        let answer_within_ns =
+            usual.answer_within_ns.max(5 * scenario.network.longest_ns().unsigned_abs());
+        // Machines were not switched on together, so their polls are out of step.
+        let warm_ns =
+            (WARM_UP_POLLS * poll_ns).max(120_000_000_000) + self.rng.random_range(0..poll_ns);
+        let config =
+            DaemonConfig { poll_ns, drift_ppm: applied_ppm, evict, answer_within_ns, ..usual };
+        Some(Poller::new(config, self.timeline.now_ns() - if is_warm { warm_ns } else { 0 }))
+    }
+}
+
+impl Environment for Host {
+    fn local_ns(&self, at_ns: u64) -> u64 {
+        at_ns.saturating_add_signed(self.settings().gained_ns(self.timeline.relative(at_ns)))
+    }
+
+    fn ask(&mut self, master: usize, at_ns: u64) -> Option<(u64, (u64, u64))> {
+        let scenario = &self.timeline.scenario;
+        let (index, master) = scenario.all(Role::Master).nth(master)?;
+        let region = scenario.machines[self.machine].region;
+        let asked_ns = at_ns + scenario.network.delay_ns(region, master.region, &mut self.rng);
+        let then = self.timeline.relative(asked_ns);
+        let is_lost = |it: &_| matches!(it, Happening::MastersLost(lost) if lost.contains(&index));
+        if scenario.happenings(then).any(is_lost)
+            || scenario.is_cut(self.machine, index, then)
+            || master.clock.paused_for_ns(then) > 0
+        {
+            return None;
+        }
+        let time_ns =
+            asked_ns.saturating_add_signed(master.clock.offset_ns + master.clock.gained_ns(then));
+        let epsilon_ns = master.clock.epsilon_ns?.unsigned_abs();
+        let back_ns = scenario.network.delay_ns(master.region, region, &mut self.rng);
+        Some((asked_ns + back_ns, (time_ns - epsilon_ns, time_ns + epsilon_ns)))
+    }
+
+    fn awake_ns(&self, at_ns: u64) -> u64 {
+        at_ns + self.settings().paused_for_ns(self.timeline.relative(at_ns))
+    }
+}

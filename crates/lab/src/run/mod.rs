@@ -1,0 +1,355 @@
+//! Plays a scenario: sets the cluster up, then runs the workload and the events.
+//!
+//! The clients are futures on a runtime with one thread and no timers. Whenever all of them wait,
+//! the world handles its next event. So a seed determines the whole run.
+
+mod clock;
+mod named;
+mod network;
+mod ordering;
+mod outcome;
+mod session;
+mod statements;
+#[cfg(test)]
+mod tests;
+
+pub use outcome::{ClockCourse, Outcome};
+
+use crate::scenario::{Happening, Invalid, MS, Mix, Ordering, Role, SECOND, Scenario};
+use clock::{GLIDE, Timeline};
+use futures::channel::oneshot;
+use futures::future::{Either, join_all, pending, select};
+use network::{Links, OPERATOR};
+use outcome::Journal;
+use parking_lot::Mutex;
+use proto::request::Body;
+use proto::{GroupId, NodeId};
+use rand::Rng;
+use rand::rngs::SmallRng;
+use sim::executor::ClientPort;
+use sim::internal::{Notebook, Party, Replicas};
+use sim::lab::Progress;
+use sim::options::Options;
+use sim::run::guarded;
+use sim::world::{World, stream};
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+use truetime::TrueTime;
+use txn::client::{Client, ClientClock, ClientConfig};
+
+/// How often the clocks are sampled in a run. Each sample is a step of the progress.
+const SAMPLES: i64 = 500;
+/// The work after which a run is cut short: about a minute of a processor.
+const EVENTS_MAX: u64 = 20_000_000;
+/// How long the set-up may take, and how long the last transactions may.
+const PATIENCE: i64 = 600 * SECOND;
+const FIRST_CLIENT_STREAM: u64 = 102_000;
+
+/// Why a run ended early.
+#[derive(Debug)]
+pub enum Halt {
+    Stopped,
+    /// A statement of the scenario is wrong.
+    Invalid(Invalid),
+    /// The cluster failed. [`play`] returns this as a part of the outcome.
+    Broken(String),
+}
+
+/// Plays a scenario with a seed.
+pub fn play(scenario: &Scenario, seed: u64, progress: &dyn Progress) -> Result<Outcome, Halt> {
+    progress.begin(SAMPLES as u64);
+    let run = Run::new(scenario, seed);
+    let work = async {
+        run.place_leaders().await?;
+        match &scenario.workload.mix {
+            Mix::Named(named) => named::work(&run, *named).await,
+            Mix::Sql { setup, transactions } => statements::work(&run, setup, transactions).await,
+        }
+    };
+    match drive(run.world.clone(), race(work, run.watch(progress))) {
+        Ok(()) => Ok(run.finish(None)),
+        Err(Halt::Broken(reason)) => Ok(run.finish(Some(reason))),
+        Err(halt) => Err(halt),
+    }
+}
+
+/// Runs `work`, and advances the world whenever it waits.
+fn drive(
+    world: Arc<Mutex<World>>,
+    work: impl Future<Output = Result<(), Halt>>,
+) -> Result<(), Halt> {
+    let (sender, failure) = oneshot::channel();
+    let sender = Mutex::new(Some(sender));
+    let advance = move || {
+        if let Err(violation) = guarded(|| world.lock().turn())
+            && let Some(sender) = sender.lock().take()
+        {
+            let reason = match violation.checker {
+                "progress" => format!("it reached the limit of {EVENTS_MAX} simulated events"),
+                _ => format!("an assertion stopped a server ({})", violation.what),
+            };
+            let _ = sender.send(Halt::Broken(reason)); // the work may have just ended
+        }
+        drop(tokio::spawn(async {})); // keeps the runtime from sleeping
+    };
+    let runtime = tokio::runtime::Builder::new_current_thread().on_thread_park(advance).build();
+    let runtime = runtime.expect("a runtime without drivers opens nothing");
+    runtime.block_on(Box::pin(race(work, async { Err(failure.await.unwrap_or(Halt::Stopped)) })))
+}
+
+/// The result of the future that ends first.
+async fn race<T>(one: impl Future<Output = T>, other: impl Future<Output = T>) -> T {
+    match select(pin!(one), pin!(other)).await {
+        Either::Left((result, _)) | Either::Right((result, _)) => result,
+    }
+}
+
+fn node(server: usize) -> NodeId {
+    NodeId(server as u32 + 1)
+}
+
+/// A scenario in progress.
+struct Run<'s> {
+    scenario: &'s Scenario,
+    seed: u64,
+    world: Arc<Mutex<World>>,
+    replicas: Replicas,
+    timeline: Arc<Timeline>,
+    links: Arc<Links>,
+    /// The operator's port, then the clients'.
+    ports: Vec<ClientPort>,
+    notebook: Notebook,
+    journal: RefCell<Journal>,
+}
+
+impl<'s> Run<'s> {
+    fn new(scenario: &'s Scenario, seed: u64) -> Run<'s> {
+        let sync_us = scenario.sync_ns as u64 / 1_000;
+        let options = Options {
+            has_layout: matches!(scenario.workload.mix, Mix::Sql { .. }),
+            lease_ms: (scenario.lease_ns / MS) as u64,
+            sync_us: (sync_us, sync_us),
+            ..Options::program(
+                scenario.all(Role::Server).count() as u32,
+                scenario.groups.len() as u32,
+            )
+        };
+        let members = scenario.groups.iter().map(|group| group.iter().copied().map(node).collect());
+        let mut replicas: Replicas = (1..).map(GroupId).zip(members).collect();
+        if options.has_layout {
+            replicas.insert(GroupId::ROOT, replicas[&GroupId(1)].clone());
+        }
+        let mut world = World::with_replicas(seed, options, replicas.clone());
+        world.collect_violations();
+        world.allow_events(EVENTS_MAX);
+        world.measure_only();
+        let timeline = Arc::new(Timeline {
+            scenario: scenario.clone(),
+            absolute_ns: world.absolute(),
+            zero_ns: Default::default(),
+        });
+        let links = Arc::new(Links::new(timeline.clone(), seed));
+        world.surround(links.clone());
+        let mut ports = Vec::new();
+        for (party, clock) in links.clocks.clone() {
+            match party {
+                Party::Server(node) => {
+                    world.install_clock(node, Box::new(move || TrueTime::new(clock.clone())))
+                }
+                _ => ports.push(world.open_port(world.nodes(), TrueTime::new(clock))),
+            }
+        }
+        let world = Arc::new(Mutex::new(world));
+        Run {
+            scenario,
+            seed,
+            world,
+            replicas,
+            timeline,
+            links,
+            ports,
+            notebook: Notebook::default(),
+            journal: RefCell::default(),
+        }
+    }
+
+    fn config(&self, client: u32) -> ClientConfig {
+        // A lease outlasts a commit, so half of one is enough for an answer.
+        let attempt_ms = (self.scenario.lease_ns / MS / 2).max(500) as u64;
+        ClientConfig {
+            client: client.into(),
+            seed: self.seed ^ u64::from(client),
+            attempt_ms,
+            operation_ms: (4 * attempt_ms).max(10_000),
+            ..ClientConfig::default()
+        }
+    }
+
+    /// A client whose keys are spread over the groups by their hash.
+    fn client(&self, number: u32) -> Client {
+        let port = Arc::new(self.ports[number as usize].clone());
+        let placement = sim::workloads::placement(self.scenario.groups.len() as u32);
+        Client::new(port.clone(), port, Arc::new(placement), self.config(number))
+    }
+
+    /// Waits in true time.
+    async fn sleep(&self, ns: i64) {
+        self.ports[0].sleep(Duration::from_nanos(ns.max(0) as u64)).await;
+    }
+
+    async fn sleep_until(&self, at_ns: i64) {
+        self.sleep(at_ns - self.timeline.elapsed_ns()).await;
+    }
+
+    async fn place_leaders(&self) -> Result<(), Halt> {
+        let operator = &self.client(0);
+        let place = async |(group, members): (&GroupId, &Vec<NodeId>)| {
+            while !self.world.lock().serves(members[0], *group) {
+                if self.world.lock().leader(*group).is_some() {
+                    // A refused transfer is requested again.
+                    let _ = operator.router().ask(*group, Body::Transfer { to: members[0] }).await;
+                }
+                self.sleep(self.scenario.lease_ns / 10).await;
+            }
+        };
+        let placed = async {
+            join_all(self.replicas.iter().map(place)).await;
+            Ok(())
+        };
+        let late = async {
+            self.sleep((20 * self.scenario.lease_ns).min(PATIENCE / 2)).await;
+            let mut clocks = self.links.clocks.iter();
+            let cause = clocks.find_map(|(party, clock)| {
+                Some(format!(
+                    "{party} has no bound, because {}",
+                    clock.0.lock().claim().err()?.reason
+                ))
+            });
+            let cause = cause.unwrap_or("the lease is too short for the measured ε".into());
+            Err(Halt::Broken(format!("the groups did not get their leaders: {cause}")))
+        };
+        race(placed, late).await
+    }
+
+    /// Ends the set-up, and waits for time zero.
+    async fn start(&self) {
+        let offset_ns = self.scenario.machines.iter().map(|it| it.clock.offset_ns.abs()).max();
+        let lead_ns = SECOND + GLIDE * offset_ns.unwrap_or(0);
+        self.timeline.zero_ns.get_or_init(|| self.timeline.now_ns() + lead_ns as u64);
+        self.sleep_until(0).await;
+        let mut world = self.world.lock();
+        world.start_recording();
+        self.journal.borrow_mut().leader_changes_at_start = Some(world.tally().leader_changes);
+    }
+
+    /// Repeats the round of a client, with pauses, until the scenario ends.
+    async fn repeat(
+        &self,
+        client: u32,
+        mut round: impl AsyncFnMut(&mut SmallRng) -> Result<(), Halt>,
+    ) -> Result<(), Halt> {
+        let mut rng = stream(self.seed, FIRST_CLIENT_STREAM + u64::from(client));
+        let workload = &self.scenario.workload;
+        for _ in 0..workload.rounds {
+            let pause_ns = rng.random_range(workload.pause_ns / 2..=workload.pause_ns * 3 / 2);
+            let left_ns = self.scenario.duration_ns - self.timeline.elapsed_ns();
+            // The last sample of the clocks is due at the very end.
+            self.sleep(pause_ns.min(left_ns + 1)).await;
+            if pause_ns >= left_ns {
+                break;
+            }
+            // A round that fails at once must still take time.
+            let next_ns = self.timeline.elapsed_ns() + MS;
+            round(&mut rng).await?;
+            self.sleep_until(next_ns).await;
+        }
+        Ok(())
+    }
+
+    /// Does what must precede a transaction: waits for the end of a pause, and asks the oracle.
+    /// Returns when the transaction began.
+    async fn before_transaction(&self, client: u32, only_reads: bool) -> Result<u64, String> {
+        let client = Party::Client(client);
+        // The extra microseconds order a transaction after the one that has just ended.
+        let now_ns = self.timeline.now_ns();
+        self.sleep((self.links.awake_ns(client, now_ns + 5_000) - now_ns) as i64).await;
+        let began_ns = self.timeline.now_ns();
+        if self.scenario.ordering != Ordering::Oracle
+            || only_reads && self.scenario.has_planted_fault
+        {
+            return Ok(began_ns);
+        }
+        for (from, to, label) in
+            [(client, Party::Oracle, "time?"), (Party::Oracle, client, "timestamp")]
+        {
+            let delay_ns = self.world.lock().hop(from, to, label, None).pop();
+            self.sleep(delay_ns.map_or(SECOND, u64::cast_signed)).await;
+            delay_ns.ok_or("the oracle does not answer")?;
+        }
+        Ok(began_ns)
+    }
+
+    /// Disturbs the servers and samples the clocks. Ends only to cut the run short.
+    async fn watch(&self, progress: &dyn Progress) -> Result<(), Halt> {
+        let wait = async |ns| {
+            self.sleep(ns).await;
+            if progress.stopped() { Err(Halt::Stopped) } else { Ok(()) }
+        };
+        let began_ns = self.timeline.now_ns();
+        while self.timeline.zero_ns.get().is_none() {
+            wait(SECOND / 2).await?;
+            if self.timeline.now_ns() - began_ns > PATIENCE as u64 {
+                return Err(Halt::Broken("the set-up did not end".into()));
+            }
+        }
+        let sample = async {
+            for step in 0..=SAMPLES {
+                wait(self.scenario.duration_ns * step / SAMPLES - self.timeline.elapsed_ns())
+                    .await?;
+                for (party, clock) in
+                    self.links.clocks.iter().filter(|(party, _)| **party != OPERATOR)
+                {
+                    let sample = (self.timeline.elapsed_ns(), clock.0.lock().claim().ok());
+                    self.journal.borrow_mut().claims.entry(*party).or_default().push(sample);
+                }
+                progress.step();
+            }
+            wait(PATIENCE).await?;
+            Err(Halt::Broken("the last transactions did not end".into()))
+        };
+        race(sample, self.disturb()).await
+    }
+
+    /// Crashes, restarts and pauses the servers at their times.
+    async fn disturb(&self) -> Result<(), Halt> {
+        let scenario = self.scenario;
+        let pauses = scenario.all(Role::Server).flat_map(|(_, server)| &server.clock.pauses);
+        let events =
+            scenario.events.iter().flat_map(|event| [event.during.start, event.during.end]);
+        let times: BTreeSet<i64> = events.chain(pauses.map(|pause| pause.during.start)).collect();
+        let mut down = BTreeSet::new();
+        for &at_ns in times.range(..i64::MAX) {
+            self.sleep_until(at_ns).await;
+            let mut world = self.world.lock();
+            for (index, server) in scenario.all(Role::Server) {
+                let hits = |it: &_| matches!(it, Happening::Crash(all) if all.contains(&index));
+                if scenario.happenings(at_ns).any(hits) {
+                    down.insert(index);
+                    world.kill(node(index));
+                } else if down.remove(&index) {
+                    let clock = &self.links.clocks[&Party::Server(node(index))];
+                    clock.0.lock().physical.iter_mut().for_each(|physical| physical.restart());
+                    guarded(|| world.revive(node(index)))
+                        .map_err(|failed| Halt::Broken(failed.what))?;
+                }
+                if let for_ns @ 1.. = server.clock.paused_for_ns(at_ns) {
+                    world.pause(node(index), for_ns);
+                }
+            }
+        }
+        pending().await
+    }
+}

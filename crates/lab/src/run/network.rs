@@ -1,0 +1,124 @@
+//! The links between the processes of a scenario.
+
+use super::clock::{PhysicalClock, Timeline};
+use super::ordering::{ProcessClock, widen_read};
+use crate::scenario::{Machine, Role};
+use parking_lot::Mutex;
+use proto::NodeId;
+use proto::request::Request;
+use rand::rngs::SmallRng;
+use sim::internal::{Party, Surroundings};
+use sim::world::stream;
+use spanserver::group::Group;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use truetime::Timestamp;
+
+/// The client that sets the cluster up. It is beside the first server, and no fault affects it.
+pub const OPERATOR: Party = Party::Client(0);
+
+/// The numbers of random streams. The world uses lower ones.
+const JITTER_STREAM: u64 = 100_000;
+const FIRST_CLOCK_STREAM: u64 = 101_000;
+
+/// The process that runs on a machine. A time master has none.
+pub fn party(machine: &Machine) -> Option<Party> {
+    match machine.role {
+        Role::Server => Some(Party::Server(NodeId(machine.number))),
+        Role::Client => Some(Party::Client(machine.number)),
+        Role::Master => None,
+    }
+}
+
+pub struct Links {
+    timeline: Arc<Timeline>,
+    pub clocks: BTreeMap<Party, ProcessClock>,
+    machines: BTreeMap<Party, usize>,
+    rng: Mutex<SmallRng>,
+    /// When the last message of each link arrives. Like TCP, a link keeps the order.
+    last_ns: Mutex<BTreeMap<(Party, Party), u64>>,
+}
+
+impl Links {
+    pub fn new(timeline: Arc<Timeline>, seed: u64) -> Links {
+        let all = timeline.scenario.machines.iter().enumerate();
+        let machines: BTreeMap<Party, usize> =
+            all.filter_map(|(index, it)| Some((party(it)?, index))).collect();
+        let mut clocks = BTreeMap::from([(OPERATOR, ProcessClock::new(timeline.clone(), None))]);
+        for (party, index) in &machines {
+            let physical = PhysicalClock::new(
+                timeline.clone(),
+                *index,
+                stream(seed, FIRST_CLOCK_STREAM + *index as u64),
+            );
+            clocks.insert(*party, ProcessClock::new(timeline.clone(), Some(physical)));
+        }
+        Links {
+            timeline,
+            clocks,
+            machines,
+            rng: Mutex::new(stream(seed, JITTER_STREAM)),
+            last_ns: Mutex::default(),
+        }
+    }
+
+    pub fn region(&self, party: Party) -> usize {
+        let scenario = &self.timeline.scenario;
+        match party {
+            Party::Oracle => scenario.oracle_region,
+            _ => scenario.machines[self.machines.get(&party).copied().unwrap_or(0)].region,
+        }
+    }
+
+    /// The machine whose side of a partition a party is on. For the oracle, that is the first
+    /// machine of its region.
+    fn side(&self, party: Party) -> Option<usize> {
+        let scenario = &self.timeline.scenario;
+        match party {
+            Party::Oracle => {
+                scenario.machines.iter().position(|it| it.region == scenario.oracle_region)
+            }
+            _ => self.machines.get(&party).copied(),
+        }
+    }
+
+    /// The first time from `at_ns` on at which a party is not paused.
+    pub fn awake_ns(&self, party: Party, at_ns: u64) -> u64 {
+        let clock =
+            self.machines.get(&party).map(|index| &self.timeline.scenario.machines[*index].clock);
+        at_ns + clock.map_or(0, |clock| clock.paused_for_ns(self.timeline.relative(at_ns)))
+    }
+}
+
+impl Surroundings for Links {
+    fn carry(&self, from: Party, to: Party) -> Option<u64> {
+        let scenario = &self.timeline.scenario;
+        let now_ns = self.timeline.now_ns();
+        let sides = self.side(from).zip(self.side(to));
+        if sides.is_some_and(|(from, to)| scenario.is_cut(from, to, self.timeline.elapsed_ns())) {
+            return None;
+        }
+        let delay_ns =
+            scenario.network.delay_ns(self.region(from), self.region(to), &mut *self.rng.lock());
+        let mut last_ns = self.last_ns.lock();
+        let arrival_ns = last_ns.entry((from, to)).or_default();
+        *arrival_ns = self.awake_ns(to, self.awake_ns(from, now_ns) + delay_ns).max(*arrival_ns);
+        let time = match from {
+            Party::Oracle => Timestamp::from_micros(now_ns / 1_000),
+            _ => self.clocks[&from].0.lock().time,
+        };
+        if let Some(receiver) = self.clocks.get(&to) {
+            receiver.0.lock().expect(*arrival_ns, time);
+        }
+        Some(*arrival_ns - now_ns)
+    }
+
+    fn admit(&self, client: u32, node: NodeId, replica: &Group, request: &mut Request) -> bool {
+        let Some(until) = self.clocks[&Party::Client(client)].0.lock().uncertain_until else {
+            return true;
+        };
+        // A server without a time refuses the request by itself.
+        let now = self.clocks[&Party::Server(node)].0.lock().now();
+        now.ok().is_none_or(|now| widen_read(request, replica, now.latest(), until))
+    }
+}

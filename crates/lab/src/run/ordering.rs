@@ -1,0 +1,148 @@
+//! The four orderings, as the clock that a process reads.
+//!
+//! A server takes a commit timestamp from `latest`, and answers when `earliest` has passed it. So a
+//! clock without width has no commit wait, and what that clock counts decides the order:
+//!
+//! | ordering | the clock says | a client also | planted fault |
+//! |---|---|---|---|
+//! | TrueTime | the claimed interval | | no commit wait |
+//! | plain | its middle | | each row is read at a new timestamp |
+//! | hybrid | its middle, or the highest time heard | restarts an uncertain read | no restart |
+//! | oracle | the highest time heard | asks the oracle first | a reader does not ask |
+//!
+//! Every message carries the time of its sender (`network`). The clients' part is in `session`.
+
+use super::clock::{Claim, PROVIDER, PhysicalClock, Timeline};
+use crate::scenario::Ordering;
+use history::Anomaly;
+use parking_lot::Mutex;
+use proto::request::{Body, ReadAt, ReadSet, Request};
+use spanserver::group::Group;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use truetime::{Clock, ClockError, Interval, Reading, Status, Timestamp};
+
+/// With an oracle, leases and time-outs still need a time that advances. It lags this far behind
+/// the oracle, so it never yields a timestamp that the oracle has not reached.
+const TIMER_LAG_US: u64 = 100_000;
+
+impl Ordering {
+    /// Whether the ordering permits an anomaly although every clock keeps its bound.
+    pub fn permits(self, anomaly: Anomaly) -> bool {
+        let is_reordering = matches!(anomaly, Anomaly::CausalReverse | Anomaly::WrongOrder);
+        match self {
+            Ordering::TrueTime | Ordering::Oracle => false,
+            Ordering::Hybrid => is_reordering,
+            Ordering::Plain => is_reordering || anomaly == Anomaly::StaleRead,
+        }
+    }
+}
+
+/// The clock of a server or client. Clones share their state.
+#[derive(Clone)]
+pub struct ProcessClock(pub Arc<Mutex<Process>>);
+
+pub struct Process {
+    timeline: Arc<Timeline>,
+    /// `None` for the operator, which knows true time.
+    pub physical: Option<PhysicalClock>,
+    /// The time of the last reading, and its absolute time in microseconds.
+    pub time: Timestamp,
+    read_us: u64,
+    /// The arrival and the sender's time of each message that is on its way here.
+    incoming: BTreeSet<(u64, Timestamp)>,
+    /// With hybrid clocks, the end of the uncertainty of this client's current read.
+    pub uncertain_until: Option<Timestamp>,
+}
+
+impl ProcessClock {
+    pub fn new(timeline: Arc<Timeline>, physical: Option<PhysicalClock>) -> ProcessClock {
+        let process = Process {
+            timeline,
+            physical,
+            time: Timestamp::MIN,
+            read_us: 0,
+            incoming: BTreeSet::new(),
+            uncertain_until: None,
+        };
+        ProcessClock(Arc::new(Mutex::new(process)))
+    }
+}
+
+impl Clock for ProcessClock {
+    fn read(&self) -> Result<Reading, ClockError> {
+        Ok(Reading {
+            interval: self.0.lock().now()?,
+            status: Status::Synchronized,
+            provider: PROVIDER,
+        })
+    }
+}
+
+impl Process {
+    pub fn claim(&mut self) -> Result<Claim, ClockError> {
+        self.physical.as_mut().map_or(Ok(Claim { error_ns: 0, epsilon_ns: 0 }), PhysicalClock::read)
+    }
+
+    pub fn now(&mut self) -> Result<Interval, ClockError> {
+        let now_ns = self.timeline.now_ns();
+        let middle = |claim| Claim { epsilon_ns: 0, ..claim }.interval(now_ns).earliest();
+        let time = match self.timeline.scenario.ordering {
+            Ordering::TrueTime if self.timeline.scenario.has_planted_fault => {
+                self.claim()?.interval(now_ns).latest()
+            }
+            Ordering::TrueTime => return Ok(self.claim()?.interval(now_ns)),
+            Ordering::Plain => middle(self.claim()?),
+            Ordering::Hybrid => {
+                let physical = middle(self.claim()?);
+                self.logical(physical)
+            }
+            Ordering::Oracle => self.logical(Timestamp::from_micros(now_ns / 1_000 - TIMER_LAG_US)),
+        };
+        Ok(Interval::new(time, time))
+    }
+
+    /// Announces a message that carries `time` and arrives at `arrival_ns`.
+    pub fn expect(&mut self, arrival_ns: u64, time: Timestamp) {
+        if time > self.time {
+            self.incoming.insert((arrival_ns, time));
+        }
+    }
+
+    /// A Lamport clock that is never below `floor`. Its counter is the microsecond. It ticks at most
+    /// once in a true microsecond, so it never overtakes the fastest physical clock.
+    fn logical(&mut self, floor: Timestamp) -> Timestamp {
+        let now_ns = self.timeline.now_ns();
+        let tick = u64::from(std::mem::replace(&mut self.read_us, now_ns / 1_000) < now_ns / 1_000);
+        let heard = self.incoming.extract_if(..=(now_ns, Timestamp::MAX), |_| true);
+        self.time = heard
+            .map(|(_, time)| time)
+            .fold(self.time.plus_micros(tick).max(floor), Timestamp::max);
+        self.time
+    }
+}
+
+/// The server's part of a read with hybrid clocks: the read also returns the versions in its
+/// uncertainty, up to `until`. Returns `false` while a prepared transaction may still write one.
+///
+/// Every write that a leader has acknowledged lies below its clock, `now`, so the uncertainty ends
+/// there. A follower cannot know that.
+pub fn widen_read(
+    request: &mut Request,
+    replica: &Group,
+    now: Timestamp,
+    until: Timestamp,
+) -> bool {
+    let Body::Snapshot { at: ReadAt::Exactly(at), what: ReadSet::Keys(keys) } = &mut request.body
+    else {
+        return true;
+    };
+    let manager = replica.manager();
+    let prepared =
+        manager.replicated().prepared.values().filter(|record| record.timestamp <= until);
+    if prepared.flat_map(|record| &record.writes).any(|write| keys.contains(&write.key)) {
+        return false;
+    }
+    *at = if manager.serving().is_some() { until.min(now) } else { until }.max(*at);
+    true
+}

@@ -1,0 +1,323 @@
+//! What a run has measured, and what the checkers say about it.
+
+use super::Run;
+use super::clock::Claim;
+use crate::scenario::{MS, Mix, Ordering, SECOND};
+use history::{Anomaly, Checker, Cycle, Ending, Kind, Operation, Story};
+use sim::checkers::snapshot;
+use sim::internal::{Party, Picture, Recording, Subject};
+use sim::program::NamedCatalog;
+use std::collections::BTreeMap;
+
+/// The number of cases of an anomaly among which the clearest is drawn.
+const CANDIDATES: usize = 100;
+
+/// What the clients and the sampler write down during a run.
+#[derive(Default)]
+pub struct Journal {
+    /// The latencies and failures of each kind of transaction.
+    pub timings: BTreeMap<String, Timing>,
+    /// The transactions that were tried again after an abort.
+    pub retries: u64,
+    /// The reads that began again because of an uncertain version.
+    pub restarts: u64,
+    pub schema_changes: Vec<SchemaChange>,
+    /// The index entries that differ from their tables at the end, or why they could not be read.
+    pub index_differences: Option<Result<u64, String>>,
+    pub(super) leader_changes_at_start: Option<u64>,
+    pub(super) history: Vec<Operation>,
+    pub(super) claims: BTreeMap<Party, Vec<(i64, Option<Claim>)>>,
+    pub(super) catalogs: Vec<NamedCatalog>,
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct Timing {
+    pub samples: Vec<Sample>,
+    pub failures: u64,
+    pub first_error: Option<String>,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub struct Sample {
+    pub client: u32,
+    pub ended_s: f64,
+    pub latency_ms: f64,
+}
+
+impl Timing {
+    pub fn latencies_ms(&self) -> Vec<f64> {
+        self.samples.iter().map(|sample| sample.latency_ms).collect()
+    }
+}
+
+#[derive(Clone, Debug)]
+pub struct SchemaChange {
+    pub at_ns: i64,
+    pub took_ms: f64,
+    pub is_done: bool,
+    /// The clients whose probe failed right after the change.
+    pub failed_probes: usize,
+    pub error: Option<String>,
+}
+
+/// A physical clock over time. Points are seconds and milliseconds; NaN means no bound.
+pub struct ClockCourse {
+    pub party: Party,
+    pub region: String,
+    /// The distance from true time.
+    pub error: Vec<(f64, f64)>,
+    pub epsilon: Vec<(f64, f64)>,
+    /// The most by which the error exceeded ε, at any reading.
+    pub miss_ms: f64,
+}
+
+pub struct Outcome {
+    pub journal: Journal,
+    /// Why the run ended early, if it did.
+    pub breakdown: Option<String>,
+    pub leader_changes: u64,
+    /// The clocks, the worst first.
+    pub clocks: Vec<ClockCourse>,
+    /// For each anomaly, when its transactions began, in seconds.
+    pub anomalies: BTreeMap<Anomaly, Vec<f64>>,
+    /// The anomalies that the ordering rules out while the clocks keep their bounds.
+    pub forbidden: usize,
+    /// Whether a read differs from a replay of the commits in the order of their timestamps.
+    pub has_torn_read: bool,
+    /// One case of each anomaly.
+    pub stories: Vec<(Story, Cycle)>,
+    /// A picture of each story, or of ordinary transactions if there is none.
+    pub pictures: Vec<Picture>,
+    /// The messages of transactions that each party has sent and received.
+    pub traffic: BTreeMap<Party, u64>,
+}
+
+impl Outcome {
+    /// The number of transactions that succeeded.
+    pub fn done(&self) -> usize {
+        self.journal.timings.values().map(|timing| timing.samples.len()).sum()
+    }
+
+    pub fn failed(&self) -> u64 {
+        self.journal.timings.values().map(|timing| timing.failures).sum()
+    }
+
+    pub fn count(&self, anomaly: Anomaly) -> usize {
+        self.anomalies.get(&anomaly).map_or(0, Vec::len)
+    }
+
+    pub fn all_anomalies(&self) -> usize {
+        self.anomalies.values().map(Vec::len).sum()
+    }
+
+    pub fn latencies_ms(&self, name: &str) -> Vec<f64> {
+        self.journal.timings.get(name).map(Timing::latencies_ms).unwrap_or_default()
+    }
+
+    pub fn messages_per_transaction(&self) -> f64 {
+        self.traffic.values().sum::<u64>() as f64 / 2.0 / self.done().max(1) as f64
+    }
+
+    pub fn keeps_promise(&self) -> bool {
+        self.forbidden == 0 && !self.has_torn_read
+    }
+}
+
+/// The checker calls a missed write lost if no client ever read it. A workload need not read every
+/// version, and the world's own checker watches durability, so here it is a stale read.
+fn as_observed(anomaly: Anomaly) -> Anomaly {
+    if anomaly == Anomaly::LostWrite { Anomaly::StaleRead } else { anomaly }
+}
+
+impl Run<'_> {
+    /// Notes the latency of a transaction that has just ended, or its failure.
+    pub(super) fn count(&self, name: &str, client: u32, result: Result<u64, String>) {
+        let mut journal = self.journal.borrow_mut();
+        let timing = journal.timings.entry(name.into()).or_default();
+        match result {
+            Ok(ns) => {
+                let ended_s = self.seconds(self.timeline.now_ns());
+                timing.samples.push(Sample { client, ended_s, latency_ms: ns as f64 / MS as f64 });
+            }
+            Err(error) => {
+                timing.failures += 1;
+                timing.first_error.get_or_insert(error);
+            }
+        }
+    }
+
+    fn seconds(&self, at_ns: u64) -> f64 {
+        self.timeline.relative(at_ns).max(0) as f64 / SECOND as f64
+    }
+
+    pub(super) fn finish(&self, breakdown: Option<String>) -> Outcome {
+        let mut journal = self.journal.take();
+        let mut world = self.world.lock();
+        let history = match self.scenario.workload.mix {
+            Mix::Named(_) => std::mem::take(&mut journal.history),
+            Mix::Sql { .. } => join_snapshots(self.notebook.history(&world, &journal.catalogs)),
+        };
+        let mut checker = Checker::default();
+        history
+            .iter()
+            .for_each(|operation| checker.add(operation).expect("each attempt has its own id"));
+        let judgement = checker.judge();
+        let mut anomalies: BTreeMap<Anomaly, Vec<f64>> = BTreeMap::new();
+        for (index, anomaly) in judgement.culprits() {
+            anomalies
+                .entry(as_observed(anomaly))
+                .or_default()
+                .push(self.seconds(history[index].began_ns));
+        }
+        let forbidden =
+            anomalies.iter().filter(|(anomaly, _)| !self.scenario.ordering.permits(**anomaly));
+        let is_settled = history.iter().all(|operation| operation.ending != Ending::Unknown);
+        let stories = clearest(judgement.cycles_of_each(CANDIDATES).collect());
+        let recording = world.take_recording();
+        let mut traffic = BTreeMap::new();
+        for party in recording.hops.iter().flat_map(|hop| [hop.from, hop.to]) {
+            *traffic.entry(party).or_default() += 1;
+        }
+        // These rules of Paxos hold whatever the clocks say.
+        let violated =
+            ["agreement", "durability"].iter().find_map(|name| world.verdicts().found().get(name));
+        Outcome {
+            breakdown: breakdown.or(violated.map(|found| found.first.to_string())),
+            leader_changes: journal
+                .leader_changes_at_start
+                .map_or(0, |before| world.tally().leader_changes - before),
+            clocks: self.courses(&journal),
+            forbidden: forbidden.map(|(_, cases)| cases.len()).sum(),
+            has_torn_read: is_settled && snapshot::check(&history).is_err(),
+            pictures: self.pictures(&stories, &history, &recording),
+            journal,
+            anomalies,
+            stories,
+            traffic,
+        }
+    }
+
+    fn region(&self, party: Party) -> String {
+        self.scenario.network.regions[self.links.region(party)].clone()
+    }
+
+    fn courses(&self, journal: &Journal) -> Vec<ClockCourse> {
+        let course = |(party, claims): (&Party, &Vec<(i64, Option<Claim>)>)| {
+            let line = |ns: fn(Claim) -> u64| {
+                let ms = |claim: Option<Claim>| {
+                    claim.map_or(f64::NAN, |claim| ns(claim) as f64 / MS as f64)
+                };
+                claims
+                    .iter()
+                    .map(|(at_ns, claim)| (*at_ns as f64 / SECOND as f64, ms(*claim)))
+                    .collect()
+            };
+            let miss_ns = self.links.clocks[party]
+                .0
+                .lock()
+                .physical
+                .as_ref()
+                .map_or(0, |it| it.worst_miss_ns);
+            ClockCourse {
+                party: *party,
+                region: self.region(*party),
+                error: line(|claim| claim.error_ns.unsigned_abs()),
+                epsilon: line(|claim| claim.epsilon_ns),
+                miss_ms: miss_ns as f64 / MS as f64,
+            }
+        };
+        let mut courses: Vec<ClockCourse> = journal.claims.iter().map(course).collect();
+        let error =
+            |course: &ClockCourse| sim::internal::highest(course.error.iter().map(|point| point.1));
+        courses.sort_by(|a, b| b.miss_ms.total_cmp(&a.miss_ms).then(error(b).total_cmp(&error(a))));
+        courses
+    }
+
+    fn pictures(
+        &self,
+        stories: &[(Story, Cycle)],
+        history: &[Operation],
+        recording: &Recording,
+    ) -> Vec<Picture> {
+        let draw = |title: &str, caption: &str, subjects: &[Subject]| {
+            let mut picture = Picture::new(title, caption, subjects, recording);
+            let parties = self.links.clocks.keys().copied().chain([Party::Oracle]);
+            picture.regions = parties.map(|party| (party, self.region(party))).collect();
+            picture.has_bounds = self.scenario.ordering == Ordering::TrueTime;
+            picture
+        };
+        if stories.is_empty() {
+            let subjects = self.last_pair(history);
+            let caption = "Some of the last transactions of the run.";
+            return Vec::from_iter(
+                (!subjects.is_empty()).then(|| draw("No anomaly", caption, &subjects)),
+            );
+        }
+        let of_story = |(story, _): &(Story, Cycle)| {
+            let (initial, rest) = story.anomaly.name().split_at(1);
+            let subjects: Vec<Subject> = story.actors.iter().map(Subject::from).collect();
+            draw(&(initial.to_uppercase() + rest), &story.why, &subjects)
+        };
+        stories.iter().map(of_story).collect()
+    }
+
+    /// The last commit, or else the last read, and a transaction that follows it closely.
+    fn last_pair(&self, history: &[Operation]) -> Vec<Subject> {
+        let ended = history
+            .iter()
+            .filter(|it| it.at().is_some() && it.ended_ns != u64::MAX && it.client > 0);
+        let Some(first) = ended.clone().max_by_key(|it| (!it.read_only(), it.began_ns)) else {
+            return Vec::new();
+        };
+        let soon = first.ended_ns..2 * first.ended_ns - first.began_ns;
+        let next = ended.filter(|it| soon.contains(&it.began_ns)).min_by_key(|it| it.began_ns);
+        [Subject::new("T1", first)]
+            .into_iter()
+            .chain(next.map(|it| Subject::new("T2", it)))
+            .collect()
+    }
+}
+
+/// For each anomaly, the case with the fewest transactions whose timestamps fit a picture best: they
+/// lie about half as far apart as the transactions last.
+fn clearest(mut stories: Vec<(Story, Cycle)>) -> Vec<(Story, Cycle)> {
+    let spread =
+        |ns: Vec<u64>| ns.iter().max().zip(ns.iter().min()).map_or(0, |(last, first)| last - first);
+    stories.sort_by_cached_key(|(Story { anomaly, actors, .. }, _)| {
+        let stamps_ns =
+            spread(actors.iter().filter_map(|it| Some(it.at?.micros() * 1_000)).collect());
+        let length_ns = spread(
+            actors.iter().flat_map(|it| [it.began_ns, it.ended_ns.unwrap_or(u64::MAX)]).collect(),
+        );
+        (
+            as_observed(*anomaly),
+            *anomaly,
+            actors.len(),
+            length_ns / 4 + stamps_ns.abs_diff(length_ns / 2),
+        )
+    });
+    stories.iter_mut().for_each(|(story, _)| story.anomaly = as_observed(story.anomaly));
+    stories.dedup_by_key(|(story, _)| story.anomaly);
+    stories
+}
+
+/// Joins the reads that one client made at one timestamp. The notes have one for each message.
+fn join_snapshots(history: Vec<Operation>) -> Vec<Operation> {
+    let (mut all, mut reads): (Vec<_>, Vec<_>) =
+        history.into_iter().partition(|it| it.kind == Kind::ReadWrite);
+    reads.sort_by_key(|read| (read.client, read.at()));
+    reads.dedup_by(|part, whole| {
+        let is_part = (part.client, part.at(), part.kind) == (whole.client, whole.at(), whole.kind)
+            && part
+                .reads
+                .iter()
+                .all(|(row, cell)| whole.reads.get(row).is_none_or(|seen| seen == cell));
+        if is_part {
+            whole.ended_ns = whole.ended_ns.max(part.ended_ns);
+            whole.reads.append(&mut part.reads);
+        }
+        is_part
+    });
+    all.extend(reads);
+    all
+}

@@ -1,0 +1,127 @@
+use super::*;
+use crate::scenario::{Named, TEMPLATE};
+use history::Anomaly;
+use sim::lab::Silent;
+
+const SEED: u64 = 1;
+
+fn outcome(text: &str) -> Outcome {
+    println!("seed {SEED}:\n{text}");
+    let outcome = play(&Scenario::read(text, &[]).unwrap(), SEED, &Silent).unwrap();
+    assert_eq!(outcome.breakdown, None);
+    outcome
+}
+
+/// The longest time in which no transaction ended, in seconds.
+fn longest_gap_s(outcome: &Outcome) -> f64 {
+    let samples = outcome.journal.timings.values().flat_map(|timing| &timing.samples);
+    let mut ends: Vec<f64> = samples.map(|sample| sample.ended_s).collect();
+    ends.sort_by(f64::total_cmp);
+    sim::internal::highest(ends.windows(2).map(|pair| pair[1] - pair[0]))
+}
+
+#[test]
+fn every_ordering_keeps_its_promise_through_a_crash_and_a_partition() {
+    for (ordering, _) in Ordering::ALL {
+        for (workload, _) in &Named::ALL[..4] {
+            let outcome = outcome(&format!(
+                "duration = '4s'
+                 ordering = '{ordering}'
+                 cluster = {{ servers = 6, lease = '300ms' }}
+                 workload = {{ name = '{workload}', pause = '20ms' }}
+                 clocks = {{ all.epsilon = '10ms', a.offset = '9ms', c.offset = '-9ms' }}
+                 events = [{{ at = '1s', crash = 'n1', for = '0.7s' }},
+                           {{ at = '2s', partition = 'b', for = '0.7s' }}]"
+            ));
+            assert!(outcome.done() > 50 && outcome.keeps_promise(), "{:?}", outcome.anomalies);
+        }
+    }
+}
+
+#[test]
+fn events_and_pauses_stop_the_work_for_their_time() {
+    let gap_s = |more: &str| {
+        longest_gap_s(&outcome(&format!("duration = '6s'\ncluster.lease = '200ms'\n{more}")))
+    };
+    assert!(gap_s("") < 0.1);
+    for more in [
+        "events = [{ at = '1s', crash = ['n1', 'b'], for = '2s' }]",
+        "events = [{ at = '1s', partition = 'clients', for = '2s' }]",
+        "clocks.servers.pauses = { at = '1s', for = '2s', clock = 'runs' }",
+        "clocks.clients.pauses = { at = '1s', for = '2s', clock = 'runs' }",
+    ] {
+        assert!((1.7..4.0).contains(&gap_s(more)), "{more}");
+    }
+}
+
+#[test]
+fn a_daemon_widens_its_bound_without_masters_and_evicts_a_drifting_clock() {
+    let polled = "clocks.all.poll = '1s'\nworkload.pause = '0.5s'\n";
+    let last_epsilon_ms = |more: &str| outcome(&format!("{polled}{more}")).clocks[0].epsilon[490].1;
+    assert!(last_epsilon_ms("") < 1.0);
+    assert!(last_epsilon_ms("events = [{ at = '0s', masters_lost = ['m1', 'm2'] }]") > 2.0);
+    assert!(last_epsilon_ms("clocks.n1.drift = '9000ppm'").is_nan());
+    assert!(last_epsilon_ms("clocks.n1 = { drift = '9000ppm', evict = false }") < 1.0);
+}
+
+#[test]
+fn the_template_runs_with_all_its_examples() {
+    let lines = TEMPLATE.lines().skip_while(|line| !line.is_empty());
+    let lines = lines.filter(|line| !line.starts_with("preset") && !line.starts_with("name"));
+    let is_example = |line: &&str| !line.starts_with(' ') || line.starts_with("  ");
+    let text: Vec<&str> =
+        lines.map(|line| line.strip_prefix('#').filter(is_example).unwrap_or(line)).collect();
+    let journal = outcome(&text.join("\n")).journal;
+    assert!(journal.timings.keys().eq(["balance", "deposit"]));
+    assert!(journal.schema_changes[0].is_done);
+    assert_eq!(journal.index_differences, Some(Ok(0)));
+}
+
+const SQL: &str = "duration = '1s'
+[workload]
+pause = '10ms'
+setup = '''
+CREATE TABLE t (id INT64, n INT64) PRIMARY KEY (id);
+INSERT INTO t (id, n) VALUES (1, 0), (2, 0);
+MOVE DIRECTORY t (2) TO GROUP 2'''
+[[workload.transactions]]
+sql = 'UPDATE t SET n = n + 1 WHERE id = @id'
+parameters.id = [1, 2]
+[[workload.transactions]]
+sql = 'SELECT SUM(n) FROM t'
+";
+
+#[test]
+fn sql_has_stale_reads_only_with_a_wrong_clock_and_repeats_from_its_seed() {
+    assert_eq!(outcome(SQL).all_anomalies(), 0);
+    let [one, again] = [(); 2].map(|()| outcome(&format!("{SQL}[clocks.n2]\noffset = '30ms'")));
+    assert!(one.count(Anomaly::StaleRead) > 0);
+    assert!(one.stories[0].0.why.contains("t(2)"));
+    assert_eq!(one.pictures[0].svg(), again.pictures[0].svg());
+}
+
+#[test]
+fn a_wrong_statement_names_its_line() {
+    for (right, wrong, line) in [
+        ("INTO t", "INTO u", "line 6: "),
+        ("@id", "@other", "line 9: "),
+        ("SUM(n)", "SUM(m)", "line 12: "),
+    ] {
+        let halt =
+            play(&Scenario::read(&SQL.replace(right, wrong), &[]).unwrap(), SEED, &Silent).err();
+        assert!(
+            matches!(&halt, Some(Halt::Invalid(error)) if error.to_string().starts_with(line)),
+            "{halt:?}"
+        );
+    }
+}
+
+#[test]
+fn clients_draw_different_uuids_and_groups_need_not_share_a_server() {
+    let table = "CREATE TABLE u (id STRING(36)) PRIMARY KEY (id);\nCREATE TABLE t";
+    let text = SQL
+        .replace("CREATE TABLE t", table)
+        .replace("SELECT SUM(n) FROM t", "INSERT INTO u (id) VALUES (GENERATE_UUID())");
+    let outcome = outcome(&format!("cluster.servers = 9\n{text}"));
+    assert!(outcome.done() > 50 && outcome.failed() == 0);
+}

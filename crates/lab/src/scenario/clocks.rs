@@ -1,0 +1,228 @@
+//! The section `clocks`: what each clock claims, and how it errs.
+
+use super::cluster::select;
+use super::document::{Node, Result, Section};
+use super::{DURATION_MAX, MS, Machine, Network, Ordering, Role, SECOND};
+use std::f64::consts::TAU;
+use std::ops::Range;
+
+pub const KEYS: &[&str] = &[
+    "epsilon",
+    "offset",
+    "drift",
+    "wave",
+    "steps",
+    "pauses",
+    "leap_second",
+    "poll",
+    "applied_drift",
+    "evict",
+];
+/// A time master has no daemon, and so lacks the last three keys.
+const MASTER_KEYS: &[&str] = KEYS.split_at(7).0;
+
+const OFFSET_MAX: i64 = 60 * SECOND;
+const RATE_MAX: f64 = 200_000.0;
+const CHANGES_MAX: usize = 100;
+const DAY: i64 = 86_400 * SECOND;
+
+#[derive(Clone, Debug, Default)]
+pub struct ClockSettings {
+    /// The claimed bound, or `None` for the bound that the time daemon measures.
+    pub epsilon_ns: Option<i64>,
+    /// A constant error that no poll sees.
+    pub offset_ns: i64,
+    drift_ppm: f64,
+    /// The amplitude and the period of a sine in the rate.
+    wave: Option<(f64, i64)>,
+    /// When the clock jumps, and by how much.
+    steps: Vec<(i64, i64)>,
+    pub pauses: Vec<Pause>,
+    /// The time in which the clock loses a second.
+    leap_second: Option<Range<i64>>,
+    /// The interval between polls, or `None` for a clock that runs free.
+    pub poll_ns: Option<i64>,
+    pub applied_ppm: u32,
+    pub evict: bool,
+}
+
+/// A time in which a machine does nothing.
+#[derive(Clone, Debug)]
+pub struct Pause {
+    pub during: Range<i64>,
+    stops_clock: bool,
+}
+
+impl ClockSettings {
+    pub(super) fn new(role: Role) -> ClockSettings {
+        let epsilon_ns = Some(if role == Role::Master { 0 } else { 4 * MS });
+        ClockSettings { epsilon_ns, applied_ppm: 200, evict: true, ..ClockSettings::default() }
+    }
+
+    /// What the oscillator has gained by a time. It is exact until the workload starts.
+    pub fn gained_ns(&self, at_ns: i64) -> i64 {
+        if at_ns < 0 {
+            return 0;
+        }
+        let passed = |during: &Range<i64>| at_ns.clamp(during.start, during.end) - during.start;
+        let wave = self.wave.map_or(0.0, |(amplitude_ppm, period_ns)| {
+            amplitude_ppm * period_ns as f64 / TAU
+                * (1.0 - (TAU * at_ns as f64 / period_ns as f64).cos())
+        });
+        let steps: i64 =
+            self.steps.iter().filter(|(when, _)| *when <= at_ns).map(|(_, by)| by).sum();
+        let stopped: i64 =
+            self.pauses.iter().filter(|it| it.stops_clock).map(|it| passed(&it.during)).sum();
+        let leap = self
+            .leap_second
+            .as_ref()
+            .map_or(0.0, |it| passed(it) as f64 / (it.end - it.start) as f64);
+        ((self.drift_ppm * at_ns as f64 + wave) / 1e6 - leap * SECOND as f64) as i64 + steps
+            - stopped
+    }
+
+    /// How much longer the machine is paused at a time.
+    pub fn paused_for_ns(&self, at_ns: i64) -> u64 {
+        let pause = self.pauses.iter().find(|pause| pause.during.contains(&at_ns));
+        pause.map_or(0, |pause| pause.during.end.abs_diff(at_ns))
+    }
+
+    fn set(&mut self, node: &Node, duration_ns: i64) -> Result<()> {
+        let at = |section: Section<'_>| section.require("at")?.moment(duration_ns);
+        let rate = |node: &Node| node.measure("ppm", -RATE_MAX..=RATE_MAX);
+        let offset = |node: &Node| node.duration(-OFFSET_MAX..=OFFSET_MAX);
+        match &*node.key {
+            "epsilon" if node.is("measured") => self.epsilon_ns = None,
+            "epsilon" => self.epsilon_ns = Some(node.duration(0..=2 * SECOND)?),
+            "offset" => self.offset_ns = offset(node)?,
+            "drift" => self.drift_ppm = rate(node)?,
+            "poll" if node.is("never") => self.poll_ns = None,
+            "poll" => self.poll_ns = Some(node.duration(100 * MS..=DURATION_MAX)?),
+            "applied_drift" => {
+                self.applied_ppm = node.measure("ppm", 1.0..=RATE_MAX)?.round() as u32
+            }
+            "evict" => self.evict = node.flag()?,
+            "wave" => {
+                let wave = node.section(&["amplitude", "period"])?;
+                self.wave = Some((
+                    rate(wave.require("amplitude")?)?,
+                    wave.require("period")?.duration(MS..=DAY)?,
+                ));
+            }
+            "steps" => {
+                let step = |item: &Node| {
+                    let step = item.section(&["at", "by"])?;
+                    Ok((at(step)?, offset(step.require("by")?)?))
+                };
+                self.steps = node.items(CHANGES_MAX)?.iter().map(step).collect::<Result<_>>()?;
+            }
+            "pauses" => self.pauses = pauses(node, duration_ns)?,
+            "leap_second" => {
+                let leap = node.section(&["at", "smear"])?;
+                let smear_ns = leap.or("smear", 0, |it| it.duration(0..=DAY))?;
+                self.leap_second = Some(at(leap)?..at(leap)? + smear_ns.max(1));
+            }
+            key => unreachable!("{key} is not among the checked keys"),
+        }
+        Ok(())
+    }
+}
+
+fn pauses(node: &Node, duration_ns: i64) -> Result<Vec<Pause>> {
+    let mut pauses: Vec<Pause> = Vec::new();
+    for item in node.items(CHANGES_MAX)? {
+        let pause = item.section(&["at", "for", "clock"])?;
+        let start = pause.require("at")?.moment(duration_ns)?;
+        let during = start..start + pause.require("for")?.duration(1_000..=DURATION_MAX)?;
+        if pauses.iter().any(|other| other.during.start <= during.end && start <= other.during.end)
+        {
+            return Err(item.invalid("this pause overlaps or touches another; join the two"));
+        }
+        let stops_clock =
+            pause.or("clock", true, |it| it.one_of(&[("stops", true), ("runs", false)]))?;
+        pauses.push(Pause { during, stops_clock });
+    }
+    Ok(pauses)
+}
+
+/// Whether a section of `clocks` is for time masters. `all` and regions are not.
+pub fn is_of_masters(name: &str) -> bool {
+    let name = name.to_lowercase();
+    name == "masters" || name.strip_prefix('m').is_some_and(|number| number.parse::<u32>().is_ok())
+}
+
+pub fn read(
+    top: Section<'_>,
+    network: &Network,
+    ordering: Ordering,
+    duration_ns: i64,
+    machines: &mut [Machine],
+) -> Result<()> {
+    let sections = top.or("clocks", &[][..], Node::entries)?;
+    for section in sections {
+        if KEYS.contains(&&*section.key) && network.find(&section.key, section).is_err() {
+            return Err(section.invalid(format!(
+                "`{}` belongs in a section such as [clocks.all] or [clocks.n1]",
+                section.key
+            )));
+        }
+        select(&section.key, section, None, network, machines)?;
+        section.section(if is_of_masters(&section.key) { MASTER_KEYS } else { KEYS })?;
+    }
+    for machine in machines {
+        let own = machine.to_string();
+        let widest_first = ["all", machine.role.plural(), &network.regions[machine.region], &own];
+        let names =
+            widest_first.iter().filter(|name| machine.role != Role::Master || is_of_masters(name));
+        let mut settings: Vec<&Node> = Vec::new();
+        for section in
+            names.flat_map(|name| sections.iter().filter(|it| it.key.eq_ignore_ascii_case(name)))
+        {
+            settings.extend(section.entries()?);
+        }
+        let clock = &mut machine.clock;
+        settings.iter().try_for_each(|node| clock.set(node, duration_ns))?;
+        let last = |key: &str| settings.iter().rfind(|node| node.key == key);
+        if last("epsilon").is_none() && clock.poll_ns.is_some() {
+            clock.epsilon_ns = None;
+        }
+        match (clock.epsilon_ns, last("epsilon").or(last("poll"))) {
+            (None, Some(node)) if clock.poll_ns.is_none() => {
+                return Err(
+                    node.invalid(format!("a measured bound needs `poll`, and {own} has none"))
+                );
+            }
+            (None, Some(node)) if ordering == Ordering::Hybrid => {
+                return Err(node.invalid("hybrid clocks need a fixed `epsilon`, such as \"250ms\""));
+            }
+            _ => {}
+        }
+    }
+    Ok(())
+}
+
+/// Names the settings that do not do what they seem to. They are no errors, because a sweep may
+/// switch polling on and off.
+pub fn remarks(top: Section<'_>, machines: &[Machine]) -> Result<Vec<String>> {
+    let mut polling = machines.iter().filter(|machine| machine.clock.poll_ns.is_some()).peekable();
+    let mut remarks = Vec::new();
+    for section in top.or("clocks", &[][..], Node::entries)? {
+        let needs_daemon = |node: &&Node| {
+            is_of_masters(&section.key) || ["applied_drift", "evict"].contains(&&*node.key)
+        };
+        for node in
+            section.entries()?.iter().filter(needs_daemon).filter(|_| polling.peek().is_none())
+        {
+            remarks.push(format!(
+                "`{}` ({}) has no effect, because no clock has `poll`.",
+                node.key, node.origin
+            ));
+        }
+    }
+    if let Some(machine) = polling.find(|machine| machine.clock.offset_ns != 0) {
+        remarks.push(format!(
+            "No poll sees the `offset` of {machine}. For an error that polls correct, use `steps`."
+        ));
+    }
+    Ok(remarks)
+}

@@ -1,0 +1,175 @@
+//! The settings of a run. Times are in nanoseconds since the workload started.
+//!
+//! `document` turns a file and the flags into a tree whose values know their line, and `values`
+//! reads numbers with units from it. The other modules each read one section.
+
+mod clocks;
+mod cluster;
+mod document;
+mod events;
+mod network;
+#[cfg(test)]
+mod tests;
+mod values;
+mod workload;
+
+pub use clocks::ClockSettings;
+pub use cluster::{Group, Machine, Role};
+pub use document::{Invalid, Origin};
+pub use events::{Event, Happening};
+pub use network::Network;
+pub use values::{MS, SECOND, quantity};
+pub use workload::{Draw, Mix, Named, Script, Transaction, Workload};
+
+use crate::Choice;
+use document::{Node, Result};
+
+/// The scenario that `meridian lab new` writes.
+pub const TEMPLATE: &str = include_str!("template.toml");
+
+/// The size of the largest scenario file.
+pub const FILE_BYTES_MAX: u64 = 1 << 20;
+
+const DURATION_MAX: i64 = 3_600 * SECOND;
+const KEYS: &[&str] =
+    &["title", "duration", "ordering", "network", "cluster", "clocks", "workload", "events"];
+
+/// How transactions get their timestamps.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Ordering {
+    TrueTime,
+    Hybrid,
+    Oracle,
+    Plain,
+}
+
+impl Ordering {
+    /// Each ordering with its name in a file.
+    pub const ALL: [(&str, Ordering); 4] = [
+        ("truetime", Ordering::TrueTime),
+        ("hybrid", Ordering::Hybrid),
+        ("oracle", Ordering::Oracle),
+        ("plain", Ordering::Plain),
+    ];
+
+    /// The name in a report.
+    pub fn title(self) -> &'static str {
+        match self {
+            Ordering::TrueTime => "TrueTime",
+            Ordering::Hybrid => "hybrid clocks",
+            Ordering::Oracle => "timestamp oracle",
+            Ordering::Plain => "plain clocks",
+        }
+    }
+}
+
+/// A checked scenario.
+#[derive(Clone, Debug)]
+pub struct Scenario {
+    pub title: String,
+    pub duration_ns: i64,
+    pub ordering: Ordering,
+    /// Whether the ordering leaves out the step that its promise rests on. No file can ask for it.
+    pub has_planted_fault: bool,
+    pub network: Network,
+    /// The servers, then the clients, then the time masters.
+    pub machines: Vec<Machine>,
+    pub groups: Vec<Group>,
+    pub oracle_region: usize,
+    pub lease_ns: i64,
+    pub sync_ns: i64,
+    pub workload: Workload,
+    pub events: Vec<Event>,
+    /// Warnings for the report.
+    pub remarks: Vec<String>,
+}
+
+impl Scenario {
+    /// Reads the text of a file. `choices` replace its values.
+    pub fn read(text: &str, choices: &[Choice]) -> Result<Scenario> {
+        let mut document = Node::parse(text)?;
+        for (key, value) in choices {
+            for path in paths_of(key, &document)? {
+                document.set(&path, key, value)?;
+            }
+        }
+        let top = document.section(KEYS)?;
+        let duration_ns = top.or("duration", 10 * SECOND, |it| it.duration(MS..=DURATION_MAX))?;
+        let ordering = top.or("ordering", Ordering::TrueTime, |it| it.one_of(&Ordering::ALL))?;
+        let network = network::read(top.section("network", network::KEYS)?)?;
+        let cluster = top.section("cluster", cluster::KEYS)?;
+        let work = top.section("workload", workload::KEYS)?;
+        let mut machines = cluster::machines(cluster, work, &network)?;
+        clocks::read(top, &network, ordering, duration_ns, &mut machines)?;
+        let workload = workload::read(top, work, &machines, &network, duration_ns)?;
+        if let (Ordering::Hybrid | Ordering::Oracle, Mix::Sql { .. }) = (ordering, &workload.mix) {
+            return Err(top
+                .blame("ordering")
+                .invalid("this ordering runs named workloads only; SQL needs truetime or plain"));
+        }
+        let sync_ns = cluster.or("sync", MS / 10, |it| it.duration(1_000..=SECOND))?;
+        Ok(Scenario {
+            title: top.or("title", "A scenario", Node::name)?.into(),
+            duration_ns,
+            ordering,
+            has_planted_fault: false,
+            groups: cluster::groups(cluster, &network, &machines)?,
+            oracle_region: cluster.or("oracle", 0, |it| network.region(it))?,
+            lease_ns: cluster::lease(cluster, &network, &machines, sync_ns)?,
+            sync_ns,
+            events: events::read(top, &network, &machines, &workload, duration_ns)?,
+            remarks: clocks::remarks(top, &machines)?,
+            workload,
+            machines,
+            network,
+        })
+    }
+
+    /// The machines with a role, each with its index in `machines`.
+    pub fn all(&self, role: Role) -> impl Iterator<Item = (usize, &Machine)> {
+        self.machines.iter().enumerate().filter(move |(_, machine)| machine.role == role)
+    }
+
+    /// What goes on at a time.
+    pub fn happenings(&self, at_ns: i64) -> impl Iterator<Item = &Happening> {
+        self.events
+            .iter()
+            .filter(move |event| event.during.contains(&at_ns))
+            .map(|event| &event.what)
+    }
+
+    /// Whether a partition separates two machines at a time.
+    pub fn is_cut(&self, one: usize, other: usize, at_ns: i64) -> bool {
+        self.happenings(at_ns).any(|what| {
+            matches!(what, Happening::Partition(side) if side.contains(&one) != side.contains(&other))
+        })
+    }
+}
+
+/// The places in the document that `--set key=…` changes. A key without its section is looked up.
+/// A clock's key then means every clock that has it, and all clocks if none has.
+fn paths_of(key: &str, document: &Node) -> Result<Vec<Vec<String>>> {
+    let path = |parts: &[&str]| parts.iter().map(|part| part.to_string()).collect::<Vec<_>>();
+    if key.contains('.') || KEYS.contains(&key) {
+        return Ok(vec![key.split('.').map(String::from).collect()]);
+    }
+    let sections =
+        [("network", network::KEYS), ("cluster", cluster::KEYS), ("workload", workload::KEYS)];
+    if let Some((section, _)) = sections.iter().find(|(_, keys)| keys.contains(&key)) {
+        return Ok(vec![path(&[section, key])]);
+    }
+    if !clocks::KEYS.contains(&key) {
+        let known =
+            [&KEYS[..3], network::KEYS, cluster::KEYS, workload::KEYS, clocks::KEYS].concat();
+        return Err(Origin::Flag(key.into()).unknown("key", key, &known));
+    }
+    let clocks = document.get("clocks").map_or(Ok(&[][..]), Node::entries)?;
+    let with_key =
+        clocks.iter().filter(|it| it.get(key).is_some() && !clocks::is_of_masters(&it.key));
+    let mut paths: Vec<_> = with_key.map(|clock| path(&["clocks", &clock.key, key])).collect();
+    // Every clock claims a bound, whether the file says so or not.
+    if paths.is_empty() || key == "epsilon" {
+        paths.push(path(&["clocks", "all", key]));
+    }
+    Ok(paths)
+}

@@ -1,0 +1,453 @@
+//! One question with every combination of several values, and with many seeds.
+
+use crate::report::{blank, cell};
+use crate::{Choice, Failure, Question};
+use serde_json::{Map, Value, json};
+use sim::internal::{Study, csv, deviation};
+use sim::lab::Progress;
+use sim::lab::experiments::support::{mean, sweep::sweep};
+use sim::lab::report::{Axis, Chart, Style, Table};
+use std::ops::RangeInclusive;
+
+const RUNS_MAX: u64 = 10_000;
+
+/// The runs that the flags of one command ask for.
+pub struct Sweep<'q> {
+    question: &'q Question,
+    /// The choices as they were given, with lists.
+    given: &'q [Choice],
+    /// The indexes of the choices that have several values.
+    varied: Vec<usize>,
+    /// Every combination of single values.
+    points: Vec<Vec<Choice>>,
+    seeds: RangeInclusive<u64>,
+}
+
+/// The report of a sweep, and its numbers for other programs.
+pub struct SweepResult {
+    /// The report.
+    pub study: Study,
+    /// The estimates, as JSON.
+    pub json: Value,
+    /// The name and the contents of each of [`Sweep::FILES`].
+    pub files: Vec<(&'static str, String)>,
+}
+
+/// One figure at one point, over all seeds that measured it.
+struct Estimate<'r> {
+    point: usize,
+    name: &'r str,
+    unit: &'static str,
+    seeds: Vec<u64>,
+    values: Vec<f64>,
+}
+
+impl Estimate<'_> {
+    /// The mean, and the ends of its 95 % confidence interval. One seed gives no interval.
+    fn interval(&self) -> [f64; 3] {
+        let count = self.values.len();
+        let middle = mean(&self.values);
+        let reach = student(count - 1) * deviation(&self.values) / (count as f64).sqrt();
+        [middle, middle - reach, middle + reach]
+    }
+}
+
+/// The 97.5th percentile of Student's t distribution.
+fn student(freedom: usize) -> f64 {
+    const FEW: [f64; 6] = [f64::NAN, 12.706, 4.303, 3.182, 2.776, 2.571];
+    let inverse = 1.0 / freedom as f64;
+    let expansion = 1.96 + inverse * (2.3723 + inverse * (2.8225 + inverse * 2.5558));
+    FEW.get(freedom).copied().unwrap_or(expansion)
+}
+
+/// Passes on only the request to stop: a sweep counts whole runs.
+pub(crate) struct OnlyStop<'p>(pub &'p dyn Progress);
+
+impl Progress for OnlyStop<'_> {
+    fn begin(&self, _: u64) {}
+
+    fn step(&self) {}
+
+    fn stopped(&self) -> bool {
+        self.0.stopped()
+    }
+}
+
+/// Splits a list of values at its commas. A value in TOML's brackets or quotes is no list.
+fn values_of((key, text): &Choice) -> Result<Vec<&str>, Failure> {
+    if text.starts_with(['[', '{', '"']) {
+        return Ok(vec![text]);
+    }
+    let values: Vec<&str> = text.split(',').map(str::trim).collect();
+    for (index, value) in values.iter().enumerate().skip(1) {
+        let problem = match value.as_bytes() {
+            [b'0', b'0'..=b'9', ..] => {
+                "a comma separates the values of a sweep; write numbers as 10000 or 0.05"
+            }
+            _ if values[..index].contains(value) => "a value occurs twice",
+            _ => continue,
+        };
+        return Err(Failure::Invalid(format!("{key}={text}: {problem}")));
+    }
+    Ok(values)
+}
+
+impl<'q> Sweep<'q> {
+    /// The files that a sweep adds to those of a report.
+    pub const FILES: [&'static str; 3] = ["sweep.csv", "runs.csv", "sweep.json"];
+
+    /// Checks every combination of the values.
+    pub fn new(
+        question: &'q Question,
+        given: &'q [Choice],
+        seeds: RangeInclusive<u64>,
+    ) -> Result<Sweep<'q>, Failure> {
+        let lists: Vec<Vec<&str>> = given.iter().map(values_of).collect::<Result<_, _>>()?;
+        let count = (seeds.end() - seeds.start()).saturating_add(1);
+        let runs = lists.iter().fold(count, |runs, list| runs.saturating_mul(list.len() as u64));
+        if runs > RUNS_MAX {
+            return Err(Failure::Invalid(format!(
+                "this sweep has {runs} runs; the limit is {RUNS_MAX}"
+            )));
+        }
+        let mut points: Vec<Vec<Choice>> = vec![Vec::new()];
+        for ((key, _), list) in given.iter().zip(&lists) {
+            if points[0].iter().any(|(earlier, _)| earlier == key) {
+                return Err(Failure::Invalid(format!("{key} is set twice")));
+            }
+            let with =
+                |point: &[Choice], value: &str| [point, &[(key.clone(), value.into())]].concat();
+            points = points
+                .iter()
+                .flat_map(|point| list.iter().map(move |value| with(point, value)))
+                .collect();
+        }
+        points.iter().try_for_each(|point| question.check(point))?;
+        let varied = (0..lists.len()).filter(|index| lists[*index].len() > 1).collect();
+        Ok(Sweep { question, given, varied, points, seeds })
+    }
+
+    /// Whether a choice has several values.
+    pub fn has_lists(&self) -> bool {
+        !self.varied.is_empty()
+    }
+
+    /// Does all runs, on all cores.
+    pub fn run(&self, progress: &dyn Progress) -> Result<SweepResult, Failure> {
+        let runs: Vec<_> = self
+            .points
+            .iter()
+            .flat_map(|point| self.seeds.clone().map(move |seed| (point, seed)))
+            .collect();
+        progress.begin(runs.len() as u64);
+        let studies = sweep(&runs, progress, |(point, seed)| {
+            Ok(self.question.answer(*seed, point, &OnlyStop(progress)).map(|mut study| {
+                study.charts.clear();
+                study.tables.clear();
+                study.pictures.clear();
+                study
+            }))
+        });
+        let studies: Vec<Study> =
+            studies.map_err(|_| Failure::Stopped)?.into_iter().collect::<Result<_, _>>()?;
+        let by_point: Vec<&[Study]> = studies.chunks(runs.len() / self.points.len()).collect();
+        let estimates = estimates(&by_point);
+        let json = self.json(&estimates);
+        let contents =
+            [self.estimates_csv(&estimates), self.runs_csv(&estimates), format!("{json:#}\n")];
+        Ok(SweepResult {
+            study: self.study(&by_point, &estimates),
+            files: Self::FILES.into_iter().zip(contents).collect(),
+            json,
+        })
+    }
+
+    fn keys(&self) -> Vec<&str> {
+        self.varied.iter().map(|index| &*self.given[*index].0).collect()
+    }
+
+    fn values(&self, point: usize) -> Vec<String> {
+        self.varied.iter().map(|index| self.points[point][*index].1.clone()).collect()
+    }
+
+    /// The varied choices of a point in words, without the one at `except`.
+    fn label(&self, point: usize, except: Option<usize>) -> Option<String> {
+        let choices = self
+            .varied
+            .iter()
+            .filter(|index| Some(**index) != except)
+            .map(|index| &self.points[point][*index]);
+        let words: Vec<String> = choices.map(|(key, value)| format!("{key}={value}")).collect();
+        (!words.is_empty()).then(|| words.join(" "))
+    }
+
+    fn study(&self, by_point: &[&[Study]], estimates: &[Estimate<'_>]) -> Study {
+        let first = &by_point[0][0];
+        let seeds = match by_point[0].len() {
+            1 => format!("--seed {}", first.seed),
+            _ => format!("--seeds {}..{}", first.seed, self.seeds.end() + 1),
+        };
+        let over = if self.has_lists() { self.keys().join(" and ") } else { "seeds".into() };
+        let command = self.question.command(&seeds, self.given);
+        let mut study =
+            blank(first.name, first.question, &format!("A sweep over {over}"), first.seed, command);
+        study.parameters =
+            first.parameters.iter().filter(|it| !self.keys().contains(&it.name)).cloned().collect();
+        for (point, runs) in by_point.iter().enumerate() {
+            let holding = runs.iter().filter(|run| run.holds()).count();
+            let with =
+                self.label(point, None).map(|label| format!(" with {label}")).unwrap_or_default();
+            study.find(
+                format!("runs as expected{with}"),
+                format!("{holding} of {}", runs.len()),
+                "all",
+                holding == runs.len(),
+            );
+            if let Some(run) = runs.iter().find(|run| !run.holds()) {
+                study.note(format!("{} To see it: {}", run.summary, run.command));
+            }
+        }
+        let mut headline = format!("Runs: {}.", by_point.len() * by_point[0].len());
+        let is_zero = |figure: &&[Estimate<'_>]| {
+            figure.iter().flat_map(|it| &it.values).all(|value| *value == 0.0)
+        };
+        let (zeros, figures): (Vec<_>, Vec<_>) =
+            estimates.chunk_by(|a, b| a.name == b.name).partition(is_zero);
+        for figure in &figures {
+            study.draw(self.chart(figure));
+            study.tabulate(self.table(figure));
+        }
+        let spread = |figure: &&&[Estimate<'_>]| {
+            figure.iter().any(|it| (mean(&it.values) / mean(&figure[0].values) - 1.0).abs() > 0.05)
+        };
+        headline.extend(
+            figures.iter().find(spread).or(figures.first()).map(|figure| self.extremes(figure)),
+        );
+        if !zeros.is_empty() {
+            let names: Vec<&str> = zeros.iter().map(|figure| figure[0].name).collect();
+            headline += &format!(" Zero in every run: {}.", names.join(", "));
+        }
+        study.summarize(headline);
+        study.note(
+            "An interval is the 95 % confidence interval of the mean over the seeds, by Student's \
+             t. runs.csv has the value of every run.",
+        );
+        study
+    }
+
+    /// A sentence on the lowest and the highest mean of a figure.
+    fn extremes(&self, figure: &[Estimate<'_>]) -> String {
+        let order =
+            |a: &&Estimate<'_>, b: &&Estimate<'_>| mean(&a.values).total_cmp(&mean(&b.values));
+        let ends = figure.iter().min_by(order).into_iter().chain(figure.iter().max_by(order));
+        let words = ends.take(figure.len()).map(|end| {
+            let with = self.label(end.point, None).map(|label| format!(" with {label}"));
+            cell(mean(&end.values), 2) + &with.unwrap_or_default()
+        });
+        format!(
+            " The mean of “{}” is {}.",
+            heading(&figure[0]),
+            words.collect::<Vec<_>>().join(", and ")
+        )
+    }
+
+    fn table(&self, figure: &[Estimate<'_>]) -> Table {
+        let mut table = Table::new(
+            heading(&figure[0]),
+            &[&self.keys()[..], &["seeds", "mean", "95 % from", "to"]].concat(),
+        );
+        for estimate in figure {
+            let mut row = self.values(estimate.point);
+            row.push(estimate.values.len().to_string());
+            row.extend(estimate.interval().map(|value| cell(value, 2)));
+            table.row(row);
+        }
+        table
+    }
+
+    /// Draws a figure against the first choice with numbers, or else against the seed.
+    fn chart(&self, figure: &[Estimate<'_>]) -> Chart {
+        let number = |point: usize, index: usize| {
+            self.question.number(&self.points[point][index].0, &self.points[point][index].1)
+        };
+        let y = Axis::new(if figure[0].unit.is_empty() { "number" } else { "" }, figure[0].unit);
+        let numbers = |index: &usize| {
+            Some((
+                *index,
+                figure.iter().map(|it| number(it.point, *index)).collect::<Option<Vec<_>>>()?,
+            ))
+        };
+        let Some((axis, numbers)) = self.varied.iter().find_map(numbers) else {
+            return figure.iter().fold(
+                Chart::new(figure[0].name, Axis::new("seed", ""), y),
+                |chart, it| {
+                    let points =
+                        it.seeds.iter().map(|seed| *seed as f64).zip(it.values.iter().copied());
+                    chart.series(
+                        self.label(it.point, None).unwrap_or("one run".into()),
+                        Style::Points,
+                        points.collect(),
+                    )
+                },
+            );
+        };
+        let unit = numbers.iter().map(|(_, unit)| *unit).max().unwrap_or_default();
+        let rows = figure.iter().zip(&numbers);
+        let mut rows: Vec<_> = rows
+            .map(|(it, (x, _))| (self.label(it.point, Some(axis)), *x, it.interval()))
+            .collect();
+        rows.sort_by(|a, b| a.0.cmp(&b.0).then(a.1.total_cmp(&b.1)));
+        let chart = Chart::new(figure[0].name, Axis::new(&self.given[axis].0, unit), y);
+        rows.chunk_by(|a, b| a.0 == b.0).fold(chart, |chart, rows| {
+            let name = rows[0].0.as_deref().unwrap_or("mean");
+            let line = |part: usize| {
+                rows.iter().map(|(_, x, interval)| (*x, interval[part])).collect::<Vec<_>>()
+            };
+            if self.seeds.start() == self.seeds.end() {
+                return chart.series(name, Style::Line, line(0));
+            }
+            let ends = [line(1), line(2)].join(&(f64::NAN, f64::NAN));
+            chart.series(name, Style::Points, line(0)).series(
+                format!("{name}: 95 % interval"),
+                Style::Dashed,
+                ends,
+            )
+        })
+    }
+
+    fn line(&self, estimate: &Estimate<'_>, count: u64, values: &[f64]) -> Vec<String> {
+        let mut line = self.values(estimate.point);
+        line.extend([estimate.name.into(), estimate.unit.into(), count.to_string()]);
+        line.extend(
+            values
+                .iter()
+                .map(|value| if value.is_nan() { String::new() } else { value.to_string() }),
+        );
+        line
+    }
+
+    fn estimates_csv(&self, estimates: &[Estimate<'_>]) -> String {
+        let header =
+            [&self.keys()[..], &["figure", "unit", "seeds", "mean", "low", "high"]].concat();
+        csv(
+            &header,
+            estimates.iter().map(|it| self.line(it, it.seeds.len() as u64, &it.interval())),
+        )
+    }
+
+    fn runs_csv(&self, estimates: &[Estimate<'_>]) -> String {
+        let lines = estimates.iter().flat_map(|it| {
+            it.seeds.iter().zip(&it.values).map(|(seed, value)| self.line(it, *seed, &[*value]))
+        });
+        csv(&[&self.keys()[..], &["figure", "unit", "seed", "value"]].concat(), lines)
+    }
+
+    fn json(&self, estimates: &[Estimate<'_>]) -> Value {
+        let object = |it: &Estimate<'_>| {
+            let set: Map<_, _> = self.points[it.point]
+                .iter()
+                .map(|(key, value)| (key.clone(), json!(value)))
+                .collect();
+            let [mean, low, high] = it.interval();
+            json!({
+                "set": set, "figure": it.name, "unit": it.unit,
+                "mean": mean, "low": low, "high": high, "seeds": it.seeds, "values": it.values,
+            })
+        };
+        estimates.iter().map(object).collect()
+    }
+}
+
+fn heading(Estimate { name, unit, .. }: &Estimate<'_>) -> String {
+    if unit.is_empty() { name.to_string() } else { format!("{name} ({unit})") }
+}
+
+/// The estimates, by figure and then by point.
+fn estimates<'r>(by_point: &[&'r [Study]]) -> Vec<Estimate<'r>> {
+    let mut figures: Vec<(&str, &str)> = Vec::new();
+    for figure in by_point.iter().copied().flatten().flat_map(|run| &run.figures) {
+        if !figures.iter().any(|(name, _)| *name == figure.name) {
+            figures.push((&figure.name, figure.unit));
+        }
+    }
+    let mut estimates = Vec::new();
+    for (name, unit) in figures {
+        for (point, runs) in by_point.iter().enumerate() {
+            let measured = |run: &Study| {
+                Some((run.seed, run.figures.iter().find(|it| it.name == name)?.value))
+            };
+            let (seeds, values): (Vec<u64>, Vec<f64>) = runs.iter().filter_map(measured).unzip();
+            if !values.is_empty() {
+                estimates.push(Estimate { point, name, unit, seeds, values });
+            }
+        }
+    }
+    estimates
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use sim::lab::Silent;
+
+    fn question() -> Question {
+        Question::File { path: "my file.toml".into(), text: "duration = '1s'".into() }
+    }
+
+    #[test]
+    fn intervals_follow_students_table() {
+        for (freedom, published) in [(4, 2.776), (6, 2.447), (9, 2.262), (30, 2.042)] {
+            assert!((student(freedom) - published).abs() < 0.002, "{freedom}");
+        }
+        let estimate = |values: &[f64]| Estimate {
+            point: 0,
+            name: "",
+            unit: "",
+            seeds: Vec::new(),
+            values: values.into(),
+        };
+        assert_eq!(
+            estimate(&[1.0, 3.0, 5.0]).interval().map(|end| cell(end, 2)),
+            ["3.00", "-1.97", "7.97"]
+        );
+        assert_eq!(estimate(&[4.0]).interval().map(|end| cell(end, 2)), ["4.00", "–", "–"]);
+    }
+
+    #[test]
+    fn a_sweep_holds_the_values_of_its_single_runs() {
+        let question = question();
+        let given =
+            [("ordering".into(), "truetime,plain".into()), ("epsilon".into(), "1ms,8ms".into())];
+        let result = Sweep::new(&question, &given, 3..=5).unwrap().run(&Silent).unwrap();
+        let single = question.answer(4, &[("epsilon".into(), "8ms".into())], &Silent).unwrap();
+        let write = single.figures.iter().find(|it| it.name == "mean latency of write").unwrap();
+        assert!(
+            result.files[1]
+                .1
+                .contains(&format!("\ntruetime,8ms,{},ms,4,{}\n", write.name, write.value))
+        );
+        assert_eq!(result.study.findings.len(), 4);
+        assert_eq!(result.study.charts[0].x, Axis::new("epsilon", "ms"));
+        assert!(
+            result.study.command.starts_with("meridian lab run 'my file.toml' --seeds 3..6 --set")
+        );
+    }
+
+    #[test]
+    fn a_wrong_sweep_is_refused_before_it_runs() {
+        let cases = [
+            ("1ms,-1ms", 0, "from 0s to 2s"),
+            ("1ms,1ms", 0, "twice"),
+            ("1,000ms", 0, "comma"),
+            ("1ms", u64::MAX, "limit is 10000"),
+        ];
+        for (values, last_seed, words) in cases {
+            let refused =
+                Sweep::new(&question(), &[("epsilon".into(), values.into())], 0..=last_seed).err();
+            assert!(
+                matches!(&refused, Some(Failure::Invalid(text)) if text.contains(words)),
+                "{refused:?}"
+            );
+        }
+    }
+}

@@ -1,0 +1,91 @@
+//! A report with the parts that the released [`Report`] has no fields for.
+
+use super::picture::Picture;
+use super::{Experiment, LabError, Progress, Report, Setup, guarded};
+use std::ops::{Deref, DerefMut};
+
+/// A report, its key figures and its pictures.
+#[doc(hidden)]
+#[derive(Clone, Debug)]
+pub struct Study {
+    pub report: Report,
+    /// The numbers of the headline, and those that a sweep compares.
+    pub figures: Vec<Figure>,
+    pub pictures: Vec<Picture>,
+}
+
+/// A measured number.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq)]
+pub struct Figure {
+    pub name: String,
+    pub unit: &'static str,
+    pub value: f64,
+}
+
+impl Study {
+    /// Creates an empty study for a run of `experiment`.
+    pub fn new(experiment: &dyn Experiment, title: &str, setup: &Setup) -> Study {
+        Report::new(experiment, title, setup).into()
+    }
+
+    /// Adds a key figure, unless it could not be measured. Returns the value.
+    pub fn figure(&mut self, name: impl Into<String>, unit: &'static str, value: f64) -> f64 {
+        if value.is_finite() {
+            self.figures.push(Figure { name: name.into(), unit, value });
+        }
+        value
+    }
+}
+
+impl From<Report> for Study {
+    fn from(report: Report) -> Study {
+        Study { report, figures: Vec::new(), pictures: Vec::new() }
+    }
+}
+
+impl Deref for Study {
+    type Target = Report;
+
+    fn deref(&self) -> &Report {
+        &self.report
+    }
+}
+
+impl DerefMut for Study {
+    fn deref_mut(&mut self) -> &mut Report {
+        &mut self.report
+    }
+}
+
+/// Runs an experiment. A run that fails has a report too. Returns `None` if it was stopped.
+///
+/// An experiment's headline tells the expected story. If a finding contradicts that story, the
+/// headline tells the finding instead.
+pub fn study(experiment: &dyn Experiment, setup: &Setup, progress: &dyn Progress) -> Option<Study> {
+    let mut study = match guarded(|| experiment.study(setup, progress)) {
+        Ok(study) => study,
+        Err(LabError::Stopped) => return None,
+        Err(LabError::Failed(reason)) => return Some(broken(experiment, setup, &reason)),
+    };
+    let surprises = study.findings.iter().filter(|finding| !finding.holds);
+    let surprises =
+        surprises.map(|it| format!("{}: {} (expected: {})", it.what, it.measured, it.expected));
+    let surprises: Vec<String> = surprises.collect();
+    if !surprises.is_empty() {
+        study.summarize(format!("With these parameters, {}.", surprises.join("; ")));
+    }
+    Some(study)
+}
+
+fn broken(experiment: &dyn Experiment, setup: &Setup, reason: &str) -> Study {
+    let mut study = Study::new(experiment, "The cluster broke down", setup);
+    study.summarize(format!("A simulated cluster did not get through the measurement: {reason}."));
+    study.find("the measurement", reason, "reaches its end", false);
+    study.note(
+        "A leader serves only while its lease outlasts a round trip, a disk sync and twice ε. A \
+         clock has a bound only while it keeps the applied drift rate, and while ε is below half \
+         a second. Shorter delays, a smaller ε or less drift give the cluster room to work.",
+    );
+    study
+}

@@ -1,0 +1,25 @@
+//! Derives a history from the messages of clients that use tables.
+
+use super::notes::Notes;
+use super::{NamedCatalog, Port, rows};
+use crate::executor::ClientPort;
+use crate::history::Operation;
+use crate::world::World;
+use parking_lot::Mutex;
+use std::sync::Arc;
+
+/// The notes of all clients of one world.
+#[derive(Default)]
+pub struct Notebook(Arc<Mutex<Notes>>);
+
+impl Notebook {
+    /// Wraps a port of `world`. Its messages are noted under the client's `number`.
+    pub fn watch(&self, world: &World, number: u32, port: ClientPort) -> Port {
+        Port::new(number, port, world.absolute(), self.0.clone())
+    }
+
+    /// The operations on the rows of these databases.
+    pub fn history(&self, world: &World, databases: &[NamedCatalog]) -> Vec<Operation> {
+        self.0.lock().history(&world.commits(), &|key| rows::name(databases, key))
+    }
+}
