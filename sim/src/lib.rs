@@ -98,7 +98,7 @@ pub mod internal {
     pub use crate::lab::report::files::{write_file, write_study};
     pub use crate::lab::report::html::{chart_html, picture_html, style_sheet, table_html};
     pub use crate::lab::statistics::{deviation, highest, percentile};
-    pub use crate::lab::study::{Figure, Study, study};
+    pub use crate::lab::study::{Figure, GROWTH_OF_EPSILON, Study, study};
     pub use crate::program::notebook::Notebook;
     pub use crate::recording::{Hop, Recording};
     pub use crate::surroundings::{Party, Replicas, Surroundings};

@@ -4,6 +4,16 @@ use super::picture::Picture;
 use super::{Experiment, LabError, Progress, Report, Setup, guarded};
 use std::ops::{Deref, DerefMut};
 
+/// A note for reports in which a time daemon measures ε.
+#[doc(hidden)]
+pub const GROWTH_OF_EPSILON: &str = "Between polls, ε grows by the applied drift, or by the \
+    fastest rate that the daemon's measurements still allow if that is more. It knows the rate only \
+    to a round trip divided by the time it has measured. So ε grows faster with distant masters, \
+    and after a start or an outage.";
+
+/// The number of unexpected findings that a headline tells.
+const SURPRISES_TOLD: usize = 2;
+
 /// A report, its key figures and its pictures.
 #[doc(hidden)]
 #[derive(Clone, Debug)]
@@ -73,7 +83,10 @@ pub fn study(experiment: &dyn Experiment, setup: &Setup, progress: &dyn Progress
         surprises.map(|it| format!("{}: {} (expected: {})", it.what, it.measured, it.expected));
     let surprises: Vec<String> = surprises.collect();
     if !surprises.is_empty() {
-        study.summarize(format!("With these parameters, {}.", surprises.join("; ")));
+        let (told, others) = surprises.split_at(surprises.len().min(SURPRISES_TOLD));
+        let more = (!others.is_empty()).then(|| format!(" Other such results: {}.", others.len()));
+        let more = more.unwrap_or_default();
+        study.summarize(format!("With these parameters, {}.{more}", told.join("; ")));
     }
     Some(study)
 }

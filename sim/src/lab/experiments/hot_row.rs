@@ -152,6 +152,37 @@ impl Experiment for HotRow {
     }
 }
 
+/// Adds the findings. The rates are those with locks held, with locks released, and without ε.
+fn find(report: &mut Report, setup: &Setup, [off, on, exact]: [f64; 3]) {
+    let round_trip_ms = 2.0 * setup.get("client_delay");
+    let replication_ms = 2.0 * setup.get("replica_delay") + SYNC_MS;
+    let wait_ms = replication_ms.max(2.0 * EPSILON_MS);
+    let locked_ms = round_trip_ms + replication_ms;
+    // Each client waits for its own commit, so a few cannot keep the row locked.
+    let is_busy = setup.get("clients") * locked_ms >= 1.1 * (2.0 * round_trip_ms + wait_ms)
+        && exact * setup.get("seconds") >= 100.0;
+    let too_few = "any: too few clients or increments";
+    let share = on / exact * 100.0;
+    report.find(
+        "increments per second at ε̄ = 5 ms, of those without any ε",
+        format!("{share:.0} %"),
+        if is_busy { "at least 90 %: limited by replication" } else { too_few },
+        share >= 90.0 || !is_busy,
+    );
+    let gain = on / off;
+    let excuse = if round_trip_ms + wait_ms < 3.0 * locked_ms {
+        Some("any: messages take about as long as commit wait")
+    } else {
+        (!is_busy).then_some(too_few)
+    };
+    report.find(
+        "gain by early release at ε̄ = 5 ms",
+        format!("{gain:.1} times"),
+        excuse.unwrap_or("at least 2 times"),
+        gain >= 2.0 || excuse.is_some(),
+    );
+}
+
 impl HotRow {
     fn report(&self, setup: &Setup, measured: &[(Point, f64)]) -> Study {
         let mut report = Study::new(self, "A hot row: limited by replication, not by ε̄", setup);
@@ -192,20 +223,7 @@ impl HotRow {
             number(on, 0),
             number(off, 0)
         ));
-        let share = on / exact * 100.0;
-        report.find(
-            "increments per second at ε̄ = 5 ms, of those without any ε",
-            format!("{share:.0} %"),
-            "at least 90 %: limited by replication",
-            share >= 90.0,
-        );
-        let gain = on / off;
-        report.find(
-            "gain by early release at ε̄ = 5 ms",
-            format!("{gain:.1} times"),
-            "at least 2 times",
-            gain >= 2.0,
-        );
+        find(&mut report, setup, [off, on, exact]);
         report.note(
             "Every client repeatedly reads the row under an exclusive lock, increments it and \
              writes it. The lock is held from the read until the commit record is chosen and, \
@@ -228,5 +246,6 @@ mod tests {
         let setup = Setup::new(PARAMETERS, 1, &overrides).unwrap();
         let report = HotRow.run(&setup, &Silent).unwrap();
         assert!(report.holds(), "{:#?}", report.findings);
+        assert!(report.findings.iter().all(|finding| finding.expected.starts_with("at least")));
     }
 }

@@ -459,10 +459,16 @@ impl LyingClock {
         let (safe, safe_bad) = sums(&|point| point.evict && !point.late);
         let top = of(false).map(rate).map(|(_, rate)| rate).fold(0.0, f64::max);
         report.figure("most violations without eviction", "per 1,000", top);
+        let beyond = match top {
+            0.0 => {
+                "the clock is off by too little, or too briefly, to bring any out of order".into()
+            }
+            _ => format!("one clock brings up to {:.0} of 1,000 out of order", top.max(1.0)),
+        };
         report.summarize(format!(
             "While every clock drifts within the applied rate, {honest_bad} of {} transactions are \
-             out of order. Beyond it, one clock brings up to {top:.0} of 1,000 out of order. \
-             With eviction, a clock that drifts from the start does no harm. {window}",
+             out of order. Beyond it, {beyond}. With eviction, a clock that drifts from the start \
+             does no harm. {window}",
             number(honest as f64, 0),
         ));
         report.find(
@@ -496,7 +502,8 @@ impl LyingClock {
             "Three nodes run production time daemons with three correct masters, and each leads a \
              group. Two oscillators drift at −0.8 and 0.4 of the applied rate, the third as shown. \
              Relays of clients with exact clocks write one after the other. Each poll corrects the \
-             clock and resets ε, so the error grows from poll to poll.",
+             clock and resets ε, so the error grows from poll to poll. The clock is watched for one \
+             poll and two seconds longer than the clients work.",
         );
         report.note(
             "Even without eviction, a node notices when a poll sets its clock back by more than \

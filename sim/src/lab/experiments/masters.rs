@@ -4,7 +4,7 @@ use super::support::sweep::{failed, seed_of, sweep};
 use super::support::{as_ms, ms_ns};
 use crate::history::Violation;
 use crate::lab::report::{Axis, Chart, Report, Style, Table};
-use crate::lab::study::Study;
+use crate::lab::study::{GROWTH_OF_EPSILON, Study};
 use crate::lab::{Experiment, LabError, Parameter, Progress, Setup};
 use crate::options::Options;
 use crate::run::guarded;
@@ -313,7 +313,10 @@ impl Experiment for Masters {
 impl Masters {
     fn report(&self, setup: &Setup, measured: &[(Case, Outcome)]) -> Study {
         let mut report = Study::new(self, "Masters that lie", setup);
-        let high_ms = setup.get("delay") + setup.get("poll") * setup.get("applied_drift") / 1_000.0;
+        // The oscillator drifts by 0.3 of the applied rate, which four polls measure to a round trip.
+        let applied_ms = setup.get("poll") * setup.get("applied_drift") / 1_000.0;
+        let grows_ms = applied_ms.max(0.3 * applied_ms + setup.get("delay") / 2.0);
+        let high_ms = 1.06 * (setup.get("delay") + grows_ms);
         let of = |desired: Case| measured.iter().find(|(case, _)| *case == desired).map(|(_, o)| o);
         let since = || Axis::new("since the lies began", "s");
         let draw = |title: &str, axis: Axis, cases: &[Case], value: fn(&(f64, f64, f64)) -> f64| {
@@ -370,10 +373,10 @@ impl Masters {
             report.find(
                 case.name(),
                 format!("{rejected} rejected, ε ≤ {epsilon_ms:.2} ms, {}", wrong(outcome)),
-                format!("{liars} rejected, ε ≤ {high_ms:.1} ms as without lies, never wrong"),
+                format!("{liars} rejected, ε ≤ {high_ms:.2} ms as without lies, never wrong"),
                 rejected == liars
                     && outcome.accepted == case.masters() - liars
-                    && epsilon_ms <= 1.06 * high_ms
+                    && epsilon_ms <= high_ms
                     && outcome.wrong_s == 0.0,
             );
         }
@@ -383,8 +386,8 @@ impl Masters {
         report.find(
             Case::TwoOfThree.name(),
             format!("{} accepted, ε ≤ {grown_ms:.1} ms, {}", apart.accepted, wrong(apart)),
-            format!("0 accepted, ε grows far above {high_ms:.1} ms, never wrong"),
-            apart.accepted == 0 && grown_ms > 4.0 * high_ms && apart.wrong_s == 0.0,
+            format!("0 accepted, ε grows above {:.1} ms, never wrong", 1.5 * high_ms),
+            apart.accepted == 0 && grown_ms > 1.5 * high_ms && apart.wrong_s == 0.0,
         );
         let alike = of(Case::TwoOfThreeAlike).unwrap_or(&none);
         let broken_s = alike.since_s(Status::Broken).unwrap_or(f64::INFINITY);
@@ -401,11 +404,16 @@ impl Masters {
             .filter_map(of)
             .map(|o| o.wrong_s)
             .fold(f64::INFINITY, f64::min);
+        let outgrows = 0.75 * applied_ms * WATCHED_POLLS > 2.0 * high_ms;
         report.find(
             "2 of 3 lie alike, from the start or slowly",
             format!("wrong for {fooled:.0} s at least"),
-            "wrong: a consistent majority cannot be detected",
-            fooled > 0.0 && fooled.is_finite(),
+            if outgrows {
+                "wrong: a consistent majority cannot be detected"
+            } else {
+                "any: the slow lie may stay within ε until the run ends"
+            },
+            (fooled > 0.0 || !outgrows) && fooled.is_finite(),
         );
         report.summarize(format!(
             "A minority of lying masters is rejected without any cost. An inconsistent majority is \
@@ -413,6 +421,7 @@ impl Masters {
              to lie at once stops the node after {broken_s:.0} s, and is believed a few polls \
              later. One that lies from the start, or drifts away slowly, is never noticed."
         ));
+        report.note(GROWTH_OF_EPSILON);
         report.note(
             "A round of answers is accepted when more than half of all masters, including silent \
              ones, agree (Marzullo's algorithm). If a majority contradicts the previous bound, \

@@ -219,8 +219,12 @@ impl NoWait {
         report.tabulate(table);
         report.figure("violations without commit wait", "", hasty_bad as f64);
         report.figure("violations with commit wait", "", waited_bad as f64);
+        let lesson = match hasty_bad {
+            0 => "Here the messages take longer than the clocks differ",
+            _ => "Correct clocks alone do not order transactions",
+        };
         report.summarize(format!(
-            "Correct clocks alone do not order transactions: without commit wait {} of {} \
+            "{lesson}: without commit wait {} of {} \
              transactions are out of order, with it {waited_bad} of {}.",
             number(hasty_bad as f64, 0),
             number(hasty as f64, 0),
@@ -246,7 +250,10 @@ impl NoWait {
         report.find(
             "violations without the wait at the largest ε, and at none",
             format!("{largest:.0} and {smallest:.0} of 1,000"),
-            "more, and none: clocks that agree need no wait",
+            format!(
+                "{}, and none: clocks that agree need no wait",
+                if possible { "some" } else { "any" }
+            ),
             (largest > 0.0 || !possible) && smallest == 0.0,
         );
         report.note(

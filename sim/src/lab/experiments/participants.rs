@@ -241,10 +241,17 @@ impl Participants {
         });
         let tail = percentile(&written[row(200)], 99.0);
         report.figure("99th percentile over 200 groups", "ms", tail);
+        let is_hidden = fifty <= 1.05 * one;
+        let lesson = if is_hidden {
+            "Commit wait or the client's delay hides the second phase."
+        } else if two <= 1.05 * one {
+            "Commit wait hides the second phase of a few groups."
+        } else {
+            "The second phase has a fixed cost, and each further group costs very little."
+        };
         report.summarize(format!(
             "One group commits in {one:.1} ms, two in {two:.1}, fifty in {fifty:.1} and 200 in \
-             {most:.1} (99th percentile: {tail:.1}). The second phase has a fixed cost, and each \
-             further group costs very little."
+             {most:.1} (99th percentile: {tail:.1}). {lesson}"
         ));
         report.find(
             "fifty groups, compared with one",
@@ -262,8 +269,12 @@ impl Participants {
         report.find(
             "fifty groups of which one is written, compared with all written",
             format!("{:.2} times", read / fifty),
-            "less: read-only participants log nothing",
-            read < fifty,
+            if is_hidden {
+                "any: the second phase is hidden"
+            } else {
+                "less: read-only participants log nothing"
+            },
+            read < fifty || is_hidden,
         );
         report.note(
             "One client commits one transaction after the other. The latency is the time from the \

@@ -5,13 +5,14 @@ use super::support::{as_ms, mean, ms_ns};
 use crate::history::Violation;
 use crate::lab::report::{Axis, Chart, Report, Style, Table, number};
 use crate::lab::statistics::highest;
-use crate::lab::study::Study;
+use crate::lab::study::{GROWTH_OF_EPSILON, Study};
 use crate::lab::{Experiment, LabError, Parameter, Progress, Setup};
 use crate::options::Options;
 use crate::run::guarded;
 use crate::timekeeping::{Master, Timekeeping};
 use crate::world::World;
 use proto::NodeId;
+use std::ops::RangeInclusive;
 use truetime::daemon::DaemonConfig;
 use truetime::providers::Drift;
 use truetime::{Status, Timestamp};
@@ -109,6 +110,11 @@ impl Run {
         self.back_s() + AFTER_POLLS * self.poll_s
     }
 
+    /// The number of clock readings.
+    fn steps(&self) -> u64 {
+        (self.end_s() * 1_000.0) as u64 / LOOK_MS
+    }
+
     /// ε immediately after a poll, which is half the round-trip time.
     pub fn low_ms(&self) -> f64 {
         self.delay_ms
@@ -125,6 +131,12 @@ impl Run {
     pub fn grows_ppm(&self) -> f64 {
         let unsure_ppm = self.delay_ms * 1e3 / (2.0 * self.poll_s);
         f64::from(self.applied_ppm).max(self.real_ppm.abs() + unsure_ppm)
+    }
+
+    /// The largest ε after an outage. The daemon has then forgotten most measurements of the rate,
+    /// and the uncertainty of the few others adds up to two round trips.
+    fn high_after_outage_ms(&self) -> f64 {
+        self.high_ms().max(5.0 * self.delay_ms + self.poll_s * self.real_ppm.abs() / 1_000.0)
     }
 
     /// Whether the bound grows by the applied drift only.
@@ -161,7 +173,7 @@ fn observe(run: Run, evict: bool, on_progress: &dyn Fn()) -> Result<Vec<Look>, V
     world.run_for((WARM_UP_POLLS * run.poll_s * 1e6) as u64)?;
     let zero_ns = world.absolute_ns();
     let mut looks = Vec::new();
-    for step in 0..(run.end_s() * 1_000.0) as u64 / LOOK_MS {
+    for step in 0..run.steps() {
         let at_s = (step * LOOK_MS) as f64 / 1_000.0;
         let silent = (run.lost_s()..run.back_s()).contains(&at_s);
         world.masters().iter_mut().for_each(|master| master.silent = silent);
@@ -227,7 +239,7 @@ impl Experiment for Sawtooth {
             masters: setup.count("masters") as u32,
             seed: seed_of(setup.seed(), 0),
         };
-        let steps = (run.end_s() * 1_000.0) as u64 / LOOK_MS;
+        let steps = run.steps();
         progress.begin(steps.div_ceil(100));
         if progress.stopped() {
             return Err(LabError::Stopped);
@@ -275,14 +287,11 @@ fn present(report: &mut Report, title: &str, run: Run, looks: &[Look]) {
         let pieces = bounded.map(|piece| piece.iter().map(|look| (look.at_s, y(look))).collect());
         pieces.collect::<Vec<Vec<_>>>().join(&(f64::NAN, f64::NAN))
     };
-    let mut chart = Chart::new(
-        title,
-        Axis::new("time", "s"),
-        Axis::new("ε, and the actual error", "ms"),
-    )
-    .caption("ε grows by the applied drift and falls with each poll. It must stay above the error.")
-    .series("ε", Style::Line, line(|look| look.epsilon_ms))
-    .series("actual error", Style::Line, line(|look| look.error_ms));
+    let mut chart =
+        Chart::new(title, Axis::new("time", "s"), Axis::new("ε, and the actual error", "ms"))
+            .caption("ε grows between polls and falls with each. It must stay above the error.")
+            .series("ε", Style::Line, line(|look| look.epsilon_ms))
+            .series("actual error", Style::Line, line(|look| look.error_ms));
     if run.outage_s > 0.0 {
         chart = chart.mark(run.lost_s(), "masters lost").mark(run.back_s(), "masters back");
     }
@@ -365,76 +374,17 @@ impl Sawtooth {
         let high = report.figure("ε before a poll", "ms", highest(epsilons(calm)));
         let average = report.figure("mean ε", "ms", mean(&epsilons(calm)));
         let top = report.figure("largest ε", "ms", highest(epsilons(looks)));
-        let falls = polls(calm, run.poll_s);
-        let periods: Vec<f64> = falls.windows(2).map(|pair| pair[1] - pair[0]).collect();
-        let period = mean(&periods);
-        let after_top = highest(epsilons(after));
-        let low_ms = run.low_ms();
-        let high_ms = run.high_ms();
-        let middle_ms = (low_ms + high_ms) / 2.0;
+        let bounded = looks.len() as f64 / run.steps() as f64;
+        report.figure("time without a bound", "%", 100.0 * (1.0 - bounded));
         let peak = format!(" With no masters for {} s, it reaches {top:.1} ms.", run.outage_s);
         report.summarize(format!(
             "ε is a sawtooth from {low:.1} to {high:.1} ms, with a mean of {average:.1} ms.{} The \
              interval always contains absolute time.",
             if outage.is_empty() { "" } else { &peak }
         ));
-        // If the daemon does not know the oscillator's rate accurately, the prediction is only an
-        // upper bound on ε.
-        let plain = run.is_plain();
-        let near = |is: f64, should: f64, part: f64| {
-            let slack = part * should + 0.05;
-            if plain { (is - should).abs() <= slack } else { is <= should + slack }
-        };
-        report.find(
-            "ε after a poll",
-            format!("{low:.2} ms"),
-            format!("{low_ms:.1} ms, within 10 %: half of the round trip"),
-            near(low, low_ms, 0.1),
-        );
-        report.find(
-            "ε before a poll",
-            format!("{high:.2} ms"),
-            format!("{high_ms:.1} ms, within 6 %: polls come up to a twentieth early"),
-            near(high, high_ms, 0.06),
-        );
-        report.find(
-            "mean ε",
-            format!("{average:.2} ms"),
-            format!("{middle_ms:.1} ms, within 5 %"),
-            near(average, middle_ms, 0.05),
-        );
-        report.find(
-            "from one poll to the next",
-            format!("{period:.1} s"),
-            format!("{:.1} to {:.1} s", 0.95 * run.poll_s, run.poll_s + 0.1),
-            (0.95 * run.poll_s..=run.poll_s + 0.1).contains(&period),
-        );
+        find_teeth(&mut report, run, calm);
         if run.outage_s > 0.0 {
-            // The outage may begin at any time between two polls, so ε at its start lies between
-            // `low_ms` and `high_ms`. After it, the daemon asks again within a poll interval.
-            let grown_ms = run.outage_s * run.grows_ppm() / 1_000.0;
-            let least = if plain { low_ms + 0.95 * grown_ms } else { low_ms };
-            let most = 2.0 * high_ms - low_ms + 1.05 * grown_ms + 1.0;
-            report.find(
-                "ε before the first answered poll after the outage",
-                format!("{top:.1} ms"),
-                format!("{least:.1} to {most:.1} ms: it grows on by the applied drift"),
-                (least..=most).contains(&top),
-            );
-            let held = outage.iter().any(|look| look.status == Status::Holdover);
-            let expected = run.outage_s > run.poll_s + 2.0;
-            report.find(
-                "status while they are lost",
-                if held { "holdover" } else { "synchronized" },
-                if expected { "holdover, once a poll is overdue" } else { "any" },
-                held || !expected,
-            );
-            report.find(
-                "ε once they are back",
-                format!("at most {after_top:.2} ms"),
-                format!("at most {high_ms:.1} ms"),
-                after_top <= 1.06 * high_ms,
-            );
+            find_outage(&mut report, run, outage, after);
         }
         let wrong = looks.iter().filter(|look| !look.contains).count();
         report.find(
@@ -446,11 +396,83 @@ impl Sawtooth {
         report.note(
             "The production time daemon polls all simulated masters at once. An answer states the \
              time at some instant of the round trip, so half of the round trip is uncertain, plus \
-             the uncertainty of the master (none here). From there the bound grows by the applied \
-             drift until the next poll, whatever the oscillator does.",
+             the uncertainty of the master (none here). From there the bound grows until the next \
+             poll.",
         );
+        report.note(GROWTH_OF_EPSILON);
         report
     }
+}
+
+/// Adds a finding that expects a value in a range.
+fn find_within(report: &mut Report, what: &str, ms: f64, range: RangeInclusive<f64>, why: &str) {
+    let expected = format!("{:.2} to {:.2} ms: {why}", range.start().max(0.0), range.end());
+    report.find(what, format!("{ms:.2} ms"), expected, range.contains(&ms));
+}
+
+/// What ε grows by, in words.
+fn growth(run: Run) -> String {
+    if run.is_plain() {
+        "the applied drift".into()
+    } else {
+        format!("up to {:.0} µs/s, as the rate is uncertain", run.grows_ppm())
+    }
+}
+
+/// Compares the readings before the outage with the predicted sawtooth.
+fn find_teeth(report: &mut Report, run: Run, calm: &[Look]) {
+    // If the daemon does not know the oscillator's rate accurately, the prediction is only an
+    // upper bound on ε.
+    let between_readings_ms = 0.05 + 2.0 * LOOK_MS as f64 * run.grows_ppm() / 1e6;
+    let around = |ms: f64, part: f64| {
+        let least = if run.is_plain() { ms } else { run.low_ms() };
+        (1.0 - part) * least - between_readings_ms..=(1.0 + part) * ms + between_readings_ms
+    };
+    let (low_ms, high_ms) = (run.low_ms(), run.high_ms());
+    let grown = format!("it has grown by {}", growth(run));
+    find_within(report, "ε after a poll", lowest(calm), around(low_ms, 0.1), "half a round trip");
+    find_within(report, "ε before a poll", highest(epsilons(calm)), around(high_ms, 0.06), &grown);
+    let middle = around((low_ms + high_ms) / 2.0, 0.05);
+    find_within(report, "mean ε", mean(&epsilons(calm)), middle, "between the two");
+    let falls = polls(calm, run.poll_s);
+    let period = mean(&falls.windows(2).map(|pair| pair[1] - pair[0]).collect::<Vec<_>>());
+    report.find(
+        "from one poll to the next",
+        format!("{period:.1} s"),
+        format!("{:.1} to {:.1} s", 0.95 * run.poll_s, run.poll_s + 0.1),
+        (0.95 * run.poll_s..=run.poll_s + 0.1).contains(&period),
+    );
+}
+
+/// Compares the readings during and after the outage with the prediction.
+fn find_outage(report: &mut Report, run: Run, outage: &[Look], after: &[Look]) {
+    // The outage may begin at any time between two polls, so ε at its start lies between `low_ms`
+    // and `high_ms`. After it, the daemon asks again within a poll interval.
+    let grown_ms = run.outage_s * run.grows_ppm() / 1_000.0;
+    let least = run.low_ms() + if run.is_plain() { 0.95 * grown_ms } else { 0.0 };
+    let most = 2.0 * run.high_ms() - run.low_ms() + 1.05 * grown_ms + 1.0;
+    find_within(
+        report,
+        "ε before the first answered poll after the outage",
+        highest(epsilons(outage)),
+        least..=most,
+        &format!("it grows on by {}", growth(run)),
+    );
+    let held = outage.iter().any(|look| look.status == Status::Holdover);
+    let expected = run.outage_s > run.poll_s + 2.0;
+    report.find(
+        "status while they are lost",
+        if held { "holdover" } else { "synchronized" },
+        if expected { "holdover, once a poll is overdue" } else { "any" },
+        held || !expected,
+    );
+    find_within(
+        report,
+        "the largest ε once they are back",
+        highest(epsilons(after)),
+        run.low_ms()..=1.06 * run.high_after_outage_ms(),
+        "the daemon measures the rate anew",
+    );
 }
 
 #[cfg(test)]
@@ -470,6 +492,14 @@ mod tests {
         let (low, high) = calm.iter().fold((f64::MAX, 0.0_f64), |(l, h), e| (l.min(*e), h.max(*e)));
         assert!((0.9..1.2).contains(&low) && (6.5..7.1).contains(&high), "{low} to {high}");
         assert!((mean(&calm) - 4.0).abs() < 0.2, "{}", mean(&calm));
+    }
+
+    #[test]
+    fn distant_masters_make_epsilon_grow_faster_than_the_applied_drift() {
+        let setup = Setup::new(PARAMETERS, 0, &[("delay".into(), "20".into())]).unwrap();
+        let report = Sawtooth.run(&setup, &Silent).unwrap();
+        assert!(report.holds(), "{:#?}", report.findings);
+        assert!(report.findings[1].expected.contains("up to 393 µs/s"), "{:#?}", report.findings);
     }
 
     #[test]
