@@ -1,9 +1,9 @@
 //! The report of a scenario. Every part is derived from one [`Outcome`].
 
 use crate::run::{ClockCourse, Outcome};
-use crate::scenario::{MS, Ordering, Role, SECOND, Scenario};
+use crate::scenario::{Happening, MS, Ordering, Role, SECOND, Scenario};
 use history::Anomaly;
-use sim::internal::{Study, highest, percentile};
+use sim::internal::{GROWTH_OF_EPSILON, Study, highest, percentile};
 use sim::lab::Report;
 use sim::lab::experiments::support::mean;
 use sim::lab::report::{Axis, Chart, Style, Table, number};
@@ -58,7 +58,7 @@ pub fn study(scenario: &Scenario, outcome: &Outcome, seed: u64, command: String)
     findings(&mut study, scenario, outcome);
     clocks(&mut study, scenario, outcome);
     transactions(&mut study, scenario, outcome);
-    schema_changes(&mut study, outcome);
+    schema_changes(&mut study, scenario, outcome);
     groups(&mut study, scenario);
     study.pictures.clone_from(&outcome.pictures);
     if let Some((story, cycle)) = outcome.stories.first() {
@@ -71,6 +71,16 @@ pub fn study(scenario: &Scenario, outcome: &Outcome, seed: u64, command: String)
         );
     }
     study.notes.extend(scenario.remarks.iter().cloned());
+    if wrong_clock(scenario, outcome).is_some() && outcome.all_anomalies() == 0 {
+        study.note(
+            "A clock beyond its bound allows anomalies, but need not cause one. Its excess must be \
+             more than the time between two transactions, plus the part of ε that the other \
+             clock does not use.",
+        );
+    }
+    if scenario.machines.iter().any(|machine| machine.clock.epsilon_ns.is_none()) {
+        study.note(GROWTH_OF_EPSILON);
+    }
     study.note(explanation(scenario.ordering));
     study
 }
@@ -139,7 +149,8 @@ fn headline(scenario: &Scenario, outcome: &Outcome) -> String {
     sentences.push(match outcome.all_anomalies() {
         0 => format!("No anomaly in {done} transactions with {ordering}."),
         some => format!(
-            "Anomalies in {some} of {done} transactions with {ordering} ({}).",
+            "Anomalies in {} of {done} transactions with {ordering} ({}).",
+            number(some as f64, 0),
             anomalies(outcome)
         ),
     });
@@ -168,7 +179,14 @@ fn headline(scenario: &Scenario, outcome: &Outcome) -> String {
     if outcome.failed() > 0 {
         sentences.push(format!("Failed transactions: {}.", number(outcome.failed() as f64, 0)));
     }
+    if failed_probes(outcome) > 0 {
+        sentences.push(format!("Failed probes of a schema change: {}.", failed_probes(outcome)));
+    }
     sentences.join(" ")
+}
+
+fn failed_probes(outcome: &Outcome) -> usize {
+    outcome.journal.schema_changes.iter().map(|change| change.failed_probes).sum()
 }
 
 /// A sentence on the time masters that left their bound, if a clock asks them.
@@ -236,10 +254,18 @@ fn findings(study: &mut Study, scenario: &Scenario, outcome: &Outcome) {
 
 fn over_time(title: &str, y: &str, scenario: &Scenario) -> Chart {
     let chart = Chart::new(title, Axis::new("time", "s"), Axis::new(y, "ms"));
-    let events = scenario.events.iter().take(MARKS_MAX);
-    events.fold(chart, |chart, event| {
-        chart.mark(event.during.start as f64 / SECOND as f64, event.what.name())
-    })
+    let marks = scenario.events.iter().flat_map(|event| {
+        let name = match &event.what {
+            Happening::Crash(all) if all.len() == 1 => {
+                all.iter().map(|server| format!("{} down", scenario.machines[*server])).collect()
+            }
+            other => other.name().to_owned(),
+        };
+        let end = (event.during.end, format!("{name}: end"));
+        [(event.during.start, name), end]
+    });
+    let marks = marks.filter(|(at_ns, _)| *at_ns <= scenario.duration_ns).take(MARKS_MAX);
+    marks.fold(chart, |chart, (at_ns, label)| chart.mark(at_ns as f64 / SECOND as f64, label))
 }
 
 fn unbounded_percent(clock: &ClockCourse) -> f64 {
@@ -338,7 +364,7 @@ fn transactions(study: &mut Study, scenario: &Scenario, outcome: &Outcome) {
     study.tabulate(table);
 }
 
-fn schema_changes(study: &mut Study, outcome: &Outcome) {
+fn schema_changes(study: &mut Study, scenario: &Scenario, outcome: &Outcome) {
     let mut table =
         Table::new("Schema changes", &["at (s)", "took (ms)", "done", "failed probes", "error"]);
     for change in &outcome.journal.schema_changes {
@@ -353,6 +379,15 @@ fn schema_changes(study: &mut Study, outcome: &Outcome) {
     if !table.rows.is_empty() {
         let failed = outcome.journal.schema_changes.iter().filter(|change| !change.is_done).count();
         study.find("schema changes that failed", failed.to_string(), "none", failed == 0);
+        let excuse = if wrong_clock(scenario, outcome).is_some() {
+            Some("any: a clock exceeded its bound")
+        } else {
+            let has_faults = scenario.events.len() > outcome.journal.schema_changes.len();
+            has_faults.then_some("any: the scenario has faults")
+        };
+        let probes = failed_probes(outcome);
+        let holds = probes == 0 || excuse.is_some();
+        study.find("probes that failed", probes.to_string(), excuse.unwrap_or("none"), holds);
         study.tabulate(table);
     }
 }

@@ -10,6 +10,8 @@ use sim::lab::report::{Axis, Chart, Style, Table};
 use std::ops::RangeInclusive;
 
 const RUNS_MAX: u64 = 10_000;
+/// The number of means that a headline lists.
+const MEANS_TOLD: usize = 4;
 
 /// The runs that the flags of one command ask for.
 pub struct Sweep<'q> {
@@ -43,12 +45,14 @@ struct Estimate<'r> {
 }
 
 impl Estimate<'_> {
-    /// The mean, and the ends of its 95 % confidence interval. One seed gives no interval.
+    /// The mean, and the ends of its 95 % confidence interval. One seed gives no interval. If no
+    /// value is negative, neither is the lower end.
     fn interval(&self) -> [f64; 3] {
         let count = self.values.len();
         let middle = mean(&self.values);
         let reach = student(count - 1) * deviation(&self.values) / (count as f64).sqrt();
-        [middle, middle - reach, middle + reach]
+        let is_cut = middle < reach && self.values.iter().all(|value| *value >= 0.0);
+        [middle, if is_cut { 0.0 } else { middle - reach }, middle + reach]
     }
 }
 
@@ -221,7 +225,7 @@ impl<'q> Sweep<'q> {
             figure.iter().any(|it| (mean(&it.values) / mean(&figure[0].values) - 1.0).abs() > 0.05)
         };
         headline.extend(
-            figures.iter().find(spread).or(figures.first()).map(|figure| self.extremes(figure)),
+            figures.iter().find(spread).or(figures.first()).map(|figure| self.means(figure)),
         );
         if !zeros.is_empty() {
             let names: Vec<&str> = zeros.iter().map(|figure| figure[0].name).collect();
@@ -235,20 +239,24 @@ impl<'q> Sweep<'q> {
         study
     }
 
-    /// A sentence on the lowest and the highest mean of a figure.
-    fn extremes(&self, figure: &[Estimate<'_>]) -> String {
+    /// A sentence on the means of a figure: all if they are few, and else the lowest and the highest.
+    fn means(&self, figure: &[Estimate<'_>]) -> String {
         let order =
             |a: &&Estimate<'_>, b: &&Estimate<'_>| mean(&a.values).total_cmp(&mean(&b.values));
         let ends = figure.iter().min_by(order).into_iter().chain(figure.iter().max_by(order));
-        let words = ends.take(figure.len()).map(|end| {
+        let told: Vec<_> =
+            if figure.len() <= MEANS_TOLD { figure.iter().collect() } else { ends.collect() };
+        let words = told.into_iter().map(|end| {
             let with = self.label(end.point, None).map(|label| format!(" with {label}"));
             cell(mean(&end.values), 2) + &with.unwrap_or_default()
         });
-        format!(
-            " The mean of “{}” is {}.",
-            heading(&figure[0]),
-            words.collect::<Vec<_>>().join(", and ")
-        )
+        let words: Vec<String> = words.collect();
+        let means = if figure.len() <= MEANS_TOLD {
+            format!("is {}", words.join(", "))
+        } else {
+            format!("goes from {}", words.join(" to "))
+        };
+        format!(" The mean of “{}” {means}.", heading(&figure[0]))
     }
 
     fn table(&self, figure: &[Estimate<'_>]) -> Table {
@@ -408,7 +416,7 @@ mod tests {
         };
         assert_eq!(
             estimate(&[1.0, 3.0, 5.0]).interval().map(|end| cell(end, 2)),
-            ["3.00", "-1.97", "7.97"]
+            ["3.00", "0.00", "7.97"]
         );
         assert_eq!(estimate(&[4.0]).interval().map(|end| cell(end, 2)), ["4.00", "–", "–"]);
     }

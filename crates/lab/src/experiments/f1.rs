@@ -106,7 +106,7 @@ fn run(study: &mut Study, setup: &Setup, progress: &dyn Progress) -> Result<(), 
     study.find(
         "read, single-site commit, multi-site commit",
         in_order + " ms",
-        "rising, as in the paper",
+        "none below the one before, as in the paper",
         means.is_sorted(),
     );
     for (outcome, (quorum, delay)) in

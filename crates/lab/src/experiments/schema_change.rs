@@ -70,8 +70,8 @@ fn run(study: &mut Study, setup: &Setup, progress: &dyn Progress) -> Result<(), 
     let damaged = study.figure("wrong index entries", "", totals(&outcomes)[2]);
     study.summarize(format!(
         "Within its bound, the clock harms no schema change. If it is ahead, a change returns \
-         before it counts, and {missed} later queries miss it. If it is behind, its client reads \
-         the past, and {stale} do. Index entries that are wrong at the end: {damaged}."
+         before it counts. If it is behind, its client reads the past. Queries that miss a change: \
+         {missed} and {stale}. Index entries that are wrong at the end: {damaged}."
     ));
     study.find("failures of any kind within the bound", cell(honest, 0), "none", honest == 0.0);
     study.find(

@@ -70,7 +70,11 @@ pub fn play(scenario: &Scenario, seed: u64, progress: &dyn Progress) -> Result<O
         }
     };
     match drive(run.world.clone(), race(work, run.watch(progress))) {
-        Ok(()) => Ok(run.finish(None)),
+        Ok(()) => {
+            // The last transactions end after the last regular sample.
+            run.sample_clocks();
+            Ok(run.finish(None))
+        }
         Err(Halt::Broken(reason)) => Ok(run.finish(Some(reason))),
         Err(halt) => Err(halt),
     }
@@ -309,18 +313,20 @@ impl<'s> Run<'s> {
             for step in 0..=SAMPLES {
                 wait(self.scenario.duration_ns * step / SAMPLES - self.timeline.elapsed_ns())
                     .await?;
-                for (party, clock) in
-                    self.links.clocks.iter().filter(|(party, _)| **party != OPERATOR)
-                {
-                    let sample = (self.timeline.elapsed_ns(), clock.0.lock().claim().ok());
-                    self.journal.borrow_mut().claims.entry(*party).or_default().push(sample);
-                }
+                self.sample_clocks();
                 progress.step();
             }
             wait(PATIENCE).await?;
             Err(Halt::Broken("the last transactions did not end".into()))
         };
         race(sample, self.disturb()).await
+    }
+
+    fn sample_clocks(&self) {
+        for (party, clock) in self.links.clocks.iter().filter(|(party, _)| **party != OPERATOR) {
+            let sample = (self.timeline.elapsed_ns(), clock.0.lock().claim().ok());
+            self.journal.borrow_mut().claims.entry(*party).or_default().push(sample);
+        }
     }
 
     /// Crashes, restarts and pauses the servers at their times.

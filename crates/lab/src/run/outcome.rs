@@ -256,7 +256,9 @@ impl Run<'_> {
         let of_story = |(story, _): &(Story, Cycle)| {
             let (initial, rest) = story.anomaly.name().split_at(1);
             let subjects: Vec<Subject> = story.actors.iter().map(Subject::from).collect();
-            draw(&(initial.to_uppercase() + rest), &story.why, &subjects)
+            let began_s = self.seconds(subjects.iter().map(|it| it.began_ns).min().unwrap_or(0));
+            let caption = format!("{} Time 0 is {began_s:.2} s into the run.", story.why);
+            draw(&(initial.to_uppercase() + rest), &caption, &subjects)
         };
         stories.iter().map(of_story).collect()
     }

@@ -101,6 +101,16 @@ fn sql_has_stale_reads_only_with_a_wrong_clock_and_repeats_from_its_seed() {
 }
 
 #[test]
+fn a_probe_that_fails_with_honest_clocks_is_the_headline() {
+    let event = "[[events]]\nat = '0.1s'\nschema_change = 'ALTER TABLE t ADD COLUMN m INT64'\n";
+    let text = format!("{SQL}{event}probe = 'SELECT typo FROM t'");
+    let scenario = Scenario::read(&text, &[]).unwrap();
+    let study = crate::report::study(&scenario, &outcome(&text), SEED, String::new());
+    assert!(!study.holds(), "{:#?}", study.findings);
+    assert!(study.summary.ends_with("Failed probes of a schema change: 3."), "{}", study.summary);
+}
+
+#[test]
 fn a_wrong_statement_names_its_line() {
     for (right, wrong, line) in [
         ("INTO t", "INTO u", "line 6: "),

@@ -138,9 +138,12 @@ pub fn select(
             role.map_or("machines", Role::plural)
         )));
     }
-    let names: Vec<String> = candidates.map(|(_, machine)| machine.to_string()).collect();
+    let names: Vec<String> = candidates.clone().map(|(_, machine)| machine.to_string()).collect();
+    let mut groups: Vec<&str> = candidates.map(|(_, machine)| machine.role.plural()).collect();
+    groups.dedup();
+    groups.push("all");
     let known = network.regions.iter().chain(&names).map(String::as_str);
-    Err(at.origin.unknown("region or machine", name, &known.chain(["all"]).collect::<Vec<_>>()))
+    Err(at.origin.unknown("region or machine", name, &known.chain(groups).collect::<Vec<_>>()))
 }
 
 /// Places the leaders as asked. Each further replica goes to the region with the fewest replicas
