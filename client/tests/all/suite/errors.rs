@@ -116,12 +116,20 @@ async fn take_seat(txn: Transaction) -> Result<u64, SqlError> {
 
 pub async fn a_retryable_call_succeeds_later(db: Arc<Database>) {
     create(&db, &["CREATE TABLE seats (id INT64 NOT NULL) PRIMARY KEY (id)"]).await;
-    let older = db.begin_transaction(None).await.expect("it begins");
     let key: &[Value] = &[Value::Int64(1)];
-    older.read_to_change("seats", &[key]).await.expect("it gets the lock");
-    let hurried = db.transaction().timeout(Duration::from_millis(200));
-    let late = hurried.run(take_seat).await.expect_err("the lock is not free");
-    assert!(late.is_retryable(), "{late}");
-    older.rollback().await;
-    db.run(take_seat).await.expect("the first call has inserted nothing");
+    // A change of leader frees the older transaction's lock, and aborts it.
+    for _ in 0..5 {
+        let older = db.begin_transaction(None).await.expect("it begins");
+        older.read_to_change("seats", &[key]).await.expect("it gets the lock");
+        let hurried = db.transaction().timeout(Duration::from_millis(200));
+        let late = hurried.run(take_seat).await;
+        if older.commit().await.is_ok() {
+            let late = late.expect_err("the lock is not free");
+            assert!(late.is_retryable(), "{late}");
+            db.run(take_seat).await.expect("the first call has inserted nothing");
+            return;
+        }
+        db.session().execute("DELETE FROM seats WHERE true").await.expect("the seat is free");
+    }
+    panic!("the older transaction never keeps its lock");
 }

@@ -121,14 +121,29 @@ pub async fn mutations_are_applied_together(db: Arc<Database>) {
 
 pub async fn a_deadline_ends_the_wait_for_a_lock(db: Arc<Database>) {
     create_accounts(&db).await;
-    let older = db.begin_transaction(None).await.expect("it begins");
-    add(older.clone()).await.expect("it gets the locks");
     let timeout = Some(Duration::from_millis(200));
     let options = TransactionOptions { timeout, ..Default::default() };
-    let late = db.run_with(options, add).await.expect_err("the locks are not free");
-    assert_eq!(late.kind, ErrorKind::DeadlineExceeded, "{late}");
-    older.commit().await.expect("it has kept its locks");
-    assert_eq!(sum(&db, TimestampBound::Strong).await, ACCOUNTS, "only one has committed");
+    // A change of leader frees the older transaction's locks, and aborts it.
+    for _ in 0..5 {
+        let before = sum(&db, TimestampBound::Strong).await;
+        let older = db.begin_transaction(None).await.expect("it begins");
+        let locked = add(older.clone()).await;
+        let late = db.run_with(options, add).await;
+        let committed = match locked {
+            Ok(_) => older.commit().await,
+            Err(error) => Err(error),
+        };
+        match committed {
+            Err(error) => assert_eq!(error.kind, ErrorKind::Aborted, "{error}"),
+            Ok(_) => {
+                let late = late.expect_err("the locks are not free");
+                assert_eq!(late.kind, ErrorKind::DeadlineExceeded, "{late}");
+                let after = sum(&db, TimestampBound::Strong).await;
+                return assert_eq!(after, before + ACCOUNTS, "only one has committed");
+            }
+        }
+    }
+    panic!("the older transaction never keeps its locks");
 }
 
 pub async fn a_commit_delay_has_a_limit(db: Arc<Database>) {
