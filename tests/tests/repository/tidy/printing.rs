@@ -3,7 +3,7 @@
 
 use anyhow::Result;
 
-use super::{code_of, members, names, read, report, sources};
+use super::{code_of, is_test_module, members, names, read, report, sources, without_tests};
 
 /// The lines that replace the standard macros in a whole crate.
 const REPLACES_MACROS: &[&str] =
@@ -14,8 +14,8 @@ fn commands_print_safely() -> Result<()> {
     let mut findings = Vec::new();
     for folder in members()?.iter().filter(|name| *name == "cli" || name.starts_with("crates/")) {
         let mut text = String::new();
-        for path in sources(&format!("{folder}/src"))? {
-            text += &read(&path)?;
+        for path in sources(&format!("{folder}/src"))?.iter().filter(|path| !is_test_module(path)) {
+            text += without_tests(&read(path)?);
         }
         if uses_standard_macros(&text) {
             findings.push(format!("{folder} prints, but lacks {:?}", REPLACES_MACROS[0]));
