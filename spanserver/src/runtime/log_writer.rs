@@ -10,6 +10,10 @@ use crossbeam::channel::Receiver;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::thread::JoinHandle;
+use std::time::Duration;
+
+/// If no write follows a sync within this time, the end of the sync is recorded separately (P12).
+const NOTE_WITHIN: Duration = Duration::from_millis(100);
 
 pub(super) enum Job {
     Write {
@@ -27,11 +31,24 @@ pub(super) fn start(
     jobs: Receiver<Job>,
 ) -> JoinHandle<()> {
     let name = format!("{}-log", shared.node);
-    spawn(name, move || run(&shared, engine.as_ref(), &jobs))
+    spawn(name, move || {
+        run(&shared, engine.as_ref(), &jobs);
+        note_syncs(engine.as_ref());
+    })
+}
+
+fn note_syncs(engine: &dyn Engine) {
+    if let Err(error) = engine.note_syncs() {
+        fatal("writing the log", &error);
+    }
 }
 
 fn run(shared: &Shared, engine: &dyn Engine, jobs: &Receiver<Job>) {
-    while let Ok(first) = jobs.recv() {
+    let after_pause = || {
+        note_syncs(engine);
+        jobs.recv()
+    };
+    while let Ok(first) = jobs.recv_timeout(NOTE_WITHIN).or_else(|_| after_pause()) {
         let mut ops: Vec<WriteOp> = Vec::new();
         let mut answers = Vec::new();
         let mut long = 0;

@@ -435,6 +435,16 @@ pub trait Engine: Send + Sync {
     /// I/O errors.
     fn keep_history_from(&self, horizon: Timestamp) -> Result<(), StorageError>;
 
+    /// Records that the syncs so far have finished, as every write does (P12). Until then, the loss
+    /// of the last synced batch looks like a power failure. Call this when no write follows a sync.
+    ///
+    /// # Errors
+    /// I/O errors.
+    #[doc(hidden)]
+    fn note_syncs(&self) -> Result<(), StorageError> {
+        Ok(())
+    }
+
     /// Removes some rows from replaced tablets and dropped ranges. Returns whether more may be
     /// left.
     ///

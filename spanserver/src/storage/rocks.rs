@@ -25,8 +25,8 @@
 //!   writes to the other families survive too.
 //! - *Durability* (3): `sync` also syncs all older parts of the log.
 //! - *No acknowledged write is lost silently*: when the database is opened, the write-ahead log is
-//!   replayed in the strictest mode. If that finds damage, [`torn_tail`] decides whether it is the
-//!   unfinished last write before a power failure. Such a write was never acknowledged and is
+//!   replayed in the strictest mode. If that finds damage, [`torn_tail`] decides whether it lies in
+//!   the unsynced writes before a power failure. Such writes were never acknowledged and are
 //!   dropped. Other damage is a [`StorageError::Corruption`], and the folder is not opened.
 //!   [`torn_tail`] also detects the one kind of damage that RocksDB ignores in this mode.
 //! - *Damage in `log` is repaired*: the other replicas have the same entries. Reads skip the damage
@@ -44,6 +44,7 @@
 //! because an additional checksum would have to be computed for each row of each scan.
 
 mod batch;
+mod gaps;
 mod garbage;
 mod heal;
 mod keys;
@@ -54,6 +55,7 @@ mod parts;
 mod pin;
 mod points;
 mod ranges;
+mod scan;
 mod size;
 mod space;
 mod tablets;
@@ -61,8 +63,9 @@ mod torn_tail;
 mod versions;
 
 use self::batch::Batch;
+use self::gaps::Gaps;
 use self::garbage::Garbage;
-use self::keys::{TabletId, bounds, split_version, timestamp, unseal};
+use self::keys::{bounds, timestamp, unseal};
 use self::log_starts::LogStarts;
 use self::parts::Part;
 use self::pin::{PinCount, View};
@@ -85,7 +88,7 @@ use proto::{GroupId, Key, KeyRange, Page, Slot};
 use rocksdb::statistics::Ticker;
 use rocksdb::{
     Cache, ColumnFamily, DBRawIteratorWithThreadMode, DBRecoveryMode, DBWithThreadMode, Options,
-    ReadOptions, SingleThreaded, WriteBatch, WriteOptions,
+    ReadOptions, SingleThreaded, WriteBatch,
 };
 use std::borrow::Cow;
 use std::path::{Path, PathBuf};
@@ -113,11 +116,6 @@ const ADVICE: &str = "this replica cannot use this folder any more: remove the r
 /// Maximum number of rows that one call to [`Engine::sweep`] removes.
 const SWEPT_ROWS_MAX: usize = 1_024;
 
-/// Once a page has `LONG_PAGE_ROWS` rows, it is expected to fill up.
-const LONG_PAGE_ROWS: usize = 64;
-/// Maximum number of bytes to reserve for a page that is expected to fill up.
-const RESERVED_BYTES_MAX: usize = 1 << 20;
-
 /// An open data folder.
 ///
 /// Invariants:
@@ -135,11 +133,14 @@ pub struct Rocks {
     log_starts: Mutex<LogStarts>,
     tablets: RwLock<Tablets>,
     garbage: Mutex<Garbage>,
+    gaps: Mutex<Gaps>,
     space: Mutex<Space>,
     horizon: AtomicU64,
     /// The last horizon passed to RocksDB.
     raising: Mutex<Timestamp>,
     pins: Arc<AtomicUsize>,
+    /// The last sequence number that a finished sync has covered (P12).
+    synced: AtomicU64,
     syncs: AtomicU64,
     batches: AtomicU64,
     bytes_logged: AtomicU64,
@@ -165,8 +166,13 @@ impl Rocks {
         // Look for missing records before the database is opened, because opening replaces the
         // write-ahead log with the records that RocksDB has read.
         if let Some((file, at)) = torn_tail::find_silent_gap(path).map_err(|e| world(path, &e))? {
-            let file = file.display();
-            return Err(beyond_repair(format!("{file}: records are missing from byte {at} on")));
+            if !torn_tail::is_only_damage(path).map_err(|e| world(path, &e))? {
+                let file = file.display();
+                return Err(beyond_repair(format!(
+                    "{file}: records are missing from byte {at} on"
+                )));
+            }
+            torn_tail::expose_gap(&file, at).map_err(|e| world(path, &e))?;
         }
         let cache = options::cache();
         let (mut db, options) = match open_db(path, &cache, DBRecoveryMode::AbsoluteConsistency) {
@@ -185,6 +191,7 @@ impl Rocks {
         let tablets = forget_stages(&db)?;
         Ok(Rocks {
             garbage: Mutex::new(Garbage::find(&db, &tablets)?),
+            gaps: Mutex::default(),
             space: Mutex::default(),
             tablets: RwLock::new(tablets),
             log_starts: Mutex::new(log_starts),
@@ -194,6 +201,7 @@ impl Rocks {
             horizon: AtomicU64::new(horizon),
             raising: Mutex::new(Timestamp::from_micros(horizon)),
             pins: Arc::default(),
+            synced: AtomicU64::new(0),
             syncs: AtomicU64::new(0),
             batches: AtomicU64::new(0),
             bytes_logged: AtomicU64::new(0),
@@ -237,53 +245,6 @@ impl Rocks {
         stored.into_iter().map(find).collect()
     }
 
-    /// Reads a page from one end of a range.
-    fn find_rows(
-        &self,
-        group: GroupId,
-        range: &KeyRange,
-        order: Order,
-        at: Timestamp,
-        max_rows: usize,
-        max_bytes: usize,
-    ) -> Result<Page, StorageError> {
-        let mut page = Page::default();
-        let choose = |options: &mut ReadOptions| options.set_timestamp(timestamp(at));
-        for mut cursor in self.cursors(group, range, order, choose) {
-            match order {
-                Order::Ascending => cursor.seek_to_first(),
-                Order::Descending => cursor.seek_to_last(),
-            }
-            while let Some((stored, value)) = cursor.item() {
-                let key = &stored[TabletId::PREFIX_BYTES..];
-                let is_full = page.rows.len() >= max_rows || page.rows.bytes() >= max_bytes;
-                if is_full && !page.rows.is_empty() {
-                    let resume = match order {
-                        Order::Ascending => Some(key),
-                        Order::Descending => page.rows.last().map(|last| last.key),
-                    };
-                    page.resume = resume.map(Key::copy_from_slice);
-                    return Ok(page);
-                }
-                let (written, value) = split_version(group, value)?;
-                page.rows.push(key, value, written);
-                if page.rows.len() == LONG_PAGE_ROWS {
-                    // Reserve the remaining space up front, because a growing buffer is copied many
-                    // times.
-                    let expected = (page.rows.bytes() / LONG_PAGE_ROWS).saturating_mul(max_rows);
-                    let expected = expected.min(max_bytes).min(RESERVED_BYTES_MAX);
-                    page.rows.reserve_total(expected + expected / 8);
-                }
-                match order {
-                    Order::Ascending => cursor.next(),
-                    Order::Descending => cursor.prev(),
-                }
-            }
-            finish(&cursor, || format!("versions of {group}"))?;
-        }
-        Ok(page)
-    }
-
     /// Cursors over the versions of a range, one for each part, in `order`. All cursors see the
     /// state of the database at the time of the call.
     fn cursors(
@@ -315,11 +276,13 @@ impl Rocks {
     }
 
     /// Writes a batch that changes the tablets. No read can begin during the write.
-    fn write_tablets(&self, ops: &[WriteOp], options: &WriteOptions) -> Result<(), StorageError> {
+    fn write_tablets(&self, ops: &[WriteOp], durability: Durability) -> Result<(), StorageError> {
         let mut tablets = self.tablets.write();
-        let (batch, changed) = Batch::of(&self.db, &tablets, ops);
+        let (batch, changed) = self.batch(&tablets, ops);
         let mut changed = changed.into_owned();
-        self.write_batch(batch, ops, options)?;
+        self.gaps.lock().clear();
+        self.write_batch(batch, ops)?;
+        self.make_durable(durability)?;
         let dropped = changed.take_dropped();
         *tablets = changed;
         drop(tablets);
@@ -327,14 +290,28 @@ impl Rocks {
         Ok(())
     }
 
-    fn write_batch(
-        &self,
-        mut batch: WriteBatch,
+    fn batch<'a>(
+        &'a self,
+        tablets: &'a Tablets,
         ops: &[WriteOp],
-        options: &WriteOptions,
-    ) -> Result<(), StorageError> {
+    ) -> (WriteBatch, Cow<'a, Tablets>) {
+        Batch::of(&self.db, tablets, ops, self.synced.load(Ordering::Acquire))
+    }
+
+    fn write_batch(&self, mut batch: WriteBatch, ops: &[WriteOp]) -> Result<(), StorageError> {
         self.log_starts.lock().note(ops, &mut batch);
-        self.db.write_opt(batch, options).map_err(|error| self.refused(storage_error(error)))
+        self.db.write(batch).map_err(|error| self.refused(storage_error(error)))
+    }
+
+    /// Syncs the write-ahead log, if a write asks for that. A sync inside the write would block
+    /// RocksDB's writer queue, so the shards would wait for the disk whenever they apply an entry.
+    fn make_durable(&self, durability: Durability) -> Result<(), StorageError> {
+        if durability == Durability::Synced {
+            let written = self.db.latest_sequence_number();
+            self.db.flush_wal(true).map_err(|error| self.refused(storage_error(error)))?;
+            self.synced.fetch_max(written, Ordering::AcqRel);
+        }
+        Ok(())
     }
 
     /// Adds advice to a write error caused by corruption. Once a compaction has found damage,
@@ -356,23 +333,18 @@ impl Rocks {
 impl Engine for Rocks {
     fn write(&self, ops: &[WriteOp], durability: Durability) -> Result<(), StorageError> {
         let tablets = self.tablets.read();
-        match Batch::of(&self.db, &tablets, ops) {
+        match self.batch(&tablets, ops) {
             (batch, Cow::Borrowed(_)) => {
-                self.write_batch(batch, ops, &WriteOptions::default())?;
+                self.write_batch(batch, ops)?;
+                self.gaps.lock().written(ops);
                 drop(tablets);
-                // Sync in a separate call. A sync inside the write would block RocksDB's writer
-                // queue, so the shards would wait for the disk whenever they apply an entry.
-                if durability == Durability::Synced {
-                    self.db.flush_wal(true).map_err(|error| self.refused(storage_error(error)))?;
-                }
+                self.make_durable(durability)?;
             }
             // The batch changes the tablets, which needs the exclusive lock. `write_tablets` builds
             // the batch again, because the tablets may change before it gets that lock.
             (_, Cow::Owned(_)) => {
                 drop(tablets);
-                let mut options = WriteOptions::default();
-                options.set_sync(durability == Durability::Synced);
-                self.write_tablets(ops, &options)?;
+                self.write_tablets(ops, durability)?;
             }
         }
         let bytes = ops.iter().map(WriteOp::payload_bytes).sum();
@@ -382,6 +354,11 @@ impl Engine for Rocks {
             self.syncs.fetch_add(1, Ordering::Relaxed);
         }
         Ok(())
+    }
+
+    fn note_syncs(&self) -> Result<(), StorageError> {
+        let batch = self.batch(&self.tablets.read(), &[]).0;
+        self.write_batch(batch, &[])
     }
 
     fn read_log(&self, group: GroupId, from: Slot) -> Result<Vec<LogRecord>, StorageError> {

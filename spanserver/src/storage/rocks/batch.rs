@@ -25,7 +25,13 @@ pub struct Batch<'a> {
 impl<'a> Batch<'a> {
     /// Builds a RocksDB batch from storage operations. Also returns the tablets as they will be
     /// after the write. That value is `Cow::Owned` only if the batch changes the tablets.
-    pub fn of(db: &'a Db, tablets: &'a Tablets, ops: &[WriteOp]) -> (WriteBatch, Cow<'a, Tablets>) {
+    /// The batch begins with a note of the sequence number `synced` (P12).
+    pub fn of(
+        db: &'a Db,
+        tablets: &'a Tablets,
+        ops: &[WriteOp],
+        synced: u64,
+    ) -> (WriteBatch, Cow<'a, Tablets>) {
         let mut batch = Batch {
             db,
             batch: WriteBatch::default(),
@@ -33,6 +39,7 @@ impl<'a> Batch<'a> {
             key: Vec::new(),
             value: Vec::new(),
         };
+        batch.batch.put_log_data(synced.to_le_bytes());
         for (n, op) in ops.iter().enumerate() {
             batch.push(op, &ops[..n]);
         }

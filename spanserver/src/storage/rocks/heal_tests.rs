@@ -178,7 +178,7 @@ fn compaction_waits_until_the_log_was_looked_at() {
                 (1..=ENTRIES).step_by(1 + part).map(put_log).chain([entry(1, b"one")]).collect();
             starts.note(&ops, &mut batch);
             db.write(batch).unwrap();
-            let (batch, _) = Batch::of(&db, &Tablets::default(), &ops);
+            let (batch, _) = Batch::of(&db, &Tablets::default(), &ops, 0);
             db.write(batch).unwrap();
             db.flush_cf(log_family(&db)).unwrap();
         }

@@ -286,6 +286,34 @@ fn records_that_rocksdb_passes_over_at_the_end_of_a_file_are_missed() {
     assert_missed(folder.path(), &log, ends[4], ends[19]);
 }
 
+/// P12: unsynced pages reach the disk in any order. The lost bytes lie inside a record, or end a
+/// block after a record, which RocksDB does not notice.
+#[test]
+fn a_lost_page_is_refused_only_if_a_later_record_says_that_it_was_synced() {
+    const BLOCK_BYTES: u64 = 32 * 1024;
+    for (is_silent, is_synced) in [(false, false), (true, false), (false, true), (true, true)] {
+        let folder = tempfile::tempdir().unwrap();
+        let engine = Rocks::open(folder.path()).unwrap();
+        let log = newest_log(folder.path());
+        let ends = [1, 2].map(|slot| write_entry(&engine, &log, slot, 20_000 / slot / slot));
+        let overhead_bytes = ends[1] - ends[0] - 5_000;
+        let filling = vec![1; (BLOCK_BYTES - ends[1] - overhead_bytes) as usize];
+        engine.write(&[entry(3, &filling)], Durability::Buffered).unwrap();
+        assert_eq!(std::fs::metadata(&log).unwrap().len(), BLOCK_BYTES);
+        write_entry(&engine, &log, 4, 300);
+        if is_synced {
+            engine.note_syncs().unwrap();
+        }
+        drop(engine);
+        let from = if is_silent { ends[1] } else { BLOCK_BYTES - 4_096 };
+        overwrite(&log, from, &vec![0; (BLOCK_BYTES - from) as usize]);
+        match Rocks::open(folder.path()) {
+            Ok(engine) => assert_eq!((slots(&engine), is_synced), (2, false), "{is_silent}"),
+            Err(error) => assert!(is_synced, "{is_silent}: {error}"),
+        }
+    }
+}
+
 #[test]
 fn a_flipped_bit_in_the_last_record_is_not_a_torn_write() {
     let folder = tempfile::tempdir().unwrap();

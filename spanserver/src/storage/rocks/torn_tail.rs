@@ -6,7 +6,12 @@
 //! acknowledged, so it may be dropped. RocksDB has a recovery mode for this (`PointInTime`), but in
 //! that mode it drops *everything* after the first damaged record, even if the damage is a flipped
 //! bit in old, synced data. This module therefore checks the files before using that mode. The
-//! damage must look like an unfinished write, and no record may begin after it.
+//! damage must look like an unfinished write, and no finished sync may have covered it.
+//!
+//! Unsynced pages reach the disk in any order, so intact records may follow a lost page. Each batch
+//! therefore begins with a *note*: the last sequence number that a finished sync had covered (P12).
+//! The damage was never synced if no note is above the last sequence number before the damage.
+//! Files of older programs have no notes. There, no record may begin after the damage.
 //!
 //! RocksDB ignores one kind of damage even in its strictest mode. It treats an all-zero header as
 //! the end of the data in a block, and continues with the next block. If a page after the end of a
@@ -18,16 +23,18 @@
 //!                       └ skipped  └ RocksDB continues here
 //! ```
 //!
-//! The lost records may contain promises and votes that no other replica knows about, so such a
-//! folder is not opened.
+//! If the lost records were synced, they may contain promises and votes that no other replica knows
+//! about, so the folder is not opened. Otherwise [`expose_gap`] makes RocksDB stop there.
 //!
 //! The format (RocksDB's `db/log_format.h`) consists of 32 KiB blocks that hold record fragments. A
 //! fragment is a checksum (u32), a length (u16) and a type (u8), all little-endian, followed by the
 //! payload. A record is either one *full* fragment, or a *first* fragment, any number of *middle*
 //! fragments and a *last* fragment. If fewer than 7 bytes remain in a block, they are unused.
+//! A record's payload is a batch: its first sequence number (u64), its number of operations (u32),
+//! and the operations. A note is the tag 3, the length 8, and a sequence number (u64).
 
-use std::io;
-use std::ops::ControlFlow;
+use std::fs::File;
+use std::io::{self, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 
 const BLOCK_BYTES: usize = 32 * 1024;
@@ -36,8 +43,15 @@ const SECTOR_BYTES: usize = 512;
 const FULL: u8 = 1;
 const FIRST: u8 = 2;
 const MIDDLE: u8 = 3;
+const LAST: u8 = 4;
+/// The highest type of a fragment that RocksDB writes with our options.
+const KIND_MAX: u8 = 10;
+/// The bytes of a batch up to the end of its note.
+const BATCH_HEAD_BYTES: usize = 22;
+/// RocksDB's tag for data that is only in the log, and the length of a note.
+const NOTE: [u8; 2] = [3, 8];
 
-/// Whether the first damage in the folder's write-ahead log is an unfinished last write.
+/// Whether the first damage in the folder's write-ahead log lies in writes that were not synced.
 ///
 /// Returns `false` when in doubt, because refusing to open a folder cannot lose data.
 ///
@@ -45,10 +59,16 @@ const MIDDLE: u8 = 3;
 /// Fails if the files cannot be read.
 pub fn is_only_damage(folder: &Path) -> io::Result<bool> {
     let mut files = log_files(folder)?.into_iter();
+    let mut recovered = 0;
     while let Some(path) = files.next() {
         let bytes = std::fs::read(path)?;
-        let Some(damage) = first_damage(&bytes) else { continue };
-        return Ok(looks_unwritten(&bytes, damage) && !records_follow(&bytes, damage, files)?);
+        let (last, damage) = intact_start(&bytes);
+        recovered = last.map_or(recovered, |batch| batch.last_sequence);
+        let Some(damage) = damage else { continue };
+        let later = batches_after(&bytes, damage, files)?;
+        let synced = later.iter().chain(&last).filter_map(|batch| batch.synced).max();
+        let is_unsynced = later.is_empty() || synced.is_some_and(|synced| synced <= recovered);
+        return Ok(is_unsynced && looks_unwritten(&bytes, damage));
     }
     // The whole write-ahead log is intact, so the damage must be in another file.
     Ok(false)
@@ -64,9 +84,20 @@ pub fn find_silent_gap(folder: &Path) -> io::Result<Option<(PathBuf, usize)>> {
     while let Some(path) = files.next() {
         let bytes = std::fs::read(&path)?;
         let Some(gap) = first_zeros(&bytes) else { continue };
-        return Ok(records_follow(&bytes, gap, files)?.then_some((path, gap)));
+        return Ok((!batches_after(&bytes, gap, files)?.is_empty()).then_some((path, gap)));
     }
     Ok(None)
+}
+
+/// Gives the all-zero header of a gap a type. Its checksum is then wrong, so RocksDB stops there.
+///
+/// # Errors
+/// Fails if the file cannot be written.
+pub fn expose_gap(path: &Path, gap: usize) -> io::Result<()> {
+    let mut file = File::options().write(true).open(path)?;
+    file.seek(SeekFrom::Start((gap + HEADER_BYTES - 1) as u64))?;
+    file.write_all(&[FULL])?;
+    file.sync_all()
 }
 
 /// The write-ahead log files in order: `000012.log`, …
@@ -84,33 +115,88 @@ fn log_files(folder: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(files.into_iter().map(|(_, path)| path).collect())
 }
 
-/// Whether a record begins after the damage, in this file or a later one.
-fn records_follow(
+/// The beginning of a batch in the log.
+#[derive(Clone, Copy)]
+struct Batch {
+    last_sequence: u64,
+    /// The note, if the batch has one.
+    synced: Option<u64>,
+}
+
+impl Batch {
+    /// Reads the record that begins with the intact fragment at `at`.
+    fn at(bytes: &[u8], at: usize) -> Batch {
+        let length = usize::from(u16::from_le_bytes([bytes[at + 4], bytes[at + 5]]));
+        let end = at + HEADER_BYTES + length;
+        let mut head = bytes[at + HEADER_BYTES..end].to_vec();
+        if bytes[at + 6] == FIRST
+            && length < BATCH_HEAD_BYTES
+            && let Some((_, next)) = fragment(bytes, end)
+        {
+            head.extend(&bytes[end + HEADER_BYTES..end + next]);
+        }
+        let number = |from: usize, width: usize| {
+            let digits = head.get(from..from + width)?;
+            Some(digits.iter().rfold(0, |number: u64, byte| number << 8 | u64::from(*byte)))
+        };
+        let next = number(0, 8).zip(number(8, 4)).map(|(first, count)| first.saturating_add(count));
+        Batch {
+            last_sequence: next.unwrap_or(0).saturating_sub(1),
+            synced: number(14, 8).filter(|_| head[12..14] == NOTE),
+        }
+    }
+}
+
+/// Returns the last whole batch before the first damage, and the offset of that damage. A missing
+/// final fragment is damage too.
+fn intact_start(bytes: &[u8]) -> (Option<Batch>, Option<usize>) {
+    let mut at = 0;
+    let mut begun = 0;
+    let mut last = None;
+    let mut is_unfinished = false;
+    while let Some((kind, length)) = fragment(bytes, at) {
+        if matches!(kind, FULL | FIRST) {
+            begun = at;
+        }
+        if matches!(kind, FULL | LAST) {
+            last = Some(begun);
+        }
+        is_unfinished = matches!(kind, FIRST | MIDDLE);
+        at = next_header(at + length);
+    }
+    (last.map(|at| Batch::at(bytes, at)), (is_unfinished || at < bytes.len()).then_some(at))
+}
+
+/// The batches that begin after the damage, in this file and in later ones.
+fn batches_after(
     bytes: &[u8],
     damage: usize,
     later: impl Iterator<Item = PathBuf>,
-) -> io::Result<bool> {
-    if record_begins_after(bytes, damage) {
-        return Ok(true);
-    }
+) -> io::Result<Vec<Batch>> {
+    let mut batches = batches_from(bytes, damage + 1);
     for path in later {
-        let bytes = std::fs::read(path)?;
-        if begins_record(&bytes, 0) || record_begins_after(&bytes, 0) {
-            return Ok(true);
-        }
+        batches.extend(batches_from(&std::fs::read(path)?, 0));
     }
-    Ok(false)
+    Ok(batches)
 }
 
-/// The offset of the first damaged fragment, or of a missing final fragment. `None` if all records
-/// are intact.
-fn first_damage(bytes: &[u8]) -> Option<usize> {
-    let mut unfinished = false;
-    let stopped = walk(bytes, |kind| {
-        unfinished = kind == FIRST || kind == MIDDLE;
-        ControlFlow::Continue(())
-    });
-    (unfinished || stopped < bytes.len()).then_some(stopped)
+/// The batches that begin at or after `at`. After damage, a fragment may begin at any byte.
+fn batches_from(bytes: &[u8], mut at: usize) -> Vec<Batch> {
+    let mut batches = Vec::new();
+    while at < bytes.len() {
+        let intact = fragment(bytes, at);
+        if let Some((FULL | FIRST, _)) = intact {
+            batches.push(Batch::at(bytes, at));
+        }
+        at += intact.map_or(1, |(_, length)| length);
+    }
+    batches
+}
+
+/// Skips the unused end of a block.
+fn next_header(at: usize) -> usize {
+    let block_left = BLOCK_BYTES - at % BLOCK_BYTES;
+    if block_left < HEADER_BYTES { at + block_left } else { at }
 }
 
 /// The offset of the first all-zero header. Reads only the fragment lengths, because RocksDB
@@ -118,20 +204,18 @@ fn first_damage(bytes: &[u8]) -> Option<usize> {
 fn first_zeros(bytes: &[u8]) -> Option<usize> {
     let mut at = 0;
     while let Some(header) = bytes.get(at..at + HEADER_BYTES) {
-        let block_left = BLOCK_BYTES - at % BLOCK_BYTES;
-        if block_left < HEADER_BYTES {
-            at += block_left;
-        } else if header.iter().all(|byte| *byte == 0) {
+        if header.iter().all(|byte| *byte == 0) {
             return Some(at);
-        } else {
-            at += HEADER_BYTES + usize::from(u16::from_le_bytes([header[4], header[5]]));
         }
+        at = next_header(
+            at + HEADER_BYTES + usize::from(u16::from_le_bytes([header[4], header[5]])),
+        );
     }
     None
 }
 
 /// Whether the damage looks like an unfinished write. It does if the file ends in the middle of the
-/// fragment, if the fragment's header is all zeros, or if a sector of zeros follows. The last
+/// fragment, if its checksum and length are zero, or if a sector of zeros follows. The last
 /// sector of the file may be incomplete.
 fn looks_unwritten(bytes: &[u8], damage: usize) -> bool {
     let Some(header) = bytes.get(damage..damage + HEADER_BYTES) else { return true };
@@ -141,48 +225,8 @@ fn looks_unwritten(bytes: &[u8], damage: usize) -> bool {
     }
     let first_sector = damage.div_ceil(SECTOR_BYTES) * SECTOR_BYTES;
     let after = bytes.get(first_sector..).unwrap_or_default();
-    header.iter().all(|byte| *byte == 0)
+    header[..HEADER_BYTES - 1].iter().all(|byte| *byte == 0)
         || after.chunks(SECTOR_BYTES).any(|sector| sector.iter().all(|byte| *byte == 0))
-}
-
-/// Whether a record begins after the damage. Later fragments of the damaged record itself are
-/// ignored. In the damaged block a record may begin at any byte; later blocks are read from their
-/// start.
-fn record_begins_after(bytes: &[u8], damage: usize) -> bool {
-    let block_end = (damage / BLOCK_BYTES + 1) * BLOCK_BYTES;
-    (damage + 1..block_end.min(bytes.len())).any(|at| begins_record(bytes, at))
-        || (block_end..bytes.len()).step_by(BLOCK_BYTES).any(|block| {
-            let block = &bytes[block..bytes.len().min(block + BLOCK_BYTES)];
-            let mut begins = false;
-            walk(block, |kind| {
-                begins = kind == FULL || kind == FIRST;
-                if begins { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
-            });
-            begins
-        })
-}
-
-fn begins_record(bytes: &[u8], at: usize) -> bool {
-    matches!(bytes.get(at + 6), Some(&(FULL | FIRST))) && fragment(bytes, at).is_some()
-}
-
-/// Calls `visit` with the type of each intact fragment, in order. Returns the offset at which it
-/// stopped.
-fn walk(bytes: &[u8], mut visit: impl FnMut(u8) -> ControlFlow<()>) -> usize {
-    let mut at = 0;
-    while at < bytes.len() {
-        let block_left = BLOCK_BYTES - at % BLOCK_BYTES;
-        if block_left < HEADER_BYTES {
-            at += block_left;
-            continue;
-        }
-        let Some((kind, length)) = fragment(bytes, at) else { break };
-        if visit(kind).is_break() {
-            break;
-        }
-        at += length;
-    }
-    at
 }
 
 /// Returns the type of the fragment at offset `at`, and its length including the header. Returns
@@ -192,7 +236,7 @@ fn fragment(bytes: &[u8], at: usize) -> Option<(u8, usize)> {
     let stored = u32::from_le_bytes([header[0], header[1], header[2], header[3]]);
     let length = HEADER_BYTES + usize::from(u16::from_le_bytes([header[4], header[5]]));
     let kind = header[6];
-    if kind == 0 || at % BLOCK_BYTES + length > BLOCK_BYTES {
+    if kind == 0 || kind > KIND_MAX || at % BLOCK_BYTES + length > BLOCK_BYTES {
         return None;
     }
     // The checksum covers the type and the payload.
@@ -220,6 +264,15 @@ fn crc32c(bytes: &[u8]) -> u32 {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// The next program may find these bytes after a power cut.
+    #[test]
+    fn the_stored_form_of_a_note_does_not_change() {
+        let batch = [9, 0, 0, 0, 0, 0, 0, 0, 2, 0, 0, 0, 3, 8, 7, 0, 0, 0, 0, 0, 0, 0];
+        let record = [&[0, 0, 0, 0, 22, 0, FULL][..], &batch].concat();
+        let Batch { last_sequence, synced } = Batch::at(&record, 0);
+        assert_eq!((last_sequence, synced), (10, Some(7)));
+    }
 
     #[test]
     fn checksum_is_castagnolis() {

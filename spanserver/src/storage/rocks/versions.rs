@@ -105,7 +105,7 @@ impl History {
 
 /// Splits RocksDB's internal key: tablet, key, timestamp (8 bytes), kind and sequence number (8
 /// bytes, the kind first).
-fn version(
+pub fn version(
     group: GroupId,
     stored: &[u8],
     value: &[u8],
