@@ -114,6 +114,13 @@ impl<T: Transport> Faulty<T> {
         Faulty { inner, clock, faults }
     }
 
+    fn pass_on(&self, node: NodeId, call: Call) -> Attempt {
+        match call.into_parts() {
+            (request, terms) if terms.is_empty() => self.inner.attempt(node, request),
+            (request, terms) => self.inner.send(node, Call::new(request, terms)),
+        }
+    }
+
     /// Aborts a commit instead of sending it. The coordinator logs the abort, and tells the other
     /// groups (X9).
     fn abort(&self, txn: TxnId, node: NodeId, request: Request) -> Attempt {
@@ -139,8 +146,8 @@ impl<T: Transport> Faulty<T> {
     }
 
     /// Sends a commit, and delays or drops the response if the commit takes effect.
-    fn commit(&self, txn: TxnId, fault: Fault, node: NodeId, request: Request) -> Attempt {
-        let answer = self.inner.attempt(node, request);
+    fn commit(&self, txn: TxnId, fault: Fault, node: NodeId, call: Call) -> Attempt {
+        let answer = self.pass_on(node, call);
         let faults = self.faults.clone();
         let clock = self.clock.clone();
         async move {
@@ -176,26 +183,26 @@ impl<T: Transport> Transport for Faulty<T> {
     }
 
     fn attempt(&self, node: NodeId, request: Request) -> Attempt {
-        match (self.faults.of(&request.body), &request.body) {
-            (None, _) => self.inner.attempt(node, request),
-            (Some((txn, Fault::Abort)), _) => self.abort(txn, node, request),
-            (Some((txn, _)), Body::Resolve { .. }) => {
-                self.faults.done(txn);
-                // The client is trying to resolve a commit whose answer was lost. Return an error
-                // that stops its retries, so that the outcome stays unknown.
-                async { Some(Err(Error::InvalidArgument(REQUESTED.into()))) }.boxed()
-            }
-            (Some((txn, fault)), _) => self.commit(txn, fault, node, request),
-        }
+        self.send(node, request.into())
     }
 
     fn accepts_terms(&self, node: NodeId) -> bool {
         self.inner.accepts_terms(node)
     }
 
-    /// Only reads have terms, and no fault applies to a read.
     fn send(&self, node: NodeId, call: Call) -> Attempt {
-        self.inner.send(node, call)
+        let body = &call.base().body;
+        match (self.faults.of(body), body) {
+            (None, _) => self.pass_on(node, call),
+            (Some((txn, Fault::Abort)), _) => self.abort(txn, node, call.into_parts().0),
+            (Some((txn, _)), Body::Resolve { .. }) => {
+                self.faults.done(txn);
+                // The client is trying to resolve a commit whose answer was lost. Return an error
+                // that stops its retries, so that the outcome stays unknown.
+                async { Some(Err(Error::InvalidArgument(REQUESTED.into()))) }.boxed()
+            }
+            (Some((txn, fault)), _) => self.commit(txn, fault, node, call),
+        }
     }
 
     fn cast(&self, node: NodeId, request: Request) {

@@ -47,6 +47,10 @@ impl Handler for Service {
         }
     }
 
+    fn disconnected(&self, clients: Vec<u64>) {
+        clients.into_iter().for_each(|client| self.inner.node.client_left(client));
+    }
+
     async fn control(
         &self,
         caller: Caller,

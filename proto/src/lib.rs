@@ -9,7 +9,7 @@
 //! - [`keys`]: keys, half-open ranges, spans (a key or a range), and rows. [`page`]: pages of rows.
 //! - [`request`]: client requests to a group, and the replies (X1–X9, R1–R5, X12).
 //! - `terms`: additions to a request (X14). `ranges`: the reads that they describe (R7, R8).
-//!   `filter`: tests with which a server leaves rows out (R9).
+//!   `filter`: tests with which a server leaves rows out (R9). `claim`: locks on columns (X17).
 //! - [`stamp`]: placeholders in written values and keys that the group fills with the commit
 //!   timestamp (C3).
 //! - [`locks`]: a group's locks, for display.
@@ -32,6 +32,8 @@
 #![deny(clippy::disallowed_types, clippy::disallowed_methods)]
 
 pub mod absent;
+#[doc(hidden)]
+pub mod claim;
 pub mod codec;
 pub mod command;
 pub mod control;

@@ -224,16 +224,44 @@ pub enum Fault {
     LaterRangeUnchecked = 4,
     /// A read returns the rows that it found before it had its locks (breaks X21).
     ProbeReturned = 5,
+    /// An idle transaction keeps its locks from younger ones (breaks X25).
+    IdleKeepsLocks = 6,
+    /// A cancelled commit counts as aborted, even if it is already proposed (breaks X24).
+    CancelAssumed = 7,
+    /// Two writers may hold one row (breaks X17).
+    WritersShareRow = 8,
+    /// A query does not claim the last column that it reads (breaks X18).
+    UnclaimedColumnUsed = 9,
+    /// A commit does not claim the generated columns that it changes (breaks X19).
+    GeneratedUnclaimed = 10,
+    /// A prepare record omits the locks on single columns (breaks X20).
+    MaskedReadUnrestored = 11,
+    /// A write that a savepoint restores has lost its changed columns (breaks X27).
+    UndoLosesColumns = 12,
+    /// A cached row serves a read of any column (breaks X28).
+    CacheIgnoresClaim = 13,
 }
 
 impl Fault {
-    /// All faults.
-    pub const ALL: &[Fault] = &[
+    /// The faults that scenarios without SQL expose.
+    pub const OF_KEYS: &[Fault] = &[
         Fault::TermSentToOlder,
         Fault::RequiredTermDropped,
         Fault::BackwardResumeInclusive,
         Fault::LaterRangeUnchecked,
         Fault::ProbeReturned,
+        Fault::IdleKeepsLocks,
+        Fault::CancelAssumed,
+    ];
+
+    /// The faults of locks on columns, which the scenario `columns` exposes.
+    pub const OF_COLUMNS: &[Fault] = &[
+        Fault::WritersShareRow,
+        Fault::UnclaimedColumnUsed,
+        Fault::GeneratedUnclaimed,
+        Fault::MaskedReadUnrestored,
+        Fault::UndoLosesColumns,
+        Fault::CacheIgnoresClaim,
     ];
 
     /// The fault's name.
@@ -244,6 +272,14 @@ impl Fault {
             Fault::BackwardResumeInclusive => "backward-resume-inclusive",
             Fault::LaterRangeUnchecked => "later-range-unchecked",
             Fault::ProbeReturned => "probe-returned",
+            Fault::IdleKeepsLocks => "idle-keeps-locks",
+            Fault::CancelAssumed => "cancel-assumed",
+            Fault::WritersShareRow => "writers-share-row",
+            Fault::UnclaimedColumnUsed => "unclaimed-column-used",
+            Fault::GeneratedUnclaimed => "generated-unclaimed",
+            Fault::MaskedReadUnrestored => "masked-read-unrestored",
+            Fault::UndoLosesColumns => "undo-loses-columns",
+            Fault::CacheIgnoresClaim => "cache-ignores-claim",
         }
     }
 }

@@ -75,13 +75,14 @@ impl RangeRead {
     /// `InvalidArgument` if a term does not fit the body (X15), or the read is not valid.
     pub fn from_request(body: &Body, terms: Vec<Term>) -> Result<Option<RangeRead>, Error> {
         let invalid = |why: &str| Err(Error::InvalidArgument(why.into()));
+        let unfit = || invalid("a term occurs twice, or does not fit the request");
         if terms.is_empty() {
             return Ok(None);
         }
         let (Body::Read { what: ReadSet::Range { range, max_rows }, .. }
         | Body::Snapshot { what: ReadSet::Range { range, max_rows }, .. }) = body
         else {
-            return invalid("only a read of a range can have these terms");
+            return unfit();
         };
         let mut read = RangeRead::new(vec![range.clone()], *max_rows);
         let takes_locks = matches!(body, Body::Read { .. });
@@ -99,7 +100,7 @@ impl RangeRead {
                 {
                     read.filter = filter;
                 }
-                _ => return invalid("a term occurs twice, or does not fit the request"),
+                _ => return unfit(),
             }
         }
         read.check().map(|()| Some(read))

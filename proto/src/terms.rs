@@ -8,12 +8,14 @@
 //! ```
 //! Terms change no stored data. They need [`LEVEL`] on the connection, but not in the universe.
 
+use crate::claim::{Change, Claim};
 use crate::codec::{self, CodecError};
 use crate::error::Error;
 use crate::filter::Filter;
 use crate::keys::KeyRange;
 use crate::level::Word;
-use crate::request::Request;
+use crate::ranges::RangeRead;
+use crate::request::{Body, Request};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -45,21 +47,109 @@ pub enum Term {
     MoreRanges(Vec<KeyRange>),
     /// A snapshot's page may lack the rows that fail this filter (R9).
     Filter(Filter),
+    /// A locking read locks only this, and not all that its mode stands for (X17).
+    Claim(Claim),
+    /// A commit or a prepare locks only these columns of the listed writes (X19).
+    Changes(Vec<Change>),
+    /// A keep-alive lets any transaction that needs the locks take them (X25).
+    Idle,
+    /// A request for an outcome aborts a commit that is not proposed yet (X24).
+    Cancel,
+    /// In a list of locks, each mode is the [text of a claim](Claim::to_text).
+    ListClaims,
+}
+
+/// What the terms of one request ask for.
+#[derive(Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Terms {
+    /// The read, if a term describes its ranges.
+    pub read: Option<RangeRead>,
+    /// See [`Term::Claim`].
+    pub claim: Option<Claim>,
+    /// See [`Term::Changes`].
+    pub changes: Vec<Change>,
+    /// See [`Term::Idle`].
+    pub is_idle: bool,
+    /// See [`Term::Cancel`].
+    pub cancels: bool,
+    /// See [`Term::ListClaims`].
+    pub lists_claims: bool,
+}
+
+impl Terms {
+    /// Checks the terms of a request.
+    ///
+    /// # Errors
+    /// `InvalidArgument` if a term occurs twice or does not fit the body (X15).
+    pub fn of(body: &Body, terms: Vec<Term>) -> Result<Terms, Error> {
+        let mut found = Terms::default();
+        let mut others = Vec::new();
+        for term in terms {
+            match (term, body) {
+                (Term::Claim(claim), Body::Read { mode, .. })
+                    if found.claim.is_none() && claim.fits(*mode) =>
+                {
+                    found.claim = Some(claim);
+                }
+                (Term::Changes(changes), _) if found.changes.is_empty() && fit(&changes, body) => {
+                    found.changes = changes;
+                }
+                (Term::Idle, Body::KeepAlive { .. }) if !found.is_idle => found.is_idle = true,
+                (Term::Cancel, Body::Resolve { .. }) if !found.cancels => found.cancels = true,
+                (Term::ListClaims, Body::Locks(_)) if !found.lists_claims => {
+                    found.lists_claims = true;
+                }
+                (term, _) => others.push(term),
+            }
+        }
+        Ok(Terms { read: RangeRead::from_request(body, others)?, ..found })
+    }
+}
+
+/// Whether the changes name only writes of the body, and each at most once.
+fn fit(changes: &[Change], body: &Body) -> bool {
+    let (Body::Commit { writes, .. }
+    | Body::CommitStamped { writes, .. }
+    | Body::CommitIfAbsent { writes, .. }
+    | Body::Prepare { writes, .. }
+    | Body::PrepareStamped { writes, .. }
+    | Body::PrepareIfAbsent { writes, .. }) = body
+    else {
+        return false;
+    };
+    let mut is_free = vec![true; writes.len()];
+    let mut named = changes.iter().flat_map(|change| &change.writes);
+    !changes.is_empty()
+        && named.all(|write| is_free.get_mut(*write as usize).is_some_and(std::mem::take))
 }
 
 impl Term {
     /// Whether the reply is still correct if the server does not get the term (X15).
     pub fn is_optional(&self) -> bool {
         match self {
-            Term::LockPage | Term::Filter(_) => true,
-            Term::Backward | Term::MoreRanges(_) => false,
+            Term::LockPage
+            | Term::Filter(_)
+            | Term::Claim(_)
+            | Term::Changes(_)
+            | Term::Cancel
+            | Term::ListClaims => true,
+            Term::Backward | Term::MoreRanges(_) | Term::Idle => false,
         }
     }
 
     fn level(&self) -> u32 {
         // No wildcard, so that the compiler requires a level for each new variant.
         match self {
-            Term::LockPage | Term::Backward | Term::MoreRanges(_) | Term::Filter(_) => LEVEL,
+            Term::LockPage
+            | Term::Backward
+            | Term::MoreRanges(_)
+            | Term::Filter(_)
+            | Term::Claim(_)
+            | Term::Changes(_)
+            | Term::Idle
+            | Term::Cancel
+            | Term::ListClaims => LEVEL,
         }
     }
 }
@@ -124,9 +214,11 @@ impl Word for Call {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::GroupId;
+    use crate::claim::Columns;
+    use crate::keys::Write;
     use crate::level::{TooNew, encode_for};
-    use crate::request::Body;
+    use crate::request::{Age, LockMode, ReadSet};
+    use crate::{GroupId, TxnId};
     use proptest::prelude::*;
     use truetime::Timestamp;
 
@@ -151,6 +243,28 @@ mod tests {
         assert!(codec::decode::<Request>(&bytes).unwrap_err().is_newer());
         let unknown_term = [&bytes[..bytes.len() - 1], &[99]].concat();
         assert!(Call::decode(&unknown_term).unwrap_err().is_newer());
+    }
+
+    #[test]
+    fn a_term_must_fit_its_body() {
+        let txn = TxnId::default();
+        let age = Age::default();
+        let what = ReadSet::Keys(Vec::new());
+        let read = Body::Read { txn, age, holds_locks: false, mode: LockMode::Shared, what };
+        let writes = vec![Write { key: "a".into(), value: None }];
+        let participants = Vec::new();
+        let commit =
+            Body::Commit { txn, age, holds_locks: false, writes, participants, before: None };
+        let reader = || Term::Claim(Claim::reader(1, Columns::NONE));
+        let change =
+            |writes| Term::Changes(vec![Change { path: 1, columns: Columns::ALL, writes }]);
+        let fits = |body: &Body, terms| Terms::of(body, terms).is_ok();
+        assert!(fits(&read, vec![reader()]) && fits(&commit, vec![change(vec![0])]));
+        assert!(!fits(&read, vec![reader(), reader()]));
+        assert!(!fits(&read, vec![Term::Claim(Claim::EXCLUSIVE)]));
+        assert!(!fits(&read, vec![Term::Claim(Claim::APPEND)]));
+        assert!(!fits(&read, vec![Term::Idle]) && !fits(&commit, vec![Term::Cancel]));
+        assert!(!fits(&commit, vec![change(vec![1])]) && !fits(&commit, vec![change(vec![0, 0])]));
     }
 
     proptest! {

@@ -15,12 +15,14 @@ use crate::wire::meridian_server::{Meridian, MeridianServer};
 use crate::wire::{Envelope, Frame};
 use bytes::Bytes;
 use futures::StreamExt;
+use parking_lot::Mutex;
 use proto::codec::{self, CodecError};
 use proto::control::{ControlReply, ControlRequest};
 use proto::level::Word;
-use proto::request::{Reply, Request};
+use proto::request::{Body, Reply, Request};
 use proto::terms::{self, Call};
 use proto::{Error, NodeId};
+use std::collections::BTreeSet;
 use std::future::ready;
 use std::io;
 use std::net::SocketAddr;
@@ -37,6 +39,12 @@ use tonic::{Response, Status, Streaming, async_trait};
 /// How long the server waits for connections to close after telling them to abandon their calls.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
+/// The number of clients that are noted for one connection. A process usually has one.
+const LOCKERS_MAX: usize = 1_024;
+
+/// The clients that have read under locks through one connection.
+pub(crate) type Lockers = Mutex<BTreeSet<u64>>;
+
 /// The part of the application that handles requests and messages.
 #[async_trait]
 pub trait Handler: Send + Sync + 'static {
@@ -44,11 +52,16 @@ pub trait Handler: Send + Sync + 'static {
     /// dropped when the timeout elapses or when the caller gives up.
     async fn ask(&self, request: Request, within: Option<Duration>) -> Result<Reply, Error>;
 
-    /// Like [`ask`](Self::ask), for a request that may have terms (X14). The default refuses terms.
+    /// Like [`ask`](Self::ask), for a request that may have terms (X14). The default drops optional
+    /// terms, and refuses the others (X15).
     #[doc(hidden)]
     async fn serve(&self, call: Call, within: Option<Duration>) -> Result<Reply, Error> {
         let (request, terms) = call.into_parts();
-        if terms.is_empty() { self.ask(request, within).await } else { Err(terms::unsupported()) }
+        if terms.iter().all(terms::Term::is_optional) {
+            self.ask(request, within).await
+        } else {
+            Err(terms::unsupported())
+        }
     }
 
     /// Executes a control request. For `Join` and `Heartbeat` the server has checked that the
@@ -83,6 +96,12 @@ pub trait Handler: Send + Sync + 'static {
     fn hello(&self, hello: &Hello) -> Result<(), String> {
         let _ = hello;
         Ok(())
+    }
+
+    /// Reports that a connection has ended. These clients had read under locks through it (X25).
+    #[doc(hidden)]
+    fn disconnected(&self, clients: Vec<u64>) {
+        let _ = clients;
     }
 
     /// Compacts this process's disk, and returns its size before and after, in bytes. The future is
@@ -248,7 +267,15 @@ impl Service {
     ) -> Result<Response<Envelope>, Status> {
         let caller = caller(&request)?.clone();
         let within = deadline(request.metadata());
-        self.call(procedure, &caller, request.into_inner(), within).await.map(Response::new)
+        self.call(procedure, &caller, request.into_inner(), within, None).await.map(Response::new)
+    }
+
+    /// Tells the handler whose connection has ended.
+    pub fn disconnected(&self, lockers: &Lockers) {
+        let clients = Vec::from_iter(std::mem::take(&mut *lockers.lock()));
+        if !clients.is_empty() {
+            self.handler.disconnected(clients);
+        }
     }
 
     /// Executes a request and returns the reply. `within` is the caller's timeout, if any.
@@ -262,9 +289,10 @@ impl Service {
         caller: &Caller,
         envelope: Envelope,
         within: Option<Duration>,
+        lockers: Option<&Lockers>,
     ) -> Result<Envelope, Status> {
         match procedure {
-            Procedure::Ask => self.execute(caller, envelope, within).await,
+            Procedure::Ask => self.execute(caller, envelope, within, lockers).await,
             Procedure::Control => self.execute_control(caller, envelope).await,
         }
     }
@@ -274,6 +302,7 @@ impl Service {
         caller: &Caller,
         envelope: Envelope,
         within: Option<Duration>,
+        lockers: Option<&Lockers>,
     ) -> Result<Envelope, Status> {
         let (call, encoder) = self.open(&envelope, Call::decode)?;
         if let Some(refusal) = caller.refusal() {
@@ -281,6 +310,12 @@ impl Service {
         }
         if self.is_foreign(&envelope) {
             return Ok(encoder.wrong_universe::<Reply>());
+        }
+        if let (Some(lockers), Body::Read { txn, .. }) = (lockers, &call.base().body)
+            && let mut lockers = lockers.lock()
+            && lockers.len() < LOCKERS_MAX
+        {
+            lockers.insert(txn.client);
         }
         let group = call.base().group;
         let began = Instant::now();

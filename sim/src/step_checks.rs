@@ -134,7 +134,7 @@ impl Watch {
         let stamps = &manager.replicated().stamps;
         let undecided = undecided
             .map(|record| (record, stamps.get(&record.txn).map_or(&[][..], Vec::as_slice)));
-        let held = locks::check(&manager.lock_report(SPANS_MAX), undecided);
+        let held = locks::check_claims(&manager.claims(SPANS_MAX), undecided);
         self.verdicts.take(absolute_ns, held)
     }
 

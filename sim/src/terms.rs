@@ -4,13 +4,15 @@
 use crate::history::Violation;
 use crate::run::guarded;
 use crate::scenario::{self, Report};
+use crate::workloads::Workload;
 use crate::workloads::ranges::Ranges;
+use crate::workloads::yielding::Yielding;
 use crate::world::World;
 use proto::plant::{Fault, has_fault};
 use proto::terms::LEVEL;
 use std::sync::Arc;
 
-/// A scenario in which clients read ranges page by page.
+/// A scenario with terms. In the first three, clients read ranges page by page.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Scenario {
@@ -20,11 +22,14 @@ pub enum Scenario {
     Moving,
     /// Like `Moving`, but every second node is too old for terms.
     Mixed,
+    /// Clients leave transactions idle, and cancel commits.
+    Yielding,
 }
 
 impl Scenario {
     /// All scenarios.
-    pub const ALL: &[Scenario] = &[Scenario::Hashed, Scenario::Moving, Scenario::Mixed];
+    pub const ALL: &[Scenario] =
+        &[Scenario::Hashed, Scenario::Moving, Scenario::Mixed, Scenario::Yielding];
 }
 
 /// Each planted fault, the scenario that exposes it, and the checker that must detect it alone.
@@ -34,6 +39,8 @@ pub const CONTROLS: &[(Fault, Scenario, &str)] = &[
     (Fault::BackwardResumeInclusive, Scenario::Moving, "snapshot"),
     (Fault::LaterRangeUnchecked, Scenario::Moving, "snapshot"),
     (Fault::ProbeReturned, Scenario::Moving, "history"),
+    (Fault::IdleKeepsLocks, Scenario::Yielding, "progress"),
+    (Fault::CancelAssumed, Scenario::Yielding, "snapshot"),
 ];
 
 /// Runs one seed. A failed protocol assertion counts as a violation.
@@ -43,11 +50,14 @@ pub const CONTROLS: &[(Fault, Scenario, &str)] = &[
 pub fn run(scenario: Scenario, seed: u64, trace: bool) -> Result<Report, Violation> {
     let like = match scenario {
         Scenario::Hashed => scenario::Scenario::FollowerReads,
-        Scenario::Moving | Scenario::Mixed => scenario::Scenario::SplitMerge,
+        Scenario::Moving | Scenario::Mixed | Scenario::Yielding => scenario::Scenario::SplitMerge,
     };
     let mut options = scenario::options(like, seed);
     options.level = LEVEL - 1;
-    let workload = Arc::new(Ranges::new(&options));
+    let workload: Arc<dyn Workload> = match scenario {
+        Scenario::Yielding => Arc::new(Yielding::new(&options)),
+        _ => Arc::new(Ranges::new(&options)),
+    };
     let mut world = World::new(seed, options, trace);
     if scenario == Scenario::Mixed {
         for node in world.node_ids().into_iter().skip(seed as usize % 2).step_by(2) {
@@ -66,6 +76,6 @@ mod tests {
     #[test]
     fn every_fault_has_a_control() {
         let faults: Vec<Fault> = CONTROLS.iter().map(|(fault, ..)| *fault).collect();
-        assert_eq!(faults, Fault::ALL);
+        assert_eq!(faults, Fault::OF_KEYS);
     }
 }

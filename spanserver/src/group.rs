@@ -216,6 +216,19 @@ impl Group {
         self.carry_out(fx, out, mine);
     }
 
+    /// Marks the transactions of a client that has lost its connection.
+    pub(crate) fn client_left(
+        &mut self,
+        now: Interval,
+        client: u64,
+        out: &mut Output,
+        mine: &mut GroupOutput,
+    ) {
+        let mut fx = Effects::default();
+        self.manager.client_left(now, client, &mut fx);
+        self.carry_out(fx, out, mine);
+    }
+
     /// Processes a client's request.
     pub(crate) fn request(
         &mut self,

@@ -221,6 +221,8 @@ pub enum Input {
     Event(Event),
     /// A client's request with its terms (X14), and an id that is echoed in the reply.
     Call(RequestId, Call),
+    /// The client with this id has lost its connection (X25).
+    ClientLeft(u64),
 }
 
 /// The actions that [`Server::advance`] requests.
@@ -449,6 +451,11 @@ impl Server {
             match input {
                 Input::Event(event) => self.event(now, event, &mut out, &mut touched),
                 Input::Call(id, call) => self.call(now, id, call, &mut out, &mut touched),
+                Input::ClientLeft(client) => self.each_awake(|id, group| {
+                    if group.manager().lock_holders() > 0 {
+                        group.client_left(now, client, &mut out, touched.entry(id).or_default());
+                    }
+                }),
             }
         }
         self.beats.tick(now, touched.keys(), &mut self.beaten);

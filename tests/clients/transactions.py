@@ -89,20 +89,38 @@ def each_statement_runs_once_in_any_order() -> None:
     assert numbers(database) == []
 
 
-def a_rollback_fails_if_the_commit_succeeds() -> None:
+def a_rollback_cancels_a_commit_that_waits() -> None:
     database = filled()
     older, younger = Transaction(database), Transaction(database)
     older.run("SELECT n FROM t")
     with concurrent.futures.ThreadPoolExecutor(1) as threads:
         # A whole row is written without a read, so the commit is sent and waits for its lock.
-        commit = threads.submit(younger.commit, write("insert_or_update", 1, 5))
+        commit = threads.submit(code, younger.commit, write("insert_or_update", 1, 5))
         until_one_waits(database)
-        early = code(younger.call, "Rollback", {}, timeout=0.2)
-        older.rollback()
-        commit.result()
-    assert early in ("DEADLINE_EXCEEDED", "FAILED_PRECONDITION"), early
-    assert code(younger.rollback) == "FAILED_PRECONDITION"
+        younger.rollback()
+        assert commit.result() != "OK"
+    older.commit()
+    assert numbers(database) == [0]
+
+
+def a_rollback_fails_after_a_commit() -> None:
+    database = filled()
+    done = Transaction(database)
+    done.commit(write("insert_or_update", 1, 5))
+    assert code(done.rollback) == "FAILED_PRECONDITION"
     assert numbers(database) == [5]
+
+
+def an_idle_transaction_loses_only_locks_that_another_needs() -> None:
+    database = filled(2)
+    bystander, in_the_way, younger = (Transaction(database) for _ in range(3))
+    bystander.run("UPDATE t SET n = 7 WHERE id = 2")
+    in_the_way.run(ADD)
+    younger.run(ADD)
+    younger.commit()
+    assert code(in_the_way.commit) == "ABORTED"
+    bystander.commit()
+    assert numbers(database) == [1, 7]
 
 
 def a_commit_fails_if_the_rollback_succeeds() -> None:
@@ -215,7 +233,9 @@ def main() -> None:
     for case in [
         statements_with_one_call_id_all_run,
         each_statement_runs_once_in_any_order,
-        a_rollback_fails_if_the_commit_succeeds,
+        a_rollback_cancels_a_commit_that_waits,
+        a_rollback_fails_after_a_commit,
+        an_idle_transaction_loses_only_locks_that_another_needs,
         a_commit_fails_if_the_rollback_succeeds,
         transactions_without_an_end_have_no_rollback,
         a_resumed_stream_has_the_rows_of_its_start,

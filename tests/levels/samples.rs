@@ -138,6 +138,7 @@ impl<'de> Deserializer<'de> for &mut Generator {
         deserialize_u16 visit_u16 |n| u16::from(n) * 0x101;
         deserialize_u32 visit_u32 |n| u32::from(n) * 0x101;
         deserialize_u64 visit_u64 |n| u64::from(n) * 0x1_0001;
+        deserialize_u128 visit_u128 |n| u128::from(n) << 70 | 1;
         deserialize_i8 visit_i8 |n| -i8::try_from(n).expect("few fields");
         deserialize_i16 visit_i16 |n| -i16::from(n) * 0x101;
         deserialize_i32 visit_i32 |n| -i32::from(n) * 0x101;
@@ -224,7 +225,7 @@ impl<'de> Deserializer<'de> for &mut Generator {
         Err(de::Error::custom("words say their types"))
     }
 
-    serde::forward_to_deserialize_any! { u128 char identifier ignored_any }
+    serde::forward_to_deserialize_any! { char identifier ignored_any }
 }
 
 /// The elements of a sequence, map or struct that have yet to be generated.

@@ -5,6 +5,7 @@
 mod clocks;
 mod jobs;
 mod levels;
+mod locks;
 mod manual;
 mod moves;
 mod released;

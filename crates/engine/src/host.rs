@@ -1,28 +1,24 @@
 //! The interface through which the engine reads rows, takes locks, and gets memory and time.
 
 use futures::future::BoxFuture;
-use proto::request::LockMode;
+use proto::claim::Need;
 use proto::{GroupId, Key, KeyRange, Page, Value};
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 use tables::internal::{RangeRead, Result};
 use tables::{Error, ErrorKind};
 
-/// What one run of a plan needs: a transaction, memory and a stopwatch. A snapshot ignores the lock
-/// modes.
+/// What one run of a plan needs: a transaction, memory and a stopwatch. A snapshot ignores the
+/// locks that a read needs.
 pub trait Host: Send + Sync {
     /// Returns the values of keys, in the same order.
-    fn get<'a>(
-        &'a self,
-        keys: &'a [Key],
-        lock: LockMode,
-    ) -> BoxFuture<'a, Result<Vec<Option<Value>>>>;
+    fn get<'a>(&'a self, keys: &'a [Key], need: Need) -> BoxFuture<'a, Result<Vec<Option<Value>>>>;
 
     /// Returns a page of rows.
-    fn read<'a>(&'a self, read: &'a RangeRead, lock: LockMode) -> BoxFuture<'a, Result<Page>>;
+    fn read<'a>(&'a self, read: &'a RangeRead, need: Need) -> BoxFuture<'a, Result<Page>>;
 
     /// Locks a range without reading it.
-    fn lock<'a>(&'a self, range: &'a KeyRange, lock: LockMode) -> BoxFuture<'a, Result<()>>;
+    fn lock<'a>(&'a self, range: &'a KeyRange, need: Need) -> BoxFuture<'a, Result<()>>;
 
     /// Whether reads take locks.
     fn is_locking(&self) -> bool;
@@ -83,15 +79,15 @@ fn no_tables<'a, T: Send + 'a>() -> BoxFuture<'a, Result<T>> {
 }
 
 impl Host for NoTables {
-    fn get<'a>(&'a self, _: &'a [Key], _: LockMode) -> BoxFuture<'a, Result<Vec<Option<Value>>>> {
+    fn get<'a>(&'a self, _: &'a [Key], _: Need) -> BoxFuture<'a, Result<Vec<Option<Value>>>> {
         no_tables()
     }
 
-    fn read<'a>(&'a self, _: &'a RangeRead, _: LockMode) -> BoxFuture<'a, Result<Page>> {
+    fn read<'a>(&'a self, _: &'a RangeRead, _: Need) -> BoxFuture<'a, Result<Page>> {
         no_tables()
     }
 
-    fn lock<'a>(&'a self, _: &'a KeyRange, _: LockMode) -> BoxFuture<'a, Result<()>> {
+    fn lock<'a>(&'a self, _: &'a KeyRange, _: Need) -> BoxFuture<'a, Result<()>> {
         no_tables()
     }
 

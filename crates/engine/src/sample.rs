@@ -11,7 +11,7 @@
 
 use crate::Host;
 use parking_lot::Mutex;
-use proto::request::LockMode;
+use proto::claim::Claim;
 use proto::{Key, KeyRange};
 use scalar::Datum;
 use scalar::order::write_key;
@@ -217,7 +217,7 @@ impl Sampler<'_> {
         let mut count = 0;
         for _ in 0..PAGES_MAX {
             let read = RangeRead::new(vec![rest.clone()], PAGE_ROWS.min(most - count) as u32);
-            let page = self.host.read(&read, LockMode::Shared).await?;
+            let page = self.host.read(&read, Claim::SHARED.into()).await?;
             for row in page.rows.iter().filter(|row| layout.is_own(row.key)) {
                 visit(row.key, row.value)?;
                 count += 1;

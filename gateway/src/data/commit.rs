@@ -99,7 +99,7 @@ pub(super) async fn commit(
             None => commit_open(gateway, &session, id, &request.mutations).await?,
         },
         Some(Chosen::SingleUseTransaction(options)) => match options.mode {
-            Some(Mode::ReadWrite(_)) => write(gateway, &session, &request.mutations).await?,
+            Some(Mode::ReadWrite(_)) => write(&session, &request.mutations).await?,
             _ => return Err(failure::invalid("Only a read-write transaction can be committed")),
         },
         None => return Err(failure::invalid("The request has no transaction")),
@@ -140,14 +140,11 @@ async fn commit_open(
     if let Some(committed) = guard.settled().await? {
         return Ok(committed);
     }
-    let database = &open.database;
-    let age = Some(open.age);
     guard.transaction()?.inner().assume_new_keys();
     loop {
         let transaction = guard.transaction()?.clone();
-        let applying = apply(&transaction, mutations);
-        let committed = match transactions.free_locks_during(database, age, applying).await {
-            Ok(count) => transactions.free_locks_during(database, age, guard.commit(count)).await,
+        let committed = match apply(&transaction, mutations).await {
+            Ok(count) => guard.commit(count).await,
             Err(Refusal::Sql(error)) => Err(guard.give_up(error).await),
             Err(Refusal::Invalid(status)) => {
                 drop(guard);
@@ -165,17 +162,12 @@ async fn commit_open(
 }
 
 /// Applies mutations in a transaction of their own. Retries the transaction after a conflict.
-async fn write(
-    gateway: &Gateway,
-    session: &Session,
-    mutations: &[api::Mutation],
-) -> Result<Committed, Status> {
+async fn write(session: &Session, mutations: &[api::Mutation]) -> Result<Committed, Status> {
     let run = session.database.run(|txn| async move {
         txn.inner().assume_new_keys();
         apply(&txn, mutations).await
     });
-    let written = gateway.transactions.free_locks_during(&session.database, None, run).await;
-    let (mutations, receipt) = written.map_err(Refusal::status)?;
+    let (mutations, receipt) = run.await.map_err(Refusal::status)?;
     Ok(Committed { timestamp: receipt.timestamp, mutations })
 }
 
@@ -186,10 +178,9 @@ pub(super) async fn batch_write(
 ) -> Result<Receiver, Status> {
     let session = gateway.session(&request.session).await?;
     let (sender, receiver) = mpsc::channel(16);
-    let gateway = gateway.clone();
     tokio::spawn(async move {
         for (position, group) in request.mutation_groups.iter().enumerate() {
-            let written = write(&gateway, &session, &group.mutations).await;
+            let written = write(&session, &group.mutations).await;
             let response = BatchWriteResponse {
                 indexes: vec![i32::try_from(position).unwrap_or(i32::MAX)],
                 commit_timestamp: written

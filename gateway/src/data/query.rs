@@ -118,7 +118,7 @@ async fn run(
             output.rows(&statement.caller, head, &mut Plain(&mut result), start, stats).await
         }
         Chosen::ReadWrite { open, is_new } => {
-            let done = in_transaction(gateway, &open, is_new, &statement, output).await;
+            let done = in_transaction(&open, is_new, &statement, output).await;
             // Roll the transaction back if the client cannot do so. After `ABORTED`, the client
             // begins another transaction. And if the request that begins a transaction fails, the
             // client never learns its id.
@@ -127,7 +127,7 @@ async fn run(
             }
             done
         }
-        Chosen::Partitioned => output.send(partitioned(gateway, &session, &statement).await?).await,
+        Chosen::Partitioned => output.send(partitioned(&session, &statement).await?).await,
     }
 }
 
@@ -332,7 +332,6 @@ impl Pages for Plain<'_> {
 /// The rows of a query in a read-write transaction: first the rows that were read ahead, then the
 /// remaining pages.
 struct Locked<'q> {
-    gateway: &'q Gateway,
     open: &'q Arc<OpenTransaction>,
     ready: Vec<Row>,
     /// The rest of the result. Other requests can use the transaction between pages.
@@ -347,20 +346,16 @@ impl Pages for Locked<'_> {
         let Some(result) = &mut self.rest else { return Ok(None) };
         let mut guard = self.open.lock().await;
         guard.transaction()?;
-        next_page(self.gateway, self.open, &mut guard, result).await
+        next_page(&mut guard, result).await
     }
 }
 
 /// Reads the next page of a locking query.
 async fn next_page(
-    gateway: &Gateway,
-    open: &OpenTransaction,
     guard: &mut TransactionGuard,
     result: &mut sql::ResultSet,
 ) -> Result<Option<Vec<Row>>, Status> {
-    let transactions = &gateway.transactions;
-    let page = result.try_next_batch();
-    match transactions.free_locks_during(&open.database, Some(open.age), page).await {
+    match result.try_next_batch().await {
         Ok(page) => Ok(page),
         Err(error) => Err(guard.failed(error, Request::Sql).await),
     }
@@ -375,8 +370,6 @@ struct First {
 }
 
 async fn first_rows(
-    gateway: &Gateway,
-    open: &OpenTransaction,
     guard: &mut TransactionGuard,
     result: &mut sql::ResultSet,
     caller: &Caller,
@@ -384,7 +377,7 @@ async fn first_rows(
     let mut first = First::default();
     let mut bytes = 0;
     while bytes < BYTES_AT_ONCE && !first.is_all {
-        match caller.wait_for(next_page(gateway, open, guard, result)).await?? {
+        match caller.wait_for(next_page(guard, result)).await?? {
             Some(page) => {
                 bytes += page.iter().map(weight).sum::<usize>();
                 first.rows.extend(page);
@@ -397,7 +390,6 @@ async fn first_rows(
 
 /// Runs a statement in a read-write transaction, and sends its result.
 async fn in_transaction(
-    gateway: &Gateway,
     open: &Arc<OpenTransaction>,
     is_new: bool,
     statement: &Statement,
@@ -408,7 +400,7 @@ async fn in_transaction(
 
     let reply = is_new.then(|| Transaction { id: open.id.clone(), ..Transaction::default() });
     if statement.parsed.kind() == StatementKind::Query {
-        return query(gateway, open, guard, reply, statement, output).await;
+        return query(open, guard, reply, statement, output).await;
     }
     let earlier = guard.look_up(&statement.change, output.resume().is_some()).await?;
     let answer = match earlier {
@@ -419,7 +411,7 @@ async fn in_transaction(
             let is_whole = matches!(output, Output::Whole(_));
             let answer = loop {
                 let reply = reply.clone();
-                match change(gateway, open, &mut guard, statement, tags, reply, is_whole).await {
+                match change(&mut guard, statement, tags, reply, is_whole).await {
                     Ok(changed) => break Answer::One(Arc::new(changed)),
                     Err(_) if is_new && guard.repeat_first(started.elapsed()).await? => {}
                     Err(status) => break Answer::Failed(status),
@@ -448,7 +440,6 @@ fn other_call() -> Status {
 /// Runs a query in a read-write transaction. `reply` describes the transaction if the request has
 /// begun it.
 async fn query(
-    gateway: &Gateway,
     open: &Arc<OpenTransaction>,
     mut guard: TransactionGuard,
     reply: Option<Transaction>,
@@ -461,16 +452,12 @@ async fn query(
         let transaction = statement.tags.apply(guard.transaction()?);
         let (transaction, start) = results::origin_of(&transaction, database, output.resume());
         let running = transaction.run_parsed(&statement.parsed, &statement.params);
-        let transactions = &gateway.transactions;
-        let running = transactions.free_locks_during(&open.database, Some(open.age), running);
         let caller = &statement.caller;
         let status = match caller.wait_for(running).await? {
-            Ok(mut result) => {
-                match first_rows(gateway, open, &mut guard, &mut result, caller).await {
-                    Ok(first) => break (result, first, start),
-                    Err(status) => status,
-                }
-            }
+            Ok(mut result) => match first_rows(&mut guard, &mut result, caller).await {
+                Ok(first) => break (result, first, start),
+                Err(status) => status,
+            },
             Err(error) => guard.failed_statement(error, statement.parsed.text()).await,
         };
         if reply.is_none() || !guard.repeat_first(started.elapsed()).await? {
@@ -482,7 +469,7 @@ async fn query(
     let lines = statement.wants_plan().then(|| vec!["Statement under locks".to_owned()]);
     let profile = statement.wants_stats().then(|| plan::Profile::new(started, lines, &result));
     let rest = (!first.is_all).then_some(result);
-    let mut rows = Locked { gateway, open, ready: first.rows, rest };
+    let mut rows = Locked { open, ready: first.rows, rest };
     output.rows(&statement.caller, head, &mut rows, start, profile).await
 }
 
@@ -491,18 +478,13 @@ fn exact(count: u64) -> googleapis_tonic_google_spanner_v1::google::spanner::v1:
 }
 
 /// Runs an `UPDATE` or `DELETE` with one transaction per key range.
-async fn partitioned(
-    gateway: &Gateway,
-    session: &Session,
-    statement: &Statement,
-) -> Result<ResultSet, Status> {
+async fn partitioned(session: &Session, statement: &Statement) -> Result<ResultSet, Status> {
     let Statement { parsed, params, .. } = statement;
     if parsed.kind() != StatementKind::RowChange {
         let message = "Partitioned DML accepts only UPDATE and DELETE, without THEN RETURN";
         return Err(failure::invalid(message));
     }
     let run = session.database.run_partitioned(parsed, params);
-    let run = gateway.transactions.free_locks_during(&session.database, None, run);
     let ran = statement.caller.wait_for(run).await?;
     let count = ran.map_err(|error| failure::of_statement(&error, parsed.text()))?;
     let count = RowCount::RowCountLowerBound(i64::try_from(count).unwrap_or(i64::MAX));
@@ -538,9 +520,7 @@ pub(super) async fn batch(
     let tags = Tags::of(request.request_options.as_ref());
     let started = Instant::now();
     let mut response = loop {
-        match changes(gateway, &session, &open, &mut guard, &request.statements, &tags, caller)
-            .await
-        {
+        match changes(&session, &mut guard, &request.statements, &tags, caller).await {
             Ok(response) => break response,
             Err(status) if is_new && has_left(&status) => {
                 drop(guard);
@@ -575,9 +555,7 @@ pub(super) async fn batch(
 /// batch is then undone, because the client may repeat it. All other errors are reported inside the
 /// response.
 async fn changes(
-    gateway: &Gateway,
     session: &Session,
-    open: &OpenTransaction,
     guard: &mut TransactionGuard,
     statements: &[execute_batch_dml_request::Statement],
     tags: &Tags,
@@ -598,7 +576,7 @@ async fn changes(
                 caller.clone(),
             );
             let statement = statement.await?;
-            let one = change(gateway, open, guard, &statement, tags, None, true).await?;
+            let one = change(guard, &statement, tags, None, true).await?;
             results::whole(one.head.clone(), &mut one.pages()).await
         };
         match done.await {
@@ -626,8 +604,6 @@ async fn changes(
 /// Runs a statement that must be DML. `reply` describes the transaction if the request has begun
 /// it. If the result must fit into one message (`is_whole`) and does not, the statement is undone.
 async fn change(
-    gateway: &Gateway,
-    open: &OpenTransaction,
     guard: &mut TransactionGuard,
     statement: &Statement,
     tags: &Tags,
@@ -638,8 +614,6 @@ async fn change(
     let before = transaction.inner().savepoint();
     let started = Instant::now();
     let running = transaction.run_parsed(&statement.parsed, &statement.params);
-    let transactions = &gateway.transactions;
-    let running = transactions.free_locks_during(&open.database, Some(open.age), running);
     match statement.caller.wait_for(running).await? {
         Ok(result) if result.tag == Tag::Select => {
             Err(failure::invalid("ExecuteBatchDml accepts only INSERT, UPDATE and DELETE"))

@@ -15,10 +15,9 @@ use googleapis_tonic_google_spanner_v1::google::spanner::v1::{
     KeyRange, KeySet, ReadRequest, ResultSet, ResultSetMetadata, Transaction,
 };
 use prost_types::ListValue;
-use proto::request::LockMode;
 use sql::{Field, Row};
 use std::sync::Arc;
-use tables::catalog::{Access, Table};
+use tables::catalog::Table;
 use tables::read::{Span, TableRows};
 use tonic::Status;
 use truetime::Timestamp;
@@ -172,7 +171,6 @@ fn between(start: Row, start_included: bool, end: Row, end_included: bool) -> Sp
 
 /// The rows of a read.
 struct Rows {
-    gateway: Gateway,
     rows: TableRows,
     columns: Vec<usize>,
     /// The number of rows left to return.
@@ -190,9 +188,7 @@ impl Rows {
         };
         let mut guard = open.lock().await;
         guard.transaction()?;
-        let transactions = &self.gateway.transactions;
-        let page = self.rows.next_page();
-        match transactions.free_locks_during(&open.database, Some(open.age), page).await {
+        match self.rows.next_page().await {
             Ok(page) => Ok(page),
             Err(error) => Err(guard.failed(error, Request::Rows).await),
         }
@@ -237,8 +233,7 @@ async fn begin(
         Err(_) => return Err(failure::invalid("The limit must not be negative")),
     };
     let status = |error| failure::status(&error, Request::Rows);
-    let gateway = gateway.clone();
-    match choose(&gateway, &session, request.transaction.clone(), resumed).await? {
+    match choose(gateway, &session, request.transaction.clone(), resumed).await? {
         Chosen::ReadOnly(transaction, reply) => {
             let source = transaction
                 .try_source(&request.table, index_name(&request))
@@ -248,7 +243,7 @@ async fn begin(
             let head = head(&table, &columns, reply.map(|reply| *reply));
             let rows =
                 transaction.try_rows_within(&table, index, &spans, &columns).map_err(status)?;
-            let rows = Rows { gateway, rows, columns, limit, open: None };
+            let rows = Rows { rows, columns, limit, open: None };
             let start = Resume::start(database, transaction.timestamp());
             Ok(Begun { head, rows, start, open: None })
         }
@@ -257,7 +252,7 @@ async fn begin(
             let begun = under_locks(&open, is_new, &request, resume).await;
             end_if_failed(&begun, new.clone()).await;
             let (head, rows, columns, start) = begun?;
-            let rows = Rows { gateway, rows, columns, limit, open: Some(open) };
+            let rows = Rows { rows, columns, limit, open: Some(open) };
             Ok(Begun { head, rows, start, open: new })
         }
         Chosen::Partitioned => {
@@ -280,8 +275,7 @@ async fn under_locks(
         Err(error) => return Err(guard.failed(error, Request::Rows).await),
     };
     let Wanted { table, index, columns, spans } = Wanted::new(source, request)?;
-    let access = Access::Select(&columns);
-    let rows = transaction.try_rows_within(&table, index, &spans, LockMode::Shared, access);
+    let rows = transaction.try_columns_within(&table, index, &spans, &columns);
     let rows = rows.map_err(|error| failure::status(&error, Request::Rows))?;
     let reply = is_new.then(|| Transaction { id: open.id.clone(), ..Transaction::default() });
     Ok((head(&table, &columns, reply), rows, columns, start))

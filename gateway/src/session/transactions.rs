@@ -8,11 +8,11 @@
 //! ```
 //!
 //! Clients do not send keep-alives, so this module sends them (X4). A client that has died does not
-//! roll back either, so this module ends any transaction that is unused for [`IDLE_MAX`]. It does
-//! so sooner if another transaction in the same database is waiting.
+//! roll back either, so this module ends any transaction that is unused for [`IDLE_MAX`]. After
+//! [`IDLE_AFTER`], any transaction that needs one of its locks aborts it (X25).
 //!
-//! `Rollback` succeeds only if the transaction can no longer commit. Once a commit has begun, the
-//! call waits for its outcome.
+//! `Rollback` succeeds only if the transaction can no longer commit. It cancels a commit that still
+//! waits (X24), and otherwise waits for the commit's outcome.
 
 pub(crate) mod outcomes;
 
@@ -26,8 +26,6 @@ use parking_lot::Mutex;
 use proto::request::{Age, Outcome};
 use sql::{Database, Error, ErrorKind, SqlError, Transaction};
 use std::collections::BTreeMap;
-use std::future::Future;
-use std::pin::pin;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -44,10 +42,11 @@ const READ_WRITE: u8 = b'w';
 const ID_BYTES: usize = 17;
 /// How long a transaction may be idle.
 const IDLE_MAX: Duration = Duration::from_secs(60);
-/// How long a transaction may be idle while another transaction waits for locks.
-const IDLE_IN_THE_WAY: Duration = Duration::from_secs(4);
-/// How long a request waits for locks before it aborts idle transactions.
-const PATIENCE: Duration = Duration::from_secs(2);
+/// After this time without a request, a transaction yields its locks to those that need them. It is
+/// well below the ten seconds for which a statement waits.
+const IDLE_AFTER: Duration = Duration::from_secs(4);
+/// How long a transaction may be idle if a server is too old to let it yield.
+const IDLE_MAX_UNMARKED: Duration = Duration::from_secs(9);
 /// How long the gateway retries a transaction's first request after conflicts. This must be less
 /// than the 30 seconds that clients wait for an answer.
 const FIRST_REPEATED_FOR: Duration = Duration::from_secs(10);
@@ -221,8 +220,13 @@ impl Transactions {
         } else if committed.is_none()
             && let Ok(open) = self.find(database, id)
         {
-            open.rollback().await;
+            let attempt = open.rollback().await;
             if open.has_begun_commit.load(Ordering::SeqCst) {
+                if let Some(attempt) = attempt
+                    && attempt.cancel().await == Ok(Outcome::Aborted)
+                {
+                    return Ok(());
+                }
                 committed = open.lock().await.outcome().await?;
             }
         }
@@ -236,41 +240,6 @@ impl Transactions {
         let last = last.and_then(|number| self.known.lock().get(&number).cloned());
         if let Some(last) = last {
             last.rollback().await;
-        }
-    }
-
-    /// Runs work that takes locks. If it runs for too long, aborts idle transactions of the same
-    /// database, because they may hold these locks.
-    ///
-    /// `age` is the age of the transaction that runs the work. A transaction waits only for older
-    /// transactions (X2), so only older transactions are aborted. If `age` is `None`, idle
-    /// transactions of any age are aborted.
-    pub async fn free_locks_during<T>(
-        &self,
-        database: &Arc<Database>,
-        age: Option<Age>,
-        work: impl Future<Output = T>,
-    ) -> T {
-        let mut work = pin!(work);
-        loop {
-            tokio::select! {
-                done = &mut work => return done,
-                () = sleep(PATIENCE) => self.end_idle(database, age).await,
-            }
-        }
-    }
-
-    async fn end_idle(&self, database: &Arc<Database>, age: Option<Age>) {
-        let is_in_the_way = |open: &&Arc<OpenTransaction>| {
-            open.alive.lock().is_some()
-                && open.database.is_same(database)
-                && age.is_none_or(|age| open.age < age)
-                && open.last_use.lock().elapsed() > IDLE_IN_THE_WAY
-        };
-        let idle: Vec<Arc<OpenTransaction>> =
-            self.known.lock().values().filter(is_in_the_way).cloned().collect();
-        for open in idle {
-            open.end_if_unused("The transaction was idle, and another one needed its locks").await;
         }
     }
 
@@ -360,9 +329,10 @@ impl OpenTransaction {
 
     /// Rolls the transaction back if it is active. Releases the locks immediately, even if a
     /// request is still using the transaction. A commit that was already sent is not affected.
-    pub async fn rollback(&self) {
+    /// Returns the transaction's last attempt, unless that had ended.
+    pub async fn rollback(&self) -> Option<ReadWrite> {
         self.is_rolled_back.store(true, Ordering::SeqCst);
-        let Some(transaction) = self.alive.lock().take() else { return };
+        let transaction = self.alive.lock().take()?;
         transaction.rollback().await;
         if let Ok(mut turn) = self.turn.clone().try_lock_owned()
             && let State::Active(_) = &turn.state
@@ -370,6 +340,12 @@ impl OpenTransaction {
             turn.state = State::Ended;
             turn.answers = Answers::default();
         }
+        Some(transaction)
+    }
+
+    /// How long no request has used the transaction.
+    fn idle_for(&self) -> Duration {
+        if self.turn.try_lock().is_ok() { self.last_use.lock().elapsed() } else { Duration::ZERO }
     }
 }
 
@@ -381,17 +357,24 @@ impl Drop for OpenTransaction {
     }
 }
 
-/// Sends keep-alives, and ends the transaction once it has been idle for too long.
+/// Sends keep-alives, marks the transaction while it is idle, and ends it after too long.
 async fn keep_alive(open: Weak<OpenTransaction>) {
+    let mut pause = KEEP_ALIVE;
     loop {
-        sleep(KEEP_ALIVE).await;
+        sleep(pause).await;
         let Some(open) = open.upgrade() else { return };
-        if open.last_use.lock().elapsed() > IDLE_MAX {
+        let Some(transaction) = open.alive.lock().clone() else { return };
+        let idle = open.idle_for();
+        // Ignore errors, because the transaction's next statement reports them.
+        let is_unmarked = idle >= IDLE_AFTER && transaction.mark_idle().await == Ok(false);
+        if idle < IDLE_AFTER || is_unmarked {
+            let _ = transaction.keep_alive().await;
+        }
+        if open.idle_for() >= if is_unmarked { IDLE_MAX_UNMARKED } else { IDLE_MAX } {
             open.end_if_unused("The transaction was idle for too long").await;
         }
-        let Some(transaction) = open.alive.lock().clone() else { return };
-        // Ignore errors, because the transaction's next statement reports them.
-        let _ = transaction.keep_alive().await;
+        let until_idle = IDLE_AFTER.checked_sub(idle).filter(|left| !left.is_zero());
+        pause = until_idle.unwrap_or(KEEP_ALIVE).min(KEEP_ALIVE);
     }
 }
 

@@ -12,7 +12,7 @@ use crate::frames::{
     receive, send, silent, take_frames,
 };
 use crate::security::{Caller, explain};
-use crate::server::Service;
+use crate::server::{Lockers, Service};
 use crate::wire::Envelope;
 use bytes::{Bytes, BytesMut};
 use futures::future::{AbortHandle, Abortable, Aborted, BoxFuture, abortable};
@@ -45,11 +45,14 @@ pub(crate) async fn serve(
     let caller = connection.connect_info();
     let cut = connection.take_cut();
     let peer = caller.address();
+    let calls = Calls::new(service.clone(), caller);
+    let lockers = calls.lockers.clone();
     let ended = tokio::select! {
         biased;
         () = cut => return,
-        ended = Calls::new(service, caller).run(connection, stop) => ended,
+        ended = calls.run(connection, stop) => ended,
     };
+    service.disconnected(&lockers);
     match ended {
         Err(error) if error.kind() == ErrorKind::InvalidData => {
             tracing::warn!(%peer, "connection closed: {}", explain(&error));
@@ -63,6 +66,7 @@ pub(crate) async fn serve(
 struct Calls {
     service: Arc<Service>,
     caller: Arc<Caller>,
+    lockers: Arc<Lockers>,
     running: FuturesUnordered<Abortable<BoxFuture<'static, Done>>>,
     /// The abort handle and request size (in bytes) of each running call.
     requests: BTreeMap<u64, (AbortHandle, usize)>,
@@ -86,6 +90,7 @@ impl Calls {
         Calls {
             service,
             caller: Arc::new(caller),
+            lockers: Arc::default(),
             running: FuturesUnordered::new(),
             requests: BTreeMap::new(),
             request_bytes: 0,
@@ -200,9 +205,10 @@ impl Calls {
         let request = request.map_err(|error| invalid(format!("a damaged request: {error}")))?;
         let service = self.service.clone();
         let caller = self.caller.clone();
+        let lockers = self.lockers.clone();
         let call = async move {
             let within = Duration::from_micros(request.within_us);
-            let reply = service.call(procedure, &caller, request, Some(within));
+            let reply = service.call(procedure, &caller, request, Some(within), Some(&lockers));
             let late = || Status::deadline_exceeded("the time limit of the request has passed");
             (number, timeout(within, reply).await.unwrap_or_else(|_| Err(late())))
         };

@@ -7,7 +7,7 @@ use proto::command::PrepareRecord;
 use proto::keys::Span;
 use proto::stamp::{self, Stamps};
 use std::collections::BTreeMap;
-use txn::server::locks::{HolderReport, LockReport, Mode};
+use txn::server::locks::{Held, LockReport, Mode};
 
 /// Checks a group leader's lock table. `prepared` yields the prepared transactions whose decision
 /// has not been chosen yet. Each comes with its stamps, which are the positions in its writes that
@@ -19,24 +19,35 @@ pub fn check<'p>(
     report: &LockReport,
     prepared: impl Iterator<Item = (&'p PrepareRecord, &'p [Stamps])>,
 ) -> Result<(), Violation> {
-    let holders = || {
-        let spans = report.spans.iter();
-        spans.flat_map(|span| span.holders.iter().map(move |holder| (&span.span, holder)))
-    };
-    for (index, (span, holder)) in holders().enumerate() {
-        let others = holders().skip(index + 1);
-        let mut in_conflict =
-            others.filter(|(at, other)| excludes(holder, other) && at.overlaps(span));
-        if let Some((_, other)) = in_conflict.next() {
-            let message = format!("{} and {} both hold {span:?}", holder.txn, other.txn);
+    let held = report.spans.iter().flat_map(|of| {
+        of.holders.iter().map(|holder| Held {
+            span: of.span.clone(),
+            txn: holder.txn,
+            claim: holder.mode.claim(),
+            immune: false,
+        })
+    });
+    check_claims(&held.collect::<Vec<_>>(), prepared)
+}
+
+/// Like [`check`], for locks on columns (X17). A new leader restores whole keys, so the locks of two
+/// prepared transactions may overlap (X20).
+pub(crate) fn check_claims<'p>(
+    held: &[Held],
+    prepared: impl Iterator<Item = (&'p PrepareRecord, &'p [Stamps])>,
+) -> Result<(), Violation> {
+    for (index, one) in held.iter().enumerate() {
+        if let Some(other) = held[index + 1..].iter().find(|other| excludes(one, other)) {
+            let message = format!("{} and {} both hold {:?}", one.txn, other.txn, one.span);
             return Err(Violation::new("locks", "X1/X2", message));
         }
     }
     let mut exclusive: BTreeMap<TxnId, Vec<&Span>> = BTreeMap::new();
-    for (span, holder) in holders().filter(|(_, holder)| holder.mode == Mode::Exclusive) {
-        exclusive.entry(holder.txn).or_default().push(span);
+    for one in held.iter().filter(|one| Mode::of(&one.claim) == Mode::Exclusive) {
+        exclusive.entry(one.txn).or_default().push(&one.span);
     }
     for (record, stamps) in prepared {
+        check_recorded(held, record)?;
         let held = exclusive.get(&record.txn).map(Vec::as_slice).unwrap_or_default();
         for written in stamp::spans(&record.writes, stamps, record.timestamp) {
             if !held.iter().any(|span| span.overlaps(&written)) {
@@ -48,8 +59,26 @@ pub fn check<'p>(
     Ok(())
 }
 
-fn excludes(a: &HolderReport, b: &HolderReport) -> bool {
-    a.txn != b.txn && (a.mode != b.mode || a.mode == Mode::Exclusive)
+/// A new leader restores only what the record lists. So it must list each read of columns (X20).
+fn check_recorded(held: &[Held], record: &PrepareRecord) -> Result<(), Violation> {
+    let is_written = |span: &Span| matches!(span, Span::Key(key) if record.writes.iter().any(|write| write.key == key));
+    let mut own = held.iter().filter(|one| one.txn == record.txn && one.claim.path().is_some());
+    let forgotten = own.find(|one| {
+        Mode::of(&one.claim) == Mode::Shared
+            && !record.reads.contains(&one.span)
+            && !is_written(&one.span)
+    });
+    let Some(Held { txn, span, .. }) = forgotten else { return Ok(()) };
+    Err(Violation::new("locks", "X20", format!("the prepare record of {txn} lacks {span:?}")))
+}
+
+fn excludes(a: &Held, b: &Held) -> bool {
+    let is_restored = |held: &Held| held.immune && held.claim.path().is_none();
+    let is_read_and_written = Mode::of(&a.claim) != Mode::of(&b.claim);
+    a.txn != b.txn
+        && a.claim.conflicts(&b.claim)
+        && a.span.overlaps(&b.span)
+        && !(is_restored(a) && is_restored(b) && is_read_and_written)
 }
 
 #[cfg(test)]
@@ -59,7 +88,7 @@ mod tests {
     use proto::request::Age;
     use proto::{GroupId, Key};
     use truetime::Timestamp;
-    use txn::server::locks::SpanReport;
+    use txn::server::locks::{HolderReport, SpanReport};
 
     fn held(holders: &[(u64, Mode)]) -> LockReport {
         let holder = |(seq, mode): &(u64, Mode)| HolderReport {

@@ -20,6 +20,10 @@ impl Notebook {
 
     /// The operations on the rows of these databases.
     pub fn history(&self, world: &World, databases: &[NamedCatalog]) -> Vec<Operation> {
-        self.0.lock().history(&world.commits(), &|key| rows::name(databases, key))
+        self.0.lock().history(
+            &world.commits(),
+            &|key| rows::name(databases, key),
+            &|claim, key, versions| rows::are_alike(databases, claim, key, versions),
+        )
     }
 }

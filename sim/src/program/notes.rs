@@ -2,11 +2,12 @@
 
 use crate::history::{Cell, Ending, Kind, Operation};
 use bytes::Bytes;
+use proto::claim::Claim;
 use proto::keys::{Write, key_after};
 use proto::page::RowRef;
-use proto::ranges::RangeRead;
 use proto::request::{Body, Found, Outcome, ReadSet, ReplyBody};
-use proto::{Key, KeyRange, TxnId};
+use proto::terms::Terms;
+use proto::{Key, KeyRange, TxnId, Value};
 use std::collections::BTreeMap;
 use truetime::Timestamp;
 
@@ -15,6 +16,9 @@ type Commits = BTreeMap<TxnId, (Timestamp, Vec<Write>)>;
 
 /// Maps a key to its row name, or to `None` if the row is not part of the history.
 type Name<'n> = &'n dyn Fn(&[u8]) -> Option<String>;
+
+/// Whether two versions of a key are equal in all that a claim reads. `None` means no row.
+type Alike<'a> = &'a dyn Fn(&Claim, &[u8], [Option<&Value>; 2]) -> bool;
 
 /// The recorded requests, answers and clock readings of all clients. Each record is called a note.
 ///
@@ -57,6 +61,8 @@ struct SnapshotRead {
 struct Seen {
     range: KeyRange,
     rows: BTreeMap<Key, Timestamp>,
+    /// What the reader may use of the rows (X18), or `None` for all.
+    claim: Option<Claim>,
 }
 
 impl Notes {
@@ -88,12 +94,12 @@ impl Notes {
         }
     }
 
-    /// Records the answer to a request. `extended` is the read that its terms ask for.
+    /// Records the answer to a request.
     pub fn answered(
         &mut self,
         client: u32,
         body: &Body,
-        extended: Option<&RangeRead>,
+        terms: &Terms,
         reply: &ReplyBody,
         absolute_ns: u64,
     ) {
@@ -101,7 +107,7 @@ impl Notes {
         match (body, reply) {
             (Body::Read { txn, what, .. }, ReplyBody::Read { found, .. }) => {
                 if let Some(attempt) = self.attempts.get_mut(txn) {
-                    attempt.reads.extend(seen(what, extended, found));
+                    attempt.reads.extend(seen(what, terms, found));
                 }
             }
             (Body::Snapshot { what, .. }, ReplyBody::Snapshot { at, found }) => {
@@ -114,7 +120,7 @@ impl Notes {
                 };
                 let at = *at;
                 let ended_ns = now_ns;
-                let seen = seen(what, extended, found);
+                let seen = seen(what, terms, found);
                 self.snapshots.push(SnapshotRead { client, kind, began_ns, ended_ns, at, seen });
             }
             (
@@ -138,7 +144,7 @@ impl Notes {
 
     /// Builds the history of all transactions that read or wrote a named row, meaning one for which
     /// `name` returns `Some`.
-    pub fn history(&self, commits: &Commits, name: Name<'_>) -> Vec<Operation> {
+    pub fn history(&self, commits: &Commits, name: Name<'_>, alike: Alike<'_>) -> Vec<Operation> {
         let versions = Versions::new(commits, name);
         let transactions = self.attempts.iter().filter_map(|(txn, attempt)| {
             let written = commits.get(txn);
@@ -149,7 +155,7 @@ impl Notes {
             // A transaction that writes sees only versions before its timestamp. A read-only
             // transaction also sees versions at exactly its timestamp.
             let upto = if writes.is_empty() { at } else { at.prev() };
-            let reads = attempt.reads.iter().flat_map(|seen| versions.read(seen, upto));
+            let reads = attempt.reads.iter().flat_map(|seen| versions.read(seen, upto, alike));
             Some(Operation {
                 client: attempt.client,
                 txn: *txn,
@@ -169,7 +175,7 @@ impl Notes {
             ended_ns: read.ended_ns,
             ending: Ending::At(read.at),
             writes: BTreeMap::new(),
-            reads: read.seen.iter().flat_map(|seen| versions.read(seen, read.at)).collect(),
+            reads: read.seen.iter().flat_map(|seen| versions.read(seen, read.at, alike)).collect(),
         });
         let all = transactions.chain(snapshots);
         all.filter(|one| !one.reads.is_empty() || !one.writes.is_empty()).collect()
@@ -177,17 +183,19 @@ impl Notes {
 }
 
 /// The results of a read.
-fn seen(read_set: &ReadSet, extended: Option<&RangeRead>, found: &Found) -> Vec<Seen> {
+fn seen(read_set: &ReadSet, terms: &Terms, found: &Found) -> Vec<Seen> {
+    let claim = terms.claim;
     match (read_set, found) {
         (ReadSet::Keys(keys), Found::Values(values)) => {
             let one = |(key, value): (&Key, &Option<(Timestamp, Bytes)>)| Seen {
                 range: KeyRange { start: key.clone(), end: key_after(key) },
                 rows: value.iter().map(|(at, _)| (key.clone(), *at)).collect(),
+                claim,
             };
             keys.iter().zip(values).map(one).collect()
         }
         (ReadSet::Range { range, max_rows: 1.. }, Found::Page(page)) => {
-            let covered = match extended {
+            let covered = match &terms.read {
                 // A filtered page says nothing about the keys that it lacks (R9).
                 Some(read) if !read.filter.is_empty() => {
                     let keys = page.rows.iter().map(|row| Key::copy_from_slice(row.key));
@@ -204,7 +212,7 @@ fn seen(read_set: &ReadSet, extended: Option<&RangeRead>, found: &Found) -> Vec<
             };
             let row = |row: RowRef<'_>| (Key::copy_from_slice(row.key), row.written);
             let mut rows: BTreeMap<Key, Timestamp> = page.rows.iter().map(row).collect();
-            let one = |range: KeyRange| Seen { rows: rows.split_off(&range.start), range };
+            let one = |range: KeyRange| Seen { rows: rows.split_off(&range.start), range, claim };
             covered.into_iter().rev().map(one).collect()
         }
         _ => Vec::new(),
@@ -215,7 +223,8 @@ fn seen(read_set: &ReadSet, extended: Option<&RangeRead>, found: &Found) -> Vec<
 struct Version {
     at: Timestamp,
     writer: TxnId,
-    deletes: bool,
+    /// `None` for a deletion.
+    value: Option<Value>,
 }
 
 /// All versions of the named rows, indexed by key. Each row's versions are in timestamp order.
@@ -228,7 +237,7 @@ impl Versions {
             for Write { key, value } in writes {
                 let new = || Some((Bytes::from(name(key)?), Vec::new()));
                 if let Some((_, versions)) = all.entry(key.clone()).or_insert_with(new) {
-                    versions.push(Version { at: *at, writer: *txn, deletes: value.is_none() });
+                    versions.push(Version { at: *at, writer: *txn, value: value.clone() });
                 }
             }
         }
@@ -247,22 +256,36 @@ impl Versions {
     }
 
     /// The rows in a read's range, with the versions that the read returned. The read was required
-    /// to see all versions up to the timestamp `upto`.
-    fn read(&self, seen: &Seen, upto: Timestamp) -> impl Iterator<Item = (Bytes, Option<Cell>)> {
+    /// to see all versions up to the timestamp `upto`. A reader of some columns has also seen the
+    /// newest of them if only other columns differ.
+    fn read(
+        &self,
+        seen: &Seen,
+        upto: Timestamp,
+        alike: Alike<'_>,
+    ) -> impl Iterator<Item = (Bytes, Option<Cell>)> {
         let rows = self.0.range(seen.range.start.clone()..);
         let rows = rows.take_while(move |(key, _)| seen.range.contains(key));
         rows.map(move |(key, (name, versions))| {
+            let newest = versions.iter().rfind(|version| version.at <= upto);
+            let returned = match seen.rows.get(key) {
+                Some(at) => versions.iter().find(|it| it.at == *at).map(|it| it.value.as_ref()),
+                None => Some(None),
+            };
+            let is_current = seen.claim.zip(returned).is_some_and(|(claim, returned)| {
+                alike(&claim, key, [returned, newest.and_then(|newest| newest.value.as_ref())])
+            });
             let cell = match seen.rows.get(key) {
+                _ if is_current => newest.and_then(|newest| cell_at(versions, newest.at)),
                 // If no committed transaction wrote the version, use the default id as its writer.
                 Some(at) => {
                     Some(cell_at(versions, *at).unwrap_or(Cell::number(TxnId::default(), 0)))
                 }
                 // The read found no row. If the newest version up to `upto` is a deletion, that is
                 // the version the read saw.
-                None => {
-                    let newest = versions.iter().rfind(|version| version.at <= upto);
-                    newest.filter(|version| version.deletes).and_then(|v| cell_at(versions, v.at))
-                }
+                None => newest
+                    .filter(|version| version.value.is_none())
+                    .and_then(|v| cell_at(versions, v.at)),
             };
             (name.clone(), cell)
         })
@@ -299,7 +322,7 @@ mod tests {
             Body::Commit { txn, age, holds_locks: false, writes, participants, before: None };
         notes.asked(1, &body, began_us * 1_000);
         let committed = ReplyBody::Committed(Receipt::plain(at(s), GroupId(1)));
-        notes.answered(1, &body, None, &committed, (s + 1) * 1_000);
+        notes.answered(1, &body, &Terms::default(), &committed, (s + 1) * 1_000);
     }
 
     /// Records a strong read of all rows that started at `began_us`.
@@ -311,7 +334,7 @@ mod tests {
         let rows = written.map(row).into_iter().collect();
         let found = Found::Page(proto::Page { rows, resume: None });
         let reply = ReplyBody::Snapshot { at: at(s), found };
-        notes.answered(2, &body, None, &reply, (began_us + 1) * 1_000);
+        notes.answered(2, &body, &Terms::default(), &reply, (began_us + 1) * 1_000);
     }
 
     /// The anomalies in a history where a row is written at 10 µs and deleted at 20 µs.
@@ -321,7 +344,8 @@ mod tests {
         let write = |value| vec![Write { key: KEY, value }];
         let written = (at(10), write(Some(Bytes::new())));
         let commits = [(WRITER, written), (DELETER, (at(20), write(None)))];
-        let history = notes.history(&commits.into(), &|_| Some("seats(1)".into()));
+        let history =
+            notes.history(&commits.into(), &|_| Some("seats(1)".into()), &|_, _, _| false);
         let mut checker = Checker::default();
         history.iter().for_each(|operation| checker.add(operation).unwrap());
         checker.judge().stories().map(|story| story.anomaly).collect()

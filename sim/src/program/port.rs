@@ -6,9 +6,8 @@ use crate::executor::ClientPort;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
-use proto::ranges::RangeRead;
 use proto::request::{Reply, Request};
-use proto::terms::Call;
+use proto::terms::{Call, Terms};
 use proto::universe::Descriptor;
 use proto::{Error, GroupId, NodeId};
 use std::sync::Arc;
@@ -42,7 +41,7 @@ impl Port {
     }
 
     /// Records a request. Returns the function that records its reply.
-    fn note(&self, request: &Request, extended: Option<RangeRead>) -> impl FnOnce(&Reply) + use<> {
+    fn note(&self, request: &Request, terms: Terms) -> impl FnOnce(&Reply) + use<> {
         let number = self.number;
         let body = request.body.clone();
         let absolute_ns = self.absolute_ns.clone();
@@ -50,14 +49,14 @@ impl Port {
         notes.lock().asked(number, &body, absolute_ns.load(Ordering::Relaxed));
         move |reply: &Reply| {
             let now_ns = absolute_ns.load(Ordering::Relaxed);
-            notes.lock().answered(number, &body, extended.as_ref(), &reply.body, now_ns);
+            notes.lock().answered(number, &body, &terms, &reply.body, now_ns);
         }
     }
 }
 
 impl Transport for Port {
     fn call(&self, node: NodeId, request: Request) -> BoxFuture<'static, Result<Reply, Error>> {
-        let answered = self.note(&request, None);
+        let answered = self.note(&request, Terms::default());
         self.port.call(node, request).map(|answer| answer.inspect(answered)).boxed()
     }
 
@@ -67,8 +66,8 @@ impl Transport for Port {
 
     fn send(&self, node: NodeId, call: Call) -> BoxFuture<'static, Option<Result<Reply, Error>>> {
         // If the terms are invalid, the server refuses them, so there is no reply to record.
-        let extended = RangeRead::from_request(&call.base().body, call.extras().to_vec());
-        let answered = self.note(call.base(), extended.ok().flatten());
+        let terms = Terms::of(&call.base().body, call.extras().to_vec());
+        let answered = self.note(call.base(), terms.unwrap_or_default());
         self.port.send(node, call).map(|answer| Some(answer?.inspect(answered))).boxed()
     }
 

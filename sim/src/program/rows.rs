@@ -1,5 +1,6 @@
-//! Derives names for a program's table rows from their keys.
+//! Derives names for a program's table rows from their keys, and compares their versions.
 
+use proto::claim::{Claim, Columns};
 use std::sync::Arc;
 use tables::Value;
 use tables::catalog::Catalog;
@@ -22,6 +23,30 @@ pub(super) fn name(databases: &[NamedCatalog], key: &[u8]) -> Option<String> {
         let prefix = if database == MAIN { String::new() } else { format!("{database}.") };
         Some(format!("{prefix}{name}({})", values.join(", ")))
     })
+}
+
+/// Whether two versions of a key are equal in all that a claim reads. `None` means no row.
+pub(super) fn are_alike(
+    databases: &[NamedCatalog],
+    claim: &Claim,
+    key: &[u8],
+    versions: [Option<&proto::Value>; 2],
+) -> bool {
+    let mut paths = databases.iter().flat_map(|(_, catalog)| catalog.tables()).flat_map(|table| {
+        let indexes = table.indexes().iter().map(|index| index.path());
+        indexes.chain([table.path()]).map(move |path| (table, path))
+    });
+    let Some((table, path)) = paths.find(|(_, path)| path.layout().decode(key).is_some()) else {
+        return false;
+    };
+    let claimed = |value: &proto::Value| {
+        let row = path.decode(table.columns(), key, value).ok()??;
+        let cells = table.columns().iter().zip(row);
+        let read = cells.filter(|(column, _)| claim.reads().contains(Columns::of([column.id])));
+        Some(read.map(|(_, value)| value).collect::<Vec<Value>>())
+    };
+    let [one, other] = versions.map(|version| version.map(claimed));
+    claim.path().is_some_and(|id| id != path.id()) || one == other
 }
 
 /// Formats a value. Strings are quoted, so that a comma in a string does not look like a separator.

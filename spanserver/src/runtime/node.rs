@@ -228,6 +228,14 @@ impl Node {
         }
     }
 
+    /// Lets other transactions take the locks of a client that has lost its connection (X25).
+    #[doc(hidden)]
+    pub fn client_left(&self, client: u64) {
+        for inbox in &self.shared.inboxes {
+            let _ = inbox.send(ShardEvent::ClientLeft(client)); // fails during shutdown
+        }
+    }
+
     /// Sets the level that is recorded in the data folder (E4).
     pub fn folder_names(&self, level: u32) {
         for inbox in &self.shared.inboxes {

@@ -40,6 +40,8 @@ pub(super) enum ShardEvent {
         call: Call,
         responder: Responder,
     },
+    /// The client with this id has lost its connection.
+    ClientLeft(u64),
     /// Updated group locations.
     Places(Arc<Places>),
     /// The level that is recorded in the data folder.
@@ -216,6 +218,7 @@ impl Shard<'_> {
                     self.open_if_invited(&event);
                     admitted.push(Input::Event(event));
                 }
+                ShardEvent::ClientLeft(client) => admitted.push(Input::ClientLeft(client)),
                 ShardEvent::Places(places) => self.server.set_places(places),
                 ShardEvent::FolderNames(level) => self.server.folder_names(level),
                 ShardEvent::MayWrite(level) => self.server.may_write(level),

@@ -5,6 +5,7 @@ use super::database::Database;
 use super::transaction::{ReadOnlyTransaction, Transaction};
 use crate::system::attempts::Commit;
 use futures::future::BoxFuture;
+use proto::claim::Claim;
 use proto::request::{Age, LockMode, Receipt};
 use std::sync::Arc;
 use std::time::Duration;
@@ -179,6 +180,24 @@ impl Transaction {
     ) -> Result<TableRows> {
         check_span_access(self.catalog(), table, index, spans, access)?;
         TableRows::within(self.reader(mode), table.clone(), index, spans).map_err(Error::from)
+    }
+
+    /// Like [`try_rows_within`](Self::try_rows_within), but locks only the columns at these
+    /// positions. The caller must not use the other columns of the rows (X18).
+    #[doc(hidden)]
+    pub fn try_columns_within(
+        &self,
+        table: &Arc<Table>,
+        index: Option<usize>,
+        spans: &[Span],
+        columns: &[usize],
+    ) -> Result<TableRows> {
+        check_span_access(self.catalog(), table, index, spans, Access::Select(columns))?;
+        let path = index.map_or(table.path(), |index| table.indexes()[index].path());
+        let claim = Claim::reader(path.id(), table.columns_to_read(columns));
+        let txn = self.txn.as_of(self.txn.visible_writes()).claiming(claim);
+        let reader = Reader::ReadWrite(txn, LockMode::Shared);
+        TableRows::within(reader, table.clone(), index, spans).map_err(Error::from)
     }
 }
 

@@ -6,7 +6,7 @@ use crate::query::program::Occasion;
 use engine::Host;
 use futures::FutureExt;
 use futures::future::{BoxFuture, try_join_all};
-use proto::request::LockMode;
+use proto::claim::Need;
 use proto::{GroupId, Key, KeyRange, Page, Value};
 use std::borrow::Cow;
 use std::pin::pin;
@@ -50,10 +50,10 @@ impl Transactional {
         }
     }
 
-    fn reader(&self, lock: LockMode) -> Cow<'_, Reader> {
+    fn reader(&self, need: Need) -> Cow<'_, Reader> {
         match &self.reader {
-            Reader::ReadWrite(txn, own) if *own != lock => {
-                Cow::Owned(Reader::ReadWrite(txn.clone(), lock))
+            Reader::ReadWrite(txn, _) => {
+                Cow::Owned(Reader::ReadWrite(txn.claiming(need), need.claim.mode()))
             }
             reader => Cow::Borrowed(reader),
         }
@@ -61,13 +61,9 @@ impl Transactional {
 }
 
 impl Host for Transactional {
-    fn get<'a>(
-        &'a self,
-        keys: &'a [Key],
-        lock: LockMode,
-    ) -> BoxFuture<'a, Result<Vec<Option<Value>>>> {
+    fn get<'a>(&'a self, keys: &'a [Key], need: Need) -> BoxFuture<'a, Result<Vec<Option<Value>>>> {
         Box::pin(async move {
-            let reader = self.reader(lock);
+            let reader = self.reader(need);
             let mut read = pin!(reader.get_many(keys));
             // A read first yields, so that other reads can share its request. That yield wakes
             // another thread of the runtime. If no read can join, a poll without a waker avoids the
@@ -81,12 +77,12 @@ impl Host for Transactional {
         })
     }
 
-    fn read<'a>(&'a self, read: &'a RangeRead, lock: LockMode) -> BoxFuture<'a, Result<Page>> {
-        Box::pin(async move { self.reader(lock).read_ranges(read).await })
+    fn read<'a>(&'a self, read: &'a RangeRead, need: Need) -> BoxFuture<'a, Result<Page>> {
+        Box::pin(async move { self.reader(need).read_ranges(read).await })
     }
 
-    fn lock<'a>(&'a self, range: &'a KeyRange, lock: LockMode) -> BoxFuture<'a, Result<()>> {
-        Box::pin(async move { self.reader(lock).lock(range).await })
+    fn lock<'a>(&'a self, range: &'a KeyRange, need: Need) -> BoxFuture<'a, Result<()>> {
+        Box::pin(async move { self.reader(need).lock(range).await })
     }
 
     fn is_locking(&self) -> bool {

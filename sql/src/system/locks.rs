@@ -4,18 +4,21 @@
 use super::Rows;
 use super::intervals::sum;
 use futures::future::{BoxFuture, try_join_all};
+use proto::claim::{Claim, Columns};
 use proto::keys::Span;
 use proto::locks::{Lock, Locks};
 use proto::request::{Body, ReplyBody};
+use proto::terms::Term;
 use proto::{GroupId, TxnId};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use tables::catalog::Catalog;
+use tables::catalog::{Catalog, Column};
 use tables::internal::Result;
 use tables::lease::Schema;
 use tables::{Error, Row, Value};
 use truetime::Timestamp;
+use txn::server::locks::Mode;
 
 const WAITS: &str =
     "INTERVAL_END TIMESTAMP, ROW_RANGE_START_KEY BYTES(MAX), LOCK_WAIT_SECONDS FLOAT64";
@@ -23,7 +26,8 @@ const WAITS: &str =
 pub(super) const TABLES: &[(&str, &str, Rows)] = &[
     (
         "LOCKS",
-        "ROW_RANGE_START_KEY, LOCK_MODE, TRANSACTION_ID, START_TIME TIMESTAMP, BLOCKED_BY NULL",
+        "ROW_RANGE_START_KEY, LOCK_MODE, TRANSACTION_ID, START_TIME TIMESTAMP, BLOCKED_BY NULL, \
+         LOCKED_COLUMNS",
         Rows::Stored(locks),
     ),
     ("LOCK_STATS_TOP_MINUTE", WAITS, Rows::Stored(waits::<1>)),
@@ -39,7 +43,7 @@ async fn read(schema: &Schema) -> Result<Locks> {
     let groups: BTreeSet<GroupId> = pieces.into_iter().map(|(group, _)| group).collect();
     let asks = groups.into_iter().map(|group| {
         let body = Body::Locks(range.clone());
-        client.router().ask(group, body)
+        client.router().call(group, body, &[Term::ListClaims])
     });
     let mut all = Locks::default();
     for reply in try_join_all(asks).await? {
@@ -56,16 +60,33 @@ fn locks<'a>(schema: &'a Arc<Schema>, catalog: &'a Catalog) -> BoxFuture<'a, Res
     Box::pin(async move {
         let row = |lock: Lock| {
             let blocked_by: Vec<String> = lock.blocked_by.iter().map(TxnId::to_string).collect();
+            let claim = Claim::from_text(&lock.mode)?;
             Some(vec![
-                name(catalog, &lock.span)?.into(),
-                lock.mode.into(),
+                name(catalog, &lock.span, claim.path())?.into(),
+                Mode::of(&claim).name().into(),
                 lock.txn.to_string().into(),
                 lock.since.into(),
                 Some(blocked_by.join(", ")).filter(|_| !blocked_by.is_empty()).into(),
+                columns(catalog, &claim).into(),
             ])
         };
-        Ok(read(schema).await?.present.into_iter().filter_map(row).collect())
+        let mut present = read(schema).await?.present;
+        present.sort_by_key(|lock| lock.blocked_by.is_empty());
+        Ok(present.into_iter().filter_map(row).collect())
     })
+}
+
+/// The columns that a lock writes, or else those that it reads. `*` stands for the whole row, and
+/// `_exists` is Cloud Spanner's name for its existence.
+fn columns(catalog: &Catalog, claim: &Claim) -> String {
+    let is_shared = Mode::of(claim) == Mode::Shared;
+    let claimed = if is_shared { claim.reads() } else { claim.writes() };
+    let table = claim.path().and_then(|id| catalog.by_id(id));
+    let (Some(table), false) = (table, claimed == Columns::ALL) else { return "*".into() };
+    let others = table.columns().iter().zip(table.key_places()).filter(|(_, part)| part.is_none());
+    let is_claimed = |column: &&Column| claimed.contains(Columns::of([column.id]));
+    let names = others.map(|(column, _)| column).filter(is_claimed).map(|column| &column.name[..]);
+    is_shared.then_some("_exists").into_iter().chain(names).collect::<Vec<_>>().join(", ")
 }
 
 fn waits<'a, const MINUTES: u64>(
@@ -75,8 +96,9 @@ fn waits<'a, const MINUTES: u64>(
     Box::pin(async move {
         let past = read(schema).await?.past.into_iter();
         let now = schema.client().now()?.latest();
-        let named =
-            past.filter_map(|wait| Some((wait.until, name(catalog, &wait.span)?, wait.waited_us)));
+        let named = past.filter_map(|wait| {
+            Some((wait.until, name(catalog, &wait.span, None)?, wait.waited_us))
+        });
         let row = |((end, name), waited_us): ((Timestamp, String), u64)| {
             vec![end.into(), name.into_bytes().into(), Value::Float64(waited_us as f64 / 1e6)]
         };
@@ -86,19 +108,21 @@ fn waits<'a, const MINUTES: u64>(
 
 /// Formats the key of a row or index entry as Cloud Spanner does: `albums(2,1)`, or `albums(2,1+)`
 /// for a range that starts there. Returns `None` if the key does not belong to any table.
-fn name(catalog: &Catalog, span: &Span) -> Option<String> {
+/// `claimed` is the id of the lock's table or index, if it has one.
+fn name(catalog: &Catalog, span: &Span, claimed: Option<u32>) -> Option<String> {
     let start = span.start();
     let paths = catalog.tables().flat_map(|table| {
         let indexes = table.indexes().iter().map(|index| (index.name(), index.path()));
         indexes.chain([(table.name(), table.path())])
     });
+    let paths = paths.filter(|(_, path)| claimed.is_none_or(|id| id == path.id()));
     let matching = paths.filter_map(|(name, path)| {
         let parts = path.layout().whole_parts(start);
         let known = path.layout().encode_prefix(&parts);
         // Several tables or indexes can match, because interleaved keys share a prefix. Prefer the
         // one that decodes the most bytes of the key, and then the one with the fewest key columns.
         let closeness = (known.len(), Reverse(path.parts().len()));
-        start.starts_with(&known).then_some((closeness, name, parts))
+        (claimed.is_some() || start.starts_with(&known)).then_some((closeness, name, parts))
     });
     let (_, name, parts) = matching.max_by_key(|(closeness, ..)| *closeness)?;
     let parts: Vec<String> = parts.iter().map(Value::to_string).collect();

@@ -173,7 +173,7 @@ async fn spanner_sys_shows_locks() {
     });
     assert_answers!(s,
         "SELECT row_range_start_key, transaction_id, blocked_by FROM spanner_sys.locks" =>
-            "albums(2,7)|t1.1|NULL\nalbums(2+)|t1.2|t1.1, t1.3\nsingers(+)|t1.3|NULL\nby_title(Blue+)|t1.4|NULL",
+            "albums(2+)|t1.2|t1.1, t1.3\nalbums(2,7)|t1.1|NULL\nsingers(+)|t1.3|NULL\nby_title(Blue+)|t1.4|NULL",
         "SELECT lock_mode, start_time FROM spanner_sys.locks WHERE transaction_id = 't1.1'" =>
             "shared|1970-01-01T00:00:01.000000Z",
         "SELECT CAST(row_range_start_key AS STRING), lock_wait_seconds FROM spanner_sys.lock_stats_top_hour" =>

@@ -435,6 +435,27 @@ async fn the_fast_path_is_one_request() {
 }
 
 #[tokio::test]
+async fn a_transaction_asks_once_for_a_row() {
+    let (groups, _, mut s) = bank().await;
+    run_script(&mut s, "BEGIN").await;
+    for (sql, reads) in [
+        ("SELECT * FROM accounts WHERE id = 1", 1),
+        ("SELECT owner FROM accounts WHERE id = 1", 0),
+        ("UPDATE accounts SET balance = 0 WHERE id = 1", 0),
+        ("SELECT owner FROM accounts WHERE id = 2", 1),
+        ("SELECT owner FROM accounts WHERE id = 2", 0),
+        // Another transaction may have changed this column since the first read.
+        ("SELECT balance FROM accounts WHERE id = 2", 1),
+        ("SELECT owner FROM accounts WHERE id = 9", 1),
+        ("SELECT balance FROM accounts WHERE id = 9", 0),
+        ("SELECT owner FROM accounts WHERE id = 2 FOR UPDATE", 1),
+    ] {
+        let answer = result_text(&mut s, sql).await;
+        assert_eq!(groups.request_counts(), (reads, 0, 0), "{sql}: {answer}");
+    }
+}
+
+#[tokio::test]
 async fn later_writes_do_not_change_the_rows_of_a_query() {
     let (_, database, mut s) = bank().await;
     run_script(

@@ -9,6 +9,7 @@
 
 mod bundle;
 pub(crate) mod changes;
+mod claims;
 pub mod create;
 mod definition;
 pub(crate) mod descriptors;

@@ -57,6 +57,12 @@ impl Path {
         &self.layout
     }
 
+    /// The id of the table or index, by which a lock names the path (X17).
+    #[doc(hidden)]
+    pub fn id(&self) -> u32 {
+        self.layout.id()
+    }
+
     /// Returns the column for each key part.
     pub fn parts(&self) -> &[usize] {
         &self.parts

@@ -86,6 +86,11 @@ impl KeyLayout {
         KeyLayout { prefix, ..self }
     }
 
+    /// The id of the table or index that the keys belong to.
+    pub(crate) fn id(&self) -> u32 {
+        self.levels[self.levels.len() - 1].table
+    }
+
     /// Returns the number of parts in a complete key.
     pub fn parts(&self) -> usize {
         self.levels.iter().map(|level| level.parts.len()).sum()

@@ -16,6 +16,7 @@ use crate::error::{Code, Error, Result};
 use crate::value::Value;
 use futures::future::try_join;
 use proto::Key;
+use proto::claim::Columns;
 use proto::plant::{Plant, planted};
 use proto::request::LockMode;
 use std::collections::BTreeMap;
@@ -160,12 +161,12 @@ impl Entries {
             }
             match holder {
                 Some(holder) => writes.push((entry, key, holder.value)),
-                None if released => txn.delete(key),
+                None if released => stamped::delete(txn, entry.index().path(), key),
                 None => {}
             }
         }
         for (entry, key, value) in writes {
-            stamped::put(txn, &entry.table, entry.index().path(), key, value);
+            stamped::put(txn, &entry.table, entry.index().path(), key, value, Columns::ALL);
         }
         Ok(())
     }

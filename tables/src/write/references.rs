@@ -2,7 +2,7 @@
 //!
 //! | change | check at the end of the batch (W5) | lock |
 //! |---|---|---|
-//! | a row refers to another key | the key exists | the referenced key, shared |
+//! | a row refers to another key | the key exists | the existence of the referenced key |
 //! | a key is deleted or changed | no row refers to it, or those rows are deleted too | the range of referring rows |
 //!
 //! As a result, a transaction that adds a reference conflicts with one that deletes the referenced
@@ -12,6 +12,8 @@ use crate::catalog::{Catalog, ForeignKey, OnDelete, Path, Table};
 use crate::error::{Error, ErrorKind, Result};
 use crate::lease::Schema;
 use crate::value::{Row, Value};
+use futures::future::try_join_all;
+use proto::claim::{Claim, Columns};
 use proto::plant::{Plant, planted};
 use proto::request::LockMode;
 use proto::{Key, KeyRange};
@@ -35,6 +37,8 @@ pub(super) struct References {
 /// A referenced key that must exist at the end of the batch.
 struct Needed {
     key: Key,
+    /// The id of the table or index that has the key.
+    path: u32,
     from: Arc<Table>,
     constraint: usize,
     /// The primary key of the referring row.
@@ -93,7 +97,7 @@ impl References {
                 if is_kept || values.iter().any(Value::is_null) {
                     continue;
                 }
-                let key = referenced_key(table, constraint, &values)?;
+                let (_, key) = referenced_key(table, constraint, &values)?;
                 let released = Released {
                     key: key.clone(),
                     from: from.clone(),
@@ -125,8 +129,9 @@ impl References {
         if (is_kept && !was_changed) || values.iter().any(Value::is_null) {
             return Ok(());
         }
-        let key = referenced_key(target(catalog, definition)?, definition, &values)?;
-        let needed = Needed { key, from: table.clone(), constraint, row: row.clone(), values };
+        let (path, key) = referenced_key(target(catalog, definition)?, definition, &values)?;
+        let from = table.clone();
+        let needed = Needed { key, path, from, constraint, row: row.clone(), values };
         self.needed.insert((definition.id, row.clone()), needed);
         Ok(())
     }
@@ -151,19 +156,14 @@ impl References {
     /// # Errors
     /// `ForeignKey` if a needed key does not exist.
     pub async fn check(self, txn: &ReadWrite, schema: Option<&Schema>) -> Result<()> {
-        let needed: BTreeMap<Key, Needed> =
-            self.needed.into_values().map(|needed| (needed.key.clone(), needed)).collect();
-        if needed.is_empty() {
-            return Ok(());
+        let needed = self.needed.into_values().map(|of| ((of.path, of.key.clone()), of));
+        let needed: Vec<Needed> = needed.collect::<BTreeMap<_, _>>().into_values().collect();
+        let mut reads = Vec::new();
+        for of_path in needed.chunk_by(|one, next| one.path == next.path) {
+            reads.push(read_needed(txn, schema, of_path));
         }
-        let keys: Vec<Key> = needed.keys().cloned().collect();
-        let found = match schema {
-            Some(schema) if planted(Plant::ReferenceUnlocked) => {
-                schema.read_unlocked(&keys).await?
-            }
-            _ => txn.get_many(&keys, LockMode::Shared).await?,
-        };
-        match needed.values().zip(found).find(|(_, found)| found.is_none()) {
+        let found = try_join_all(reads).await?.into_iter().flatten();
+        match needed.iter().zip(found).find(|(_, found)| found.is_none()) {
             Some((Needed { from, constraint, row, values, .. }, _)) => {
                 let row = from.layout().decode(row).unwrap_or_default();
                 Err(unknown(from, *constraint, &row, values))
@@ -171,6 +171,20 @@ impl References {
             None => Ok(()),
         }
     }
+}
+
+/// Reads needed keys of one path, and locks their existence.
+async fn read_needed(
+    txn: &ReadWrite,
+    schema: Option<&Schema>,
+    needed: &[Needed],
+) -> Result<Vec<Option<proto::Value>>> {
+    let keys: Vec<Key> = needed.iter().map(|needed| needed.key.clone()).collect();
+    let reader = txn.claiming(Claim::reader(needed[0].path, Columns::NONE));
+    Ok(match schema {
+        Some(schema) if planted(Plant::ReferenceUnlocked) => schema.read_unlocked(&keys).await?,
+        _ => reader.get_many(&keys, LockMode::Shared).await?,
+    })
 }
 
 /// Finds and locks the rows that refer to a removed key, so that they can be deleted too. If the
@@ -230,7 +244,7 @@ pub(crate) async fn missing_references(
     for row in rows {
         let values = values_of(table, &constraint.columns, row);
         if !values.iter().any(Value::is_null) {
-            needed.entry(referenced_key(to, constraint, &values)?).or_insert(row);
+            needed.entry(referenced_key(to, constraint, &values)?.1).or_insert(row);
         }
     }
     let keys: Vec<Key> = needed.keys().cloned().collect();
@@ -273,14 +287,14 @@ fn begins_with(table: &Table, path: &Path, ids: &[u32]) -> bool {
 }
 
 /// Returns a key that exists if and only if the referenced row exists. This is either the row's own
-/// key, or the key of its entry in a UNIQUE index.
-fn referenced_key(table: &Table, constraint: &ForeignKey, values: &[Value]) -> Result<Key> {
+/// key, or the key of its entry in a UNIQUE index. The id of its path comes first.
+fn referenced_key(table: &Table, constraint: &ForeignKey, values: &[Value]) -> Result<(u32, Key)> {
     let ids = &constraint.referenced;
     let is_whole = |path: &Path| path.parts().len() == ids.len() && begins_with(table, path, ids);
     let unique = table.indexes().iter().filter(|index| index.definition().serves_foreign_key(true));
     let mut paths = [table.path()].into_iter().chain(unique.map(|index| index.path()));
     let path = paths.find(|path| is_whole(path)).ok_or_else(|| no_index(constraint))?;
-    path.layout().encode(&in_order(table, path, ids, values)).map_err(Error::from)
+    Ok((path.id(), path.layout().encode(&in_order(table, path, ids, values))?))
 }
 
 fn referring_path<'t>(table: &'t Table, constraint: &ForeignKey) -> Result<&'t Path> {

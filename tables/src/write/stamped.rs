@@ -13,6 +13,7 @@ use crate::error::{Code, Error, Result};
 use crate::lease::Schema;
 use crate::value::Value;
 use proto::Key;
+use proto::claim::{Columns, Need};
 use proto::request::LockMode;
 use std::borrow::Cow;
 use truetime::{Interval, Timestamp};
@@ -22,14 +23,26 @@ fn accepts_stamps(table: &Table) -> bool {
     table.columns().iter().any(|column| column.commit_timestamp)
 }
 
-/// Buffers a write of a table row or an index entry.
-pub(super) fn put(txn: &ReadWrite, table: &Table, path: &Path, key: Key, value: proto::Value) {
+/// Buffers a write of a table row or an index entry, which differs from the stored one in `changed`.
+pub(super) fn put(
+    txn: &ReadWrite,
+    table: &Table,
+    path: &Path,
+    key: Key,
+    value: proto::Value,
+    changed: Columns,
+) {
     let mut places = Vec::new();
     if accepts_stamps(table) {
         places = row::pending(&value);
         places.extend(path.layout().pending(&key));
     }
-    txn.put_stamped(key, value, places);
+    txn.change(key, Some(value), places, path.id(), changed);
+}
+
+/// Buffers the deletion of a table row or an index entry.
+pub(super) fn delete(txn: &ReadWrite, path: &Path, key: Key) {
+    txn.change(key, None, Vec::new(), path.id(), Columns::ALL);
 }
 
 /// Whether the key of a row or an index entry contains a pending commit timestamp.
@@ -37,14 +50,16 @@ pub(super) fn is_pending(table: &Table, path: &Path, key: &[u8]) -> bool {
     accepts_stamps(table) && !path.layout().pending(key).is_empty()
 }
 
-/// Reads rows under exclusive locks.
+/// Reads rows as the writer of these columns. The commit claims any others that change.
 pub(super) async fn get_many(
     txn: &ReadWrite,
     table: &Table,
     keys: &[Key],
+    columns: Columns,
 ) -> Result<Vec<Option<proto::Value>>> {
     let known = known(table, keys);
-    let found = txn.get_many(&known, LockMode::Exclusive).await?;
+    let writer = txn.claiming(Need::change(table.path().id(), columns));
+    let found = writer.get_many(&known, LockMode::Exclusive).await?;
     Ok(with_pending(txn, keys, &known, found))
 }
 
@@ -55,7 +70,8 @@ pub(super) async fn read_new(
     keys: &[Key],
 ) -> Result<Vec<Option<proto::Value>>> {
     let known = known(table, keys);
-    let found = txn.read_new(&known).await?;
+    let writer = txn.claiming(Need::change(table.path().id(), Columns::ALL));
+    let found = writer.read_new(&known).await?;
     Ok(with_pending(txn, keys, &known, found))
 }
 

@@ -17,6 +17,7 @@ use checks::Suspects;
 use futures::future::try_join_all;
 use keys::{check_kept, decides_key};
 use proto::Key;
+use proto::claim::{Claim, Columns, Need};
 use proto::request::LockMode;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -280,7 +281,7 @@ impl<'t> Writer<'t> {
     }
 
     async fn insert_missing(&mut self, table: &Arc<Table>, rows: Vec<Keyed>) -> Result<u64> {
-        let found = stamped::get_many(self.txn, table, &keys_of(&rows)).await?;
+        let found = stamped::get_many(self.txn, table, &keys_of(&rows), Columns::NONE).await?;
         let mut seen = BTreeSet::new();
         let missing: Vec<Keyed> = rows
             .into_iter()
@@ -304,7 +305,8 @@ impl<'t> Writer<'t> {
         columns: &[usize],
         rows: Vec<Keyed>,
     ) -> Result<u64> {
-        let found = stamped::get_many(self.txn, table, &keys_of(&rows)).await?;
+        let set = table.columns_at(columns.iter().copied());
+        let found = stamped::get_many(self.txn, table, &keys_of(&rows), set).await?;
         let mut merged: BTreeMap<Key, (Option<Row>, Row)> = BTreeMap::new();
         let count = rows.len() as u64;
         let rules = self.rules(table)?;
@@ -384,7 +386,8 @@ impl<'t> Writer<'t> {
     ) -> Result<u64> {
         self.check_update(table, columns)?;
         let keyed = self.located(table, columns, rows)?;
-        let found = stamped::get_many(self.txn, table, &keys_of(&keyed)).await?;
+        let set = table.columns_at(columns.iter().copied());
+        let found = stamped::get_many(self.txn, table, &keys_of(&keyed), set).await?;
         if let Some(index) = found.iter().position(Option::is_none) {
             let row = &keyed[index].1;
             return Err(Error::new(
@@ -506,7 +509,8 @@ impl<'t> Writer<'t> {
         if let Some(updates) = &mut self.updates {
             updates.push(old.is_some());
         }
-        stamped::put(self.txn, table, table.path(), key, table.try_encode_row(new)?);
+        let changed = old.map_or(Columns::ALL, |old| table.columns_changed(old, new));
+        stamped::put(self.txn, table, table.path(), key, table.try_encode_row(new)?, changed);
         Ok(self.txn.check_size()?)
     }
 
@@ -522,7 +526,8 @@ impl<'t> Writer<'t> {
             parents.entry(above).or_insert(row);
         }
         let keys: Vec<Key> = parents.keys().map(|key| Key::copy_from_slice(key)).collect();
-        let found = self.txn.get_many(&keys, LockMode::Shared).await?;
+        let reader = self.txn.claiming(Claim::reader(parent.path().id(), Columns::NONE));
+        let found = reader.get_many(&keys, LockMode::Shared).await?;
         let missing = parents.values().zip(found).find(|(_, found)| found.is_none());
         let Some((row, _)) = missing else { return Ok(()) };
         let key = table.key_values(row);
@@ -548,7 +553,8 @@ impl<'t> Writer<'t> {
     pub async fn try_delete(&mut self, table: &Arc<Table>, keys: Vec<Key>) -> Result<u64> {
         self.catalog.try_check(table, Access::Delete)?;
         let keys: Vec<Key> = keys.into_iter().collect::<BTreeSet<Key>>().into_iter().collect();
-        let found = self.txn.get_many(&keys, LockMode::Exclusive).await?;
+        let writer = self.txn.claiming(Need::change(table.path().id(), Columns::ALL));
+        let found = writer.get_many(&keys, LockMode::Exclusive).await?;
         let mut rows = Vec::new();
         for (key, value) in keys.into_iter().zip(found) {
             if let Some(row) = value.map(|value| table.decode(&key, &value)).transpose()?.flatten()
@@ -591,7 +597,7 @@ impl<'t> Writer<'t> {
         for (key, row) in keyed {
             self.entries.change(table, &key, Some(&row), None)?;
             self.references.change(self.catalog, table, &key, Some(&row), None)?;
-            self.txn.delete(key);
+            stamped::delete(self.txn, table.path(), key);
         }
         self.txn.check_size()?;
         Ok(count)

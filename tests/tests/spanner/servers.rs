@@ -4,6 +4,13 @@ use crate::insertion;
 use crate::plain::{Client, PATIENCE, connect, open, query, rest, rows, session};
 use crate::support::ports::free_port;
 use crate::support::{Ended, Process, meridian, run};
+use googleapis_tonic_google_spanner_v1::google::spanner::v1::transaction_options::{
+    Mode, ReadWrite,
+};
+use googleapis_tonic_google_spanner_v1::google::spanner::v1::transaction_selector::Selector;
+use googleapis_tonic_google_spanner_v1::google::spanner::v1::{
+    TransactionOptions, TransactionSelector,
+};
 use std::io::{Read, Write};
 use std::net::TcpListener;
 use std::process::Command;
@@ -216,6 +223,29 @@ fn a_restarted_server_is_ready_when_it_has_caught_up_and_serves_while_drained() 
     let serves = || rest(third.api, "GET", MAIN, b"").is_ok_and(|(status, _)| status == 200);
     until("n3 serves the API", serves);
     until("n3 still drains", is_draining);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_locks_of_a_killed_front_door_are_free_before_they_expire() {
+    let nodes: [Node; 3] = Node::all();
+    let [_n1, _n2, n3] = nodes.each_ref().map(Node::start);
+    let [first, _, third] = &nodes;
+    first.until_three_voters();
+    let (mut client, session) = third.with_table().await;
+    // The leaders, and so the locks, must outlive the front door.
+    first.ask(&["admin", "drain", "3"]).ok();
+    let mut locking = query(&session, "SELECT s FROM t WHERE a = 1");
+    let mode = Some(Mode::ReadWrite(ReadWrite::default()));
+    let begin = Selector::Begin(TransactionOptions { mode, ..TransactionOptions::default() });
+    locking.transaction = Some(TransactionSelector { selector: Some(begin) });
+    client.execute_sql(locking).await.expect("it locks the key");
+    n3.kill();
+
+    first.ask(&["sql", "-e", "INSERT INTO t (a) VALUES (1)"]).ok();
+    // The locks of a silent client expire after ten seconds.
+    let long =
+        "SELECT 'waited' AS n FROM spanner_sys.lock_stats_top_hour WHERE lock_wait_seconds > 5";
+    assert!(!first.ask(&["sql", "-e", long]).ok().contains("waited"));
 }
 
 /// The request that raises the level is then the first on its connection.

@@ -18,11 +18,13 @@ use super::read_only::unexpected;
 use super::read_write::{Buffered, ReadWrite};
 use super::{Inner, Limits};
 use futures::future::{self, Either, join_all};
+use proto::claim::{Change, Columns};
 use proto::command::Handover;
 use proto::keys::{Key, Write};
 use proto::plant::{Plant, planted};
 use proto::request::{Age, Body, Outcome, Receipt, ReplyBody};
 use proto::stamp::{self, Stamps};
+use proto::terms::{self, Term};
 use proto::{Ballot, Error, GroupId, TxnId};
 use std::collections::BTreeMap;
 use std::pin::pin;
@@ -75,12 +77,14 @@ struct Part {
     stamps: Vec<Stamps>,
     /// The indexes of the writes whose keys must have no rows.
     absent: Vec<u32>,
+    /// The indexes of the writes, by their path and changed columns.
+    changes: BTreeMap<(u32, Columns), Vec<u32>>,
     handover: Option<Handover>,
 }
 
 impl Part {
     fn write(&mut self, key: Key, write: Buffered) {
-        let Buffered { value, places, is_new, .. } = write;
+        let Buffered { value, places, is_new, changed, .. } = write;
         let write = u32::try_from(self.writes.len()).expect("the bytes of a commit are limited");
         if !places.is_empty() {
             self.stamps.push(Stamps { write, places });
@@ -88,7 +92,21 @@ impl Part {
         if is_new {
             self.absent.push(write);
         }
+        if let Some(changed) = changed {
+            self.changes.entry(changed).or_default().push(write);
+        }
         self.writes.push(Write { key, value });
+    }
+
+    /// The terms of the request that carries the writes.
+    fn terms(&self) -> Vec<Term> {
+        let changes = self.changes.iter();
+        let changes = changes.map(|(&(path, columns), writes)| Change {
+            path,
+            columns,
+            writes: writes.clone(),
+        });
+        Vec::from_iter((!self.changes.is_empty()).then(|| Term::Changes(changes.collect())))
     }
 
     /// Whether any written key will contain the commit timestamp.
@@ -254,12 +272,12 @@ impl ReadWrite {
             // though its reply was lost, so ask for the outcome.
             Err(error @ (Error::InvalidArgument(_) | Error::FailedPrecondition(_))) => {
                 let limits = self.shared.limits;
-                match resolve(inner, limits, txn, coordinator, error.clone()).await {
+                match resolve(inner, limits, txn, coordinator, &[], error.clone()).await {
                     Err(Error::Aborted { .. }) => Err(error),
                     settled => settled,
                 }
             }
-            Err(error) => resolve(inner, self.shared.limits, txn, coordinator, error).await,
+            Err(error) => resolve(inner, self.shared.limits, txn, coordinator, &[], error).await,
         };
         undecided.known = !matches!(answer, Err(Error::OutcomeUnknown { .. }));
         if request.lost.load(Ordering::Relaxed) {
@@ -280,6 +298,20 @@ impl ReadWrite {
     /// four minutes after the commit. After that, the only way to find out is to read the rows.
     /// Returns `FailedPrecondition` if there was no commit that could have taken effect.
     pub async fn outcome(&self) -> Result<Outcome, Error> {
+        self.ask_for_outcome(&[]).await
+    }
+
+    /// Like [`outcome`](Self::outcome), but aborts a commit that still waits for locks or for
+    /// participants (X24). An older server lets such a commit continue.
+    ///
+    /// # Errors
+    /// The same as for `outcome`.
+    #[doc(hidden)]
+    pub async fn cancel(&self) -> Result<Outcome, Error> {
+        self.ask_for_outcome(&[Term::Cancel]).await
+    }
+
+    async fn ask_for_outcome(&self, terms: &[Term]) -> Result<Outcome, Error> {
         let inner = &self.shared.inner;
         let coordinator = self.shared.state.lock().coordinator;
         let Some(coordinator) = coordinator else {
@@ -288,7 +320,7 @@ impl ReadWrite {
         };
         let limits = Limits { deadline: None, ..self.shared.limits };
         let asked = Error::DeadlineExceeded("the coordinator did not answer".into());
-        match resolve(inner, limits, self.shared.txn, coordinator, asked).await {
+        match resolve(inner, limits, self.shared.txn, coordinator, terms, asked).await {
             Ok(receipt) => {
                 self.commit_wait(receipt.timestamp).await?;
                 Ok(Outcome::Committed(receipt.timestamp))
@@ -361,12 +393,13 @@ impl Request {
         let body = if stamped { body.with_stamps(part.stamps.clone()) } else { body };
         let mut body = part.on_condition(body);
         let mut locked = part.locked;
+        let mut terms = part.terms();
         // Resend a refused request. A participant reports its refusal to the coordinator only once
         // per request, and if that message is lost, the coordinator keeps its locks until the
         // transaction times out. The loop ends when the coordinator replies, because this future is
         // then dropped.
         loop {
-            match inner.router.ask_within(group, body.clone(), locked, limits).await {
+            match inner.router.call_within(group, body.clone(), &terms, locked, limits).await {
                 Err(Error::FailedPrecondition(_))
                     if matches!(body, Body::PrepareIfAbsent { .. }) =>
                 {
@@ -374,6 +407,7 @@ impl Request {
                     // `Prepare` that claims to hold locks under a ballot that no leader has. The
                     // group refuses it and tells the coordinator, which aborts immediately.
                     locked = Some(Ballot::default());
+                    terms.clear();
                     body = Body::Prepare {
                         txn: self.txn,
                         age: self.age,
@@ -412,8 +446,9 @@ impl Request {
         let body = if stamped { body.with_stamps(part.stamps.clone()) } else { body };
         let body = part.on_condition(body);
         let limits = limits.until(known_until);
-        let reply = inner.router.ask_within(group, body, part.locked, limits).await?;
-        match reply.body {
+        let reply =
+            inner.router.call_within(group, body, &part.terms(), part.locked, limits).await?;
+        match reply.ok_or_else(terms::unsupported)?.body {
             ReplyBody::Committed(receipt) => Ok(receipt),
             other => Err(unexpected(&other)),
         }
@@ -426,13 +461,15 @@ async fn resolve(
     limits: Limits,
     txn: TxnId,
     coordinator: Coordinator,
+    terms: &[Term],
     lost: Error,
 ) -> Result<Receipt, Error> {
     let Coordinator { group, known_until, .. } = coordinator;
     let limits = limits.until(known_until);
     for _ in 0..RESOLVE_ATTEMPTS {
         let body = Body::Resolve { txn };
-        match inner.router.ask_within(group, body, None, limits).await {
+        let answer = inner.router.call_within(group, body, terms, None, limits).await;
+        match answer.and_then(|reply| reply.ok_or_else(terms::unsupported)) {
             Ok(reply) => match reply.body {
                 ReplyBody::Outcome(Outcome::Committed(timestamp)) => {
                     return Ok(Receipt::plain(timestamp, group));

@@ -6,11 +6,13 @@
 //!
 //! [`Client::run`]: super::Client::run
 
+use super::cache::Cache;
 use super::options::{Limits, too_late};
 use super::read_write::ReadWrite;
 use futures::future::{self, Either, try_join_all};
 use proto::Error;
 use proto::request::Body;
+use proto::terms::Term;
 use std::future::Future;
 use std::pin::pin;
 use std::time::Duration;
@@ -27,18 +29,35 @@ impl ReadWrite {
     /// Returns `Aborted` if a group has released the locks, and `DeadlineExceeded` if the
     /// transaction's deadline has passed.
     pub async fn keep_alive(&self) -> Result<(), Error> {
-        self.keep_alive_within(self.shared.limits).await
+        self.keep_alive_within(self.shared.limits, &[]).await.map(drop)
     }
 
-    async fn keep_alive_within(&self, limits: Limits) -> Result<(), Error> {
+    /// Like [`keep_alive`](Self::keep_alive), but until the next request, any transaction that needs
+    /// one of the locks aborts this one (X25). Returns `false` if a server is too old for that. It
+    /// then gets no message.
+    ///
+    /// # Errors
+    /// The same as for `keep_alive`.
+    #[doc(hidden)]
+    pub async fn mark_idle(&self) -> Result<bool, Error> {
+        self.keep_alive_within(self.shared.limits, &[Term::Idle]).await
+    }
+
+    /// Returns whether all groups have accepted the terms.
+    async fn keep_alive_within(&self, limits: Limits, terms: &[Term]) -> Result<bool, Error> {
         let locked: Vec<_> = self.open_state()?.locked.iter().map(|(g, b)| (*g, *b)).collect();
         let router = &self.shared.inner.router;
         let txn = self.shared.txn;
-        try_join_all(locked.into_iter().map(|(group, ballot)| {
-            router.ask_within(group, Body::KeepAlive { txn }, Some(ballot), limits)
-        }))
-        .await?;
-        Ok(())
+        let answers = try_join_all(locked.into_iter().map(|(group, ballot)| {
+            router.call_within(group, Body::KeepAlive { txn }, terms, Some(ballot), limits)
+        }));
+        let answers = answers.await.inspect_err(|_| self.forget_rows())?;
+        Ok(answers.iter().all(Option::is_some))
+    }
+
+    /// Makes the next reads ask the groups, which may no longer have the locks.
+    fn forget_rows(&self) {
+        self.shared.state.lock().cache = Cache::default();
     }
 
     /// Keeps the transaction alive until it ends, and returns why it ended: it lost its locks,
@@ -49,12 +68,12 @@ impl ReadWrite {
         let limits = self.shared.limits.at_most(period);
         loop {
             self.shared.inner.clock.sleep(period).await;
-            match self.keep_alive_within(limits).await {
+            match self.keep_alive_within(limits, &[]).await {
                 Err(error @ (Error::Aborted { .. } | Error::FailedPrecondition(_))) => {
                     return error;
                 }
                 Err(error @ Error::DeadlineExceeded(_)) if self.is_late() => return error,
-                Ok(()) | Err(_) => {} // retried after the next period
+                Ok(_) | Err(_) => {} // retried after the next period
             }
         }
     }
@@ -70,6 +89,7 @@ impl ReadWrite {
     #[doc(hidden)]
     pub fn give_up_locks(&self) {
         let Ok(asked) = self.open_state().map(|state| state.asked.clone()) else { return };
+        self.forget_rows();
         for group in asked {
             self.shared.inner.router.tell(group, Body::Rollback { txn: self.shared.txn });
         }

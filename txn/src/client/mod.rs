@@ -20,6 +20,7 @@
 
 mod absent;
 mod batch;
+mod cache;
 mod commit;
 mod compare;
 mod keep_alive;

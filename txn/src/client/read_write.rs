@@ -4,6 +4,7 @@
 //! ([`commit`](super::commit)), but are visible to the transaction's own reads (the *overlay*).
 
 use super::batch::{Batches, KEYS_MAX, Values};
+use super::cache::Cache;
 use super::commit::{COMMIT_BYTES_MAX, Coordinator, size};
 use super::options::{Limits, TransactionOptions};
 use super::ranges::{Plan, Source};
@@ -11,8 +12,10 @@ use super::read_only::unexpected;
 use super::{Inner, Placement};
 use futures::future::try_join_all;
 use parking_lot::Mutex;
+use proto::claim::{Claim, Columns, Need};
 use proto::command::Handover;
 use proto::keys::{Row, Span, Value};
+use proto::plant::{Fault, has_fault};
 use proto::ranges::RangeRead;
 use proto::request::{Age, Body, Found, LockMode, ReadSet, ReplyBody};
 use proto::terms::{self, Term};
@@ -29,6 +32,9 @@ const LOOKS_MAX: u32 = 4;
 /// The maximum delay between clock readings while a rollback waits.
 const LOOK_PAUSE_MAX: Duration = Duration::from_secs(1);
 
+/// The rows of a longer page are not cached. A scan rarely returns to them by key.
+const CACHED_PAGE_ROWS_MAX: usize = 64;
+
 /// A read-write transaction. Cloning is cheap, and all clones refer to the same transaction.
 /// Dropping the last clone without committing releases its locks.
 #[derive(Clone)]
@@ -36,6 +42,8 @@ pub struct ReadWrite {
     pub(super) shared: Arc<Shared>,
     /// Reads through this handle see only the first `visible` writes of the transaction.
     visible: usize,
+    /// The lock that reads through this handle take instead of their mode.
+    need: Option<Need>,
 }
 
 pub(super) struct Shared {
@@ -47,9 +55,8 @@ pub(super) struct Shared {
     /// Whether this is the transaction's first attempt.
     pub is_first: bool,
     pub state: Mutex<State>,
-    /// The batches that are still open to reads, keyed by group and by whether they take exclusive
-    /// locks.
-    batches: Batches<(GroupId, bool)>,
+    /// The batches that are still open to reads, keyed by group and claim.
+    batches: Batches<(GroupId, Claim)>,
 }
 
 /// A buffered write.
@@ -64,6 +71,9 @@ pub(super) struct Buffered {
     pub is_new: bool,
     /// The index of the entry in [`State::undo`] that this write has added.
     pub position: usize,
+    /// The key's path, and the columns that differ from the stored row (X19). Without them, the
+    /// commit locks the key exclusively.
+    pub changed: Option<(u32, Columns)>,
 }
 
 impl Buffered {
@@ -92,6 +102,8 @@ pub(super) struct State {
     /// The ranges that the buffered stamped keys will fall into once the commit timestamp is filled
     /// in.
     unknown: BTreeSet<KeyRange>,
+    /// The stored rows that were read.
+    pub cache: Cache,
     /// The groups where locks are held, with the ballot under which they were taken (X3).
     pub locked: BTreeMap<GroupId, Ballot>,
     /// The groups that were asked for locks, including those that have not answered.
@@ -147,9 +159,20 @@ impl State {
     pub fn buffer(&mut self, key: Key, mut write: Buffered) {
         self.unknown.extend(write.unknown(&key));
         write.position = self.undo.len();
-        write.is_new |= self.writes.get(&key).is_some_and(|before| before.is_new);
+        if let Some(before) = self.writes.get(&key) {
+            write.is_new |= before.is_new;
+            if let Some((_, columns)) = &mut write.changed {
+                *columns = *columns | before.changed.map_or(Columns::ALL, |(_, earlier)| earlier);
+            }
+        }
         let before = self.replace(&key, Some(write));
         self.undo.push((key, before));
+    }
+
+    /// Notes that the attempt has lost locks. Further reads ask the groups, which refuse them.
+    pub fn note_abort(&mut self) {
+        self.is_aborted = true;
+        self.cache = Cache::default();
     }
 
     /// Returns the write that a key had after the transaction's first `count` writes. `newest` is
@@ -216,7 +239,7 @@ impl ReadWrite {
         let state = Mutex::default();
         let batches = Batches::default();
         let shared = Shared { inner, txn, age, options, limits, is_first, state, batches };
-        ReadWrite { shared: Arc::new(shared), visible: usize::MAX }
+        ReadWrite { shared: Arc::new(shared), visible: usize::MAX, need: None }
     }
 
     /// Begins a new attempt at this aborted transaction, with a new id but the same age (X2),
@@ -253,7 +276,19 @@ impl ReadWrite {
     #[doc(hidden)]
     #[must_use]
     pub fn as_of(&self, count: usize) -> ReadWrite {
-        ReadWrite { shared: self.shared.clone(), visible: count.min(self.visible_writes()) }
+        ReadWrite { visible: count.min(self.visible_writes()), ..self.clone() }
+    }
+
+    /// Returns a handle to the same transaction whose reads take this lock, whatever mode they name.
+    /// They return whole rows of all paths, but the caller may use only what the claim reads (X18).
+    #[doc(hidden)]
+    #[must_use]
+    pub fn claiming(&self, need: impl Into<Need>) -> ReadWrite {
+        ReadWrite { need: Some(need.into()), ..self.clone() }
+    }
+
+    fn need(&self, mode: LockMode) -> Need {
+        self.need.unwrap_or(Claim::from(mode).into())
     }
 
     /// Reads a key under a shared lock. Returns `None` if it has no value.
@@ -267,6 +302,7 @@ impl ReadWrite {
 
     /// Reads keys and returns their values in the same order, including the transaction's own
     /// writes. Concurrent reads are batched into one message per group, with up to 1,024 keys each.
+    /// A key that the transaction has already read and locked needs no message.
     ///
     /// # Errors
     /// Returns `Aborted` if the whole transaction must be retried.
@@ -286,11 +322,13 @@ impl ReadWrite {
     ) -> Result<Vec<Option<Value>>, Error> {
         let mut found: Vec<Option<Value>> = vec![None; keys.len()];
         let mut missing = Vec::new();
+        let need = self.need(mode);
         {
             let state = self.open_state()?;
             for (index, key) in keys.iter().enumerate() {
-                match state.writes.get(key).and_then(|own| state.as_of(own, self.visible)) {
-                    Some(own) => found[index] = own.value.clone(),
+                let own = state.writes.get(key).and_then(|own| state.as_of(own, self.visible));
+                match own.map(|own| &own.value).or_else(|| state.cache.get(key, &need)) {
+                    Some(value) => found[index] = value.clone(),
                     None => missing.push((index, key)),
                 }
             }
@@ -301,7 +339,7 @@ impl ReadWrite {
             parts.map(|(places, keys)| (*group, places, keys.to_vec()))
         });
         let calls = messages.map(|(group, places, keys)| async move {
-            let to = (group, mode == LockMode::Exclusive);
+            let to = (group, need.claim);
             let txn = self.clone();
             let send = move |keys| async move { txn.read_keys(group, mode, keys).await };
             Ok((places, self.shared.batches.read(to, keys, send).await?))
@@ -320,10 +358,22 @@ impl ReadWrite {
         mode: LockMode,
         keys: Vec<Key>,
     ) -> Result<Values, Error> {
-        match self.read(group, mode, ReadSet::Keys(keys)).await? {
-            ReplyBody::Read { found: Found::Values(values), .. } => Ok(values),
-            other => Err(unexpected(&other)),
+        let Need { claim, is_change } = self.need(mode);
+        // The rows of a change are about to be among the transaction's own writes.
+        let cached: Vec<(Key, Claim)> = {
+            let cache = &self.shared.state.lock().cache;
+            let keys = keys.iter().filter(|_| !is_change);
+            keys.map(|key| (key.clone(), cache.claim_after(key, claim))).collect()
+        };
+        let values = match self.read(group, mode, ReadSet::Keys(keys)).await? {
+            ReplyBody::Read { found: Found::Values(values), .. } => values,
+            other => return Err(unexpected(&other)),
+        };
+        let cache = &mut self.shared.state.lock().cache;
+        for ((key, claim), found) in cached.into_iter().zip(&values) {
+            cache.put(key, claim, found.as_ref().map(|(_, value)| value.clone()));
         }
+        Ok(values)
     }
 
     /// Splits a range by group.
@@ -493,6 +543,22 @@ impl ReadWrite {
         self.shared.state.lock().buffer(key, write);
     }
 
+    /// Buffers a write or a deletion that changes only these columns of a row of `path` (X19).
+    /// `places` are as for [`put_stamped`](Self::put_stamped).
+    #[doc(hidden)]
+    pub fn change(
+        &self,
+        key: Key,
+        value: Option<Value>,
+        places: Vec<u32>,
+        path: u32,
+        columns: Columns,
+    ) {
+        let write =
+            Buffered { value, places, changed: Some((path, columns)), ..Buffered::default() };
+        self.shared.state.lock().buffer(key, write);
+    }
+
     /// Buffers a deletion.
     pub fn delete(&self, key: Key) {
         self.shared.state.lock().buffer(key, Buffered::default());
@@ -562,7 +628,12 @@ impl ReadWrite {
     pub fn rollback_to(&self, savepoint: Savepoint) {
         let mut state = self.shared.state.lock();
         while state.undo.len() > savepoint.0 {
-            let Some((key, before)) = state.undo.pop() else { break };
+            let Some((key, mut before)) = state.undo.pop() else { break };
+            if has_fault(Fault::UndoLosesColumns)
+                && let Some(Buffered { changed: Some((_, columns)), .. }) = &mut before
+            {
+                *columns = Columns::NONE;
+            }
             state.replace(&key, before);
         }
         if !state.unknown.is_empty() {
@@ -636,6 +707,10 @@ impl ReadWrite {
             state.asked.insert(group);
             state.locked.get(&group).copied()
         };
+        let claim = self.need(mode).claim;
+        let mode = claim.mode();
+        let mut terms = terms.to_vec();
+        terms.extend((claim != mode.into()).then_some(Term::Claim(claim)));
         let body = Body::Read {
             txn: self.shared.txn,
             age: self.shared.age,
@@ -644,9 +719,11 @@ impl ReadWrite {
             what,
         };
         let router = &self.shared.inner.router;
-        let answer = router.call_within(group, body, terms, held, limits).await;
+        let answer = router.call_within(group, body, &terms, held, limits).await;
         let mut state = self.shared.state.lock();
-        state.is_aborted |= answer.as_ref().is_err_and(Error::is_aborted);
+        if answer.as_ref().is_err_and(Error::is_aborted) {
+            state.note_abort();
+        }
         let Some(reply) = answer? else { return Ok(None) };
         if let ReplyBody::Read { ahead, .. } = &reply.body {
             state.seen = state.seen.max(*ahead);
@@ -654,7 +731,7 @@ impl ReadWrite {
         let first = *state.locked.entry(group).or_insert(reply.ballot);
         if first != reply.ballot {
             // X3: the group's leader changed between two reads, so the first read's locks are gone.
-            state.is_aborted = true;
+            state.note_abort();
             return Err(Error::aborted(format!("{group} changed its leader")));
         }
         Ok(Some(reply.body))
@@ -684,7 +761,16 @@ impl Source for Locking<'_> {
     ) -> Result<Option<Page>, Error> {
         match self.txn.call(group, self.mode, what, terms, self.txn.shared.limits).await? {
             None => Ok(None),
-            Some(ReplyBody::Read { found: Found::Page(page), .. }) => Ok(Some(page)),
+            Some(ReplyBody::Read { found: Found::Page(page), .. }) => {
+                let Need { claim, is_change } = self.txn.need(self.mode);
+                if !is_change && page.rows.len() <= CACHED_PAGE_ROWS_MAX {
+                    let cache = &mut self.txn.shared.state.lock().cache;
+                    for Row { key, value, .. } in page.rows.iter().map(|row| row.to_row()) {
+                        cache.put(key, claim, Some(value));
+                    }
+                }
+                Ok(Some(page))
+            }
             Some(other) => Err(unexpected(&other)),
         }
     }

@@ -132,6 +132,16 @@ impl Router {
         self.ask_within(group, body, pinned, self.limits()).await
     }
 
+    /// Like [`ask`](Self::ask), with terms. An older server does not get the optional ones (X15).
+    ///
+    /// # Errors
+    /// The same as for `ask`, and `FailedPrecondition` if the server is too old for a term.
+    #[doc(hidden)]
+    pub async fn call(&self, group: GroupId, body: Body, terms: &[Term]) -> Result<Reply, Error> {
+        let reply = self.call_within(group, body, terms, None, self.limits()).await?;
+        reply.ok_or_else(terms::unsupported)
+    }
+
     /// Like [`ask_under`](Self::ask_under), with the given time limits.
     pub(crate) async fn ask_within(
         &self,
@@ -367,8 +377,9 @@ impl Router {
         let accepts = || self.transport.accepts_terms(node) || has_fault(Fault::TermSentToOlder);
         if !terms.is_empty() && accepts() {
             return match self.transport.send(node, Call::new(request, terms.to_vec())).await? {
-                // An older program has just replaced the server.
-                Err(Error::FailedPrecondition(_)) if !accepts() => Some(Ok(None)),
+                // An older program has just replaced the server. Count the request as lost, so
+                // that it is sent again without its terms.
+                Err(Error::FailedPrecondition(_)) if !accepts() => None,
                 answer => Some(answer.map(Some)),
             };
         }

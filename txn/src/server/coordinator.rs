@@ -2,12 +2,13 @@
 
 use super::early_release::Asked;
 use super::locks::Mode;
-use super::{Effects, Manager, RequestId, Then, tickets_of, written};
+use super::{Effects, Manager, RequestId, Then, claimed, tickets_of, written};
 use bytes::Bytes;
+use proto::claim::Change;
 use proto::command::CommitRecord;
 use proto::keys::Write;
 use proto::peer::PeerBody;
-use proto::plant::{Plant, planted};
+use proto::plant::{Fault, Plant, has_fault, planted};
 use proto::request::{Age, Certificate, Outcome, Provenance, Receipt, ReplyBody, Timing};
 use proto::stamp::{self, Stamps};
 use proto::{Command, Error, GroupId, Key, TxnId};
@@ -23,6 +24,7 @@ pub(super) struct Commit {
     pub stamps: Vec<Stamps>,
     /// The keys that must have no rows.
     pub absent: Vec<Key>,
+    pub changes: Vec<Change>,
     pub participants: Vec<GroupId>,
     /// An exclusive upper bound on the commit timestamp.
     pub before: Option<Timestamp>,
@@ -173,7 +175,7 @@ impl Manager {
         commit: Commit,
         out: &mut Effects,
     ) {
-        let Commit { id, age, writes, stamps, absent, participants, before } = commit;
+        let Commit { id, age, writes, stamps, absent, changes, participants, before } = commit;
         // X9: a repeated commit gets the recorded outcome.
         if let Some(outcome) = self.outcome(txn) {
             out.reply.push((id, self.recorded(outcome)));
@@ -216,6 +218,7 @@ impl Manager {
         // share. Their keys cannot collide, because this group gives each transaction a different
         // timestamp.
         let spans = written(&writes, &stamps, leading.s_max.next(), Mode::Append);
+        let spans = claimed(&leading.locks, txn, spans, &changes);
         deciding.commit = Some(Requested {
             ids: vec![id],
             arrived: now,
@@ -311,6 +314,7 @@ impl Manager {
         now: Interval,
         id: RequestId,
         txn: TxnId,
+        cancels: bool,
         out: &mut Effects,
     ) {
         if let Some(outcome) = self.outcome(txn) {
@@ -324,10 +328,16 @@ impl Manager {
         }
         let Some(leading) = &mut self.leading else { return };
         let deciding = leading.deciding.entry(txn).or_insert_with(|| Deciding::new(now));
+        if cancels && deciding.proposed && has_fault(Fault::CancelAssumed) {
+            return out.reply.push((id, Ok(ReplyBody::Outcome(Outcome::Aborted))));
+        }
         deciding.resolvers.push(id);
         if deciding.commit.is_none() {
             // X9: no commit request has arrived. Log the abort before answering.
             self.abort_deciding(now, txn, "its outcome was requested before its commit", out);
+        } else if cancels {
+            // X24: this has no effect if the commit is already proposed.
+            self.abort_deciding(now, txn, "the commit was cancelled", out);
         }
     }
 

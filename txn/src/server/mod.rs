@@ -23,6 +23,7 @@ mod coordinator;
 mod early_release;
 pub mod holdings;
 mod housekeeping;
+mod idle;
 pub mod locks;
 mod participant;
 mod reads;
@@ -44,16 +45,16 @@ pub use usage::Usage;
 
 use coordinator::{Deciding, Ready};
 use early_release::ReadingCommit;
-use locks::{Changes, LockReport, LockTable, Mode, Ticket};
+use locks::{Changes, Held, LockReport, LockTable, Mode, Ticket};
 use participant::Validated;
+use proto::claim::{Change, Claim, Columns};
 use proto::command::{PrepareRecord, Progress, Retention};
 use proto::keys::{Span, Write};
 use proto::peer::{PeerBody, PeerMessage};
 use proto::plant::{Plant, planted};
-use proto::ranges::RangeRead;
 use proto::request::{Age, Body, Outcome, ReplyBody};
 use proto::stamp::{self, Stamps};
-use proto::terms::Term;
+use proto::terms::{Term, Terms};
 use proto::{Ballot, Command, Error, GroupId, Key, KeyRange, TxnId};
 use reads::{LockedRead, Reads};
 use scans::Wanted;
@@ -233,6 +234,12 @@ impl Manager {
         self.leading.as_ref().map_or_else(LockReport::default, |l| l.locks.report(spans_max))
     }
 
+    /// The claims on at most `spans_max` keys and ranges. Empty unless this replica is the leader.
+    #[doc(hidden)]
+    pub fn claims(&self, spans_max: usize) -> Vec<Held> {
+        self.leading.as_ref().map_or_else(Vec::new, |leading| leading.locks.claims(spans_max))
+    }
+
     /// The ballot under which this replica is the leader.
     pub fn serving(&self) -> Option<Ballot> {
         self.leading.as_ref().map(|leading| leading.ballot)
@@ -245,6 +252,7 @@ impl Manager {
 
     /// Starts serving as leader. The caller must first apply all entries from earlier leaders (P3).
     /// This rebuilds the locks of prepared transactions before the first request arrives (X10).
+    /// Their records name no columns, so they get whole keys and ranges (X20).
     pub fn lead(&mut self, ballot: Ballot, lease_start: Timestamp, lease_end: Timestamp) {
         let mut locks = LockTable::default();
         for (txn, record) in &self.replicated.prepared {
@@ -346,8 +354,8 @@ impl Manager {
         terms: Vec<Term>,
         out: &mut Effects,
     ) {
-        let extended = match RangeRead::from_request(&body, terms) {
-            Ok(extended) => extended,
+        let terms = match Terms::of(&body, terms) {
+            Ok(terms) => terms,
             Err(error) => return out.reply.push((id, Err(error))),
         };
         let parts = body.split_absent().and_then(|(body, keys)| Ok((body.split_stamps()?, keys)));
@@ -358,7 +366,7 @@ impl Manager {
         let body = match body {
             Body::Snapshot { at, what } => {
                 self.note_read(&what);
-                let what = Wanted::new(what, extended);
+                let what = Wanted::new(what, terms.read);
                 return self.on_snapshot(now, id, at, what, deadline, out);
             }
             Body::SafeTime { what } => {
@@ -387,8 +395,9 @@ impl Manager {
             }
             Body::Read { txn, age, holds_locks, mode, what } => {
                 self.note_read(&what);
-                let what = Wanted::new(what, extended);
-                let read = LockedRead { id, age, holds_locks, what, mode, deadline, stale: None };
+                let what = Wanted::new(what, terms.read);
+                let claim = terms.claim.unwrap_or(mode.into());
+                let read = LockedRead { id, age, holds_locks, what, claim, deadline, stale: None };
                 self.on_read(now, txn, read, out);
             }
             Body::Prepare { holds_locks: false, .. } if !current => out.reply.push((id, stale)),
@@ -401,14 +410,23 @@ impl Manager {
                     writes,
                     stamps,
                     absent,
+                    changes: terms.changes,
                     handover,
                 };
                 self.on_prepare(now, txn, holds_locks, current, preparing, out);
             }
             Body::Commit { txn, age, holds_locks, writes, participants, before } => {
                 self.note_writes(now, &writes);
-                let commit =
-                    coordinator::Commit { id, age, writes, stamps, absent, participants, before };
+                let commit = coordinator::Commit {
+                    id,
+                    age,
+                    writes,
+                    stamps,
+                    absent,
+                    changes: terms.changes,
+                    participants,
+                    before,
+                };
                 self.on_commit(now, txn, holds_locks, current, commit, out);
             }
             Body::Rollback { txn } => {
@@ -418,12 +436,17 @@ impl Manager {
             Body::KeepAlive { txn } => {
                 let answer = self.touch(now, txn, true).map(|()| ReplyBody::Done);
                 out.reply.push((id, answer));
+                self.set_idle(now, txn, terms.is_idle, out);
             }
-            Body::Resolve { txn } => self.on_resolve(now, id, txn, out),
+            Body::Resolve { txn } => self.on_resolve(now, id, txn, terms.cancels, out),
             Body::Copy(part) => self.on_copy(now, id, part, out),
             Body::Retain(retention) => self.on_retain(id, retention, out),
             Body::Locks(range) => {
-                let locks = leading.locks.list(&range, LISTED_MAX);
+                let locks = if terms.lists_claims {
+                    leading.locks.list_as(&range, LISTED_MAX, Claim::to_text)
+                } else {
+                    leading.locks.list(&range, LISTED_MAX)
+                };
                 out.reply.push((id, Ok(ReplyBody::Locks(locks))));
             }
             Body::Copied(range) => {
@@ -509,7 +532,7 @@ impl Manager {
         now: Interval,
         txn: TxnId,
         age: Age,
-        spans: Vec<(Span, Mode)>,
+        mut spans: Vec<(Span, Claim)>,
         then: Then,
         out: &mut Effects,
     ) -> Result<(), Error> {
@@ -517,18 +540,21 @@ impl Manager {
             return Err(Error::NotLeader { hint: None });
         };
         let max = self.config.locks_max;
-        if matches!(then, Then::Read(_)) && !leading.locks.fits(txn, &spans, max) {
-            return Err(Error::FailedPrecondition(format!(
-                "{txn} would hold more than {max} locks in {}: read ranges instead of single keys, \
-                 or at a snapshot, or do the work in several transactions",
-                self.group
-            )));
+        if matches!(then, Then::Read(_)) && !leading.locks.has_room(txn, &spans, max) {
+            spans = leading.locks.widened(txn, spans);
+            if !leading.locks.has_room(txn, &spans, max) {
+                return Err(Error::FailedPrecondition(format!(
+                    "{txn} would hold more than {max} locks in {}: read ranges instead of single \
+                     keys, or at a snapshot, or do the work in several transactions",
+                    self.group
+                )));
+            }
         }
         leading.ticket += 1;
         let ticket = leading.ticket;
         leading.waiting.insert((txn, ticket), then);
         let mut changes = Changes::default();
-        leading.locks.request(ticket, txn, age, spans, now.latest(), &mut changes);
+        leading.locks.claim(ticket, txn, age, spans, now.latest(), &mut changes);
         // If too many requests are waiting, reject this one, but only if it would also wait. A
         // request that got its locks must continue, so that its transaction ends and unblocks
         // others.
@@ -722,4 +748,26 @@ fn written(
         Span::Range(_) => (span, unknown),
     };
     stamp::spans(writes, stamps, from).map(lock).collect()
+}
+
+/// Turns the locks from [`written`] into claims. A write that `changes` lists claims only its path.
+/// It claims only its changed columns if the transaction has kept the whole row from changing (X19).
+fn claimed(
+    locks: &LockTable,
+    txn: TxnId,
+    written: Vec<(Span, Mode)>,
+    changes: &[Change],
+) -> Vec<(Span, Claim)> {
+    let mut claims: Vec<_> = written.into_iter().map(|(span, mode)| (span, mode.claim())).collect();
+    for Change { path, columns, writes } in changes {
+        let whole_row = Claim::reader(*path, Columns::ALL);
+        for write in writes {
+            let (span, claim) = &mut claims[*write as usize];
+            let is_partial = *columns != Columns::ALL
+                && matches!(span, Span::Key(_))
+                && locks.holds(txn, span, &whole_row);
+            *claim = if is_partial { Claim::writer(*path, *columns) } else { claim.on(*path) };
+        }
+    }
+    claims
 }

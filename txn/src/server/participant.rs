@@ -1,11 +1,12 @@
 //! The two-phase commit participant (X6, X10).
 
 use super::locks::Mode;
-use super::{Effects, Manager, RequestId, Then, tickets_of, written};
+use super::{Effects, Manager, RequestId, Then, claimed, tickets_of, written};
+use proto::claim::{Change, Claim};
 use proto::command::{Handover, PrepareRecord};
 use proto::keys::{Span, Write};
 use proto::peer::PeerBody;
-use proto::plant::{Plant, planted};
+use proto::plant::{Fault, Plant, has_fault, planted};
 use proto::request::{Age, Outcome, ReplyBody};
 use proto::stamp::{self, Stamps};
 use proto::{Command, Error, GroupId, Key, TxnId};
@@ -21,6 +22,7 @@ pub(super) struct Preparing {
     pub stamps: Vec<Stamps>,
     /// The keys that must have no rows.
     pub absent: Vec<Key>,
+    pub changes: Vec<Change>,
     pub handover: Option<Handover>,
 }
 
@@ -117,9 +119,11 @@ impl Manager {
         // A new key may contain the commit timestamp. Two transactions with different coordinators
         // may get the same timestamp, and so the same key. So lock the range of possible keys
         // exclusively.
-        let mut spans = written(&preparing.writes, &preparing.stamps, from, Mode::Exclusive);
+        let spans = written(&preparing.writes, &preparing.stamps, from, Mode::Exclusive);
+        let Some(leading) = &self.leading else { return };
+        let mut spans = claimed(&leading.locks, txn, spans, &preparing.changes);
         let moves = preparing.handover.iter().filter(|_| !planted(Plant::SplitDropsLocks));
-        spans.extend(moves.map(|h| (Span::Range(h.range().clone()), Mode::Exclusive)));
+        spans.extend(moves.map(|h| (Span::Range(h.range().clone()), Claim::EXCLUSIVE)));
         let only_read = preparing.writes.is_empty() && preparing.handover.is_none();
         let locked = alive.and_then(|()| {
             if only_read {
@@ -263,7 +267,7 @@ impl Manager {
             self.refuse_prepare(txn, &preparing, error, out);
             return false;
         }
-        let Preparing { id, age, coordinator, writes, stamps, handover, absent: _ } = preparing;
+        let Preparing { id, age, coordinator, writes, stamps, handover, .. } = preparing;
         let Some(timestamp) = self.assign(now, now.latest().next()) else {
             let error = Error::ResourceExhausted("the lease is being renewed".into());
             out.reply.push((id, Err(error)));
@@ -277,6 +281,9 @@ impl Manager {
         leading.active.remove(&txn);
         let written = writes.iter().map(|write| &write.key).collect();
         let mut reads = leading.locks.spans_besides(txn, &written);
+        if has_fault(Fault::MaskedReadUnrestored) {
+            reads.retain(|span| leading.locks.reads_rows(txn, span));
+        }
         if let Some(handover) = &handover {
             reads.retain(|span| *span != Span::Range(handover.range().clone()));
         }

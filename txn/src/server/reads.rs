@@ -4,9 +4,10 @@ use super::locks::Ticket;
 use super::safe_time::{MinNext, Words};
 use super::scans::{Scan, Wanted};
 use super::{Effects, Manager, Replicated, RequestId, Then, tickets_of};
+use proto::claim::Claim;
 use proto::keys::Write;
 use proto::plant::{Plant, planted};
-use proto::request::{Age, Found, LockMode, ReadAt, ReadSet, ReplyBody};
+use proto::request::{Age, Found, ReadAt, ReadSet, ReplyBody};
 use proto::{Ballot, Error, NodeId, TxnId};
 use truetime::{Interval, Timestamp};
 
@@ -73,7 +74,7 @@ pub(super) struct LockedRead {
     pub age: Age,
     pub holds_locks: bool,
     pub what: Wanted,
-    pub mode: LockMode,
+    pub claim: Claim,
     pub deadline: Timestamp,
     /// The result of the probe. Only a planted fault keeps it.
     pub stale: Option<Found>,
@@ -151,8 +152,8 @@ impl Manager {
         read: LockedRead,
         out: &mut Effects,
     ) {
-        let LockedRead { id, age, holds_locks, mode, .. } = read;
-        let spans = read.what.spans().into_iter().map(|span| (span, mode.into())).collect();
+        let LockedRead { id, age, holds_locks, claim, .. } = read;
+        let spans = read.what.spans().into_iter().map(|span| (span, claim)).collect();
         let locked = self
             .may_lock(&read.what)
             .and_then(|()| self.touch(now, txn, holds_locks))
@@ -175,7 +176,7 @@ impl Manager {
         for (_, then) in leading.waiting.range_mut(tickets_of(txn)) {
             if let Then::Read(old) = then
                 && old.what.is_same(&read.what)
-                && old.mode == read.mode
+                && old.claim == read.claim
             {
                 old.deadline = read.deadline;
                 if let Some(active) = leading.active.get_mut(&txn) {

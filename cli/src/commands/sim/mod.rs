@@ -5,6 +5,7 @@ mod scenario;
 
 use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
+use meridian_check::simulation::Scenario as WithSql;
 use meridian_command::exit::Exit;
 use print::ScenarioResult;
 use proto::TxnId;
@@ -96,6 +97,9 @@ pub enum Command {
     /// Run joins, subqueries and changes in SQL while servers crash and ranges move; every answer
     /// must equal that of a simple model.
     Sql(Arguments),
+    /// Read and change single columns of interleaved tables under the same faults; the locks must
+    /// keep every answer equal to that of a simple model.
+    Columns(Arguments),
     /// List the faults that can be planted, and the checker that must find each.
     #[command(name = "plants", long_flag = "list-plants")]
     ListPlants,
@@ -178,7 +182,8 @@ pub fn run(command: Command) -> Result<(), Exit> {
         Command::References(arguments) => (only(Scenario::References), arguments),
         Command::Events(arguments) => (only(Scenario::Events), arguments),
         Command::Upgrade(arguments) => (only(Scenario::Upgrade), arguments),
-        Command::Sql(arguments) => (vec![AnyScenario::Sql], arguments),
+        Command::Sql(arguments) => (vec![AnyScenario::Sql(WithSql::Sql)], arguments),
+        Command::Columns(arguments) => (vec![AnyScenario::Sql(WithSql::Columns)], arguments),
         Command::ListPlants => {
             list_plants();
             return Ok(());

@@ -9,19 +9,20 @@ use sim::scenario::{Report, Scenario};
 pub enum AnyScenario {
     /// A scenario of the crate `sim`, whose clients read and write keys.
     Keys(Scenario),
-    /// The scenario whose clients run SQL.
-    Sql,
+    /// A scenario whose clients run SQL.
+    Sql(simulation::Scenario),
 }
 
 impl AnyScenario {
     pub fn all() -> Vec<AnyScenario> {
-        Scenario::ALL.into_iter().map(AnyScenario::Keys).chain([AnyScenario::Sql]).collect()
+        let with_sql = simulation::Scenario::ALL.map(AnyScenario::Sql);
+        Scenario::ALL.into_iter().map(AnyScenario::Keys).chain(with_sql).collect()
     }
 
     pub fn name(self) -> &'static str {
         match self {
             AnyScenario::Keys(scenario) => scenario.name(),
-            AnyScenario::Sql => simulation::NAME,
+            AnyScenario::Sql(scenario) => scenario.name(),
         }
     }
 
@@ -29,14 +30,14 @@ impl AnyScenario {
     pub fn options(self, seed: u64) -> String {
         match self {
             AnyScenario::Keys(scenario) => sim::scenario::options(scenario, seed).to_string(),
-            AnyScenario::Sql => Setup::draw(seed).to_string(),
+            AnyScenario::Sql(scenario) => Setup::draw(scenario, seed).to_string(),
         }
     }
 
     pub fn run(self, seed: u64, trace: bool) -> Result<Report, Violation> {
         match self {
             AnyScenario::Keys(scenario) => sim::run::one(scenario, seed, trace),
-            AnyScenario::Sql => simulation::run(seed, trace),
+            AnyScenario::Sql(scenario) => simulation::run(scenario, seed, trace),
         }
     }
 }

@@ -1,4 +1,4 @@
-//! `meridian sim sql`: runs the production SQL layer on simulated servers.
+//! `meridian sim sql` and `columns`: run the production SQL layer on simulated servers.
 //!
 //! Several processes run transactions and snapshots of random `statements`, while servers crash,
 //! leaders change, and ranges of the tables and of the index move between groups. Each process
@@ -13,8 +13,9 @@
 //! | `history` | the reads and writes of keys are strictly serializable |
 //! | `servers`, `progress` | the servers keep their rules, and all processes finish (P8) |
 //!
-//! The scenario is here and not in `sim`, so that the simulator builds without SQL.
+//! The scenarios are here and not in `sim`, so that the simulator builds without SQL.
 
+mod columns;
 mod model;
 mod process;
 mod statements;
@@ -30,12 +31,46 @@ use sim::options::Options;
 use sim::run::guarded;
 use sim::scenario::Report;
 use sim::world::stream;
+use statements::Statement;
 use std::fmt;
 use std::pin::pin;
 use std::time::Duration;
 
-/// The scenario's name on the command line.
-pub const NAME: &str = "sql";
+/// The tables and statements of a run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Scenario {
+    /// Joins, subqueries and changes of two tables with an index.
+    Sql,
+    /// Reads and changes of single columns of interleaved tables (X17 to X20, X27, X28).
+    Columns,
+}
+
+impl Scenario {
+    /// All scenarios.
+    pub const ALL: [Scenario; 2] = [Scenario::Sql, Scenario::Columns];
+
+    /// The scenario's name on the command line.
+    pub fn name(self) -> &'static str {
+        match self {
+            Scenario::Sql => "sql",
+            Scenario::Columns => "columns",
+        }
+    }
+
+    /// The statements that create the tables with the model's first rows.
+    fn schema(self) -> &'static [&'static str] {
+        if self == Scenario::Sql { statements::SCHEMA } else { columns::SCHEMA }
+    }
+
+    fn queries(self) -> &'static [Statement] {
+        if self == Scenario::Sql { statements::QUERIES } else { columns::QUERIES }
+    }
+
+    /// The statements that need a read-write transaction.
+    fn changes(self) -> &'static [Statement] {
+        if self == Scenario::Sql { statements::CHANGES } else { columns::CHANGES }
+    }
+}
 
 const NODES: u32 = 3;
 const GROUPS: u32 = 3;
@@ -47,18 +82,21 @@ const FIRST_PROCESS_STREAM: u64 = 101;
 /// What a seed has chosen for its run.
 #[derive(Clone, Copy, Debug)]
 pub struct Setup {
+    scenario: Scenario,
     faults: FaultRates,
     move_every: Duration,
     processes: u64,
     /// The number of transactions and snapshots of each process.
     turns: u32,
+    /// The share of the turns that are transactions.
+    transactions: f64,
     /// The longest pause between two turns.
     pause: Duration,
 }
 
 impl Setup {
     /// Draws the setup of a seed.
-    pub fn draw(seed: u64) -> Setup {
+    pub fn draw(scenario: Scenario, seed: u64) -> Setup {
         let rng = &mut stream(seed, SETUP_STREAM);
         let faults = FaultRates {
             loss: pick(rng, &[0.0, 0.005, 0.02]),
@@ -66,12 +104,24 @@ impl Setup {
             cut_every: Duration::from_millis(pick(rng, &[0, 2_000])),
             leader_move_every: Duration::from_millis(pick(rng, &[0, 100, 400])),
         };
-        Setup {
+        let setup = Setup {
+            scenario,
             faults,
             move_every: Duration::from_millis(pick(rng, &[20, 100, 400])),
             processes: rng.random_range(2..=4),
             turns: rng.random_range(8..=16),
+            transactions: 0.6,
             pause: Duration::from_millis(pick(rng, &[5, 50, 200])),
+        };
+        match scenario {
+            Scenario::Sql => setup,
+            // Narrow locks matter only while transactions overlap.
+            Scenario::Columns => Setup {
+                processes: setup.processes + 2,
+                transactions: 0.9,
+                pause: setup.pause / 10,
+                ..setup
+            },
         }
     }
 }
@@ -101,8 +151,8 @@ fn pick<T: Copy>(rng: &mut SmallRng, of: &[T]) -> T {
 ///
 /// # Errors
 /// The first violation.
-pub fn run(seed: u64, trace: bool) -> Result<Report, Violation> {
-    let setup = Setup::draw(seed);
+pub fn run(scenario: Scenario, seed: u64, trace: bool) -> Result<Report, Violation> {
+    let setup = Setup::draw(scenario, seed);
     if trace {
         println!("seed {seed}: {setup}");
     }
@@ -138,7 +188,7 @@ async fn play(
     journal: &Journal,
 ) -> Result<Done, Violation> {
     let process = |database, number| {
-        Process::new(database, stream(seed, FIRST_PROCESS_STREAM + number), journal)
+        Process::new(setup.scenario, database, stream(seed, FIRST_PROCESS_STREAM + number), journal)
     };
     let mut first = process(universe.database(), 0);
     first.create_tables().await?;
@@ -173,7 +223,7 @@ mod tests {
 
     #[test]
     fn a_seed_repeats_its_trace() {
-        let trace = |seed| run(seed, false).map(|report| report.trace_hash);
+        let trace = |seed| run(Scenario::Sql, seed, false).map(|report| report.trace_hash);
         let first = trace(7).unwrap();
         assert_eq!(trace(7), Ok(first));
         assert_ne!(trace(8).unwrap(), first);
@@ -181,12 +231,17 @@ mod tests {
 
     #[test]
     fn answers_equal_the_model_under_faults() {
-        let mut all = Summary::default();
-        for seed in 0..6 {
-            all.add(&run(seed, false).unwrap_or_else(|found| panic!("seed {seed}: {found}")));
+        for scenario in Scenario::ALL {
+            let mut all = Summary::default();
+            for seed in 0..6 {
+                let report = run(scenario, seed, false);
+                all.add(
+                    &report.unwrap_or_else(|found| panic!("{scenario:?}, seed {seed}: {found}")),
+                );
+            }
+            let crashes = all.faults().of(sim::tally::Fault::Crash);
+            let counts = [all.committed, all.snapshots, all.operator.moves, crashes];
+            assert!(counts.iter().all(|count| *count > 0), "{scenario:?}: {counts:?}");
         }
-        let crashes = all.faults().of(sim::tally::Fault::Crash);
-        let counts = [all.committed, all.snapshots, all.operator.moves, crashes];
-        assert!(counts.iter().all(|count| *count > 0), "{counts:?}");
     }
 }

@@ -1,6 +1,7 @@
 //! The tables as plain maps, and the comparison of the recorded answers with theirs.
 
-use super::statements::{Arguments, Rows, Statement, TOTAL};
+use super::columns::Forum;
+use super::statements::{Arguments, REFUSED, Rows, Statement, TOTAL};
 use sim::history::Violation;
 use std::collections::BTreeMap;
 use truetime::Timestamp;
@@ -12,11 +13,13 @@ pub const ACCOUNTS: i64 = 10;
 const OPENED: i64 = 6;
 const UNITS: i64 = 2;
 
-/// The rows of both tables.
+/// The rows of the tables of both scenarios.
+#[derive(Clone)]
 pub struct Model {
     /// The city of each owner.
     pub cities: BTreeMap<i64, i64>,
     pub accounts: BTreeMap<i64, Account>,
+    pub forum: Forum,
 }
 
 #[derive(Clone, Copy)]
@@ -37,6 +40,8 @@ pub struct Step {
     pub statement: &'static Statement,
     pub arguments: Arguments,
     pub answer: Rows,
+    /// Whether the transaction then returned to a savepoint before the statement.
+    pub is_undone: bool,
 }
 
 impl Model {
@@ -46,6 +51,7 @@ impl Model {
         Model {
             cities: (0..OWNERS).map(|owner| (owner, owner % 2)).collect(),
             accounts: (0..OPENED).map(account).collect(),
+            forum: Forum::opening(),
         }
     }
 
@@ -63,7 +69,10 @@ impl Model {
 
 impl Entry {
     fn has_written(&self) -> bool {
-        self.steps.iter().any(|step| step.statement.is_change() && step.answer != [[0]])
+        let mut kept = self.steps.iter().filter(|step| !step.is_undone);
+        kept.any(|step| {
+            step.statement.is_change() && ![vec![vec![0]], REFUSED].contains(&step.answer)
+        })
     }
 }
 
@@ -77,8 +86,10 @@ pub fn check(entries: &mut [Entry]) -> Result<(), Violation> {
     entries.sort_by_key(|entry| (entry.at, !entry.has_written()));
     let mut model = Model::opening();
     for entry in entries {
-        for Step { statement, arguments, answer } in &entry.steps {
+        for Step { statement, arguments, answer, is_undone } in &entry.steps {
+            let before = is_undone.then(|| model.clone());
             let expected = (statement.model)(&mut model, *arguments);
+            model = before.unwrap_or(model);
             if *answer == expected {
                 continue;
             }
@@ -114,7 +125,7 @@ mod tests {
     fn entry(micros: u64, statement: &'static Statement, model: &mut Model) -> Entry {
         let arguments = Arguments { owner: 0, source: 0, target: 1 };
         let answer = (statement.model)(model, arguments);
-        let steps = vec![Step { statement, arguments, answer }];
+        let steps = vec![Step { statement, arguments, answer, is_undone: false }];
         Entry { at: Timestamp::from_micros(micros), is_snapshot: !statement.is_change(), steps }
     }
 

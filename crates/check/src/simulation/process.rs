@@ -1,8 +1,8 @@
 //! A process of the scenario: it runs statements, records their answers, or moves ranges.
 
-use super::model::{ACCOUNTS, Entry, Model, OWNERS, Step};
-use super::statements::{Arguments, CHANGES, QUERIES, Rows, SCHEMA, Statement, changed};
-use super::{GROUPS, Setup};
+use super::model::{ACCOUNTS, Entry, OWNERS, Step};
+use super::statements::{Arguments, REFUSED, Rows, Statement, changed};
+use super::{GROUPS, Scenario, Setup};
 use client::{
     Database, ErrorKind, Params, ResultSet, SqlError, TimestampBound, Transaction, Value,
 };
@@ -31,12 +31,14 @@ pub struct Journal {
 }
 
 pub struct Process<'j> {
+    scenario: Scenario,
     database: Arc<Database>,
     rng: SmallRng,
     journal: &'j Journal,
 }
 
-type Script = Vec<(&'static Statement, Arguments)>;
+/// Statements with their arguments, and whether a savepoint undoes each.
+type Script = Vec<(&'static Statement, Arguments, bool)>;
 
 /// The violation for an error that no fault explains.
 pub fn failed(subject: &str, error: &SqlError) -> Violation {
@@ -62,25 +64,19 @@ impl Failure {
 }
 
 impl<'j> Process<'j> {
-    pub fn new(database: Arc<Database>, rng: SmallRng, journal: &'j Journal) -> Process<'j> {
-        Process { database, rng, journal }
+    pub fn new(
+        scenario: Scenario,
+        database: Arc<Database>,
+        rng: SmallRng,
+        journal: &'j Journal,
+    ) -> Process<'j> {
+        Process { scenario, database, rng, journal }
     }
 
     /// Creates the tables with the model's first rows.
     pub async fn create_tables(&self) -> Result<(), Violation> {
-        let Model { cities, accounts } = Model::opening();
-        let owners = cities.iter().map(|(id, city)| format!("({id}, {city})"));
-        let accounts =
-            accounts.iter().map(|(id, of)| format!("({id}, {}, {})", of.owner, of.units));
-        let inserts = [
-            format!("INSERT INTO owners (id, city) VALUES {}", Vec::from_iter(owners).join(", ")),
-            format!(
-                "INSERT INTO accounts (id, owner, units) VALUES {}",
-                Vec::from_iter(accounts).join(", ")
-            ),
-        ];
         let mut session = self.database.session();
-        for sql in SCHEMA.into_iter().chain(inserts.iter().map(String::as_str)) {
+        for sql in self.scenario.schema() {
             session.execute(sql).await.map_err(|error| failed(sql, &error))?;
         }
         Ok(())
@@ -90,7 +86,7 @@ impl<'j> Process<'j> {
     pub async fn work(&mut self, setup: &Setup) -> Result<(), Violation> {
         for _ in 0..setup.turns {
             self.pause(setup.pause).await;
-            if self.rng.random_bool(0.6) {
+            if self.rng.random_bool(setup.transactions) {
                 let script = self.draw_script(0.6);
                 self.transaction(&script).await?;
             } else {
@@ -104,7 +100,8 @@ impl<'j> Process<'j> {
 
     /// Runs every query on the newest rows.
     pub async fn audit(&mut self) -> Result<(), Violation> {
-        let script = QUERIES.iter().map(|query| (query, self.draw_arguments())).collect();
+        let queries = self.scenario.queries().iter();
+        let script = queries.map(|query| (query, self.draw_arguments(), false)).collect();
         self.snapshot(TimestampBound::Strong, &script).await
     }
 
@@ -147,14 +144,28 @@ impl<'j> Process<'j> {
         self.database.client().pause(pause).await;
     }
 
-    /// Draws up to three statements. Each is a change with the given probability.
+    /// Draws a few statements. Each is a change with the given probability. In `columns`, most are
+    /// about the same row, and some changes are undone.
     fn draw_script(&mut self, changes: f64) -> Script {
-        let count = self.rng.random_range(1..=3);
-        let draw = |_| {
-            let of = if self.rng.random_bool(changes) { CHANGES } else { QUERIES };
-            (&of[self.rng.random_range(0..of.len())], self.draw_arguments())
-        };
-        (0..count).map(draw).collect()
+        let scenario = self.scenario;
+        let is_columns = scenario == Scenario::Columns;
+        let count = self.rng.random_range(1..=3 + usize::from(is_columns));
+        let mut script = Script::new();
+        for _ in 0..count {
+            let is_change = self.rng.random_bool(changes);
+            let of = if is_change { scenario.changes() } else { scenario.queries() };
+            let statement = &of[self.rng.random_range(0..of.len())];
+            let mut arguments = self.draw_arguments();
+            if let Some((_, first, _)) = script.first()
+                && is_columns
+                && self.rng.random_bool(0.7)
+            {
+                arguments.owner = first.owner;
+            }
+            let is_undone = is_columns && is_change && self.rng.random_bool(0.25);
+            script.push((statement, arguments, is_undone));
+        }
+        script
     }
 
     fn draw_arguments(&mut self) -> Arguments {
@@ -195,7 +206,7 @@ impl<'j> Process<'j> {
             let failure = Failure::of("a snapshot");
             let snapshot = self.database.begin_read_only(bound).await.map_err(&failure)?;
             let steps =
-                steps(script, async |sql, params| snapshot.query(sql, params).await).await?;
+                steps(script, async |sql, params, _| snapshot.query(sql, params).await).await?;
             Ok(Entry { at: snapshot.settle().await.map_err(&failure)?, is_snapshot: true, steps })
         };
         self.record(attempt).await
@@ -207,7 +218,15 @@ impl<'j> Process<'j> {
             let begun = self.database.begin_transaction(age).await;
             let txn = begun.map_err(Failure::of("a transaction"))?;
             age = Some(txn.age());
-            match steps(script, async |sql, params| txn.run_statement(sql, params).await).await {
+            let run = async |sql: &str, params: &Params, is_undone| {
+                let before = txn.inner().savepoint();
+                let result = txn.run_statement(sql, params).await;
+                if is_undone {
+                    txn.inner().rollback_to(before);
+                }
+                result
+            };
+            match steps(script, run).await {
                 Ok(steps) => Ok(Entry { at: self.commit(&txn).await?, is_snapshot: false, steps }),
                 Err(failure) => {
                     txn.rollback().await;
@@ -242,15 +261,18 @@ impl<'j> Process<'j> {
 /// Runs each statement with `run`, and collects the answers.
 async fn steps(
     script: &Script,
-    run: impl AsyncFn(&str, &Params) -> Result<ResultSet, SqlError>,
+    run: impl AsyncFn(&str, &Params, bool) -> Result<ResultSet, SqlError>,
 ) -> Result<Vec<Step>, Failure> {
     let mut steps = Vec::new();
-    for &(statement, arguments) in script {
+    for &(statement, arguments, is_undone) in script {
         let Arguments { owner, source, target } = arguments;
         let params = client::params! { "owner" => owner, "source" => source, "target" => target };
-        let answer = async { answer_of(run(statement.sql, &params).await?).await };
-        let answer = answer.await.map_err(Failure::of(statement.sql))?;
-        steps.push(Step { statement, arguments, answer });
+        let answer = async { answer_of(run(statement.sql, &params, is_undone).await?).await };
+        let answer = match answer.await {
+            Err(SqlError { kind: ErrorKind::ParentMissing | ErrorKind::ForeignKey, .. }) => REFUSED,
+            answer => answer.map_err(Failure::of(statement.sql))?,
+        };
+        steps.push(Step { statement, arguments, answer, is_undone });
     }
     Ok(steps)
 }

@@ -5,17 +5,23 @@
 
 use super::model::{Account, Model, OWNERS};
 
-pub const SCHEMA: [&str; 3] = [
+pub const SCHEMA: &[&str] = &[
     "CREATE TABLE owners (id INT64 NOT NULL, city INT64 NOT NULL) PRIMARY KEY (id)",
     "CREATE TABLE accounts (id INT64 NOT NULL, owner INT64 NOT NULL, units INT64 NOT NULL)
      PRIMARY KEY (id)",
     "CREATE INDEX accounts_by_owner ON accounts (owner)",
+    "INSERT INTO owners (id, city) VALUES (0, 0), (1, 1), (2, 0), (3, 1)",
+    "INSERT INTO accounts (id, owner, units)
+     VALUES (0, 0, 2), (1, 1, 2), (2, 2, 2), (3, 3, 2), (4, 0, 2), (5, 1, 2)",
 ];
 
 /// The sum of all units, found through a join.
 pub const TOTAL: &str = "SELECT SUM(a.units) FROM owners o JOIN accounts a ON a.owner = o.id";
 
 pub type Rows = Vec<Vec<i64>>;
+
+/// The answer of a change that fails because its parent or referenced row is missing.
+pub const REFUSED: Rows = Vec::new();
 
 /// The parameters of a statement: an owner and two different accounts, which need not exist.
 #[derive(Clone, Copy, Debug)]

@@ -6,6 +6,7 @@ use super::node::{self, Access, Node, Operator, Sorted};
 use super::restriction::{Narrowing, Restriction, Restrictor};
 use super::{Planner, Rule};
 use crate::tree::{Col, Expr, ExprKind, Rel, Scan, ScanColumn, SortKey};
+use proto::claim::Columns;
 use proto::request::LockMode;
 use scalar::Datum;
 use scalar::order::Comparison;
@@ -83,6 +84,8 @@ impl Planner {
             table: scan.table.clone(),
             accesses,
             by_id: by_id(scan, &columns),
+            claimed: claimed(scan, &columns),
+            is_target: scan.changes.is_some(),
             columns,
             lock: scan.lock,
             is_backward: best.is_backward,
@@ -416,6 +419,15 @@ fn integers_between(scan: &Scan, path: &Path, conditions: &[&Expr]) -> f64 {
         }
     }
     (high - low + 1.0).max(1.0)
+}
+
+/// The columns that a scan locks. It decodes only `columns`, so it uses no others (X18).
+fn claimed(scan: &Scan, columns: &[ScanColumn]) -> Columns {
+    let positions: Vec<usize> = columns.iter().map(|of| of.position).collect();
+    match scan.lock {
+        LockMode::Shared => scan.table.columns_to_read(&positions),
+        LockMode::Exclusive => scan.changes.unwrap_or_else(|| scan.table.columns_at(positions)),
+    }
 }
 
 fn by_id(scan: &Scan, columns: &[ScanColumn]) -> Vec<(u32, usize)> {

@@ -5,13 +5,14 @@ use super::restriction::Restriction;
 use crate::plant::{Fault, planted};
 use crate::tree::{Col, JoinKind, ScanColumn, SortKey, Window};
 use proto::KeyRange;
+use proto::claim::{Claim, Columns, Need};
 use proto::request::LockMode;
 use scalar::aggregates::Aggregate;
 use scalar::order::Comparison;
 use scalar::{Datum, Function, Type};
 use std::sync::{Arc, Weak};
 use tables::Error;
-use tables::catalog::Table;
+use tables::catalog::{Path, Table};
 use tables::internal::Result;
 use tables::read::Way;
 
@@ -95,6 +96,10 @@ pub(crate) struct Scan {
     /// The id and the slot of each column, in the order of a stored row.
     pub by_id: Vec<(u32, usize)>,
     pub lock: LockMode,
+    /// The columns that the lock protects. It reads them if it is shared, and else writes them.
+    pub claimed: Columns,
+    /// Whether the table is the target of a change.
+    pub is_target: bool,
     pub is_backward: bool,
     pub within: Option<KeyRange>,
     /// The conditions without a column of the table. Unless they hold, nothing is read.
@@ -369,6 +374,28 @@ impl Node {
 }
 
 impl Scan {
+    /// The lock for single keys of a path (X17).
+    pub fn need_of_keys(&self, path: &Path) -> Need {
+        match self.lock {
+            LockMode::Shared => Claim::reader(path.id(), self.claimed).into(),
+            LockMode::Exclusive if !self.is_target => Claim::writer(path.id(), self.claimed).into(),
+            LockMode::Exclusive if path.id() == self.table.path().id() => {
+                Need::change(path.id(), self.claimed)
+            }
+            LockMode::Exclusive => Need::change(path.id(), Columns::NONE),
+        }
+    }
+
+    /// The lock for ranges of a path. Most rows that a change scans stay as they are, so it claims
+    /// their columns only when it commits.
+    pub fn need_of_ranges(&self, path: &Path) -> Need {
+        if self.is_target {
+            Need::change(path.id(), Columns::NONE)
+        } else {
+            self.need_of_keys(path)
+        }
+    }
+
     /// Whether the scan reads one whole key.
     pub fn is_point(&self) -> bool {
         matches!(self.accesses[..], [Access { restriction: None, .. }])

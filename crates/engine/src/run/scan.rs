@@ -12,10 +12,10 @@ use crate::plant::{Fault, planted};
 use async_stream::try_stream;
 use futures::future::{BoxFuture, MaybeDone, maybe_done};
 use futures::{StreamExt, stream};
+use proto::claim::Claim;
 use proto::filter::Filter;
 use proto::keys::Span;
 use proto::page::RowRef;
-use proto::request::LockMode;
 use proto::{Key, KeyRange, Page};
 use std::collections::{BTreeSet, VecDeque};
 use tables::catalog::Path;
@@ -163,7 +163,7 @@ impl<'r> Cursor<'r> {
         let mut found = Found { batch: Batch::new(scan.columns.len()), primary: Vec::new() };
         let is_between_pages = self.page.is_none() && self.ahead.is_none();
         if is_between_pages && let Some(keys) = self.take_points(rows) {
-            let values = source.get(&keys).await?;
+            let values = source.get(source.path(), &keys).await?;
             let stored = keys
                 .iter()
                 .zip(&values)
@@ -272,7 +272,8 @@ impl<'r> Cursor<'r> {
             locks_page: self.demand.is_some(),
             filter: self.filter.clone().unwrap_or_default(),
         };
-        Box::pin(async move { source.request(count, run.host.read(&read, scan.lock)).await })
+        let need = scan.need_of_ranges(source.path());
+        Box::pin(async move { source.request(count, run.host.read(&read, need)).await })
     }
 
     fn start_at(&mut self, start: &Key) {
@@ -332,9 +333,10 @@ impl<'r> Source<'r> {
         Decoder::new(self.scan, path, self.run.host.is_locking())
     }
 
-    async fn get(&self, keys: &[Key]) -> Result<Vec<Option<proto::Value>>> {
-        let lock = if planted(Fault::KeysShared) { LockMode::Shared } else { self.scan.lock };
-        self.request(keys.len(), self.run.host.get(keys, lock)).await
+    async fn get(&self, path: &Path, keys: &[Key]) -> Result<Vec<Option<proto::Value>>> {
+        let need = self.scan.need_of_keys(path);
+        let need = if planted(Fault::KeysShared) { Claim::SHARED.into() } else { need };
+        self.request(keys.len(), self.run.host.get(keys, need)).await
     }
 
     /// Waits for a request that names this many spans.
@@ -349,8 +351,9 @@ impl<'r> Source<'r> {
             (*count - spans..*count).contains(&LOCKS_TO_ESCALATE)
         };
         if escalates {
-            host.lock(&self.path().range(), self.scan.lock).await?;
-            host.lock(&table.range(), self.scan.lock).await?;
+            for path in [self.path(), table.path()] {
+                host.lock(&path.range(), self.scan.need_of_keys(path)).await?;
+            }
         }
         let answer = answer.await;
         self.run.record(self.node, |figures| {
@@ -363,7 +366,7 @@ impl<'r> Source<'r> {
     /// Reads the rows of index entries.
     async fn look_up(&self, found: &mut Found) -> Result<()> {
         let table = &self.scan.table;
-        let values = self.get(&found.primary).await?;
+        let values = self.get(table.path(), &found.primary).await?;
         let decoder = self.decoder(table.path());
         let mut parts = Vec::new();
         found.batch.reserve(values.len());

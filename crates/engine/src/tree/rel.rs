@@ -2,6 +2,7 @@
 
 use super::{Col, Expr, Window};
 use proto::KeyRange;
+use proto::claim::Columns;
 use proto::request::LockMode;
 use scalar::aggregates::Aggregate;
 use std::collections::BTreeSet;
@@ -48,6 +49,8 @@ pub struct Scan {
     pub columns: Vec<ScanColumn>,
     /// The locks that a read-write transaction takes (O22, O23).
     pub lock: LockMode,
+    /// The columns that the statement changes, if the table is the target of a change.
+    pub changes: Option<Columns>,
     /// The index of `FORCE_INDEX`.
     pub forced: Option<String>,
     /// Whether the planner ignores a forced `NULL_FILTERED` index that may lack rows. Otherwise

@@ -11,6 +11,7 @@ use crate::parse::nested::Nested;
 use crate::strict;
 use engine::tree::{Col, Expr, Rel, ScanColumn};
 use proto::KeyRange;
+use proto::claim::Columns;
 use proto::request::LockMode;
 use scalar::{Datum, Type};
 use sqlparser::ast::{self, SelectItem};
@@ -28,6 +29,8 @@ pub struct Target<'t> {
     pub filter: &'t ast::Expr,
     /// The only primary keys that may change.
     pub within: Option<&'t KeyRange>,
+    /// The columns that change. A deletion changes all.
+    pub changes: Columns,
 }
 
 /// Columns of the rows that the caller of a plan supplies.
@@ -109,6 +112,7 @@ pub fn changed_rows(
     let (mut scan, names) = binder.scan(target.table, target.alias);
     binder.privileges.add_table(target.table, positions(&scan), false);
     scan.lock = LockMode::Exclusive;
+    scan.changes = Some(target.changes);
     scan.within = target.within.cloned();
     let mut outputs = Vec::with_capacity(carried.len() + values.len());
     for position in carried.iter().copied() {

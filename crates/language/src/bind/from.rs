@@ -222,6 +222,7 @@ impl Binder<'_> {
                 table,
                 columns,
                 lock: self.lock,
+                changes: None,
                 forced: None,
                 is_forced_loosely: false,
                 within: None,

@@ -8,6 +8,7 @@ use futures::future::{self, BoxFuture};
 use futures::{StreamExt, TryStreamExt, executor};
 use meridian_language::bind::{self, Environment, Parameters, Params, Target};
 use meridian_language::parse::{Ast, Dml, parse_with_hints};
+use proto::claim::{Claim, Columns, Need};
 use proto::keys::key_after;
 use proto::request::LockMode;
 use proto::{GroupId, Key, KeyRange, Page, Value};
@@ -68,7 +69,8 @@ impl Statement {
             Ast::Dml(Dml::Delete(delete), _) => {
                 let alias = &delete.table.text;
                 let table = CATALOG.try_table(alias)?;
-                let target = Target { table, alias, filter: &delete.filter, within: None };
+                let filter = &delete.filter;
+                let target = Target { table, alias, filter, within: None, changes: Columns::ALL };
                 bind::changed_rows(environment, &target, table.path().parts(), &[])?
             }
             _ => panic!("neither a query nor a DELETE: {sql}"),
@@ -145,9 +147,9 @@ impl Recorder {
         answer: T,
         rows: usize,
         locked: impl IntoIterator<Item = KeyRange>,
-        lock: LockMode,
+        need: Need,
     ) -> BoxFuture<'_, Result<T>> {
-        let locked: Vec<_> = locked.into_iter().map(|range| (range, lock)).collect();
+        let locked: Vec<_> = locked.into_iter().map(|range| (range, need.claim.mode())).collect();
         Box::pin(async move {
             let has_company = self.is_waiting.swap(true, Relaxed);
             assert!(!(has_company && self.is_locking), "locking reads must take turns");
@@ -163,18 +165,14 @@ impl Recorder {
 }
 
 impl Host for Recorder {
-    fn get<'a>(
-        &'a self,
-        keys: &'a [Key],
-        lock: LockMode,
-    ) -> BoxFuture<'a, Result<Vec<Option<Value>>>> {
+    fn get<'a>(&'a self, keys: &'a [Key], need: Need) -> BoxFuture<'a, Result<Vec<Option<Value>>>> {
         let values: Vec<_> = keys.iter().map(|key| self.database.0.get(key).cloned()).collect();
         let rows = values.iter().flatten().count();
         let locked = keys.iter().map(|key| KeyRange { start: key.clone(), end: key_after(key) });
-        self.answer(values, rows, locked, lock)
+        self.answer(values, rows, locked, need)
     }
 
-    fn read<'a>(&'a self, read: &'a RangeRead, lock: LockMode) -> BoxFuture<'a, Result<Page>> {
+    fn read<'a>(&'a self, read: &'a RangeRead, need: Need) -> BoxFuture<'a, Result<Page>> {
         read.check().expect("the engine sends only valid reads");
         let stored = read.in_order().flat_map(|range| {
             let mut rows = self.database.0.range(range.start.clone()..range.end.clone());
@@ -193,11 +191,11 @@ impl Host for Recorder {
         assert!(read.filter.is_empty() || !self.is_locking, "only a snapshot has filters");
         page.rows.retain(|row| read.filter.keeps(row));
         let rows = page.rows.len();
-        self.answer(read.finish(page), rows, locked, lock)
+        self.answer(read.finish(page), rows, locked, need)
     }
 
-    fn lock<'a>(&'a self, range: &'a KeyRange, lock: LockMode) -> BoxFuture<'a, Result<()>> {
-        self.answer((), 0, [range.clone()], lock)
+    fn lock<'a>(&'a self, range: &'a KeyRange, need: Need) -> BoxFuture<'a, Result<()>> {
+        self.answer((), 0, [range.clone()], need)
     }
 
     fn is_locking(&self) -> bool {
@@ -222,7 +220,7 @@ impl Host for Recorder {
         let stored = self.database.0.range(range.start.clone()..range.end.clone());
         let keys: Vec<&Key> = stored.map(|(key, _)| key).collect();
         let cuts = keys.chunks(keys.len().div_ceil(parts).max(3)).skip(1);
-        self.answer(cuts.map(|part| part[0].clone()).collect(), 0, [], LockMode::Shared)
+        self.answer(cuts.map(|part| part[0].clone()).collect(), 0, [], Claim::SHARED.into())
     }
 
     fn reserve(&self, bytes: usize) -> Result<()> {

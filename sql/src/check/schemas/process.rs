@@ -55,19 +55,12 @@ struct Mortal {
 
 impl Transport for Mortal {
     fn call(&self, node: NodeId, request: Request) -> BoxFuture<'static, Result<Reply, Error>> {
-        let life = self.life.clone();
-        if life.commits_left.load(Ordering::SeqCst) == 0 {
-            return Box::pin(pending());
-        }
-        let reply = self.inner.call(node, request);
+        let sent = self.send(node, request.into());
         Box::pin(async move {
-            let reply = reply.await;
-            let is_commit = matches!(reply, Ok(Reply { body: ReplyBody::Committed(_), .. }));
-            if is_commit && life.commits_left.fetch_sub(1, Ordering::SeqCst) == 1 {
-                life.ended.notify_one();
-                return pending().await;
+            match sent.await {
+                Some(reply) => reply,
+                None => pending().await,
             }
-            reply
         })
     }
 
@@ -76,10 +69,23 @@ impl Transport for Mortal {
     }
 
     fn send(&self, node: NodeId, call: Call) -> BoxFuture<'static, Option<Result<Reply, Error>>> {
-        if self.life.commits_left.load(Ordering::SeqCst) == 0 {
+        let life = self.life.clone();
+        if life.commits_left.load(Ordering::SeqCst) == 0 {
             return Box::pin(pending());
         }
-        self.inner.send(node, call)
+        let reply = match call.into_parts() {
+            (request, terms) if terms.is_empty() => self.inner.attempt(node, request),
+            (request, terms) => self.inner.send(node, Call::new(request, terms)),
+        };
+        Box::pin(async move {
+            let reply = reply.await;
+            let is_commit = matches!(reply, Some(Ok(Reply { body: ReplyBody::Committed(_), .. })));
+            if is_commit && life.commits_left.fetch_sub(1, Ordering::SeqCst) == 1 {
+                life.ended.notify_one();
+                return pending().await;
+            }
+            reply
+        })
     }
 
     /// Rollbacks still arrive after a kill. They stand in for the expiry of the process's locks.

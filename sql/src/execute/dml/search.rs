@@ -12,6 +12,7 @@ use crate::query::result::Tag;
 use crate::query::{Params, lines};
 use engine::tree::{Rel, SortKey};
 use language::bind::{self, Bound, Environment, Target};
+use proto::claim::Columns;
 use sqlparser::ast::Expr;
 use std::sync::Arc;
 use tables::catalog::{Access, Catalog, Table};
@@ -64,7 +65,9 @@ impl<'s> Statement<'s> {
         table: &Arc<Table>,
         assigned: &Assigned<'_>,
     ) -> Result<Arc<Program>> {
+        let changes = table.columns_at(assigned.set.iter().chain(&assigned.reset).copied());
         let target = self.target(table, update.alias.as_deref(), &update.filter);
+        let target = Target { changes, ..target };
         self.search(|environment| {
             let all: Vec<usize> = (0..table.columns().len()).collect();
             let values: Vec<_> =
@@ -116,7 +119,7 @@ impl<'s> Statement<'s> {
         's: 't,
     {
         let alias = alias.unwrap_or(short_name(table));
-        Target { table, alias, filter, within: self.parsed.within.as_ref() }
+        Target { table, alias, filter, within: self.parsed.within.as_ref(), changes: Columns::ALL }
     }
 
     /// Returns the table of a change, and the program that finds its rows.

@@ -6,6 +6,7 @@ use crate::error::Result;
 use crate::value::Row;
 use crate::write::stamped;
 use proto::Key;
+use proto::claim::Columns;
 use proto::request::LockMode;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -76,7 +77,7 @@ impl Writer<'_> {
     ) -> Result<(u64, Vec<(Row, Row)>)> {
         let (rows, _) = self.proposed(table, columns, rows, InsertKind::Insert).await?;
         check_distinct(table, &rows)?;
-        let found = stamped::get_many(self.txn, table, &keys_of(&rows)).await?;
+        let found = stamped::get_many(self.txn, table, &keys_of(&rows), Columns::NONE).await?;
         let (mut new, mut conflicts) = (Vec::new(), Vec::new());
         for ((key, row), value) in rows.into_iter().zip(found) {
             match value.map(|value| table.decode(&key, &value)).transpose()?.flatten() {

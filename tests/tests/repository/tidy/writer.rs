@@ -43,7 +43,7 @@ const WRITERS: &[(&str, &str)] = &[
 ];
 
 /// The `ReadWrite` methods that write.
-const METHODS: &[&str] = &["put", "put_stamped", "delete"];
+const METHODS: &[&str] = &["put", "put_stamped", "change", "delete"];
 
 #[test]
 fn rows_have_one_writer() -> Result<()> {

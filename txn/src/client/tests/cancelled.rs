@@ -125,12 +125,13 @@ fn a_deadline_ends_reads_commits_and_attempts() {
     // No server answers the second read, so that read fails at the transaction's deadline.
     let client = world.client(1);
     let inner = world.clone();
-    let key = requested[0].clone();
+    let (key, other) = (requested[0].clone(), requested[1].clone());
     let before_us = world.now_us();
     let read = world.run(async move {
         let txn = client.begin_with(within(70 * MS)).expect("a clock");
         txn.get(&key).await.expect("an answer");
         inner.sever(1.0);
+        assert!(txn.get(&other).await.is_err());
         txn.get(&key).await
     });
     assert!(read.as_ref().is_err_and(late), "{read:?}");

@@ -1,7 +1,6 @@
 //! Tests that concurrent reads share one message to each group.
 
 use super::world::World;
-use bytes::Bytes;
 use futures::future::{join_all, try_join, try_join_all};
 use proto::request::{Body, LockMode, ReadSet};
 use proto::{Error, Key};
@@ -102,18 +101,16 @@ fn a_message_has_room_for_so_many() {
 #[test]
 fn one_that_is_dropped_takes_nothing_from_the_others() {
     let world = World::new(0, 1, 1);
-    let keys: Vec<Key> = (0..2).map(|n| world.key(1, n)).collect();
+    let keys: Vec<Key> = (0..4).map(|n| world.key(1, n)).collect();
     fill(&world, &keys);
     let client = world.client(1);
-    let first = keys[0].clone();
-    let second = keys[1].clone();
     let read = world.run(async move {
         let txn = client.begin().expect("a clock");
         // Drop the read that opened the batch, in two cases: before the batch is sent, and while it
         // is in transit.
-        for wait in [false, true] {
-            let mut opener = Box::pin(txn.get(&first));
-            let mut other = Box::pin(txn.get(&second));
+        for (wait, first, second) in [(false, &keys[0], &keys[1]), (true, &keys[2], &keys[3])] {
+            let mut opener = Box::pin(txn.get(first));
+            let mut other = Box::pin(txn.get(second));
             assert!(futures::poll!(&mut opener).is_pending());
             assert!(futures::poll!(&mut other).is_pending());
             if wait {
@@ -133,13 +130,12 @@ fn one_that_is_dropped_takes_nothing_from_the_others() {
 #[test]
 fn a_batch_that_all_have_left_holds_no_locks() {
     let world = World::new(0, 1, 1);
-    let key = world.key(1, 0);
     for polls in 1..4 {
         let client = world.client(polls);
-        let key = key.clone();
+        let (first, key) = (world.key(1, 0), world.key(1, 1));
         world.run(async move {
             let txn = client.begin().expect("a clock");
-            txn.get(&Bytes::from_static(b"k0000")).await.expect("reads");
+            txn.get(&first).await.expect("reads");
             let mut read = Box::pin(txn.get(&key));
             for _ in 0..polls {
                 assert!(futures::poll!(&mut read).is_pending());

@@ -1,8 +1,10 @@
 //! Grant order: decides which requests get a lock, wait, or are retried.
 
-use super::{Changes, Lock, LockTable, Mode, Rank, Ticket, Waiting, conflict, covers};
+use super::{Changes, LockTable, Rank, Seniority, Ticket, Waiting};
 use proto::TxnId;
+use proto::claim::Claim;
 use proto::keys::Span;
+use proto::plant::{Fault, has_fault};
 use std::collections::BTreeSet;
 use std::ops::Bound;
 use truetime::Timestamp;
@@ -31,14 +33,14 @@ impl LockTable {
         let rank = waiting.rank;
         let txn = rank.who.txn();
         let ticket = rank.ticket;
-        while let Some((span, mode)) = waiting.rest.pop() {
-            match self.clear_the_way(rank, &span, mode, turn) {
+        while let Some((span, claim)) = waiting.rest.pop() {
+            match self.clear_the_way(rank, &span, claim, turn) {
                 Availability::Blocked => {
                     if !waiting.queued {
-                        self.queues.get_or_default(&span).insert(rank, mode);
+                        self.queues.get_or_default(&span).insert(claim, rank, ());
                         (waiting.queued, waiting.since) = (true, turn.now);
                     }
-                    waiting.rest.push((span, mode));
+                    waiting.rest.push((span, claim));
                     if let Some(owner) = self.owners.get_mut(&txn) {
                         owner.tickets.insert(ticket);
                     }
@@ -47,11 +49,11 @@ impl LockTable {
                 }
                 way => {
                     if std::mem::take(&mut waiting.queued) {
-                        self.leave_queue(rank, &span);
+                        self.leave_queue(rank, &span, &claim);
                         self.waits.add(turn.now, waiting.since, &span);
                     }
                     if let Availability::Free = way {
-                        self.hold(txn, span, Lock { mode, since: turn.now });
+                        self.hold(txn, span, claim, turn.now);
                     }
                 }
             }
@@ -62,13 +64,13 @@ impl LockTable {
         turn.changes.granted.push((txn, ticket));
     }
 
-    /// Wounds younger holders with conflicting locks. Returns whether the transaction can lock the
-    /// span afterwards, or already holds it.
+    /// Wounds younger and idle holders with conflicting locks. Returns whether the transaction can
+    /// lock the span afterwards, or already holds it.
     fn clear_the_way(
         &mut self,
         rank: Rank,
         span: &Span,
-        mode: Mode,
+        claim: Claim,
         turn: &mut Turn<'_>,
     ) -> Availability {
         let txn = rank.who.txn();
@@ -77,20 +79,18 @@ impl LockTable {
         }
         let mut conflicting = Vec::new();
         for (place, holders) in self.held.overlapping(span) {
-            if place.covers(span) && holders.get(&txn).is_some_and(|own| covers(own.mode, mode)) {
+            if place.covers(span) && holders.claims_of(txn).any(|(own, _)| own.covers(&claim)) {
                 return Availability::Held;
             }
-            // All holders of one span have the same mode. So if the first holder does not conflict,
-            // no holder does.
-            let none = holders.values().next().is_some_and(|first| !conflict(first.mode, mode));
-            let others = holders.keys().filter(|other| !none && **other != txn);
-            conflicting.extend(others.copied());
+            let others = holders.conflicting(claim).flat_map(|group| group.keys());
+            conflicting.extend(others.filter(|other| **other != txn).copied());
         }
         let mut blocked = false;
         for other in conflicting {
             let Some(owner) = self.owners.get(&other) else { continue }; // it was just wounded
             let senior = rank.who < owner.who;
-            if senior && !owner.immune {
+            let yields = owner.is_idle && !has_fault(Fault::IdleKeepsLocks);
+            if (senior || yields) && !owner.immune {
                 self.wound(other, turn);
                 continue;
             }
@@ -100,30 +100,47 @@ impl LockTable {
             blocked = true;
         }
         // Older transactions waiting for the same span go first. Otherwise they could starve.
-        let first = Rank { who: rank.who, ticket: 0 };
-        let mut queues = self.queues.overlapping(span);
-        blocked |= queues.any(|(_, queue)| queue.range(..first).any(|(_, m)| conflict(*m, mode)));
+        blocked |= self.seniors_waiting(rank.who, span, claim).next().is_some();
         if blocked { Availability::Blocked } else { Availability::Free }
     }
 
-    /// Whether the transaction already holds the entire span in this mode or a stronger one.
-    pub(super) fn holds(&self, txn: TxnId, span: &Span, mode: Mode) -> bool {
+    /// The seniors of `who` that wait for an overlapping span with a conflicting claim.
+    pub(super) fn seniors_waiting<'a>(
+        &'a self,
+        who: Seniority,
+        span: &'a Span,
+        claim: Claim,
+    ) -> impl Iterator<Item = TxnId> {
+        let groups = self.queues.overlapping(span).flat_map(move |(_, of)| of.conflicting(claim));
+        let seniors = groups.flat_map(move |group| group.range(..Rank { who, ticket: 0 }));
+        seniors.map(|(rank, ())| rank.who.txn())
+    }
+
+    /// Whether the transaction already holds the entire span with this claim or a stronger one.
+    pub(in crate::server) fn holds(&self, txn: TxnId, span: &Span, claim: &Claim) -> bool {
         self.held.overlapping(span).any(|(place, holders)| {
-            place.covers(span) && holders.get(&txn).is_some_and(|own| covers(own.mode, mode))
+            place.covers(span) && holders.claims_of(txn).any(|(own, _)| own.covers(claim))
         })
     }
 
-    /// Adds a lock. The caller must first check that no other lock conflicts. If the transaction
-    /// already holds the span in another mode, the lock becomes exclusive. That is safe, because
-    /// any other holder would conflict with one of the two modes.
-    pub(super) fn hold(&mut self, txn: TxnId, span: Span, lock: Lock) {
+    /// The claims of a transaction on exactly this span.
+    pub(super) fn own_claims(&self, txn: TxnId, span: &Span) -> impl Iterator<Item = Claim> {
+        let own = self.held.get(span).into_iter().flat_map(move |holders| holders.claims_of(txn));
+        own.map(|(claim, _)| claim)
+    }
+
+    /// Adds a lock. The caller must first check that no other lock conflicts. Two claims of the
+    /// transaction on one span and path become their union.
+    pub(super) fn hold(&mut self, txn: TxnId, span: Span, claim: Claim, since: Timestamp) {
         let holders = self.held.get_or_default(&span);
-        let is_other = holders.get(&txn).is_some_and(|own| own.mode != lock.mode);
-        let mode = if is_other { Mode::Exclusive } else { lock.mode };
-        let before = holders.insert(txn, Lock { mode, ..lock });
-        let owner = self.owners.get_mut(&txn).expect("a holder has an entry");
-        if before.is_none() {
-            owner.held.push(span);
+        let is_new = holders.claims_of(txn).next().is_none();
+        let united = holders.claims_of(txn).find_map(|(own, _)| Some((own, own.union(&claim)?)));
+        if let Some((own, _)) = &united {
+            holders.remove(own, &txn);
+        }
+        holders.insert(united.map_or(claim, |(_, union)| union), txn, since);
+        if is_new {
+            self.owners.get_mut(&txn).expect("a holder has an entry").held.push(span);
         }
     }
 
@@ -145,21 +162,20 @@ impl LockTable {
     }
 
     /// Removes a transaction that has no locks and waits for none.
-    pub(super) fn forget_idle(&mut self, txn: TxnId, turn: &mut Turn<'_>) {
+    pub(super) fn forget_if_empty(&mut self, txn: TxnId, turn: &mut Turn<'_>) {
         let owner = self.owners.get(&txn);
         if owner.is_some_and(|owner| owner.held.is_empty() && owner.tickets.is_empty()) {
             self.remove(txn, turn);
         }
     }
 
-    /// Removes one lock. The caller must update the owner's list.
-    pub(super) fn let_go(&mut self, txn: TxnId, span: &Span) -> Option<Lock> {
-        let holders = self.held.get_mut(span)?;
-        let lock = holders.remove(&txn);
+    /// Removes a transaction's claims on one span. The caller must update the owner's list.
+    pub(super) fn let_go(&mut self, txn: TxnId, span: &Span) {
+        let Some(holders) = self.held.get_mut(span) else { return };
+        holders.remove_all(&txn);
         if holders.is_empty() {
             self.held.remove(span);
         }
-        lock
     }
 
     pub(super) fn stop_waiting(&mut self, ticket: Ticket, turn: &mut Turn<'_>) {
@@ -167,16 +183,16 @@ impl LockTable {
         if let Some(owner) = self.owners.get_mut(&waiting.rank.who.txn()) {
             owner.tickets.remove(&ticket);
         }
-        if let Some((span, _)) = waiting.rest.pop() {
-            self.leave_queue(waiting.rank, &span);
+        if let Some((span, claim)) = waiting.rest.pop() {
+            self.leave_queue(waiting.rank, &span, &claim);
             self.waits.add(turn.now, waiting.since, &span);
             turn.freed.push(span);
         }
     }
 
-    fn leave_queue(&mut self, rank: Rank, span: &Span) {
+    fn leave_queue(&mut self, rank: Rank, span: &Span, claim: &Claim) {
         if let Some(queue) = self.queues.get_mut(span) {
-            queue.remove(&rank);
+            queue.remove(claim, &rank);
             if queue.is_empty() {
                 self.queues.remove(span);
             }
@@ -184,27 +200,27 @@ impl LockTable {
     }
 
     /// Retries the waiting requests that a release may have unblocked, starting with the most
-    /// senior request in each queue that overlaps a freed span. When a request leaves its queue,
-    /// the next one is tried. When a request stays blocked, so do its juniors, because they
-    /// conflict either with it or with the locks that it is waiting for. Only other requests from
-    /// the same transaction are still tried.
+    /// senior request of each claim in the queues that overlap a freed span. When a request leaves
+    /// its queue, the next one with its claim is tried. When it stays blocked, so do its juniors
+    /// with that claim. Only other requests from the same transaction are still tried.
     pub(super) fn wake(&mut self, mut turn: Turn<'_>) {
         let mut due: BTreeSet<Rank> = BTreeSet::new();
         loop {
             for span in std::mem::take(&mut turn.freed) {
-                let queues = self.queues.overlapping(&span);
-                due.extend(queues.filter_map(|(_, queue)| queue.keys().next()));
+                let groups = self.queues.overlapping(&span).flat_map(|(_, queue)| queue.groups());
+                due.extend(groups.filter_map(|(_, group)| group.keys().next()));
             }
             // Try seniors first. Otherwise a junior could get a lock only to be wounded
             // immediately.
             let Some(rank) = due.pop_first() else { return };
             let Some(waiting) = self.waiting.remove(&rank.ticket) else { continue };
-            let Some((span, _)) = waiting.rest.last().cloned() else { continue };
+            let Some((span, claim)) = waiting.rest.last().cloned() else { continue };
             self.advance(waiting, &mut turn);
             let Some(queue) = self.queues.get(&span) else { continue };
-            let stays = queue.contains_key(&rank);
+            let Some((_, group)) = queue.groups().find(|(own, _)| **own == claim) else { continue };
+            let stays = group.contains_key(&rank);
             let after = (Bound::Excluded(rank), Bound::Unbounded);
-            let next = queue.range(after).map(|(next, _)| *next).next();
+            let next = group.range(after).map(|(next, ())| *next).next();
             due.extend(next.filter(|next| !stays || next.who == rank.who));
         }
     }

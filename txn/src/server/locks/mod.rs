@@ -1,14 +1,14 @@
-//! The lock table of one group: shared, exclusive and append locks with wound-wait (X1, X2).
+//! The lock table of one group: claims on keys and ranges, with wound-wait (X1, X2, X17).
 //!
 //! ```text
 //!                              request: the next span of a ticket
 //!                                            │
 //!   owners   by transaction ──► which is senior? may it be wounded?
 //!                                            │
-//!   held     by span ──────────► which holders conflict? ───── juniors: wounded
+//!   held     by span ──────────► which holders conflict? ───── juniors, idle: wounded
 //!                                            │                 seniors, immune: block it
 //!                                            │
-//!   queues   by span ──────────► does a senior wait with a conflicting mode?
+//!   queues   by span ──────────► does a senior wait with a conflicting claim?
 //!                                            │
 //!                             no  ◄──────────┴──────────►  yes
 //!                             │                               │
@@ -23,6 +23,7 @@
 //! - A *transaction* is an attempt with an age. Of two transactions, the older one is *senior*. Of
 //!   two attempts with the same age, the later one is senior, because the client has abandoned the
 //!   other.
+//! - A *claim* says which columns of which table a lock protects. Each [`Mode`] is a claim on all.
 //! - A *ticket* is one request for any number of spans, which are locked one after the other. It is
 //!   *granted* when all of them are held.
 //! - [`LockTable`] tracks the *owners* (what each transaction holds and waits for), the *held*
@@ -39,13 +40,14 @@
 //! when its coordinator decides. However, it may block a senior in this group while waiting for
 //! that same senior in the coordinator's group. The coordinator is therefore told that a senior is
 //! waiting (`PeerBody::Wound`), and aborts the prepared transaction unless it has already decided.
-//! The lock table itself never wounds a prepared transaction (X2).
+//! The lock table itself never wounds a prepared transaction (X2). An *idle* holder is wounded by
+//! any request that conflicts with it, which only removes waits (X25).
 //!
 //! # Why a release costs little
 //! A release retries only the queues that overlap the freed span, starting with the most senior
-//! request in each. If that request must keep waiting, so must the rest of its queue. If it gets
-//! its lock, the next request in the queue is tried. So when 64 transactions are waiting to write a
-//! key, releasing the key tries two of them, and one gets the lock.
+//! request of each claim. If that request must keep waiting, so must the others with its claim. If
+//! it gets its lock, the next one is tried. So when 64 transactions are waiting to write a key,
+//! releasing the key tries two of them, and one gets the lock.
 //!
 //! # What is absent, on purpose
 //! Time-outs are the manager's job (X4). Key locks are not escalated to range locks, which would
@@ -83,6 +85,7 @@
 //! assert_eq!(changes.granted, [(retry, 3)]);
 //! ```
 
+mod by_claim;
 mod grant_order;
 mod report;
 mod spans;
@@ -90,9 +93,13 @@ mod spans;
 mod tests;
 mod waits;
 
+#[doc(hidden)]
+pub use report::Held;
 pub use report::{HolderReport, LockReport, SpanReport, WaiterReport};
 
+use by_claim::ByClaim;
 use grant_order::Turn;
+use proto::claim::{Claim, Columns};
 use proto::keys::Span;
 use proto::request::{Age, LockMode};
 use proto::{Key, TxnId};
@@ -123,6 +130,33 @@ impl From<LockMode> for Mode {
         match mode {
             LockMode::Shared => Mode::Shared,
             LockMode::Exclusive => Mode::Exclusive,
+        }
+    }
+}
+
+#[doc(hidden)]
+impl Mode {
+    /// The claim that the mode stands for.
+    pub fn claim(self) -> Claim {
+        match self {
+            Mode::Shared => Claim::SHARED,
+            Mode::Exclusive => Claim::EXCLUSIVE,
+            Mode::Append => Claim::APPEND,
+        }
+    }
+
+    /// The weakest mode that covers a claim.
+    pub fn of(claim: &Claim) -> Mode {
+        let weak = [Mode::Shared, Mode::Append];
+        weak.into_iter().find(|mode| mode.claim().covers(claim)).unwrap_or(Mode::Exclusive)
+    }
+
+    /// The mode's name in reports.
+    pub fn name(self) -> &'static str {
+        match self {
+            Mode::Shared => "shared",
+            Mode::Exclusive => "exclusive",
+            Mode::Append => "append",
         }
     }
 }
@@ -170,33 +204,36 @@ struct Owner {
     /// Whether the transaction is prepared, validated (X6) or being decided. If so, it is never
     /// wounded (X2).
     immune: bool,
+    /// Whether even a junior may wound the transaction (X25). An idle one has no tickets.
+    is_idle: bool,
     /// The locked spans. Each occurs once.
     held: Vec<Span>,
     /// This transaction's waiting tickets.
     tickets: BTreeSet<Ticket>,
 }
 
+impl Owner {
+    fn new(who: Seniority, immune: bool) -> Owner {
+        Owner { who, immune, is_idle: false, held: Vec::new(), tickets: BTreeSet::new() }
+    }
+}
+
 #[derive(Debug)]
 struct Waiting {
     rank: Rank,
     /// The spans still to be locked, in reverse order. The request waits for the last one.
-    rest: Vec<(Span, Mode)>,
+    rest: Vec<(Span, Claim)>,
     since: Timestamp,
     /// Whether the request is queued on the last span in `rest`. False only while the request is
     /// being tried.
     queued: bool,
 }
 
-#[derive(Clone, Copy, Debug)]
-struct Lock {
-    mode: Mode,
-    since: Timestamp,
-}
-
 /// The locks of one group; see the [module documentation](self).
 ///
 /// Invariants:
-/// - No two transactions hold conflicting locks.
+/// - No two transactions hold conflicting locks, unless both were restored (X20).
+/// - On one span, a transaction has at most one claim for each path.
 /// - A transaction that holds or waits for locks has an entry in `owners`, which lists its locks
 ///   and tickets.
 /// - Each waiting ticket is in exactly one queue, the one for the span it is waiting for. No queue
@@ -205,8 +242,9 @@ struct Lock {
 ///   needs those locks.
 #[derive(Debug, Default)]
 pub struct LockTable {
-    held: SpanMap<BTreeMap<TxnId, Lock>>,
-    queues: SpanMap<BTreeMap<Rank, Mode>>,
+    /// The holders, each with the time at which it got its claim.
+    held: SpanMap<ByClaim<TxnId, Timestamp>>,
+    queues: SpanMap<ByClaim<Rank, ()>>,
     owners: BTreeMap<TxnId, Owner>,
     /// The attempts that hold locks or wait for them. A later attempt of the same transaction
     /// replaces an earlier one.
@@ -217,13 +255,8 @@ pub struct LockTable {
     tries: u64,
 }
 
-fn conflict(a: Mode, b: Mode) -> bool {
-    a != b || a == Mode::Exclusive
-}
-
-/// Whether a lock in mode `held` also satisfies a request for mode `requested`.
-fn covers(held: Mode, requested: Mode) -> bool {
-    held == Mode::Exclusive || held == requested
+fn claims(spans: impl IntoIterator<Item = (Span, Mode)>) -> Vec<(Span, Claim)> {
+    spans.into_iter().map(|(span, mode)| (span, mode.claim())).collect()
 }
 
 impl LockTable {
@@ -254,7 +287,20 @@ impl LockTable {
         ticket: Ticket,
         txn: TxnId,
         age: Age,
-        mut spans: Vec<(Span, Mode)>,
+        spans: Vec<(Span, Mode)>,
+        now: Timestamp,
+        changes: &mut Changes,
+    ) {
+        self.claim(ticket, txn, age, claims(spans), now, changes);
+    }
+
+    /// Like [`request`](Self::request), for any claims. Ends the transaction's idleness.
+    pub(super) fn claim(
+        &mut self,
+        ticket: Ticket,
+        txn: TxnId,
+        age: Age,
+        mut spans: Vec<(Span, Claim)>,
         now: Timestamp,
         changes: &mut Changes,
     ) {
@@ -264,7 +310,8 @@ impl LockTable {
         if !self.owners.contains_key(&txn) && !self.admit(txn, age, &mut turn) {
             return;
         }
-        let Some(owner) = self.owners.get(&txn) else { return };
+        let Some(owner) = self.owners.get_mut(&txn) else { return };
+        owner.is_idle = false;
         let rank = Rank { who: owner.who, ticket };
         spans.reverse();
         self.advance(Waiting { rank, rest: spans, since: now, queued: false }, &mut turn);
@@ -289,8 +336,7 @@ impl LockTable {
             }
         }
         self.attempts.insert(who);
-        let owner = Owner { who, immune: false, held: Vec::new(), tickets: BTreeSet::new() };
-        self.owners.insert(txn, owner);
+        self.owners.insert(txn, Owner::new(who, false));
         true
     }
 
@@ -316,10 +362,9 @@ impl LockTable {
     ) {
         let who = Seniority { age, attempt: Reverse(txn) };
         self.attempts.insert(who);
-        let owner = Owner { who, immune: true, held: Vec::new(), tickets: BTreeSet::new() };
-        self.owners.insert(txn, owner);
+        self.owners.insert(txn, Owner::new(who, true));
         for (span, mode) in spans {
-            self.hold(txn, span, Lock { mode, since: now });
+            self.hold(txn, span, mode.claim(), now);
         }
     }
 
@@ -347,6 +392,23 @@ impl LockTable {
     pub fn make_immune(&mut self, txn: TxnId) {
         if let Some(owner) = self.owners.get_mut(&txn) {
             owner.immune = true;
+        }
+    }
+
+    /// Sets whether any conflicting request wounds the transaction, also one that already waits
+    /// (X25). A transaction that waits for locks itself is not idle.
+    pub(super) fn set_idle(
+        &mut self,
+        txn: TxnId,
+        is_idle: bool,
+        now: Timestamp,
+        changes: &mut Changes,
+    ) {
+        let Some(owner) = self.owners.get_mut(&txn) else { return };
+        let was_idle = std::mem::replace(&mut owner.is_idle, is_idle && owner.tickets.is_empty());
+        if owner.is_idle && !was_idle {
+            let freed = owner.held.clone();
+            self.wake(Turn { now, changes, freed });
         }
     }
 
@@ -396,23 +458,24 @@ impl LockTable {
         let mut turn = Turn { now, changes, freed: Vec::new() };
         for span in std::mem::take(&mut owner.held) {
             let left = of(&span);
-            match self.let_go(txn, &span) {
-                Some(lock) if left == [span.clone()] => self.hold(txn, span, lock),
-                Some(lock) => {
-                    // Lock the remaining parts again. They may also stand in for narrower locks
-                    // that the transaction requested inside the span, which have no entries of
-                    // their own.
-                    for part in left {
-                        if !self.holds(txn, &part, lock.mode) {
-                            self.hold(txn, part, lock);
-                        }
+            let own = self.held.get(&span).into_iter().flat_map(|holders| holders.claims_of(txn));
+            let own: Vec<(Claim, Timestamp)> = own.map(|(claim, since)| (claim, *since)).collect();
+            let is_whole = left == [span.clone()];
+            self.let_go(txn, &span);
+            // Lock the remaining parts again. They may also stand in for narrower locks that the
+            // transaction requested inside the span, which have no entries of their own.
+            for (claim, since) in own {
+                for part in &left {
+                    if is_whole || !self.holds(txn, part, &claim) {
+                        self.hold(txn, part.clone(), claim, since);
                     }
-                    turn.freed.push(span);
                 }
-                None => {}
+            }
+            if !is_whole {
+                turn.freed.push(span);
             }
         }
-        self.forget_idle(txn, &mut turn);
+        self.forget_if_empty(txn, &mut turn);
         self.wake(turn);
     }
 
@@ -439,7 +502,7 @@ impl LockTable {
         };
         let mut turn = Turn { now, changes, freed: Vec::new() };
         self.stop_waiting(ticket, &mut turn);
-        self.forget_idle(txn, &mut turn);
+        self.forget_if_empty(txn, &mut turn);
         self.wake(turn);
     }
 
@@ -451,6 +514,11 @@ impl LockTable {
         held.filter(read).cloned().collect()
     }
 
+    /// Whether the transaction holds a span with a claim that reads all columns of its path.
+    pub(super) fn reads_rows(&self, txn: TxnId, span: &Span) -> bool {
+        self.own_claims(txn, span).any(|claim| claim.reads() == Columns::ALL)
+    }
+
     /// Whether the transaction holds or is waiting for any locks.
     pub fn knows(&self, txn: TxnId) -> bool {
         self.owners.contains_key(&txn)
@@ -459,27 +527,42 @@ impl LockTable {
     /// Whether an older transaction is waiting for a lock that `txn` holds.
     pub fn hinders_senior(&self, txn: TxnId) -> bool {
         let Some(owner) = self.owners.get(&txn) else { return false };
-        let first = Rank { who: owner.who, ticket: 0 };
         owner.held.iter().any(|span| {
-            let Some(lock) = self.held.get(span).and_then(|holders| holders.get(&txn)) else {
-                return false;
-            };
-            let mut queues = self.queues.overlapping(span);
-            queues.any(|(_, queue)| queue.range(..first).any(|(_, m)| conflict(lock.mode, *m)))
+            let mut claims = self.own_claims(txn, span);
+            claims.any(|claim| self.seniors_waiting(owner.who, span, claim).next().is_some())
         })
     }
 
     /// Whether the transaction would hold at most `max` locks after also locking `spans`. A span
     /// does not count if one of its locks covers it, in the same mode or a stronger one.
     pub fn fits(&self, txn: TxnId, spans: &[(Span, Mode)], max: usize) -> bool {
+        self.has_room(txn, &claims(spans.iter().cloned()), max)
+    }
+
+    /// Like [`fits`](Self::fits), for any claims. A further claim on a held span does not count.
+    pub(super) fn has_room(&self, txn: TxnId, spans: &[(Span, Claim)], max: usize) -> bool {
         let Some(owner) = self.owners.get(&txn) else { return spans.len() <= max };
         let tickets = owner.tickets.iter().filter_map(|ticket| self.waiting.get(ticket));
         let wanted = tickets.map(|waiting| &waiting.rest[..]).chain([spans]);
         let had = owner.held.len();
         had + wanted.clone().map(<[_]>::len).sum::<usize>() <= max || {
-            let new = wanted.flatten().filter(|(span, mode)| !self.holds(txn, span, *mode));
+            let new = wanted.flatten().filter(|(span, claim)| {
+                self.own_claims(txn, span).next().is_none() && !self.holds(txn, span, claim)
+            });
             had + new.count() <= max
         }
+    }
+
+    /// Replaces each span by a range around it that the transaction holds with another claim, if
+    /// there is one. The result conflicts with more, but needs fewer locks.
+    pub(super) fn widened(&self, txn: TxnId, spans: Vec<(Span, Claim)>) -> Vec<(Span, Claim)> {
+        let widen = |(span, claim): (Span, Claim)| {
+            let own = self.held.overlapping(&span).find(|(place, holders)| {
+                place.covers(&span) && holders.claims_of(txn).next().is_some()
+            });
+            (own.map(|(place, _)| place.span()).unwrap_or(span), claim)
+        };
+        spans.into_iter().map(widen).collect::<BTreeSet<_>>().into_iter().collect()
     }
 
     /// The number of transactions that hold locks or wait for them.

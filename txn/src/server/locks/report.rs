@@ -1,7 +1,8 @@
 //! A displayable view of the lock table: holders, waiting requests, and what each request is
 //! waiting for.
 
-use super::{LockTable, Mode, Rank, conflict};
+use super::{LockTable, Mode, Rank};
+use proto::claim::Claim;
 use proto::keys::Span;
 use proto::locks::{Lock, Locks};
 use proto::request::Age;
@@ -47,7 +48,7 @@ pub struct HolderReport {
     pub txn: TxnId,
     /// The transaction's age.
     pub age: Age,
-    /// The lock mode.
+    /// The lock mode. A lock on some columns has the weakest mode that covers it.
     pub mode: Mode,
     /// The leader's `now().latest` when the transaction acquired this lock, or when the leader took
     /// over.
@@ -71,6 +72,20 @@ pub struct WaiterReport {
     /// Up to 100 transactions that block the request. These are holders, and older transactions
     /// waiting in a conflicting mode.
     pub blocked_by: BTreeSet<TxnId>,
+}
+
+/// One claim that a transaction holds.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[doc(hidden)]
+pub struct Held {
+    /// The key or the range.
+    pub span: Span,
+    /// The attempt.
+    pub txn: TxnId,
+    /// What the lock protects.
+    pub claim: Claim,
+    /// As in [`HolderReport::immune`].
+    pub immune: bool,
 }
 
 impl LockTable {
@@ -97,8 +112,8 @@ impl LockTable {
         let omitted = all.len().saturating_sub(spans_max);
         for span in all.into_iter().take(spans_max) {
             let report = SpanReport {
-                holders: self.holders(&span),
-                waiters: self.waiters(&span),
+                holders: self.holders(&span).into_iter().map(|(holder, _)| holder).collect(),
+                waiters: self.waiters(&span).into_iter().map(|(waiter, _)| waiter).collect(),
                 span: span.clone(),
             };
             spans.insert((span.start().to_vec(), span), report);
@@ -111,9 +126,29 @@ impl LockTable {
         }
     }
 
+    /// The claims on at most `spans_max` spans.
+    pub(in crate::server) fn claims(&self, spans_max: usize) -> Vec<Held> {
+        let all = self.held.iter().take(spans_max).flat_map(|(place, holders)| {
+            holders.iter().map(move |(txn, claim, _)| (place.span(), *txn, claim))
+        });
+        all.map(|(span, txn, claim)| Held { span, txn, claim, immune: self.owners[&txn].immune })
+            .collect()
+    }
+
     /// Lists the locks in a range and the requests waiting for them, for at most `spans_max` spans.
-    /// Also lists the longest waits in the range during the last two hours.
+    /// Spans that are waited for are never left out in favour of others. Also lists the longest
+    /// waits in the range during the last two hours.
     pub fn list(&self, range: &KeyRange, spans_max: usize) -> Locks {
+        self.list_as(range, spans_max, |claim| Mode::of(claim).name().into())
+    }
+
+    /// Like [`list`](Self::list). `mode` gives the text for a claim.
+    pub(in crate::server) fn list_as(
+        &self,
+        range: &KeyRange,
+        spans_max: usize,
+        mode: fn(&Claim) -> String,
+    ) -> Locks {
         let range_span = Span::Range(range.clone());
         // Keys and ranges are each listed in ascending order. So it is enough to take `spans_max`
         // keys and `spans_max` ranges, sort them together, and keep the first `spans_max`.
@@ -123,56 +158,64 @@ impl LockTable {
         let awaited = awaited.map(|(place, _)| place.span());
         let mut spans: Vec<Span> =
             held.chain(awaited).collect::<BTreeSet<_>>().into_iter().collect();
+        spans.sort_by_cached_key(|span| (self.queues.get(span).is_none(), span.start().clone()));
+        spans.truncate(spans_max);
         spans.sort_by(|a, b| a.start().cmp(b.start()));
         let mut present = Vec::new();
-        for span in spans.iter().take(spans_max) {
-            let lock = |txn, mode, since, blocked_by: BTreeSet<TxnId>| Lock {
+        for span in &spans {
+            let lock = |txn, claim, since, blocked_by: BTreeSet<TxnId>| Lock {
                 span: span.clone(),
                 txn,
-                mode: word(mode).to_owned(),
+                mode: mode(&claim),
                 since,
                 blocked_by: blocked_by.into_iter().collect(),
             };
-            for HolderReport { txn, mode, since, .. } in self.holders(span) {
-                present.push(lock(txn, mode, since, BTreeSet::new()));
+            for (HolderReport { txn, since, .. }, claim) in self.holders(span) {
+                present.push(lock(txn, claim, since, BTreeSet::new()));
             }
-            for WaiterReport { txn, mode, since, blocked_by, .. } in self.waiters(span) {
-                present.push(lock(txn, mode, since, blocked_by));
+            for (WaiterReport { txn, since, blocked_by, .. }, claim) in self.waiters(span) {
+                present.push(lock(txn, claim, since, blocked_by));
             }
         }
         Locks { present, past: self.waits.within(range) }
     }
 
-    fn holders(&self, span: &Span) -> Vec<HolderReport> {
-        let holders = self.held.get(span).into_iter().flatten();
-        let report = |(txn, lock): (&TxnId, &super::Lock)| {
+    fn holders(&self, span: &Span) -> Vec<(HolderReport, Claim)> {
+        let holders = self.held.get(span).into_iter().flat_map(|holders| holders.iter());
+        let report = |(txn, claim, since): (&TxnId, Claim, &Timestamp)| {
             let owner = &self.owners[txn];
             let age = owner.who.age;
             let immune = owner.immune;
-            HolderReport { txn: *txn, age, mode: lock.mode, since: lock.since, immune }
+            (HolderReport { txn: *txn, age, mode: Mode::of(&claim), since: *since, immune }, claim)
         };
-        holders.map(report).collect()
+        let mut reports: Vec<_> = holders.map(report).collect();
+        reports.sort_by_key(|(holder, _)| holder.txn);
+        reports
     }
 
-    fn waiters(&self, span: &Span) -> Vec<WaiterReport> {
-        let queue = self.queues.get(span).into_iter().flatten();
-        let report = |(rank, mode): (&Rank, &Mode)| WaiterReport {
-            txn: rank.who.txn(),
-            age: rank.who.age,
-            mode: *mode,
-            since: self.waiting[&rank.ticket].since,
-            blocked_by: self.blocked_by(*rank, span, *mode),
+    fn waiters(&self, span: &Span) -> Vec<(WaiterReport, Claim)> {
+        let groups = self.queues.get(span).into_iter().flat_map(|queue| queue.groups());
+        let first: BTreeSet<(Rank, Claim)> = groups
+            .flat_map(|(claim, group)| group.keys().take(WAITERS_MAX).map(|rank| (*rank, *claim)))
+            .collect();
+        let report = |(rank, claim): (Rank, Claim)| {
+            let waiter = WaiterReport {
+                txn: rank.who.txn(),
+                age: rank.who.age,
+                mode: Mode::of(&claim),
+                since: self.waiting[&rank.ticket].since,
+                blocked_by: self.blocked_by(rank, span, claim),
+            };
+            (waiter, claim)
         };
-        queue.take(WAITERS_MAX).map(report).collect()
+        first.into_iter().take(WAITERS_MAX).map(report).collect()
     }
 
     /// The transactions that block a waiting request, at most [`BLOCKERS_MAX`].
-    fn blocked_by(&self, rank: Rank, span: &Span, mode: Mode) -> BTreeSet<TxnId> {
-        let first = Rank { who: rank.who, ticket: 0 };
-        let holders = self.held.overlapping(span).flat_map(|(_, holders)| holders);
-        let holders = holders.filter(|(_, lock)| conflict(lock.mode, mode)).map(|(txn, _)| *txn);
-        let seniors = self.queues.overlapping(span).flat_map(|(_, queue)| queue.range(..first));
-        let seniors = seniors.filter(|(_, m)| conflict(**m, mode)).map(|(r, _)| r.who.txn());
+    fn blocked_by(&self, rank: Rank, span: &Span, claim: Claim) -> BTreeSet<TxnId> {
+        let groups = self.held.overlapping(span).flat_map(|(_, of)| of.conflicting(claim));
+        let holders = groups.flat_map(|group| group.keys().copied());
+        let seniors = self.seniors_waiting(rank.who, span, claim);
         let others = holders.chain(seniors).filter(|txn| *txn != rank.who.txn());
         others.take(BLOCKERS_MAX).collect()
     }
@@ -184,12 +227,12 @@ impl fmt::Display for LockReport {
             let name = name(span);
             for HolderReport { txn, mode, since, immune, .. } in holders {
                 let immune = if *immune { ", never wounded" } else { "" };
-                writeln!(f, "{name}: {txn} holds it, {} since {since}{immune}", word(*mode))?;
+                writeln!(f, "{name}: {txn} holds it, {} since {since}{immune}", mode.name())?;
             }
             for WaiterReport { txn, mode, since, blocked_by, .. } in waiters {
                 let blocked_by: Vec<String> = blocked_by.iter().map(TxnId::to_string).collect();
                 let blocked_by = blocked_by.join(", ");
-                let mode = word(*mode);
+                let mode = mode.name();
                 writeln!(f, "{name}: {txn} waits for it, {mode} since {since}, for {blocked_by}")?;
             }
         }
@@ -198,14 +241,6 @@ impl fmt::Display for LockReport {
             0 => Ok(()),
             omitted => write!(f, ", more spans: {omitted}"),
         }
-    }
-}
-
-fn word(mode: Mode) -> &'static str {
-    match mode {
-        Mode::Shared => "shared",
-        Mode::Exclusive => "exclusive",
-        Mode::Append => "append",
     }
 }
 

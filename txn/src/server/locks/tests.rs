@@ -16,9 +16,10 @@ fn attempt(client: u64, seq: u64) -> Seniority {
 
 #[derive(Default)]
 struct NaiveTable {
+    idle: BTreeSet<TxnId>,
     known: BTreeMap<Seniority, bool>,
-    held: Vec<(TxnId, Span, Mode)>,
-    waiting: BTreeMap<Rank, Vec<(Span, Mode)>>,
+    held: Vec<(TxnId, Span, Claim)>,
+    waiting: BTreeMap<Rank, Vec<(Span, Claim)>>,
 }
 
 impl NaiveTable {
@@ -27,7 +28,7 @@ impl NaiveTable {
         found.map(|(who, immune)| (*who, *immune)).expect("known")
     }
 
-    fn request(&mut self, rank: Rank, spans: Vec<(Span, Mode)>, changes: &mut Changes) {
+    fn request(&mut self, rank: Rank, spans: Vec<(Span, Claim)>, changes: &mut Changes) {
         if !self.known.contains_key(&rank.who) {
             let of_one_age = self.known.keys().filter(|who| who.age == rank.who.age);
             let others: Vec<Seniority> = of_one_age.copied().collect();
@@ -41,12 +42,14 @@ impl NaiveTable {
             }
             self.known.insert(rank.who, false);
         }
+        self.idle.remove(&rank.who.txn());
         self.waiting.insert(rank, spans);
         self.settle(changes);
     }
 
     fn remove(&mut self, txn: TxnId) {
         self.known.retain(|who, _| who.txn() != txn);
+        self.idle.remove(&txn);
         self.waiting.retain(|rank, _| rank.who.txn() != txn);
         self.held.retain(|(holder, ..)| *holder != txn);
     }
@@ -83,7 +86,7 @@ impl NaiveTable {
         }
     }
 
-    fn take(&mut self, rank: Rank, span: &Span, mode: Mode, changes: &mut Changes) -> bool {
+    fn take(&mut self, rank: Rank, span: &Span, mode: Claim, changes: &mut Changes) -> bool {
         let txn = rank.who.txn();
         let within = |outer: &Span| match (outer, span) {
             (_, Span::Range(range)) if range.is_empty() => true,
@@ -96,19 +99,19 @@ impl NaiveTable {
             }
         };
         let mine = self.held.iter().filter(|(holder, ..)| *holder == txn);
-        if mine.clone().any(|(_, held, m)| within(held) && covers(*m, mode))
+        if mine.clone().any(|(_, held, m)| within(held) && m.covers(&mode))
             || matches!(span, Span::Range(range) if range.is_empty())
         {
             return true;
         }
-        let conflicts = |held: &Span, m: Mode| conflict(m, mode) && held.overlaps(span);
+        let conflicts = |held: &Span, m: Claim| m.conflicts(&mode) && held.overlaps(span);
         let mut free = true;
         for (other, held, m) in self.held.clone() {
             if other == txn || !conflicts(&held, m) || !self.held.iter().any(|h| h.0 == other) {
                 continue;
             }
             let (who, immune) = self.who(other);
-            if rank.who < who && !immune {
+            if (rank.who < who || self.idle.contains(&other)) && !immune {
                 self.remove(other);
                 changes.wounded.push(other);
             } else {
@@ -118,15 +121,17 @@ impl NaiveTable {
                 free = false;
             }
         }
-        let ahead = |(other, rest): (&Rank, &Vec<(Span, Mode)>)| {
+        let ahead = |(other, rest): (&Rank, &Vec<(Span, Claim)>)| {
             other.who < rank.who && rest.first().is_some_and(|(s, m)| conflicts(s, *m))
         };
         if !free || self.waiting.iter().any(ahead) {
             return false;
         }
-        let is_same = |(holder, held, _): &(TxnId, Span, Mode)| *holder == txn && held == span;
-        let before = self.held.iter().find(|lock| is_same(lock)).map(|(.., mode)| *mode);
-        let mode = if before.is_some_and(|m| m != mode) { Mode::Exclusive } else { mode };
+        let is_same = |(holder, held, own): &(TxnId, Span, Claim)| {
+            *holder == txn && held == span && own.path() == mode.path()
+        };
+        let before = self.held.iter().find(|lock| is_same(lock));
+        let mode = before.and_then(|(.., own)| own.union(&mode)).unwrap_or(mode);
         self.held.retain(|lock| !is_same(lock));
         self.held.push((txn, span.clone(), mode));
         true
@@ -136,7 +141,7 @@ impl NaiveTable {
         self.held.iter().filter(|(holder, ..)| *holder == txn).any(|(_, held, m)| {
             self.waiting.iter().any(|(rank, rest)| {
                 let (span, mode) = &rest[0];
-                rank.who < self.who(txn).0 && conflict(*m, *mode) && held.overlaps(span)
+                rank.who < self.who(txn).0 && m.conflicts(mode) && held.overlaps(span)
             })
         })
     }
@@ -147,12 +152,12 @@ impl LockTable {
     fn check(&self) {
         let mut held = 0;
         for (place, holders) in self.held.iter() {
-            held += holders.len();
-            for (txn, lock) in holders {
+            held += holders.iter().map(|(txn, ..)| txn).collect::<BTreeSet<_>>().len();
+            for (txn, claim, _) in holders.iter() {
                 assert!(self.owners[txn].held.contains(&place.span()));
                 for (_, others) in self.held.overlapping(&place.span()) {
-                    let mut others = others.iter().filter(|(other, _)| *other != txn);
-                    assert!(others.all(|(_, other)| !conflict(other.mode, lock.mode)));
+                    let mut others = others.iter().filter(|(other, ..)| *other != txn);
+                    assert!(others.all(|(_, other, _)| !other.conflicts(&claim)));
                 }
             }
         }
@@ -160,10 +165,10 @@ impl LockTable {
         let mut queued = 0;
         for (place, queue) in self.queues.iter() {
             assert!(!queue.is_empty());
-            queued += queue.len();
-            for (rank, mode) in queue {
+            queued += queue.iter().count();
+            for (rank, claim, ()) in queue.iter() {
                 let waiting = &self.waiting[&rank.ticket];
-                assert_eq!(waiting.rest.last(), Some(&(place.span(), *mode)));
+                assert_eq!(waiting.rest.last(), Some(&(place.span(), claim)));
                 assert!(waiting.queued && waiting.rank == *rank);
                 assert!(self.owners[&rank.who.txn()].tickets.contains(&rank.ticket));
             }
@@ -178,7 +183,7 @@ impl LockTable {
     fn state(&self) -> (BTreeSet<String>, BTreeSet<(TxnId, Ticket, String)>) {
         let held = self.held.iter().flat_map(|(place, holders)| {
             let span = place.span();
-            holders.iter().map(move |(txn, l)| format!("{txn} {span:?} {:?}", l.mode))
+            holders.iter().map(move |(txn, claim, _)| format!("{txn} {span:?} {claim:?}"))
         });
         let waiting = self.waiting.values().map(|waiting| {
             (waiting.rank.who.txn(), waiting.rank.ticket, format!("{:?}", waiting.rest.last()))
@@ -201,25 +206,32 @@ impl NaiveTable {
 enum Step {
     Ask {
         client: u64,
-        spans: Vec<(Span, Mode)>,
+        spans: Vec<(Span, Claim)>,
     },
     /// The client abandons its attempt. Its next request begins a new attempt.
     Retry(u64),
     /// A delayed request from the previous attempt.
     Late {
         client: u64,
-        span: (Span, Mode),
+        span: (Span, Claim),
     },
     Release(u64),
     /// Makes this client's transaction immune, unless it is waiting for locks. This mirrors the
     /// manager, which prepares only transactions that hold all their locks.
     Immune(u64),
     Withdraw(Ticket),
+    Idle(u64, bool),
 }
 
-fn any_lock() -> impl Strategy<Value = (Span, Mode)> {
+fn any_lock() -> impl Strategy<Value = (Span, Claim)> {
     let key = |n: u8| Key::from(vec![b'a' + n]);
-    let mode = prop_oneof![Just(Mode::Shared), Just(Mode::Exclusive), Just(Mode::Append)];
+    let whole = proptest::sample::select(vec![Claim::SHARED, Claim::EXCLUSIVE, Claim::APPEND]);
+    let part = (1u32..3, proptest::collection::vec(1u32..4, 0..3), any::<bool>()).prop_map(
+        |(path, ids, writes)| {
+            (if writes { Claim::writer } else { Claim::reader })(path, Columns::of(ids))
+        },
+    );
+    let mode = prop_oneof![whole, part];
     (0u8..6, 0u8..6, any::<bool>(), mode).prop_map(move |(start, width, to_end, mode)| {
         let range = |end| Span::Range(KeyRange { start: key(start), end });
         let span = match width {
@@ -241,6 +253,7 @@ fn any_step() -> impl Strategy<Value = Step> {
         1 => (client(), any_lock()).prop_map(|(client, span)| Step::Late { client, span }),
         2 => client().prop_map(Step::Release),
         1 => client().prop_map(Step::Immune),
+        1 => (client(), any::<bool>()).prop_map(|(client, is)| Step::Idle(client, is)),
         1 => (1u64..60).prop_map(Step::Withdraw),
     ]
 }
@@ -259,12 +272,12 @@ impl Both {
         *self.seqs.entry(client).or_insert(2)
     }
 
-    fn ask(&mut self, who: Seniority, spans: Vec<(Span, Mode)>) -> (Changes, Changes) {
+    fn ask(&mut self, who: Seniority, spans: Vec<(Span, Claim)>) -> (Changes, Changes) {
         let mut found = Changes::default();
         let mut expected = Changes::default();
         self.ticket += 1;
         let rank = Rank { who, ticket: self.ticket };
-        self.table.request(self.ticket, who.txn(), who.age, spans.clone(), NOW, &mut found);
+        self.table.claim(self.ticket, who.txn(), who.age, spans.clone(), NOW, &mut found);
         self.naive.request(rank, spans, &mut expected);
         (found, expected)
     }
@@ -313,6 +326,18 @@ impl Both {
                     self.table.make_immune(who.txn());
                 }
             }
+            Step::Idle(client, is_idle) => {
+                let who = attempt(client, self.seq(client));
+                let mut found = Changes::default();
+                let mut expected = Changes::default();
+                self.table.set_idle(who.txn(), is_idle, NOW, &mut found);
+                self.naive.idle.remove(&who.txn());
+                if is_idle && !self.naive.waiting.keys().any(|rank| rank.who == who) {
+                    self.naive.idle.insert(who.txn());
+                }
+                self.naive.settle(&mut expected);
+                return (found, expected);
+            }
             Step::Withdraw(ticket) => {
                 let mut found = Changes::default();
                 let mut expected = Changes::default();
@@ -349,9 +374,9 @@ impl Both {
             assert_eq!(self.table.hinders_senior(txn), self.naive.hinders_senior(txn));
         }
         // Check that the table did little work. It may try the new request, each request that gets
-        // a span, and one more request in each queue. Each wounded transaction may add that many
-        // tries again. The test allows about four times this total.
-        let queues = self.table.queues.iter().count() as u64;
+        // a span, and one more for each claim in each queue. Each wounded transaction may add
+        // that many again. The test allows about four times this total.
+        let queues = self.table.queues.iter().flat_map(|(_, of)| of.groups()).count() as u64;
         let freed = 1 + found.wounded.len() as u64;
         let tried = self.table.tries() - tries;
         let moved = 4 * (found.granted.len() as u64 + queues) + 1;
@@ -393,7 +418,7 @@ proptest! {
         let mut order: Vec<u64> = clients.iter().copied().collect();
         order.sort_by_key(|n| n.wrapping_mul(seed | 1));
         let mut both = Both::default();
-        let requested = || vec![(Span::Key(Key::from_static(b"hot")), Mode::Exclusive)];
+        let requested = || vec![(Span::Key(Key::from_static(b"hot")), Claim::EXCLUSIVE)];
         both.ask(attempt(1, 2), requested());
         for client in order {
             both.ask(attempt(client, 2), requested());
@@ -414,7 +439,7 @@ proptest! {
 #[test]
 fn a_release_does_not_try_those_who_wait_elsewhere() {
     let mut both = Both::default();
-    let requested = |n: u64| vec![(Span::Key(Key::from(n.to_string())), Mode::Exclusive)];
+    let requested = |n: u64| vec![(Span::Key(Key::from(n.to_string())), Claim::EXCLUSIVE)];
     for n in 1..=200 {
         both.ask(attempt(n, 2), requested(n % 100));
     }
@@ -427,16 +452,16 @@ fn a_release_does_not_try_those_who_wait_elsewhere() {
 #[test]
 fn a_transaction_counts_each_lock_once() {
     let mut both = Both::default();
-    let key = |k: &'static str| (Span::Key(Key::from_static(k.as_bytes())), Mode::Shared);
+    let key = |k: &'static str| (Span::Key(Key::from_static(k.as_bytes())), Claim::SHARED);
     let who = attempt(1, 2);
     both.ask(who, vec![key("a"), key("b")]);
-    assert!(both.table.fits(who.txn(), &[key("a"), key("b"), key("c")], 3));
-    assert!(!both.table.fits(who.txn(), &[key("c"), key("d")], 3));
-    assert!(!both.table.fits(attempt(2, 2).txn(), &[key("a"), key("b")], 1));
+    assert!(both.table.has_room(who.txn(), &[key("a"), key("b"), key("c")], 3));
+    assert!(!both.table.has_room(who.txn(), &[key("c"), key("d")], 3));
+    assert!(!both.table.has_room(attempt(2, 2).txn(), &[key("a"), key("b")], 1));
     // The range locked for a scan's first page covers the later pages, so they add no locks.
     let page = |start: &'static str| {
         let range = KeyRange { start: Key::from_static(start.as_bytes()), end: Key::new() };
-        (Span::Range(range), Mode::Shared)
+        (Span::Range(range), Claim::SHARED)
     };
     both.ask(who, vec![page("m"), page("n"), page("o"), key("p")]);
     assert_eq!(both.table.owners[&who.txn()].held.len(), 3);
@@ -447,7 +472,7 @@ fn a_report_has_bounded_room() {
     let mut both = Both::default();
     for n in 1..=9 {
         let span = Span::Key(Key::from(format!("k{n}")));
-        both.ask(attempt(n, 2), vec![(span, Mode::Exclusive)]);
+        both.ask(attempt(n, 2), vec![(span, Claim::EXCLUSIVE)]);
     }
     let report = both.table.report(4);
     assert_eq!((report.spans.len(), report.omitted, report.transactions), (4, 5, 9));
@@ -459,8 +484,8 @@ fn a_report_has_bounded_room() {
     let key = Span::Key(Key::from_static(b"k"));
     for n in 1..=400 {
         let Seniority { age, attempt: Reverse(txn) } = attempt(n, 2);
-        let mode = if n <= 200 { Mode::Shared } else { Mode::Exclusive };
-        table.request(n, txn, age, vec![(key.clone(), mode)], NOW, &mut Changes::default());
+        let mode = if n <= 200 { Claim::SHARED } else { Claim::EXCLUSIVE };
+        table.claim(n, txn, age, vec![(key.clone(), mode)], NOW, &mut Changes::default());
     }
     let report = table.report(1);
     let waiters = &report.spans[0].waiters;
@@ -474,14 +499,39 @@ fn what_a_range_lock_covers_does_not_count() {
     let key = |k: &'static str, mode| (Span::Key(Key::from(k)), mode);
     let range = |prefix: &str, mode| (Span::Range(KeyRange::prefix(prefix.as_bytes())), mode);
     let who = attempt(2, 2);
-    both.ask(who, vec![range("s", Mode::Shared), range("x", Mode::Exclusive)]);
-    let covered = [key("s1", Mode::Shared), range("s2", Mode::Shared), key("x1", Mode::Shared)];
-    assert!(both.table.fits(who.txn(), &covered, 2));
-    assert!(!both.table.fits(who.txn(), &[key("s1", Mode::Exclusive)], 2));
+    both.ask(who, vec![range("s", Claim::SHARED), range("x", Claim::EXCLUSIVE)]);
+    let covered = [key("s1", Claim::SHARED), range("s2", Claim::SHARED), key("x1", Claim::SHARED)];
+    assert!(both.table.has_room(who.txn(), &covered, 2));
+    assert!(!both.table.has_room(who.txn(), &[key("s1", Claim::EXCLUSIVE)], 2));
     // A request that waits for an older transaction counts only its new span.
-    both.ask(attempt(1, 1), vec![key("a", Mode::Exclusive)]);
-    both.ask(who, [&[key("a", Mode::Shared)], &covered[..]].concat());
+    both.ask(attempt(1, 1), vec![key("a", Claim::EXCLUSIVE)]);
+    both.ask(who, [&[key("a", Claim::SHARED)], &covered[..]].concat());
     assert_eq!(both.table.waiting(), 1);
-    assert!(both.table.fits(who.txn(), &covered, 3));
-    assert!(!both.table.fits(who.txn(), &[key("b", Mode::Shared)], 3));
+    assert!(both.table.has_room(who.txn(), &covered, 3));
+    assert!(!both.table.has_room(who.txn(), &[key("b", Claim::SHARED)], 3));
+}
+
+#[test]
+fn a_range_of_the_transaction_stands_in_for_keys_that_do_not_fit() {
+    let mut both = Both::default();
+    let who = attempt(1, 2);
+    let range = Span::Range(KeyRange::prefix(b"t"));
+    both.ask(who, vec![(range.clone(), Claim::reader(1, Columns::NONE))]);
+    let keys = ["t1", "t2"].map(|key| (Span::Key(key.into()), Claim::SHARED)).to_vec();
+    assert!(!both.table.has_room(who.txn(), &keys, 1));
+    let wide = both.table.widened(who.txn(), keys);
+    assert_eq!(wide, [(range, Claim::SHARED)]);
+    assert!(both.table.has_room(who.txn(), &wide, 1));
+}
+
+#[test]
+fn a_short_list_keeps_the_spans_that_are_waited_for() {
+    let mut both = Both::default();
+    let key = |n: u64| vec![(Span::Key(Key::from(format!("k{n}"))), Claim::EXCLUSIVE)];
+    (1..=9).for_each(|n| drop(both.ask(attempt(n, 2), key(n))));
+    both.ask(attempt(10, 2), key(9));
+    let listed = both.table.list(&KeyRange::all(), 1).present;
+    assert!(
+        listed.iter().map(|lock| (lock.txn.client, lock.blocked_by.len())).eq([(9, 0), (10, 1)])
+    );
 }

@@ -1,0 +1,38 @@
+//! Idle transactions, which keep their locks only until another transaction needs them (X25).
+//!
+//! A mark costs nothing without a conflict, and the transaction's next request removes it. So a
+//! mark that is late or wrong can cause an abort, but never an anomaly.
+
+use super::locks::Changes;
+use super::{Effects, Manager, Then, tickets_of};
+use proto::TxnId;
+use truetime::Interval;
+
+impl Manager {
+    /// Marks the transactions of a client that has lost its connection. Those that were waiting for
+    /// a read are aborted, and those that have asked to commit continue.
+    #[doc(hidden)]
+    pub fn client_left(&mut self, now: Interval, client: u64, out: &mut Effects) {
+        let Some(leading) = &self.leading else { return };
+        let own = leading.active.range(TxnId { client, seq: 0 }..=TxnId { client, seq: u64::MAX });
+        let open = own.filter(|(_, active)| !active.wounded).map(|(txn, _)| *txn);
+        for txn in open.collect::<Vec<_>>() {
+            let Some(leading) = &self.leading else { return };
+            let mut waiting = leading.waiting.range(tickets_of(txn));
+            if waiting.any(|(_, then)| matches!(then, Then::Read(_))) {
+                self.on_rollback(now, txn, out);
+            } else {
+                self.set_idle(now, txn, true, out);
+            }
+        }
+    }
+
+    /// Sets or removes the mark, unless the transaction's commit has arrived.
+    pub(super) fn set_idle(&mut self, now: Interval, txn: TxnId, is_idle: bool, out: &mut Effects) {
+        let Some(leading) = &mut self.leading else { return };
+        let is_idle = is_idle && !leading.deciding.contains_key(&txn);
+        let mut changes = Changes::default();
+        leading.locks.set_idle(txn, is_idle, now.latest(), &mut changes);
+        self.after_locks(now, changes, out);
+    }
+}
