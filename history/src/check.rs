@@ -56,6 +56,14 @@ impl Checker {
         Checker { zero_us, ..Checker::default() }
     }
 
+    /// Checks snapshot isolation instead of serializability. A read-write transaction may then miss
+    /// writes that commit while it runs, unless it writes one of their keys.
+    #[must_use]
+    pub fn for_snapshot_isolation(mut self) -> Checker {
+        self.table.permits_skew = true;
+        self
+    }
+
     /// Adds a transaction.
     ///
     /// # Errors

@@ -5,11 +5,11 @@
 //! involve two or three transactions; inconsistent snapshots; real-time violations; and other wrong
 //! timestamps.
 
-use crate::Anomaly;
 use crate::real_time::{Late, Stale};
 use crate::table::{NONE, Read, Table, TransactionState};
 use crate::unknown::Bounds;
 use crate::versions::{Misfits, Version, Versions};
+use crate::{Anomaly, Kind};
 use std::collections::BTreeMap;
 
 /// The maximum number of keys per transaction to follow when searching for a cycle.
@@ -121,10 +121,12 @@ impl Classifier<'_> {
         if self.table.rows[row as usize].ending == TransactionState::ReadFrom {
             return self.overwrote(row, &view).map(classified);
         }
-        let found = self.overwrote(row, &view).or_else(|| self.skew(row, &view, stale));
+        let must_see_all = !self.may_miss(row, &view);
+        let found = self.overwrote(row, &view);
+        let found = found.or_else(|| self.skew(row, &view, stale).filter(|_| must_see_all));
         let found = found.or_else(|| self.fork(row, &view));
         let found = found.or_else(|| stale.map(|stale| self.stale(stale)));
-        let found = found.or_else(|| self.missed(row, &view));
+        let found = found.or_else(|| self.missed(row, &view).filter(|_| must_see_all));
         let found = found.or_else(|| late.map(|late| self.late(late)));
         found.or_else(|| self.future(row, &view)).map(classified)
     }
@@ -187,6 +189,23 @@ impl Classifier<'_> {
         let version = self.bounds(version.row).upto;
         let own = self.bounds(row);
         if self.table.read_only(row) { version <= own.above + 1 } else { version <= own.above }
+    }
+
+    /// Whether snapshot isolation excuses the versions that a transaction missed. It does if every
+    /// version that the transaction replaced is older than these, and so can be in its snapshot.
+    fn may_miss(&self, row: u32, view: &View) -> bool {
+        let is_in_snapshot = |replaced: Version| {
+            view.oldest_missed.is_none_or(|missed| {
+                replaced.row != missed.row
+                    && self.bounds(replaced.row).above + 1 < self.bounds(missed.row).upto
+            })
+        };
+        let writes = self.table.writes(row).iter();
+        let replaced =
+            writes.filter_map(|write| self.versions.upto(write.key, self.time(row), row));
+        self.table.permits_skew
+            && self.table.rows[row as usize].kind == Kind::ReadWrite
+            && replaced.filter(|version| self.precedes(*version, row)).all(is_in_snapshot)
     }
 
     fn overwrote(&self, row: u32, view: &View) -> Option<(Anomaly, Evidence)> {

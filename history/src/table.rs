@@ -25,6 +25,8 @@ pub struct Twice(pub TxnId);
 #[derive(Default)]
 pub(crate) struct Table {
     pub rows: Vec<Row>,
+    /// Whether read-write transactions have only snapshot isolation.
+    pub permits_skew: bool,
     reads: Vec<Read>,
     writes: Vec<Write>,
     /// Elements of all written lists, as attempt numbers.
@@ -158,6 +160,13 @@ impl Table {
         let own = self.writes_of(number as usize);
         self.writes[own].sort_unstable_by_key(|write| write.key);
         Ok(())
+    }
+
+    /// Whether no other write of a key may lie between a transaction's read of it and its timestamp.
+    pub fn reads_newest(&self, row: u32, key: u32) -> bool {
+        !self.permits_skew
+            || self.rows[row as usize].kind != Kind::ReadWrite
+            || self.written(row, key).is_some()
     }
 
     fn number_of_key(&mut self, key: &Bytes) -> u32 {

@@ -145,7 +145,10 @@ fn lower(
     for read in table.reads(row) {
         let Some(bound) = bounds.get_mut(&table.author(read.writer)) else { continue };
         bound.upto = bound.upto.min(upto);
-        if known && let Some(older) = versions.upto(read.key, upto, row) {
+        if known
+            && table.reads_newest(row, read.key)
+            && let Some(older) = versions.upto(read.key, upto, row)
+        {
             bound.above = bound.above.max(older.time);
         }
     }
@@ -173,7 +176,7 @@ fn lower(
 /// is ignored.
 fn own_reads(table: &Table, versions: &Versions, row: u32, bounds: &mut BTreeMap<u32, Bounds>) {
     let mut bound = bounds[&row];
-    for read in table.reads(row) {
+    for read in table.reads(row).iter().filter(|read| table.reads_newest(row, read.key)) {
         let Some(seen) = table.seen(read) else { continue };
         if let Some(next) = versions.after(read.key, seen, row)
             && next.time.saturating_sub(1) > bound.above

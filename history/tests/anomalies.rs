@@ -91,6 +91,30 @@ fn every_history_has_its_anomaly() {
     }
 }
 
+fn anomalies_of_snapshot_isolation(ops: &[Operation]) -> Vec<Anomaly> {
+    let mut checker = Checker::new(0).for_snapshot_isolation();
+    ops.iter().for_each(|op| checker.add(op).unwrap());
+    checker.judge().anomalies().into_keys().collect()
+}
+
+#[test]
+fn snapshot_isolation_permits_only_write_skew() {
+    for (file, anomaly, ..) in EXPECTED {
+        let expected = Vec::from_iter((*anomaly != Anomaly::WriteSkew).then_some(*anomaly));
+        assert_eq!(anomalies_of_snapshot_isolation(&read(file)), expected, "{file}");
+    }
+    assert_eq!(anomalies_of_snapshot_isolation(&read("good")), []);
+}
+
+#[test]
+fn snapshot_isolation_forbids_concurrent_writes_of_a_key_that_nobody_read() {
+    let mut ops = read("write-skew");
+    for op in &mut ops[1..3] {
+        op.writes.insert("log".into(), history::Cell::number(op.txn, 1));
+    }
+    assert_eq!(anomalies_of_snapshot_isolation(&ops), [Anomaly::WriteSkew]);
+}
+
 #[test]
 fn every_anomaly_and_every_file_is_in_the_table() {
     for anomaly in Anomaly::ALL {

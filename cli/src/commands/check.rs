@@ -66,6 +66,9 @@ pub struct HistoryArguments {
     /// Describe this many cases of each anomaly; all are counted.
     #[arg(long, value_name = "NUMBER", default_value_t = 3)]
     stories: usize,
+    /// Check snapshot isolation, which permits write skew, instead of serializability.
+    #[arg(long)]
+    snapshot_isolation: bool,
     /// Print one JSON object.
     #[arg(long)]
     json: bool,
@@ -112,8 +115,8 @@ pub struct SeedsArguments {
 pub fn run(command: Command) -> Result<(), Exit> {
     match command {
         Command::Replicas(arguments) => replicas::run(&arguments.data),
-        Command::History(HistoryArguments { file, stories, json }) => {
-            history::run(&file, stories, json)
+        Command::History(HistoryArguments { file, stories, snapshot_isolation, json }) => {
+            history::run(&file, stories, json, snapshot_isolation)
         }
         Command::Certificates(CertificatesArguments { file, key, stories, json }) => {
             certificates::run(&file, key.as_deref(), stories, json)

@@ -14,11 +14,12 @@ use std::path::Path;
 const BYTES_PER_STEP: u64 = 1 << 18;
 
 /// Checks the history in `file`, and describes up to `stories` cases of each anomaly.
+/// `permits_skew` checks snapshot isolation instead of serializability.
 ///
 /// # Errors
 /// The file cannot be read, or the history has an anomaly.
-pub fn run(file: &Path, stories: usize, json: bool) -> Result<(), Exit> {
-    let verdict = judge(file)?;
+pub fn run(file: &Path, stories: usize, json: bool, permits_skew: bool) -> Result<(), Exit> {
+    let verdict = judge(file, permits_skew)?;
     let out = &mut io::stdout();
     if json {
         writeln!(out, "{:#}", verdict.object(stories))?;
@@ -33,7 +34,7 @@ pub fn run(file: &Path, stories: usize, json: bool) -> Result<(), Exit> {
 }
 
 /// Reads the history in a file, and checks it.
-fn judge(path: &Path) -> Result<Verdict, Exit> {
+fn judge(path: &Path, permits_skew: bool) -> Result<Verdict, Exit> {
     let shown = path.display();
     let unreadable = |error: io::Error| Exit::failed(format!("{shown}: {error}"));
     let file = File::open(path).map_err(unreadable)?;
@@ -42,7 +43,7 @@ fn judge(path: &Path) -> Result<Verdict, Exit> {
     let (header, checker, sums) =
         read.map_err(|malformed| Exit::failed(format!("{shown}:{malformed}")))?;
     bar.set_message("checking");
-    let judgement = checker.judge();
+    let judgement = if permits_skew { checker.for_snapshot_isolation() } else { checker }.judge();
     bar.finish_and_clear();
     Ok(Verdict { header, judgement, sums })
 }
