@@ -147,7 +147,7 @@ fn main() -> ExitCode {
         return ExitCode::from(2);
     };
     if !matches!(command, Command::Server(_)) {
-        log_to_standard_error();
+        log_to_standard_error(matches!(command, Command::Sql(_)));
     }
     let result = match command {
         Command::Sql(arguments) => block_on(commands::sql::run(arguments)),
@@ -172,10 +172,12 @@ fn main() -> ExitCode {
     }
 }
 
-/// Logs injected faults and repairs of catalogs. A server configures its own log.
-fn log_to_standard_error() {
+/// Logs injected faults, repairs of catalogs, and perhaps costly retries. A server configures its
+/// own log.
+fn log_to_standard_error(with_retries: bool) {
+    let retries = if with_retries { "warn" } else { "off" };
     tracing_subscriber::fmt()
-        .with_env_filter("faults=info,repair=warn")
+        .with_env_filter(format!("faults=info,repair=warn,retry={retries}"))
         .with_writer(std::io::stderr)
         .log_internal_errors(false) // reporting a failed write to standard error would panic
         .with_ansi(false)

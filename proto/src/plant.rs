@@ -240,6 +240,8 @@ pub enum Fault {
     UndoLosesColumns = 12,
     /// A cached row serves a read of any column (breaks X28).
     CacheIgnoresClaim = 13,
+    /// With snapshot isolation, a write replaces a row that is newer than the snapshot (breaks X29).
+    NewerRowAccepted = 14,
 }
 
 impl Fault {
@@ -252,6 +254,7 @@ impl Fault {
         Fault::ProbeReturned,
         Fault::IdleKeepsLocks,
         Fault::CancelAssumed,
+        Fault::NewerRowAccepted,
     ];
 
     /// The faults of locks on columns, which the scenario `columns` exposes.
@@ -280,6 +283,7 @@ impl Fault {
             Fault::MaskedReadUnrestored => "masked-read-unrestored",
             Fault::UndoLosesColumns => "undo-loses-columns",
             Fault::CacheIgnoresClaim => "cache-ignores-claim",
+            Fault::NewerRowAccepted => "newer-row-accepted",
         }
     }
 }

@@ -22,7 +22,7 @@ pub enum Scenario {
     Moving,
     /// Like `Moving`, but every second node is too old for terms.
     Mixed,
-    /// Clients leave transactions idle, and cancel commits.
+    /// Clients leave transactions idle, cancel commits, and use snapshot isolation.
     Yielding,
 }
 
@@ -41,6 +41,7 @@ pub const CONTROLS: &[(Fault, Scenario, &str)] = &[
     (Fault::ProbeReturned, Scenario::Moving, "history"),
     (Fault::IdleKeepsLocks, Scenario::Yielding, "progress"),
     (Fault::CancelAssumed, Scenario::Yielding, "snapshot"),
+    (Fault::NewerRowAccepted, Scenario::Yielding, "history"),
 ];
 
 /// Runs one seed. A failed protocol assertion counts as a violation.

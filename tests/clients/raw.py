@@ -116,10 +116,10 @@ class Database:
 class Transaction:
     """A new read-write transaction, in a session of its own."""
 
-    def __init__(self, database: Database) -> None:
+    def __init__(self, database: Database, **options: Any) -> None:
         self.database, self.session = database, database.new_session()
         begun = database.call(
-            "BeginTransaction", {"session": self.session, "options": {"read_write": {}}})
+            "BeginTransaction", {"session": self.session, "options": {"read_write": {}, **options}})
         self.id = base64.b64encode(begun.id).decode()
         self.numbers = itertools.count(1)
 

@@ -14,7 +14,7 @@ from typing import Any
 
 from google.protobuf import json_format
 
-from raw import CALLS, DATA, Database, Json, Refused, Transaction, create_instance
+from raw import CALLS, DATA, Database, Json, Refused, Transaction, create_instance, rows
 
 TABLE = "CREATE TABLE t (id INT64 NOT NULL, n INT64, text STRING(MAX)) PRIMARY KEY (id)"
 ADD = "UPDATE t SET n = n + 1 WHERE id = 1"
@@ -118,9 +118,29 @@ def an_idle_transaction_loses_only_locks_that_another_needs() -> None:
     in_the_way.run(ADD)
     younger.run(ADD)
     younger.commit()
-    assert code(in_the_way.commit) == "ABORTED"
-    bystander.commit()
+    ended = outcome(in_the_way.commit)
+    assert ended.startswith("ABORTED") and "was idle" in ended, ended
+    # The bystander has been idle for even longer. Any request protects its locks again.
+    bystander.run("SELECT 1")
+    with concurrent.futures.ThreadPoolExecutor(1) as threads:
+        reader = threads.submit(Transaction(database).run, "SELECT n FROM t WHERE id = 2")
+        until_one_waits(database)
+        bystander.commit()
+        assert reader.result() == [["7"]]
     assert numbers(database) == [1, 7]
+
+
+def repeatable_read_aborts_a_mutation_of_a_newer_row() -> None:
+    database = filled()
+    database.change(f"ALTER DATABASE `{database.name.split('/')[-1]}` "
+                    "SET OPTIONS (snapshot_isolation = true)")
+    stale = Transaction(database, isolation_level="REPEATABLE_READ")
+    read = {"table": "t", "columns": ["n"], "key_set": {"all_": True}}
+    assert rows(stale.call("Read", read)) == [["0"]]
+    database.write(write("update", 1, 5))
+    assert rows(stale.call("Read", read)) == stale.run("SELECT n FROM t") == [["0"]]
+    assert code(stale.commit, write("insert_or_update", 1, 1)) == "ABORTED"
+    assert numbers(database) == [5]
 
 
 def a_commit_fails_if_the_rollback_succeeds() -> None:
@@ -236,6 +256,7 @@ def main() -> None:
         a_rollback_cancels_a_commit_that_waits,
         a_rollback_fails_after_a_commit,
         an_idle_transaction_loses_only_locks_that_another_needs,
+        repeatable_read_aborts_a_mutation_of_a_newer_row,
         a_commit_fails_if_the_rollback_succeeds,
         transactions_without_an_end_have_no_rollback,
         a_resumed_stream_has_the_rows_of_its_start,

@@ -140,9 +140,9 @@ async fn write(snapshot: &mut KeptSnapshot, arguments: &Arguments) -> Result<(),
         for text in statements.grants().into_iter().filter(|_| is_whole) {
             writeln!(out, "{text};")?;
         }
-        // The option comes last, because the objects above may be older than it.
-        if is_whole && catalog.is_strict() {
-            writeln!(out, "ALTER DATABASE SET OPTIONS (strict = true);")?;
+        // These options come last, because the objects above may be older than `strict`.
+        for switch in catalog.switches().filter(|_| is_whole) {
+            writeln!(out, "ALTER DATABASE SET OPTIONS ({} = true);", switch.name())?;
         }
     }
     Ok(out.flush()?)

@@ -3,6 +3,7 @@
 //! minutes.
 
 mod clocks;
+mod isolation;
 mod jobs;
 mod levels;
 mod locks;

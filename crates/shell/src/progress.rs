@@ -42,21 +42,28 @@ impl Drop for QueryProgress {
 async fn update(database: Arc<Database>, shown: Arc<Mutex<Shown>>) {
     let began = Instant::now();
     let before = database.rows_read();
+    let changed_before = database.rows_changed();
     tokio::time::sleep(SHOWN_AFTER).await;
     loop {
         let rows = database.rows_read() - before;
-        let rate = rows as f64 / began.elapsed().as_secs_f64();
+        let changed = database.rows_changed() - changed_before;
         {
             let mut shown = shown.lock().unwrap_or_else(PoisonError::into_inner);
             if let Shown::NotYet = *shown {
                 *shown = Shown::Now(ProgressDisplay::new(None));
             }
             let Shown::Now(display) = &*shown else { return };
-            display.update(rows, || match rows {
-                0 => "running".to_owned(), // the query reads no table, or has not read any rows yet
-                _ => format!("{} rows read, {}/s", HumanCount(rows), HumanCount(rate as u64)),
-            });
+            display.update(rows + changed, || text(rows, changed, began.elapsed()));
         }
         tokio::time::sleep(UPDATED_EVERY).await;
+    }
+}
+
+fn text(read: u64, changed: u64, took: Duration) -> String {
+    let rate = HumanCount((read as f64 / took.as_secs_f64()) as u64);
+    match (read, changed) {
+        (0, 0) => "running".to_owned(), // the query reads no table, or has not read any rows yet
+        (_, 0) => format!("{} rows read, {rate}/s", HumanCount(read)),
+        _ => format!("{} rows read, {} changed", HumanCount(read), HumanCount(changed)),
     }
 }

@@ -149,14 +149,17 @@ async fn begin_read_write(
     session: &Session,
     options: &TransactionOptions,
 ) -> Result<Arc<OpenTransaction>, Status> {
-    if IsolationLevel::try_from(options.isolation_level).is_err() {
-        return Err(failure::invalid("The isolation level does not exist"));
-    }
+    let level = IsolationLevel::try_from(options.isolation_level)
+        .map_err(|_| failure::invalid("The isolation level does not exist"))?;
+    let is_repeatable_read = level == IsolationLevel::RepeatableRead;
     let previous = match &options.mode {
         Some(Mode::ReadWrite(mode)) => mode.multiplexed_session_previous_transaction_id.clone(),
         _ => Bytes::new(),
     };
-    gateway.transactions.begin(&session.database, &previous, session.regular.as_deref()).await
+    gateway
+        .transactions
+        .begin(&session.database, &previous, session.regular.as_deref(), is_repeatable_read)
+        .await
 }
 
 async fn read_only(

@@ -83,6 +83,7 @@ pub(crate) struct OpenTransaction {
     pub id: Bytes,
     pub database: Arc<Database>,
     pub age: Age,
+    is_repeatable_read: bool,
     number: u64,
     /// The transaction, for keep-alives and rollbacks. `None` once it has ended.
     alive: Mutex<Option<ReadWrite>>,
@@ -91,6 +92,10 @@ pub(crate) struct OpenTransaction {
     /// Set before a commit looks at `alive`. So if a rollback has taken `alive` and finds this flag
     /// unset, no commit is ever sent.
     has_begun_commit: AtomicBool,
+    /// Whether the groups may have the transaction marked as idle.
+    is_marked: AtomicBool,
+    /// Whether it has ever been marked.
+    was_idle: AtomicBool,
     turn: Arc<tokio::sync::Mutex<Turn>>,
     last_use: Mutex<Instant>,
     keep_alive: Mutex<Option<AbortHandle>>,
@@ -141,6 +146,7 @@ impl Transactions {
         database: &Arc<Database>,
         previous: &Bytes,
         session: Option<&str>,
+        is_repeatable_read: bool,
     ) -> Result<Arc<OpenTransaction>, Status> {
         if self.is_stopping.load(Ordering::Relaxed) {
             return Err(crate::stop::stopping());
@@ -160,9 +166,8 @@ impl Transactions {
         for earlier in [before, previous].into_iter().flatten() {
             earlier.rollback().await;
         }
-        let transaction = database.begin_transaction(age).await;
-        let transaction = transaction.map_err(|error| failure::status(&error, Request::Sql))?;
-        let open = self.open(number, database, transaction);
+        let transaction = begin_attempt(database, age, is_repeatable_read).await?;
+        let open = self.open(number, database, transaction, is_repeatable_read);
         let mut known = self.known.lock();
         if known.len() >= KNOWN_MAX {
             let ended = known.iter().find(|(_, open)| open.alive.lock().is_none());
@@ -178,6 +183,7 @@ impl Transactions {
         number: u64,
         database: &Arc<Database>,
         transaction: Transaction,
+        is_repeatable_read: bool,
     ) -> Arc<OpenTransaction> {
         let age = transaction.age();
         let alive = Mutex::new(Some(transaction.inner().clone()));
@@ -186,10 +192,13 @@ impl Transactions {
             id: self.id(number),
             database: database.clone(),
             age,
+            is_repeatable_read,
             number,
             alive,
             is_rolled_back: AtomicBool::new(false),
             has_begun_commit: AtomicBool::new(false),
+            is_marked: AtomicBool::new(false),
+            was_idle: AtomicBool::new(false),
             turn: Arc::new(tokio::sync::Mutex::new(turn)),
             last_use: Mutex::new(Instant::now()),
             keep_alive: Mutex::default(),
@@ -295,6 +304,12 @@ impl OpenTransaction {
     pub async fn lock(self: &Arc<Self>) -> TransactionGuard {
         let turn = self.turn.clone().lock_owned().await;
         *self.last_use.lock() = Instant::now();
+        // The request may reach none of the groups, as `SELECT 1` does not.
+        if self.is_marked.swap(false, Ordering::SeqCst)
+            && let State::Active(transaction) = &turn.state
+        {
+            let _ = Box::pin(transaction.inner().keep_alive()).await; // the commit reports an abort
+        }
         TransactionGuard { turn, open: self.clone() }
     }
 
@@ -343,6 +358,13 @@ impl OpenTransaction {
         Some(transaction)
     }
 
+    /// Lets other transactions take the locks (X25). Returns whether all groups have agreed.
+    async fn mark_idle(&self, transaction: &ReadWrite) -> bool {
+        self.is_marked.store(true, Ordering::SeqCst);
+        self.was_idle.store(true, Ordering::SeqCst);
+        transaction.mark_idle().await == Ok(true)
+    }
+
     /// How long no request has used the transaction.
     fn idle_for(&self) -> Duration {
         if self.turn.try_lock().is_ok() { self.last_use.lock().elapsed() } else { Duration::ZERO }
@@ -357,6 +379,19 @@ impl Drop for OpenTransaction {
     }
 }
 
+async fn begin_attempt(
+    database: &Database,
+    age: Option<Age>,
+    is_repeatable_read: bool,
+) -> Result<Transaction, Status> {
+    let begun = database.begin_transaction(age).await;
+    let transaction = begun.map_err(|error| failure::status(&error, Request::Sql))?;
+    if is_repeatable_read {
+        transaction.ask_for_repeatable_read();
+    }
+    Ok(transaction)
+}
+
 /// Sends keep-alives, marks the transaction while it is idle, and ends it after too long.
 async fn keep_alive(open: Weak<OpenTransaction>) {
     let mut pause = KEEP_ALIVE;
@@ -366,8 +401,9 @@ async fn keep_alive(open: Weak<OpenTransaction>) {
         let Some(transaction) = open.alive.lock().clone() else { return };
         let idle = open.idle_for();
         // Ignore errors, because the transaction's next statement reports them.
-        let is_unmarked = idle >= IDLE_AFTER && transaction.mark_idle().await == Ok(false);
-        if idle < IDLE_AFTER || is_unmarked {
+        let is_unmarked = idle >= IDLE_AFTER && !open.mark_idle(&transaction).await;
+        // A request may have overtaken the mark.
+        if open.idle_for() < IDLE_AFTER || is_unmarked {
             let _ = transaction.keep_alive().await;
         }
         if open.idle_for() >= if is_unmarked { IDLE_MAX_UNMARKED } else { IDLE_MAX } {
@@ -431,6 +467,13 @@ impl TransactionGuard {
             // The client may have rolled back while the request ran.
             let is_wanted = self.open.alive.lock().is_some();
             self.end(if is_wanted { State::Aborted(age, error.to_string()) } else { State::Ended });
+        }
+        if self.open.was_idle.load(Ordering::SeqCst) {
+            return failure::aborted(&format!(
+                "{}. It was idle for {} seconds, after which any transaction can take its locks",
+                error.message(),
+                IDLE_AFTER.as_secs()
+            ));
         }
         failure::aborted(error.message())
     }
@@ -547,8 +590,8 @@ impl TransactionGuard {
         if let State::Unsettled(..) = &self.turn.state {
             return Ok(false);
         }
-        let begun = self.open.database.begin_transaction(Some(self.open.age)).await;
-        let transaction = begun.map_err(|error| failure::status(&error, Request::Sql))?;
+        let OpenTransaction { database, age, is_repeatable_read, .. } = &*self.open;
+        let transaction = begin_attempt(database, Some(*age), *is_repeatable_read).await?;
         let mut alive = self.open.alive.lock();
         if self.open.is_rolled_back.load(Ordering::SeqCst) {
             return Ok(false);

@@ -19,7 +19,7 @@
 //! | [`hot_row`] | increments a single shared row | lock hand-over, early release, wound-wait |
 //! | [`pinned`] | like `follower_reads`, or reads a pinned snapshot repeatedly | history that is collected too early (R5) |
 //! | `ranges` | reads pages of several ranges, and increments a key | direction, gaps, locks for one page (R7, R8, X21) |
-//! | `yielding` | leaves a transaction idle, or cancels a commit | lost locks, outcomes (X24, X25) |
+//! | `yielding` | leaves a transaction idle, or cancels a commit; some read a snapshot | lost locks, outcomes, lost updates (X24, X25, X29) |
 //!
 //! [`keys()`] assigns keys to groups round-robin, unless keys can move. A transaction on two
 //! neighbouring keys therefore usually spans two groups.

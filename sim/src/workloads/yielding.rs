@@ -1,5 +1,6 @@
 //! Clients leave a transaction idle while a younger one needs its row (X25), and cancel their own
-//! commits at random moments (X24).
+//! commits at random moments (X24). Others have snapshot isolation (X29), which is serializable here
+//! because they write every row that they read.
 //!
 //! If an idle transaction kept its locks, its client would never finish. If it lost them and still
 //! committed, or a cancelled commit took effect, the general checkers would see a wrong count.
@@ -33,7 +34,10 @@ impl Yielding {
     async fn increment(&self, worker: &mut Worker) -> Result<(ReadWrite, Operation), Error> {
         let rows = worker.some_of(&self.rows, 2);
         let began_ns = worker.now_ns();
-        let txn = worker.client.begin()?;
+        let txn = worker.client.begin()?.viewing();
+        if worker.rng.random_bool(0.4) {
+            txn.isolate();
+        }
         let mut op = worker.operation(txn.id(), Kind::ReadWrite, began_ns);
         let mode = *worker.one_of(&[LockMode::Shared, LockMode::Exclusive]);
         for (row, value) in rows.iter().zip(txn.get_many(&rows, mode).await?) {

@@ -170,6 +170,12 @@ impl Database {
         self.engine.rows_read()
     }
 
+    /// The number of rows that statements in this process have changed, also without a commit.
+    #[doc(hidden)]
+    pub fn rows_changed(&self) -> u64 {
+        self.engine.rows_changed.load(std::sync::atomic::Ordering::Relaxed)
+    }
+
     /// Returns the current schema, or the last known one if it cannot be read.
     pub async fn catalog(&self) -> Arc<Catalog> {
         self.schema.newest().await

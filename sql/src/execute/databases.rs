@@ -151,8 +151,9 @@ impl Databases {
     /// Fails if the name is invalid or taken, or if `model` does not exist.
     pub async fn create_like(self: &Arc<Self>, name: &str, model: &str) -> Result<Arc<Database>> {
         let (named, schema) = self.known.create_like(name, model).await?;
-        if self.known.open(model).await?.1.last().is_strict() {
-            schema.set_strict(true).await?;
+        let catalog = self.known.open(model).await?.1.last();
+        for switch in catalog.switches() {
+            schema.set_switch(switch, true).await?;
         }
         self.database(named, schema)
     }

@@ -23,9 +23,8 @@ impl Ddl {
                 let set = SetOptions { database: None, ..set.clone() };
                 ddl.with(Ast::Placement(PlacementCommand::SetOptions(set)))
             }
-            Ast::Database(DatabaseCommand::SetStrict { is_strict, .. }) => {
-                ddl.with(Ast::Database(DatabaseCommand::SetStrict { database: None, is_strict }))
-            }
+            Ast::Database(DatabaseCommand::SetSwitch { switch, is_on, .. }) => ddl
+                .with(Ast::Database(DatabaseCommand::SetSwitch { database: None, switch, is_on })),
             _ => ddl,
         })
     }
@@ -51,7 +50,7 @@ impl Ddl {
                     | PlacementCommand::Define(_)
                     | PlacementCommand::Drop { .. }
             ),
-            ast => matches!(ast, Ast::Database(DatabaseCommand::SetStrict { .. })),
+            ast => matches!(ast, Ast::Database(DatabaseCommand::SetSwitch { .. })),
         }
     }
 
@@ -60,7 +59,7 @@ impl Ddl {
     pub fn runs_alone(&self) -> bool {
         match self.0.statement() {
             Ast::Placement(PlacementCommand::SetOptions(set)) => set.keys == Keys::Database,
-            Ast::Database(command) => matches!(command, DatabaseCommand::SetStrict { .. }),
+            Ast::Database(command) => matches!(command, DatabaseCommand::SetSwitch { .. }),
             ast => {
                 matches!(ast, Ast::Schema(SchemaCommand::Analyze | SchemaCommand::CreateTableAs(_)))
             }

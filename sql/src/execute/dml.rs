@@ -28,6 +28,7 @@ use scalar::Zone;
 use search::Statement;
 use size::Written;
 use sqlparser::ast::Expr;
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, OnceLock};
 use tables::catalog::{Access, Catalog, Table};
 use tables::internal::Result;
@@ -76,7 +77,7 @@ impl<'c> Change<'c> {
         schema: &'c Arc<Schema>,
         Statement { parsed, catalog, params }: Statement<'c>,
     ) -> Change<'c> {
-        let before = txn.as_of(txn.visible_writes());
+        let before = txn.as_of(txn.visible_writes()).viewing();
         let held = engine.memory.share();
         Change {
             engine,
@@ -209,7 +210,7 @@ impl<'c> Change<'c> {
             None => {
                 let mut inserted = 0;
                 let mut parts = Parts::of(rows);
-                while let Some(rows) = parts.next().await {
+                while let Some(rows) = parts.next(self.engine).await {
                     inserted += writer.try_insert(table, &columns, rows, insert.kind).await?;
                 }
                 (inserted, 0)
@@ -297,7 +298,7 @@ impl<'c> Change<'c> {
             writer.record();
         }
         let mut parts = Parts::of(rows);
-        while let Some(rows) = parts.next().await {
+        while let Some(rows) = parts.next(self.engine).await {
             self.replace(&mut writer, table, &set, &reset, rows).await?;
         }
         let written = writer.take_written();
@@ -352,7 +353,7 @@ impl<'c> Change<'c> {
         let mut writer = self.writer();
         let mut count = 0;
         let mut parts = Parts::of(rows);
-        while let Some(rows) = parts.next().await {
+        while let Some(rows) = parts.next(self.engine).await {
             let rows = rows.into_iter().map(|values| widened(values, &needed, width)).collect();
             count += writer.try_delete_found(table, rows).await?;
         }
@@ -373,12 +374,13 @@ impl Parts {
         Parts { rest: rows.into_iter(), has_begun: false }
     }
 
-    /// Lets other tasks run between two parts (Q10).
-    async fn next(&mut self) -> Option<Vec<Row>> {
+    /// Lets other tasks run between two parts (Q10), and counts the rows for a display of progress.
+    async fn next(&mut self, engine: &Engine) -> Option<Vec<Row>> {
         if std::mem::replace(&mut self.has_begun, true) {
             self.rest.as_slice().first()?;
             tokio::task::yield_now().await;
         }
+        engine.rows_changed.fetch_add(self.rest.len().min(WRITE_ROWS) as u64, Relaxed);
         Some(self.rest.by_ref().take(WRITE_ROWS).collect())
     }
 }

@@ -108,11 +108,10 @@ impl Transaction {
     /// Finds a table, and the position of its `index`. Another client may have just filled that.
     #[doc(hidden)]
     pub async fn try_source(&self, table: &str, index: Option<&str>) -> Result<Source> {
-        let pin = self.enter().await?;
-        let mut catalog = pin.catalog().clone();
+        let mut catalog = self.enter().await?.catalog().clone();
         loop {
             match source(&catalog, table, index) {
-                Err(error) => catalog = Box::pin(pin.try_newer(&catalog, error)).await?,
+                Err(error) => catalog = Box::pin(self.try_newer(&catalog, error)).await?,
                 found => return found,
             }
         }
@@ -124,11 +123,10 @@ impl Transaction {
     /// `UnknownTable`.
     #[doc(hidden)]
     pub async fn catalog_with(&self, tables: &[&str]) -> Result<Arc<Catalog>> {
-        let pin = self.enter().await?;
-        let mut catalog = pin.catalog().clone();
+        let mut catalog = self.enter().await?.catalog().clone();
         for name in tables {
             while let Some(error) = catalog.try_table(name).err() {
-                catalog = Box::pin(pin.try_newer(&catalog, error)).await?;
+                catalog = Box::pin(self.try_newer(&catalog, error)).await?;
             }
         }
         Ok(catalog)
@@ -195,7 +193,7 @@ impl Transaction {
         check_span_access(self.catalog(), table, index, spans, Access::Select(columns))?;
         let path = index.map_or(table.path(), |index| table.indexes()[index].path());
         let claim = Claim::reader(path.id(), table.columns_to_read(columns));
-        let txn = self.txn.as_of(self.txn.visible_writes()).claiming(claim);
+        let txn = self.txn.as_of(self.txn.visible_writes()).claiming(claim).viewing();
         let reader = Reader::ReadWrite(txn, LockMode::Shared);
         TableRows::within(reader, table.clone(), index, spans).map_err(Error::from)
     }

@@ -8,7 +8,8 @@
 //! | `attempt` | `number` from 1, `outcome`, `commit_timestamp` |
 //!
 //! The outcome is `committed`, `aborted`, `failed`, or `dropped` if the program dropped the future.
-//! An aborted attempt's span includes the pause before the next attempt.
+//! An aborted attempt's span includes the pause before the next attempt. If the attempt was long or
+//! large, the next one logs a warning with the target `retry`.
 
 use super::database::Database;
 use super::transaction::{ReadOnlyTransaction, Transaction};
@@ -20,12 +21,14 @@ use std::sync::Arc;
 use std::time::Duration;
 use tables::{Error, ErrorKind, Result, SqlError, timestamp_text};
 use tracing::field::Empty;
-use tracing::{Instrument, Span, info_span};
+use tracing::{Instrument, Span, info_span, warn};
 use truetime::Timestamp;
-use txn::client::{ReadWrite, Retryable, TimestampBound, TransactionOptions};
+use txn::client::{Client, LONG_BYTES, ReadWrite, Retryable, TimestampBound, TransactionOptions};
 
 /// The upper limit for [`TransactionBuilder::max_commit_delay`], as in Cloud Spanner.
 pub const COMMIT_DELAY_MAX: Duration = Duration::from_millis(500);
+/// After an attempt of this length, the next one is logged.
+const LONG_ATTEMPT: Duration = Duration::from_secs(2);
 
 impl Database {
     /// Runs a read-write transaction and commits it, retrying if it is aborted.
@@ -81,7 +84,13 @@ impl Database {
     /// Returns a builder for a transaction with custom options.
     pub fn transaction(&self) -> TransactionBuilder<'_> {
         let options = TransactionOptions::default();
-        TransactionBuilder { database: self, options, tag: None, commit_delay: Duration::ZERO }
+        TransactionBuilder {
+            database: self,
+            options,
+            tag: None,
+            commit_delay: Duration::ZERO,
+            is_repeatable_read: false,
+        }
     }
 }
 
@@ -93,6 +102,7 @@ pub struct TransactionBuilder<'d> {
     options: TransactionOptions,
     tag: Option<Arc<str>>,
     commit_delay: Duration,
+    is_repeatable_read: bool,
 }
 
 impl TransactionBuilder<'_> {
@@ -121,6 +131,14 @@ impl TransactionBuilder<'_> {
     /// [`run`](Self::run) rejects values above 500 ms.
     pub fn max_commit_delay(mut self, delay: Duration) -> Self {
         self.commit_delay = delay;
+        self
+    }
+
+    /// Asks for the isolation level `REPEATABLE READ`. In a database with the option
+    /// `snapshot_isolation`, queries then read one snapshot and take no locks. The transaction runs
+    /// again if a row that it writes has changed since. Without the option, it stays serializable.
+    pub fn repeatable_read(mut self) -> Self {
+        self.is_repeatable_read = true;
         self
     }
 
@@ -172,7 +190,7 @@ impl TransactionBuilder<'_> {
         F: FnMut(Transaction) -> Fut,
         Fut: Future<Output = Result<T, E>>,
     {
-        let TransactionBuilder { database, options, tag, commit_delay } = self;
+        let TransactionBuilder { database, options, tag, commit_delay, is_repeatable_read } = self;
         if commit_delay > COMMIT_DELAY_MAX {
             let message =
                 format!("max_commit_delay is {commit_delay:?}; the limit is {COMMIT_DELAY_MAX:?}");
@@ -184,11 +202,14 @@ impl TransactionBuilder<'_> {
             let work = &work;
             let attempts = &attempts;
             let tag = tag.as_deref();
-            let span = attempts.begin();
+            let span = attempts.begin(&txn, &database.client);
             let attempt = async move {
                 // Each attempt uses the current schema.
                 let pin = database.enter().await?;
                 let transaction = database.wrap(txn, pin);
+                if is_repeatable_read {
+                    transaction.ask_for_repeatable_read();
+                }
                 if let Some(tag) = tag {
                     transaction.set_tag(tag);
                 }
@@ -263,6 +284,9 @@ struct Last {
     number: u32,
     /// `None` before the first attempt and after the transaction ends.
     span: Option<Span>,
+    began: Option<Timestamp>,
+    /// The size of the writes, once the commit has begun.
+    bytes: usize,
     /// The commit, once it has begun.
     commit: Option<Commit>,
 }
@@ -275,10 +299,22 @@ impl Attempts {
 
     /// Marks the previous attempt, if any, as aborted. Then begins a new attempt and returns its
     /// span.
-    fn begin(&self) -> Span {
+    fn begin(&self, txn: &ReadWrite, client: &Client) -> Span {
         let mut last = self.last.lock();
         last.end(Outcome::Aborted);
         last.number += 1;
+        let now = match last.number {
+            1 => Some(txn.age().start),
+            _ => client.now().ok().map(|now| now.latest()),
+        };
+        let took = now.zip(last.began).map_or(Duration::ZERO, |(now, began)| now.since(began));
+        if took >= LONG_ATTEMPT || last.bytes > LONG_BYTES {
+            let why = txn.earlier_abort().map(|error| format!(": {error}")).unwrap_or_default();
+            let (number, seconds) = (last.number, took.as_secs_f64());
+            warn!(target: "retry", "attempt {number} of a transaction begins after {seconds:.1} s{why}");
+        }
+        last.began = now;
+        last.bytes = 0;
         let span = info_span!(
             parent: &self.span, "attempt", number = last.number,
             outcome = Empty, commit_timestamp = Empty
@@ -290,7 +326,9 @@ impl Attempts {
     /// Records that the current attempt is starting to commit.
     fn commit(&self, transaction: &Transaction) {
         let bytes = transaction.txn.written_bytes();
-        self.last.lock().commit = Some(Commit::begin(transaction.active.clone(), bytes));
+        let mut last = self.last.lock();
+        last.bytes = bytes;
+        last.commit = Some(Commit::begin(transaction.active.clone(), bytes));
     }
 
     fn end(&self, outcome: Outcome) {

@@ -34,6 +34,7 @@ use batch::Batch;
 use engine::Settings;
 use futures::future::BoxFuture;
 use language::bind;
+use language::parse::Characteristics;
 pub use progress::{JobProgress, JobWatcher};
 use proto::request::Receipt;
 use savepoints::Savepoint;
@@ -56,9 +57,9 @@ const KEEP_ALIVE: Duration = Duration::from_secs(3);
 enum State {
     /// No transaction is open.
     Idle,
-    /// After `BEGIN`, before the first read or write. `SET TRANSACTION` can still choose between
-    /// read-only and read-write.
-    Begun(TransactionKind),
+    /// After `BEGIN`, before the first read or write. `SET TRANSACTION` can still choose the
+    /// kind and the isolation level.
+    Begun(Characteristics),
     /// A read-write transaction.
     ReadWrite(Box<Transaction>, KeepAlive),
     /// A read-only transaction.
@@ -300,7 +301,7 @@ impl Session {
 
     async fn session_command(&mut self, command: &SessionCommand) -> Result<ResultSet> {
         match command {
-            SessionCommand::Begin(kind) => self.begin(kind.unwrap_or(TransactionKind::ReadWrite)),
+            SessionCommand::Begin(wanted) => self.begin(*wanted),
             SessionCommand::Commit => self.commit().await,
             SessionCommand::Rollback => self.rollback().await,
             SessionCommand::Savepoint(name) => Box::pin(self.set_savepoint(name)).await,
@@ -312,7 +313,7 @@ impl Session {
                 self.timeout = None;
                 self.set_staleness(TimestampBound::Strong)
             }
-            SessionCommand::SetTransaction(kind) => self.set_transaction(*kind),
+            SessionCommand::SetTransaction(wanted) => self.set_transaction(*wanted),
             SessionCommand::SetStaleness(bound) => self.set_staleness(*bound),
             SessionCommand::SetRole(role) => self.set_role(role.as_ref()).await,
             SessionCommand::SetTimeout(limit) => {
@@ -335,14 +336,17 @@ impl Session {
     /// Starts the transaction that `BEGIN` has announced.
     async fn start_transaction(&mut self) -> Result<()> {
         match &self.state {
-            State::Begun(TransactionKind::ReadWrite) => {
-                let transaction = self.database.begin().await?;
-                let keep_alive = KeepAlive::start(transaction.txn.clone());
-                self.state = State::ReadWrite(Box::new(transaction), keep_alive);
-            }
-            State::Begun(TransactionKind::ReadOnly) => {
+            State::Begun(Characteristics { kind: Some(TransactionKind::ReadOnly), .. }) => {
                 let transaction = self.database.begin_read_only(self.bound()).await?;
                 self.state = State::ReadOnly(Box::new(transaction));
+            }
+            State::Begun(wanted) => {
+                let transaction = self.database.begin().await?;
+                if wanted.is_repeatable_read == Some(true) {
+                    transaction.ask_for_repeatable_read();
+                }
+                let keep_alive = KeepAlive::start(transaction.txn.clone());
+                self.state = State::ReadWrite(Box::new(transaction), keep_alive);
             }
             _ => {}
         }
@@ -397,11 +401,11 @@ impl Session {
         Ok(result.committed(receipt))
     }
 
-    fn begin(&mut self, kind: TransactionKind) -> Result<ResultSet> {
+    fn begin(&mut self, wanted: Characteristics) -> Result<ResultSet> {
         match &self.state {
             State::Idle => {
                 self.savepoints.clear();
-                self.state = State::Begun(kind);
+                self.state = State::Begun(wanted);
                 Ok(ResultSet::done(Tag::Begin))
             }
             State::Failed(reason) => Err(failed(reason)),
@@ -410,10 +414,11 @@ impl Session {
         }
     }
 
-    fn set_transaction(&mut self, kind: TransactionKind) -> Result<ResultSet> {
-        match &self.state {
-            State::Begun(_) => {
-                self.state = State::Begun(kind);
+    fn set_transaction(&mut self, wanted: Characteristics) -> Result<ResultSet> {
+        match &mut self.state {
+            State::Begun(known) => {
+                known.kind = wanted.kind.or(known.kind);
+                known.is_repeatable_read = wanted.is_repeatable_read.or(known.is_repeatable_read);
                 Ok(ResultSet::done(Tag::Set))
             }
             State::Idle => Err(state_error("SET TRANSACTION needs an open transaction")
@@ -610,7 +615,7 @@ impl Session {
                 self.database = opened.map_err(|error| error.at(name.position))?;
                 Ok(ResultSet::done(Tag::Use))
             }
-            DatabaseCommand::SetStrict { database, is_strict } => {
+            DatabaseCommand::SetSwitch { database, switch, is_on } => {
                 let prefix = match database {
                     Some(name) => {
                         let prefix = databases.prefix_of(&name.text).await;
@@ -618,7 +623,8 @@ impl Session {
                     }
                     None => self.database.schema.prefix(),
                 };
-                let receipt = databases.schema_of(prefix).await?.set_strict(*is_strict).await?;
+                let receipt =
+                    databases.schema_of(prefix).await?.set_switch(*switch, *is_on).await?;
                 self.has_committed(receipt.clone());
                 Ok(ResultSet::done(Tag::Alter).committed(receipt))
             }

@@ -12,6 +12,7 @@ use crate::system;
 use language::strict;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use tables::catalog::Switch;
 use tables::catalog::{Catalog, Index, Table};
 use tables::formula::Formulas;
 use tables::internal::{Plan, Result};
@@ -35,7 +36,14 @@ impl Databases {
     pub fn is_strict_with(&self, statements: &[Ddl]) -> bool {
         let sets_option = |ddl: &Ddl| {
             let ast = ddl.parsed().statement();
-            matches!(ast, Ast::Database(DatabaseCommand::SetStrict { is_strict: true, .. }))
+            matches!(
+                ast,
+                Ast::Database(DatabaseCommand::SetSwitch {
+                    switch: Switch::Strict,
+                    is_on: true,
+                    ..
+                })
+            )
         };
         statements.iter().any(sets_option)
             || self.engine.get().is_ok_and(|engine| engine.is_strict(&Catalog::default()))

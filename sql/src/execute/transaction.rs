@@ -19,7 +19,7 @@ use futures::future::BoxFuture;
 use proto::request::LockMode;
 use std::sync::atomic::AtomicUsize;
 use std::sync::{Arc, OnceLock};
-use tables::catalog::{Access, Catalog, Statements, Table};
+use tables::catalog::{Access, Catalog, Statements, Switch, Table};
 use tables::internal::Result;
 use tables::lease::{SchemaPin, SnapshotSchema};
 use tables::read::{Reader, TableRows};
@@ -80,7 +80,7 @@ impl Transaction {
             let mut catalog = self.pin().catalog().clone();
             loop {
                 match read(&catalog, &self.reader(LockMode::Shared), table, key).await {
-                    Err(error) => catalog = Box::pin(self.pin().try_newer(&catalog, error)).await?,
+                    Err(error) => catalog = Box::pin(self.try_newer(&catalog, error)).await?,
                     found => return found,
                 }
             }
@@ -99,7 +99,7 @@ impl Transaction {
             let mut catalog = self.pin().catalog().clone();
             loop {
                 match read_many(&catalog, &reader, table, keys).await {
-                    Err(error) => catalog = Box::pin(self.pin().try_newer(&catalog, error)).await?,
+                    Err(error) => catalog = Box::pin(self.try_newer(&catalog, error)).await?,
                     found => return found,
                 }
             }
@@ -131,7 +131,7 @@ impl Transaction {
                     return Ok(());
                 };
                 drop(undo);
-                catalog = Box::pin(self.pin().try_newer(&catalog, error)).await?;
+                catalog = Box::pin(self.try_newer(&catalog, error)).await?;
             }
         })
     }
@@ -179,9 +179,32 @@ impl Transaction {
         Ok(self.pins.used.get_or_init(|| current))
     }
 
+    /// Gives the transaction snapshot isolation, if its database has that option (X29). Call it
+    /// before the first statement.
+    #[doc(hidden)]
+    pub fn ask_for_repeatable_read(&self) {
+        if self.pins.begun.catalog().has(Switch::SnapshotIsolation) {
+            self.txn.isolate();
+        }
+    }
+
+    /// See [`SchemaPin::try_newer`].
+    pub(super) async fn try_newer(&self, catalog: &Catalog, error: Error) -> Result<Arc<Catalog>> {
+        self.as_old_as_rows(self.pin().try_newer(catalog, error).await?)
+    }
+
+    /// Aborts if the catalog is newer than the snapshot, in which a new index would lack entries.
+    fn as_old_as_rows(&self, catalog: Arc<Catalog>) -> Result<Arc<Catalog>> {
+        if self.txn.snapshot_timestamp().is_some_and(|at| at < catalog.since) {
+            let message = "the schema has changed since the transaction's snapshot";
+            return Err(Error::new(ErrorKind::Aborted, message));
+        }
+        Ok(catalog)
+    }
+
     /// Returns a reader that does not see later writes, because its rows may be read after them.
     pub(super) fn reader(&self, mode: LockMode) -> Reader {
-        Reader::ReadWrite(self.txn.as_of(self.txn.visible_writes()), mode)
+        Reader::ReadWrite(self.txn.as_of(self.txn.visible_writes()).viewing(), mode)
     }
 
     /// Runs a statement inside the transaction. If it fails, its writes are undone.
@@ -214,13 +237,13 @@ impl Transaction {
     async fn run_newest(&self, parsed: &Parsed, params: &Params) -> Result<ResultSet> {
         self.enter().await?;
         let mut catalog = if parsed.shows_schema {
-            self.pin().newest().await?
+            self.as_old_as_rows(self.pin().newest().await?)?
         } else {
             self.pin().catalog().clone()
         };
         loop {
             match self.run_under(&catalog, parsed, params).await {
-                Err(error) => catalog = Box::pin(self.pin().try_newer(&catalog, error)).await?,
+                Err(error) => catalog = Box::pin(self.try_newer(&catalog, error)).await?,
                 result => return result,
             }
         }
@@ -262,6 +285,7 @@ impl Transaction {
             begin(&self.engine, statement.catalog, statement.parsed, true, &self.request_tag);
         let result =
             Change::new(&self.engine, &self.txn, self.pin().schema(), statement).run().await?;
+        Box::pin(self.txn.verify_writes()).await?;
         let counted = self.written.set(self.txn.written_bytes());
         counted.map_err(|error| error.with_hint("change fewer rows in one transaction"))?;
         if self.is_strict() {

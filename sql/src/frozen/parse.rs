@@ -148,8 +148,13 @@ pub fn parse(sql: &str) -> Result<Statement> {
         Ast::Session(SessionCommand::SetTimeout(_) | SessionCommand::ShowTimeout) => {
             return Err(session::needs_session().into());
         }
-        Ast::Database(DatabaseCommand::SetStrict { .. }) => {
-            return Err(needs_session("the option strict"));
+        Ast::Database(DatabaseCommand::SetSwitch { switch, .. }) => {
+            return Err(needs_session(&format!("the option {}", switch.name())));
+        }
+        Ast::Session(SessionCommand::Begin(of) | SessionCommand::SetTransaction(of))
+            if of.is_repeatable_read == Some(true) =>
+        {
+            return Err(needs_session("REPEATABLE READ"));
         }
         Ast::Session(
             SessionCommand::Savepoint(_)
@@ -173,10 +178,12 @@ pub fn parse(sql: &str) -> Result<Statement> {
         Ast::Show(Show::Indexes(operand)) => Statement::ShowIndexes(operand),
         Ast::Show(Show::Columns(operand)) => Statement::Describe(operand),
         Ast::Show(Show::CreateTable(operand)) => Statement::ShowCreateTable(operand),
-        Ast::Session(SessionCommand::Begin(operand)) => Statement::Begin(operand),
+        Ast::Session(SessionCommand::Begin(of)) => Statement::Begin(of.kind),
         Ast::Session(SessionCommand::Commit) => Statement::Commit,
         Ast::Session(SessionCommand::Rollback) => Statement::Rollback,
-        Ast::Session(SessionCommand::SetTransaction(operand)) => Statement::SetTransaction(operand),
+        Ast::Session(SessionCommand::SetTransaction(of)) => {
+            Statement::SetTransaction(of.kind.ok_or_else(|| needs_session("an isolation level"))?)
+        }
         Ast::Session(SessionCommand::SetStaleness(operand)) => Statement::SetStaleness(operand),
         Ast::Session(SessionCommand::SetRole(operand)) => Statement::SetRole(operand),
         Ast::Session(SessionCommand::ShowVariable(operand)) => Statement::ShowVariable(operand),

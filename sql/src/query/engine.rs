@@ -26,6 +26,8 @@ pub(crate) struct Engine {
     pub(crate) activity: Arc<Activity>,
     /// The number of rows that queries have read from tables.
     pub(crate) rows_read: Arc<AtomicU64>,
+    /// The number of rows that statements have handed to the row writer.
+    pub(crate) rows_changed: AtomicU64,
     /// Whether all databases are in strict mode, whatever their options.
     is_always_strict: AtomicBool,
 }
@@ -40,6 +42,7 @@ impl Engine {
             samples: Samples::default(),
             activity: Arc::default(),
             rows_read: Arc::default(),
+            rows_changed: AtomicU64::new(0),
             is_always_strict: AtomicBool::new(false),
         })
     }

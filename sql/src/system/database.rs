@@ -31,11 +31,11 @@ fn options(catalog: &Catalog) -> Vec<Row> {
     let dialect = ["", "", "database_dialect", "STRING", "GOOGLE_STANDARD_SQL"];
     let zone = catalog.time_zone.as_deref();
     let zone = zone.map(|zone| ["", "", "default_time_zone", "STRING", zone]);
-    let strict = catalog.is_strict().then_some(["", "", "strict", "BOOL", "TRUE"]);
+    let switches = catalog.switches().map(|switch| ["", "", switch.name(), "BOOL", "TRUE"]);
     [dialect]
         .into_iter()
         .chain(zone)
-        .chain(strict)
+        .chain(switches)
         .map(|row| row.map(Value::from).to_vec())
         .collect()
 }

@@ -47,6 +47,27 @@ impl Write for Log {
 }
 
 #[tokio::test]
+async fn only_a_large_change_warns_when_it_runs_again() {
+    let (groups, database) = database().await;
+    let mut session = database.session();
+    session.execute("CREATE TABLE t (s STRING(MAX)) PRIMARY KEY (s)").await.expect("new");
+    let insert = "INSERT INTO t (s) SELECT CAST(n AS STRING) || REPEAT('x', 1000)
+                  FROM UNNEST(GENERATE_ARRAY(1, 1100)) AS n";
+    session.execute(insert).await.expect("new");
+    for (condition, rows, warns) in [("s LIKE '7x%'", 1, false), ("true", 1_099, true)] {
+        let log = Log::default();
+        let _logged = log.record();
+        let before = database.rows_changed();
+        groups.abort_next(1);
+        session.execute(&format!("DELETE FROM t WHERE {condition}")).await.expect("run again");
+        let log = log.text();
+        let warning = log.lines().find(|line| line.contains("attempt 2 of a transaction begins"));
+        assert_eq!(warning.is_some_and(|line| line.contains("aborted")), warns, "{log}");
+        assert_eq!(database.rows_changed() - before, 2 * rows);
+    }
+}
+
+#[tokio::test]
 async fn each_attempt_has_a_span() {
     let (groups, database) = database().await;
     database.session().execute("CREATE TABLE t (id INT64) PRIMARY KEY (id)").await.expect("new");

@@ -23,6 +23,7 @@ mod role;
 mod rules;
 mod statements;
 pub mod store;
+mod switch;
 mod table;
 pub mod timeline;
 pub mod transfer;
@@ -44,6 +45,7 @@ pub use role::{
 };
 pub use rules::Rules;
 pub use statements::{Statements, action};
+pub use switch::Switch;
 pub(crate) use table::unknown_column;
 pub use table::{KeyPart, Table};
 pub use v1::{Descriptor, TableState};
@@ -76,7 +78,8 @@ pub struct Catalog {
     tables: Arc<Tables>,
     /// Whether the database has been dropped, in which case it has no tables.
     pub is_dropped: bool,
-    is_strict: bool,
+    /// Whether each of [`Switch::ALL`] is on.
+    switches: [bool; Switch::ALL.len()],
 }
 
 /// The tables of a catalog.
@@ -155,14 +158,27 @@ impl Catalog {
 
     /// Whether the option `strict` is set. Statements must then be valid in Cloud Spanner.
     pub fn is_strict(&self) -> bool {
-        self.is_strict
+        self.has(Switch::Strict)
+    }
+
+    /// Whether an option is on.
+    #[doc(hidden)]
+    pub fn has(&self, switch: Switch) -> bool {
+        self.switches[switch as usize]
+    }
+
+    /// The options that are on.
+    #[doc(hidden)]
+    pub fn switches(&self) -> impl Iterator<Item = Switch> {
+        Switch::ALL.into_iter().filter(|switch| self.has(*switch))
     }
 
     /// Returns the same catalog with another value of the option `strict`.
     #[doc(hidden)]
     #[must_use]
-    pub fn with_strict(self, is_strict: bool) -> Catalog {
-        Catalog { is_strict, ..self }
+    pub fn with_strict(mut self, is_strict: bool) -> Catalog {
+        self.switches[Switch::Strict as usize] = is_strict;
+        self
     }
 
     /// Whether a transaction that relies on an earlier catalog can commit under this catalog. There

@@ -12,6 +12,7 @@
 //! `00000000`, but none of them sorts between the catalog rows. In every other database, all keys
 //! begin with the database's [`Prefix`].
 
+use super::Switch;
 use super::changes::Changes;
 use super::object::{Object, Objects};
 use super::record::{LEVEL_4, LEVEL_5, Needs, Record, unreadable};
@@ -59,10 +60,8 @@ pub struct Head {
 /// option, and evaluate expressions in the wrong time zone.
 const ZONED: Needs = Needs { read: LEVEL_4, write: LEVEL_4 };
 
-/// The name of the option `strict` in [`Head::unknown`]. The released struct has no field for it.
-const STRICT: &str = "strict";
-/// The levels required by a head that sets `strict`. An older program would ignore the option.
-const STRICT_NEEDS: Needs = Needs { read: LEVEL_5, write: LEVEL_5 };
+/// The levels required by a head in which a [`Switch`] is on. An older program would ignore it.
+const SWITCHED: Needs = Needs { read: LEVEL_5, write: LEVEL_5 };
 
 impl Default for Head {
     fn default() -> Head {
@@ -89,18 +88,18 @@ impl Head {
         Head { needs, time_zone, ..self }
     }
 
-    /// Whether the option `strict` is set.
-    pub(crate) fn is_strict(&self) -> bool {
-        self.unknown.get(STRICT).is_some_and(|value| *value == true)
+    /// Whether an option is on. It is in `unknown`, because the released struct has no field for it.
+    pub(crate) fn has(&self, switch: Switch) -> bool {
+        self.unknown.get(switch.name()).is_some_and(|value| *value == true)
     }
 
-    /// Sets or removes the option `strict`, and the levels that it needs.
+    /// Sets or removes an option, and the levels that it needs.
     #[must_use]
-    fn with_strict(mut self, is_strict: bool) -> Head {
-        if is_strict {
-            self.unknown.insert(STRICT.to_owned(), true.into());
-            self.needs = Some(self.needs.map_or(STRICT_NEEDS, |needs| needs.and(STRICT_NEEDS)));
-        } else if self.unknown.remove(STRICT).is_some() && self.unknown.is_empty() {
+    fn switched(mut self, switch: Switch, is_on: bool) -> Head {
+        if is_on {
+            self.unknown.insert(switch.name().to_owned(), true.into());
+            self.needs = Some(self.needs.map_or(SWITCHED, |needs| needs.and(SWITCHED)));
+        } else if self.unknown.remove(switch.name()).is_some() && self.unknown.is_empty() {
             self.needs = self.time_zone.as_ref().map(|_| ZONED);
         }
         self
@@ -197,8 +196,8 @@ impl Stored {
         let zone = self.head.time_zone.as_deref();
         let mut timeline = Timeline::in_zone(prefix, newest(rows), &records, &self.objects, zone)?;
         timeline.repairs = repairs;
-        if self.head.is_strict() {
-            timeline.make_strict();
+        for switch in Switch::ALL.into_iter().filter(|switch| self.head.has(*switch)) {
+            timeline.turn_on(switch);
         }
         let timeline = timeline.of(&self.head.name);
         // If the head is missing, the database was dropped and its rows have been deleted.
@@ -276,8 +275,8 @@ pub struct Locked {
     pub timeline: Timeline,
     /// A row outside the catalog that the transaction has locked too.
     pub(crate) note: Option<Row>,
-    /// The new value of the option `strict`, if the transaction changes it.
-    pub(crate) strict: OnceLock<bool>,
+    /// The option that the transaction changes, and its new value.
+    pub(crate) switch: OnceLock<(Switch, bool)>,
 }
 
 /// Reads and locks the catalog.
@@ -294,13 +293,13 @@ pub async fn lock(txn: &ReadWrite, prefix: Prefix) -> Result<Locked> {
 pub(crate) async fn lock_unchecked(txn: &ReadWrite, prefix: Prefix) -> Result<Locked> {
     let rows = txn.scan_all(&rows_range(prefix), LockMode::Exclusive).await?;
     let (stored, timeline) = decode(prefix, &rows)?;
-    Ok(Locked { prefix, stored, timeline, note: None, strict: OnceLock::new() })
+    Ok(Locked { prefix, stored, timeline, note: None, switch: OnceLock::new() })
 }
 
 /// Checks that the first catalog of a database is valid (J11).
 pub(crate) fn check_new(changes: &Changes) -> Result<()> {
     let (stored, timeline) = decode(Prefix::MAIN, &[])?;
-    Locked { prefix: Prefix::MAIN, stored, timeline, note: None, strict: OnceLock::new() }
+    Locked { prefix: Prefix::MAIN, stored, timeline, note: None, switch: OnceLock::new() }
         .check(changes)
 }
 
@@ -330,8 +329,8 @@ impl Locked {
     /// Writes the changed records and [objects](Objects), and the head.
     pub fn write(&self, txn: &ReadWrite, changes: &Changes) {
         let mut head = self.stored.head.clone();
-        if let Some(is_strict) = self.strict.get() {
-            head = head.with_strict(*is_strict);
+        if let Some((switch, is_on)) = self.switch.get() {
+            head = head.switched(*switch, *is_on);
         }
         write(txn, self.prefix, head, changes);
     }
@@ -411,16 +410,19 @@ mod tests {
     }
 
     #[test]
-    fn the_option_strict_needs_level_5_only_while_it_is_set() {
+    fn a_switch_needs_level_5_only_while_it_is_on() {
         let mut rows = include_str!("../../../tests/levels/5/rows.txt").lines();
         let plain = Head { next_id: 7, ..Head::default() };
-        for head in [plain.clone(), plain.in_zone(Some("Asia/Tokyo".into()))] {
-            let (_, row) = rows.next().and_then(|line| line.split_once(' ')).expect("a row");
-            assert_eq!(head.clone().with_strict(true).encode(Prefix::MAIN), row.as_bytes());
-            let stored = Head::decode(row.as_bytes()).expect("it is whole");
-            assert!(stored.is_strict() && !head.is_strict());
-            assert_eq!(stored.clone().in_zone(None).needs, Some(STRICT_NEEDS));
-            assert_eq!(stored.with_strict(false), head);
+        for switch in Switch::ALL {
+            for head in [plain.clone(), plain.clone().in_zone(Some("Asia/Tokyo".into()))] {
+                let (_, row) = rows.next().and_then(|line| line.split_once(' ')).expect("a row");
+                let on = head.clone().switched(switch, true);
+                assert_eq!(on.encode(Prefix::MAIN), row.as_bytes());
+                let stored = Head::decode(row.as_bytes()).expect("it is whole");
+                assert!(stored.has(switch) && !head.has(switch));
+                assert_eq!(stored.clone().in_zone(None).needs, Some(SWITCHED));
+                assert_eq!(stored.switched(switch, false), head);
+            }
         }
     }
 

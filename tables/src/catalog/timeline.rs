@@ -81,9 +81,11 @@ impl Timeline {
         Ok(Timeline { entries, database: String::new(), repairs: Vec::new(), damage: None })
     }
 
-    /// Sets the option `strict` in all entries.
-    pub(super) fn make_strict(&mut self) {
-        self.entries.iter_mut().for_each(|entry| Arc::make_mut(entry).is_strict = true);
+    /// Turns an option on in all entries.
+    pub(super) fn turn_on(&mut self, switch: super::Switch) {
+        for entry in &mut self.entries {
+            Arc::make_mut(entry).switches[switch as usize] = true;
+        }
     }
 
     /// Fails if the stored catalog is invalid, so that the entries must not be used.

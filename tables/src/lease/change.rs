@@ -14,6 +14,7 @@
 use super::gate::Closed;
 use super::{Schema, dropped, plus};
 use crate::SqlError;
+use crate::catalog::Switch;
 use crate::catalog::record::LEVEL_5;
 use crate::catalog::repair::Repair;
 use crate::catalog::store::{self, Locked};
@@ -152,18 +153,18 @@ impl Schema {
         Ok(stored.into_inner())
     }
 
-    /// Sets or removes the option `strict`, and waits until every client knows of it.
+    /// Turns an option on or off, and waits until every client knows of it.
     ///
     /// # Errors
     /// The universe cannot have the level of the option, or the catalog cannot be read or written.
     #[doc(hidden)]
-    pub async fn set_strict(self: &Arc<Self>, is_strict: bool) -> Result<Receipt> {
-        if is_strict {
+    pub async fn set_switch(self: &Arc<Self>, switch: Switch, is_on: bool) -> Result<Receipt> {
+        if is_on {
             self.raise(LEVEL_5).await?;
         }
         let set = |locked: &Locked, _: &dyn Fn(bool) -> Timestamp| {
             let head = &locked.stored.head;
-            let is_new = head.is_strict() != *locked.strict.get_or_init(|| is_strict);
+            let is_new = head.has(switch) != locked.switch.get_or_init(|| (switch, is_on)).1;
             Ok(is_new.then(|| Changes::of(BTreeMap::new(), head.next_id)))
         };
         let Made { from, receipt } = self.write(None, &set).await?;

@@ -201,6 +201,9 @@ impl ReadWrite {
         {
             on_settled();
         }
+        if let Err(error @ Error::Aborted { .. }) = &answer {
+            self.shared.state.lock().abort = Some(error.clone());
+        }
         let receipt = answer?;
         self.commit_wait(receipt.timestamp).await?;
         Ok(receipt)
@@ -219,6 +222,9 @@ impl ReadWrite {
     }
 
     async fn settle(&self) -> Result<Receipt, Error> {
+        if let Some(at) = self.snapshot_timestamp().filter(|_| !self.has_ended()) {
+            Box::pin(self.leave_snapshot(at)).await.inspect_err(|_| self.release())?;
+        }
         let inner = &self.shared.inner;
         let now = inner.clock.now()?;
         self.shared.limits.give_up_at(now).inspect_err(|_| self.release())?;

@@ -23,6 +23,7 @@ mod batch;
 mod cache;
 mod commit;
 mod compare;
+mod isolation;
 mod keep_alive;
 mod mover;
 mod options;

@@ -6,6 +6,7 @@
 use super::batch::{Batches, KEYS_MAX, Values};
 use super::cache::Cache;
 use super::commit::{COMMIT_BYTES_MAX, Coordinator, size};
+use super::isolation::{Isolated, View};
 use super::options::{Limits, TransactionOptions};
 use super::ranges::{Plan, Source};
 use super::read_only::unexpected;
@@ -44,6 +45,8 @@ pub struct ReadWrite {
     visible: usize,
     /// The lock that reads through this handle take instead of their mode.
     need: Option<Need>,
+    /// Whether reads through this handle see the snapshot, if the attempt has snapshot isolation.
+    pub(super) is_viewing: bool,
 }
 
 pub(super) struct Shared {
@@ -104,6 +107,8 @@ pub(super) struct State {
     unknown: BTreeSet<KeyRange>,
     /// The stored rows that were read.
     pub cache: Cache,
+    /// `None` unless the attempt has snapshot isolation.
+    pub isolated: Option<Isolated>,
     /// The groups where locks are held, with the ballot under which they were taken (X3).
     pub locked: BTreeMap<GroupId, Ballot>,
     /// The groups that were asked for locks, including those that have not answered.
@@ -125,6 +130,10 @@ pub(super) struct State {
     pub has_assumed: bool,
     /// Whether a read has failed with `Aborted`.
     is_aborted: bool,
+    /// Why this attempt was aborted, as far as its requests have shown.
+    pub abort: Option<Error>,
+    /// The same for the attempt before.
+    earlier_abort: Option<Error>,
     /// The newest commit timestamp that a read depended on, which is the highest `ahead` in any
     /// `ReplyBody::Read`. It may be in the future, because locks can be released to waiting
     /// transactions before the commit wait ends.
@@ -158,6 +167,7 @@ impl State {
     /// Buffers a write, replacing any earlier write to the same key.
     pub fn buffer(&mut self, key: Key, mut write: Buffered) {
         self.unknown.extend(write.unknown(&key));
+        self.isolated.iter_mut().for_each(|isolated| isolated.note_write(&key));
         write.position = self.undo.len();
         if let Some(before) = self.writes.get(&key) {
             write.is_new |= before.is_new;
@@ -170,9 +180,11 @@ impl State {
     }
 
     /// Notes that the attempt has lost locks. Further reads ask the groups, which refuse them.
-    pub fn note_abort(&mut self) {
+    /// Returns `error`.
+    pub fn note_abort(&mut self, error: Error) -> Error {
         self.is_aborted = true;
         self.cache = Cache::default();
+        self.abort.insert(error).clone()
     }
 
     /// Returns the write that a key had after the transaction's first `count` writes. `newest` is
@@ -239,7 +251,7 @@ impl ReadWrite {
         let state = Mutex::default();
         let batches = Batches::default();
         let shared = Shared { inner, txn, age, options, limits, is_first, state, batches };
-        ReadWrite { shared: Arc::new(shared), visible: usize::MAX, need: None }
+        ReadWrite { shared: Arc::new(shared), visible: usize::MAX, need: None, is_viewing: false }
     }
 
     /// Begins a new attempt at this aborted transaction, with a new id but the same age (X2),
@@ -248,7 +260,15 @@ impl ReadWrite {
     #[must_use]
     pub fn again(&self) -> ReadWrite {
         let Shared { inner, age, options, limits, .. } = &*self.shared;
-        ReadWrite::new(inner.clone(), Some(*age), *options, *limits, age.start)
+        let next = ReadWrite::new(inner.clone(), Some(*age), *options, *limits, age.start);
+        next.shared.state.lock().earlier_abort = self.shared.state.lock().abort.clone();
+        next
+    }
+
+    /// The error with which a read or the commit of the attempt before was aborted, if any.
+    #[doc(hidden)]
+    pub fn earlier_abort(&self) -> Option<Error> {
+        self.shared.state.lock().earlier_abort.clone()
     }
 
     /// The id of this attempt.
@@ -287,7 +307,20 @@ impl ReadWrite {
         ReadWrite { need: Some(need.into()), ..self.clone() }
     }
 
-    fn need(&self, mode: LockMode) -> Need {
+    /// Returns a handle to the same transaction for the reads of a query. With
+    /// [snapshot isolation](Self::isolate), they see the snapshot.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn viewing(self) -> ReadWrite {
+        ReadWrite { is_viewing: true, ..self }
+    }
+
+    /// The opposite of [`viewing`](Self::viewing).
+    pub(super) fn locking(&self) -> ReadWrite {
+        ReadWrite { is_viewing: false, ..self.clone() }
+    }
+
+    pub(super) fn need(&self, mode: LockMode) -> Need {
         self.need.unwrap_or(Claim::from(mode).into())
     }
 
@@ -323,11 +356,16 @@ impl ReadWrite {
         let mut found: Vec<Option<Value>> = vec![None; keys.len()];
         let mut missing = Vec::new();
         let need = self.need(mode);
+        let view = &self.view(mode)?;
+        // After the deadline, a read must fail.
+        let may_repeat =
+            matches!(view, View::Newest) && (self.deadline().is_none() || !self.is_late());
         {
             let state = self.open_state()?;
+            let cache = may_repeat.then_some(&state.cache);
             for (index, key) in keys.iter().enumerate() {
                 let own = state.writes.get(key).and_then(|own| state.as_of(own, self.visible));
-                match own.map(|own| &own.value).or_else(|| state.cache.get(key, &need)) {
+                match own.map(|own| &own.value).or_else(|| cache?.get(key, &need)) {
                     Some(value) => found[index] = value.clone(),
                     None => missing.push((index, key)),
                 }
@@ -339,17 +377,36 @@ impl ReadWrite {
             parts.map(|(places, keys)| (*group, places, keys.to_vec()))
         });
         let calls = messages.map(|(group, places, keys)| async move {
-            let to = (group, need.claim);
-            let txn = self.clone();
-            let send = move |keys| async move { txn.read_keys(group, mode, keys).await };
-            Ok((places, self.shared.batches.read(to, keys, send).await?))
+            Ok::<_, Error>((places, self.stored_values(group, keys, mode, view).await?))
         });
         for (places, values) in try_join_all(calls).await? {
             for (index, value) in places.iter().zip(values) {
-                found[*index] = value.map(|(_, value)| value);
+                found[*index] = value;
             }
         }
         Ok(found)
+    }
+
+    /// Reads keys of one group, without the transaction's own writes.
+    async fn stored_values(
+        &self,
+        group: GroupId,
+        keys: Vec<Key>,
+        mode: LockMode,
+        view: &View,
+    ) -> Result<Vec<Option<Value>>, Error> {
+        let verify = match view {
+            View::Newest => None,
+            View::Snapshot(snapshot) => return Box::pin(snapshot.get_many(&keys)).await,
+            View::Unchanged(snapshot) => Some((snapshot, keys.clone())),
+        };
+        let txn = self.clone();
+        let send = move |keys| async move { txn.read_keys(group, mode, keys).await };
+        let values = self.shared.batches.read((group, self.need(mode).claim), keys, send).await?;
+        if let Some((snapshot, keys)) = verify {
+            Box::pin(self.verify_keys(snapshot, keys, &values)).await?;
+        }
+        Ok(values.into_iter().map(|found| found.map(|(_, value)| value)).collect())
     }
 
     async fn read_keys(
@@ -405,6 +462,10 @@ impl ReadWrite {
             let page = Locking { txn: self, mode }.plain(group, &part, max_rows).await?;
             let end = page.resume.clone().unwrap_or_else(|| part.end.clone());
             let covered = KeyRange { start: part.start.clone(), end };
+            if let View::Unchanged(snapshot) = self.view(mode)? {
+                Box::pin(self.verify_ranges(&snapshot, std::slice::from_ref(&covered), mode))
+                    .await?;
+            }
             let page = self.overlay(group, page, &covered, max_rows);
             let rest = (part.end != range.end).then_some(part.end);
             Ok(Page { resume: page.resume.or(rest), ..page })
@@ -427,7 +488,12 @@ impl ReadWrite {
             let plan = Plan::new(shared.inner.placement.as_ref(), read)?;
             plan.run(&Locking { txn: self, mode }, read).await
         };
-        shared.inner.follow(shared.limits, ask).await
+        let page = shared.inner.follow(shared.limits, ask).await?;
+        if let View::Unchanged(snapshot) = self.view(mode)? {
+            let covered = read.covered(page.resume.as_ref());
+            Box::pin(self.verify_ranges(&snapshot, &covered, mode)).await?;
+        }
+        Ok(page)
     }
 
     /// Locks a range in all groups that hold it, without reading rows.
@@ -436,6 +502,9 @@ impl ReadWrite {
     /// Returns `Aborted` if the whole transaction must be retried.
     #[doc(hidden)]
     pub async fn lock(&self, range: &KeyRange, mode: LockMode) -> Result<(), Error> {
+        if let View::Snapshot(_) = self.view(mode)? {
+            return Ok(());
+        }
         let shared = &self.shared;
         let lock = |(group, range)| self.read(group, mode, ReadSet::Range { range, max_rows: 0 });
         let ask = || try_join_all(self.pieces_of(range).into_iter().map(lock));
@@ -721,9 +790,8 @@ impl ReadWrite {
         let router = &self.shared.inner.router;
         let answer = router.call_within(group, body, &terms, held, limits).await;
         let mut state = self.shared.state.lock();
-        if answer.as_ref().is_err_and(Error::is_aborted) {
-            state.note_abort();
-        }
+        let answer = answer
+            .map_err(|error| if error.is_aborted() { state.note_abort(error) } else { error });
         let Some(reply) = answer? else { return Ok(None) };
         if let ReplyBody::Read { ahead, .. } = &reply.body {
             state.seen = state.seen.max(*ahead);
@@ -731,8 +799,7 @@ impl ReadWrite {
         let first = *state.locked.entry(group).or_insert(reply.ballot);
         if first != reply.ballot {
             // X3: the group's leader changed between two reads, so the first read's locks are gone.
-            state.note_abort();
-            return Err(Error::aborted(format!("{group} changed its leader")));
+            return Err(state.note_abort(Error::aborted(format!("{group} changed its leader"))));
         }
         Ok(Some(reply.body))
     }
@@ -746,7 +813,7 @@ impl ReadWrite {
     }
 }
 
-/// A transaction that reads ranges under locks of one mode.
+/// A transaction that reads ranges under locks of one mode, or from its snapshot.
 struct Locking<'t> {
     txn: &'t ReadWrite,
     mode: LockMode,
@@ -759,6 +826,11 @@ impl Source for Locking<'_> {
         what: ReadSet,
         terms: &[Term],
     ) -> Result<Option<Page>, Error> {
+        if let View::Snapshot(snapshot) | View::Unchanged(snapshot) = self.txn.view(self.mode)? {
+            let terms: Vec<Term> =
+                terms.iter().filter(|term| **term != Term::LockPage).cloned().collect();
+            return Box::pin(snapshot.stored(group, what, &terms)).await;
+        }
         match self.txn.call(group, self.mode, what, terms, self.txn.shared.limits).await? {
             None => Ok(None),
             Some(ReplyBody::Read { found: Found::Page(page), .. }) => {

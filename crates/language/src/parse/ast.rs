@@ -6,7 +6,7 @@
 use super::conflict::OnConflict;
 use super::dml::{Delete, Insert, Name, Update};
 use super::placement::{DefinePlacement, Move, SetOptions};
-use super::session::{TransactionKind, Variable};
+use super::session::{Characteristics, Variable};
 use sqlparser::ast::{Expr, Query};
 use std::time::Duration;
 use tables::change::{self, CreateTable};
@@ -71,15 +71,14 @@ pub enum Show {
 /// A statement about a session's transaction or variables.
 #[derive(Clone)]
 pub enum SessionCommand {
-    /// `None` means read-write.
-    Begin(Option<TransactionKind>),
+    Begin(Characteristics),
     Commit,
     Rollback,
     Savepoint(Name),
     RollbackTo(Name),
     Release(Name),
     ResetAll,
-    SetTransaction(TransactionKind),
+    SetTransaction(Characteristics),
     SetStaleness(TimestampBound),
     /// `None` is `RESET ROLE`.
     SetRole(Option<Name>),
@@ -132,9 +131,10 @@ pub enum DatabaseCommand {
     Show,
     Use(Name),
     /// `ALTER DATABASE … SET OPTIONS (strict = …)`. `None` means the session's database.
-    SetStrict {
+    SetSwitch {
         database: Option<Name>,
-        is_strict: bool,
+        switch: tables::catalog::Switch,
+        is_on: bool,
     },
 }
 

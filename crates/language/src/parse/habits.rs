@@ -22,7 +22,7 @@ const HABITS: &[(&str, &str, &str)] = &[
     ("", "AS OF", "write SET READ_ONLY_STALENESS = 'EXACT_STALENESS 1s' before the query"),
     ("", "INTERVAL '", "write the count and the unit without quotes: INTERVAL 1 DAY"),
     ("ALTER", "DEFAULT *", DEFAULT),
-    ("BEGIN", "ISOLATION LEVEL *", "write BEGIN; every transaction is serializable"),
+    ("BEGIN", "ISOLATION LEVEL *", "the levels are SERIALIZABLE, which is the default, and REPEATABLE READ"),
     ("BEGIN", "RO *", "write SET READ_ONLY_STALENESS = 'EXACT_STALENESS 60s' before BEGIN RO"),
     ("CLOSE", "", "write COMMIT"),
     ("COMMENT", "", "the schema stores no comments; write -- and a comment in your script"),

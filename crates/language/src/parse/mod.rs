@@ -58,7 +58,7 @@ pub use ast::{
 pub use dml::{Delete, Insert, InsertKind, InsertSource, Name, Update};
 pub use literal::Literal;
 pub use placement::{DefinePlacement, Keys, Move, SetOptions};
-pub use session::{TransactionKind, Variable};
+pub use session::{Characteristics, TransactionKind, Variable};
 pub use split::{Part, PartKind, Scanner, StatementText, parts, quoted, split};
 
 pub use tables::change::{ColumnDefinition, CreateTable};

@@ -13,6 +13,7 @@ use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
 use std::collections::BTreeMap;
 use std::time::Duration;
+use tables::catalog::Switch;
 use tables::internal::Result;
 use tables::{Error, Position, SqlError};
 use truetime::internal::parse_nanoseconds;
@@ -210,9 +211,9 @@ pub(super) fn alter(parser: &mut Parser<'_>) -> Result<Ast> {
     }
     let settings = settings(parser)?;
     if keys == Keys::Database
-        && let Some(is_strict) = strict(&settings)?
+        && let Some((switch, is_on)) = switch(&settings)?
     {
-        return Ok(Ast::Database(DatabaseCommand::SetStrict { database, is_strict }));
+        return Ok(Ast::Database(DatabaseCommand::SetSwitch { database, switch, is_on }));
     }
     let mut set = SetOptions { keys, database, retention: None, placement: None, time_zone: None };
     for Setting { name, value, position } in settings {
@@ -261,16 +262,19 @@ pub(super) fn alter(parser: &mut Parser<'_>) -> Result<Ast> {
 }
 
 /// Returns the value of the option `strict`, if the settings have it.
-fn strict(settings: &[Setting]) -> Result<Option<bool>> {
-    let found = settings.iter().find(|setting| setting.name.text.eq_ignore_ascii_case("strict"));
-    let Some(Setting { name, value, position }) = found else { return Ok(None) };
+fn switch(settings: &[Setting]) -> Result<Option<(Switch, bool)>> {
+    let found = Switch::ALL.into_iter().find_map(|switch| {
+        let is_meant = |setting: &&Setting| setting.name.text.eq_ignore_ascii_case(switch.name());
+        Some((switch, settings.iter().find(is_meant)?))
+    });
+    let Some((switch, Setting { name, value, position })) = found else { return Ok(None) };
     if settings.len() > 1 {
-        let message = "strict must be set in a statement of its own";
+        let message = format!("{} must be set in a statement of its own", switch.name());
         return Err(Error::unsupported(message).at(name.position));
     }
     match value.as_deref() {
-        Some("true") => Ok(Some(true)),
-        Some("false") | None => Ok(Some(false)),
+        Some("true") => Ok(Some((switch, true))),
+        Some("false") | None => Ok(Some((switch, false))),
         Some(_) => Err(Error::syntax("expected true, false or NULL").at(*position)),
     }
 }

@@ -23,6 +23,16 @@ pub enum TransactionKind {
     ReadWrite,
 }
 
+/// What `BEGIN` or `SET TRANSACTION` says about a transaction.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[doc(hidden)]
+pub struct Characteristics {
+    /// Whether it may write.
+    pub kind: Option<TransactionKind>,
+    /// Whether the isolation level is `REPEATABLE READ`, and not `SERIALIZABLE`.
+    pub is_repeatable_read: Option<bool>,
+}
+
 /// A variable that `SHOW VARIABLE` can display.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Variable {
@@ -48,7 +58,7 @@ pub(super) fn begin(parser: &mut Parser<'_>) -> Result<Ast> {
     if !parser.parse_keyword(Keyword::TRANSACTION) && start {
         return Err(expected(parser, "TRANSACTION or BATCH"));
     }
-    Ok(Ast::Session(SessionCommand::Begin(kind(parser))))
+    Ok(Ast::Session(SessionCommand::Begin(characteristics(parser))))
 }
 
 /// Parses `SAVEPOINT name` or `RELEASE [SAVEPOINT] name`.
@@ -59,10 +69,36 @@ pub(super) fn savepoint(parser: &mut Parser<'_>) -> Result<Ast> {
     Ok(Ast::Session(command(Name::parse(parser)?)))
 }
 
-fn kind(parser: &mut Parser<'_>) -> Option<TransactionKind> {
-    if parser.parse_keywords(&[Keyword::ISOLATION, Keyword::LEVEL, Keyword::SERIALIZABLE]) {
-        let _ = parser.consume_token(&Token::Comma);
+/// Parses an isolation level and an access mode, in any order.
+fn characteristics(parser: &mut Parser<'_>) -> Characteristics {
+    let mut found = Characteristics::default();
+    loop {
+        if found.kind.is_none()
+            && let Some(kind) = kind(parser)
+        {
+            found.kind = Some(kind);
+        } else if found.is_repeatable_read.is_none()
+            && let Some(level) = is_repeatable_read(parser)
+        {
+            found.is_repeatable_read = Some(level);
+        } else {
+            return found;
+        }
+        if found.kind.is_none() || found.is_repeatable_read.is_none() {
+            let _ = parser.consume_token(&Token::Comma);
+        }
     }
+}
+
+fn is_repeatable_read(parser: &mut Parser<'_>) -> Option<bool> {
+    use Keyword::{ISOLATION, LEVEL, READ, REPEATABLE, SERIALIZABLE};
+    if parser.parse_keywords(&[ISOLATION, LEVEL, REPEATABLE, READ]) {
+        return Some(true);
+    }
+    parser.parse_keywords(&[ISOLATION, LEVEL, SERIALIZABLE]).then_some(false)
+}
+
+fn kind(parser: &mut Parser<'_>) -> Option<TransactionKind> {
     if parser.parse_keywords(&[Keyword::READ, Keyword::ONLY]) || eat(parser, "RO") {
         Some(TransactionKind::ReadOnly)
     } else if parser.parse_keywords(&[Keyword::READ, Keyword::WRITE]) || eat(parser, "RW") {
@@ -98,8 +134,11 @@ pub(super) fn end(parser: &mut Parser<'_>) -> Result<Ast> {
 pub(super) fn set(parser: &mut Parser<'_>) -> Result<Ast> {
     parser.next_token();
     if parser.parse_keyword(Keyword::TRANSACTION) {
-        let kind = kind(parser).ok_or_else(|| expected(parser, "READ ONLY or READ WRITE"))?;
-        return Ok(Ast::Session(SessionCommand::SetTransaction(kind)));
+        let found = characteristics(parser);
+        if found == Characteristics::default() {
+            return Err(expected(parser, "READ ONLY or READ WRITE"));
+        }
+        return Ok(Ast::Session(SessionCommand::SetTransaction(found)));
     }
     if eat(parser, "ROLE") {
         return Ok(Ast::Session(SessionCommand::SetRole(Some(Name::parse(parser)?))));

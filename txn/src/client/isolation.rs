@@ -1,0 +1,174 @@
+//! Snapshot isolation for read-write transactions (X29). The servers know nothing of it.
+//!
+//! | read | rows | lock | aborts if the keys have changed since the snapshot |
+//! |---|---|---|---|
+//! | through [`ReadWrite::viewing`] | of the snapshot | none | no |
+//! | the same, for update | of the snapshot | yes | yes |
+//! | of rows to change, and of each written key | newest | yes | yes |
+//! | any other, such as the check of a constraint | newest | yes | no |
+
+use super::read_only::{Snapshot, TimestampBound};
+use super::read_write::ReadWrite;
+use futures::future::try_join_all;
+use proto::claim::{Claim, Need};
+use proto::keys::Value;
+use proto::plant::{Fault, has_fault};
+use proto::request::LockMode;
+use proto::{Error, Key, KeyRange, stamp};
+use std::collections::{BTreeMap, BTreeSet};
+use truetime::Timestamp;
+
+/// The state of an attempt with snapshot isolation.
+#[derive(Default)]
+pub(super) struct Isolated {
+    /// The first read through a viewing handle takes the snapshot.
+    snapshot: Option<Snapshot>,
+    /// The keys that are locked, and have not changed since the snapshot.
+    verified: BTreeSet<Key>,
+    /// The other keys that the attempt has written.
+    unverified: BTreeSet<Key>,
+}
+
+impl Isolated {
+    pub fn note_write(&mut self, key: &Key) {
+        if !self.verified.contains(key) {
+            self.unverified.insert(key.clone());
+        }
+    }
+}
+
+/// How a read relates to the snapshot; see the [module documentation](self).
+pub(super) enum View {
+    Newest,
+    Snapshot(Snapshot),
+    Unchanged(Snapshot),
+}
+
+impl ReadWrite {
+    /// Gives this attempt snapshot isolation. Call it before the first read or write.
+    #[doc(hidden)]
+    pub fn isolate(&self) {
+        self.shared.state.lock().isolated.get_or_insert_default();
+    }
+
+    /// The timestamp of the snapshot, once an attempt with snapshot isolation has taken it.
+    #[doc(hidden)]
+    pub fn snapshot_timestamp(&self) -> Option<Timestamp> {
+        Some(self.shared.state.lock().isolated.as_ref()?.snapshot.as_ref()?.timestamp())
+    }
+
+    /// Decides how a read in `mode` through this handle is served.
+    pub(super) fn view(&self, mode: LockMode) -> Result<View, Error> {
+        let mut state = self.open_state()?;
+        let Some(Isolated { snapshot, .. }) = &mut state.isolated else { return Ok(View::Newest) };
+        if self.is_viewing && snapshot.is_none() {
+            *snapshot = Some(self.strong_snapshot()?);
+        }
+        let Need { claim, is_change } = self.need(mode);
+        let is_for_update = claim.mode() == LockMode::Exclusive && !is_change;
+        Ok(match snapshot.clone() {
+            Some(snapshot) if self.is_viewing && !is_for_update => View::Snapshot(snapshot),
+            Some(snapshot) if self.is_viewing || is_change => View::Unchanged(snapshot),
+            _ => View::Newest,
+        })
+    }
+
+    fn strong_snapshot(&self) -> Result<Snapshot, Error> {
+        Snapshot::choose(self.shared.inner.clone(), TimestampBound::Strong, &self.shared.options)
+    }
+
+    /// Aborts unless the newest versions of these locked keys are those of the snapshot.
+    pub(super) async fn verify_keys(
+        &self,
+        snapshot: &Snapshot,
+        keys: Vec<Key>,
+        newest: &[Option<(Timestamp, Value)>],
+    ) -> Result<(), Error> {
+        // A read does not tell when a row was deleted.
+        let absent = keys.iter().zip(newest).filter(|(_, found)| found.is_none());
+        let absent: Vec<Key> = absent.map(|(key, _)| key.clone()).collect();
+        let is_newer = newest.iter().flatten().any(|(at, _)| *at > snapshot.timestamp());
+        if is_newer && !has_fault(Fault::NewerRowAccepted)
+            || snapshot.get_many(&absent).await?.iter().any(Option::is_some)
+        {
+            return Err(self.outdated());
+        }
+        if let Some(isolated) = &mut self.shared.state.lock().isolated {
+            for key in keys {
+                isolated.unverified.remove(&key);
+                isolated.verified.insert(key);
+            }
+        }
+        Ok(())
+    }
+
+    /// Locks ranges, and aborts if any of their keys has changed since the snapshot.
+    pub(super) async fn verify_ranges(
+        &self,
+        snapshot: &Snapshot,
+        ranges: &[KeyRange],
+        mode: LockMode,
+    ) -> Result<(), Error> {
+        let ranges = || ranges.iter().filter(|range| !range.is_empty());
+        try_join_all(ranges().map(|range| self.lock(range, mode))).await?;
+        self.shared.inner.passed(self.newest_seen()).await?;
+        let now = &self.strong_snapshot()?;
+        let verify = |range| async move {
+            let mut resume = None;
+            loop {
+                let page = now.changes_page(range, snapshot.timestamp(), resume.as_ref()).await?;
+                if !page.versions.is_empty() || page.horizon > snapshot.timestamp() {
+                    return Err(self.outdated());
+                }
+                resume = page.resume;
+                if resume.is_none() {
+                    return Ok(());
+                }
+            }
+        };
+        try_join_all(ranges().map(verify)).await.map(drop)
+    }
+
+    /// Locks the keys that an attempt with snapshot isolation has written. The commit does so too.
+    ///
+    /// # Errors
+    /// `Aborted` if one of them has changed since the snapshot.
+    #[doc(hidden)]
+    pub async fn verify_writes(&self) -> Result<(), Error> {
+        for (claim, keys) in self.unverified() {
+            let stored = self.locking().as_of(0).claiming(Need { claim, is_change: true });
+            stored.get_many(&keys, LockMode::Exclusive).await?;
+        }
+        Ok(())
+    }
+
+    /// The written keys that may have changed since the snapshot, by the claim that they need.
+    fn unverified(&self) -> BTreeMap<Claim, Vec<Key>> {
+        let state = self.shared.state.lock();
+        let isolated = state.isolated.iter().filter(|isolated| isolated.snapshot.is_some());
+        let mut by_claim: BTreeMap<Claim, Vec<Key>> = BTreeMap::new();
+        for key in isolated.flat_map(|isolated| &isolated.unverified) {
+            // A key that gets the commit timestamp is new.
+            if let Some(write) = state.writes.get(key).filter(|of| !stamp::is_in_key(&of.places)) {
+                let claim = write.changed.map(|(path, columns)| Claim::writer(path, columns));
+                by_claim.entry(claim.unwrap_or(Claim::EXCLUSIVE)).or_default().push(key.clone());
+            }
+        }
+        by_claim
+    }
+
+    /// Verifies the writes, and waits until every commit timestamp is above the snapshot.
+    pub(super) async fn leave_snapshot(&self, at: Timestamp) -> Result<(), Error> {
+        if self.is_aborted() {
+            return Err(Error::aborted("an earlier read of the transaction was aborted"));
+        }
+        self.verify_writes().await?;
+        self.shared.inner.passed(at).await
+    }
+
+    /// Ends the attempt's chance to commit, even if the caller ignores the error.
+    fn outdated(&self) -> Error {
+        let error = Error::aborted("another transaction has changed a row since the snapshot");
+        self.shared.state.lock().note_abort(error)
+    }
+}
