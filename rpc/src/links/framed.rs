@@ -17,10 +17,12 @@ use crate::frames::{
 };
 use crate::security::{Caller, explain};
 use crate::wire::Frame;
-use bytes::{Bytes, BytesMut};
+use bytes::{Buf, Bytes, BytesMut};
 use prost::Message;
 use std::collections::VecDeque;
-use std::io;
+use std::pin::Pin;
+use std::task::{Context, Poll, Waker};
+use std::{fmt, io};
 use tokio::io::{AsyncRead, AsyncWrite, split};
 use tokio::sync::watch;
 use tokio::time::timeout;
@@ -56,9 +58,13 @@ async fn accept(connection: Accepted, links: &Links, caller: &Caller) {
 
 /// Sends a stream's queued messages until the stream ends. If the connection breaks, closes the
 /// stream.
-pub(super) async fn write(outbound: &Outbound, mut connection: impl AsyncWrite + Unpin) {
+pub(super) async fn write(
+    outbound: &Outbound,
+    connection: impl AsyncWrite + Send + Unpin + 'static,
+) {
+    let line = Line { connection: Box::new(connection), output: BytesMut::new(), is_behind: false };
     let ended = tokio::select! {
-        ended = write_frames(outbound, &mut connection) => ended,
+        ended = write_frames(outbound, line) => ended,
         _ = outbound.ended() => return,
     };
     if let Err(error) = ended {
@@ -66,28 +72,64 @@ pub(super) async fn write(outbound: &Outbound, mut connection: impl AsyncWrite +
     }
 }
 
-async fn write_frames(
-    outbound: &Outbound,
-    connection: &mut (impl AsyncWrite + Unpin),
-) -> io::Result<()> {
-    let mut output = BytesMut::new();
+async fn write_frames(outbound: &Outbound, mut line: Line) -> io::Result<()> {
     loop {
-        match timeout(PING_EVERY, outbound.next()).await {
-            Ok(Some(frame)) => {
-                let batch = frame.encode_to_vec();
-                let mut parts = batch.chunks(CONTENT_BYTES_MAX).peekable();
-                while let Some(part) = parts.next() {
-                    let kind = if parts.peek().is_some() { Kind::Part } else { Kind::Batch };
-                    put(&mut output, kind, 0, part);
-                    send(connection, &mut output).await?;
-                }
-            }
-            Ok(None) => return Ok(()),
-            Err(_) => {
-                put(&mut output, Kind::Alive, 0, &[]);
-                send(connection, &mut output).await?;
-            }
+        let Some((returned, frame)) = outbound.next(line, PING_EVERY).await else { return Ok(()) };
+        line = returned;
+        line.send(frame).await?;
+    }
+}
+
+/// The writing half of a stream's connection.
+pub(super) struct Line {
+    connection: Box<dyn AsyncWrite + Send + Unpin>,
+    /// The bytes that are not written yet.
+    output: BytesMut,
+    is_behind: bool,
+}
+
+impl fmt::Debug for Line {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Line({} bytes left)", self.output.len())
+    }
+}
+
+impl Line {
+    /// Whether [`try_send`](Self::try_send) has left work for [`send`](Self::send).
+    pub fn is_behind(&self) -> bool {
+        self.is_behind
+    }
+
+    /// Writes as much of a short frame as the connection takes at once. Returns whether that was
+    /// all. Otherwise `send` writes the rest, or meets the error again.
+    pub fn try_send(&mut self, frame: &Frame) -> bool {
+        put(&mut self.output, Kind::Batch, 0, &frame.encode_to_vec());
+        let context = &mut Context::from_waker(Waker::noop());
+        let mut connection = Pin::new(&mut self.connection);
+        if let Poll::Ready(Ok(written)) = connection.as_mut().poll_write(context, &self.output) {
+            self.output.advance(written);
         }
+        let is_sent =
+            self.output.is_empty() && matches!(connection.poll_flush(context), Poll::Ready(Ok(())));
+        self.is_behind = !is_sent;
+        is_sent
+    }
+
+    /// Writes the bytes that are left, and then the frame or a sign of life.
+    async fn send(&mut self, frame: Option<Frame>) -> io::Result<()> {
+        self.is_behind = false;
+        let Some(frame) = frame else {
+            put(&mut self.output, Kind::Alive, 0, &[]);
+            return send(&mut self.connection, &mut self.output).await;
+        };
+        let batch = frame.encode_to_vec();
+        let mut parts = batch.chunks(CONTENT_BYTES_MAX).peekable();
+        while let Some(part) = parts.next() {
+            let kind = if parts.peek().is_some() { Kind::Part } else { Kind::Batch };
+            put(&mut self.output, kind, 0, part);
+            send(&mut self.connection, &mut self.output).await?;
+        }
+        Ok(())
     }
 }
 
@@ -194,6 +236,33 @@ mod tests {
         let sizes = [0, 1, CONTENT_BYTES_MAX - 10, 1, CONTENT_BYTES_MAX, 3_000_000, 7, 600_000, 0];
         let sent: Vec<_> = (1..).zip(sizes).map(|(i, size)| Bytes::from(vec![i; size])).collect();
         assert!(carried(sent.clone()).await == sent);
+    }
+
+    /// P11. The connection takes 100 bytes, so its task must finish the longer messages.
+    #[tokio::test]
+    async fn a_sender_writes_to_an_idle_connection_and_keeps_the_order() {
+        let outbound = Outbound::new(QueueLimits::default(), Arc::default(), frame(Vec::new()));
+        let (near, far) = tokio::io::duplex(100);
+        let mut writing = std::pin::pin!(write(&outbound, near));
+        let mut reader = Reader::new(far);
+        let mut now = Instant::now();
+        let mut push = |size: usize| {
+            now += std::time::Duration::from_millis(1);
+            assert!(outbound.push(vec![1; size].into(), now));
+        };
+        push(0);
+        assert!(futures::poll!(&mut writing).is_pending());
+        push(10);
+        let mut next = async || {
+            let batch = messages(reader.next().await.expect("a batch")).expect("whole");
+            batch.iter().map(Bytes::len).collect::<Vec<usize>>()
+        };
+        assert_eq!([next().await, next().await], [[0], [10]], "the task has not run since");
+        [1_000, 20, 30].into_iter().for_each(&mut push);
+        tokio::select! {
+            () = writing => panic!("the stream has ended"),
+            read = async { [next().await, next().await] } => assert_eq!(read, [vec![1_000], vec![20, 30]]),
+        }
     }
 
     #[tokio::test]

@@ -9,8 +9,12 @@
 //! When the receiver has room, the connection asks for the next frame. The frame takes as many
 //! queued messages as fit. Messages therefore wait only in this queue, which limits their number,
 //! size and age. A busy link also sends a few large frames instead of many small ones.
+//!
+//! An idle connection is lent to the queue. The sender of a short message then writes to it without
+//! blocking, and wakes no other thread (P11).
 
 use super::frame::frame;
+use super::framed::Line;
 use crate::wire::Frame;
 use bytes::Bytes;
 use futures::Stream;
@@ -23,7 +27,13 @@ use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll, Waker};
 use std::time::{Duration, Instant};
 use tokio::sync::watch;
+use tokio::time::timeout;
 use tonic::Status;
+
+/// The sender writes a message of up to this size itself.
+const DIRECT_BYTES_MAX: usize = 128 << 10;
+/// A message that follows a direct write sooner than this is queued, so that a burst shares a frame.
+const DIRECT_EVERY: Duration = Duration::from_micros(50);
 
 /// Limits on a link's send queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -89,6 +99,12 @@ struct Queue {
     bytes: usize,
     closed: bool,
     waker: Option<Waker>,
+    /// The connection, while its task waits for the next frame.
+    idle: Option<Line>,
+    /// Whether the task has taken a frame since it lent the connection.
+    is_sending: bool,
+    /// When a sender last wrote to `idle`.
+    written_at: Option<Instant>,
 }
 
 impl Outbound {
@@ -124,6 +140,13 @@ impl Outbound {
     /// Queues a message; returns `false` if it was dropped.
     pub fn push(&self, message: Bytes, now: Instant) -> bool {
         let mut queue = self.queue.lock();
+        if let Some(line) = queue.free_line(message.len(), now) {
+            self.counters.sent.fetch_add(1, Ordering::Relaxed);
+            if !line.try_send(&frame(vec![message])) {
+                queue.waker.take().into_iter().for_each(Waker::wake);
+            }
+            return true;
+        }
         let expired = queue.expire(now, self.limits.age_max);
         let taken = queue.has_room(message.len(), &self.limits);
         self.count_dropped(expired + u64::from(!taken));
@@ -143,6 +166,7 @@ impl Outbound {
         let mut queue = self.queue.lock();
         queue.closed = true;
         queue.first = None;
+        queue.idle = None;
         self.count_dropped(queue.messages.len() as u64);
         queue.messages = VecDeque::new();
         queue.bytes = 0;
@@ -180,9 +204,20 @@ impl Outbound {
         self.counters.dropped.fetch_add(count, Ordering::Relaxed);
     }
 
-    /// Waits for the next frame to send. Returns `None` if the stream is closed.
-    pub async fn next(&self) -> Option<Frame> {
-        poll_fn(|cx| self.poll_frame(cx)).await
+    /// Lends the connection to the senders, until there is a frame to send, the connection needs
+    /// its task, or `within` has passed. Returns `None` if the stream is closed.
+    pub async fn next(&self, line: Line, within: Duration) -> Option<(Line, Option<Frame>)> {
+        self.queue.lock().lend(line);
+        let wanted = poll_fn(|cx| match self.poll_frame(cx) {
+            Poll::Pending if self.queue.lock().idle.as_ref().is_some_and(Line::is_behind) => {
+                Poll::Ready(None)
+            }
+            polled => polled,
+        });
+        let frame = timeout(within, wanted).await.ok().flatten();
+        let mut queue = self.queue.lock();
+        let line = queue.idle.take()?;
+        (!queue.closed).then_some((line, frame))
     }
 
     fn poll_frame(&self, cx: &mut Context<'_>) -> Poll<Option<Frame>> {
@@ -191,6 +226,7 @@ impl Outbound {
             return Poll::Ready(None);
         }
         if let Some(first) = queue.first.take() {
+            queue.is_sending = true;
             return Poll::Ready(Some(first));
         }
         if !queue.messages.is_empty() {
@@ -201,6 +237,8 @@ impl Outbound {
             queue.waker = Some(cx.waker().clone());
             return Poll::Pending;
         }
+        // No later message may overtake this frame.
+        queue.is_sending = true;
         drop(queue);
         self.counters.sent.fetch_add(messages.len() as u64, Ordering::Relaxed);
         Poll::Ready(Some(frame(messages)))
@@ -208,6 +246,21 @@ impl Outbound {
 }
 
 impl Queue {
+    fn lend(&mut self, line: Line) {
+        self.idle = Some(line);
+        self.is_sending = false;
+    }
+
+    /// The connection, if the sender of a message may write to it now.
+    fn free_line(&mut self, length: usize, now: Instant) -> Option<&mut Line> {
+        let is_next = self.first.is_none() && self.messages.is_empty() && !self.is_sending;
+        let is_alone = self.written_at.is_none_or(|at| now >= at + DIRECT_EVERY);
+        let may_write = is_next && is_alone && length <= DIRECT_BYTES_MAX;
+        let line = self.idle.as_mut().filter(|line| may_write && !line.is_behind())?;
+        self.written_at = Some(now);
+        Some(line)
+    }
+
     /// Drops messages that have been queued for too long, and returns how many it dropped.
     fn expire(&mut self, now: Instant, age_max: Duration) -> u64 {
         let mut count = 0;
