@@ -58,8 +58,10 @@ pub fn encode<T: Serialize>(value: &T) -> Vec<u8> {
 
 /// Encodes a value behind the given version byte.
 pub(crate) fn encode_as<T: Serialize>(version: u8, value: &T) -> Vec<u8> {
+    let mut bytes = Vec::with_capacity(128); // most values then need no reallocation
+    bytes.push(version);
     // The types of this crate can always be serialized, so a failure is a bug.
-    postcard::to_extend(value, vec![version]).expect("a type of this crate can be serialized")
+    postcard::to_extend(value, bytes).expect("a type of this crate can be serialized")
 }
 
 /// Decodes a value.

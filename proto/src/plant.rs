@@ -242,6 +242,16 @@ pub enum Fault {
     CacheIgnoresClaim = 13,
     /// With snapshot isolation, a write replaces a row that is newer than the snapshot (breaks X29).
     NewerRowAccepted = 14,
+    /// A run of versions that the engine refuses as a file is not written at all (breaks I1).
+    RefusedRunLost = 15,
+    /// The applied slot is written before the versions that it covers (breaks I2).
+    AppliedBeforeLoad = 16,
+    /// The log writer sends the messages of a batch before its sync (breaks P11).
+    SentBeforeSync = 17,
+    /// A sorted batch of new rows does not lock the range that it has found empty (breaks I3).
+    RangeUnlocked = 18,
+    /// An index fill writes entries that have changed since its snapshot (breaks I4).
+    FillIgnoresHistory = 19,
 }
 
 impl Fault {
@@ -255,7 +265,13 @@ impl Fault {
         Fault::IdleKeepsLocks,
         Fault::CancelAssumed,
         Fault::NewerRowAccepted,
+        Fault::RefusedRunLost,
+        Fault::AppliedBeforeLoad,
+        Fault::SentBeforeSync,
     ];
+
+    /// The faults of sorted writes to tables, which the scenario `schema` exposes.
+    pub const OF_TABLES: &[Fault] = &[Fault::RangeUnlocked, Fault::FillIgnoresHistory];
 
     /// The faults of locks on columns, which the scenario `columns` exposes.
     pub const OF_COLUMNS: &[Fault] = &[
@@ -284,6 +300,11 @@ impl Fault {
             Fault::UndoLosesColumns => "undo-loses-columns",
             Fault::CacheIgnoresClaim => "cache-ignores-claim",
             Fault::NewerRowAccepted => "newer-row-accepted",
+            Fault::RefusedRunLost => "refused-run-lost",
+            Fault::AppliedBeforeLoad => "applied-before-load",
+            Fault::SentBeforeSync => "sent-before-sync",
+            Fault::RangeUnlocked => "range-unlocked",
+            Fault::FillIgnoresHistory => "fill-ignores-history",
         }
     }
 }

@@ -8,10 +8,11 @@ use crate::node::{Action, PendingFault, SimNode};
 use crate::surroundings::Party;
 use crate::world::World;
 use paxos::{Accepted, ChunkWanted, Message as Paxos, Position, SnapshotId};
+use proto::plant::{Fault, has_fault};
 use proto::request::{Found, Reply, ReplyBody};
 use proto::{Error, GroupId, NodeId, Seat};
 use rand::Rng;
-use spanserver::storage::{Durability, Engine, WriteOp};
+use spanserver::storage::{Step, WriteOp};
 use spanserver::{Actions, Answer, Event, Input, Message, Output, Persist};
 use std::collections::VecDeque;
 use truetime::{ClockError, Status};
@@ -23,9 +24,12 @@ const SLOW_SYNC_NS: u64 = 300_000_000;
 /// How often a clock is re-read while it has no bound.
 const CLOCK_RETRY_NS: u64 = 5_000_000;
 
+/// The size of a part of a load: two or three versions.
+const PART_BYTES: u64 = 64;
+
 /// One effect of a server step.
 pub(crate) enum Effect {
-    Apply(Vec<WriteOp>),
+    Apply(Step),
     Persist(Persist),
     Send(NodeId, Message),
     Forget(GroupId, SnapshotId),
@@ -35,13 +39,15 @@ pub(crate) enum Effect {
     Reply(Answer),
 }
 
-/// The effects in a server's output, in the order in which they must be carried out.
-pub(crate) fn in_order(actions: Actions) -> VecDeque<Effect> {
+/// The effects in a server's output, in the order in which they must be carried out. With
+/// `loads`, versions are loaded in small parts.
+pub(crate) fn in_order(actions: Actions, loads: bool) -> VecDeque<Effect> {
     let Actions { output, scans, .. } = actions;
     let Output { apply, persist, send, forget, chunks, read, reply, wake_after: _ } = output;
     let mut effects = VecDeque::new();
     if !apply.is_empty() {
-        effects.push_back(Effect::Apply(apply));
+        let load_bytes = if loads { 1 } else { u64::MAX };
+        effects.extend(Step::all(apply, load_bytes, PART_BYTES).into_iter().map(Effect::Apply));
     }
     effects.extend(persist.map(Effect::Persist));
     effects.extend(send.into_iter().map(|(to, message)| Effect::Send(to, message)));
@@ -82,12 +88,12 @@ impl World {
         let now_ns = self.now_ns();
         let life = self.node(node).life;
         match effect {
-            Effect::Apply(ops) => {
-                self.judge(visibility::check(now_ns, node, &ops))?;
-                let stamped = self.watch.stamps.stored(node, &ops);
+            Effect::Apply(step) => {
+                self.judge(visibility::check(now_ns, node, step.ops()))?;
+                let stamped = self.watch.stamps.stored(node, step.ops());
                 self.judge(stamped)?;
-                self.node(node).engine.write(&ops, Durability::Buffered).expect("memory writes");
-                if self.contents_every == u64::MAX {
+                step.run(self.node(node).engine.as_ref()).expect("memory writes");
+                if self.contents_every == u64::MAX || self.loads {
                     return Ok(());
                 }
                 self.compare_contents(node, self.contents_every)
@@ -101,7 +107,11 @@ impl World {
                 let this = self.node(node);
                 let done = this.syncs.take(now_ns, sync_ns);
                 this.writing.push_back((batch, ops));
+                this.held.extend(this.server.as_mut().map(|of| (batch, of.take_held(batch))));
                 self.schedule(done - now_ns, Action::DiskDone { node, life, batch });
+                if has_fault(Fault::SentBeforeSync) {
+                    self.send_held(node, batch)?;
+                }
                 Ok(())
             }
             Effect::Send(to, message) => {
@@ -141,6 +151,14 @@ impl World {
             }
             Effect::Reply(answer) => self.reply(node, answer),
         }
+    }
+
+    /// Sends the messages that have waited for a batch or an earlier one, as the log writer does.
+    pub(crate) fn send_held(&mut self, node: NodeId, batch: u64) -> Result<(), Violation> {
+        let later = self.node(node).held.split_off(&(batch + 1));
+        let due = std::mem::replace(&mut self.node(node).held, later);
+        let mut messages = due.into_values().flatten();
+        messages.try_for_each(|(to, message)| self.effect(node, Effect::Send(to, message)))
     }
 
     /// Passes the result of a read to a server. For half of the requests, the answer is sent

@@ -10,7 +10,7 @@ use proto::terms::Call;
 use proto::{Error, GroupId, NodeId};
 use spanserver::storage::{Durability, Engine, Memory, WriteOp};
 use spanserver::{Event, Input, Levels, Message, Pins, Server};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use truetime::daemon::{Ask, MasterKind};
 use truetime::providers::Simulated;
@@ -167,6 +167,8 @@ pub(crate) struct SimNode {
     pub life: u32,
     /// Batches that are not on disk yet, oldest first.
     pub writing: VecDeque<(u64, Vec<WriteOp>)>,
+    /// The messages that the log writer sends after each batch (P11).
+    pub held: BTreeMap<u64, Vec<(NodeId, Message)>>,
     /// The sync schedule.
     pub syncs: Syncs,
     /// The time until which syncs are slow.
@@ -196,6 +198,7 @@ impl SimNode {
             needed_from: None,
             life: 0,
             writing: VecDeque::new(),
+            held: BTreeMap::new(),
             syncs: Syncs::default(),
             slow_until_ns: 0,
             wake_ns: u64::MAX,
@@ -229,6 +232,7 @@ impl SimNode {
         self.needed_from = None;
         self.life += 1;
         self.writing.clear();
+        self.held.clear();
         self.syncs = Syncs::default();
         self.wake_ns = u64::MAX;
         self.deferred.clear();

@@ -5,7 +5,7 @@ use crate::subjects::Subjects;
 use crate::surroundings::Party;
 use proto::peer::PeerBody;
 use proto::request::{Body, Reply, ReplyBody};
-use proto::{Error, NodeId, TxnId};
+use proto::{Error, GroupId, NodeId, TxnId};
 use spanserver::Message;
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -49,6 +49,8 @@ impl Sample {
 pub struct Recording {
     /// The messages of clients and transactions, without heartbeats.
     pub hops: Vec<Hop>,
+    /// The number of requests that clients have sent to each group.
+    pub requests: BTreeMap<GroupId, u64>,
     pub(crate) samples: BTreeMap<Party, Vec<Sample>>,
     /// The coordinator of each commit, and the time from its decision until commit wait ended.
     pub(crate) waits: BTreeMap<TxnId, (NodeId, Range<u64>)>,

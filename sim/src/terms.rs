@@ -24,12 +24,19 @@ pub enum Scenario {
     Mixed,
     /// Clients leave transactions idle, cancel commits, and use snapshot isolation.
     Yielding,
+    /// Like `Moving`, and servers load versions in parts, as they do for large commits.
+    Loading,
 }
 
 impl Scenario {
     /// All scenarios.
-    pub const ALL: &[Scenario] =
-        &[Scenario::Hashed, Scenario::Moving, Scenario::Mixed, Scenario::Yielding];
+    pub const ALL: &[Scenario] = &[
+        Scenario::Hashed,
+        Scenario::Moving,
+        Scenario::Mixed,
+        Scenario::Yielding,
+        Scenario::Loading,
+    ];
 }
 
 /// Each planted fault, the scenario that exposes it, and the checker that must detect it alone.
@@ -42,6 +49,9 @@ pub const CONTROLS: &[(Fault, Scenario, &str)] = &[
     (Fault::IdleKeepsLocks, Scenario::Yielding, "progress"),
     (Fault::CancelAssumed, Scenario::Yielding, "snapshot"),
     (Fault::NewerRowAccepted, Scenario::Yielding, "history"),
+    (Fault::RefusedRunLost, Scenario::Loading, "agreement"),
+    (Fault::AppliedBeforeLoad, Scenario::Loading, "agreement"),
+    (Fault::SentBeforeSync, Scenario::Hashed, "durability"),
 ];
 
 /// Runs one seed. A failed protocol assertion counts as a violation.
@@ -51,7 +61,9 @@ pub const CONTROLS: &[(Fault, Scenario, &str)] = &[
 pub fn run(scenario: Scenario, seed: u64, trace: bool) -> Result<Report, Violation> {
     let like = match scenario {
         Scenario::Hashed => scenario::Scenario::FollowerReads,
-        Scenario::Moving | Scenario::Mixed | Scenario::Yielding => scenario::Scenario::SplitMerge,
+        Scenario::Moving | Scenario::Mixed | Scenario::Yielding | Scenario::Loading => {
+            scenario::Scenario::SplitMerge
+        }
     };
     let mut options = scenario::options(like, seed);
     options.level = LEVEL - 1;
@@ -60,6 +72,7 @@ pub fn run(scenario: Scenario, seed: u64, trace: bool) -> Result<Report, Violati
         _ => Arc::new(Ranges::new(&options)),
     };
     let mut world = World::new(seed, options, trace);
+    world.loads = scenario == Scenario::Loading;
     if scenario == Scenario::Mixed {
         for node in world.node_ids().into_iter().skip(seed as usize % 2).step_by(2) {
             world.install(node, LEVEL - 1);

@@ -90,6 +90,9 @@ pub struct World {
     pub(crate) events_max: u64,
     /// Tablets are compared at slots that are multiples of this number.
     pub(crate) contents_every: u64,
+    /// Whether servers load all versions as they load those of large commits (I1). After a crash, a
+    /// tablet can then be ahead of its applied slot, so tablets are compared only at the end.
+    pub(crate) loads: bool,
     /// Whether events are described and hashed, which takes much of the time of a run.
     pub(crate) hashes_trace: bool,
     trace_hash: u64,
@@ -211,6 +214,7 @@ impl World {
             fast_paths: FastPaths::default(),
             events_max: EVENTS_MAX,
             contents_every: CONTENTS_EVERY,
+            loads: false,
             hashes_trace: true,
             trace_hash: 0xcbf2_9ce4_8422_2325,
             trace: false,
@@ -423,6 +427,7 @@ impl World {
             Action::DiskDone { node, life, batch } if self.alive(node, life) => {
                 self.note(|| format!("{node} disk holds batch {batch}"));
                 self.node(node).disk_done(batch);
+                self.send_held(node, batch)?;
                 self.step(node, vec![Event::Persisted { batch }])
             }
             Action::Read { node, life, group, job } if self.alive(node, life) => {
@@ -586,7 +591,7 @@ impl World {
             self.ambush(event);
         }
         self.schedule_wake(node, now, actions.output.wake_after);
-        let mut effects = in_order(actions);
+        let mut effects = in_order(actions, self.loads);
         if self.disturb_after_step(node, heard, &mut effects) {
             self.carry_out(node, effects)
         } else {
@@ -630,7 +635,9 @@ impl World {
         self.node(node).server = Some(server);
         self.note(|| format!("{node} starts"));
         self.collect(node);
-        self.compare_contents(node, 1)?;
+        if !self.loads {
+            self.compare_contents(node, 1)?;
+        }
         self.step(node, Vec::new())
     }
 
@@ -779,6 +786,7 @@ impl World {
         if let Some(sender) = sender {
             self.answers.insert(id, sender);
         }
+        self.record(|recording| *recording.requests.entry(request.group).or_default() += 1);
         let label = request_label(&request.body);
         for delay in self.hop(Party::Client(client), Party::Server(to), label, txn) {
             self.schedule(delay, Action::Request { to, id, call: call.clone() });

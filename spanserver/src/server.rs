@@ -513,6 +513,15 @@ impl Server {
         Actions { output: out, scans }
     }
 
+    /// Takes the messages to other nodes that wait for a batch (P11). The caller sends them when
+    /// that batch is synced, which saves them the way through [`Event::Persisted`].
+    #[doc(hidden)]
+    pub fn take_held(&mut self, batch: u64) -> Vec<(NodeId, Message)> {
+        let held = self.held.iter_mut().rev().find(|(waits_for, _)| *waits_for == batch);
+        let Some((_, messages)) = held else { return Vec::new() };
+        messages.extract_if(.., |(to, _)| *to != self.node).collect()
+    }
+
     /// X13: seals a certificate and adds the clock's provider and status, which the group does not
     /// know.
     fn complete(&self, certificate: &mut Certificate) {

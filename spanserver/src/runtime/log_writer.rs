@@ -1,12 +1,14 @@
 //! The thread that writes the log. It combines all shards' writes since the last sync into one
-//! batch with one sync (group commit across all groups, P5).
+//! batch with one sync (group commit across all groups, P5). It then sends the messages to other
+//! nodes that have waited for the sync (P11).
 
 use super::node::Shared;
 use super::shard::ShardEvent;
 use super::{fatal, spawn};
 use crate::storage::{Durability, Engine, WriteOp};
-use crate::{Event, Persist};
+use crate::{Event, Message, Persist};
 use crossbeam::channel::Receiver;
+use proto::NodeId;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::thread::JoinHandle;
@@ -19,6 +21,8 @@ pub(super) enum Job {
     Write {
         shard: usize,
         persist: Persist,
+        /// The messages to send after the sync.
+        held: Vec<(NodeId, Message)>,
         /// Whether this write is counted in [`Shared::long_writes`].
         is_long: bool,
     },
@@ -51,10 +55,12 @@ fn run(shared: &Shared, engine: &dyn Engine, jobs: &Receiver<Job>) {
     while let Ok(first) = jobs.recv_timeout(NOTE_WITHIN).or_else(|_| after_pause()) {
         let mut ops: Vec<WriteOp> = Vec::new();
         let mut answers = Vec::new();
+        let mut messages = Vec::new();
         let mut long = 0;
         for job in std::iter::once(first).chain(jobs.try_iter()) {
             match job {
-                Job::Write { shard, persist, is_long } => {
+                Job::Write { shard, persist, held, is_long } => {
+                    messages.extend(held);
                     long += usize::from(is_long);
                     ops.extend(persist.ops);
                     answers.push((shard, persist.batch));
@@ -66,6 +72,9 @@ fn run(shared: &Shared, engine: &dyn Engine, jobs: &Receiver<Job>) {
             fatal("writing the log", &error);
         }
         shared.long_writes.fetch_sub(long, Ordering::Relaxed);
+        for (to, message) in messages {
+            shared.send(to, message);
+        }
         for (shard, batch) in answers {
             let _ = shared.inboxes[shard].send(ShardEvent::Core(Event::Persisted { batch }));
         }

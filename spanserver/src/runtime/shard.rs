@@ -358,7 +358,8 @@ impl Shard<'_> {
             if is_long {
                 self.shared.long_writes.fetch_add(1, Ordering::Relaxed);
             }
-            let job = log_writer::Job::Write { shard: self.inbox.index, persist, is_long };
+            let held = self.server.take_held(persist.batch);
+            let job = log_writer::Job::Write { shard: self.inbox.index, persist, held, is_long };
             let _ = self.inbox.log.send(job);
         }
         for (to, message) in out.send {

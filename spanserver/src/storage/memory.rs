@@ -17,6 +17,7 @@
 //! All maps are ordered, and nothing depends on time or randomness: the same calls always produce
 //! the same state.
 
+use super::load::{self, Ingests};
 use super::page::{PageInProgress, Wanted, version_bytes};
 use super::{
     Durability, Engine, EngineStats, LogRecord, MetaRecord, Pinned, StorageError, VersionPage,
@@ -138,6 +139,10 @@ impl Engine for Memory {
         Ok(())
     }
 
+    fn load(&self, versions: &[WriteOp]) -> Result<(), StorageError> {
+        load::load(self, versions, 1)
+    }
+
     fn read_log(&self, group: GroupId, from: Slot) -> Result<Vec<LogRecord>, StorageError> {
         let disk = self.disk.lock();
         let entries = disk.logs.get(&group).into_iter().flat_map(|log| log.range(from..));
@@ -240,6 +245,22 @@ impl Engine for Memory {
 
     fn stats(&self) -> EngineStats {
         self.disk.lock().stats
+    }
+}
+
+impl Ingests for Memory {
+    fn first_stored(&self, group: GroupId, from: &Key) -> Result<Option<Key>, StorageError> {
+        let disk = self.disk.lock();
+        let next = disk.live.get(&group).and_then(|tablet| tablet.range(from.clone()..).next());
+        Ok(next.map(|(key, _)| key.clone()))
+    }
+
+    /// Refuses about every third run, as RocksDB does during a compaction.
+    fn ingest(&self, run: &[WriteOp]) -> Result<bool, StorageError> {
+        if self.stats().batches.is_multiple_of(3) {
+            return Ok(false);
+        }
+        self.write(run, Durability::Synced).map(|()| true)
     }
 }
 

@@ -36,11 +36,14 @@ mod conformance;
 mod cut;
 mod each_range;
 pub mod folder;
+mod load;
 mod memory;
 mod page;
 mod rocks;
 
 pub use cut::key_behind;
+#[doc(hidden)]
+pub use load::Step;
 pub use memory::Memory;
 pub use rocks::Rocks;
 
@@ -278,6 +281,16 @@ pub trait Engine: Send + Sync {
     /// # Errors
     /// Every error is fatal to the process (P1).
     fn write(&self, batch: &[WriteOp], durability: Durability) -> Result<(), StorageError>;
+
+    /// Writes many [`WriteOp::PutVersion`]s without a sync, and not atomically (I1). Some may
+    /// survive a crash while others are lost. If one survives, all earlier batches do.
+    ///
+    /// # Errors
+    /// Every error is fatal to the process (P1).
+    #[doc(hidden)]
+    fn load(&self, versions: &[WriteOp]) -> Result<(), StorageError> {
+        self.write(versions, Durability::Buffered)
+    }
 
     /// Reads a group's log entries starting at `from`, in slot order.
     ///

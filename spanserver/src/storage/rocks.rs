@@ -23,7 +23,8 @@
 //! - *Order* (2): there is one write-ahead log. Before RocksDB flushes one family's memory table,
 //!   it syncs the older parts of that log. So if the flushed file survives a crash, all earlier
 //!   writes to the other families survive too.
-//! - *Durability* (3): `sync` also syncs all older parts of the log.
+//! - *Durability* (3): `sync` also syncs all older parts of the log. Batches without a sync wait in
+//!   memory for the next one, and share its system call.
 //! - *No acknowledged write is lost silently*: when the database is opened, the write-ahead log is
 //!   replayed in the strictest mode. If that finds damage, [`torn_tail`] decides whether it lies in
 //!   the unsynced writes before a power failure. Such writes were never acknowledged and are
@@ -47,6 +48,7 @@ mod batch;
 mod gaps;
 mod garbage;
 mod heal;
+mod ingest;
 mod keys;
 mod log;
 mod log_starts;
@@ -61,6 +63,7 @@ mod space;
 mod tablets;
 mod torn_tail;
 mod versions;
+mod zeros;
 
 use self::batch::Batch;
 use self::gaps::Gaps;
@@ -72,6 +75,7 @@ use self::pin::{PinCount, View};
 use self::points::Points;
 use self::space::Space;
 use self::tablets::Tablets;
+use self::zeros::Zeros;
 use super::folder::create_folder;
 use super::memory::below_horizon;
 use super::page::{PageInProgress, Wanted};
@@ -79,7 +83,7 @@ use super::{
     Durability, Engine, EngineStats, LogRecord, MetaRecord, Pinned, PointReads, StorageError,
     VersionPage, WriteOp,
 };
-use super::{cut, each_range};
+use super::{cut, each_range, load};
 use parking_lot::{Mutex, RwLock};
 use proto::keys::prefix_end;
 use proto::ranges::RangeRead;
@@ -135,6 +139,9 @@ pub struct Rocks {
     garbage: Mutex<Garbage>,
     gaps: Mutex<Gaps>,
     space: Mutex<Space>,
+    zeros: Mutex<Zeros>,
+    /// The options of a file for [`ingest`]. They are locked while one is written.
+    ingesting: Mutex<Options>,
     horizon: AtomicU64,
     /// The last horizon passed to RocksDB.
     raising: Mutex<Timestamp>,
@@ -144,6 +151,8 @@ pub struct Rocks {
     syncs: AtomicU64,
     batches: AtomicU64,
     bytes_logged: AtomicU64,
+    /// The part of `bytes_logged` that went into files without the write-ahead log.
+    bytes_ingested: AtomicU64,
 }
 
 /// The order in which a read visits keys.
@@ -184,6 +193,7 @@ impl Rocks {
             }
             opened => opened?,
         };
+        ingest::remove_draft(path)?;
         let log_starts = heal::make_whole(&mut db, &options::log(&cache))?;
         // The result is empty if the horizon was never raised.
         let stored = db.get_full_history_ts_low(family(&db, VERSIONS)).map_err(storage_error)?;
@@ -193,6 +203,8 @@ impl Rocks {
             garbage: Mutex::new(Garbage::find(&db, &tablets)?),
             gaps: Mutex::default(),
             space: Mutex::default(),
+            zeros: Mutex::default(),
+            ingesting: Mutex::new(options::versions(&cache).map_err(storage_error)?),
             tablets: RwLock::new(tablets),
             log_starts: Mutex::new(log_starts),
             db: Arc::new(db),
@@ -205,6 +217,7 @@ impl Rocks {
             syncs: AtomicU64::new(0),
             batches: AtomicU64::new(0),
             bytes_logged: AtomicU64::new(0),
+            bytes_ingested: AtomicU64::new(0),
         })
     }
 
@@ -300,6 +313,7 @@ impl Rocks {
 
     fn write_batch(&self, mut batch: WriteBatch, ops: &[WriteOp]) -> Result<(), StorageError> {
         self.log_starts.lock().note(ops, &mut batch);
+        self.zeros.lock().written(batch.size_in_bytes());
         self.db.write(batch).map_err(|error| self.refused(storage_error(error)))
     }
 
@@ -307,6 +321,9 @@ impl Rocks {
     /// RocksDB's writer queue, so the shards would wait for the disk whenever they apply an entry.
     fn make_durable(&self, durability: Durability) -> Result<(), StorageError> {
         if durability == Durability::Synced {
+            if self.zeros.lock().are_due() {
+                zeros::top_up(&self.path).map_err(|error| world(&self.path, &error))?;
+            }
             let written = self.db.latest_sequence_number();
             self.db.flush_wal(true).map_err(|error| self.refused(storage_error(error)))?;
             self.synced.fetch_max(written, Ordering::AcqRel);
@@ -358,7 +375,12 @@ impl Engine for Rocks {
 
     fn note_syncs(&self) -> Result<(), StorageError> {
         let batch = self.batch(&self.tablets.read(), &[]).0;
-        self.write_batch(batch, &[])
+        self.write_batch(batch, &[])?;
+        self.db.flush_wal(false).map_err(|error| self.refused(storage_error(error)))
+    }
+
+    fn load(&self, versions: &[WriteOp]) -> Result<(), StorageError> {
+        load::load(self, versions, ingest::RUN_BYTES)
     }
 
     fn read_log(&self, group: GroupId, from: Slot) -> Result<Vec<LogRecord>, StorageError> {
@@ -515,12 +537,13 @@ impl Engine for Rocks {
 
     fn stats(&self) -> EngineStats {
         let written = [Ticker::WalFileBytes, Ticker::FlushWriteBytes, Ticker::CompactWriteBytes];
+        let written: u64 = written.map(|part| self.options.get_ticker_count(part)).iter().sum();
         EngineStats {
             syncs: self.syncs.load(Ordering::Relaxed),
             batches: self.batches.load(Ordering::Relaxed),
             disk_bytes: folder_bytes(&self.path),
             bytes_logged: self.bytes_logged.load(Ordering::Relaxed),
-            bytes_written: written.map(|part| self.options.get_ticker_count(part)).iter().sum(),
+            bytes_written: written + self.bytes_ingested.load(Ordering::Relaxed),
         }
     }
 }

@@ -9,6 +9,8 @@ use std::collections::BTreeMap;
 #[derive(Clone, Debug)]
 enum Step {
     Write(Vec<WriteOp>, Durability),
+    /// RocksDB makes a file of every run, however short.
+    Load(Vec<WriteOp>),
     /// Raises the horizon by the given number of microseconds.
     Collect(u64),
     /// Flushes RocksDB's memory tables, and optionally compacts the files.
@@ -55,6 +57,13 @@ fn any_step() -> impl Strategy<Value = Step> {
     let durability = prop_oneof![8 => Just(Durability::Buffered), 1 => Just(Durability::Synced)];
     prop_oneof![
         8 => (proptest::collection::vec(any_op(), 1..6), durability).prop_map(|(ops, durability)| Step::Write(ops, durability)),
+        3 => (0..2u32, proptest::collection::btree_set(any_key(), 1..8), 0..40u64).prop_map(|(group, keys, at)| {
+            let version = |key: Key| {
+                let value = (key.len() != 1).then(|| key.clone());
+                WriteOp::PutVersion { group: GroupId(group), key, at: s(at), value }
+            };
+            Step::Load(keys.into_iter().map(version).collect())
+        }),
         1 => (1..15u64).prop_map(Step::Collect),
         1 => any::<bool>().prop_map(|compact| Step::Settle { compact }),
     ]
@@ -189,6 +198,11 @@ proptest! {
                     newest.ascending(horizon, &mut ops);
                     rocks.write(&ops, durability).unwrap();
                     memory.write(&ops, durability).unwrap();
+                }
+                Step::Load(mut versions) => {
+                    newest.ascending(horizon, &mut versions);
+                    crate::storage::load::load(&rocks, &versions, 1).unwrap();
+                    memory.write(&versions, Durability::Buffered).unwrap();
                 }
                 Step::Collect(rise) => {
                     horizon += rise;

@@ -1,6 +1,9 @@
 //! Converts storage operations to a RocksDB batch.
 
-use super::keys::{TabletId, log_key, log_key_after, seal, seal_parts, timestamp};
+use super::keys::{
+    TabletId, log_key, log_key_after, put_version_key, put_version_value, seal, seal_parts,
+    timestamp,
+};
 use super::tablets::Tablets;
 use super::{Db, META, VERSIONS, family, log_family, versions};
 use crate::storage::WriteOp;
@@ -12,6 +15,8 @@ use truetime::Timestamp;
 
 /// A bound greater than any meta record key.
 const META_END: [u8; 64] = [0xff; 64];
+/// About what an operation adds to a batch besides its payload.
+const OP_BYTES: u64 = 64;
 
 /// A batch that is being built. `key` and `value` are buffers that are reused between operations.
 pub struct Batch<'a> {
@@ -32,9 +37,10 @@ impl<'a> Batch<'a> {
         ops: &[WriteOp],
         synced: u64,
     ) -> (WriteBatch, Cow<'a, Tablets>) {
+        let bytes: u64 = ops.iter().map(|op| op.payload_bytes() + OP_BYTES).sum();
         let mut batch = Batch {
             db,
-            batch: WriteBatch::default(),
+            batch: WriteBatch::with_capacity_bytes(bytes as usize),
             tablets: Cow::Borrowed(tablets),
             key: Vec::new(),
             value: Vec::new(),
@@ -122,16 +128,12 @@ impl<'a> Batch<'a> {
     }
 
     fn put_version(&mut self, tablet: TabletId, key: &[u8], at: Timestamp, value: Option<&Value>) {
-        self.key.clear();
-        self.key.extend_from_slice(&tablet.prefix());
-        self.key.extend_from_slice(key);
+        put_version_key(&mut self.key, &tablet.prefix(), key);
         let versions = family(self.db, VERSIONS);
         let Some(value) = value else {
             return self.batch.delete_cf_with_ts(versions, &self.key, timestamp(at));
         };
-        self.value.clear();
-        self.value.extend_from_slice(&at.micros().to_be_bytes());
-        self.value.extend_from_slice(value);
+        put_version_value(&mut self.value, at, value);
         self.batch.put_cf_with_ts(versions, &self.key, timestamp(at), &self.value);
     }
 

@@ -188,6 +188,7 @@ fn a_crash_at_any_point_of_an_install_leaves_either_tablet_whole() {
     for n in 0..20u8 {
         engine.write(&[stage(&[b'b', n], 2, b"new")], Durability::Buffered).unwrap();
     }
+    engine.note_syncs().unwrap(); // writes the waiting batches to the file
     let before = image(folder.path());
     let length_before = std::fs::metadata(newest_log(before.path())).unwrap().len();
     let install = [WriteOp::InstallStage { group: G }, applied(b"9"), put(b"z", 3, Some(b"new"))];

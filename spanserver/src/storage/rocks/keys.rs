@@ -64,6 +64,20 @@ pub fn timestamp(at: Timestamp) -> [u8; 8] {
     at.micros().to_le_bytes()
 }
 
+/// Replaces the contents of `stored` with a row's key in the tablet with this prefix.
+pub fn put_version_key(stored: &mut Vec<u8>, prefix: &[u8], key: &[u8]) {
+    stored.clear();
+    stored.extend_from_slice(prefix);
+    stored.extend_from_slice(key);
+}
+
+/// Replaces the contents of `stored` with a version of a row.
+pub fn put_version_value(stored: &mut Vec<u8>, at: Timestamp, row: &[u8]) {
+    stored.clear();
+    stored.extend_from_slice(&at.micros().to_be_bytes());
+    stored.extend_from_slice(row);
+}
+
 /// Decodes a stored version, and copies the row.
 pub fn versioned(group: GroupId, stored: &[u8]) -> Result<Versioned, StorageError> {
     split_version(group, stored).map(|(written, row)| (written, Value::copy_from_slice(row)))

@@ -33,6 +33,7 @@ pub fn database(recovery: DBRecoveryMode) -> Options {
     // With this option, RocksDB verifies on the next open that the synced and closed parts of the
     // write-ahead log are complete.
     options.set_track_and_verify_wals_in_manifest(true);
+    options.set_manual_wal_flush(true);
     options.set_max_total_wal_size(WAL_TOTAL_BYTES);
     options.set_db_write_buffer_size(WRITE_BUFFERS_TOTAL_BYTES);
     options.set_max_open_files(OPEN_FILES_MAX);
@@ -88,7 +89,7 @@ pub fn log(cache: &Cache) -> Options {
 /// function for it; a comparator in Rust would need a callback for each comparison. A key's prefix
 /// is the whole key without its timestamp, so that bloom filters speed up cursors that look for one
 /// key. Range cursors do not use these filters.
-fn versions(cache: &Cache) -> Result<Options, Error> {
+pub fn versions(cache: &Cache) -> Result<Options, Error> {
     let with_timestamps = Options::default()
         .get_options_from_string("comparator=leveldb.BytewiseComparator.u64ts")?;
     let mut options = family(with_timestamps, cache, WRITE_BUFFER_BYTES);

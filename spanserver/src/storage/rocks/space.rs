@@ -12,6 +12,9 @@
 //!
 //! Deleted rows also have copies in the write-ahead log, in truncated log entries and in the
 //! records of prepared transactions. [`Space::tidy`] removes these after the last step.
+//!
+//! Ingested files (I1) are small, and go to the bottom level, where RocksDB never merges them. Too
+//! many would not stay open, so further steps merge neighbours.
 
 use super::{Db, META, TABLETS, VERSIONS, family, log_family, storage_error};
 use crate::storage::StorageError;
@@ -27,6 +30,9 @@ const WORTH_ONE_IN: u64 = 10;
 const SPARSE_BYTES_PER_ROUND: u64 = 16 << 20;
 /// The assumed size of an entry in a file whose counts RocksDB has not loaded.
 const ENTRY_BYTES: u64 = 64;
+/// This many neighbouring files, each smaller than `SMALL_BYTES`, are merged.
+const SMALL_FILES: usize = 32;
+const SMALL_BYTES: u64 = 8 << 20;
 /// The length of the timestamp at the end of a key in `versions`.
 const TIMESTAMP_BYTES: usize = 8;
 
@@ -71,6 +77,8 @@ pub struct Space {
     debt_bytes: u64,
     /// Bytes that were freed since the last [`tidy`](Self::tidy).
     freed_bytes: u64,
+    /// Whether there may be small files to merge.
+    may_merge: bool,
 }
 
 impl Space {
@@ -82,18 +90,28 @@ impl Space {
             db.flush_cf(versions).map_err(storage_error)?;
         }
         self.newest_write = newest_write;
+        self.may_merge = true;
         self.debt_bytes = self.debt_bytes.saturating_sub(SPARSE_BYTES_PER_ROUND);
         self.update_notes(&files(db)?);
         Ok(())
     }
 
-    /// Compacts one range whose deletions `horizon` has passed. Returns whether there was one.
+    /// Compacts one range with small files, or with deletions that `horizon` has passed. Returns
+    /// whether there was one.
     pub fn step(&mut self, db: &Db, horizon: Timestamp) -> Result<bool, StorageError> {
         if self.notes.values().any(|note| note.due_at <= horizon) {
             let before = files(db)?;
             self.follow_compactions(&before);
             if let Some((file, is_dense)) = self.choose(&before, horizon) {
                 self.compact_start_of(db, file, is_dense, &before, horizon)?;
+                return Ok(true);
+            }
+        }
+        if std::mem::take(&mut self.may_merge) {
+            let before = files(db)?;
+            if let Some(Span { first, last }) = small_neighbours(&before) {
+                compact(db, family(db, VERSIONS), Some(&first), Some(&last))?;
+                self.may_merge = files(db)?.len() < before.len();
                 return Ok(true);
             }
         }
@@ -200,6 +218,16 @@ impl Space {
         self.freed_bytes += bytes(before).saturating_sub(bytes(&after));
         compacted
     }
+}
+
+/// The keys of the first [`SMALL_FILES`] small files in a row in the bottom level.
+fn small_neighbours(files: &[File]) -> Option<Span> {
+    let bottom = files.iter().map(|file| file.level).max()?;
+    let mut files: Vec<&File> = files.iter().filter(|file| file.level == bottom).collect();
+    files.sort_by_key(|file| &file.span.first);
+    let mut rows = files.split(|file| file.bytes >= SMALL_BYTES);
+    let row = rows.find_map(|row| row.first_chunk::<SMALL_FILES>())?;
+    Some(Span { first: row[0].span.first.clone(), last: row[SMALL_FILES - 1].span.last.clone() })
 }
 
 /// The last key of a step that begins at `from`, or `None` if the step reaches the end.

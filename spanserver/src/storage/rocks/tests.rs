@@ -299,6 +299,7 @@ fn a_lost_page_is_refused_only_if_a_later_record_says_that_it_was_synced() {
         let overhead_bytes = ends[1] - ends[0] - 5_000;
         let filling = vec![1; (BLOCK_BYTES - ends[1] - overhead_bytes) as usize];
         engine.write(&[entry(3, &filling)], Durability::Buffered).unwrap();
+        engine.db.flush_wal(false).unwrap();
         assert_eq!(std::fs::metadata(&log).unwrap().len(), BLOCK_BYTES);
         write_entry(&engine, &log, 4, 300);
         if is_synced {

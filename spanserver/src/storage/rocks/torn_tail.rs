@@ -26,6 +26,9 @@
 //! If the lost records were synced, they may contain promises and votes that no other replica knows
 //! about, so the folder is not opened. Otherwise [`expose_gap`] makes RocksDB stop there.
 //!
+//! Any file may end in zeros ([`super::zeros`]). They hide no record if the next batch has the next
+//! sequence number.
+//!
 //! The format (RocksDB's `db/log_format.h`) consists of 32 KiB blocks that hold record fragments. A
 //! fragment is a checksum (u32), a length (u16) and a type (u8), all little-endian, followed by the
 //! payload. A record is either one *full* fragment, or a *first* fragment, any number of *middle*
@@ -37,7 +40,7 @@ use std::fs::File;
 use std::io::{self, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 
-const BLOCK_BYTES: usize = 32 * 1024;
+pub const BLOCK_BYTES: usize = 32 * 1024;
 const HEADER_BYTES: usize = 7;
 const SECTOR_BYTES: usize = 512;
 const FULL: u8 = 1;
@@ -60,18 +63,36 @@ const NOTE: [u8; 2] = [3, 8];
 pub fn is_only_damage(folder: &Path) -> io::Result<bool> {
     let mut files = log_files(folder)?.into_iter();
     let mut recovered = 0;
+    let mut has_zeros = false;
     while let Some(path) = files.next() {
         let bytes = std::fs::read(path)?;
         let (last, damage) = intact_start(&bytes);
         recovered = last.map_or(recovered, |batch| batch.last_sequence);
         let Some(damage) = damage else { continue };
-        let later = batches_after(&bytes, damage, files)?;
+        if is_mere_tail(&bytes[damage..], recovered, files.as_slice())? {
+            has_zeros = true;
+            continue;
+        }
+        let later = batches_after(&bytes, damage, files.as_slice())?;
         let synced = later.iter().chain(&last).filter_map(|batch| batch.synced).max();
         let is_unsynced = later.is_empty() || synced.is_some_and(|synced| synced <= recovered);
         return Ok(is_unsynced && looks_unwritten(&bytes, damage));
     }
-    // The whole write-ahead log is intact, so the damage must be in another file.
-    Ok(false)
+    // If the whole write-ahead log is intact, the damage must be in another file.
+    Ok(has_zeros)
+}
+
+/// Whether the rest of a file is zeros, and the next file continues after sequence number `last`.
+fn is_mere_tail(rest: &[u8], last: u64, later: &[PathBuf]) -> io::Result<bool> {
+    if rest.iter().any(|byte| *byte != 0) {
+        return Ok(false);
+    }
+    for path in later {
+        if let Some(next) = batches_from(&std::fs::read(path)?, 0).next() {
+            return Ok(next.first_sequence == last.saturating_add(1));
+        }
+    }
+    Ok(true)
 }
 
 /// Finds a gap that RocksDB would silently skip. Returns the write-ahead log file and the gap's
@@ -81,10 +102,16 @@ pub fn is_only_damage(folder: &Path) -> io::Result<bool> {
 /// Fails if the files cannot be read.
 pub fn find_silent_gap(folder: &Path) -> io::Result<Option<(PathBuf, usize)>> {
     let mut files = log_files(folder)?.into_iter();
+    let mut recovered = 0;
     while let Some(path) = files.next() {
         let bytes = std::fs::read(&path)?;
-        let Some(gap) = first_zeros(&bytes) else { continue };
-        return Ok((!batches_after(&bytes, gap, files)?.is_empty()).then_some((path, gap)));
+        let (last, gap) = first_zeros(&bytes);
+        recovered = last.map_or(recovered, |batch| batch.last_sequence);
+        let Some(gap) = gap else { continue };
+        if !is_mere_tail(&bytes[gap..], recovered, files.as_slice())? {
+            let is_last = batches_after(&bytes, gap, files.as_slice())?.is_empty();
+            return Ok((!is_last).then_some((path, gap)));
+        }
     }
     Ok(None)
 }
@@ -101,7 +128,7 @@ pub fn expose_gap(path: &Path, gap: usize) -> io::Result<()> {
 }
 
 /// The write-ahead log files in order: `000012.log`, …
-fn log_files(folder: &Path) -> io::Result<Vec<PathBuf>> {
+pub fn log_files(folder: &Path) -> io::Result<Vec<PathBuf>> {
     let mut files = Vec::new();
     for file in std::fs::read_dir(folder)? {
         let path = file?.path();
@@ -118,6 +145,7 @@ fn log_files(folder: &Path) -> io::Result<Vec<PathBuf>> {
 /// The beginning of a batch in the log.
 #[derive(Clone, Copy)]
 struct Batch {
+    first_sequence: u64,
     last_sequence: u64,
     /// The note, if the batch has one.
     synced: Option<u64>,
@@ -141,6 +169,7 @@ impl Batch {
         };
         let next = number(0, 8).zip(number(8, 4)).map(|(first, count)| first.saturating_add(count));
         Batch {
+            first_sequence: number(0, 8).unwrap_or(0),
             last_sequence: next.unwrap_or(0).saturating_sub(1),
             synced: number(14, 8).filter(|_| head[12..14] == NOTE),
         }
@@ -168,12 +197,8 @@ fn intact_start(bytes: &[u8]) -> (Option<Batch>, Option<usize>) {
 }
 
 /// The batches that begin after the damage, in this file and in later ones.
-fn batches_after(
-    bytes: &[u8],
-    damage: usize,
-    later: impl Iterator<Item = PathBuf>,
-) -> io::Result<Vec<Batch>> {
-    let mut batches = batches_from(bytes, damage + 1);
+fn batches_after(bytes: &[u8], damage: usize, later: &[PathBuf]) -> io::Result<Vec<Batch>> {
+    let mut batches: Vec<Batch> = batches_from(bytes, damage + 1).collect();
     for path in later {
         batches.extend(batches_from(&std::fs::read(path)?, 0));
     }
@@ -181,16 +206,17 @@ fn batches_after(
 }
 
 /// The batches that begin at or after `at`. After damage, a fragment may begin at any byte.
-fn batches_from(bytes: &[u8], mut at: usize) -> Vec<Batch> {
-    let mut batches = Vec::new();
-    while at < bytes.len() {
-        let intact = fragment(bytes, at);
-        if let Some((FULL | FIRST, _)) = intact {
-            batches.push(Batch::at(bytes, at));
+fn batches_from(bytes: &[u8], mut at: usize) -> impl Iterator<Item = Batch> {
+    std::iter::from_fn(move || {
+        while at < bytes.len() {
+            let (start, intact) = (at, fragment(bytes, at));
+            at += intact.map_or(1, |(_, length)| length);
+            if let Some((FULL | FIRST, _)) = intact {
+                return Some(Batch::at(bytes, start));
+            }
         }
-        at += intact.map_or(1, |(_, length)| length);
-    }
-    batches
+        None
+    })
 }
 
 /// Skips the unused end of a block.
@@ -199,34 +225,44 @@ fn next_header(at: usize) -> usize {
     if block_left < HEADER_BYTES { at + block_left } else { at }
 }
 
-/// The offset of the first all-zero header. Reads only the fragment lengths, because RocksDB
-/// verifies the checksums.
-fn first_zeros(bytes: &[u8]) -> Option<usize> {
+/// Returns the last batch before the first all-zero header, and the offset of that header. Reads
+/// only the fragment lengths, because RocksDB verifies the checksums.
+fn first_zeros(bytes: &[u8]) -> (Option<Batch>, Option<usize>) {
     let mut at = 0;
+    let mut begun = None;
+    let mut gap = None;
     while let Some(header) = bytes.get(at..at + HEADER_BYTES) {
         if header.iter().all(|byte| *byte == 0) {
-            return Some(at);
+            gap = Some(at);
+            break;
         }
-        at = next_header(
-            at + HEADER_BYTES + usize::from(u16::from_le_bytes([header[4], header[5]])),
-        );
+        let end = at + HEADER_BYTES + usize::from(u16::from_le_bytes([header[4], header[5]]));
+        if matches!(header[6], FULL | FIRST) && end <= bytes.len() {
+            begun = Some(at);
+        }
+        at = next_header(end);
     }
-    None
+    (begun.map(|at| Batch::at(bytes, at)), gap)
 }
 
-/// Whether the damage looks like an unfinished write. It does if the file ends in the middle of the
-/// fragment, if its checksum and length are zero, or if a sector of zeros follows. The last
-/// sector of the file may be incomplete.
+/// Whether the damage looks like an unfinished write. It does in these cases:
+///
+/// - The file ends in the middle of the fragment, or the fragment's checksum and length are zero.
+/// - The fragment ends in zeros that continue for a sector.
+/// - One of its sectors is zero from the start of the sector, of the fragment or of its payload.
+///   The last sector of the file may be incomplete.
 fn looks_unwritten(bytes: &[u8], damage: usize) -> bool {
     let Some(header) = bytes.get(damage..damage + HEADER_BYTES) else { return true };
-    let length = usize::from(u16::from_le_bytes([header[4], header[5]]));
-    if damage + HEADER_BYTES + length > bytes.len() {
+    let payload = damage + HEADER_BYTES;
+    let end = payload + usize::from(u16::from_le_bytes([header[4], header[5]]));
+    let is_zero = |bytes: &[u8]| bytes.iter().all(|byte| *byte == 0);
+    let runs_into_zeros = bytes.get(end - 1..end + SECTOR_BYTES).is_some_and(is_zero);
+    if end > bytes.len() || is_zero(&header[..HEADER_BYTES - 1]) || runs_into_zeros {
         return true;
     }
-    let first_sector = damage.div_ceil(SECTOR_BYTES) * SECTOR_BYTES;
-    let after = bytes.get(first_sector..).unwrap_or_default();
-    header[..HEADER_BYTES - 1].iter().all(|byte| *byte == 0)
-        || after.chunks(SECTOR_BYTES).any(|sector| sector.iter().all(|byte| *byte == 0))
+    let sectors = (damage.next_multiple_of(SECTOR_BYTES)..end).step_by(SECTOR_BYTES);
+    let mut starts = [damage, payload].into_iter().filter(|start| *start < end).chain(sectors);
+    starts.any(|at| is_zero(&bytes[at..(at + 1).next_multiple_of(SECTOR_BYTES).min(bytes.len())]))
 }
 
 /// Returns the type of the fragment at offset `at`, and its length including the header. Returns
@@ -250,8 +286,8 @@ fn masked(crc: u32) -> u32 {
     crc.rotate_right(15).wrapping_add(0xa282_ead8)
 }
 
-/// CRC-32C (Castagnoli), bit by bit. Speed does not matter, because this runs only if the
-/// write-ahead log seems damaged.
+/// CRC-32C (Castagnoli), bit by bit. Speed does not matter, because this covers more than one
+/// record only if the write-ahead log seems damaged.
 fn crc32c(bytes: &[u8]) -> u32 {
     let crc = bytes.iter().fold(!0u32, |crc, byte| {
         (0..8).fold(crc ^ u32::from(*byte), |crc, _| {
@@ -270,7 +306,7 @@ mod tests {
     fn the_stored_form_of_a_note_does_not_change() {
         let batch = [9, 0, 0, 0, 0, 0, 0, 0, 2, 0, 0, 0, 3, 8, 7, 0, 0, 0, 0, 0, 0, 0];
         let record = [&[0, 0, 0, 0, 22, 0, FULL][..], &batch].concat();
-        let Batch { last_sequence, synced } = Batch::at(&record, 0);
+        let Batch { last_sequence, synced, .. } = Batch::at(&record, 0);
         assert_eq!((last_sequence, synced), (10, Some(7)));
     }
 
