@@ -3,7 +3,7 @@
 //! Run it with `cargo test -p sim --features plants`. There is a single test, because a planted
 //! fault applies to the whole process.
 
-use proto::plant::{plant, plant_fault};
+use proto::plant::{Fault, plant, plant_fault};
 use sim::plants::{CONTROLS, SEEDS};
 use sim::scenario::Scenario;
 use sim::{run, terms};
@@ -20,6 +20,15 @@ fn every_planted_fault_is_caught() {
         let name = fault.name();
         let seed = seed.unwrap_or_else(|| panic!("{name} within {SEEDS} seeds"));
         println!("{checker} catches {name} with seed {seed}");
+    }
+    for fault in Fault::OF_TABLES {
+        plant_fault(Some(*fault));
+        let noticed = |found: &sim::history::Violation| found.checker == "index_equals_table";
+        let summary = run::many(Scenario::Schema, 0..SEEDS, 2, usize::MAX, &|_, broken| {
+            !broken.is_some_and(noticed)
+        });
+        plant_fault(None);
+        assert!(summary.violations.values().any(noticed), "{} within {SEEDS} seeds", fault.name());
     }
     for control in CONTROLS {
         let name = control.plant.name();

@@ -71,6 +71,7 @@ pub mod internal {
     pub use crate::query::memory::{Memory, Share};
     pub use crate::query::parsed::Parsed;
     pub use language::strict;
+    pub use tables::write::NewRows;
 }
 
 pub use execute::{

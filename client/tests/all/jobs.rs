@@ -135,6 +135,23 @@ async fn a_universe_that_opens_again_completes_the_work() {
     universe.close();
 }
 
+/// I4: more than a page of rows is read from a snapshot.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_sorted_fill_does_not_wait_for_a_locked_row() {
+    let dir = tempfile::tempdir().expect("a temporary folder");
+    let universe = Universe::open(dir.path()).await.expect("it opens");
+    let database = universe.database();
+    let mut holder = locked(&database).await;
+    let mut s = database.session();
+    run(&mut s, "INSERT INTO t SELECT id, -id FROM UNNEST(GENERATE_ARRAY(4, 600)) AS id").await;
+    run(&mut s, "CREATE UNIQUE INDEX ByV ON t (v)").await;
+    run(&mut holder, "ROLLBACK").await;
+    let verified = database.verify_indexes(&|_, _| {}).await.expect("it reads");
+    assert_eq!((verified[0].1.rows, verified[0].1.differences), (600, 0));
+    drop((holder, s));
+    universe.close();
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_rows_of_a_dropped_table_are_deleted_although_they_are_locked() {
     let dir = tempfile::tempdir().expect("a temporary folder");

@@ -23,7 +23,7 @@ use tables::catalog::{Access, Catalog, Statements, Switch, Table};
 use tables::internal::Result;
 use tables::lease::{SchemaPin, SnapshotSchema};
 use tables::read::{Reader, TableRows};
-use tables::write::{Mutation, Writer};
+use tables::write::{Mutation, NewRows, Writer};
 use tables::{Error, ErrorKind, SqlError};
 use tables::{Row, Value};
 use truetime::Timestamp;
@@ -116,13 +116,31 @@ impl Transaction {
 
     /// Like [`buffer_all`](Self::buffer_all), but an error has its code and its subject.
     pub fn try_buffer_all<'a>(&'a self, mutations: &'a [Mutation]) -> BoxFuture<'a, Result<()>> {
+        self.write(Writes::Mutations(mutations))
+    }
+
+    /// Like [`try_buffer_all`](Self::try_buffer_all), for inserts into one table.
+    #[doc(hidden)]
+    pub fn insert_rows<'a>(
+        &'a self,
+        table: &'a str,
+        runs: &'a [NewRows<'a>],
+    ) -> BoxFuture<'a, Result<()>> {
+        self.write(Writes::Rows { table, runs })
+    }
+
+    fn write<'a>(&'a self, writes: Writes<'a>) -> BoxFuture<'a, Result<()>> {
         Box::pin(async move {
             self.enter().await?;
             let mut catalog = self.pin().catalog().clone();
             loop {
                 let undo = Undo::new(&self.txn);
                 let mut writer = Writer::new(&self.txn, &catalog).with(self.pin().schema());
-                let applied = match writer.try_apply(mutations).await {
+                let written = match writes {
+                    Writes::Mutations(mutations) => writer.try_apply(mutations).await,
+                    Writes::Rows { table, runs } => writer.insert_rows(table, runs).await,
+                };
+                let applied = match written {
                     Ok(()) => writer.try_finish().await,
                     Err(error) => Err(error),
                 };
@@ -294,6 +312,13 @@ impl Transaction {
         undo.keep();
         Ok(result)
     }
+}
+
+/// Changes that need no statement.
+#[derive(Clone, Copy)]
+enum Writes<'a> {
+    Mutations(&'a [Mutation]),
+    Rows { table: &'a str, runs: &'a [NewRows<'a>] },
 }
 
 /// A drop guard that discards any writes buffered since it was created, unless they are

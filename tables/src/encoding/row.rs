@@ -42,7 +42,9 @@ const TAG_ARRAY: u8 = 13;
 /// # Errors
 /// `Limit` if a value is too large.
 pub fn encode<'v>(columns: impl Iterator<Item = (u32, &'v Value)>) -> Result<Vec<u8>> {
-    let mut bytes = vec![VERSION];
+    // Room for a short value in each column saves most reallocations.
+    let mut bytes = Vec::with_capacity(8 * (1 + columns.size_hint().1.unwrap_or(0)));
+    bytes.push(VERSION);
     for (column, value) in columns {
         write_varint(&mut bytes, u64::from(column));
         write_value(&mut bytes, value)?;

@@ -1,4 +1,7 @@
-//! Fills an index that is being built.
+//! Fills an index that is being built. A large index with a range of its own is filled in [`sorted`]
+//! order. Any other is filled page by page, with its rows locked (J3).
+
+mod sorted;
 
 use super::Job;
 use super::claim::Claim;
@@ -24,6 +27,13 @@ pub(super) async fn run(schema: &Arc<Schema>, job: &Job, claim: &mut Claim) -> R
     let id = job.element;
     let index = table.indexes().iter().position(|index| Some(index.definition().id) == id);
     let index = index.ok_or_else(|| Error::internal("the index to fill does not exist"))?;
+    if planted(Plant::PublicTooEarly) {
+        return Ok(());
+    }
+    let sorted = sorted::Fill { schema, table, index };
+    if sorted.is_worthwhile().await? {
+        return Box::pin(sorted.run(claim)).await;
+    }
     let mut next = Some(claim.next().unwrap_or_else(|| table.range().start));
     let mut filling = FuturesOrdered::new();
     let mut pace = Pace::new();
@@ -36,9 +46,6 @@ pub(super) async fn run(schema: &Arc<Schema>, job: &Job, claim: &mut Claim) -> R
                 pages::next(schema.client(), table.path(), &from, schema.fill_rows()).await?;
             next.clone_from(&page.next);
             filling.push_back(fill(schema, table, index, page));
-        }
-        if planted(Plant::PublicTooEarly) {
-            return Ok(());
         }
         let Some(filled) = filling.next().await else { return Ok(()) };
         let (rows, done) = filled?;
@@ -69,14 +76,7 @@ fn fill<'a>(
             } else {
                 read_again(&txn, page).await?
             };
-            let mut rows: Vec<(Key, Row)> = Vec::with_capacity(found.len());
-            for (key, value) in found {
-                let row = table.decode(&key, &value)?;
-                rows.extend(row.map(|row| (key, row)));
-            }
-            let mut writer = Writer::new(&txn, pin.catalog());
-            writer.try_fill(table, index, &rows)?;
-            writer.try_finish().await?;
+            write_entries(&txn, pin.catalog(), table, index, found).await?;
             // `bind` limits the commit timestamp. Otherwise, an entry could be written after the
             // index is dropped, and would never be deleted (J6).
             Ok::<(), Error>(pin.bind(&txn).await?)
@@ -86,6 +86,24 @@ fn fill<'a>(
         }
         Ok((page.rows.len(), page.next.clone()))
     })
+}
+
+/// Buffers the entries of rows that the transaction has read under locks (J3).
+async fn write_entries(
+    txn: &ReadWrite,
+    catalog: &Catalog,
+    table: &Arc<Table>,
+    index: usize,
+    found: Vec<(Key, proto::Value)>,
+) -> Result<()> {
+    let mut rows: Vec<(Key, Row)> = Vec::with_capacity(found.len());
+    for (key, value) in found {
+        let row = table.decode(&key, &value)?;
+        rows.extend(row.map(|row| (key, row)));
+    }
+    let mut writer = Writer::new(txn, catalog);
+    writer.try_fill(table, index, &rows)?;
+    writer.try_finish().await
 }
 
 /// Rereads a page's rows under shared locks, because they may have been changed or deleted since

@@ -45,6 +45,11 @@ impl Pace {
         }
     }
 
+    /// Whether clients were writing during the last pause.
+    pub(crate) fn others_write(&self) -> bool {
+        self.others_write
+    }
+
     /// Records that a page has been started.
     pub(crate) fn begin(&mut self, client: &Client) {
         self.pages += 1;

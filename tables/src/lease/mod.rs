@@ -389,7 +389,7 @@ impl Schema {
     /// rows cannot be read, returns the [last](Self::last) known catalog.
     pub async fn newest(self: &Arc<Self>) -> Arc<Catalog> {
         let read = match self.settings.lease {
-            Some(_) => self.renew().await,
+            Some(_) => Box::pin(self.renew()).await,
             None => Ok(()),
         };
         match (read, self.current().await) {
@@ -432,7 +432,7 @@ impl Schema {
     pub async fn fresh_at(&self, snapshot: &Snapshot) -> Result<Arc<Catalog>> {
         self.settled().await?;
         if self.settings.lease.is_some() && snapshot.timestamp() > self.known.load().read_at.get() {
-            self.learn(snapshot).await?;
+            Box::pin(self.learn(snapshot)).await?;
         }
         self.exactly_at(&self.known.load_full(), snapshot).await
     }

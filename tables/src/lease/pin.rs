@@ -95,7 +95,7 @@ impl SchemaPin {
                     .await
                     .map_err(SqlError::from);
             }
-            Some(_) if is_long => self.lock(txn).await?,
+            Some(_) if is_long => Box::pin(self.lock(txn)).await?,
             Some(lease) => {
                 self.hold(lease / COMMIT_NEEDS).await?;
                 self.era.before.get()
@@ -133,7 +133,7 @@ impl SchemaPin {
         let schema = &self.schema;
         let written = store::pin(txn, schema.prefix).await?;
         if schema.known.load().timeline.since() < written {
-            schema.renew().await?;
+            Box::pin(schema.renew()).await?;
         }
         self.hold(Duration::ZERO).await?;
         let known = schema.known.load();
@@ -165,7 +165,7 @@ impl SchemaPin {
                     return Err(changed().into());
                 }
             }
-            schema.renew().await?;
+            Box::pin(schema.renew()).await?;
         }
         Err(too_slow().into())
     }
@@ -184,7 +184,7 @@ impl SchemaPin {
         }
         let (mut newest, mut era) = schema.current().await?;
         if newest.since == catalog.since && schema.settings.lease.is_some() {
-            schema.renew().await?;
+            Box::pin(schema.renew()).await?;
             (newest, era) = schema.current().await?;
         }
         match (newest.since > catalog.since, Arc::ptr_eq(&era, &self.era)) {
@@ -200,7 +200,7 @@ impl SchemaPin {
     /// The same as for [`check`](Self::check).
     pub async fn newest(&self) -> Result<Arc<Catalog>, SqlError> {
         if self.schema.settings.lease.is_some() {
-            self.schema.renew().await?;
+            Box::pin(self.schema.renew()).await?;
         }
         let (newest, era) = self.schema.current().await?;
         if Arc::ptr_eq(&era, &self.era) {

@@ -137,10 +137,12 @@ impl Entries {
                 new.push(key.clone());
             }
         }
-        let reads = try_join(txn.read_new(&new), txn.get_many(&old, LockMode::Exclusive));
-        let (of_new, of_old) = reads.await?;
-        let found = new.into_iter().zip(of_new).chain(old.into_iter().zip(of_old));
-        stored.extend(found.filter_map(|(key, value)| Some((key, value?))));
+        if !new.is_empty() || !old.is_empty() {
+            let reads = try_join(txn.read_new(&new), txn.get_many(&old, LockMode::Exclusive));
+            let (of_new, of_old) = Box::pin(reads).await?;
+            let found = new.into_iter().zip(of_new).chain(old.into_iter().zip(of_old));
+            stored.extend(found.filter_map(|(key, value)| Some((key, value?))));
+        }
         let mut writes = Vec::new();
         for (key, mut entry) in self.0 {
             let owner = match stored.get(&key) {
@@ -170,6 +172,12 @@ impl Entries {
         }
         Ok(())
     }
+}
+
+/// Buffers an entry that a fill has read at a snapshot. The transaction must have locked its key, and
+/// the key must have no later version (I4).
+pub(crate) fn put_filled(txn: &ReadWrite, key: &Key, value: &proto::Value) {
+    txn.put(key.clone(), value.clone());
 }
 
 /// Returns the key of the row that a stored index entry points to.

@@ -19,6 +19,9 @@ mod references;
 mod stamped;
 mod writer;
 
+pub(crate) use entries::put_filled;
+#[doc(hidden)]
+pub use mutation::NewRows;
 pub use mutation::{Mutation, MutationKind};
 pub(crate) use references::missing_references;
 pub(crate) use stamped::past;

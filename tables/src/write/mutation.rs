@@ -48,7 +48,38 @@ impl Mutation {
     }
 }
 
+/// Rows to insert that have values for the same columns. They cost less than a mutation for each.
+#[doc(hidden)]
+pub struct NewRows<'r> {
+    /// The names of the columns.
+    pub columns: Vec<String>,
+    /// The values of each row, one for each column.
+    pub rows: Vec<&'r Row>,
+    /// Whether no stored row is expected between the keys of these rows (I3).
+    pub is_sorted: bool,
+}
+
 impl Writer<'_> {
+    /// Like [`apply`](Self::apply), for inserts into one table.
+    ///
+    /// # Errors
+    /// The same as for `INSERT`.
+    #[doc(hidden)]
+    pub async fn insert_rows(&mut self, table: &str, runs: &[NewRows<'_>]) -> Result<()> {
+        self.defer_checks();
+        let table = self.catalog().try_table(table)?;
+        for NewRows { columns, rows, is_sorted } in runs {
+            let columns = places(table, columns)?;
+            let rows = rows.iter().map(|row| values(row, columns.len())).collect::<Result<_>>()?;
+            if *is_sorted {
+                Box::pin(self.insert_sorted(table, &columns, rows)).await?;
+            } else {
+                self.try_insert(table, &columns, rows, InsertKind::Insert).await?;
+            }
+        }
+        Ok(())
+    }
+
     /// Applies the mutations in order. For speed, adjacent mutations with the same kind, table and
     /// columns are checked together. `CHECK` constraints fail only in [`finish`](Self::finish).
     ///
@@ -64,7 +95,7 @@ impl Writer<'_> {
             let first = &run[0];
             let table = self.catalog().try_table(&first.table)?;
             let columns = places(table, &first.columns)?;
-            let rows = run.iter().map(|mutation| values(mutation, columns.len()));
+            let rows = run.iter().map(|mutation| values(&mutation.values, columns.len()));
             let rows = rows.collect::<Result<Vec<Row>>>()?;
             if matches!(first.kind, MutationKind::InsertOrUpdate | MutationKind::Update)
                 && self.has_cascades()
@@ -123,14 +154,11 @@ fn places(table: &Table, names: &[String]) -> Result<Vec<usize>> {
     Ok(places)
 }
 
-fn values(mutation: &Mutation, columns: usize) -> Result<Row> {
-    if mutation.values.len() != columns {
-        return Err(Error::type_error(format!(
-            "expected {columns} values, found {}",
-            mutation.values.len()
-        )));
+fn values(row: &Row, columns: usize) -> Result<Row> {
+    if row.len() != columns {
+        return Err(Error::type_error(format!("expected {columns} values, found {}", row.len())));
     }
-    Ok(mutation.values.clone())
+    Ok(row.clone())
 }
 
 /// The key of a row to delete.

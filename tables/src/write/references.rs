@@ -182,8 +182,10 @@ async fn read_needed(
     let keys: Vec<Key> = needed.iter().map(|needed| needed.key.clone()).collect();
     let reader = txn.claiming(Claim::reader(needed[0].path, Columns::NONE));
     Ok(match schema {
-        Some(schema) if planted(Plant::ReferenceUnlocked) => schema.read_unlocked(&keys).await?,
-        _ => reader.get_many(&keys, LockMode::Shared).await?,
+        Some(schema) if planted(Plant::ReferenceUnlocked) => {
+            Box::pin(schema.read_unlocked(&keys)).await?
+        }
+        _ => Box::pin(reader.get_many(&keys, LockMode::Shared)).await?,
     })
 }
 

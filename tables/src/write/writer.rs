@@ -3,6 +3,7 @@
 mod checks;
 mod conflicts;
 mod keys;
+mod sorted;
 
 use super::children::{Below, below};
 use super::entries::Entries;
@@ -136,7 +137,7 @@ impl<'t> Writer<'t> {
         // Foreign keys without `ON DELETE CASCADE` are checked last, because a cascade may have
         // deleted the referring rows.
         for gone in self.references.take_released() {
-            referring(self.txn, &gone).await?;
+            Box::pin(referring(self.txn, &gone)).await?;
         }
         if let Some(schema) = self.schema {
             stamped::prepare(self.txn, schema, self.newest).await?;
@@ -161,8 +162,8 @@ impl<'t> Writer<'t> {
                 return Ok(());
             }
             for gone in cascading {
-                let rows = referring(self.txn, &gone).await?;
-                self.remove(&gone.from, rows).await?;
+                let rows = Box::pin(referring(self.txn, &gone)).await?;
+                Box::pin(self.remove(&gone.from, rows)).await?;
             }
         }
     }
@@ -176,7 +177,7 @@ impl<'t> Writer<'t> {
     ) -> Result<()> {
         for (index, sequence) in rules.sequences().iter().filter(|(index, _)| is_missing(*index)) {
             let schema = self.schema.ok_or_else(|| Error::internal("no schema is given"))?;
-            let numbers = schema.numbers(self.catalog, *sequence, rows.len()).await?;
+            let numbers = Box::pin(schema.numbers(self.catalog, *sequence, rows.len())).await?;
             for (row, number) in rows.iter_mut().zip(numbers) {
                 row[*index] = Value::Int64(number);
             }
@@ -201,11 +202,11 @@ impl<'t> Writer<'t> {
         let (keyed, whole) = self.proposed(table, columns, rows, kind).await?;
         match kind {
             InsertKind::Insert => self.insert_new(table, keyed).await,
-            InsertKind::OrIgnore => self.insert_missing(table, keyed).await,
+            InsertKind::OrIgnore => Box::pin(self.insert_missing(table, keyed)).await,
             InsertKind::OrUpdate if whole && !has_indexes(table) && self.updates.is_none() => {
                 self.overwrite(table, keyed).await
             }
-            InsertKind::OrUpdate => self.merge(table, columns, keyed).await,
+            InsertKind::OrUpdate => Box::pin(self.merge(table, columns, keyed)).await,
         }
     }
 
@@ -527,7 +528,7 @@ impl<'t> Writer<'t> {
         }
         let keys: Vec<Key> = parents.keys().map(|key| Key::copy_from_slice(key)).collect();
         let reader = self.txn.claiming(Claim::reader(parent.path().id(), Columns::NONE));
-        let found = reader.get_many(&keys, LockMode::Shared).await?;
+        let found = Box::pin(reader.get_many(&keys, LockMode::Shared)).await?;
         let missing = parents.values().zip(found).find(|(_, found)| found.is_none());
         let Some((row, _)) = missing else { return Ok(()) };
         let key = table.key_values(row);
@@ -624,6 +625,9 @@ fn keys_of(rows: &[Keyed]) -> Vec<Key> {
 
 /// Rejects two new rows with the same key.
 fn check_distinct(table: &Table, rows: &[Keyed]) -> Result<()> {
+    if rows.is_sorted_by(|one, next| one.0 < next.0) {
+        return Ok(());
+    }
     let mut seen = BTreeSet::new();
     match rows.iter().find(|(key, _)| !seen.insert(key)) {
         Some((_, row)) => Err(exists(table, row).with_hint("the statement inserts this key twice")),

@@ -38,7 +38,7 @@ impl ReadWrite {
     pub async fn read_new(&self, keys: &[Key]) -> Result<Vec<Option<Value>>, Error> {
         match self.assume_absent(keys) {
             Some(own) => Ok(own),
-            None => self.get_many(keys, LockMode::Exclusive).await,
+            None => Box::pin(self.get_many(keys, LockMode::Exclusive)).await,
         }
     }
 

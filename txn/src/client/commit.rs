@@ -262,7 +262,7 @@ impl ReadWrite {
         let lost = AtomicBool::new(false);
         let request = Request { txn, age, coordinator, participants, before, parts, lost };
         if planted(Plant::RetryNewId) {
-            return retry_under_new_ids(inner, request, self.shared.limits).await;
+            return Box::pin(retry_under_new_ids(inner, request, self.shared.limits)).await;
         }
         let mut undecided = Undecided { inner, request: &request, known: false };
         let answer = match request.send(inner, self.shared.limits).await {
@@ -290,7 +290,7 @@ impl ReadWrite {
             // The keys have moved to an unknown group. Refresh the layout, or the next attempt
             // would go to the same groups. An error can be ignored here because the next attempt
             // reports it.
-            let _ = inner.look_up_layout(self.shared.limits).await;
+            let _ = Box::pin(inner.look_up_layout(self.shared.limits)).await;
         }
         answer
     }

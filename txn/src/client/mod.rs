@@ -21,6 +21,7 @@
 mod absent;
 mod batch;
 mod cache;
+mod changed;
 mod commit;
 mod compare;
 mod isolation;
@@ -235,7 +236,7 @@ impl Inner {
                 // The new group may not have applied the move yet, or this client's layout is out
                 // of date.
                 self.clock.sleep(MOVED_PAUSE).await;
-                self.look_up_layout(limits).await?;
+                Box::pin(self.look_up_layout(limits)).await?;
             }
         }
     }

@@ -1,0 +1,48 @@
+//! Finds the keys of a range that have changed since a snapshot, and keeps them from changing again.
+
+use super::{ReadWrite, Snapshot};
+use proto::request::LockMode;
+use proto::{Error, Key, KeyRange};
+use std::collections::BTreeSet;
+use truetime::Timestamp;
+
+impl ReadWrite {
+    /// Locks a range exclusively, and waits until the timestamps of all earlier commits in it have
+    /// passed (X8). A strong snapshot then shows the range as it stays until the transaction ends.
+    ///
+    /// # Errors
+    /// Returns `Aborted` if the whole transaction must be retried.
+    #[doc(hidden)]
+    pub async fn freeze(&self, range: &KeyRange) -> Result<(), Error> {
+        self.lock(range, LockMode::Exclusive).await?;
+        self.shared.inner.passed(self.newest_seen()).await
+    }
+}
+
+impl Snapshot {
+    /// The keys of a range that were written or deleted after a timestamp. Returns `None` if the
+    /// versions since then are not kept.
+    ///
+    /// # Errors
+    /// The same as for [`get`](Self::get).
+    #[doc(hidden)]
+    pub async fn changed_keys(
+        &self,
+        range: &KeyRange,
+        after: Timestamp,
+    ) -> Result<Option<BTreeSet<Key>>, Error> {
+        let mut keys = BTreeSet::new();
+        let mut resume = None;
+        loop {
+            let page = match self.changes_page(range, after, resume.as_ref()).await {
+                Err(Error::SnapshotTooOld { .. }) => return Ok(None),
+                page => page?,
+            };
+            keys.extend(page.versions.into_iter().map(|version| version.key));
+            resume = page.resume;
+            if resume.is_none() {
+                return Ok(Some(keys));
+            }
+        }
+    }
+}
