@@ -33,6 +33,19 @@ pub struct Key {
 }
 
 impl FileRow {
+    pub fn new(
+        line: u64,
+        raw: String,
+        matched: Arc<Matched>,
+        values: Row,
+        of: &Columns,
+    ) -> FileRow {
+        let mut row = FileRow { line, raw, matched, values, key: None };
+        let key = of.key.iter().map(|column| row.value(*column).cloned());
+        row.key = key.collect::<Option<Row>>().map(|values| Key { hash: hash_of(&values), values });
+        row
+    }
+
     /// The value for the column at a position, if the row has one.
     pub fn value(&self, column: usize) -> Option<&Value> {
         let given = self.matched.written.iter().position(|written| *written == column)?;
@@ -52,7 +65,8 @@ pub fn hash_of(values: &[Value]) -> u64 {
             // Adding zero turns negative zero into positive zero.
             Value::Float64(float) => (float + 0.0).to_bits().hash(&mut hasher),
             Value::Float32(float) => (float + 0.0).to_bits().hash(&mut hasher),
-            Value::Int64(number) => number.hash(&mut hasher),
+            Value::Int64(number) | Value::Timestamp(number) => number.hash(&mut hasher),
+            Value::Date(days) => days.hash(&mut hasher),
             Value::String(text) => text.hash(&mut hasher),
             other => (other.is_null(), other.to_string()).hash(&mut hasher),
         }
@@ -63,11 +77,16 @@ pub fn hash_of(values: &[Value]) -> u64 {
 /// Rows to write in one transaction, plus any rejected rows from the same stretch of the file.
 #[derive(Debug, Default)]
 pub struct Batch {
-    /// The rows, in file order.
+    /// The rows, in file order unless they are sorted.
     pub rows: Vec<FileRow>,
+    /// Whether all batches of the file are in the order of their keys.
+    pub is_sorted: bool,
     /// Rows that do not fit the table.
     pub refused: Vec<RejectedRow>,
 }
+
+/// The batches of a file. An error is the last item.
+pub type Batches = mpsc::Receiver<Result<Batch, ReadError>>;
 
 /// Converts a file's cells to rows.
 pub struct RowReader {
@@ -113,33 +132,24 @@ impl RowReader {
 
     fn convert(&mut self, row: RawRow) -> Result<FileRow, ReadError> {
         self.count += 1;
-        let read = row.cells().map(|(column, cell)| {
-            self.parser.read(cell, column).map_err(|reason| (column, reason))
+        let mut values = Row::with_capacity(row.matched.written.len());
+        let read = row.cells().try_for_each(|(column, cell)| {
+            values.push(self.parser.read(cell, column).map_err(|reason| (column, reason))?);
+            Ok::<(), (usize, String)>(())
         });
-        let values: Result<Row, (usize, String)> = read.collect();
         let RawRow { line, raw, matched, .. } = row;
-        let mut values = match values {
-            Ok(values) => values,
-            Err((column, reason)) => {
-                let column = Some(self.columns.targets[column].name.clone());
-                return Err(ReadError::Row(RejectedRow { line, raw, column, reason }));
-            }
-        };
+        if let Err((column, reason)) = read {
+            let column = Some(self.columns.targets[column].name.clone());
+            return Err(ReadError::Row(RejectedRow { line, raw, column, reason }));
+        }
         values.resize(matched.written.len(), Value::Int64(self.count));
-        let mut row = FileRow { line, raw, matched, values, key: None };
-        let key = self.columns.key.iter().map(|column| row.value(*column).cloned());
-        row.key = key.collect::<Option<Row>>().map(|values| Key { hash: hash_of(&values), values });
-        Ok(row)
+        Ok(FileRow::new(line, raw, matched, values, &self.columns))
     }
 
     /// Reads the file on a separate thread, a few batches ahead. With `collect_rejected`, batches
     /// include the rejected rows. Without it, reading stops at the first rejected row, and no row
     /// in that batch is written.
-    pub fn read_ahead(
-        mut self,
-        rows_max: usize,
-        collect_rejected: bool,
-    ) -> mpsc::Receiver<Result<Batch, ReadError>> {
+    pub fn read_ahead(mut self, rows_max: usize, collect_rejected: bool) -> Batches {
         let (sender, batches) = mpsc::channel(BATCHES_AHEAD);
         std::thread::spawn(move || {
             let mut batch = Batch::default();

@@ -5,7 +5,7 @@
 //!
 //! ```text
 //!  file ─► cells ─ values ─► rows ─ batches, on a thread ─(bounded)─► write ─ in order ─► report
-//!            └─ create: names, types and a key for a new table
+//!            └─ create: names, types and a key     └─ key_order, for a large file and an empty table
 //! ```
 //!
 //! Each batch is one transaction, which writes only the rows that differ from the stored ones. An
@@ -21,10 +21,12 @@ mod batches;
 mod columns;
 mod create;
 mod file;
+mod key_order;
 mod options;
 mod pipeline;
 mod rejects;
 mod report;
+mod sort;
 #[cfg(test)]
 mod tests;
 mod values;
@@ -36,12 +38,14 @@ use client::Database;
 use columns::{Columns, identifier};
 use file::document::Document;
 use file::rows::{Input, ReadError};
+use key_order::KeyOrder;
 use meridian_command::exit::Exit;
 use meridian_command::interrupt;
 use options::Format;
 use pipeline::Pipeline;
 use rejects::Rejects;
 use report::Report;
+use sql::catalog::{Table, quoted_name};
 use sql::{SqlError, Type};
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -67,9 +71,10 @@ pub struct Options {
     /// Write rejected rows to this file, unchanged, and continue.
     #[arg(long, value_name = "FILE")]
     rejects: Option<PathBuf>,
-    /// Write this many rows per transaction.
-    #[arg(long, value_name = "ROWS", default_value_t = BATCH_ROWS, value_parser = clap::value_parser!(u32).range(1..=20_000))]
-    batch: u32,
+    /// Write this many rows per transaction, in the order of the file [default: 1000; a large file
+    /// for an empty table is sorted].
+    #[arg(long, value_name = "ROWS", value_parser = clap::value_parser!(u32).range(1..=20_000))]
+    batch: Option<u32>,
     /// Print `committed ROWS` after each batch: this many rows, from the beginning of the file, are
     /// committed.
     #[arg(long)]
@@ -87,7 +92,7 @@ pub struct Options {
 impl Options {
     /// Returns the options that load a file into a new table with the file's name.
     pub fn creating(file: &Path) -> Options {
-        Options { create: true, batch: BATCH_ROWS, file: file.to_owned(), ..Options::default() }
+        Options { create: true, file: file.to_owned(), ..Options::default() }
     }
 
     /// Whether the import creates its table.
@@ -115,6 +120,14 @@ impl Options {
             let name = identifier(&file.file_stem().unwrap_or_default().to_string_lossy());
             if name.is_empty() { "data".into() } else { name }
         })
+    }
+
+    /// Whether an option promises the order of the file, or the rows come from a pipe.
+    fn keeps_order(&self) -> bool {
+        self.batch.is_some()
+            || self.report_batches
+            || self.rejects.is_some()
+            || !self.file.is_file()
     }
 
     /// Makes an error about the file.
@@ -155,8 +168,13 @@ pub async fn import(
     let began = Instant::now();
     let remarks = reader.rows.remarks.clone();
     let mut report = Report::new(reader.rows.progress.clone(), options.report_batches);
-    let batches = reader.read_ahead(options.batch as usize, rejects.is_some());
+    let batch_rows = options.batch.unwrap_or(BATCH_ROWS) as usize;
+    let mut batches = reader.read_ahead(batch_rows, rejects.is_some());
     let writer = Writer::new(database.clone(), table, input.columns.clone());
+    if !options.keeps_order() && !writer.needs_order() && is_empty(database, table).await? {
+        let columns = input.columns.clone();
+        batches = KeyOrder::new(table.clone(), columns, report.sorted.clone()).start(batches);
+    }
     let mut pipeline = Pipeline::new(writer, &mut report, rejects.as_mut());
     let ended = pipeline.run(batches).await;
     let again = match (options.create, pipeline.has_keys) {
@@ -171,13 +189,19 @@ pub async fn import(
     if let Some(rejects) = &mut rejects {
         rejects.flush()?;
     }
-    ended.check(&shown, report.committed, again.as_deref())?;
+    ended.check(&shown, &report, again.as_deref())?;
     let refused = rejects.map_or(0, |rejects| rejects.count);
     print(format_args!("{}", report.summary(&name, began.elapsed(), refused)));
     if options.stats {
         print(format_args!("peak memory {}", peak_memory().unwrap_or_else(|| "unknown".into())));
     }
     Ok(())
+}
+
+async fn is_empty(database: &Arc<Database>, table: &Table) -> Result<bool, Exit> {
+    let any_row = format!("SELECT 1 FROM {} LIMIT 1", quoted_name(table.name()));
+    let found = async { database.session().execute(&any_row).await?.collect().await };
+    Ok(found.await.map_err(|error| Exit::failed(full_message(&error)))?.is_empty())
 }
 
 /// Opens the file for an existing table.

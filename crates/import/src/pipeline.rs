@@ -1,10 +1,10 @@
 //! Writes several batches concurrently, and reports them in file order.
 //!
-//! The reported rows are always a prefix of the file. If several lines have the same key, the last
+//! Unless the rows are sorted, the reported ones are a prefix of the file. If several lines have the same key, the last
 //! one must win, so a batch waits for any running batch that writes one of its keys.
 
-use crate::batches::{Batch, FileRow};
-use crate::file::rows::ReadError;
+use crate::batches::{Batch, Batches, FileRow};
+use crate::file::rows::{ReadError, RejectedRow};
 use crate::full_message;
 use crate::rejects::Rejects;
 use crate::report::Report;
@@ -16,10 +16,14 @@ use meridian_command::interrupt;
 use sql::Error;
 use std::collections::{HashSet, VecDeque};
 use std::time::Duration;
-use tokio::sync::mpsc;
+use tokio::time::{Instant, interval_at};
 
 /// Number of concurrent batches.
 const BATCHES_AT_ONCE: usize = 6;
+/// The same for sorted batches, which are larger.
+const SORTED_AT_ONCE: usize = 3;
+/// Interval between two drawings of the progress bar.
+const DRAW_EVERY: Duration = Duration::from_millis(200);
 /// Interval between progress messages if standard error is not a terminal.
 const REPORT_EVERY: Duration = Duration::from_secs(5);
 
@@ -31,6 +35,8 @@ pub enum Ended {
     Stopped,
     /// The rest of the file cannot be read, or a row is invalid. All earlier batches are committed.
     Unreadable(ReadError),
+    /// The database rejected a row of a sorted batch.
+    RefusedRow(RejectedRow),
     /// The file for rejected rows cannot be written.
     NoRejects(std::io::Error),
     /// The database rejected a batch. `rows` (numbered from 1) and `lines` give its position in the
@@ -41,7 +47,13 @@ pub enum Ended {
 impl Ended {
     /// Returns an error, unless the import has reached the end of the file. `again` is a warning,
     /// if a second run would not continue the import.
-    pub fn check(self, shown: &str, committed: u64, again: Option<&str>) -> Result<(), Exit> {
+    pub fn check(self, shown: &str, report: &Report, again: Option<&str>) -> Result<(), Exit> {
+        let committed = report.committed;
+        let is_sorted = report.sorted.get().is_some();
+        let order = match self {
+            Ended::Refused { .. } | Ended::RefusedRow(_) if is_sorted => " from all over the file",
+            _ => "",
+        };
         let later = match &self {
             Ended::Refused { is_alone: false, .. } => {
                 format!(", and possibly up to {} later batches", BATCHES_AT_ONCE - 1)
@@ -50,7 +62,7 @@ impl Ended {
         };
         let warning = again.filter(|_| committed > 0 || !later.is_empty());
         let warning = warning.map_or(String::new(), |warning| format!("; {warning}"));
-        let committed_note = format!("{committed} rows were committed{later}{warning}");
+        let committed_note = format!("{committed} rows{order} were committed{later}{warning}");
         Err(match self {
             Ended::AtEnd => return Ok(()),
             Ended::Stopped => Exit::Interrupted(format!(
@@ -60,12 +72,17 @@ impl Ended {
             Ended::Unreadable(ReadError::File(error)) => {
                 Exit::failed(format!("{shown}: {error}\n{committed_note}"))
             }
-            Ended::Unreadable(ReadError::Row(rejected)) => Exit::failed(format!(
-                "{}\n{committed_note}\nHint: --rejects FILE collects rejected rows and continues",
-                rejected.describe(shown)
-            )),
+            Ended::Unreadable(ReadError::Row(rejected)) | Ended::RefusedRow(rejected) => {
+                Exit::failed(format!(
+                    "{}\n{committed_note}\nHint: --rejects FILE collects rejected rows and continues",
+                    rejected.describe(shown)
+                ))
+            }
             Ended::NoRejects(error) => {
                 Exit::failed(format!("--rejects: {error}\n{committed_note}"))
+            }
+            Ended::Refused { error, .. } if is_sorted => {
+                Exit::failed(format!("{shown}: {}\n{committed_note}", full_message(&error.into())))
             }
             Ended::Refused { rows, lines, error, .. } => Exit::failed(format!(
                 "{shown}, rows {} to {} (lines {} to {}): {}\n{committed_note}\n\
@@ -100,14 +117,15 @@ impl<'i> Pipeline<'i> {
         Pipeline { writer, report, rejects, has_keys: true }
     }
 
-    pub async fn run(&mut self, mut batches: mpsc::Receiver<Result<Batch, ReadError>>) -> Ended {
+    pub async fn run(&mut self, mut batches: Batches) -> Ended {
         let mut running = FuturesOrdered::new();
         // `busy` holds the key hashes of each running batch. `next` is the batch waiting to start,
         // with its key hashes.
         let mut busy: VecDeque<HashSet<u64>> = VecDeque::new();
         let mut next: Option<(Batch, HashSet<u64>)> = None;
         let mut ended: Option<Ended> = None;
-        let mut tick = tokio::time::interval(REPORT_EVERY);
+        let mut tick = interval_at(Instant::now() + REPORT_EVERY, REPORT_EVERY);
+        let mut draw = interval_at(Instant::now() + DRAW_EVERY, DRAW_EVERY);
         let ctrl_c = interrupt::ctrl_c();
         tokio::pin!(ctrl_c);
         loop {
@@ -123,10 +141,12 @@ impl<'i> Pipeline<'i> {
                 busy.push_back(keys);
                 running.push_back(self.start(batch));
             }
-            let may_read = ended.is_none() && next.is_none() && running.len() < BATCHES_AT_ONCE;
+            let at_once = self.report.sorted.get().map_or(BATCHES_AT_ONCE, |_| SORTED_AT_ONCE);
+            let may_read = ended.is_none() && next.is_none() && running.len() < at_once;
             tokio::select! {
                 () = &mut ctrl_c, if ended.is_none() => ended = Some(Ended::Stopped),
                 _ = tick.tick() => self.report.print_progress(),
+                _ = draw.tick() => self.report.draw(),
                 Some(written) = running.next(), if !running.is_empty() => {
                     busy.pop_front();
                     // After a rejected batch, do not count rows from later batches, because the
@@ -159,7 +179,9 @@ impl<'i> Pipeline<'i> {
             self.has_keys &= row.key.is_some();
             if let Some(key) = &row.key {
                 keys.insert(key.hash);
-                self.report.repeats.note(key.hash, || self.writer.describe_row(row.line, key));
+                self.report
+                    .repeats
+                    .note(key.hash, row.line, || self.writer.describe_row(row.line, key));
             }
         }
         Ok((batch, keys))
@@ -169,7 +191,7 @@ impl<'i> Pipeline<'i> {
         let rows = batch.rows.len() as u64;
         let line = |row: Option<&FileRow>| row.map_or(0, |row| row.line);
         let lines = (line(batch.rows.first()), line(batch.rows.last()));
-        let commit = tokio::spawn(self.writer.clone().write(batch.rows, self.rejects.is_some()));
+        let commit = tokio::spawn(self.writer.clone().write(batch, self.rejects.is_some()));
         async move {
             let result =
                 commit.await.unwrap_or_else(|error| Err(Error::internal(error.to_string())));
@@ -183,9 +205,14 @@ impl<'i> Pipeline<'i> {
         match batch.result {
             Ok(written) => {
                 self.report.add(written.counts);
-                let mut refused = written.refused.iter();
-                let rejects = self.rejects.as_mut()?;
-                refused.try_for_each(|rejected| rejects.write(rejected)).err().map(Ended::NoRejects)
+                let mut refused = written.refused.into_iter();
+                let Some(rejects) = self.rejects.as_mut() else {
+                    return refused.next().map(Ended::RefusedRow);
+                };
+                refused
+                    .try_for_each(|rejected| rejects.write(&rejected))
+                    .err()
+                    .map(Ended::NoRejects)
             }
             Err(error) => {
                 let rows = (self.report.committed + 1, self.report.committed + batch.rows);

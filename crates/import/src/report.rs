@@ -2,6 +2,7 @@
 
 use super::write::Counts;
 use crate::file::source::Progress;
+use crate::key_order::Total;
 use indicatif::{HumanCount, ProgressBar, ProgressStyle};
 use std::collections::HashSet;
 use std::io::{self, IsTerminal, Write};
@@ -12,18 +13,21 @@ const KEYS_MAX: usize = 400_000;
 
 /// Counts rows and shows progress.
 pub struct Report {
-    /// Committed rows, counted from the beginning of the file.
+    /// Committed rows, counted from the beginning of the file unless they are sorted.
     pub committed: u64,
     /// The committed rows, broken down into inserted, replaced and unchanged.
     pub counts: Counts,
     /// Lines that repeat a key from an earlier line.
     pub repeats: Repeats,
+    /// Set if the rows are committed in the order of their keys.
+    pub sorted: Total,
     progress: Progress,
     /// The progress bar. `None` if standard error is not a terminal, in which case a line is
     /// printed every few seconds instead.
     bar: Option<ProgressBar>,
     each_batch: bool,
-    printed_rows: u64,
+    /// The committed rows and the bytes read at the last message.
+    printed: (u64, u64),
 }
 
 /// Detects lines that repeat a key from an earlier line.
@@ -31,21 +35,21 @@ pub struct Report {
 pub struct Repeats {
     seen: HashSet<u64>,
     count: u64,
-    /// A description of the first such line.
-    first: String,
+    /// The number of the first such line, and its description.
+    first: Option<(u64, String)>,
 }
 
 impl Repeats {
-    /// Adds a key hash. `describe` is called only for the first repeated key.
-    pub fn note(&mut self, key: u64, describe: impl FnOnce() -> String) {
+    /// Adds the key hash of a line. `describe` is called only if no earlier repeat is known.
+    pub fn note(&mut self, key: u64, line: u64, describe: impl FnOnce() -> String) {
         let is_new = if self.seen.len() < KEYS_MAX {
             self.seen.insert(key)
         } else {
             !self.seen.contains(&key)
         };
         if !is_new {
-            if self.count == 0 {
-                self.first = describe();
+            if self.first.as_ref().is_none_or(|(first, _)| line < *first) {
+                self.first = Some((line, describe()));
             }
             self.count += 1;
         }
@@ -53,7 +57,7 @@ impl Repeats {
 
     /// Describes the repeated keys. Returns an empty string if there are none.
     pub fn remark(&self) -> String {
-        let first = &self.first;
+        let first = self.first.as_ref().map_or("", |(_, described)| described);
         let count = self.count;
         let at_least = if self.seen.len() < KEYS_MAX { "" } else { "at least " };
         match count {
@@ -78,7 +82,8 @@ impl Report {
         });
         let counts = Counts::default();
         let repeats = Repeats::default();
-        Report { committed: 0, counts, repeats, progress, bar, each_batch, printed_rows: 0 }
+        let sorted = Total::default();
+        Report { committed: 0, counts, repeats, sorted, progress, bar, each_batch, printed: (0, 0) }
     }
 
     /// Counts a committed batch.
@@ -90,23 +95,38 @@ impl Report {
             // Ignore errors: the import continues even if its output is closed.
             let _ = writeln!(out, "committed {}", self.committed).and_then(|()| out.flush());
         }
+        self.draw();
+    }
+
+    /// Updates the progress bar, if there is one.
+    pub fn draw(&self) {
         if let Some(bar) = &self.bar {
             // Each of these two calls can redraw the bar, so set the message before the position.
             bar.set_message(rows_and_rate(self.committed, bar.elapsed()));
-            bar.set_position(self.progress.read());
+            bar.set_position(self.position());
         }
     }
 
-    /// Prints the progress, if standard error is not a terminal and more rows have been committed
-    /// since the last message.
+    /// The bytes of the file that are done. A sorted file is first read and then committed.
+    fn position(&self) -> u64 {
+        let share = |rows: &u64| self.progress.total as f64 * self.committed as f64 / *rows as f64;
+        self.sorted.get().map_or(self.progress.read(), |rows| share(rows) as u64)
+    }
+
+    /// Prints the progress, if standard error is not a terminal and the import has advanced since
+    /// the last message.
     pub fn print_progress(&mut self) {
-        if self.bar.is_none() && self.committed > self.printed_rows {
-            let percent = (self.progress.read() * 100).checked_div(self.progress.total);
-            let read =
-                percent.map_or(String::new(), |percent| format!("{percent}% of the file read, "));
-            eprintln!("{read}{} rows committed", self.committed);
-            self.printed_rows = self.committed;
+        let now = (self.committed, self.progress.read());
+        if self.bar.is_some() || std::mem::replace(&mut self.printed, now) == now {
+            return;
         }
+        if let Some(rows) = self.sorted.get() {
+            return eprintln!("{} of {rows} rows committed", self.committed);
+        }
+        let percent = (self.progress.read() * 100).checked_div(self.progress.total);
+        let read =
+            percent.map_or(String::new(), |percent| format!("{percent}% of the file read, "));
+        eprintln!("{read}{} rows committed", self.committed);
     }
 
     /// Removes the progress bar.
@@ -156,8 +176,8 @@ mod tests {
     #[test]
     fn repeated_keys_are_reported_with_the_first() {
         let mut repeats = Repeats::default();
-        for (line, key) in [(2, 7), (3, 8), (4, 7), (5, 7)] {
-            repeats.note(key, || format!("line {line}, id {key}"));
+        for (line, key) in [(2, 7), (3, 8), (5, 7), (4, 7)] {
+            repeats.note(key, line, || format!("line {line}, id {key}"));
         }
         let expected = ", of which 2 replaced an earlier line of the file (first: line 4, id 7),";
         assert_eq!(repeats.remark(), expected);

@@ -1,10 +1,12 @@
 //! Writes batches in transactions.
 
-use super::batches::{FileRow, Key};
+use super::batches::{Batch, FileRow, Key};
 use super::columns::{Columns, Omitted};
 use crate::file::rows::RejectedRow;
+use crate::full_message;
 use client::{Database, Transaction};
 use sql::catalog::Table;
+use sql::internal::NewRows;
 use sql::{Code, Error, ErrorKind, Mutation, MutationKind, Value};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -62,6 +64,8 @@ pub struct Writer {
     refers_to_itself: bool,
     /// Whether a unique index, or a key that the file may lack, relates rows with different keys.
     has_hidden_conflicts: bool,
+    /// Whether the batch that this clone writes is sorted.
+    is_sorted: bool,
 }
 
 impl Writer {
@@ -77,6 +81,7 @@ impl Writer {
             refers_to_itself: definition.foreign_keys.iter().any(|key| key.table == table.id()),
             has_hidden_conflicts: definition.indexes.iter().any(|index| index.unique)
                 || columns.key.iter().any(is_computed),
+            is_sorted: false,
             columns,
         }
     }
@@ -95,16 +100,20 @@ impl Writer {
     }
 
     /// Writes rows in one transaction. With `collect_rejected`, a rejected batch is split
-    /// repeatedly until the offending rows are isolated, and all other rows are written.
+    /// repeatedly until the offending rows are isolated, and all other rows are written. The lines
+    /// of a sorted batch lie all over the file, so it is split until one offending row is found.
     ///
     /// # Errors
     /// Returns the database's error if it rejects the batch.
-    pub async fn write(self, rows: Vec<FileRow>, collect_rejected: bool) -> Result<Written, Error> {
-        if !collect_rejected {
+    pub async fn write(mut self, batch: Batch, collect_rejected: bool) -> Result<Written, Error> {
+        let Batch { rows, is_sorted, .. } = batch;
+        self.is_sorted = is_sorted;
+        if !collect_rejected && !is_sorted {
             return Ok(Written { counts: self.commit(&rows).await?, refused: Vec::new() });
         }
         let mut counts = Counts::default();
-        let mut refused = self.isolate(&rows, &mut counts).await?;
+        let refused_max = if collect_rejected { usize::MAX } else { 1 };
+        let mut refused = self.isolate(&rows, refused_max, &mut counts).await?;
         // A row may refer to a later row of the same table, which is stored by now.
         let mut tried = rows.len();
         while refused.len() < tried
@@ -113,21 +122,26 @@ impl Writer {
         {
             tried = refused.len();
             let rows: Vec<FileRow> = refused.into_iter().map(|(row, _)| row).collect();
-            refused = self.isolate(&rows, &mut counts).await?;
+            refused = self.isolate(&rows, refused_max, &mut counts).await?;
         }
-        let refused = refused.iter().map(|(row, error)| row.rejected(error.message().to_owned()));
+        let reason = |error: Error| {
+            if collect_rejected { error.message().to_owned() } else { full_message(&error.into()) }
+        };
+        let refused = refused.into_iter().map(|(row, error)| row.rejected(reason(error)));
         Ok(Written { counts, refused: refused.collect() })
     }
 
-    /// Writes the rows that the table accepts, and returns the others.
+    /// Writes the rows that the table accepts, and returns the others. Stops after `refused_max`
+    /// of those.
     async fn isolate(
         &self,
         rows: &[FileRow],
+        refused_max: usize,
         counts: &mut Counts,
     ) -> Result<Vec<(FileRow, Error)>, Error> {
         let mut refused = Vec::new();
         let mut parts = vec![rows];
-        while let Some(part) = parts.pop() {
+        while let Some(part) = parts.pop().filter(|_| refused.len() < refused_max) {
             match (self.commit(part).await, part) {
                 (Ok(more), _) => counts.add(more),
                 (Err(error), _) if !is_about_a_row(&error) => return Err(error),
@@ -173,16 +187,27 @@ impl Writer {
     }
 
     /// Inserts rows without reading first. Fails if any of the keys already exists.
-    async fn insert(&self, rows: &[FileRow]) -> Result<Counts, Error> {
-        let changes = rows.iter().map(|row| self.mutation(MutationKind::Insert, row)).collect();
-        self.database.try_apply(changes).await?;
+    async fn insert<'r>(&self, rows: &'r [FileRow]) -> Result<Counts, Error> {
+        let insert = |txn: Transaction| async move {
+            txn.inner().assume_new_keys();
+            let runs = rows.chunk_by(|a, b| a.matched.written == b.matched.written);
+            let run = |run: &'r [FileRow]| NewRows {
+                columns: self.names(&run[0]).map(str::to_owned).collect(),
+                rows: run.iter().map(|row| &row.values).collect(),
+                is_sorted: self.is_sorted && run.len() == rows.len(),
+            };
+            txn.insert_rows(&self.columns.table, &runs.map(run).collect::<Vec<_>>()).await
+        };
+        self.database.run(insert).await?;
         Ok(Counts { inserted: rows.len() as u64, ..Counts::default() })
     }
 
+    fn names(&self, row: &FileRow) -> impl Iterator<Item = &str> {
+        row.matched.written.iter().map(|column| &self.columns.targets[*column].name[..])
+    }
+
     fn mutation(&self, kind: MutationKind, row: &FileRow) -> Mutation {
-        let names =
-            row.matched.written.iter().map(|column| &self.columns.targets[*column].name[..]);
-        let names: Vec<&str> = names.collect();
+        let names: Vec<&str> = self.names(row).collect();
         Mutation::new(kind, &self.columns.table, &names, row.values.clone())
     }
 

@@ -101,6 +101,28 @@ fn the_last_line_with_a_key_wins() {
     assert_eq!(universe.query("SELECT id, word FROM things ORDER BY id"), ["7,late", "8,other"]);
 }
 
+/// I3. The file has just enough rows to be sorted.
+#[test]
+fn a_sorted_import_keeps_the_last_line_of_a_key_and_names_a_refused_line() {
+    const ROWS: u64 = 20_010;
+    let table = "CREATE TABLE t (id INT64, n INT64, CHECK (n >= 0)) PRIMARY KEY (id DESC);";
+    let universe = Universe::with(1, table);
+    let lines: String = (0..ROWS).map(|n| format!("{},{n}\n", n * 7 % ROWS)).collect();
+    let file = universe.file("t.csv", &format!("id,n\n{lines}7,99999\n{ROWS},-1\n"));
+    universe.import("t", &file).fails(&[
+        "line 20013",
+        "the condition is",
+        "from all over the file",
+    ]);
+
+    let universe = Universe::with(1, table);
+    let file = universe.file("t.csv", &format!("id,n\n{lines}7,99999\n"));
+    let summary = universe.import("t", &file).ok();
+    assert!(summary.contains("20010 inserted, 1 replaced"), "{summary}");
+    let others = format!("SELECT id, n FROM t WHERE id != MOD(n * 7, {ROWS})");
+    assert_eq!(universe.query(&others), ["7,99999"]);
+}
+
 #[test]
 fn a_file_may_omit_what_the_table_supplies() {
     let schema = "CREATE TABLE t (

@@ -1,15 +1,17 @@
-//! Kills a universe twenty times with `kill -9` during writes. At the end, all acknowledged writes
+//! Kills a universe with `kill -9` during writes and imports. At the end, all acknowledged writes
 //! must be stored and the replicas must be identical.
 
 use crate::support::{Process, Universe, meridian, run};
 use std::collections::BTreeSet;
 use std::io::Write;
 use std::process::Stdio;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 const KILLS: u64 = 20;
 /// The number of rows that each process tries to write. The process is killed before it finishes.
 const ROWS: u64 = 10_000;
+/// The size of a row. After a few such rows, the write-ahead log ends in zeros (P12).
+const FILLER_BYTES: usize = 15_000;
 /// The environment variable that sets the random seed, to reproduce a run.
 const SEED: &str = "MERIDIAN_TEST_SEED";
 
@@ -45,7 +47,10 @@ fn write_and_kill(universe: &Universe, first: u64, rows: u64, moment: Duration) 
     let mut stdin = session.stdin().expect("it is piped");
     let writer = std::thread::spawn(move || {
         for id in first..first + ROWS {
-            let write = format!("INSERT INTO written (id) VALUES ({id}); SELECT {id} AS done;\n");
+            let write = format!(
+                "INSERT INTO written (id, filler) VALUES ({id}, REPEAT('x', {FILLER_BYTES})); \
+                 SELECT {id} AS done;\n"
+            );
             // The write fails once the process has been killed.
             if stdin.write_all(write.as_bytes()).is_err() {
                 break;
@@ -66,7 +71,8 @@ fn write_and_kill(universe: &Universe, first: u64, rows: u64, moment: Duration) 
 #[test]
 fn twenty_kills_lose_nothing_and_leave_equal_replicas() {
     let mut moments = Moments::drawn();
-    let universe = Universe::with(3, "CREATE TABLE written (id INT64 NOT NULL, PRIMARY KEY (id));");
+    let table = "CREATE TABLE written (id INT64 NOT NULL, filler STRING(MAX), PRIMARY KEY (id));";
+    let universe = Universe::with(3, table);
     let mut acknowledged = BTreeSet::new();
     for kill in 0..KILLS {
         // About one process in three is killed soon after it starts, during recovery.
@@ -88,4 +94,38 @@ fn twenty_kills_lose_nothing_and_leave_equal_replicas() {
 
     let check = run(meridian().args(["check", "replicas", "--data"]).arg(universe.data()));
     print!("{}", check.ok());
+}
+
+/// The number of table files in all replicas.
+fn table_files(universe: &Universe) -> usize {
+    let files =
+        (1..=3).flat_map(|node| std::fs::read_dir(universe.data().join(format!("n{node}"))));
+    let names = files.flatten().flatten().map(|file| file.path());
+    names.filter(|name| name.extension().is_some_and(|extension| extension == "sst")).count()
+}
+
+/// I1, I2: the process dies while its replicas turn the first batches into files.
+#[test]
+fn a_kill_during_a_sorted_import_leaves_equal_replicas() {
+    const LINES: u64 = 20_010;
+    let mut moments = Moments::drawn();
+    let universe = Universe::with(3, "CREATE TABLE t (id INT64, s STRING(MAX)) PRIMARY KEY (id);");
+    let lines: String = (0..LINES).map(|n| format!("{0},{0:0>300}\n", n * 7 % LINES)).collect();
+    let file = universe.file("t.csv", &format!("id,s\n{lines}"));
+    let import = Process::start(universe.command("import").args(["--table", "t"]).arg(&file));
+    let began = Instant::now();
+    while !(1..=3).any(|node| universe.data().join(format!("n{node}/ingesting")).exists()) {
+        assert!(began.elapsed() < Duration::from_secs(120), "no file is ingested");
+        std::thread::yield_now();
+    }
+    let files = table_files(&universe) + moments.below(4) as usize;
+    while table_files(&universe) < files {
+        assert!(began.elapsed() < Duration::from_secs(120), "too few files are ingested");
+        std::thread::sleep(Duration::from_millis(1));
+    }
+    import.kill();
+    assert!(universe.number_after_crash("SELECT COUNT(*) FROM t") > 0, "a loaded commit is chosen");
+    universe.import("t", &file).ok();
+    assert_eq!(universe.number("SELECT COUNT(*) FROM t WHERE CAST(s AS INT64) = id"), LINES);
+    run(meridian().args(["check", "replicas", "--data"]).arg(universe.data())).ok();
 }

@@ -11,6 +11,8 @@ use std::io;
 
 /// Maximum record size, in bytes. A longer record probably has an unclosed quote.
 pub const RECORD_BYTES_MAX: usize = 64 << 20;
+/// The most cells for which a record has room before it is cut.
+const CELLS_RESERVED_MAX: usize = 64;
 
 /// The special characters that a file uses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -113,6 +115,8 @@ impl Records {
             return Ok(Some(Record { line: first.number, raw: first.text, cells }));
         }
         let mut record = Record { line: first.number, ..Record::default() };
+        // Most cells have at least three characters and a separator.
+        record.cells.spans.reserve((first.text.len() / 4).min(CELLS_RESERVED_MAX));
         let mut cutting = CellState::default();
         let mut lines = vec![first];
         loop {
