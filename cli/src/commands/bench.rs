@@ -3,8 +3,8 @@
 mod help;
 
 use meridian_bench::{
-    append, databases, endure, indexes, overhead, peers, queries, read, statements, tpcc, transfer,
-    write,
+    append, databases, endure, indexes, overhead, peers, queries, read, statements, sustain, tpcc,
+    transfer, write,
 };
 use meridian_command::exit::Exit;
 
@@ -37,6 +37,9 @@ pub enum Command {
     /// an UPDATE and others.
     #[command(after_help = help::STATEMENTS)]
     Statements(statements::Arguments),
+    /// Read and update a large table for a long time, and show throughput and latency over time.
+    #[command(after_help = help::SUSTAIN)]
+    Sustain(sustain::Arguments),
     /// Run the five transactions of a workload derived from TPC-C, and check its consistency
     /// conditions.
     #[command(after_help = help::TPCC)]
@@ -70,6 +73,7 @@ pub async fn run(command: Command) -> Result<(), Exit> {
         Command::Indexes(arguments) => indexes::run(arguments).await,
         Command::Databases(arguments) => databases::run(arguments).await,
         Command::Statements(arguments) => statements::run(arguments).await,
+        Command::Sustain(arguments) => sustain::run(arguments).await,
         Command::Tpcc(arguments) => tpcc::run(arguments).await,
         Command::Queries(arguments) => queries::run(arguments).await,
         Command::Etcd(arguments) => peers::etcd::run(arguments).await,

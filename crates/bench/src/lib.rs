@@ -8,6 +8,7 @@
 //! | [`transfer`], [`append`], [`endure`] | concurrent transactions; they can record a history for `meridian check` |
 //! | [`read`], [`write`](mod@write), [`overhead`] | reads and commits of single rows |
 //! | [`statements`], [`tpcc`] | prepared statements, and transactions derived from TPC-C; both also run on PostgreSQL |
+//! | [`sustain`] | reads and updates of a large table over a long time |
 //! | [`indexes`], [`databases`] | index builds, and the creation of databases |
 //! | [`queries`] | analytical queries over flights and the tables of TPC-H |
 //! | [`peers`] | etcd, and any server of the Cloud Spanner API, for comparison |
@@ -36,6 +37,7 @@ mod recorded_accounts;
 mod recording;
 mod results;
 pub mod statements;
+pub mod sustain;
 mod tally;
 pub mod tpcc;
 pub mod transfer;

@@ -47,6 +47,22 @@ fn statements_have_processor_times_and_checked_results() {
 }
 
 #[test]
+fn a_sustained_load_is_drawn_and_checked() {
+    let universe = Universe::new(1);
+    let chart = universe.beside("chart.svg");
+    let words = "sustain --rows 50 --seconds 2 --every 1 --clients 2";
+    let report = run(bench(&universe, words).arg("--chart").arg(&chart)).ok();
+    let seconds =
+        report.lines().rev().skip(2).take(2).filter_map(|line| line.split_whitespace().next());
+    assert_eq!(seconds.collect::<Vec<_>>(), ["2", "1"], "{report}");
+    assert!(std::fs::read_to_string(chart).expect("drawn").contains("99th percentile, ms"));
+
+    let plant = "UPDATE records SET body = 'other' WHERE TRUE";
+    run(universe.command("sql").args(["--database", "bench-sustain", "-e", plant])).ok();
+    run(&mut bench(&universe, words)).fails(&["a read returned a wrong row"]);
+}
+
+#[test]
 fn both_workloads_run_at_servers() {
     let servers = Servers::one();
     for words in [SMALL_TPCC, "statements --statements update --rows 100 --seconds 1"] {

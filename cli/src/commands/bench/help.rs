@@ -165,6 +165,19 @@ Examples:
   meridian bench statements --connect db1:7100,db2:7100 --clients 1,64
   meridian bench statements --postgres postgres://bench@127.0.0.1/postgres --server-pid 4242";
 
+pub const SUSTAIN: &str = "\
+Each client reads or updates one random row after another by its key; a fifth are updates. A long run
+shows what compaction costs, and a table larger than memory shows what the disk costs.
+
+The table is in the database `bench-sustain`, which stays; in PostgreSQL, it is a schema. Later runs
+with the same --rows use it again, and others replace it.
+
+The exit code is 1 when a statement fails or has a wrong result.
+
+Examples:
+  meridian bench sustain --data ./universe --seconds 60
+  meridian bench sustain --data ./universe --rows 10000000 --chart sustain.svg";
+
 pub const TPCC: &str = "\
 The workload is derived from TPC-C. Its results are not comparable with published TPC-C results:
 clients do not wait between transactions, and the run follows neither the rules nor the audit.
