@@ -29,7 +29,7 @@ mod scenario;
 pub mod serve;
 mod sweep;
 
-pub use experiments::experiments;
+pub use experiments::{experiments, short_experiments};
 pub use question::{Choice, Failure, Question};
 pub use scenario::{FILE_BYTES_MAX, TEMPLATE};
 pub use sweep::{Sweep, SweepResult};

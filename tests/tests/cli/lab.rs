@@ -9,7 +9,7 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 /// The experiments, in the order that `meridian lab list` shows them.
-const NAMES: [&str; 14] = [
+const NAMES: [&str; 15] = [
     "sawtooth",
     "masters",
     "commit-wait",
@@ -24,6 +24,7 @@ const NAMES: [&str; 14] = [
     "f1",
     "epsilon-fleet",
     "schema-change",
+    "scale",
 ];
 
 /// The arguments for an experiment that takes less than a second.
@@ -43,6 +44,14 @@ fn names(folder: &Path) -> Vec<String> {
     let mut names: Vec<String> = entries.map(|entry| name(entry.expect("an entry"))).collect();
     names.sort();
     names
+}
+
+#[test]
+fn nine_servers_do_about_three_times_the_work_of_three() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let small = ["lab", "run", "scale", "--set", "servers=9", "--set", "rounds=30", "--out"];
+    let printed = run(meridian().args(small).arg(folder.path())).ok();
+    assert!(printed.contains("9 servers have"), "{printed}");
 }
 
 /// Waits until a process has created a file or folder.

@@ -44,7 +44,7 @@ pub enum Command {
     /// Run an experiment or a scenario file, and write its report.
     #[command(after_help = AFTER_HELP_RUN)]
     Run(RunArguments),
-    /// Run all experiments and write an index of their reports.
+    /// Run all experiments except the long `scale`, and write an index of their reports.
     #[command(after_help = AFTER_HELP_RUN_ALL)]
     RunAll(RunAllArguments),
     /// Serve a page with sliders for ε, drift, distance and ordering, to this machine only.
@@ -221,7 +221,7 @@ struct Ended {
 fn all(arguments: &RunAllArguments) -> Result<(), Exit> {
     let bars = Bars::new();
     let folder = make_folder(&arguments.out)?;
-    let experiments = experiments();
+    let experiments = meridian_lab::short_experiments();
     let threads = arguments.threads.map_or_else(
         || std::thread::available_parallelism().map_or(1, |cores| cores.get()),
         usize::from,

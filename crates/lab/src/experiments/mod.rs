@@ -4,6 +4,7 @@
 mod epsilon_fleet;
 mod f1;
 mod replicas;
+mod scale;
 mod schema_change;
 mod who_pays;
 
@@ -17,6 +18,11 @@ use sim::lab::{Experiment, LabError, Parameter, Progress, Report, Setup};
 
 /// All experiments, in reading order.
 pub fn experiments() -> Vec<&'static dyn Experiment> {
+    [&short_experiments()[..], &[&scale::EXPERIMENT]].concat()
+}
+
+/// The experiments that take only seconds, in reading order.
+pub fn short_experiments() -> Vec<&'static dyn Experiment> {
     let own: [&dyn Experiment; 5] = [
         &who_pays::EXPERIMENT,
         &replicas::EXPERIMENT,

@@ -4,6 +4,7 @@ use super::Run;
 use super::clock::Claim;
 use crate::scenario::{MS, Mix, Ordering, SECOND};
 use history::{Anomaly, Checker, Cycle, Ending, Kind, Operation, Story};
+use proto::GroupId;
 use sim::checkers::snapshot;
 use sim::internal::{Party, Picture, Recording, Subject};
 use sim::program::NamedCatalog;
@@ -90,6 +91,8 @@ pub struct Outcome {
     pub pictures: Vec<Picture>,
     /// The messages of transactions that each party has sent and received.
     pub traffic: BTreeMap<Party, u64>,
+    /// The requests of clients to each group.
+    pub requests: BTreeMap<GroupId, u64>,
 }
 
 impl Outcome {
@@ -194,6 +197,7 @@ impl Run<'_> {
             anomalies,
             stories,
             traffic,
+            requests: recording.requests,
         }
     }
 

@@ -33,6 +33,12 @@ pub async fn work(run: &Run<'_>, setup: &Script, transactions: &[Transaction]) -
     let mix: &Vec<(&Transaction, bool)> = &mix.collect::<Result<_, Halt>>()?;
     let clients =
         try_join_all((1..run.ports.len() as u32).map(|number| connect(run, number))).await?;
+    if let Some(sql) = run.scenario.workload.warm_up {
+        let query =
+            async |txn: sql::Transaction| txn.query(sql, &Params::new()).await?.collect().await;
+        let warmed = try_join_all(clients.iter().map(|database| database.run(query))).await;
+        warmed.map_err(|error| Halt::Broken(format!("the warm-up failed: {error}")))?;
+    }
     run.start().await;
     let rounds = &Cell::new(0);
     let work = (1..).zip(&clients).map(|(number, database)| {

@@ -19,6 +19,8 @@ pub struct Workload {
     pub rounds: usize,
     /// The number of rows of a named workload.
     pub rows: usize,
+    /// A query that each SQL client runs under locks before time zero, so that it knows the leaders.
+    pub warm_up: Option<&'static str>,
 }
 
 #[derive(Clone, Debug)]
@@ -84,6 +86,7 @@ pub fn read(
         pause_ns: section.or("pause", 50 * MS, |it| it.duration(0..=DURATION_MAX))?,
         rounds: section.or("rounds", usize::MAX, |it| it.count(ROUNDS_MAX))?,
         rows: section.or("rows", 6, |it| it.integer(2..=ITEMS_MAX as i64))? as usize,
+        warm_up: None,
     };
     let clients = machines.iter().filter(|machine| machine.role == Role::Client).count();
     if matches!(workload.mix, Mix::Named(Named::CausalReverse)) && clients < 3 {
