@@ -39,10 +39,12 @@ ROWS = [
     ("`INSERT` of one row, one client", ("INSERT", 1), ("etcd", "put", 1)),
     ("`INSERT` of one row, one client", ("INSERT", 1), ("PostgreSQL", "INSERT", 1)),
     ("import of the flights", ("import", 1), ("PostgreSQL", "COPY", 1)),
+    ("derived from TPC-C, 16 clients", ("all", 16), ("PostgreSQL", "all", 16)),
     ("grouping of the flights", ("flights carriers", 1), ("PostgreSQL", "flights carriers", 1)),
     ("join of three tables", ("flights makers", 1), ("PostgreSQL", "flights makers", 1)),
     ("all 32 queries", ("queries", 1), ("PostgreSQL", "queries", 1)),
 ]
+WRITE_ROWS = [row for row in ROWS if row[1][0] in ("INSERT", "import", "all")]
 EMULATOR_ROWS = [
     ("transactions, 16 clients", ("transaction", 16), ("emulator", "transaction", 16)),
     ("reads of one row of 100,000, 16 clients", ("read", 16), ("emulator", "read", 16)),
@@ -53,6 +55,7 @@ EMULATOR_ROWS = [
 STATEMENTS = {"select": "`SELECT` by key", "join": "key join of three tables", "page": "page by index",
               "update": "`UPDATE` by key with a condition", "insert": "`INSERT`"}
 TPCC_CLIENTS = (1, 8)
+TPCC_REPLICATED = ["--warehouses", 4, "--clients", 16]
 
 VALUE_BYTES = 1_000
 ROWS_READ = 10_000
@@ -223,6 +226,12 @@ def rows_of(file):
 # ---------------------------------------------------------------------------------------- PostgreSQL
 
 
+def in_postgres_types(schema: str) -> str:
+    for ours, theirs in TYPES.items():
+        schema = schema.replace(ours, theirs)
+    return schema
+
+
 class Postgres:
     """A server, which may have standbys."""
 
@@ -255,7 +264,7 @@ class Postgres:
         servers.wait("p0", lambda: self.sql(standbys).strip() == "2")
 
     def start(self, servers, home, number, **settings):
-        settings = POSTGRES_SETTINGS | settings
+        settings = POSTGRES_SETTINGS | POSTGRES_SERIALIZABLE | settings
         settings |= {"listen_addresses": "127.0.0.1", "port": self.ports[number],
                      "unix_socket_directories": ""}
         flags = [word for name, value in settings.items() for word in ("-c", f"{name}={value}")]
@@ -292,9 +301,7 @@ class Postgres:
 
     def create(self, database, folder):
         """Creates a database from the files of `meridian dump --csv`."""
-        schema = (folder / "schema.sql").read_text()
-        for ours, theirs in TYPES.items():
-            schema = schema.replace(ours, theirs)
+        schema = in_postgres_types((folder / "schema.sql").read_text())
         self.sql(f"CREATE DATABASE {database}")
         tables = re.findall(r"CREATE TABLE (\w+) \((.*?)\n\) PRIMARY KEY (\(.*?\))", schema, re.S)
         for name, columns, key in tables:
@@ -309,9 +316,11 @@ class Postgres:
              f"\\copy {table} ({header}) FROM '{file}' WITH (FORMAT csv, HEADER, NULL '{null}')"])
 
     def import_flights(self, speeds, files):
-        self.sql("TRUNCATE flights", "flights")
+        columns, key = re.search(r"CREATE TABLE flights \((.*?)\n\) PRIMARY KEY (\(.*?\))",
+                                 in_postgres_types(pathlib.Path(SCHEMA).read_text()), re.S).groups()
+        self.sql(f"DROP TABLE IF EXISTS flights; CREATE TABLE flights ({columns} PRIMARY KEY {key})")
         began = time.monotonic()
-        self.copy("flights", "flights", files["flights"], "NA")
+        self.copy("postgres", "flights", files["flights"], "NA")
         took = time.monotonic() - began
         speeds.add("PostgreSQL", "COPY", 1, rows_of(files["flights"]) / took, took * 1000)
 
@@ -389,7 +398,7 @@ def compare_processor_time(servers, speeds):
     """Runs prepared statements and the workload derived from TPC-C in an embedded universe and in one
     server of PostgreSQL. Returns a table in Markdown."""
     options = speeds.options
-    postgres = Postgres(servers, options, "postgres-alone", **POSTGRES_SERIALIZABLE)
+    postgres = Postgres(servers, options, "postgres-alone")
     lines = ["| work | Meridian, embedded | PostgreSQL's server | processor time, Meridian to PostgreSQL |",
              "|---|---|---|---|"]
     for rows in (options.rows, 10 * options.rows):
@@ -404,7 +413,7 @@ def compare_processor_time(servers, speeds):
     servers.stop(1)
     note = (f"Each cell has the processor time of one operation, operations per second, and the median latency. "
             f"The workload derived from TPC-C has {options.warehouses} warehouses, and is not comparable with "
-            f"published results. PostgreSQL has no standbys here, and {quoted(POSTGRES_SERIALIZABLE)}.")
+            f"published results. PostgreSQL has no standbys here.")
     return [*lines, "", textwrap.fill(note, 120, break_on_hyphens=False)]
 
 
@@ -487,7 +496,7 @@ def versions(options):
         found = re.search(r"model name\s*: (.*)", pathlib.Path("/proc/cpuinfo").read_text())
         cpu = found[1] if found else cpu
     memory = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES") / 2**30
-    settings = quoted(POSTGRES_SETTINGS)
+    settings = quoted(POSTGRES_SETTINGS | POSTGRES_SERIALIZABLE)
     etcd = run([options.etcd, "--version"]).split()[2]
     postgres = run([pathlib.Path(options.postgres) / "postgres", "--version"]).split()[2]
     lines = [
@@ -496,6 +505,7 @@ def versions(options):
         "a folder opened by the client.",
         f"- etcd {etcd}: three servers with default settings.",
         f"- PostgreSQL {postgres}: {settings}. A commit waits for one of two standbys.",
+        "- With replicas, the workload derived from TPC-C has 4 warehouses, and is serializable in both.",
         "- For the queries, both databases have an index on `lineitem (l_partkey, l_suppkey)`.",
         f"- Values of {VALUE_BYTES:,} bytes. Each figure is the median of {options.rounds} rounds of "
         f"{options.seconds} s: operations per second, and the median latency.",
@@ -531,17 +541,24 @@ def measure(servers, options):
     reads, clients = [*loads, "--rows", ROWS_READ], ",".join(map(str, CLIENTS))
     for number in range(options.rounds):
         say(f"reads and writes, round {number + 1} of {options.rounds}")
-        speeds.bench("Meridian", "read", "--connect", cluster, "--readers", clients, *reads)
+        if not options.only_writes:
+            speeds.bench("Meridian", "read", "--connect", cluster, "--readers", clients, *reads)
+            postgres.load(speeds, "SELECT", POSTGRES_SELECT)
         speeds.bench("etcd", "etcd", "--connect", etcd, "--clients", clients, *reads)
-        postgres.load(speeds, "SELECT", POSTGRES_SELECT)
         speeds.bench("Meridian", "write", "--sql", "--connect", cluster, "--writers", clients, *loads)
         postgres.load(speeds, "INSERT", POSTGRES_INSERT)
         import_flights(speeds, cluster, files, number)
+        postgres.import_flights(speeds, files)
+    say("transactions derived from TPC-C, with replicas")
+    tpcc = ["tpcc", *TPCC_REPLICATED, "--seconds", options.seconds]
+    for _ in range(options.rounds):
+        speeds.bench("Meridian", *tpcc, "--connect", cluster)
+        speeds.bench("PostgreSQL", *tpcc, *postgres.flags())
     servers.stop(4)  # Meridian and etcd
+    if options.only_writes:
+        return [*table(WRITE_ROWS, speeds), "", *about]
     say("queries")
     different = compare_queries(speeds, postgres)
-    for _ in range(options.rounds):
-        postgres.import_flights(speeds, files)
     servers.stop()
 
     lines = [*table(ROWS, speeds), ""]
@@ -586,6 +603,7 @@ def main():
     parser.add_argument("--flights", default="examples/flights")
     parser.add_argument("--document", type=pathlib.Path, default="docs/internals/performance.md")
     parser.add_argument("--only-queries", action="store_true", help="print them, and keep the document")
+    parser.add_argument("--only-writes", action="store_true", help="print them, and keep the document")
     options = parser.parse_args()
     if options.document.read_text().count(BEGIN) != 1:
         sys.exit(f"peers: {options.document} has no line {BEGIN}")
@@ -600,7 +618,7 @@ def main():
         finally:
             servers.stop()
     print("\n".join(lines))
-    if options.only_queries:
+    if options.only_queries or options.only_writes:
         return
     before, rest = options.document.read_text().split(BEGIN)
     after = rest.split(END)[1]

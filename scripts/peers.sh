@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Measures Meridian beside etcd and PostgreSQL on this machine, and writes the table of
-# docs/internals/performance.md. `make peers` calls it; usage: peers.sh PATH/TO/meridian [--only-queries]
+# docs/internals/performance.md. `make peers` calls it; usage: peers.sh PATH/TO/meridian [--only-queries | --only-writes]
 #
 #   PEERS_SECONDS    seconds for each measurement (10)
 #   PEERS_ROUNDS     number of times that each measurement is made; the median counts (3)
