@@ -2,22 +2,17 @@
 
 mod change;
 mod clock;
-mod cluster_state;
 mod compact;
 mod connection;
 mod data_placement;
-mod gather;
 mod groups;
 mod nodes;
 mod replicas;
 #[cfg(test)]
 mod samples;
 mod status;
-mod warnings;
 
-pub use cluster_state::ClusterState;
 pub use connection::Connection;
-pub use gather::collect;
 
 use clap::{ArgGroup, Args};
 use client::Universe;
@@ -26,6 +21,9 @@ use meridian_command::clock::Clocks;
 use meridian_command::data::{check_exists, refused};
 use meridian_command::exit::Exit;
 use meridian_command::target::Target;
+use meridian_status::cluster_state::ClusterState;
+use meridian_status::gather::{self, collect};
+use meridian_status::warnings;
 use proto::{GroupId, NodeId};
 use std::io::{self, Write};
 use std::path::PathBuf;

@@ -7,13 +7,15 @@
 mod children;
 mod plan;
 
-use super::admin::{ClusterState, Connection, collect};
+use super::admin::Connection;
 use children::Children;
 use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
 use meridian_command::exit::Exit;
 use meridian_command::interrupt::{self, ctrl_c};
 use meridian_command::output::units;
+use meridian_status::cluster_state::ClusterState;
+use meridian_status::gather::collect;
 use plan::{Folder, Plan};
 use rpc::Security;
 use std::io::{self, Write};

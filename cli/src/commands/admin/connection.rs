@@ -1,12 +1,12 @@
 //! A connection for operators. Unlike a client's connection, it needs neither a clock nor the
 //! catalog, so it works even if the cluster cannot serve requests.
 
-use super::gather::Control;
 use clap::Args;
 use client::ConnectError;
 use futures::stream::{FuturesUnordered, StreamExt};
 use meridian_command::exit::Exit;
 use meridian_command::target::Tls;
+use meridian_status::gather::Control;
 use proto::control::{ControlReply, ControlRequest};
 use proto::request::{Reply, Request};
 use proto::universe::{NodeState, UniverseMap};

@@ -1,13 +1,13 @@
 //! Data placement commands: `placement`, `why`, `hot`, `move-directory`.
 
 use super::Connection;
-use super::gather::Control;
 use meridian_command::exit::Exit;
 use meridian_command::interrupt;
 use meridian_command::output::progress::{ProgressDisplay, of_move};
 use meridian_command::output::{Format, Heading, Printer};
 use meridian_command::target::{Opened, Target};
 use meridian_shell::{ClockView, Piece, Shell, ShellError};
+use meridian_status::gather::Control;
 use proto::GroupId;
 use proto::control::{ControlReply, ControlRequest};
 use proto::request::Members;

@@ -1,9 +1,9 @@
 //! `meridian admin groups` and `meridian admin group N` for a cluster.
 
-use super::cluster_state::{ClusterState, Group, Replica, Role};
 use super::replicas::{self, int};
-use super::warnings::names;
 use meridian_command::output::{Format, Heading, Printer, units};
+use meridian_status::cluster_state::{ClusterState, Group, Replica, Role};
+use meridian_status::warnings::names;
 use proto::NodeId;
 use serde_json::json;
 use sql::{Row, Type, timestamp_text};

@@ -1,7 +1,7 @@
 //! `meridian admin nodes`: lists all nodes, including removed ones.
 
-use super::cluster_state::ClusterState;
 use meridian_command::output::{Format, Heading, Printer, units};
+use meridian_status::cluster_state::ClusterState;
 use proto::NodeId;
 use proto::universe::{NodeInfo, NodeState};
 use serde_json::json;

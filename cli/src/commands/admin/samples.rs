@@ -1,6 +1,6 @@
 //! Sample cluster states for testing tables, objects and warnings.
 
-use super::cluster_state::{Answer, ClusterState};
+use meridian_status::cluster_state::{Answer, ClusterState};
 use proto::control::{NodeReport, PeerReport};
 use proto::request::{GroupStatus, Members};
 use proto::universe::{Descriptor, Founding, NodeInfo, NodeState, UniverseMap};

@@ -1,6 +1,6 @@
 //! Warnings about a cluster, with hints.
 
-use super::cluster_state::{ClusterState, Group};
+use crate::cluster_state::{ClusterState, Group};
 use meridian_command::output::units;
 use proto::universe::NodeState;
 use proto::{GroupId, NodeId};

@@ -1,6 +1,6 @@
 //! Collects the cluster state by querying every node.
 
-use super::cluster_state::{Answer, ClusterState, Group};
+use crate::cluster_state::{Answer, ClusterState, Group};
 use futures::future::join_all;
 use proto::control::{ControlReply, ControlRequest};
 use proto::request::{Body, ReadSet, Reply, ReplyBody, Request};
