@@ -20,12 +20,12 @@ RUN --mount=type=cache,target=/usr/local/cargo/registry \
     && cp "target/$PROFILE/meridian" /usr/local/bin/meridian \
     && strip /usr/local/bin/meridian
 
-# What compose.yaml makes its certificates with; the image below has no openssl and needs none.
+# Issues and renews the certificates of compose.yaml. The other images need no openssl.
 FROM debian:bookworm-slim AS certificates
 RUN apt-get update \
     && apt-get install -y --no-install-recommends openssl \
     && rm -rf /var/lib/apt/lists/*
-COPY scripts/certificates.sh /usr/local/bin/certificates.sh
+COPY scripts/certificates.sh deploy/compose-certificates.sh /usr/local/bin/
 ENTRYPOINT ["/usr/local/bin/certificates.sh"]
 
 FROM debian:bookworm-slim AS program
@@ -34,26 +34,33 @@ RUN groupadd --system --gid 10001 meridian \
     && useradd --system --uid 10001 --gid meridian --no-create-home --home-dir /var/lib/meridian meridian \
     && install -d -o meridian -g meridian -m 0700 /var/lib/meridian
 COPY --from=build /usr/local/bin/meridian /usr/local/bin/meridian
-USER meridian
-WORKDIR /var/lib/meridian
+# A number, because Kubernetes cannot check `runAsNonRoot` against a name.
+USER 10001:10001
 
-# Replaces the image of Cloud Spanner's emulator, with the same ports, log line and way to pass flags:
+# Replaces the image of Cloud Spanner's emulator, with the same ports, log line, commands and flags:
 # `docker build --target emulator -t spanner-emulator .`
 FROM program AS emulator
+# Google's image has its two programs in the working directory, which is /.
+COPY deploy/emulator.sh /gateway_main
+COPY deploy/emulator.sh /emulator_main
+WORKDIR /
 # 9010: gRPC and JSON. 9020: the same, for tools that expect JSON there.
 EXPOSE 9010 9020
-ENTRYPOINT ["meridian", "emulator", "--hostname", "0.0.0.0"]
+ENTRYPOINT ["/gateway_main"]
 
 FROM program
 COPY deploy/healthcheck.sh /usr/local/bin/meridian-healthcheck
+COPY deploy/supervise.sh /usr/local/bin/meridian-supervise
+WORKDIR /var/lib/meridian
 VOLUME /var/lib/meridian
-# Defaults of a container; flags and the environment of `docker run` count before them. There is no
-# --insecure here: without certificates a server does not listen beyond its container by accident.
+# Flags and the environment of `docker run` override these defaults. Without certificates or
+# --insecure, the server refuses to listen on these addresses.
 ENV MERIDIAN_DATA=/var/lib/meridian/data \
     MERIDIAN_LISTEN=0.0.0.0:7100 \
     MERIDIAN_HTTP=0.0.0.0:8100
 # 7100: nodes and clients. 8100: /metrics, /healthz, /readyz.
-EXPOSE 7100 8100
+# 9010: the Cloud Spanner API, with MERIDIAN_SPANNER_LISTEN=0.0.0.0:9010.
+EXPOSE 7100 8100 9010
 # SIGTERM hands leaderships over first; `docker stop -t` must leave more time than --drain-seconds.
 STOPSIGNAL SIGTERM
 HEALTHCHECK --interval=5s --timeout=4s --start-period=30s --retries=3 CMD ["meridian-healthcheck"]
