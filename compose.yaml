@@ -1,115 +1,157 @@
-# Three nodes in three zones on this machine, with TLS:
+# Three nodes in three zones on this machine, with TLS and a load balancer:
 #
-#   docker compose up --build -d         and: docker compose ps, until all are healthy
+#   docker compose up --build -d         and: docker compose ps, until the nodes are healthy
 #   docker compose run --rm sql          a prompt
-#   docker compose down                  stops them; with -v it forgets the data as well
+#   docker compose down                  stops them; with -v it deletes the data as well
 #
-# `certificates` makes an authority and certificates, once, in a volume. It is for this machine
-# alone: on several, an authority's key has no business beside the servers.
+# A client on the host needs a copy of the client certificate, which is valid for a year:
 #
-# All containers share the host's clock, and /dev/shm (ipc: host), through which processes of one
-# host agree what it shows: that is what makes `--clock local` right here, and only here.
+#   docker compose cp certificates:/issued/operator/. ./certificates
+#   meridian sql --connect 127.0.0.1:7101 --tls-ca certificates/ca.crt \
+#       --tls-cert certificates/operator.crt --tls-key certificates/operator.key
+#
+# The Cloud Spanner API is at localhost:9010 for the host, and at meridian:9010 for other services.
+#
+# The nodes share the host's clock, and agree on its reading through /dev/shm (ipc: host). So
+# `--clock local` is correct here. On several hosts it is not, and the authority's key must not be
+# beside the servers.
 
 x-node: &node
   image: meridian
+  pull_policy: never
   ipc: host
-  restart: on-failure
+  network_mode: service:meridian
+  # Restarts the server after a crash. Docker's `restart` would also do so after exit codes 2 and 74.
+  entrypoint: [meridian-supervise, meridian, server]
+  restart: "no"
   # More than --drain-seconds.
   stop_grace_period: 30s
   depends_on:
-    certificates:
-      condition: service_completed_successfully
-  networks: [cluster]
+    meridian: {condition: service_started}
+    certificates: {condition: service_healthy}
 
 x-settings: &settings
   MERIDIAN_CLOCK: local
   MERIDIAN_TLS_CA: /certificates/ca.crt
-  MERIDIAN_JOIN: n1:7100,n2:7100,n3:7100
+  MERIDIAN_JOIN: 127.0.0.1:7101,127.0.0.1:7102,127.0.0.1:7103
 
 services:
+  # Holds the network that the nodes share. Clients use the addresses that the nodes advertise, and
+  # so 127.0.0.1:7101 must mean n1 both in the containers and on the host.
+  meridian:
+    image: meridian-certificates
+    pull_policy: never
+    entrypoint: [sleep, infinity]
+    user: "10001"
+    init: true
+    ports:
+      - 127.0.0.1:7101-7103:7101-7103
+      - 127.0.0.1:8101-8103:8101-8103
+      - 127.0.0.1:9010:9010
+
+  # Only this container has the authority's key. It renews all certificates once a day.
   certificates:
     image: meridian-certificates
-    build:
-      context: .
-      target: certificates
-    entrypoint: ["/bin/bash", "-euc"]
-    command:
-      - |
-        cd /certificates
-        [ ! -e made ] || exit 0
-        [ -e ca.key ] || certificates.sh . ca
-        for node in 1 2 3; do certificates.sh . node $$node n$$node localhost 127.0.0.1; done
-        certificates.sh . client operator
-        # The user of the servers.
-        chown -R 10001:10001 . && chown root:root ca.key && touch made
-    volumes: ["certificates:/certificates"]
+    build: {context: ., target: certificates}
+    pull_policy: build
+    entrypoint: [compose-certificates.sh]
+    restart: on-failure
+    network_mode: none
+    healthcheck:
+      test: [CMD, test, -e, /run/issued]
+      interval: 5s
+      start_period: 30s
+    volumes:
+      - certificates:/authority
+      - n1-key:/issued/n1
+      - n2-key:/issued/n2
+      - n3-key:/issued/n3
+      - operator-key:/issued/operator
 
   n1:
     <<: *node
     # One service builds the image for all.
     build: .
-    hostname: n1
+    pull_policy: build
     environment:
       <<: *settings
       MERIDIAN_NODE: "1"
       MERIDIAN_ZONE: a
-      MERIDIAN_ADVERTISE: n1:7100
+      MERIDIAN_LISTEN: 0.0.0.0:7101
+      MERIDIAN_ADVERTISE: 127.0.0.1:7101
+      MERIDIAN_HTTP: 0.0.0.0:8101
+      MERIDIAN_SPANNER_LISTEN: 0.0.0.0:9011
       MERIDIAN_TLS_CERT: /certificates/n1.crt
       MERIDIAN_TLS_KEY: /certificates/n1.key
-      # Counts while the volume n1 is empty. Whoever loses that volume alone takes this line out
-      # and replaces the node: with it, and while no other node answers, n1 would found another universe.
+      # Applies only while the volume n1 is empty. If only that volume is lost, remove this line and
+      # replace the node. Otherwise n1 founds another universe when no other node answers.
       MERIDIAN_INIT: "true"
-    ports: ["127.0.0.1:7101:7100", "127.0.0.1:8101:8100"]
-    volumes: ["n1:/var/lib/meridian", "certificates:/certificates:ro"]
+    volumes: ["n1:/var/lib/meridian", "n1-key:/certificates:ro"]
 
   n2:
     <<: *node
-    hostname: n2
     environment:
       <<: *settings
       MERIDIAN_NODE: "2"
       MERIDIAN_ZONE: b
-      MERIDIAN_ADVERTISE: n2:7100
+      MERIDIAN_LISTEN: 0.0.0.0:7102
+      MERIDIAN_ADVERTISE: 127.0.0.1:7102
+      MERIDIAN_HTTP: 0.0.0.0:8102
+      MERIDIAN_SPANNER_LISTEN: 0.0.0.0:9012
       MERIDIAN_TLS_CERT: /certificates/n2.crt
       MERIDIAN_TLS_KEY: /certificates/n2.key
-    ports: ["127.0.0.1:7102:7100", "127.0.0.1:8102:8100"]
-    volumes: ["n2:/var/lib/meridian", "certificates:/certificates:ro"]
+    volumes: ["n2:/var/lib/meridian", "n2-key:/certificates:ro"]
 
   n3:
     <<: *node
-    hostname: n3
     environment:
       <<: *settings
       MERIDIAN_NODE: "3"
       MERIDIAN_ZONE: c
-      MERIDIAN_ADVERTISE: n3:7100
+      MERIDIAN_LISTEN: 0.0.0.0:7103
+      MERIDIAN_ADVERTISE: 127.0.0.1:7103
+      MERIDIAN_HTTP: 0.0.0.0:8103
+      MERIDIAN_SPANNER_LISTEN: 0.0.0.0:9013
       MERIDIAN_TLS_CERT: /certificates/n3.crt
       MERIDIAN_TLS_KEY: /certificates/n3.key
-    ports: ["127.0.0.1:7103:7100", "127.0.0.1:8103:8100"]
-    volumes: ["n3:/var/lib/meridian", "certificates:/certificates:ro"]
+    volumes: ["n3:/var/lib/meridian", "n3-key:/certificates:ro"]
+
+  balancer:
+    image: haproxy:lts
+    command: [haproxy, -db, -f, /etc/meridian/haproxy.cfg]
+    restart: on-failure
+    # The image's own signal would wait until all clients have disconnected.
+    stop_signal: SIGTERM
+    network_mode: service:meridian
+    environment:
+      MERIDIAN_BALANCER: 0.0.0.0:9010
+    volumes: ["./deploy/haproxy.cfg:/etc/meridian/haproxy.cfg:ro"]
 
   sql:
     image: meridian
+    pull_policy: never
     profiles: [tools]
     ipc: host
-    command:
+    network_mode: service:meridian
+    entrypoint:
+      - meridian
       - sql
-      - --connect=n1:7100,n2:7100,n3:7100
+      - --connect=127.0.0.1:7101,127.0.0.1:7102,127.0.0.1:7103
       - --tls-cert=/certificates/operator.crt
       - --tls-key=/certificates/operator.key
       - --tls-ca=/certificates/ca.crt
     stdin_open: true
     tty: true
-    networks: [cluster]
-    volumes: ["certificates:/certificates:ro"]
+    volumes: ["operator-key:/certificates:ro"]
     healthcheck:
       disable: true
-
-networks:
-  cluster:
 
 volumes:
   certificates:
   n1:
   n2:
   n3:
+  n1-key:
+  n2-key:
+  n3-key:
+  operator-key:
