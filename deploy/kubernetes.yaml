@@ -1,21 +1,20 @@
 # Runs three nodes on Kubernetes, with TLS.
 #
-#   scripts/certificates.sh ./certificates ca
-#   for n in 1 2 3; do scripts/certificates.sh ./certificates node $n \
-#       meridian-$((n - 1)).meridian meridian-$((n - 1)).meridian.default.svc.cluster.local \
-#       localhost 127.0.0.1; done
-#   scripts/certificates.sh ./certificates client operator
-#   mv ./certificates/ca.key somewhere-safe
-#   kubectl create secret generic meridian-certificates --from-file=./certificates
+#   deploy/kubernetes-certificates.sh ./certificates 1 2 3 4 5 | kubectl apply -f -
 #   kubectl apply -f deploy/kubernetes.yaml
 #   kubectl rollout status statefulset/meridian
 #   kubectl patch configmap meridian -p '{"data":{"founder":"none"}}'     # see ConfigMap
-#   kubectl exec -it meridian-0 -- meridian sql --connect localhost:7100 \
-#       --tls-cert /certificates/operator.crt --tls-key /certificates/operator.key \
-#       --tls-ca /certificates/ca.crt
 #
-# For another namespace, replace `default` above. `docker build -t meridian .` builds the image;
-# push it to a registry that your cluster can use, and set its name below.
+# The first command gives node numbers and certificates to five pods, so this works too:
+#
+#   kubectl scale statefulset/meridian --replicas 5
+#
+# Before you apply this file again, write the current `founder` and `replicas` into it.
+# kubernetes-client.yaml has a pod for `meridian sql` and `meridian admin`. Programs written for
+# Cloud Spanner connect to meridian-api:9010.
+#
+# `docker build -t meridian .` builds the image; push it to a registry that your cluster can use,
+# and set its name below.
 #
 # The clock is `system`: each machine needs an NTP daemon that sets the kernel's error bound (chrony
 # with `rtcsync` does, phc2sys does not). Without a bound, the nodes start but do not serve, and
@@ -30,10 +29,6 @@ data:
   # the cluster serves. Otherwise, if this node loses its volume while no other node answers, it
   # creates a second universe. Replace it with `meridian admin replace-node` instead.
   founder: "1"
-  # The node number of each pod, in the order of the pods. Never use a number with another disk. If
-  # meridian-1 has lost its volume, create a certificate for node 4, add it to the secret, write "1
-  # 4 3" here, delete the pod, and run: meridian admin replace-node 2 4
-  numbers: "1 2 3"
 ---
 # Gives each pod a DNS name, which nodes and clients connect to.
 apiVersion: v1
@@ -50,6 +45,22 @@ spec:
   ports:
     - {name: meridian, port: 7100}
     - {name: http, port: 8100}
+---
+# The Cloud Spanner API of the ready pods.
+apiVersion: v1
+kind: Service
+metadata:
+  name: meridian-api
+  labels: {app: meridian}
+spec:
+  selector: {app: meridian}
+  # A read-write transaction exists only in the server that began it, so all connections of a
+  # client must go to one pod. One day is the longest time that Kubernetes accepts.
+  sessionAffinity: ClientIP
+  sessionAffinityConfig:
+    clientIP: {timeoutSeconds: 86400}
+  ports:
+    - {name: spanner, port: 9010, targetPort: spanner}
 ---
 # Allows one voluntary disruption at a time, because two of three nodes are a majority.
 apiVersion: policy/v1
@@ -87,6 +98,8 @@ spec:
       terminationGracePeriodSeconds: 45
       # Kubernetes would set variables such as MERIDIAN_SERVICE_HOST.
       enableServiceLinks: false
+      # The server does not use the API of Kubernetes, through which a token might read the Secret.
+      automountServiceAccountToken: false
       securityContext:
         runAsNonRoot: true
         runAsUser: 10001
@@ -113,14 +126,19 @@ spec:
           command: ["/bin/bash", "-euc"]
           args:
             - |
-              numbers=($NUMBERS)
-              node=${numbers[${POD_NAME##*-}]}
+              read -ra numbers </certificates/numbers
+              node=${numbers[${POD_NAME##*-}]:-}
+              if [ -z "$node" ] || [ ! -f /key/node.key ]; then
+                echo "$POD_NAME has no node number or no key" >&2
+                echo "add a number with kubernetes-certificates.sh, then delete this pod" >&2
+                exit 2
+              fi
               found=false
               [ "$FOUNDER" != "$node" ] || found=true
               exec meridian server --node "$node" --init="$found" \
                 --advertise "$POD_NAME.meridian.$POD_NAMESPACE.svc.cluster.local:7100" \
                 --zone "$POD_NAME" \
-                --tls-cert "/certificates/n$node.crt" --tls-key "/certificates/n$node.key"
+                --tls-cert "/certificates/n$node.crt" --tls-key /key/node.key
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
@@ -128,10 +146,9 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
             - name: FOUNDER
               valueFrom: {configMapKeyRef: {name: meridian, key: founder}}
-            - name: NUMBERS
-              valueFrom: {configMapKeyRef: {name: meridian, key: numbers}}
             - {name: MERIDIAN_LISTEN, value: "0.0.0.0:7100"}
             - {name: MERIDIAN_HTTP, value: "0.0.0.0:8100"}
+            - {name: MERIDIAN_SPANNER_LISTEN, value: "0.0.0.0:9010"}
             - {name: MERIDIAN_DATA, value: /var/lib/meridian/data}
             - {name: MERIDIAN_CLOCK, value: system}
             - {name: MERIDIAN_TLS_CA, value: /certificates/ca.crt}
@@ -141,6 +158,7 @@ spec:
           ports:
             - {name: meridian, containerPort: 7100}
             - {name: http, containerPort: 8100}
+            - {name: spanner, containerPort: 9010}
           # A new node serves no pages until it has joined the universe.
           startupProbe:
             httpGet: {path: /healthz, port: http}
@@ -162,7 +180,7 @@ spec:
             timeoutSeconds: 2
             failureThreshold: 3
           resources:
-            requests: {cpu: "1", memory: 1Gi}
+            requests: {cpu: "1", memory: 2Gi}
             limits: {memory: 4Gi}
           securityContext:
             allowPrivilegeEscalation: false
@@ -171,10 +189,15 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /var/lib/meridian}
             - {name: certificates, mountPath: /certificates, readOnly: true}
+            # The container sees only its own key. Kubernetes does not update such a mount, and need
+            # not: a renewal changes only the certificate.
+            - {name: keys, mountPath: /key/node.key, subPathExpr: $(POD_NAME).key, readOnly: true}
       volumes:
         - name: certificates
+          configMap: {name: meridian-certificates}
+        - name: keys
           secret:
-            secretName: meridian-certificates
+            secretName: meridian-keys
             defaultMode: 0440
   volumeClaimTemplates:
     - metadata:
