@@ -18,7 +18,7 @@ export PROPTEST_RNG_SEED ?= 1
 export BOLERO_RANDOM_SEED ?= 1
 TARGET := $(or $(CARGO_TARGET_DIR),target)
 
-.PHONY: help demo lab test sql ci controls installs setup build release package fmt fmt-check clippy lint-scripts doc bench peers clean-demo
+.PHONY: help demo lab test sql ci controls installs setup build release package fmt fmt-check clippy lint-scripts doc bench peers images clean-demo
 
 help: ## this list
 	@sed -nE 's/^([a-z-]+):[^#]*## (.*)/  make \1\t\2/p' Makefile | expand -t 20
@@ -87,6 +87,11 @@ bench: ## benchmarks, with the release profile
 peers: ## Meridian beside etcd and PostgreSQL; writes a table into docs/internals/performance.md
 	@[ -n "$(MERIDIAN)" ] || $(MAKE) release
 	@scripts/peers.sh "$(or $(MERIDIAN),$(TARGET)/release/meridian)"
+
+# MERIDIAN names another binary to put into the images.
+images: ## build the container images with buildah and test them; needs root, but no engine
+	@[ -n "$(MERIDIAN)" ] || $(MAKE) release
+	@scripts/images.sh "$(or $(MERIDIAN),$(TARGET)/release/meridian)"
 
 clean-demo: ## remove the demo's universe
 	@data="$${DEMO_DATA:-meridian-data/demo}"; rm -rf "$$data" "$${data%/}.state"
