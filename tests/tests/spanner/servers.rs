@@ -1,9 +1,9 @@
 //! Tests what clients of `meridian server` see while it starts, computes and stops.
 
 use crate::insertion;
-use crate::plain::{Client, PATIENCE, connect, open, query, rest, rows, session};
-use crate::support::ports::free_port;
-use crate::support::{Ended, Process, meridian, run};
+use crate::plain::{Client, connect, query, rest, rows, session};
+use crate::support::node::{Node, http, ready, until};
+use crate::support::{Process, meridian, run};
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::transaction_options::{
     Mode, ReadWrite,
 };
@@ -11,10 +11,7 @@ use googleapis_tonic_google_spanner_v1::google::spanner::v1::transaction_selecto
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::{
     TransactionOptions, TransactionSelector,
 };
-use std::io::{Read, Write};
 use std::net::TcpListener;
-use std::process::Command;
-use std::time::{Duration, Instant};
 use tonic::Code;
 
 const MAIN: &str = "projects/p/instances/default/databases/main";
@@ -24,63 +21,7 @@ const ENDLESS: &str = "SELECT COUNT(*) FROM UNNEST(GENERATE_ARRAY(1, 500000)) AS
                        JOIN UNNEST(GENERATE_ARRAY(1, 500000)) AS b \
                        ON STRPOS(CAST(a AS STRING), CAST(b AS STRING)) > 0";
 
-/// The folder and the ports of a server.
-struct Node {
-    number: u32,
-    folder: tempfile::TempDir,
-    /// The port of the first node.
-    first: u16,
-    port: u16,
-    http: u16,
-    api: u16,
-}
-
 impl Node {
-    fn all<const COUNT: usize>() -> [Node; COUNT] {
-        let first = free_port();
-        std::array::from_fn(|index| Node {
-            number: index as u32 + 1,
-            folder: tempfile::tempdir().expect("a temporary folder"),
-            first,
-            port: if index == 0 { first } else { free_port() },
-            http: free_port(),
-            api: free_port(),
-        })
-    }
-
-    fn command(&self) -> Command {
-        let mut command = meridian();
-        command.args(["server", "--node", &self.number.to_string()]);
-        let ports = [("listen", self.port), ("http", self.http), ("spanner-listen", self.api)];
-        command.args(ports.map(|(flag, port)| format!("--{flag}=127.0.0.1:{port}")));
-        match self.number {
-            1 => command.args(["--init", "--groups=1"]),
-            _ => command.arg(format!("--join=127.0.0.1:{}", self.first)),
-        };
-        command.arg("--data").arg(self.folder.path());
-        command
-    }
-
-    fn start(&self) -> Process {
-        ready(&mut self.command())
-    }
-
-    /// Runs a command that connects to this node.
-    fn ask(&self, words: &[&str]) -> Ended {
-        run(meridian().args(words).arg(format!("--connect=127.0.0.1:{}", self.port)))
-    }
-
-    /// The state of each group, from `meridian admin groups`.
-    fn groups(&self) -> Vec<serde_json::Value> {
-        let lines = self.ask(&["admin", "groups", "--json"]).ok();
-        lines.lines().map(|line| serde_json::from_str(line).expect("JSON")).collect()
-    }
-
-    fn until_three_voters(&self) {
-        let has_three = |group: &serde_json::Value| group["voters"] == serde_json::json!([1, 2, 3]);
-        until("each group has three voters", || self.groups().iter().all(has_three));
-    }
-
     /// Creates the table `t`, and returns a client and its session.
     async fn with_table(&self) -> (Client, String) {
         self.ask(&["sql", "-e", TABLE]).ok();
@@ -88,34 +29,6 @@ impl Node {
         let session = session(&mut client, MAIN).await;
         (client, session)
     }
-}
-
-/// Starts a server, and waits until it is ready.
-#[track_caller]
-fn ready(command: &mut Command) -> Process {
-    let mut process = Process::start(command);
-    assert!(process.line().is_some_and(|line| line.starts_with("ready: ")));
-    process
-}
-
-#[track_caller]
-fn until(what: &str, is_so: impl Fn() -> bool) {
-    let began = Instant::now();
-    while !is_so() {
-        assert!(began.elapsed() < PATIENCE, "not within {PATIENCE:?}: {what}");
-        std::thread::sleep(Duration::from_millis(10));
-    }
-}
-
-/// Sends an HTTP/1.1 request without a body, and returns the answer in lower case.
-pub fn http(port: u16, target: &str, headers: &[&str]) -> String {
-    let mut stream = open(port).expect("it listens");
-    let headers = headers.join("\r\n");
-    let request = format!("{target} HTTP/1.1\r\n{headers}\r\nConnection: close\r\n\r\n");
-    stream.write_all(request.as_bytes()).expect("sent");
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).expect("an answer");
-    answer.to_lowercase()
 }
 
 /// The processor time that a process has used, in hundredths of a second.

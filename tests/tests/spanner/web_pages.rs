@@ -1,7 +1,7 @@
 //! Tests requests with the headers that a browser adds for a web page.
 
 use crate::plain::{SHOP, connect};
-use crate::servers::http;
+use crate::support::node::http;
 use crate::support::ports::free_port;
 use crate::support::{Process, meridian, run};
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::CreateSessionRequest;

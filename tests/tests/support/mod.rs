@@ -5,6 +5,7 @@
 //! them are dropped.
 #![allow(dead_code, reason = "each test binary uses a part of it")]
 
+pub mod node;
 pub mod ports;
 pub mod servers;
 pub mod skip;
