@@ -325,6 +325,15 @@ impl Replica {
         }
     }
 
+    /// At a leader: the number of chosen entries that its slowest follower has not accepted.
+    /// Followers that have not answered this leader yet do not count.
+    #[doc(hidden)]
+    pub fn follower_lag(&self) -> u64 {
+        let Role::Leader(leading) = &self.role else { return 0 };
+        let known = leading.peers.values().filter(|peer| peer.accepted > Slot::ZERO);
+        known.map(|peer| self.chosen.0.saturating_sub(peer.accepted.0)).max().unwrap_or(0)
+    }
+
     /// Returns whether the ballot's opening no-op has been applied. If so, every entry that earlier
     /// leaders may have chosen has been applied too (P3).
     pub fn opened(&self) -> bool {

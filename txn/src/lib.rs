@@ -40,5 +40,7 @@
 #![deny(clippy::disallowed_types, clippy::disallowed_methods)]
 
 pub mod client;
+#[doc(hidden)]
+pub mod histogram;
 pub mod minutes;
 pub mod server;

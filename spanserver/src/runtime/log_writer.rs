@@ -2,6 +2,7 @@
 //! batch with one sync (group commit across all groups, P5). It then sends the messages to other
 //! nodes that have waited for the sync (P11).
 
+use super::meters::micros;
 use super::node::Shared;
 use super::shard::ShardEvent;
 use super::{fatal, spawn};
@@ -12,7 +13,7 @@ use proto::NodeId;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::thread::JoinHandle;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// If no write follows a sync within this time, the end of the sync is recorded separately (P12).
 const NOTE_WITHIN: Duration = Duration::from_millis(100);
@@ -68,9 +69,12 @@ fn run(shared: &Shared, engine: &dyn Engine, jobs: &Receiver<Job>) {
                 Job::Stop => return,
             }
         }
+        let began = Instant::now();
         if let Err(error) = engine.write(&ops, Durability::Synced) {
             fatal("writing the log", &error);
         }
+        let took = micros(began.elapsed());
+        shared.meters.lock().syncs.record(took);
         shared.long_writes.fetch_sub(long, Ordering::Relaxed);
         for (to, message) in messages {
             shared.send(to, message);

@@ -21,6 +21,7 @@ mod housekeeper;
 mod in_process;
 mod log_writer;
 mod long_messages;
+mod meters;
 mod node;
 mod polling;
 mod reader;
@@ -30,6 +31,8 @@ mod space_tests;
 mod version_writer;
 
 pub use in_process::{InProcess, TokioClock};
+#[doc(hidden)]
+pub use meters::Meters;
 pub use node::{Node, NodeConfig, NodeStats};
 #[doc(hidden)]
 pub use reader::execute_scan;
@@ -51,6 +54,12 @@ pub const INBOX_MAX: usize = 65_536;
 pub const GROUPS_MAX: usize = 100_000;
 /// The exit code after a disk error (`EX_IOERR`).
 pub const EXIT_DISK: i32 = 74;
+
+/// The number of reader threads with which the parts of a scan use all cores (Q8).
+#[doc(hidden)]
+pub fn readers_for_all_cores() -> usize {
+    thread::available_parallelism().map_or(1, usize::from).max(2)
+}
 
 /// Sends messages to other nodes.
 pub trait Outbound: Send + Sync {

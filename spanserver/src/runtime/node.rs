@@ -1,6 +1,7 @@
 //! One server: its shards, log writer, readers and engine.
 
 use super::long_messages::LongMessages;
+use super::meters::{self, Meters};
 use super::shard::{Inbox, Shard, ShardEvent};
 use super::{
     INBOX_MAX, Outbound, REQUESTS_MAX, Responder, housekeeper, log_writer, reader, version_writer,
@@ -64,6 +65,7 @@ pub(super) struct Shared {
     /// The number of large log writes in progress. Version writes would have to wait for them, so
     /// while this is nonzero, shards hand version writes to the version writer instead of blocking.
     pub long_writes: AtomicUsize,
+    pub meters: Mutex<Meters>,
     next_request: AtomicU64,
     overrun: AtomicU64,
     /// Sends messages to other nodes; `None` until it is set.
@@ -122,7 +124,7 @@ impl Shared {
         }
         let id = RequestId(self.next_request.fetch_add(1, Ordering::Relaxed));
         let group = call.base().group;
-        let event = ShardEvent::Request { id, call, responder };
+        let event = ShardEvent::Request { id, call, responder, arrived: Instant::now() };
         if self.inbox(group).send(event).is_err() {
             self.in_flight.fetch_sub(1, Ordering::Relaxed); // the node is stopping
         }
@@ -168,6 +170,7 @@ impl Node {
             inboxes,
             in_flight: AtomicUsize::new(0),
             long_writes: AtomicUsize::new(0),
+            meters: Mutex::default(),
             next_request: AtomicU64::new(1),
             overrun: AtomicU64::new(0),
             outbound: RwLock::new(None),
@@ -339,6 +342,18 @@ impl Node {
         });
         let _ = self.shared.inbox(id).send(ShardEvent::Inspect(inspect));
         seen.await.ok().flatten()
+    }
+
+    /// What the node has measured since it started.
+    #[doc(hidden)]
+    pub async fn meters(&self) -> Meters {
+        let shards = self.inspect(meters::of_groups).await;
+        let mut meters = *self.shared.meters.lock();
+        for (tally, lag) in shards {
+            meters.tally += tally;
+            meters.follower_lag = meters.follower_lag.max(lag);
+        }
+        meters
     }
 
     /// The number of client requests in progress.

@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::thread::JoinHandle;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use truetime::{ClockError, Interval, Status, Timestamp};
 use txn::server::{Purpose, ReadJob, RequestId};
 
@@ -39,6 +39,7 @@ pub(super) enum ShardEvent {
         id: RequestId,
         call: Call,
         responder: Responder,
+        arrived: Instant,
     },
     /// The client with this id has lost its connection.
     ClientLeft(u64),
@@ -92,7 +93,8 @@ pub(super) struct Shard<'e> {
     settings: Settings,
     inbox: Inbox,
     polling: Polling,
-    responders: BTreeMap<RequestId, Responder>,
+    /// The requests in progress, each with its arrival if it is measured.
+    responders: BTreeMap<RequestId, (Responder, Option<Instant>)>,
     /// The pinned engine views used to read snapshots for other replicas.
     pins: Pins,
     wake_after: Timestamp,
@@ -236,8 +238,9 @@ impl Shard<'_> {
                     self.closing.push(told);
                     admitted.push(Input::Event(Event::Retire));
                 }
-                ShardEvent::Request { id, call, responder } => {
-                    self.responders.insert(id, responder);
+                ShardEvent::Request { id, call, responder, arrived } => {
+                    let is_measured = call.base().group != GroupId::ROOT;
+                    self.responders.insert(id, (responder, is_measured.then_some(arrived)));
                     match &now {
                         Ok(_) => admitted.push(Input::Call(id, call)),
                         Err(error) => self.answer(id, Err(unavailable(error))),
@@ -430,7 +433,11 @@ impl Shard<'_> {
     }
 
     fn answer(&mut self, id: RequestId, answer: Result<proto::request::Reply, Error>) {
-        if let Some(responder) = self.responders.remove(&id) {
+        if let Some((responder, arrived)) = self.responders.remove(&id) {
+            if let (Ok(reply), Some(arrived)) = (&answer, arrived) {
+                let took = arrived.elapsed();
+                self.shared.meters.lock().record(reply, took);
+            }
             self.shared.in_flight.fetch_sub(1, Ordering::Relaxed);
             let _ = responder.send(answer); // fails when the client is gone
         }

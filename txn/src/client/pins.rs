@@ -140,7 +140,8 @@ impl Client {
         Ok(pinned)
     }
 
-    /// Keeps a snapshot readable while `work` runs, however long that takes.
+    /// Keeps a snapshot readable while `work` runs, however long that takes. Only administrators
+    /// may pin (U11). For other users, reads fail with `SnapshotTooOld` after the retention period.
     ///
     /// # Errors
     /// The same as for [`pin`](Self::pin).
@@ -149,7 +150,10 @@ impl Client {
         at: Timestamp,
         work: impl Future<Output = T>,
     ) -> Result<T, Error> {
-        let pinned = self.pin(at, PINNED_FOR).await?;
+        let pinned = match self.pin(at, PINNED_FOR).await {
+            Err(Error::FailedPrecondition(_)) => return Ok(work.await),
+            pinned => pinned?,
+        };
         let renew = async {
             loop {
                 self.pause(PINNED_FOR / 4).await;

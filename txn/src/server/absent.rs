@@ -6,6 +6,7 @@
 
 use super::locks::Ticket;
 use super::reads::Purpose;
+use super::tally::Cause;
 use super::{Effects, Manager, ReadJob, ReadTag, Then};
 use proto::plant::{Plant, planted};
 use proto::request::{Found, ReadSet};
@@ -82,6 +83,9 @@ impl Manager {
             return;
         }
         let is_taken = matches!(found, Found::Values(values) if values.iter().any(Option::is_some));
+        if is_taken {
+            self.count_abort(txn, Cause::DuplicateKey);
+        }
         match then {
             Then::Prepare(preparing) if is_taken => {
                 self.refuse_prepare(txn, &preparing, Error::aborted(TAKEN), out);

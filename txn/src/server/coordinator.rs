@@ -2,6 +2,7 @@
 
 use super::early_release::Asked;
 use super::locks::Mode;
+use super::tally::Cause;
 use super::{Effects, Manager, RequestId, Then, claimed, tickets_of, written};
 use bytes::Bytes;
 use proto::claim::Change;
@@ -212,6 +213,10 @@ impl Manager {
             }
             return;
         }
+        let late = before.is_some_and(|before| now.latest().next() >= before);
+        if lost || late {
+            self.count_abort(txn, if lost { Cause::LeaderChange } else { Cause::SchemaChange });
+        }
         let Some(leading) = &mut self.leading else { return };
         let deciding = leading.deciding.entry(txn).or_insert_with(|| Deciding::new(now));
         // Lock keys that contain the commit timestamp in `Append` mode, which other commits can
@@ -230,7 +235,6 @@ impl Manager {
             locked: false,
             step_times: StepTimes::default(),
         });
-        let late = before.is_some_and(|before| now.latest().next() >= before);
         let locked = alive.and_then(|()| {
             if late {
                 // The commit timestamp can no longer be below `before` (S1). Abort without waiting
@@ -262,6 +266,7 @@ impl Manager {
         let asked = self.leading.as_ref().and_then(|l| l.deciding.get(&txn)?.commit.as_ref());
         if let Some(Err(moved)) = asked.map(|commit| self.holds_all(&commit.writes, &commit.stamps))
         {
+            self.count_abort(txn, Cause::Moved);
             return self.doom(now, txn, moved, out);
         }
         let Some(leading) = &mut self.leading else { return };
@@ -334,9 +339,11 @@ impl Manager {
         deciding.resolvers.push(id);
         if deciding.commit.is_none() {
             // X9: no commit request has arrived. Log the abort before answering.
+            self.count_abort(txn, Cause::Cancelled);
             self.abort_deciding(now, txn, "its outcome was requested before its commit", out);
         } else if cancels {
             // X24: this has no effect if the commit is already proposed.
+            self.count_abort(txn, Cause::Cancelled);
             self.abort_deciding(now, txn, "the commit was cancelled", out);
         }
     }
@@ -382,10 +389,12 @@ impl Manager {
         // S1: abort if the commit timestamp cannot be below `before`. Waiting would not help,
         // because `s_max` only grows.
         if commit.before.is_some_and(|before| leading.s_max.next().max(at_least) >= before) {
+            self.count_abort(txn, Cause::SchemaChange);
             return self.abort_deciding(now, txn, TOO_LATE, out);
         }
         if until.is_some_and(|until| leading.s_max.next().max(at_least) > until) {
             let why = "the read locks in another group expire before the commit timestamp";
+            self.count_abort(txn, Cause::Participant);
             return self.abort_deciding(now, txn, why, out);
         }
         let Some(timestamp) = self.assign(now, at_least) else { return };
@@ -426,6 +435,7 @@ impl Manager {
             .map(|(txn, _)| *txn)
             .collect();
         for txn in expired {
+            self.count_abort(txn, Cause::Participant);
             self.abort_deciding(now, txn, "a participant or the commit request is late", out);
         }
     }

@@ -26,6 +26,7 @@
 use super::coordinator::TOO_LATE;
 use super::participant::writes_at;
 use super::reads::Unapplied;
+use super::tally::Cause;
 use super::{Effects, Leading, Manager, RequestId};
 use proto::command::CommitRecord;
 use proto::keys::{Span, Write};
@@ -205,6 +206,7 @@ impl Manager {
         let seen = seen.map(|unapplied| unapplied.at).max().unwrap_or_default();
         let timestamp = now.latest().max(seen);
         if before.is_some_and(|before| timestamp >= before) {
+            self.count_abort(txn, Cause::SchemaChange);
             self.give_up(now, txn, TOO_LATE, out);
             return Err(Error::aborted(TOO_LATE));
         }

@@ -2,6 +2,7 @@
 //! unanswered messages (X10), and forgetting old outcomes (X9).
 
 use super::locks::{Changes, Ticket};
+use super::tally::Cause;
 use super::{Effects, Manager, Then};
 use proto::peer::PeerBody;
 use proto::{Command, Error, TxnId};
@@ -79,6 +80,7 @@ impl Manager {
                 leading.active.contains_key(&txn) && !leading.deciding.contains_key(&txn)
             });
             if held && !self.promised(txn) {
+                self.count_abort(txn, Cause::Timeout);
                 self.give_up(now, txn, "the client was silent for too long", out);
             }
         }

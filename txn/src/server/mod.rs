@@ -30,6 +30,8 @@ mod reads;
 mod retention;
 mod safe_time;
 mod scans;
+#[doc(hidden)]
+pub mod tally;
 #[cfg(test)]
 mod tests;
 mod usage;
@@ -60,6 +62,7 @@ use reads::{LockedRead, Reads};
 use scans::Wanted;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::RangeInclusive;
+use tally::{Cause, Tally};
 use truetime::{Interval, Timestamp};
 
 /// The maximum number of keys and ranges in a lock listing.
@@ -196,6 +199,7 @@ pub struct Manager {
     leading: Option<Leading>,
     reads: Reads,
     usage: Usage,
+    tally: Tally,
     /// The keys that the group holds until a range moves into or out of it.
     at_first: Holdings,
 }
@@ -206,7 +210,8 @@ impl Manager {
         let reads = Reads::default();
         let usage = Usage::default();
         let at_first = config.origin.holdings(group);
-        Manager { group, config, replicated, leading: None, reads, usage, at_first }
+        let tally = Tally::default();
+        Manager { group, config, replicated, leading: None, reads, usage, tally, at_first }
     }
 
     /// The later of two timestamps: the last one that this leader has assigned, and the one up to
@@ -383,9 +388,10 @@ impl Manager {
         let stale = Err(Error::StaleBallot { ballot: leading.ballot });
         let lost = Err(Error::aborted("the group changed its leader; read locks are gone"));
         match body {
-            Body::Read { holds_locks: true, .. } | Body::KeepAlive { .. }
+            Body::Read { holds_locks: true, txn, .. } | Body::KeepAlive { txn }
                 if !current && !planted(Plant::ReadLocksSurvive) =>
             {
+                self.count_abort(txn, Cause::LeaderChange);
                 out.reply.push((id, lost));
             }
             Body::Read { .. }
@@ -485,6 +491,7 @@ impl Manager {
             PeerBody::Refused => self.on_refused(now, from, txn, out),
             PeerBody::Decided(outcome) => self.on_decided(now, from, txn, outcome, out),
             PeerBody::Wound => {
+                self.count_abort(txn, Cause::Conflict);
                 self.abort_deciding(now, txn, "wounded by an older transaction", out);
             }
             PeerBody::Acknowledged => self.on_acknowledged(from, txn),
@@ -599,6 +606,9 @@ impl Manager {
     fn after_locks(&mut self, now: Interval, changes: Changes, out: &mut Effects) {
         let mut changes = Some(changes);
         while let Some(changed) = changes.take() {
+            if let Some(waits) = self.leading.as_mut().and_then(|l| l.locks.take_waits()) {
+                self.tally.lock_waits += *waits;
+            }
             let surplus = self.follow_locks(now, changed, out);
             let Manager { leading, replicated, at_first, .. } = self;
             let Some(leading) = leading.as_mut().filter(|_| !surplus.is_empty()) else { return };
@@ -630,6 +640,7 @@ impl Manager {
             }
         }
         for txn in changes.wounded {
+            self.count_abort(txn, Cause::Conflict);
             self.wounded(now, txn, "wounded by an older transaction", out);
         }
         let mut surplus = Vec::new();

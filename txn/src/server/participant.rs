@@ -1,6 +1,7 @@
 //! The two-phase commit participant (X6, X10).
 
 use super::locks::Mode;
+use super::tally::Cause;
 use super::{Effects, Manager, RequestId, Then, claimed, tickets_of, written};
 use proto::claim::{Change, Claim};
 use proto::command::{Handover, PrepareRecord};
@@ -110,6 +111,7 @@ impl Manager {
         }
         let lost = holds_locks && !current && !planted(Plant::ReadLocksSurvive);
         let alive = if lost {
+            self.count_abort(txn, Cause::LeaderChange);
             Err(Error::aborted("the group changed its leader; read locks are gone"))
         } else {
             self.touch(now, txn, holds_locks)
@@ -264,6 +266,9 @@ impl Manager {
         // group a commit request for the same transaction.
         let allowed = self.may_participate(txn, preparing.coordinator);
         if let Err(error) = allowed.and_then(|()| self.may_prepare(&preparing)) {
+            if matches!(error, Error::Moved { .. }) {
+                self.count_abort(txn, Cause::Moved);
+            }
             self.refuse_prepare(txn, &preparing, error, out);
             return false;
         }

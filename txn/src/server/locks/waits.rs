@@ -1,5 +1,7 @@
 //! How long transactions have waited for locks.
 
+use super::LockTable;
+use crate::histogram::Histogram;
 use crate::minutes::{Minutes, add_to_largest};
 use proto::KeyRange;
 use proto::keys::Span;
@@ -12,19 +14,31 @@ const SPANS_MAX: usize = 20;
 
 /// The lock waits in the last two hours.
 #[derive(Debug, Default)]
-pub(super) struct Waits(Minutes<BTreeMap<Span, u64>>);
+pub(super) struct Waits {
+    minutes: Minutes<BTreeMap<Span, u64>>,
+    /// The waits that the manager has not counted yet.
+    pub uncounted: Option<Box<Histogram>>,
+}
+
+impl LockTable {
+    /// Returns the waits that have ended since the last call.
+    pub(crate) fn take_waits(&mut self) -> Option<Box<Histogram>> {
+        self.waits.uncounted.take()
+    }
+}
 
 impl Waits {
     /// Adds a wait that ends now.
     pub fn add(&mut self, now: Timestamp, since: Timestamp, span: &Span) {
         let waited_us = now.micros().saturating_sub(since.micros());
-        add_to_largest(self.0.at(now), SPANS_MAX, span.clone(), waited_us);
+        add_to_largest(self.minutes.at(now), SPANS_MAX, span.clone(), waited_us);
+        self.uncounted.get_or_insert_default().record(waited_us);
     }
 
     /// Returns the waits for keys in `range`.
     pub fn within(&self, range: &KeyRange) -> Vec<Wait> {
         let range = Span::Range(range.clone());
-        let all = self.0.iter().flat_map(|(until, spans)| {
+        let all = self.minutes.iter().flat_map(|(until, spans)| {
             spans.iter().map(move |(span, waited_us)| (until, span, *waited_us))
         });
         let inside = all.filter(|(_, span, _)| span.overlaps(&range));
