@@ -41,6 +41,8 @@ pub mod directory;
 pub mod error;
 #[doc(hidden)]
 pub mod filter;
+#[doc(hidden)]
+pub mod identity;
 pub mod ids;
 pub mod keys;
 pub mod layout;

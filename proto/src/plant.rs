@@ -252,6 +252,14 @@ pub enum Fault {
     RangeUnlocked = 18,
     /// An index fill writes entries that have changed since its snapshot (breaks I4).
     FillIgnoresHistory = 19,
+    /// A server that has not read the users admits everyone (breaks U4).
+    UsersUnread = 20,
+    /// A stream continues after its credentials are revoked (breaks U5).
+    RevocationIgnored = 21,
+    /// Only the start of a range must lie in a granted database (breaks U11).
+    RangeEndUnchecked = 22,
+    /// A session gets the role in its name, even if its user lacks that role (breaks U13).
+    RoleFromSessionName = 23,
 }
 
 impl Fault {
@@ -272,6 +280,14 @@ impl Fault {
 
     /// The faults of sorted writes to tables, which the scenario `schema` exposes.
     pub const OF_TABLES: &[Fault] = &[Fault::RangeUnlocked, Fault::FillIgnoresHistory];
+
+    /// The faults of access control, which the tests of a whole server expose.
+    pub const OF_ACCESS: &[Fault] = &[
+        Fault::UsersUnread,
+        Fault::RevocationIgnored,
+        Fault::RangeEndUnchecked,
+        Fault::RoleFromSessionName,
+    ];
 
     /// The faults of locks on columns, which the scenario `columns` exposes.
     pub const OF_COLUMNS: &[Fault] = &[
@@ -305,6 +321,10 @@ impl Fault {
             Fault::SentBeforeSync => "sent-before-sync",
             Fault::RangeUnlocked => "range-unlocked",
             Fault::FillIgnoresHistory => "fill-ignores-history",
+            Fault::UsersUnread => "users-unread",
+            Fault::RevocationIgnored => "revocation-ignored",
+            Fault::RangeEndUnchecked => "range-end-unchecked",
+            Fault::RoleFromSessionName => "role-from-session-name",
         }
     }
 }

@@ -11,6 +11,9 @@
 //! | `j` database:u32 table:u32 … | the progress of a job (level 2) | `tables::jobs` |
 //! | `k` database:u32 | how long a database asks to keep old versions (level 2) | `tables::databases` |
 //! | `m` database:u32 name | a batch of schema statements; older programs never read it | `tables` |
+//! | `ag` database:u32 user | what a user may do in a database (level 5) | `access` |
+//! | `au` name | a user (level 5) | `access` |
+//! | `az` time:u64 id:u64 | a change of users (level 5) | `access` |
 //! | `b` | progress of a restore | `backup` |
 //! | `d` mark:u64 | a backup is complete | `backup` |
 //! | `l` | the universe's [level](crate::level) | `cluster` |
@@ -53,6 +56,15 @@ pub const JOB: &[u8] = b"j";
 pub const KEPT: &[u8] = b"k";
 /// The kind tag for rows that track a batch of schema statements.
 pub const BATCH: &[u8] = b"m";
+/// The kind tag for rows that hold a user's rights in one database.
+#[doc(hidden)]
+pub const GRANT: &[u8] = b"ag";
+/// The kind tag for rows that describe a user.
+#[doc(hidden)]
+pub const USER: &[u8] = b"au";
+/// The kind tag for rows that record a change of users.
+#[doc(hidden)]
+pub const USER_CHANGE: &[u8] = b"az";
 /// The first letter of every kind tag in the universe map. A second letter completes the tag.
 pub const MAP: &[u8] = b"u";
 /// The kind tag for the row that holds the universe's creation options.

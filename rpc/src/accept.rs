@@ -6,13 +6,12 @@
 
 use crate::frames::{Protocol, read_question};
 use crate::limit::{ConnectionLimit, CountedConnection, ExcessConnection};
-use crate::security::{Caller, Security, explain};
+use crate::security::{Caller, Clients, Security, explain};
 use crate::stream::{Stream, TLS_HANDSHAKE, set_options};
 use bytes::BytesMut;
 use futures::FutureExt;
 use futures::Stream as Items;
 use futures::future::BoxFuture;
-use rustls::pki_types::CertificateDer;
 use std::io;
 use std::net::SocketAddr;
 use std::pin::Pin;
@@ -74,9 +73,24 @@ pub fn connections(
     security: Security,
     limit: Arc<ConnectionLimit>,
 ) -> impl Items<Item = io::Result<Accepted>> + Send {
+    connections_with(listener, security, certified(), limit)
+}
+
+/// Like [`connections`], but `clients` decides for each handshake who may connect.
+pub fn connections_with(
+    listener: TcpListener,
+    security: Security,
+    clients: Arc<dyn Fn() -> Clients + Send + Sync>,
+    limit: Arc<ConnectionLimit>,
+) -> impl Items<Item = io::Result<Accepted>> + Send {
     let (_, cut) = watch::channel(false);
-    let (accepted, _) = accept(listener, security, Plaintext::Http, limit, cut);
+    let (accepted, _) = accept(listener, security, Plaintext::Http, clients, limit, cut);
     ReceiverStream::new(accepted)
+}
+
+/// Always requires a certificate.
+pub(crate) fn certified() -> Arc<dyn Fn() -> Clients + Send + Sync> {
+    Arc::new(|| Clients::Certified)
 }
 
 /// Starts a task that accepts connections until the returned receiver is dropped. The listener is
@@ -86,6 +100,7 @@ pub(crate) fn accept(
     listener: TcpListener,
     security: Security,
     plaintext: Plaintext,
+    clients: Arc<dyn Fn() -> Clients + Send + Sync>,
     limit: Arc<ConnectionLimit>,
     cut: watch::Receiver<bool>,
 ) -> (mpsc::Receiver<io::Result<Accepted>>, JoinHandle<()>) {
@@ -111,6 +126,7 @@ pub(crate) fn accept(
             };
             let Some(counted) = limit.count() else { continue };
             let security = security.clone();
+            let clients = clients();
             let cut = cut.clone();
             let ready = ready.clone();
             // Plain HTTP has no handshake, so release the permit immediately. That way, idle
@@ -119,7 +135,7 @@ pub(crate) fn accept(
             let permit = (!is_plain).then_some(permit);
             tokio::spawn(async move {
                 let _permit = permit;
-                let known = handshake(tcp, address, &security, plaintext).await;
+                let known = handshake(tcp, address, &security, plaintext, clients).await;
                 let (stream, caller, (protocol, first)) = match known {
                     Ok(known) => known,
                     Err(Refusal::Silent) => {
@@ -180,10 +196,11 @@ async fn handshake(
     address: SocketAddr,
     security: &Security,
     plaintext: Plaintext,
+    clients: Clients,
 ) -> Result<(Stream, Caller, (Protocol, BytesMut)), Refusal> {
     let within = format!("no handshake within {} s", HANDSHAKE.as_secs());
     let identified = timeout(HANDSHAKE, async {
-        let (mut stream, caller) = identify(tcp, address, security, plaintext).await?;
+        let (mut stream, caller) = identify(tcp, address, security, plaintext, clients).await?;
         let first = match plaintext {
             Plaintext::Grpc => read_question(&mut stream).await.map_err(|_| Refusal::Silent)?,
             Plaintext::Http => (Protocol::Http, BytesMut::new()),
@@ -198,6 +215,7 @@ async fn identify(
     address: SocketAddr,
     security: &Security,
     plaintext: Plaintext,
+    clients: Clients,
 ) -> Result<(Stream, Caller), Refusal> {
     let failed = |error: io::Error| Refusal::Because(explain(&error));
     set_options(&tcp).map_err(failed)?;
@@ -219,7 +237,7 @@ async fn identify(
         Security::Tls(tls) => tls,
     };
     // If the peer does not use TLS, the handshake sends it an alert.
-    let handshake = TlsAcceptor::from(tls.server()).accept(tcp).into_fallible().await;
+    let handshake = TlsAcceptor::from(tls.server(clients)).accept(tcp).into_fallible().await;
     let stream = match handshake {
         Ok(stream) => stream,
         Err((error, tcp)) => {
@@ -233,10 +251,8 @@ async fn identify(
         }
     };
     let certificate = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);
-    // The handshake requires a certificate, so this never fails.
-    let certificate: CertificateDer<'static> =
-        certificate.ok_or_else(|| Refusal::Because("the peer sent no certificate".into()))?.clone();
-    Ok((Stream::Tls(Box::new(stream.into())), Caller::checked(address, certificate)))
+    let caller = Caller::checked(address, certificate.cloned());
+    Ok((Stream::Tls(Box::new(stream.into())), caller))
 }
 
 /// Reads and discards data until the peer closes the connection. Closing a socket with unread data

@@ -6,7 +6,7 @@
 use crate::connection::CallError;
 use crate::dial::{Target, channel};
 use crate::security::Security;
-use crate::server::{Handler, caller};
+use crate::server::{Asked, Handler, caller};
 use proto::Error;
 use std::sync::Arc;
 use std::time::Duration;
@@ -76,6 +76,8 @@ impl Disk for Service {
         if request.get_ref().cluster != self.handler.cluster() {
             return Err(Status::failed_precondition("the server belongs to another universe"));
         }
+        let permitted = self.handler.permit(caller(&request)?, Asked::Compact).await;
+        permitted.map_err(|refusal| Status::failed_precondition(refusal.to_string()))?;
         match self.handler.compact().await {
             Ok((bytes_before, bytes_after)) => {
                 Ok(Response::new(CompactReply { bytes_before, bytes_after }))

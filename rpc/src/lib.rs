@@ -28,6 +28,7 @@
 //! - `calls`: requests and replies as numbered frames, and when gRPC is used instead.
 //! - `frames`: the frame format for calls and links, and how both ends negotiate it.
 //! - `disk`: a second gRPC service on the same port, which compacts a server's disk.
+//! - `question`: a third one, for users and the console.
 //! - [`faults`]: injects loss, duplication, reordering and delay.
 //! - [`server`]: the service, and the [`Handler`] behind it.
 //! - [`trace`]: a request's trace context, for the server log.
@@ -62,11 +63,15 @@ mod frames;
 pub mod hello;
 mod limit;
 pub mod links;
+#[doc(hidden)]
+pub mod question;
 pub mod security;
 pub mod server;
 mod stream;
 pub mod trace;
 
+#[doc(hidden)]
+pub use accept::connections_with;
 pub use accept::{Accepted, connections};
 pub use connection::{CallError, Connections};
 pub use dial::Target;

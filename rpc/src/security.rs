@@ -38,6 +38,20 @@ use thiserror::Error;
 const CHECK_EVERY: Duration = Duration::from_secs(60);
 /// The protocol that TLS negotiates: HTTP/2.
 const ALPN: &[u8] = b"h2";
+/// The protocol of most clients that speak JSON.
+const ALPN_JSON: &[u8] = b"http/1.1";
+
+/// Who may complete a TLS handshake with a server.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(hidden)]
+pub enum Clients {
+    /// Only clients with a certificate.
+    Certified,
+    /// Clients with a valid certificate, and those without one (U10).
+    MaybeCertified,
+    /// Browsers. The server asks for no certificate, so they show no dialog.
+    Browsers,
+}
 
 /// How connections are protected.
 #[derive(Clone, Debug)]
@@ -175,7 +189,8 @@ pub struct Tls {
 /// The TLS configurations that were built from the PEM files, and the state of these files at that
 /// time.
 struct Loaded {
-    server: Arc<ServerConfig>,
+    /// Indexed by [`Clients`].
+    server: [Arc<ServerConfig>; 3],
     client: Arc<ClientConfig>,
     stamps: Stamps,
     looked: Instant,
@@ -214,9 +229,9 @@ impl Tls {
     }
 
     /// The configuration for incoming connections.
-    pub(crate) fn server(&self) -> Arc<ServerConfig> {
+    pub(crate) fn server(&self, clients: Clients) -> Arc<ServerConfig> {
         self.check_files();
-        self.loaded.lock().server.clone()
+        self.loaded.lock().server[clients as usize].clone()
     }
 
     /// The configuration for outgoing connections.
@@ -260,8 +275,16 @@ fn load(files: &TlsFiles) -> Result<Loaded, SecurityError> {
     let key = key(&files.key)?;
     let roots = Arc::new(roots(&files.ca)?);
     let provider = Arc::new(ring::default_provider());
+    let server = |clients| {
+        server_config(files, &provider, &roots, clients, chain.clone(), key.clone_key())
+            .map(Arc::new)
+    };
     Ok(Loaded {
-        server: Arc::new(server_config(files, &provider, &roots, chain.clone(), key.clone_key())?),
+        server: [
+            server(Clients::Certified)?,
+            server(Clients::MaybeCertified)?,
+            server(Clients::Browsers)?,
+        ],
         client: Arc::new(client_config(files, &provider, roots, chain, key)?),
         stamps,
         looked: Instant::now(),
@@ -272,19 +295,24 @@ fn server_config(
     files: &TlsFiles,
     provider: &Arc<CryptoProvider>,
     roots: &Arc<RootCertStore>,
+    clients: Clients,
     chain: Vec<CertificateDer<'static>>,
     key: PrivateKeyDer<'static>,
 ) -> Result<ServerConfig, SecurityError> {
-    let verifier = WebPkiClientVerifier::builder_with_provider(roots.clone(), provider.clone())
-        .build()
-        .map_err(|error| unusable(&files.ca, &error))?;
+    let verifier = WebPkiClientVerifier::builder_with_provider(roots.clone(), provider.clone());
+    let verifier = match clients {
+        Clients::Certified => verifier.build(),
+        Clients::MaybeCertified => verifier.allow_unauthenticated().build(),
+        Clients::Browsers => Ok(WebPkiClientVerifier::no_client_auth()),
+    };
+    let verifier = verifier.map_err(|error| unusable(&files.ca, &error))?;
     let mut config = ServerConfig::builder_with_provider(provider.clone())
         .with_protocol_versions(&[&TLS13])
         .map_err(|error| unusable(&files.cert, &error))?
         .with_client_cert_verifier(verifier)
         .with_single_cert(chain, key)
         .map_err(|error| key_error(files, error))?;
-    config.alpn_protocols = vec![ALPN.to_vec()];
+    config.alpn_protocols = vec![ALPN.to_vec(), ALPN_JSON.to_vec()];
     config.session_storage = Arc::new(NoServerSessionStorage {});
     config.send_tls13_tickets = 0;
     Ok(config)

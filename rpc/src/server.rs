@@ -1,7 +1,7 @@
 //! The service, on one port for nodes, clients and operators. Requests and links arrive as frames
 //! or over gRPC.
 
-use crate::accept::{Accepted, Plaintext, accept};
+use crate::accept::{Accepted, Plaintext, accept, certified};
 use crate::calls::{self, CALLS_MAX, Procedure};
 use crate::dial::{CONNECTION_WINDOW_BYTES, PING_ANSWER, PING_EVERY, STREAM_WINDOW_BYTES};
 use crate::envelope::{ENVELOPE_BYTES, MESSAGE_BYTES_MAX, SealError, open_with, seal, speaks};
@@ -45,6 +45,18 @@ const LOCKERS_MAX: usize = 1_024;
 /// The clients that have read under locks through one connection.
 pub(crate) type Lockers = Mutex<BTreeSet<u64>>;
 
+/// What a caller asks a server to do.
+#[derive(Clone, Copy, Debug)]
+#[doc(hidden)]
+pub enum Asked<'a> {
+    /// A request to a group.
+    Call(&'a Call),
+    /// A request about the universe or a node.
+    Control(&'a ControlRequest),
+    /// A compaction of the disk.
+    Compact,
+}
+
 /// The part of the application that handles requests and messages.
 #[async_trait]
 pub trait Handler: Send + Sync + 'static {
@@ -62,6 +74,20 @@ pub trait Handler: Send + Sync + 'static {
         } else {
             Err(terms::unsupported())
         }
+    }
+
+    /// Decides whether a caller may make a request (U11). The error becomes the reply.
+    #[doc(hidden)]
+    async fn permit(&self, caller: &Caller, asked: Asked<'_>) -> Result<(), Error> {
+        let _ = (caller, asked);
+        Ok(())
+    }
+
+    /// Answers a question of `rpc::question`, if the caller may ask it.
+    #[doc(hidden)]
+    async fn answer(&self, caller: &Caller, question: &str) -> Result<String, Error> {
+        let _ = (caller, question);
+        Err(Error::FailedPrecondition("this server answers no questions".into()))
     }
 
     /// Executes a control request. For `Join` and `Heartbeat` the server has checked that the
@@ -154,9 +180,10 @@ impl Server {
         let stop = watch::Sender::new(false);
         let cut = watch::Sender::new(false);
         let (accepted, accepting) =
-            accept(listener, security, Plaintext::Grpc, limit, cut.subscribe());
+            accept(listener, security, Plaintext::Grpc, certified(), limit, cut.subscribe());
         let size = MESSAGE_BYTES_MAX + ENVELOPE_BYTES;
         let disk = crate::disk::service(handler.clone());
+        let questions = crate::question::service(handler.clone());
         let service = Arc::new(Service { handler, links: links.clone() });
         let grpc = MeridianServer::from_arc(service.clone())
             .max_decoding_message_size(size)
@@ -188,6 +215,7 @@ impl Server {
             .http2_max_pending_accept_reset_streams(Some(CALLS_MAX))
             .add_service(grpc)
             .add_service(disk)
+            .add_service(questions)
             .serve_with_incoming_shutdown(without_frames, async move {
                 let _ = stopped.wait_for(|stop| *stop).await; // an error also means stop
             });
@@ -311,6 +339,9 @@ impl Service {
         if self.is_foreign(&envelope) {
             return Ok(encoder.wrong_universe::<Reply>());
         }
+        if let Err(refusal) = self.handler.permit(caller, Asked::Call(&call)).await {
+            return Ok(encoder.encode::<Reply>(&Err(refusal)));
+        }
         if let (Some(lockers), Body::Read { txn, .. }) = (lockers, &call.base().body)
             && let mut lockers = lockers.lock()
             && lockers.len() < LOCKERS_MAX
@@ -344,6 +375,9 @@ impl Service {
             tracing::warn!(peer = %caller.address(), "order refused: {reason}");
             let refused = Err(Error::FailedPrecondition(reason));
             return Ok(encoder.encode::<ControlReply>(&refused));
+        }
+        if let Err(refusal) = self.handler.permit(caller, Asked::Control(&request)).await {
+            return Ok(encoder.encode::<ControlReply>(&Err(refusal)));
         }
         let caller = caller.clone().speaking(speaks(&envelope));
         Ok(encoder.encode(&self.handler.control(caller, request).await))

@@ -55,6 +55,7 @@ pub mod write;
 #[doc(hidden)]
 pub mod internal {
     pub use crate::batch::{RESULT_KEPT, is_idle, run, run_once};
+    pub use crate::catalog::role::{ALL_READER, ROLE_SEPARATOR};
     pub use crate::change::plan::Plan;
     pub use crate::error::{GrpcCode, Request, Result};
     #[cfg(feature = "plants")]

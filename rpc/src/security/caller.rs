@@ -2,6 +2,7 @@
 
 use crate::limit::ExcessConnection;
 use proto::NodeId;
+use proto::identity::{Identity, Peer};
 use rustls::pki_types::{CertificateDer, ServerName};
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -15,8 +16,8 @@ pub fn node_name(node: NodeId) -> String {
 /// The other end of an incoming connection.
 #[derive(Clone, Debug)]
 pub struct Caller {
-    address: SocketAddr,
-    /// The certificate that the handshake verified, or `None` for plaintext.
+    peer: Peer,
+    /// The certificate that the handshake verified, if there is one.
     certificate: Option<CertificateDer<'static>>,
     /// Why this caller's requests must be refused, or `None` if they can be served.
     refusal: Option<Arc<ExcessConnection>>,
@@ -27,12 +28,21 @@ pub struct Caller {
 impl Caller {
     /// A caller without a certificate: it uses plaintext, or is in the same process.
     pub fn unchecked(address: SocketAddr) -> Caller {
-        Caller { address, certificate: None, refusal: None, speaks: 1 }
+        let peer = Peer { address, identity: Identity::Plaintext };
+        Caller { peer, certificate: None, refusal: None, speaks: 1 }
     }
 
-    /// A caller with a verified certificate.
-    pub(crate) fn checked(address: SocketAddr, certificate: CertificateDer<'static>) -> Caller {
-        Caller { address, certificate: Some(certificate), refusal: None, speaks: 1 }
+    /// A caller after a TLS handshake, which has verified its certificate if it has one.
+    pub(crate) fn checked(
+        address: SocketAddr,
+        certificate: Option<CertificateDer<'static>>,
+    ) -> Caller {
+        let identity = match certificate.as_ref().map(EndEntityCert::try_from) {
+            Some(Ok(parsed)) => Identity::of(parsed.valid_dns_names()),
+            Some(Err(_)) => Identity::Unnamed,
+            None => Identity::Anonymous,
+        };
+        Caller { peer: Peer { address, identity }, certificate, refusal: None, speaks: 1 }
     }
 
     /// Returns this caller with its newest readable level set to `speaks`.
@@ -62,7 +72,13 @@ impl Caller {
 
     /// The caller's address.
     pub fn address(&self) -> SocketAddr {
-        self.address
+        self.peer.address
+    }
+
+    /// The caller's address, and the name in its certificate.
+    #[doc(hidden)]
+    pub fn peer(&self) -> &Peer {
+        &self.peer
     }
 
     /// Checks that the caller may act as a node. Without TLS every caller may.
@@ -70,11 +86,14 @@ impl Caller {
     /// # Errors
     /// Returns an explanation if the caller's certificate does not contain the node's name.
     pub fn may_speak_as(&self, node: NodeId) -> Result<(), String> {
-        let Some(certificate) = &self.certificate else { return Ok(()) };
+        if self.peer.identity == Identity::Plaintext {
+            return Ok(());
+        }
         let name = node_name(node);
         let refused = |reason: &dyn std::fmt::Display| {
-            format!("the certificate of {} does not make it {node}: {reason}", self.address)
+            format!("the certificate of {} does not make it {node}: {reason}", self.address())
         };
+        let certificate = self.certificate.as_ref().ok_or_else(|| refused(&"it has none"))?;
         let expected = ServerName::try_from(name.clone()).map_err(|error| refused(&error))?;
         let certificate = EndEntityCert::try_from(certificate).map_err(|error| refused(&error))?;
         certificate.verify_is_valid_for_subject_name(&expected).map_err(|error| match error {

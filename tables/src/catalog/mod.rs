@@ -19,7 +19,7 @@ pub mod object;
 mod path;
 pub mod record;
 pub(crate) mod repair;
-mod role;
+pub(crate) mod role;
 mod rules;
 mod statements;
 pub mod store;

@@ -25,6 +25,12 @@ pub const SYS_READER: &str = "spanner_sys_reader";
 /// The roles that exist in every database. Only `public` can have a record, which holds its grants.
 pub const SYSTEM_ROLES: [&str; 3] = [PUBLIC, INFO_READER, SYS_READER];
 
+/// Stands for the grant `READER` in a list of roles. It may select everything in the database.
+pub const ALL_READER: &str = "spanner_reader";
+/// Separates the names in a list of roles. A session with such a list has the privileges of them
+/// all (U12).
+pub const ROLE_SEPARATOR: &str = ", ";
+
 /// Whether a role is a system role.
 pub fn is_system(role: &str) -> bool {
     SYSTEM_ROLES.iter().any(|system| system.eq_ignore_ascii_case(role))
@@ -135,22 +141,32 @@ pub struct Rights {
     pub role: String,
     /// The role, and the roles whose privileges it inherits, except for `public`.
     roles: Vec<String>,
+    /// Whether the roles include [`ALL_READER`].
+    reads_all: bool,
     objects: Objects,
 }
 
 impl Rights {
-    /// Looks up a role's rights.
+    /// Looks up the rights of a role, or of several roles with `, ` between their names.
     ///
     /// # Errors
     /// `PermissionDenied` if the role does not exist.
     pub fn of(role: &str, catalog: &Catalog) -> Result<Rights, SqlError> {
         let objects = &catalog.objects;
-        let system = SYSTEM_ROLES.into_iter().find(|system| system.eq_ignore_ascii_case(role));
-        let name = system.or_else(|| Some(&objects.role(role)?.0.name[..]));
-        let missing =
-            || SqlError::new(ErrorKind::PermissionDenied, format!("role not found: `{role}`"));
-        let role = name.ok_or_else(missing)?.to_owned();
-        let mut roles = vec![role.clone()];
+        let declared = |role: &str| {
+            let mut system = SYSTEM_ROLES.into_iter().chain([ALL_READER]);
+            let system = system.find(|system| system.eq_ignore_ascii_case(role));
+            let name = system.or_else(|| Some(&objects.role(role)?.0.name[..]));
+            let missing =
+                || SqlError::new(ErrorKind::PermissionDenied, format!("role not found: `{role}`"));
+            name.map(str::to_owned).ok_or_else(missing)
+        };
+        let mut roles = role.split(ROLE_SEPARATOR).map(declared).collect::<Result<Vec<_>, _>>()?;
+        let role = roles.join(ROLE_SEPARATOR);
+        let reads_all = roles.iter().any(|role| role == ALL_READER);
+        if reads_all {
+            roles.extend([INFO_READER, SYS_READER].map(str::to_owned));
+        }
         let mut next = 0;
         while let Some(name) = roles.get(next) {
             let inherited = objects.role(name).map_or(&[][..], |(_, role)| &role.member_of[..]);
@@ -159,7 +175,7 @@ impl Rights {
             roles.extend(new);
             next += 1;
         }
-        Ok(Rights { role, roles, objects: objects.clone() })
+        Ok(Rights { role, roles, reads_all, objects: objects.clone() })
     }
 
     /// Whether the session's role is `role`, or inherits the privileges of `role`. Every role's
@@ -174,6 +190,9 @@ impl Rights {
     }
 
     fn has(&self, privilege: Privilege, on: u32, column: Option<u32>) -> bool {
+        if self.reads_all && matches!(privilege, Privilege::Select | Privilege::Usage) {
+            return true;
+        }
         self.grants().any(|grant| {
             let is_enough = grant.columns.is_empty()
                 || column.is_none_or(|column| grant.columns.contains(&column));

@@ -31,10 +31,11 @@ pub use worker::Report;
 use crate::SqlError;
 use crate::batch;
 use crate::catalog::record::LEVEL;
+use crate::catalog::timeline::Timeline;
 use crate::catalog::{Catalog, Definition, store};
 use crate::change::{Changes, Draft, Statement, named};
 use crate::encoding::Prefix;
-use crate::error::{Error, Result, nearest};
+use crate::error::{Error, ErrorKind, Result, nearest};
 use crate::lease::{Schema, Settings, remembered};
 use futures::TryFutureExt;
 use futures::future::BoxFuture;
@@ -129,7 +130,7 @@ impl Databases {
     }
 
     /// Looks up a database by name, and returns it with its schema. `main` opens even if its catalog
-    /// is invalid, because sessions begin there. Only its statements fail (J11).
+    /// is invalid or closed to the user, because sessions begin there. Only its statements fail (J11).
     ///
     /// # Errors
     /// The database does not exist, or its catalog cannot be read.
@@ -151,12 +152,28 @@ impl Databases {
     /// uses the universe, also continues its batches and jobs.
     fn schema<'a>(&'a self, named: &'a Named) -> BoxFuture<'a, Result<Arc<Schema>>> {
         self.schema_or(named, async {
-            let schema = Schema::load(&self.client, named.prefix, self.settings.clone()).await?;
+            let loaded = Schema::load(&self.client, named.prefix, self.settings.clone()).await;
+            let schema = match loaded {
+                Err(error) if named.prefix == Prefix::MAIN => {
+                    return self.unread_main(error.into());
+                }
+                loaded => loaded?,
+            };
             // The catalog is already mended in memory. The worker reports errors that last.
             let _ = self.repair(named, &schema).await;
             batch::start(&schema).await;
             Ok(schema)
         })
+    }
+
+    /// If the servers refuse to show the catalog of `main` (U11), returns an empty schema whose
+    /// lease has expired. Each statement then asks again, and fails with the servers' reason.
+    fn unread_main(&self, error: Error) -> Result<Arc<Schema>> {
+        if error.kind() != ErrorKind::TransactionState || self.settings.lease.is_none() {
+            return Err(error);
+        }
+        let empty = Timeline::new(Prefix::MAIN, Timestamp::MIN, &[])?;
+        Ok(Schema::new(&self.client, Prefix::MAIN, self.settings.clone(), empty, Timestamp::MIN))
     }
 
     /// Stores and logs the repairs of a catalog that an older program has damaged.

@@ -148,7 +148,7 @@ pub(super) fn draw(client: &Client, prefixes: u32) -> Prefix {
     Prefix::from_bits(u32::try_from(mixed).unwrap_or(0) % prefixes)
 }
 
-/// Frees a dropped database's name, and marks its rows for deletion.
+/// Frees a dropped database's name, removes its users' grants, and marks its rows for deletion.
 pub(super) async fn forget(client: &Client, named: &Named) -> Result<()> {
     let forget = |txn: ReadWrite| async move {
         let there = txn.get_many(&[name_key(&named.name)], LockMode::Exclusive).await?.remove(0);
@@ -157,6 +157,10 @@ pub(super) async fn forget(client: &Client, named: &Named) -> Result<()> {
         if there.is_some_and(|there| there.prefix == named.prefix) {
             txn.delete(name_key(&named.name));
             txn.put(leaving_key(named.prefix), named.encode());
+            // U1: a later database may get the same prefix.
+            let grants = root_rows::key(root_rows::GRANT, named.prefix.as_bytes());
+            let grants = txn.scan_all(&KeyRange::prefix(&grants), LockMode::Exclusive).await?;
+            grants.into_iter().for_each(|row| txn.delete(row.key));
         }
         Ok::<(), SqlError>(())
     };

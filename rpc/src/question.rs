@@ -1,0 +1,84 @@
+//! Both ends of the `Questions` service (`proto/question.proto`). Questions are rare, so each has
+//! its own connection.
+
+use crate::connection::CallError;
+use crate::dial::{Target, channel};
+use crate::security::Security;
+use crate::server::{Handler, caller};
+use proto::Error;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::{Instant, timeout_at};
+use tonic::{Code, Request, Response, Status, async_trait};
+use wire::questions_client::QuestionsClient;
+use wire::questions_server::{Questions, QuestionsServer};
+use wire::{Answer, Question};
+
+#[allow(dead_code, missing_docs, clippy::all)]
+mod wire {
+    tonic::include_proto!("meridian.question.v1");
+}
+
+/// The timeout for opening the connection.
+const CONNECT_WITHIN: Duration = Duration::from_secs(3);
+/// The maximum size of an answer, in bytes.
+const ANSWER_BYTES_MAX: usize = 64 << 20;
+
+/// Asks a server of the universe `cluster`. Returns `None` if it runs an earlier release.
+///
+/// # Errors
+/// See [`CallError`].
+pub async fn ask(
+    to: &Target,
+    security: &Security,
+    cluster: &str,
+    text: String,
+    within: Duration,
+) -> Result<Option<String>, CallError> {
+    let began = Instant::now();
+    let late = |limit: Duration| format!("no answer within {} ms", limit.as_millis());
+    let limit = CONNECT_WITHIN.min(within);
+    let dialled = timeout_at(began + limit, channel(to, security)).await;
+    let dialled = dialled.unwrap_or_else(|_| Err(late(limit)));
+    let dialled = dialled.map_err(|reason| CallError::Unreachable { to: to.clone(), reason })?;
+    let mut client =
+        QuestionsClient::new(dialled.client).max_decoding_message_size(ANSWER_BYTES_MAX);
+    let asked = client.ask(Question { cluster: cluster.to_owned(), text });
+    let lost = |reason| CallError::Lost { to: to.clone(), reason };
+    match timeout_at(began + within, asked).await.map_err(|_| lost(late(within)))? {
+        Ok(answer) => Ok(Some(answer.into_inner().text)),
+        Err(status) if status.code() == Code::Unimplemented => Ok(None),
+        Err(status) if status.code() == Code::FailedPrecondition => {
+            Err(Error::FailedPrecondition(status.message().to_owned()).into())
+        }
+        Err(status) => {
+            Err(lost(dialled.state.broken().unwrap_or_else(|| status.message().to_owned())))
+        }
+    }
+}
+
+/// The service that passes questions to `handler`.
+pub(crate) fn service(handler: Arc<dyn Handler>) -> QuestionsServer<Service> {
+    QuestionsServer::new(Service { handler })
+}
+
+pub(crate) struct Service {
+    handler: Arc<dyn Handler>,
+}
+
+#[async_trait]
+impl Questions for Service {
+    async fn ask(&self, request: Request<Question>) -> Result<Response<Answer>, Status> {
+        let caller = caller(&request)?;
+        if let Some(reason) = caller.refusal_reason() {
+            return Err(Status::failed_precondition(reason));
+        }
+        let Question { cluster, text } = request.get_ref();
+        if *cluster != self.handler.cluster() {
+            return Err(Status::failed_precondition("the server belongs to another universe"));
+        }
+        let answer = self.handler.answer(caller, text).await;
+        let text = answer.map_err(|error| Status::failed_precondition(error.to_string()))?;
+        Ok(Response::new(Answer { text }))
+    }
+}
