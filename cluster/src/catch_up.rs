@@ -115,7 +115,8 @@ async fn observe(inner: &Inner, voters: &mut Voters) {
 
 fn voters_of(server: &Server, me: NodeId) -> Vec<Voter> {
     let replicas = server.groups().map(|(id, group)| (id, group.replica()));
-    let voters = replicas.filter(|(_, replica)| replica.configuration().1.is_voter(me));
+    let voters = replicas
+        .filter(|(_, replica)| !replica.is_removed() && replica.configuration().1.is_voter(me));
     voters
         .map(|(group, replica)| Voter {
             group,

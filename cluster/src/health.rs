@@ -153,7 +153,8 @@ fn named(groups: &[GroupId]) -> String {
 
 fn measure(server: &Server, me: NodeId, now: Option<Interval>) -> Measurement {
     let mut last = Measurement::default();
-    for (id, group) in server.groups() {
+    // A removed replica can keep an old configuration in which it still votes.
+    for (id, group) in server.groups().filter(|(_, group)| !group.replica().is_removed()) {
         let replica = group.replica();
         let (_, configuration) = replica.configuration();
         last.replicas += u32::from(configuration.members.contains_key(&me));
