@@ -177,7 +177,7 @@ fn main() -> ExitCode {
 fn log_to_standard_error(with_retries: bool) {
     let retries = if with_retries { "warn" } else { "off" };
     tracing_subscriber::fmt()
-        .with_env_filter(format!("faults=info,repair=warn,retry={retries}"))
+        .with_env_filter(format!("faults=info,requests=info,repair=warn,retry={retries}"))
         .with_writer(std::io::stderr)
         .log_internal_errors(false) // reporting a failed write to standard error would panic
         .with_ansi(false)

@@ -95,6 +95,9 @@ impl OpenError {
     pub fn hint(&self) -> Option<&'static str> {
         match self {
             OpenError::InUse { .. } => Some("close the other process, or connect to it"),
+            OpenError::NotOurs { folder } if folder.join("node.toml").exists() => Some(
+                "it belongs to a server: use --connect HOST:PORT, or the address meridian://HOST:PORT",
+            ),
             OpenError::NotOurs { .. } => Some("choose an empty or new folder"),
             OpenError::Replicas { .. } => {
                 Some("the number of replicas is fixed when a universe is created; omit --replicas")

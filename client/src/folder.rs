@@ -28,8 +28,8 @@ const LOCK: &str = "meridian.lock";
 const KEY: &str = "certificate.key";
 const KEY_DRAFT: &str = "certificate.key.new";
 
-/// A universe's settings and the level of its data. Only the level changes after the universe is
-/// created.
+/// A universe's settings and the level of its data. Only `level` and `users` change after the
+/// universe is created.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Description {
     format: u32,
@@ -44,6 +44,9 @@ pub(crate) struct Description {
     pub groups: u32,
     /// How long old versions are kept.
     pub retention_s: u64,
+    /// Whether the universe may have users (U4). They count when a server opens a port for it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub users: bool,
 }
 
 fn first_level() -> u32 {
@@ -141,6 +144,13 @@ impl Folder {
         }
     }
 
+    /// Records that the universe has users, before the first one commits (U4).
+    pub fn expect_users(&self) -> Result<(), OpenError> {
+        let _one_at_a_time = self.describing.lock();
+        let description = self.description(NEWEST)?;
+        description.map_or(Ok(()), |known| self.describe(&Description { users: true, ..known }))
+    }
+
     /// Reads the key that seals certificates (X13), and creates it if the file is missing.
     /// Certificates sealed with a lost key can no longer be verified.
     pub fn certificate_key(&self) -> Result<Key, OpenError> {
@@ -182,7 +192,7 @@ impl Folder {
 impl Description {
     pub fn new(id: u64, replicas: u32, groups: u32, retention_s: u64) -> Description {
         let (format, level, id) = (FORMAT, first_level(), format!("{id:016x}"));
-        Description { format, level, id, replicas, groups, retention_s }
+        Description { format, level, id, replicas, groups, retention_s, users: false }
     }
 }
 

@@ -156,6 +156,8 @@ mod scripts;
 mod simulated;
 #[cfg(feature = "embedded")]
 mod universe;
+#[cfg(feature = "embedded")]
+mod users;
 
 #[cfg(feature = "embedded")]
 pub use self::{
@@ -169,7 +171,7 @@ pub use self::{
 #[cfg(feature = "embedded")]
 #[doc(hidden)]
 pub mod internal {
-    pub use crate::universe::{group_status, replace_client};
+    pub use crate::universe::{group_status, has_users, nodes, replace_client};
 }
 
 pub use connect::{Cluster, ConnectError, ConnectOptions, ControlError};

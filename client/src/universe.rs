@@ -9,7 +9,7 @@ use proto::request::{Body, GroupStatus, ReplyBody};
 use proto::seal::fingerprint;
 use proto::{GroupId, NodeId};
 use spanserver::Settings;
-use spanserver::runtime::{InProcess, Node, NodeConfig, TokioClock};
+use spanserver::runtime::{InProcess, Node, NodeConfig, TokioClock, readers_for_all_cores};
 use spanserver::storage::{Engine, Rocks, StorageError};
 use sql::{Database, Databases, ErrorKind, MAIN, SqlError};
 use std::path::{Path, PathBuf};
@@ -246,8 +246,10 @@ impl Universe {
         let client =
             make_client(&description, &nodes, clocks.of(Whose::Client), &faults, &|own| own);
         let folder = Arc::new(folder);
-        let raise = Some(raise(&folder, &nodes));
-        let databases = Databases::new(client.clone(), sql::Options::default(), raise);
+        let raise = raise(&folder, &nodes);
+        let databases =
+            Databases::new(client.clone(), sql::Options::default(), Some(raise.clone()));
+        databases.set_user_service(crate::users::service(client.clone(), &folder, raise));
         let database = match databases.open(MAIN).await {
             // The first read waits for an election, which can outlast a short retention period.
             Err(error) if error.kind == ErrorKind::SnapshotTooOld => databases.open(MAIN).await,
@@ -407,6 +409,16 @@ pub async fn group_status(client: &Client, groups: u32) -> Vec<GroupStatus> {
     all
 }
 
+/// The servers of an embedded universe.
+pub fn nodes(universe: &Universe) -> &[Arc<Node>] {
+    &universe.nodes
+}
+
+/// Whether the folder recorded users when it was opened (U4).
+pub fn has_users(universe: &Universe) -> bool {
+    universe.description.users
+}
+
 /// Returns a new client, as a restarted process would have. Its requests pass through the transport
 /// that `wrap` returns. The universe's own worker stops, so that it takes over none of its jobs.
 pub fn replace_client(
@@ -480,7 +492,7 @@ fn start_nodes(
             engine: Arc::new(engine) as Arc<dyn Engine>,
             clock: clocks.of(Whose::Node(node)),
             shards: if alone { 2 } else { 1 },
-            readers: if alone { 2 } else { 1 },
+            readers: readers_for_all_cores(),
         })?));
     }
     nodes.iter().for_each(|node| node.may_write(description.level));

@@ -17,13 +17,14 @@ const ROWS_EVERY: Duration = Duration::from_millis(20);
 /// How often a draining node checks whether it has become a leader again.
 const DRAIN_EVERY: Duration = Duration::from_millis(500);
 
-/// Whenever the map changes, passes the node addresses to the links and the group locations to this
-/// node's spanserver.
+/// Whenever the map changes, passes the node addresses to the links, the group locations to this
+/// node's spanserver, and the removed nodes to its guard.
 pub(crate) async fn update_locations(inner: Arc<Inner>, links: Links) {
     let mut changes = inner.map_cache.subscribe();
     loop {
         links.set_peers(inner.map_cache.peers());
         let map = inner.map_cache.get();
+        inner.guard.set_removed(inner.map_cache.removed());
         let places: Places = map.groups.iter().map(|(group, d)| (*group, d.nodes())).collect();
         inner.node.set_places(&Arc::new(places));
         if changes.changed().await.is_err() {
@@ -55,7 +56,7 @@ pub(crate) async fn drain_while_marked(inner: Arc<Inner>, links: Links) {
 /// created the universe calls this after each start, because an earlier process may have crashed
 /// before it wrote the map.
 pub(crate) async fn write_first_map(root: Arc<Root>, map: Arc<UniverseMap>) {
-    while let Err(error) = rows::write_first_map(&root.client, &map).await {
+    while let Err(error) = rows::write_first_map(&root.client, &map, root.level.get()).await {
         tracing::debug!(%error, "cannot write the first map yet");
         tokio::time::sleep(ROWS_EVERY).await;
     }

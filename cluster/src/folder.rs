@@ -5,6 +5,7 @@
 //!     certificate.key   seals certificates; the same on every node of a universe
 //!     map               the last copy of the map, to find the other nodes after a restart
 //!     meridian.lock     locked (flock) by the process that uses the folder
+//!     access.log        sign-ins, refusals and administration (U17)
 //!     db/               RocksDB
 //! ```
 //!
@@ -29,9 +30,9 @@ const FORMAT: u32 = 2;
 const FORMAT_LEVELS: u32 = 3;
 const NODE: &str = "node.toml";
 const LOCK: &str = "meridian.lock";
-const KEY: &str = "certificate.key";
+pub(crate) const KEY: &str = "certificate.key";
 const MAP: &str = "map";
-const DATABASE: &str = "db";
+pub(crate) const DATABASE: &str = "db";
 
 /// The content of `node.toml`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -49,9 +50,27 @@ pub(crate) struct Identity {
     pub founder: bool,
     /// The universe, or `None` until the node belongs to one.
     pub founding: Option<Founding>,
+    /// Whether the universe may have users (U4).
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub users: bool,
 }
 
-fn first_level() -> u32 {
+impl Identity {
+    /// The identity of a new folder.
+    pub fn new(node: NodeId) -> Identity {
+        Identity {
+            format: FORMAT,
+            level: first_level(),
+            node: node.0,
+            instance: format!("{:016x}", rand::random::<u64>()),
+            founder: false,
+            founding: None,
+            users: false,
+        }
+    }
+}
+
+pub(crate) fn first_level() -> u32 {
     1
 }
 
@@ -75,20 +94,10 @@ impl Folder {
         if !path.join(NODE).exists() && !is_blank(path)? {
             return Err(StartError::NotOurs { folder: path.to_owned() });
         }
-        let lock = take_lock(path, LOCK).map_err(|error| match error {
-            LockError::InUse(holder) => StartError::InUse { folder: path.to_owned(), holder },
-            LockError::Io(error) => StartError::io(format!("locking {}", path.display()))(error),
-        })?;
+        let lock = lock(path)?;
         let identity = match read(path, NODE)? {
             Some(bytes) => identity(path, &bytes, newest)?,
-            None => Identity {
-                format: FORMAT,
-                level: first_level(),
-                node: node.0,
-                instance: format!("{:016x}", rand::random::<u64>()),
-                founder: false,
-                founding: None,
-            },
+            None => Identity::new(node),
         };
         if identity.node != node.0 {
             let folder = path.to_owned();
@@ -161,6 +170,20 @@ impl Folder {
     }
 }
 
+/// Locks a folder until the file is closed. An embedded universe locks the same file.
+pub(crate) fn lock(path: &Path) -> Result<File, StartError> {
+    take_lock(path, LOCK).map_err(|error| match error {
+        LockError::InUse(holder) => StartError::InUse { folder: path.to_owned(), holder },
+        LockError::Io(error) => StartError::io(format!("locking {}", path.display()))(error),
+    })
+}
+
+/// Records that the universe has users (U4). The folder's level is at most `newest`.
+pub(crate) fn expect_users(path: &Path, newest: u32) -> Result<(), StartError> {
+    let bytes = read(path, NODE)?.ok_or_else(|| damaged(path, format!("{NODE} is gone")))?;
+    write_identity(path, &Identity { users: true, ..identity(path, &bytes, newest)? })
+}
+
 /// Raises a data folder's level (E4). Replaces `node.toml` atomically (E8).
 ///
 /// # Errors
@@ -198,7 +221,7 @@ fn identity(path: &Path, bytes: &[u8], newest: u32) -> Result<Identity, StartErr
     }
 }
 
-fn write_identity(path: &Path, identity: &Identity) -> Result<(), StartError> {
+pub(crate) fn write_identity(path: &Path, identity: &Identity) -> Result<(), StartError> {
     let format = if is_first_level(&identity.level) { FORMAT } else { FORMAT_LEVELS };
     let identity = Identity { format, ..identity.clone() };
     let text = toml::to_string(&identity).map_err(|e| StartError::Invalid(e.to_string()))?;
@@ -222,7 +245,7 @@ fn read(path: &Path, name: &str) -> Result<Option<Vec<u8>>, StartError> {
     }
 }
 
-fn damaged(path: &Path, what: String) -> StartError {
+pub(crate) fn damaged(path: &Path, what: String) -> StartError {
     StartError::Damaged { folder: path.to_owned(), what }
 }
 

@@ -42,6 +42,17 @@ impl FolderLevel {
         self.named.subscribe()
     }
 
+    /// Records that the universe has users, with the level that they need (U4).
+    ///
+    /// # Errors
+    /// The same as for [`raise`](Self::raise).
+    pub fn expect_users(&self) -> Result<(), Error> {
+        self.raise(access::LEVEL)?;
+        let _one_at_a_time = self.raising.lock();
+        folder::expect_users(&self.folder, self.newest)
+            .map_err(|error| Error::FailedPrecondition(error.to_string()))
+    }
+
     /// Raises the folder's level. This must happen before data of that level arrives (E4). Does
     /// nothing if the folder already has this level or a higher one.
     ///

@@ -14,7 +14,7 @@ use proto::{Error, GroupId, NodeId, codec};
 use rpc::Hello;
 use rpc::links::Links;
 use rpc::security::Caller;
-use rpc::server::Handler;
+use rpc::server::{Asked, Handler};
 use spanserver::{Message, Server};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -47,6 +47,21 @@ impl Handler for Service {
         }
     }
 
+    async fn permit(&self, caller: &Caller, asked: Asked<'_>) -> Result<(), Error> {
+        self.inner.permit(caller.peer(), asked).await.map_err(|refusal| match (refusal, asked) {
+            // The client then tries another node.
+            (access::Error::Unread, Asked::Call(_)) => Error::NotLeader { hint: None },
+            (refusal, _) => Error::FailedPrecondition(refusal.to_string()),
+        })
+    }
+
+    async fn answer(&self, caller: &Caller, question: &str) -> Result<String, Error> {
+        // The parser's message could quote a verifier.
+        let unknown = |_| Error::InvalidArgument("this server does not know the question".into());
+        let question = serde_json::from_str(question).map_err(unknown)?;
+        Ok(serde_json::json!(self.inner.answer(caller.peer(), question).await).to_string())
+    }
+
     fn disconnected(&self, clients: Vec<u64>) {
         clients.into_iter().for_each(|client| self.inner.node.client_left(client));
     }
@@ -70,7 +85,11 @@ impl Handler for Service {
             ControlRequest::Locks(READINESS) => {
                 Ok(ControlReply::Locks(inner.health.shortcomings().join("\n")))
             }
-            ControlRequest::Locks(group) => self.locks(group).await,
+            ControlRequest::Locks(group) if self.sees_keys(&caller) => self.locks(group).await,
+            ControlRequest::Locks(group) => {
+                let hidden = "only an administrator sees the locked keys\n";
+                self.locks(group).await.map(|_| ControlReply::Locks(hidden.into()))
+            }
             ControlRequest::Faults(rules) => {
                 inner.check_faults_allowed()?;
                 tracing::warn!(?rules, "injecting faults into links");
@@ -86,11 +105,11 @@ impl Handler for Service {
             ControlRequest::Join(request) => inner.root.join(request, caller.speaks()).await,
             ControlRequest::Heartbeat(beat) => {
                 let map = inner.map_cache.get();
-                let known = map.nodes.get(&beat.node);
-                if map.founding.cluster == beat.cluster
-                    && known.is_some_and(|known| known.instance == beat.instance)
-                {
-                    inner.map_cache.set_address(beat.node, &beat.address);
+                match map.nodes.get(&beat.node) {
+                    _ if map.founding.cluster != beat.cluster => {}
+                    Some(known) if known.instance != beat.instance => {}
+                    Some(_) => inner.map_cache.set_address(beat.node, &beat.address),
+                    None => inner.map_cache.set_newcomer(beat.node, &beat.address),
                 }
                 inner.root.heartbeat(beat).await
             }
@@ -107,7 +126,7 @@ impl Handler for Service {
             }
             ControlRequest::Pause(paused) => inner.root.pause(paused).await,
             ControlRequest::Why(group) => driver::why(&inner.root, group).await,
-            ControlRequest::Hot => inner.root.hot().await,
+            ControlRequest::Hot => inner.root.hot(self.sees_keys(&caller)).await,
             ControlRequest::Found(descriptor) => {
                 let map = inner.map_cache.get();
                 let known = map.groups.get(&descriptor.group);
@@ -181,12 +200,21 @@ impl Handler for Service {
                 self.inner.map_cache.set_address(hello.node, &hello.address);
                 Ok(())
             }
-            None => Ok(()), // the node may have joined after this copy of the map was made
+            // The node may have joined after this copy of the map was made.
+            None => {
+                self.inner.map_cache.set_newcomer(hello.node, &hello.address);
+                Ok(())
+            }
         }
     }
 }
 
 impl Service {
+    /// Whether a caller may see keys of rows in the cluster's status. A monitor may not.
+    fn sees_keys(&self, caller: &Caller) -> bool {
+        self.inner.guard.native(caller.peer()).is_ok_and(|account| account.is_admin())
+    }
+
     /// Returns the error for a request to a group that has no replica on this node. The error
     /// includes the group's location, if this node knows it.
     fn stale_route(&self, group: GroupId) -> Error {

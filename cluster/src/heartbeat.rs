@@ -163,10 +163,13 @@ impl HeartbeatSender {
     }
 
     /// Asks all known nodes for their maps. A newer map may contain the location of the root group
-    /// leader.
+    /// leader. That leader may be a node that this one's map lacks.
     async fn fetch_maps(&self) {
-        for node in self.map_cache.peers().into_keys() {
-            let reply = self.transport.control(node, ControlRequest::Map, REPLY_TIMEOUT).await;
+        let peers = self.map_cache.peers().into_iter();
+        let peers = peers.map(|(node, address)| Target::node(node, address));
+        for to in self.map_cache.newcomer().into_iter().chain(peers) {
+            let connections = &self.transport.connections;
+            let reply = connections.control(&to, &ControlRequest::Map, REPLY_TIMEOUT).await;
             if let Ok(ControlReply::Map(map)) = reply
                 && map.founding.cluster == self.map_cache.get().founding.cluster
             {

@@ -92,6 +92,12 @@ pub trait Observed: Send + Sync + 'static {
     fn connections(&self) -> Option<(usize, usize)> {
         None
     }
+
+    /// Returns more lines for `/metrics`.
+    #[doc(hidden)]
+    fn more_metrics(&self) -> BoxFuture<'_, String> {
+        Box::pin(async { String::new() })
+    }
 }
 
 /// Serves the pages until `stop` completes. In-flight requests then get a short time to finish.
@@ -187,12 +193,15 @@ fn health_page(well: bool, health: &Health) -> Response {
 async fn scrape(State(pages): State<Arc<Pages>>) -> Response {
     let Ok(_permit) = pages.scans.try_acquire() else { return busy() };
     let observed = &pages.observed;
-    let reports = timeout(ANSWER_MAX, async { (observed.report().await, observed.groups().await) });
-    let Ok((report, groups)) = reports.await else {
+    let reports = timeout(ANSWER_MAX, async {
+        (observed.report().await, observed.groups().await, observed.more_metrics().await)
+    });
+    let Ok((report, groups, more)) = reports.await else {
         let text = "the threads that own groups do not answer\n".to_owned();
         return respond(StatusCode::SERVICE_UNAVAILABLE, "text/plain", text);
     };
     let mut text = metrics::render(&report, &groups, &observed.health(), observed.now());
+    text += &more;
     text += &metrics::differing(observed.differing());
     if let Some((open, max)) = observed.connections() {
         text.push_str(&metrics::connections(open, max));

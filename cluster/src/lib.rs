@@ -14,6 +14,8 @@
 //! ```
 //!
 //! - [`config`], `folder`: a node's configuration and data. `error`: why a node fails to start.
+//! - `adopt`: how the folder of an embedded universe becomes that of a first node.
+//! - `program`: what `meridian server` adds to a node. `embedded`: the emulator's state.
 //! - `join`: how a node joins. One node creates the universe and is initially the only voter of
 //!   every group. Other nodes then join, and the driver gives them replicas, which start as
 //!   learners (P9).
@@ -37,19 +39,21 @@
 //!
 //! ## Trust
 //! Nodes trust each other. With TLS, any process with a certificate for a node's name counts as a
-//! node. Every client can also do everything that an operator can, because Meridian has no users.
-//! Roles restrict only the sessions that request one.
+//! node. In a universe without users, every client can do everything that an operator can. With
+//! users, `users` checks each request.
 //!
 //! ## Deliberately absent
 //! This crate has no replication protocol: the groups alone decide on replication and leadership.
 //! Any information that this crate handles may be late, lost or wrong without harming stored data.
 //! SQL is absent too, because it runs in the client's process.
 
+mod adopt;
 mod audit;
 mod background;
 mod catch_up;
 pub mod config;
 mod driver;
+mod embedded;
 mod error;
 mod folder;
 mod folder_level;
@@ -66,11 +70,20 @@ mod map_cache;
 pub mod metrics;
 mod operation_state;
 mod operations;
+mod program;
 mod root;
 mod rows;
 mod server;
 mod transport;
 mod usage;
+mod users;
+
+/// Items for the other crates of Meridian. They can change in any release.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::embedded::Embedded;
+    pub use crate::program::{Extras, Handle, Program};
+}
 
 pub use config::{Config, Init};
 pub use error::StartError;

@@ -6,7 +6,8 @@ use crate::folder::save_map;
 use parking_lot::Mutex;
 use proto::NodeId;
 use proto::universe::{NodeState, UniverseMap};
-use std::collections::BTreeMap;
+use rpc::Target;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 use tokio::sync::watch;
@@ -19,6 +20,8 @@ pub(crate) struct MapCache {
     /// Addresses that nodes have reported for themselves. A reported address overrides the address
     /// in the map, until the node's address in the map changes.
     reported: Mutex<BTreeMap<NodeId, String>>,
+    /// The last node that has made contact although this copy lacks it. Its own copy is newer.
+    newcomer: Mutex<Option<Target>>,
     /// Held during [`update`](Self::update), so that updates are serialized.
     updating: Mutex<()>,
 }
@@ -26,7 +29,8 @@ pub(crate) struct MapCache {
 impl MapCache {
     pub fn new(me: NodeId, folder: PathBuf, map: UniverseMap) -> MapCache {
         let (map, _) = watch::channel(Arc::new(map));
-        MapCache { me, folder, map, reported: Mutex::default(), updating: Mutex::default() }
+        let (reported, newcomer, updating) = Default::default();
+        MapCache { me, folder, map, reported, newcomer, updating }
     }
 
     /// Returns the current copy of the map.
@@ -90,6 +94,16 @@ impl MapCache {
         }
     }
 
+    /// Notes a node of this universe that the map lacks.
+    pub fn set_newcomer(&self, node: NodeId, address: &str) {
+        *self.newcomer.lock() = Some(Target::node(node, address));
+    }
+
+    /// The last node that the map lacked when it made contact.
+    pub fn newcomer(&self) -> Option<Target> {
+        self.newcomer.lock().clone()
+    }
+
     /// Returns the address that the node has reported, or else its address in the map.
     pub fn address(&self, node: NodeId) -> Option<String> {
         let reported = self.reported.lock().get(&node).cloned();
@@ -102,6 +116,13 @@ impl MapCache {
         let there = map.nodes.values().filter(|info| info.state != NodeState::Removed);
         let others = there.map(|info| info.node).filter(|node| *node != self.me);
         others.filter_map(|node| Some((node, self.address(node)?))).collect()
+    }
+
+    /// The nodes that have been removed.
+    pub fn removed(&self) -> BTreeSet<NodeId> {
+        let map = self.get();
+        let removed = map.nodes.values().filter(|info| info.state == NodeState::Removed);
+        removed.map(|info| info.node).collect()
     }
 
     /// The state that the map assigns to this node, for example active or draining.

@@ -14,7 +14,7 @@ use metrics::{Label, counter, describe_counter, describe_gauge, gauge, with_loca
 use metrics_exporter_prometheus::PrometheusBuilder;
 use proto::control::{NodeReport, PeerReport};
 use proto::request::GroupStatus;
-use truetime::Interval;
+use truetime::{Interval, Timestamp};
 
 /// Returns the page with all of the node's metrics, in the Prometheus text format.
 ///
@@ -118,7 +118,8 @@ fn replicas(report: &NodeReport, groups: &[GroupStatus]) {
 /// Reports the metrics that compare timestamps with the clock.
 fn ages(groups: &[GroupStatus], now: Interval) {
     let awake = groups.iter().filter(|group| !group.asleep && !group.removed);
-    let oldest = awake.map(|group| now.latest().since(group.safe_time)).max();
+    let written = awake.filter(|group| group.safe_time != Timestamp::default());
+    let oldest = written.map(|group| now.latest().since(group.safe_time)).max();
     let help = "Age of the newest applied write, in the oldest of the groups that are not idle; it \
                 also grows in a healthy group without writes.";
     number("meridian_safe_time_age_seconds_max", help, oldest.unwrap_or_default().as_secs_f64());
@@ -178,7 +179,6 @@ mod tests {
     use super::*;
     use proto::ids::{GroupId, NodeId, Slot};
     use std::collections::BTreeSet;
-    use truetime::Timestamp;
 
     fn report() -> NodeReport {
         let peer = PeerReport { connected: true, sent: 7, received: 8, ..PeerReport::default() };

@@ -234,13 +234,17 @@ impl Root {
         Ok(ControlReply::Done)
     }
 
-    /// Lists the key ranges with their load and size, busiest first.
-    pub async fn hot(&self) -> Result<ControlReply, Error> {
+    /// Lists the key ranges with their load and size, busiest first. The sampled keys are left out
+    /// unless `with_keys` is set.
+    pub async fn hot(&self, with_keys: bool) -> Result<ControlReply, Error> {
         self.check_leader().await?;
         let state = self.state.lock();
         let beats = state.heartbeats.values().filter(|(at, _)| at.elapsed() < ALIVE_FOR);
         let mut all: Vec<_> = beats.flat_map(|(_, beat)| beat.usage.iter().cloned()).collect();
         all.sort_by_key(|usage| std::cmp::Reverse((usage.rate, usage.bytes)));
+        for usage in all.iter_mut().filter(|_| !with_keys) {
+            (usage.middle, usage.writes, usage.reads) = Default::default();
+        }
         Ok(ControlReply::Hot(all))
     }
 

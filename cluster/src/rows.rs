@@ -114,14 +114,22 @@ fn keep_known<K: Ord + Clone, V: Clone>(map: &mut BTreeMap<K, V>, known: &BTreeM
     map.extend(known.get(key).map(|value| (key.clone(), value.clone())));
 }
 
-/// Writes the first map, unless a map exists.
+/// Writes the first map, unless a map exists. `level` is that of the folder: an adopted one may
+/// already have data of that level.
 ///
 /// # Errors
 /// The transaction fails.
-pub(crate) async fn write_first_map(client: &Client, map: &UniverseMap) -> Result<(), Error> {
+pub(crate) async fn write_first_map(
+    client: &Client,
+    map: &UniverseMap,
+    level: u32,
+) -> Result<(), Error> {
     let write = |txn: ReadWrite| async move {
         if txn.get(&founding_key()).await?.is_none() {
             put(&txn, founding_key(), &map.founding);
+            if level > 1 {
+                write_level(&txn, level);
+            }
             map.nodes.values().for_each(|info| put(&txn, node_key(info.node), info));
             map.groups.values().for_each(|group| put(&txn, group_key(group.group), group));
         }

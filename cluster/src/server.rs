@@ -19,15 +19,17 @@ use crate::host::{disk_free, memory};
 use crate::http::{Health, Observed};
 use crate::level::Levels;
 use crate::map_cache::MapCache;
+use crate::program::{Extras, Program};
 use crate::root::Root;
+use access::Guard;
 use futures::FutureExt;
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, ready};
 use proto::Error;
 use proto::control::NodeReport;
 use proto::request::GroupStatus;
 use proto::universe::NodeState;
 use rpc::links::Links;
-use rpc::{ConnectionLimit, Faults, Versions};
+use rpc::{ConnectionLimit, Faults, Security, Versions};
 use spanserver::Settings;
 use spanserver::runtime::Node;
 use std::net::SocketAddr;
@@ -55,6 +57,11 @@ pub(crate) struct Inner {
     pub level: Arc<FolderLevel>,
     /// The number of messages that could not be decoded.
     pub undecodable: AtomicU64,
+    pub guard: Arc<Guard>,
+    pub security: Security,
+    /// Whether the server was started with `--insecure`.
+    pub is_insecure: bool,
+    pub program: OnceLock<Arc<dyn Program>>,
     connections: Arc<ConnectionLimit>,
     pub health: HealthMonitor,
     clock: Opened,
@@ -69,7 +76,7 @@ pub(crate) struct Inner {
 /// A running server. [`stop`](Self::stop) shuts it down gracefully. Dropping this value stops the
 /// server immediately.
 pub struct Server {
-    inner: Arc<Inner>,
+    pub(crate) inner: Arc<Inner>,
     service: Option<rpc::server::Server>,
     address: SocketAddr,
     http: Option<SocketAddr>,
@@ -96,20 +103,13 @@ impl Server {
     /// # Errors
     /// See [`StartError`].
     pub async fn start_speaking(versions: Versions, config: Config) -> Result<Server, StartError> {
-        start::start(versions, config, None).await
+        start::start(versions, config, Extras::default()).await
     }
 
-    /// Like [`start`](Self::start), but the server is not ready until
-    /// [`set_unready`](Self::set_unready) removes the `reason`.
+    /// Like [`start`](Self::start), with more settings.
     #[doc(hidden)]
-    pub async fn start_unready(config: Config, reason: &'static str) -> Result<Server, StartError> {
-        start::start(Versions::OURS, config, Some(reason)).await
-    }
-
-    /// Sets or removes the program's own reason for which the server is not ready.
-    #[doc(hidden)]
-    pub fn set_unready(&self, reason: Option<&'static str>) {
-        self.inner.health.set_unready(reason);
+    pub async fn start_with(config: Config, extras: Extras) -> Result<Server, StartError> {
+        start::start(Versions::OURS, config, extras).await
     }
 
     /// Whether requests through [`client`](Self::client) can succeed. A node that drains or catches
@@ -290,6 +290,9 @@ impl Observed for Inner {
     fn health(&self) -> Health {
         let mut health = self.health_as(self.map_cache.own_state());
         health.reasons.extend(self.health.shortcomings());
+        if !self.guard.is_ready() {
+            health.reasons.push("the node has not read the users".to_owned());
+        }
         Health { ready: health.reasons.is_empty(), ..health }
     }
 
@@ -303,6 +306,10 @@ impl Observed for Inner {
 
     fn now(&self) -> Option<Interval> {
         self.clock.clock.now().ok()
+    }
+
+    fn more_metrics(&self) -> BoxFuture<'_, String> {
+        self.program.get().map_or_else(|| ready(String::new()).boxed(), |program| program.metrics())
     }
 
     fn differing(&self) -> u64 {

@@ -22,9 +22,9 @@ const RANGES_MAX: usize = 1_000;
 const SAMPLED_MAX: usize = 32;
 /// Maximum number of samples per range. Reads and writes are limited separately.
 const SAMPLES_MAX: usize = 64;
-/// The middle key of a range is determined only if the range has at least this many bytes. Smaller
-/// ranges are split only by load, and such a split does not use the middle key.
-const MIDDLE_FROM_BYTES: u64 = 32 << 20;
+/// The middle key of a range is determined only if the range has at least this many bytes, which is
+/// the lowest `--split-bytes`. A split by load does not use the middle key.
+const MIDDLE_FROM_BYTES: u64 = 1 << 20;
 /// The search for a middle key ends when its error is at most 1 / `PRECISION` of the range's size.
 const PRECISION: u64 = 50;
 

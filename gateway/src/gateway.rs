@@ -1,13 +1,14 @@
 //! The state that all services share.
 
 use crate::admin;
-use crate::convert::failure::{self, Request};
+use crate::convert::failure;
 use crate::faults::Faults;
 use crate::names::DatabaseName;
 use crate::registry::Registry;
 use crate::session::transactions::Transactions;
 use crate::session::{Named, Sessions};
 use crate::stop::Stop;
+use crate::users::{Entrance, Visitor};
 use crate::web_pages::WebPages;
 use sql::internal::Share;
 use sql::{Database, Databases};
@@ -29,22 +30,19 @@ pub struct Gateway {
     pub(crate) web_pages: Arc<WebPages>,
     /// The runtime for SQL statements, if it is not that of the connections.
     pub(crate) statements: Option<tokio::runtime::Handle>,
+    /// Whether each call is logged.
+    pub(crate) logs_requests: bool,
+    pub(crate) entrance: Option<Entrance>,
+    /// The caller, in a gateway from [`of_call`](Self::of_call).
+    pub(crate) visitor: Option<Arc<Visitor>>,
 }
 
 /// A request's session and its database.
 pub(crate) struct Session {
-    /// The database, restricted to the privileges of the session's role.
+    /// The database, restricted to the privileges of the caller and of the session's role.
     pub database: Arc<Database>,
     /// The session name, unless the session is multiplexed.
     pub regular: Option<String>,
-}
-
-/// Returns a handle to `database` whose sessions and transactions run with `role`.
-///
-/// # Errors
-/// `PERMISSION_DENIED` if the role does not exist.
-pub(crate) async fn as_role(database: &Arc<Database>, role: &str) -> Result<Arc<Database>, Status> {
-    database.as_role(role).await.map_err(|error| failure::status(&error, Request::Sql))
 }
 
 impl Gateway {
@@ -59,6 +57,9 @@ impl Gateway {
             stop: Arc::default(),
             web_pages: Arc::default(),
             statements: None,
+            logs_requests: false,
+            entrance: None,
+            visitor: None,
         }
     }
 
@@ -79,12 +80,22 @@ impl Gateway {
             return Err(failure::invalid("The request has no session"));
         }
         let Named { database: name, regular, role } = self.sessions.find(name)?;
-        let database = self.registry.open(&name).await?;
-        let database = match role {
-            Some(role) => as_role(&database, &role).await?,
-            None => database,
-        };
-        Ok(Session { database, regular })
+        Ok(Session { database: self.open_in_role(&name, role.as_deref()).await?, regular })
+    }
+
+    /// Opens a database with the caller's rights, narrowed to a role if there is one.
+    ///
+    /// # Errors
+    /// `NOT_FOUND` if the database does not exist. `PERMISSION_DENIED` if the role does not exist,
+    /// or the caller lacks it.
+    pub(crate) async fn open_in_role(
+        &self,
+        name: &DatabaseName,
+        role: Option<&str>,
+    ) -> Result<Arc<Database>, Status> {
+        let database = self.open_as(name, None).await?;
+        let Some(role) = role else { return Ok(database) };
+        database.as_role(role).await.map_err(|error| failure::status(&error, failure::Request::Sql))
     }
 
     /// Returns the prefix of a session's database, without checking the session's role. Returns

@@ -19,11 +19,12 @@
 //! - `faults/`: errors and delays on demand, for testing applications.
 //! - `registry`: maps names in the API to databases of the universe.
 //! - `deadline`, `kinds`, `stop`: end late calls, and choose those that a stopping server finishes.
+//! - `users`: authenticates calls, and limits them to their user's rights.
 //! - `web_pages`, `refused`: refuse requests of foreign pages, and calls that Meridian lacks.
 //!
 //! ## Not in this crate
 //! Precommit tokens are omitted, because Meridian does not need them and clients work without them.
-//! Meridian also has no users, so any client may request a session with any role, or with none.
+//! IAM policies are not stored. In a universe without users, any client may request any role.
 
 mod admin;
 mod convert;
@@ -41,8 +42,11 @@ mod services;
 mod session;
 mod stop;
 mod strict;
+mod users;
 mod web_pages;
 
 pub use faults::Faults;
 pub use gateway::Gateway;
+#[doc(hidden)]
+pub use registry::is_internal;
 pub use web_pages::Origin;

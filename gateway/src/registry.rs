@@ -310,7 +310,7 @@ impl Registry {
 }
 
 /// Whether a database is internal to this crate rather than owned by clients.
-pub(crate) fn is_internal(database: &str) -> bool {
+pub fn is_internal(database: &str) -> bool {
     let lower = database.to_lowercase();
     lower == REGISTRY || lower.starts_with(BACKUP)
 }

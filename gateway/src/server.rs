@@ -12,6 +12,7 @@ use crate::services::instance_admin_server::InstanceAdminServer;
 use crate::services::operations_server::OperationsServer;
 use crate::services::spanner_server::SpannerServer;
 use crate::stop;
+use crate::users;
 use crate::web_pages::{self, Origin};
 use axum::Router;
 use axum::body::Body;
@@ -71,6 +72,13 @@ impl Gateway {
         self
     }
 
+    /// Logs each call with the `tracing` target `requests`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_request_log(self) -> Gateway {
+        Gateway { logs_requests: true, ..self }
+    }
+
     /// Runs SQL statements on another runtime, so that long ones do not delay other calls.
     #[doc(hidden)]
     #[must_use]
@@ -118,8 +126,10 @@ impl Gateway {
             .into_axum_router()
             .layer(from_fn_with_state(self.statements.clone(), run_statements_apart))
             .layer(from_fn_with_state(self.stop.clone(), stop::guard))
-            .layer(from_fn_with_state(self.web_pages.clone(), web_pages::guard))
+            .layer(from_fn_with_state(Arc::new(self.clone()), users::guard))
+            .layer(from_fn_with_state(Arc::new(self.clone()), web_pages::guard))
             .layer(from_fn(deadline::enforce));
+        let router = if self.logs_requests { router.layer(from_fn(log_request)) } else { router };
         let routes = Routes::from(with_refusals::<C::ConnectInfo>(router, refusal));
         let served = tonic::transport::Server::builder()
             .accept_http1(true)
@@ -152,6 +162,19 @@ fn with_refusals<I: Send + Sync + 'static>(
             }
         }
     }))
+}
+
+/// Logs a call when its answer begins. A gRPC call that has not failed by then has no status yet.
+async fn log_request(request: Request, next: Next) -> Response {
+    let call = format!("{} {}", request.method(), request.uri().path());
+    let began = std::time::Instant::now();
+    let response = next.run(request).await;
+    let result = match Status::from_header_map(response.headers()) {
+        Some(status) => format!("{:?}", status.code()),
+        None => response.status().to_string(),
+    };
+    tracing::info!(target: "requests", "{call}: {result} after {:.1?}", began.elapsed());
+    response
 }
 
 /// Runs a call with SQL on the runtime for statements. The tasks that it starts run there too.

@@ -22,7 +22,7 @@ use axum::extract::{Request, State};
 use axum::http::HeaderMap;
 use axum::middleware::Next;
 use axum::response::Response;
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, select};
 use futures::{FutureExt, Stream, StreamExt, stream};
 use hyper::body::{Frame, SizeHint};
 use std::pin::Pin;
@@ -110,16 +110,23 @@ impl Stop {
         .boxed()
     }
 
-    /// Ends a stream of messages with `UNAVAILABLE` when calls in progress must end.
-    pub fn cut<M, S>(&self, messages: S) -> impl Stream<Item = Result<M, Status>> + use<M, S>
+    /// Ends a stream of messages with `UNAVAILABLE` when calls in progress must end, or with the
+    /// status from `revoked` if that comes first.
+    pub fn cut<M, S>(
+        &self,
+        messages: S,
+        revoked: BoxFuture<'static, Status>,
+    ) -> impl Stream<Item = Result<M, Status>> + use<M, S>
     where
         S: Stream<Item = Result<M, Status>> + Unpin,
     {
-        stream::unfold(Some((messages, self.closed())), |state| async move {
+        let ends =
+            select(self.closed().map(|()| stopping()), revoked).map(|end| end.factor_first().0);
+        stream::unfold(Some((messages, ends)), |state| async move {
             let (mut messages, mut closed) = state?;
             tokio::select! {
                 biased;
-                () = &mut closed => Some((Err(stopping()), None)),
+                status = &mut closed => Some((Err(status), None)),
                 message = messages.next() => Some((message?, Some((messages, closed)))),
             }
         })

@@ -10,6 +10,7 @@
 //! | an image, a frame or a link | `Sec-Fetch-Site` |
 //! | a `GET` after DNS rebinding | `Host`, with a name that can be registered |
 
+use crate::Gateway;
 use crate::server::{is_grpc, refuse};
 use axum::extract::{Request, State};
 use axum::http::uri::Authority;
@@ -111,11 +112,12 @@ impl WebPages {
 
 /// Refuses a request of a foreign page. Lets the browser show the answer to an allowed page (CORS).
 pub(crate) async fn guard(
-    State(pages): State<Arc<WebPages>>,
+    State(gateway): State<Arc<Gateway>>,
     request: Request,
     next: Next,
 ) -> Response {
-    if let Err(status) = pages.check(&request) {
+    if let Err(status) = gateway.web_pages.check(&request) {
+        gateway.entrance.iter().for_each(|entrance| entrance.log_refusal(&request, &status));
         return refuse(is_grpc(request.headers()), status);
     }
     let Some(origin) = request.headers().get(header::ORIGIN).cloned() else {

@@ -67,9 +67,12 @@ pub mod internal {
     pub use crate::execute::databases::{finish_batch, run_batch_once};
     pub use crate::execute::ddl::Ddl;
     pub use crate::execute::prepared::example_value;
+    pub use crate::execute::users::UserService;
     pub use crate::query::lines::CONTINUATION;
     pub use crate::query::memory::{Memory, Share};
     pub use crate::query::parsed::Parsed;
+    pub use crate::system::statements::{Recent, Totals};
+    pub use language::parse::user::holds_secret;
     pub use language::strict;
     pub use tables::write::NewRows;
 }

@@ -43,7 +43,8 @@ impl Histogram {
             if rank <= *count as f64 {
                 let low = index.checked_sub(1).map_or(0, |below| BOUNDS_US[below]) as f64;
                 let high = BOUNDS_US.get(index).map_or(low, |bound| *bound as f64);
-                return Some(low + (high - low) * rank / *count as f64);
+                // No duration exceeds the sum. This matters if all are zero.
+                return Some((low + (high - low) * rank / *count as f64).min(self.sum_us as f64));
             }
             rank -= *count as f64;
         }

@@ -11,6 +11,7 @@ mod replicas;
 #[cfg(test)]
 mod samples;
 mod status;
+mod users;
 
 pub use connection::Connection;
 
@@ -72,6 +73,9 @@ pub enum Command {
     /// Show clock readings: interval, ε, status and time masters.
     #[command(after_help = clock::AFTER_HELP)]
     Clock(clock::Arguments),
+    /// Create the first users, or change a password.
+    #[command(subcommand, after_help = users::AFTER_HELP)]
+    Users(users::Command),
 }
 
 /// Arguments for `meridian admin status`.
@@ -260,6 +264,7 @@ fn number(text: &str, letter: char) -> Option<u32> {
 /// The universe cannot be reached or rejects the command.
 pub async fn run(command: Command) -> Result<(), Exit> {
     match command {
+        Command::Users(command) => users::run(command).await,
         Command::Status(arguments) => show_status(arguments).await,
         Command::Nodes(arguments) => show_nodes(arguments).await,
         Command::Groups(arguments) => show_groups(arguments).await,
@@ -299,7 +304,8 @@ async fn connect(cluster: &Connect) -> Result<(Connection, ClusterState), Exit> 
 }
 
 async fn show_status(arguments: StatusArguments) -> Result<(), Exit> {
-    let (_, cluster) = connect(&arguments.cluster).await?;
+    let (connection, mut cluster) = connect(&arguments.cluster).await?;
+    gather::add_doors(&mut cluster, |node| connection.doors(node)).await;
     let mut out = io::stdout();
     if arguments.json {
         writeln!(out, "{}", status::object(&cluster))?;

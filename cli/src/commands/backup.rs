@@ -1,6 +1,8 @@
 //! `meridian backup`: writes a universe's tables, as of one timestamp, to files. This module also
 //! has helpers shared with `meridian restore` and `meridian check backup`.
 
+pub mod served;
+
 use backup::{
     BackupError, Catalog, Manifest, Progress, Wanted, back_up, back_up_database, from_text, text,
 };
@@ -9,10 +11,12 @@ use indicatif::{HumanBytes, HumanCount};
 use meridian_command::exit::Exit;
 use meridian_command::interrupt;
 use meridian_command::output::progress::ProgressDisplay;
-use meridian_command::target::{Opened, Target};
+use meridian_command::target::Target;
+use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 use truetime::Timestamp;
+use txn::client::Client;
 
 const AFTER_HELP: &str = "\
 A backup contains the rows of all tables at one timestamp, across all groups, and the schema of that
@@ -26,6 +30,8 @@ found by comparing rows.
 
 With --database, the backup contains only the database that has this name at the timestamp. An
 incremental backup then needs an earlier backup of the same database.
+
+If `meridian emulator` has the folder of --data open, it writes the backup for this command.
 
 An interrupted backup continues at the same timestamp when you run the same command again. The
 universe keeps the versions of that timestamp while the backup runs, and for at least two hours
@@ -45,6 +51,13 @@ Examples:
 pub struct Arguments {
     #[command(flatten)]
     target: Target,
+    #[command(flatten)]
+    order: Order,
+}
+
+/// What to back up, and where.
+#[derive(Clone, Debug, Args, Serialize, Deserialize)]
+pub struct Order {
     /// Write the backup to this folder; each backup needs its own.
     #[arg(long, value_name = "DIR")]
     to: PathBuf,
@@ -72,19 +85,32 @@ fn timestamp(words: &str) -> Result<Timestamp, String> {
 /// # Errors
 /// The backup is not possible with this universe, folder or timestamp. The message includes a hint.
 pub async fn run(arguments: Arguments) -> Result<(), Exit> {
-    let opened = arguments.target.open_existing().await?;
-    let result = write(&opened, &arguments).await;
+    let Arguments { target, order } = arguments;
+    let emulator = match target.folder() {
+        Some(folder) => served::connect(folder).await,
+        None => None,
+    };
+    if let Some(emulator) = emulator {
+        return show(&order, async |report| served::ask(emulator, &order, report).await).await;
+    }
+    target.check_exists()?;
+    let (opened, _shadow) = target.open_to_read(client::Universe::builder()).await?;
+    let client = opened.database().client().clone();
+    let result =
+        show(&order, async |report| write(&client, opened.id(), &order, report).await).await;
     opened.close();
     result
 }
 
-async fn write(opened: &Opened, arguments: &Arguments) -> Result<(), Exit> {
+/// Receives the progress of a backup.
+type Report<'r> = &'r (dyn Fn(Progress) + Sync);
+
+/// Shows the progress and the result of a backup.
+async fn show(
+    order: &Order,
+    write: impl AsyncFnOnce(Report<'_>) -> Result<String, String>,
+) -> Result<(), Exit> {
     let began = Instant::now();
-    let Arguments { to, database, at, since, restart, .. } = arguments;
-    let request =
-        Wanted { universe: opened.id(), at: *at, since: since.clone(), restart: *restart };
-    let client = opened.database().client().clone();
-    let catalog = catalog();
     let progress = ProgressDisplay::new(None);
     let report = |Progress { rows, bytes }| {
         let rate = HumanCount(per_second(rows, began.elapsed()));
@@ -92,22 +118,32 @@ async fn write(opened: &Opened, arguments: &Arguments) -> Result<(), Exit> {
         let bytes = HumanBytes(bytes);
         progress.update(0, || format!("{rows} rows read, {rate} rows/s, {bytes} written"));
     };
-    let writing = async {
-        match database {
-            Some(name) => back_up_database(&client, &catalog, &request, name, to, &report).await,
-            None => back_up(&client, &catalog, &request, to, &report).await,
-        }
-    };
-    let manifest = tokio::select! {
-        ended = writing => ended.map_err(refused),
+    let line = tokio::select! {
+        ended = write(&report) => ended.map_err(Exit::Failed),
         () = interrupt::ctrl_c() => {
             let message = "backup interrupted; run the same command again to continue";
             Err(Exit::Interrupted(message.into()))
         }
     };
     progress.end();
-    println!("{}: {} in {:.1} s", to.display(), line(&manifest?), began.elapsed().as_secs_f64());
+    println!("{}: {} in {:.1} s", order.to.display(), line?, began.elapsed().as_secs_f64());
     Ok(())
+}
+
+/// Writes a backup of the universe with this id, and describes it.
+async fn write(
+    client: &Client,
+    universe: String,
+    order: &Order,
+    report: Report<'_>,
+) -> Result<String, String> {
+    let Order { to, database, at, since, restart } = order;
+    let request = Wanted { universe, at: *at, since: since.clone(), restart: *restart };
+    let manifest = match database {
+        Some(name) => back_up_database(client, &catalog(), &request, name, to, report).await,
+        None => back_up(client, &catalog(), &request, to, report).await,
+    };
+    Ok(line(&manifest.map_err(|error| with_hint(&error))?))
 }
 
 /// Returns the rate of an operation that processed `count` rows or bytes in `time`.
@@ -145,6 +181,10 @@ pub fn catalog() -> Catalog {
 
 /// Converts a backup error and adds its hint.
 pub fn refused(error: BackupError) -> Exit {
+    Exit::Failed(with_hint(&error))
+}
+
+fn with_hint(error: &BackupError) -> String {
     let hint = error.hint().map_or(String::new(), |hint| format!("\nHint: {hint}"));
-    Exit::failed(format!("{error}{hint}"))
+    format!("{error}{hint}")
 }

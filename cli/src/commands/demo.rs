@@ -27,8 +27,8 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 pub const AFTER_HELP: &str = "\
 Each node is a process with a data folder (n1/) and a log (n1.log). The nodes use gRPC on the
 loopback interface, without TLS. When all groups have their replicas and a leader, the command
-prints one line per node, and how to connect. Ctrl-C stops the nodes; without --data, it also
-removes their data.
+prints one line per node, how to connect, and the links to the web consoles; each shows the whole
+cluster. Ctrl-C stops the nodes; without --data, it also removes their data.
 
 To try in another terminal:
   meridian sql --connect 127.0.0.1:7101             open a prompt, through any node
@@ -193,6 +193,10 @@ fn show(
         "Press Ctrl-C to stop the cluster{}",
         if folder.is_kept() { "" } else { " and remove its data" }
     )?;
+    writeln!(out)?;
+    for (node, child) in plan.nodes.iter().zip(children.all()) {
+        writeln!(out, "console of n{}: {}", node.number, child.console())?;
+    }
     Ok(out.flush()?)
 }
 

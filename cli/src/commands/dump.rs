@@ -70,7 +70,8 @@ pub struct Arguments {
 /// # Errors
 /// The universe cannot be opened, a table does not exist, or the output cannot be written.
 pub async fn run(arguments: Arguments) -> Result<(), Exit> {
-    let opened = arguments.target.open_existing().await?;
+    arguments.target.check_exists()?;
+    let (opened, _shadow) = arguments.target.open_to_read(client::Universe::builder()).await?;
     let result = dump(&opened, &arguments).await;
     opened.close();
     result

@@ -1,13 +1,14 @@
 //! `meridian emulator`: a replacement for the Cloud Spanner emulator.
 
+use super::backup;
 use clap::Args;
 use client::Universe;
-use gateway::{Faults, Origin};
+use gateway::{Faults, Gateway, Origin};
 use meridian_command::data;
 use meridian_command::exit::Exit;
 use meridian_command::interrupt;
 use meridian_command::temporary::TemporaryFolder;
-use meridian_node::{Threads, serve_spanner_api, spanner_gateway};
+use meridian_node::{EmulatorPages, Threads, embedded_guard, serve_spanner_api, spanner_gateway};
 use rpc::{ConnectionLimit, Security};
 use std::io::Write;
 use std::path::PathBuf;
@@ -32,6 +33,8 @@ aborts the second commit:
 The other actions are unavailable, break-stream and lose-answer.
 docs/guide/cloud-spanner.md has all keys.
 
+While it runs, `meridian backup --data DIR --to BACKUP` backs it up.
+
 Examples:
   meridian emulator                                   keep data until Ctrl-C
   meridian emulator --data ./universe                 keep data for the next start
@@ -44,9 +47,13 @@ const REST_PORT: u16 = 9020;
 
 /// Arguments for `meridian emulator`.
 #[derive(Debug, Args)]
+#[command(args_override_self = true)]
 pub struct Arguments {
+    /// Ignore this command of Google's image.
+    #[arg(value_name = "COMMAND", value_parser = ["./gateway_main", "./emulator_main"], hide = true)]
+    _command: Option<String>,
     /// Listen for clients on this address.
-    #[arg(long, value_name = "HOST:PORT", default_value = "localhost:9010")]
+    #[arg(long, alias = "host_port", value_name = "HOST:PORT", default_value = "localhost:9010")]
     host_port: String,
     /// Listen on this host, overriding the host in --host-port.
     #[arg(long, value_name = "HOST")]
@@ -83,6 +90,35 @@ pub struct Arguments {
     /// data; may be repeated.
     #[arg(long, value_name = "URL", value_delimiter = ',')]
     allow_origin: Vec<Origin>,
+    /// Serve /metrics, /healthz and /readyz on this address.
+    #[arg(long, value_name = "HOST:PORT")]
+    http: Option<String>,
+    /// Serve the web console on this address of loopback, and print its link.
+    #[arg(long, value_name = "HOST:PORT")]
+    console: Option<String>,
+    #[command(flatten)]
+    google: GoogleFlags,
+}
+
+/// The other flags of Google's emulator. A switch may have the value `true` or `false`.
+#[derive(Debug, Args)]
+#[command(next_help_heading = "Flags of Google's emulator")]
+struct GoogleFlags {
+    /// Log each call to standard error, without its content.
+    #[arg(long = "log_requests", alias = "log-requests", value_name = "BOOL")]
+    #[arg(num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    log_requests: Option<bool>,
+    /// Abort about one commit in twenty, so that programs must retry.
+    #[arg(long = "enable_fault_injection", alias = "enable-fault-injection", value_name = "BOOL")]
+    #[arg(num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    enable_fault_injection: Option<bool>,
+    /// Accept a query that forces an index without entries for NULL, although rows may be missing.
+    #[arg(long = "disable_query_null_filtered_index_check", value_name = "BOOL")]
+    #[arg(num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    skips_index_check: Option<bool>,
+    /// Accept this limit, which has no effect: an instance may have any number of databases.
+    #[arg(long = "override_max_databases_per_instance", value_name = "N")]
+    _databases_max: Option<u32>,
 }
 
 /// Runs the command.
@@ -106,9 +142,13 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
         }
         None => arguments.allow_fault_headers.then(Faults::default),
     };
+    let faults = match arguments.google.enable_fault_injection {
+        Some(true) => Some(faults.unwrap_or_default().with_random_aborts()),
+        _ => faults,
+    };
     let limit = ConnectionLimit::new(cluster::connections_max());
     let (listener, second) = listen(&arguments).await?;
-    let (_temporary, folder) = match arguments.data {
+    let (_temporary, folder) = match arguments.data.clone() {
         Some(folder) => (None, folder),
         None => {
             let temporary = TemporaryFolder::inside(&env::temp_dir(), "emulator")
@@ -118,33 +158,34 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
         }
     };
     let universe = Universe::open(&folder).await.map_err(data::refused)?;
-    universe.databases().query_memory().set_limit(arguments.query_memory);
-    if arguments.strict {
-        universe.databases().make_strict().map_err(Exit::failed)?;
-    }
     let threads = Threads::for_statements().map_err(Exit::failed)?;
-    let mut gateway =
-        spanner_gateway(universe.databases().clone(), arguments.allow_origin, &threads);
+    let guard = embedded_guard(&universe);
+    threads.handle().spawn(guard.clone().follow());
+    guard.refresh().await;
+    let origins = arguments.allow_origin.clone();
+    let gateway = spanner_gateway(universe.databases().clone(), origins, &threads, guard.clone());
+    let mut gateway = configure(&arguments, &universe, gateway, &schema).await?;
     if listener.local_addr().map_err(Exit::failed)?.ip().is_loopback() {
         gateway = gateway.with_local_names_only();
     }
     if let Some(faults) = faults {
         gateway = gateway.with_faults(faults);
     }
-    let statements: Vec<String> =
-        sql::split(&schema).into_iter().map(|statement| statement.sql.to_owned()).collect();
-    for name in &arguments.create {
-        let created = gateway.create_database_if_missing(name, &statements).await;
-        created.map_err(|error| Exit::failed(format!("--create {name}: {error}")))?;
-    }
     let mut ports = listener.local_addr().map_err(Exit::failed)?.to_string();
     if let Some(second) = &second {
         ports += &format!(" and {}", second.local_addr().map_err(Exit::failed)?);
     }
     eprintln!("meridian: listening on {ports}; data in {}", folder.display());
+    let addresses = [arguments.http.as_deref(), arguments.console.as_deref()];
+    let pages = EmulatorPages::open(&universe, &guard, addresses, arguments.query_memory, &threads);
+    let pages = pages.await.map_err(Exit::failed)?;
+    let backups = backup::served::Socket::open(&folder);
+    pages.http.iter().for_each(|http| eprintln!("meridian: metrics at http://{http}/metrics"));
     let mut out = io::stdout();
     // Tools wait for this line.
-    writeln!(out, "Cloud Spanner emulator running.").and_then(|()| out.flush())?;
+    writeln!(out, "Cloud Spanner emulator running.")?;
+    pages.console.iter().try_for_each(|link| writeln!(out, "console: {link}"))?;
+    out.flush()?;
     let stop = async {
         tokio::select! {
             () = interrupted => {}
@@ -167,12 +208,42 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
         }
     };
     let served = tokio::select! {
-        served = serve(listener) => served,
-        served = json => served,
+        served = serve(listener) => served.map_err(Exit::failed),
+        served = json => served.map_err(Exit::failed),
+        served = pages.serving => served.map_err(Exit::failed),
+        never = backup::served::serve(backups, &universe) => match never {},
         () = stop => Ok(()),
     };
     universe.close();
-    served.map_err(Exit::failed)
+    served
+}
+
+/// Applies the flags to the databases and the API, and creates the databases of `--create`.
+async fn configure(
+    arguments: &Arguments,
+    universe: &Universe,
+    gateway: Gateway,
+    schema: &str,
+) -> Result<Gateway, Exit> {
+    let databases = universe.databases();
+    databases.query_memory().set_limit(arguments.query_memory);
+    if arguments.strict {
+        databases.make_strict().map_err(Exit::failed)?;
+    }
+    if arguments.google.skips_index_check == Some(true) {
+        databases.skip_null_filtered_index_check().map_err(Exit::failed)?;
+    }
+    let statements: Vec<String> =
+        sql::split(schema).into_iter().map(|statement| statement.sql.to_owned()).collect();
+    for name in &arguments.create {
+        let created = gateway.create_database_if_missing(name, &statements).await;
+        created.map_err(|error| Exit::failed(format!("--create {name}: {error}")))?;
+    }
+    Ok(if arguments.google.log_requests == Some(true) {
+        gateway.with_request_log()
+    } else {
+        gateway
+    })
 }
 
 /// Opens the client port and a second port. The second port is `--rest-port` if given, and

@@ -82,6 +82,9 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
         Some(chosen) => chosen.write(&opened, arguments.new_name.as_deref()).await,
         None => write(&opened, &backup).await,
     };
+    if result.is_ok() {
+        eprintln!("meridian: note: a backup contains no users, and no grants to users");
+    }
     opened.close();
     result
 }

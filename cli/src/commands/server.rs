@@ -14,10 +14,12 @@ mod sources;
 #[cfg(test)]
 mod tests;
 
+use access::Verifier;
 use clap::{Arg, ArgAction, ArgMatches, FromArgMatches};
 use cluster::StartError;
 use fields::{CONFIG, FIELDS, Field, Kind};
 use meridian_command::exit::Exit;
+use meridian_command::password;
 use meridian_node::{Error, LOG, Options};
 use rpc::security::SecurityError;
 use settings::Settings;
@@ -37,13 +39,15 @@ the file overrides defaults. --print-config shows the result and the source of e
 The first node creates a universe (--init); the others join it through any member (--join). Groups
 receive replicas as nodes join, spread over zones. After a restart, a node finds its place by its
 data folder: start it with the same flags. --init has no effect on the folder of a node. A folder
-belongs to one node number of one universe, and is refused for any other.
+belongs to one node number of one universe, and is refused for any other. With --node 1 --init, the
+folder of an embedded universe or of the emulator becomes that of a first node, for good.
 
 When the node is ready, it prints one line to standard output: `ready: n1 at HOST:PORT, http
-HOST:PORT`. The log goes to standard error. On SIGTERM or Ctrl-C, the node lets the open
-transactions of --spanner-listen end and hands over its leaderships, for about --drain-seconds at
-most. Then it exits with code 0. A second signal ends it at once with code 130. Acknowledged commits
-are safe in both cases.
+HOST:PORT`. With --console, a line with its link follows. The log goes to standard error.
+
+On SIGTERM or Ctrl-C, the node lets the open transactions of --spanner-listen end and hands over its
+leaderships, for about --drain-seconds at most. Then it exits with code 0. A second signal ends it
+at once with code 130. Acknowledged commits are safe in both cases.
 
 Examples:
   Run three nodes on this host, each in its own terminal:
@@ -97,18 +101,28 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
         spanner_listen: settings.spanner_listen.clone(),
         origins: settings.allow_origin.clone(),
         query_memory: settings.query_memory,
+        console: settings.console.clone(),
+        console_hosts: settings.console_hosts(),
+        admin_password: settings.admin_password_file.as_deref().map(admin_password).transpose()?,
+        access_log: settings.access_log.clone(),
         config: settings.config()?,
     };
     meridian_node::run(options, stop, print_ready).await.map_err(|error| match error {
         Error::Start(error) => refused(error),
-        Error::ApiExposed(_) => Exit::Usage(error.to_string()),
+        Error::ApiExposed(_) | Error::ConsoleExposed(_) => Exit::Usage(error.to_string()),
         _ => Exit::failed(error),
     })
 }
 
-/// Prints the `ready` line to standard output.
+fn admin_password(file: &Path) -> Result<Verifier, Exit> {
+    const FLAG: &str = "--admin-password-file";
+    Verifier::new(&password::read(FLAG, file)?)
+        .map_err(|error| Exit::Usage(format!("{FLAG} {}: {error}", file.display())))
+}
+
+/// Prints the `ready` line or the console's link to standard output.
 fn print_ready(line: &str) {
-    // Ignore errors, because standard output may be closed and the line is also in the log.
+    // Ignore errors, because standard output may be closed.
     let mut out = io::stdout();
     let _ = writeln!(out, "{line}").and_then(|()| out.flush());
 }

@@ -5,6 +5,7 @@ use client::Universe;
 use meridian_command::clock::Faults;
 use meridian_command::exit::Exit;
 use meridian_command::output::{RowFormat, print_line, print_message};
+use meridian_command::shadow::read_only;
 use meridian_command::target::{DatabaseChoice, Target};
 use meridian_command::temporary::TemporaryFolder;
 use meridian_import::{Options, import};
@@ -147,8 +148,11 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
     // Open the files first, so that a missing file does not leave a new, empty universe behind.
     let scripts = if is_prompt { Vec::new() } else { scripts(sources)? };
     let builder = Universe::builder().allow_clock_faults(faults.allow_clock_faults);
-    let opened = target.open_with(builder).await?;
-    let database = choice.open(&opened).await?;
+    let (opened, shadow) = target.open_to_read(builder).await?;
+    let mut database = choice.open(&opened).await?;
+    if shadow.is_some() {
+        database = read_only(&database).await.map_err(Exit::failed)?;
+    }
     for table in &tables {
         // Standard output has only the results of a script.
         import(&database, table, if is_prompt { print_line } else { print_message }).await?;
@@ -174,7 +178,10 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
     drop(shell);
     opened.close();
     drop(folder);
-    ended
+    match ended {
+        Err(Exit::Failed(message)) if shadow.is_some() => Err(Exit::Disk(message)),
+        ended => ended,
+    }
 }
 
 fn table_of(file: &Path) -> Result<Options, Exit> {

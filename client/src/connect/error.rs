@@ -20,7 +20,7 @@ pub enum ConnectError {
         tried: Vec<(String, String)>,
     },
     /// The servers that responded do not belong to a universe yet.
-    #[error("the server at {address} is not part of a universe yet{}", .said.as_ref().map_or(String::new(), |said| format!(": {said}")))]
+    #[error("the server at {address} {}", .said.as_ref().map_or("is not part of a universe yet".into(), |said| format!("refuses this client: {said}")))]
     NoUniverse {
         /// The address of one of these servers.
         address: String,
@@ -57,6 +57,7 @@ impl ConnectError {
                  certificates of the same authority, and the server's certificate must name the \
                  host given here",
             ),
+            ConnectError::NoUniverse { said: Some(_), .. } => None,
             ConnectError::NoUniverse { .. } => {
                 Some("run `meridian server --init` on one node, and with --join on the others")
             }

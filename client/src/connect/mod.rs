@@ -20,6 +20,7 @@ mod control;
 mod error;
 mod map_cache;
 mod transport;
+mod users;
 mod wire;
 
 pub use error::{ConnectError, ControlError};
@@ -109,8 +110,11 @@ impl Cluster {
     ) -> Result<Cluster, ConnectError> {
         let addresses = addresses.iter().map(|address| address.as_ref().trim().to_owned());
         let addresses = check_addresses(addresses.collect())?;
-        let wire = Arc::new(wire::Grpc::new(options.security));
-        Cluster::connect_over(wire, addresses, options.clock).await
+        let wire = Arc::new(wire::Grpc::new(options.security.clone()));
+        let cluster = Cluster::connect_over(wire, addresses, options.clock).await?;
+        let users = users::service(cluster.control.map.clone(), options.security);
+        cluster.databases().set_user_service(users);
+        Ok(cluster)
     }
 
     async fn connect_over(

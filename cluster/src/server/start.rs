@@ -1,7 +1,6 @@
 //! Starts a server: finds its universe, opens its storage, and starts its tasks.
 
 use super::{Inner, Server};
-use crate::audit;
 use crate::background::{drain_while_marked, measure_health, update_locations, write_first_map};
 use crate::catch_up::follow_voters;
 use crate::config::{Config, Init};
@@ -17,15 +16,18 @@ use crate::http;
 use crate::join;
 use crate::level::keep_level;
 use crate::map_cache::MapCache;
+use crate::program::Extras;
 use crate::root::Root;
 use crate::transport::NodeTransport;
+use crate::{adopt, audit, users};
+use access::{AccessLog, Guard};
 use parking_lot::Mutex;
 use proto::control::JoinRequest;
 use proto::universe::{Descriptor, Founding, NodeInfo, NodeState, UniverseMap};
 use proto::{GroupId, NodeId};
 use rpc::links::{Links, LinksConfig};
 use rpc::{ConnectionLimit, Connections, Faults, Hello, Versions};
-use spanserver::runtime::{Node, NodeConfig, Outbound, TokioClock};
+use spanserver::runtime::{Node, NodeConfig, Outbound, TokioClock, readers_for_all_cores};
 use spanserver::storage::{Engine, Rocks};
 use spanserver::{Message, Settings};
 use std::collections::BTreeMap;
@@ -40,21 +42,22 @@ use truetime::providers::{Opened, SharedHostTime, boot_id};
 use txn::client::{Client, ClientConfig, SharedLayout};
 use txn::server::Origin;
 
-/// Number of threads for long reads.
-const READERS: usize = 2;
+/// The access log's file in the data folder.
+const ACCESS_LOG: &str = "access.log";
 /// Number of shard threads, which run the groups. It must be the same on every node, so it does not
 /// depend on the CPU count. One heartbeat covers all sleeping groups of a shard, so the receiving
 /// node must run those groups on a single shard too.
 const SHARDS: usize = 1;
 
-/// Starts a server. It is not ready while it has the reason `unready`.
+/// Starts a server.
 pub(super) async fn start(
     versions: Versions,
     config: Config,
-    unready: Option<&'static str>,
+    extras: Extras,
 ) -> Result<Server, StartError> {
     config.check()?;
     let me = NodeId(config.node);
+    adopt::if_embedded(&config, versions.max).await?;
     let folder = Folder::lock(&config.data, me, versions.max)?;
     let (host, clock) = open_clock(&config.clock)?;
     let listener = listen(&config.listen).await?;
@@ -71,7 +74,7 @@ pub(super) async fn start(
         Some(shared) => format!("{boot}:{}", shared.host().offset_ns()),
         None => boot,
     };
-    let start = Start { versions, config, me, folder, clock, advertised, host: host_name, unready };
+    let start = Start { versions, config, me, folder, clock, advertised, host: host_name, extras };
     start.run(listener, address, pages, host).await
 }
 
@@ -85,7 +88,7 @@ struct Start {
     advertised: String,
     /// The node's host, as in [`NodeInfo::host`].
     host: String,
-    unready: Option<&'static str>,
+    extras: Extras,
 }
 
 impl Start {
@@ -104,6 +107,9 @@ impl Start {
         connections.run_on(tokio::runtime::Handle::current());
         let (map, engine) = self.open_universe(&connections).await?;
         connections.belong_to(&map.founding.cluster);
+        if self.config.insecure && (self.folder.identity.users || self.extras.creates_users) {
+            return Err(users::insecure());
+        }
         let key = self.folder.key()?;
         let node = self.start_node(&map.founding, engine, key.clone())?;
         let map_cache = Arc::new(MapCache::new(self.me, self.folder.path().to_owned(), map));
@@ -114,6 +120,7 @@ impl Start {
         });
         let layout = Arc::new(SharedLayout::default());
         let client = self.client(&transport, layout.clone());
+        let guard = self.guard(client.clone());
         let certificate_key = key.map(|key| key.to_hex()).unwrap_or_default();
         let path = self.folder.path();
         let named = self.folder.identity.level;
@@ -140,8 +147,12 @@ impl Start {
             faults,
             links: OnceLock::new(),
             undecodable: AtomicU64::new(0),
+            guard,
+            security: self.config.security.clone(),
+            is_insecure: self.config.insecure,
+            program: OnceLock::new(),
             connections: ConnectionLimit::new(connections_max()),
-            health: HealthMonitor::new(self.unready),
+            health: HealthMonitor::new(self.extras.unready),
             clock: self.clock.clone(),
             zone: self.config.zone.clone(),
             address: self.advertised.clone(),
@@ -186,6 +197,8 @@ impl Start {
         let request = JoinRequest { info: self.info(), cluster: None };
         let (joined, level) = join::join(connections, &join_addresses, &request).await?;
         self.folder.identity.level = level; // written to disk by `set_universe` below (E4)
+        self.folder.identity.users = level >= access::LEVEL
+            && users::are_expected(&joined.map, self.me, &self.config.security).await;
         let key = Key::from_hex(&joined.certificate_key)
             .map_err(|error| StartError::Invalid(format!("the universe's key: {error}")))?;
         let engine = self.open_engine()?;
@@ -306,9 +319,23 @@ impl Start {
             engine: Arc::new(engine) as Arc<dyn Engine>,
             clock: self.clock.clock.clone(),
             shards: SHARDS,
-            readers: READERS,
+            readers: readers_for_all_cores(),
         })?;
         Ok(Arc::new(node))
+    }
+
+    fn guard(&self, client: Client) -> Arc<Guard> {
+        let start = match (self.extras.creates_users, self.folder.identity.users) {
+            (true, _) => access::Start::CreatingUsers,
+            (false, true) => access::Start::WithUsers,
+            (false, false) => access::Start::WithoutUsers,
+        };
+        let file = self.extras.access_log.clone();
+        Guard::new(
+            client,
+            start,
+            AccessLog::new(file.unwrap_or(self.folder.path().join(ACCESS_LOG))),
+        )
     }
 
     fn client(&self, transport: &Arc<NodeTransport>, layout: Arc<SharedLayout>) -> Client {
@@ -333,6 +360,7 @@ impl Start {
         pages: Option<TcpListener>,
         host: Option<SharedHostTime>,
     ) -> Result<Server, StartError> {
+        inner.guard.set_removed(inner.map_cache.removed());
         let handler = Arc::new(Service { inner: inner.clone() });
         let security = self.config.security.clone();
         let links = Links::new(
@@ -360,6 +388,7 @@ impl Start {
             tokio::spawn(follow_voters(inner.clone())),
             tokio::spawn(drain_while_marked(inner.clone(), links)),
             tokio::spawn(keep_level(inner.root.clone())),
+            tokio::spawn(inner.guard.clone().follow()),
         ];
         let heartbeat = HeartbeatSender {
             node: inner.node.clone(),

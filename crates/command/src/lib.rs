@@ -7,6 +7,8 @@
 //! | a command | modules |
 //! |---|---|
 //! | opens a folder, or connects to servers | [`target`], [`data`], with the clocks of [`clock`] |
+//! | reads a folder on a full disk | [`shadow`] |
+//! | asks for a password | [`password`] |
 //! | reads text in any encoding | [`input`] |
 //! | prints tables, CSV, JSON and progress | [`output`] |
 //! | writes files that other users cannot read | [`private_files`], [`temporary`] |
@@ -40,6 +42,8 @@ pub mod exit;
 pub mod input;
 pub mod interrupt;
 pub mod output;
+pub mod password;
 pub mod private_files;
+pub mod shadow;
 pub mod target;
 pub mod temporary;

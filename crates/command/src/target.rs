@@ -5,6 +5,7 @@
 use crate::clock::{Clocks, show};
 use crate::data::{check_exists, refused};
 use crate::exit::Exit;
+use crate::shadow::Shadow;
 use clap::{ArgGroup, Args};
 use client::{
     Builder, Cluster, ConnectOptions, ControlReply, ControlRequest, Database, GroupStatus,
@@ -114,6 +115,30 @@ impl Target {
         let Some(folder) = &self.data else {
             return connect(&self.connect, &self.tls, &self.clocks).await;
         };
+        self.open_folder(folder, builder).await
+    }
+
+    /// Like [`open_with`](Self::open_with), for a command that need not write. If the folder's disk
+    /// is full, this opens a shadow, which the caller must keep until it has closed the universe.
+    ///
+    /// # Errors
+    /// Same as [`open`](Self::open).
+    pub async fn open_to_read(&self, builder: Builder) -> Result<(Opened, Option<Shadow>), Exit> {
+        match (self.open_with(builder.clone()).await, &self.data) {
+            (Err(Exit::Disk(full)), Some(folder)) if folder.join("universe.toml").exists() => {
+                let shadow = Shadow::of(folder).map_err(|error| {
+                    Exit::Disk(format!("{full}, or set TMPDIR to a disk with room: {error}"))
+                })?;
+                let opened = self.open_folder(shadow.path(), builder).await?;
+                let folder = folder.display();
+                eprintln!("meridian: the disk of {folder} is full, so the universe is read-only");
+                Ok((opened, Some(shadow)))
+            }
+            (opened, _) => Ok((opened?, None)),
+        }
+    }
+
+    async fn open_folder(&self, folder: &Path, builder: Builder) -> Result<Opened, Exit> {
         self.tls.refuse()?;
         let mut builder = self.clocks.apply(builder)?;
         if let Some(replicas) = self.replicas {
@@ -130,10 +155,16 @@ impl Target {
     /// # Errors
     /// Fails like [`open`](Self::open), and also if the folder holds no universe.
     pub async fn open_existing(&self) -> Result<Opened, Exit> {
-        if let Some(folder) = &self.data {
-            check_exists(folder)?;
-        }
+        self.check_exists()?;
         self.open().await
+    }
+
+    /// Checks that the folder of `--data`, if there is one, is not missing or empty.
+    ///
+    /// # Errors
+    /// The folder holds no universe.
+    pub fn check_exists(&self) -> Result<(), Exit> {
+        self.data.as_deref().map_or(Ok(()), check_exists)
     }
 
     /// Reads the certificate files of the TLS flags.
@@ -152,6 +183,11 @@ impl Target {
     /// Whether the flags select a universe.
     pub fn is_given(&self) -> bool {
         self.data.is_some() || !self.connect.is_empty()
+    }
+
+    /// The folder of `--data`.
+    pub fn folder(&self) -> Option<&Path> {
+        self.data.as_deref()
     }
 
     /// Selects the universe in `folder`.

@@ -17,9 +17,17 @@ pub enum Error {
     /// Other hosts could reach the Cloud Spanner API without TLS.
     #[error(transparent)]
     ApiExposed(SecurityError),
-    /// The port of the Cloud Spanner API cannot be opened, or is no longer served.
-    #[error("--spanner-listen {address}: {cause}")]
-    ApiPort {
+    /// Other hosts could reach the console without TLS.
+    #[error(
+        "--console {0}: other hosts can reach this address, so the console needs the certificates \
+         of a server; listen on 127.0.0.1, or pass --tls-cert, --tls-key and --tls-ca to a server"
+    )]
+    ConsoleExposed(std::net::SocketAddr),
+    /// A port cannot be opened, or is no longer served.
+    #[error("{flag} {address}: {cause}")]
+    Port {
+        /// The flag that names the port.
+        flag: &'static str,
         /// The address of the port.
         address: String,
         /// What has failed.

@@ -6,19 +6,26 @@
 //! | part | starts | stops |
 //! |---|---|---|
 //! | `cluster::Server`: groups, links, health pages | first | last, after it has handed over its leaderships |
+//! | the console | second, so that it can show a cluster that does not serve | with the threads for statements |
 //! | schema jobs, on the threads for statements | when the node can serve | second |
 //! | the port of the Cloud Spanner API | before the node reports that it is ready | first, because locks are lost with a leader |
 //!
 //! The caller owns the process: settings, signals, the format of the log, and exit codes. The
-//! emulator has no cluster, and uses only [`Threads`], [`spanner_gateway`] and [`serve_spanner_api`].
+//! emulator has no cluster, and uses [`Threads`], [`spanner_gateway`], [`serve_spanner_api`],
+//! [`embedded_guard`] and [`EmulatorPages`].
 //!
 //! This crate is a part of the `meridian` command, and offers no API to programs.
 
+mod console;
+mod emulator;
 mod error;
 mod lifecycle;
+mod port;
+mod program;
 mod spanner_api;
 mod threads;
 
+pub use emulator::{EmulatorPages, embedded_guard};
 pub use error::Error;
 pub use lifecycle::{LOG, Options, Stop, run};
 pub use spanner_api::{serve_spanner_api, spanner_gateway};

@@ -1,12 +1,21 @@
 //! Runs a server from startup to shutdown.
 
-use crate::spanner_api::{Api, Port};
+use crate::console::{Cluster, ConsolePort};
+use crate::port::Port;
+use crate::program::Parts;
+use crate::spanner_api::Api;
 use crate::{Error, Threads, spanner_gateway};
+use access::{Account, NewUser, Rank, Request, Verifier};
 use cluster::Server;
 use cluster::config::Config;
+use cluster::internal::{Extras, Handle, Program};
+use futures::FutureExt;
+use futures::future::{BoxFuture, select_all};
 use gateway::Origin;
+use meridian_console::{Console, Recorder};
 use sql::{Databases, SqlError};
 use std::future::pending;
+use std::path::PathBuf;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,6 +30,8 @@ const POLL_EVERY: Duration = Duration::from_millis(20);
 const LOG_EVERY: Duration = Duration::from_secs(5);
 /// The longest time that open transactions get to end after a signal.
 const GRACE_MAX: Duration = Duration::from_secs(5);
+/// The pause between two attempts to create the first user.
+const RETRY_EVERY: Duration = Duration::from_secs(1);
 
 /// The parts of a node.
 pub struct Options {
@@ -32,6 +43,14 @@ pub struct Options {
     pub origins: Vec<Origin>,
     /// The memory limit of all statements together, in bytes.
     pub query_memory: usize,
+    /// The address of the console, if the node serves it.
+    pub console: Option<String>,
+    /// The names in the console's URLs, beside those of loopback.
+    pub console_hosts: Vec<String>,
+    /// The password of the user `admin`, who is created if the universe has no users (U3).
+    pub admin_password: Option<Verifier>,
+    /// The file of the access log, if it is not in the data folder.
+    pub access_log: Option<PathBuf>,
 }
 
 /// A request to stop a node.
@@ -44,7 +63,7 @@ pub struct Stop {
 }
 
 /// Runs a node until `stop` completes. When the node is ready, `on_ready` receives a line that
-/// names its addresses.
+/// names its addresses, and then one with the link to its console.
 ///
 /// # Errors
 /// The server cannot start, cannot serve the Cloud Spanner API, or has been removed from the
@@ -52,45 +71,25 @@ pub struct Stop {
 pub async fn run(
     options: Options,
     stop: impl Future<Output = Stop>,
-    on_ready: impl FnOnce(&str),
+    on_ready: impl Fn(&str),
 ) -> Result<(), Error> {
-    let Options { config, spanner_listen, origins, query_memory } = options;
     let mut stop = pin!(stop);
-    let node = config.node;
-    let port = spanner_listen.map(|address| Port {
-        address,
-        security: config.security.clone(),
-        insecure: config.insecure,
-    });
+    let extras = Extras {
+        unready: Some("the node has not opened all its ports"),
+        access_log: options.access_log.clone(),
+        creates_users: options.admin_password.is_some(),
+    };
     let server = tokio::select! {
-        started = start_server(config) => started?,
+        started = start_server(options.config.clone(), extras) => started?,
         Stop { reason, .. } = &mut stop => {
             info!(target: LOG, "{reason}: stopped before the start was complete");
             return Ok(());
         }
     };
     let statements = Threads::for_statements()?;
-    let databases = databases(&server);
-    databases.query_memory().set_limit(query_memory);
-    let gateway = spanner_gateway(databases.clone(), origins, &statements);
     let mut api = None;
-    let serving = async {
-        wait_until(&server, Server::can_serve).await;
-        statements.handle().spawn(async move { databases.work().await });
-        if let Some(port) = port {
-            let open = api.insert(Api::open(port, gateway, server.connection_limit()).await?);
-            info!(target: LOG, "serving the API of Cloud Spanner on {}", open.address);
-        }
-        server.set_unready(None);
-        wait_until(&server, |server| server.ready().ready).await;
-        on_ready(&report_ready(node, &server));
-        match &mut api {
-            Some(api) => Err(api.failed().await),
-            None => pending::<Result<Stop, Error>>().await,
-        }
-    };
     let ended = tokio::select! {
-        failed = serving => failed,
+        failed = serve(&server, options, &statements, &mut api, on_ready) => failed.map(|()| Stop { reason: "a port has closed", drain: None }),
         stop = stop => Ok(stop),
         reason = server.expelled() => Err(Error::Removed(reason.to_string())),
     };
@@ -113,15 +112,95 @@ pub async fn run(
     Ok(())
 }
 
+/// Starts the parts above the node, and serves its ports until one fails. The caller keeps `api`,
+/// to end its transactions in order.
+async fn serve(
+    server: &Server,
+    options: Options,
+    statements: &Threads,
+    api: &mut Option<Api>,
+    on_ready: impl Fn(&str),
+) -> Result<(), Error> {
+    let Options { config, spanner_listen, origins, query_memory, admin_password, .. } = &options;
+    let handle = server.handle();
+    let guard = handle.guard().clone();
+    let databases = databases(server);
+    databases.query_memory().set_limit(*query_memory);
+    let recorder = Recorder::new(vec![handle.node().clone()], databases.clone());
+    statements.handle().spawn(recorder.clone().run());
+    let doors = doors(server, &options).await;
+    let parts = Arc::new(Parts {
+        recorder: recorder.clone(),
+        guard: guard.clone(),
+        query_memory: *query_memory,
+        doors,
+        is_tls: config.security.is_tls(),
+    });
+    handle.attach(parts.clone());
+    // The console opens first, because it must show a cluster that cannot serve.
+    let mut serving = vec![pending().boxed()];
+    let console = open_console(server, &options, recorder).await?.map(|(console, served)| {
+        serving.push(statements.run(served));
+        console
+    });
+    wait_until(server, Server::can_serve).await;
+    if let Some(password) = admin_password {
+        create_admin(&handle, password.clone()).await;
+    }
+    let gateway = spanner_gateway(databases.clone(), origins.clone(), statements, guard);
+    statements.handle().spawn(async move { databases.work().await });
+    if let Some(address) = spanner_listen {
+        let port = Port::bind("--spanner-listen", address).await?;
+        config.security.check_listen(port.address, config.insecure).map_err(Error::ApiExposed)?;
+        info!(target: LOG, "serving the API of Cloud Spanner on {}", port.address);
+        let open = Api::open(port, config.security.clone(), gateway, server.connection_limit())?;
+        serving.push((&mut api.insert(open).serving).boxed());
+    }
+    handle.set_unready(None);
+    wait_until(server, |server| server.ready().ready).await;
+    for (message, hint) in parts.door_warnings() {
+        warn!(target: LOG, "{message}; {hint}");
+    }
+    on_ready(&report_ready(config.node, server));
+    console.iter().for_each(|console| on_ready(&format!("console: {}", console.link())));
+    select_all(serving).await.0
+}
+
+/// The ports that admit clients even if the universe has no users.
+async fn doors(server: &Server, options: &Options) -> Vec<(String, std::net::SocketAddr)> {
+    let node = options.config.node;
+    let mut doors = vec![(format!("n{node}'s --listen"), server.address())];
+    if let Some(address) = &options.spanner_listen
+        && let Ok(mut resolved) = tokio::net::lookup_host(address).await
+    {
+        doors.extend(
+            resolved.next().map(|address| (format!("n{node}'s --spanner-listen"), address)),
+        );
+    }
+    doors
+}
+
+async fn open_console(
+    server: &Server,
+    options: &Options,
+    recorder: Arc<Recorder>,
+) -> Result<Option<(Arc<Console>, BoxFuture<'static, Result<(), Error>>)>, Error> {
+    let Some(address) = &options.console else { return Ok(None) };
+    let security = &options.config.security;
+    let port = ConsolePort::bind(address, security, options.console_hosts.clone()).await?;
+    let handle = server.handle();
+    let guard = handle.guard().clone();
+    Ok(Some(port.open(Arc::new(Cluster(handle)), recorder, guard, server.connection_limit())))
+}
+
 /// Starts the node's groups and links, and warns about settings that give clients too much power.
-async fn start_server(config: Config) -> Result<Server, Error> {
+async fn start_server(config: Config, extras: Extras) -> Result<Server, Error> {
     if config.insecure {
         let listen = &config.listen;
         warn!(target: LOG, "--insecure: every host that reaches {listen} can change all data");
     }
     let allow_faults = config.allow_faults;
-    let started = Server::start_unready(config, "the node has not opened all its ports").await;
-    let server = started.map_err(Error::Start)?;
+    let server = Server::start_with(config, extras).await.map_err(Error::Start)?;
     info!(target: LOG, "listening on {}", server.address());
     if allow_faults {
         warn!(target: LOG, "--allow-faults: clients can inject network and clock faults");
@@ -143,7 +222,7 @@ async fn stop_api(server: &Server, api: Option<Api>, limit: Duration) -> Duratio
     let Some(api) = api else { return limit };
     let begun = Instant::now();
     let share = limit / 3;
-    server.set_unready(Some("the node is closing its ports"));
+    server.handle().set_unready(Some("the node is closing its ports"));
     api.stop(share.min(GRACE_MAX)).await;
     limit.saturating_sub(begun.elapsed()).max(share)
 }
@@ -156,7 +235,34 @@ fn databases(server: &Server) -> Arc<Databases> {
         let levels = levels.clone();
         Box::pin(async move { levels.raise(level).await.map_err(SqlError::from) })
     });
-    Databases::new(server.client(), sql::Options::shared(), Some(raise))
+    let databases = Databases::new(server.client(), sql::Options::shared(), Some(raise));
+    let handle = server.handle();
+    databases.set_user_service(Arc::new(move |account, request| {
+        let (handle, account) = (handle.clone(), account.unwrap_or_else(Account::unlimited));
+        Box::pin(async move {
+            handle.manage_users(&account, account.name().unwrap_or("(console)"), &request).await
+        })
+    }));
+    databases
+}
+
+/// Creates the user `admin`, unless the universe has users (U3).
+async fn create_admin(server: &Handle, password: Verifier) {
+    let admin = NewUser { name: "admin".into(), rank: Rank::Admin, password: Some(password) };
+    let request = Request::Init(vec![admin]);
+    loop {
+        server.guard().refresh().await;
+        if server.guard().is_ready() {
+            return;
+        }
+        match server.manage_users(&Account::unlimited(), "(--init)", &request).await {
+            Ok(_) => info!(target: LOG, "created the user admin"),
+            Err(error) => {
+                warn!(target: LOG, "cannot create the user admin yet: {error}");
+                sleep(RETRY_EVERY).await;
+            }
+        }
+    }
 }
 
 /// Waits for a condition, and meanwhile logs why the server is not ready.

@@ -1,18 +1,19 @@
 //! The port of the Cloud Spanner API, on threads of its own.
 
 use crate::Error;
+use crate::port::Port;
 use crate::threads::Threads;
+use access::Guard;
 use futures::FutureExt;
+use futures::future::BoxFuture;
 use gateway::{Gateway, Origin};
-use rpc::security::Security;
+use rpc::security::{Clients, Security};
 use rpc::{Caller, ConnectionLimit};
 use sql::Databases;
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::TcpListener;
 use tokio::sync::oneshot;
-use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
 /// How long the connections have to send the last answers. An idle client may not confirm the end
@@ -20,13 +21,17 @@ use tokio::time::timeout;
 const CLOSE_WITHIN: Duration = Duration::from_millis(500);
 
 /// Creates the Cloud Spanner API of `databases`. It runs SQL on the threads `statements`, and
-/// accepts requests from the web pages of `origins`.
+/// accepts requests from the web pages of `origins`, and from the callers that `guard` admits.
 pub fn spanner_gateway(
     databases: Arc<Databases>,
     origins: Vec<Origin>,
     statements: &Threads,
+    guard: Arc<Guard>,
 ) -> Gateway {
-    Gateway::new(databases).with_origins(origins).with_statements_on(statements.handle().clone())
+    Gateway::new(databases)
+        .with_origins(origins)
+        .with_statements_on(statements.handle().clone())
+        .with_guard(guard, |extensions| extensions.get().map(Caller::peer))
 }
 
 /// Serves the Cloud Spanner API on a port until `close` completes.
@@ -40,65 +45,41 @@ pub async fn serve_spanner_api(
     limit: Arc<ConnectionLimit>,
     close: impl Future<Output = ()>,
 ) -> Result<(), tonic::transport::Error> {
-    let connections = rpc::connections(listener, security, limit);
+    let clients = gateway.clone();
+    // U10: with users, a token can replace the certificate.
+    let clients =
+        move || if clients.has_users() { Clients::MaybeCertified } else { Clients::Certified };
+    let connections = rpc::connections_with(listener, security, Arc::new(clients), limit);
     gateway.serve_connections(connections, Caller::refusal_reason, close).await
 }
 
-/// Where and how the API is served.
-pub struct Port {
-    pub address: String,
-    pub security: Security,
-    pub insecure: bool,
-}
-
 /// The API on an open port.
-pub struct Api {
-    pub address: SocketAddr,
+pub(crate) struct Api {
     gateway: Gateway,
     close: oneshot::Sender<()>,
-    serving: JoinHandle<Result<(), tonic::transport::Error>>,
+    /// Completes if the port is no longer served.
+    pub serving: BoxFuture<'static, Result<(), Error>>,
     _threads: Threads,
 }
 
 impl Api {
-    /// Opens the port, and serves it.
-    ///
-    /// # Errors
-    /// The port is taken, or other hosts could reach it without TLS.
-    pub async fn open(
+    /// Serves a port.
+    pub fn open(
         port: Port,
+        security: Security,
         mut gateway: Gateway,
         limit: Arc<ConnectionLimit>,
     ) -> Result<Api, Error> {
-        let Port { address: given, security, insecure } = port;
-        let failed = |error: std::io::Error| Error::ApiPort {
-            address: given.clone(),
-            cause: error.to_string(),
-        };
-        let threads = Threads::new("api")?;
-        // A socket belongs to the runtime that opens it.
-        let bound = threads.handle().spawn(TcpListener::bind(given.clone())).await;
-        let listener = bound.unwrap_or_else(|error| Err(error.into())).map_err(failed)?;
-        let address = listener.local_addr().map_err(failed)?;
-        security.check_listen(address, insecure).map_err(Error::ApiExposed)?;
-        if address.ip().is_loopback() && matches!(security, Security::Plaintext) {
+        if port.address.ip().is_loopback() && matches!(security, Security::Plaintext) {
             gateway = gateway.with_local_names_only();
         }
+        let threads = Threads::new("api")?;
         let (close, closed) = oneshot::channel();
-        let serving =
-            serve_spanner_api(gateway.clone(), listener, security, limit, closed.map(drop));
-        let serving = threads.handle().spawn(serving);
-        Ok(Api { address, gateway, close, serving, _threads: threads })
-    }
-
-    /// Completes if the port is no longer served.
-    pub async fn failed(&mut self) -> Error {
-        let cause = match (&mut self.serving).await {
-            Ok(Ok(())) => "the API of Cloud Spanner has stopped".to_owned(),
-            Ok(Err(error)) => error.to_string(),
-            Err(error) => error.to_string(),
-        };
-        Error::ApiPort { address: self.address.to_string(), cause }
+        let served = gateway.clone();
+        let serving = threads.run(port.serve(|listener| {
+            serve_spanner_api(served, listener, security, limit, closed.map(drop))
+        }));
+        Ok(Api { gateway, close, serving, _threads: threads })
     }
 
     /// Gives open transactions the time `grace` to end, aborts the others, and closes the port.

@@ -5,6 +5,7 @@
 //! health pages, one for the connections of the Cloud Spanner API, and one for statements.
 
 use crate::Error;
+use futures::future::BoxFuture;
 use std::num::NonZero;
 use tokio::runtime::{Builder, Handle, Runtime};
 
@@ -49,6 +50,15 @@ impl Threads {
     /// The handle that runs tasks on these threads.
     pub fn handle(&self) -> &Handle {
         &self.handle
+    }
+
+    /// Starts serving a port on these threads. The result completes when that ends.
+    pub(crate) fn run(
+        &self,
+        serving: impl Future<Output = Result<(), Error>> + Send + 'static,
+    ) -> BoxFuture<'static, Result<(), Error>> {
+        let task = self.handle.spawn(serving);
+        Box::pin(async { task.await.unwrap_or_else(|error| Err(Error::Threads(error.into()))) })
     }
 }
 

@@ -57,6 +57,10 @@ pub async fn command(
         ]
     };
     let groups = groups(view, database).await;
+    if groups.is_empty() {
+        let message = "no server reports its groups\nHint: a user needs MONITOR or ADMIN for this";
+        return Err(ShellError::command(message));
+    }
     Ok(groups
         .values()
         .filter(|status| moved.is_none_or(|group| group == status.group))

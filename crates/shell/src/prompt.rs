@@ -66,7 +66,7 @@ async fn read_and_run(
             Ok(lines) => lines,
             Err(ReadlineError::Interrupted | ReadlineError::Signal(_)) => {
                 splitter.clear();
-                let _ = editor.add_history_entry(std::mem::take(&mut entry).trim());
+                remember(editor, &std::mem::take(&mut entry));
                 continue;
             }
             Err(ReadlineError::Eof) => {
@@ -91,7 +91,7 @@ async fn read_and_run(
             lines.split('\n').flat_map(|line| splitter.line(line.trim_end_matches('\r'))).collect();
         let next = run_pieces(shell, &pieces, &mut splitter).await;
         if !splitter.is_pending() {
-            let _ = editor.add_history_entry(std::mem::take(&mut entry).trim());
+            remember(editor, &std::mem::take(&mut entry));
         }
         match next {
             Next::Continue => {}
@@ -184,6 +184,13 @@ async fn learn_names(shell: &Shell, assistant: &mut EditorHelper) {
     let databases = shell.database.databases().clone();
     if let Ok(Ok(names)) = timeout(NAMES_WAIT, databases.list()).await {
         assistant.names.databases = names;
+    }
+}
+
+/// Adds an entry to the history, unless it may contain a password (U8).
+fn remember(editor: &mut Editor<EditorHelper, FileHistory>, entry: &str) {
+    if !sql::internal::holds_secret(entry) {
+        let _ = editor.add_history_entry(entry.trim());
     }
 }
 

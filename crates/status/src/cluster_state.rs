@@ -21,6 +21,8 @@ pub struct ClusterState {
     /// Maps each node to its response, or to the reason it did not respond. Removed nodes are
     /// omitted.
     pub answers: BTreeMap<NodeId, Result<Answer, String>>,
+    /// The nodes' warnings about their doors, each a message and a hint (U2, U6).
+    pub doors: Vec<(String, String)>,
 }
 
 /// The responses from one node.

@@ -11,8 +11,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use truetime::Timestamp;
 
-/// Requests to a cluster.
-pub trait Control: Sync {
+/// The requests that find out the state of a cluster.
+pub trait Nodes: Sync {
     /// Returns the newest map that any node has.
     ///
     /// # Errors
@@ -28,7 +28,10 @@ pub trait Control: Sync {
         node: NodeId,
         request: ControlRequest,
     ) -> impl Future<Output = Result<ControlReply, CallError>> + Send;
+}
 
+/// All requests of an operator.
+pub trait Control: Nodes {
     /// Sends a command to the root group leader.
     ///
     /// # Errors
@@ -59,27 +62,61 @@ const NODE_TIMEOUT: Duration = Duration::from_secs(3);
 /// unresponsive nodes take no longer than one.
 ///
 /// # Errors
-/// No node has a map. An unresponsive node is not an error; the result records why it did not
+/// No node has a map, or all refuse the caller. An unresponsive node is not an error; the result records why it did not
 /// respond.
-pub async fn collect(control: &impl Control) -> Result<ClusterState, String> {
+pub async fn collect(control: &impl Nodes) -> Result<ClusterState, String> {
     let map = control.map().await?;
     let present = map.nodes.values().filter(|info| info.state != NodeState::Removed);
     let nodes: Vec<NodeId> = present.map(|info| info.node).collect();
     let answers = join_all(nodes.iter().map(|node| node_within(control, *node))).await;
-    Ok(ClusterState { map, answers: nodes.into_iter().zip(answers).collect() })
+    let is_refused =
+        |answer: &Result<_, _>| matches!(answer, Err(Missing { is_refused: true, .. }));
+    if let (Some(Err(first)), true) = (answers.first(), answers.iter().all(is_refused)) {
+        return Err(first.reason.clone());
+    }
+    let answers = answers.into_iter().map(|answer| answer.map_err(|missing| missing.reason));
+    Ok(ClusterState { map, answers: nodes.into_iter().zip(answers).collect(), doors: Vec::new() })
 }
 
-async fn node_within(control: &impl Control, node: NodeId) -> Result<Answer, String> {
+/// Adds the warnings about doors. `ask` gets them from a node. A node that cannot be asked has none:
+/// it runs an earlier release, or its silence is already a warning.
+pub async fn add_doors<F>(cluster: &mut ClusterState, ask: impl Fn(NodeId) -> F)
+where
+    F: Future<Output = Option<Vec<(String, String)>>>,
+{
+    let nodes = cluster.answers.iter().filter(|(_, answer)| answer.is_ok()).map(|(node, _)| *node);
+    let answers = join_all(nodes.map(ask).collect::<Vec<F>>()).await;
+    for warning in answers.into_iter().flatten().flatten() {
+        if !cluster.doors.contains(&warning) {
+            cluster.doors.push(warning);
+        }
+    }
+}
+
+/// Why a node has given no answer.
+struct Missing {
+    reason: String,
+    /// Whether the node has refused the caller (U11).
+    is_refused: bool,
+}
+
+async fn node_within(control: &impl Nodes, node: NodeId) -> Result<Answer, Missing> {
     match tokio::time::timeout(NODE_TIMEOUT, answers_of(control, node)).await {
         Ok(Ok(answer)) => Ok(answer),
-        Ok(Err(error)) => Err(reason(&error)),
-        Err(_) => Err(format!("no answer within {} s", NODE_TIMEOUT.as_secs())),
+        Ok(Err(error)) => Err(Missing {
+            reason: reason(&error),
+            is_refused: matches!(error, CallError::Refused(Error::FailedPrecondition(_))),
+        }),
+        Err(_) => Err(Missing {
+            reason: format!("no answer within {} s", NODE_TIMEOUT.as_secs()),
+            is_refused: false,
+        }),
     }
 }
 
 /// Returns one node's responses. The node's clock is read last, so a lease that is valid at that
 /// reading was also valid when the node reported it.
-async fn answers_of(control: &impl Control, node: NodeId) -> Result<Answer, CallError> {
+async fn answers_of(control: &impl Nodes, node: NodeId) -> Result<Answer, CallError> {
     let report = match control.node(node, ControlRequest::Node).await? {
         ControlReply::Node(report) => *report,
         other => return Err(unexpected("Node", &other)),
@@ -117,7 +154,7 @@ async fn answers_of(control: &impl Control, node: NodeId) -> Result<Answer, Call
 /// # Errors
 /// The node rejects the request or does not respond.
 pub async fn locks(
-    control: &impl Control,
+    control: &impl Nodes,
     node: NodeId,
     group: GroupId,
 ) -> Result<String, CallError> {

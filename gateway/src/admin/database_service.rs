@@ -12,6 +12,7 @@ use crate::gateway::Gateway;
 use crate::names::{DatabaseName, InstanceName};
 use crate::registry::{DEFAULT_INSTANCE, Resource, is_internal, schema_status};
 use crate::services::database_admin_server::DatabaseAdmin;
+use access::Level;
 use googleapis_tonic_google_iam_v1::google::iam::v1::{
     GetIamPolicyRequest, Policy, SetIamPolicyRequest, TestIamPermissionsRequest,
     TestIamPermissionsResponse,
@@ -91,8 +92,13 @@ impl DatabaseAdmin for Gateway {
     }
 
     async fn get_database(&self, request: Request<GetDatabaseRequest>) -> Reply<Database> {
-        let name = DatabaseName::parse(&request.into_inner().name)?;
-        self.database(&name).await.map(Response::new)
+        let name = DatabaseName::parse(&request.get_ref().name)?;
+        let database = self.database(&name).await?;
+        // A database that is being restored has no users yet.
+        if database.state == database::State::Ready as i32 {
+            self.of_call(&request).open_as(&name, None).await?;
+        }
+        Ok(Response::new(database))
     }
 
     async fn update_database(&self, request: Request<UpdateDatabaseRequest>) -> Reply<Operation> {
@@ -131,7 +137,7 @@ impl DatabaseAdmin for Gateway {
         &self,
         request: Request<UpdateDatabaseDdlRequest>,
     ) -> Reply<Operation> {
-        ddl::update(self, request).await
+        ddl::update(&self.of_call(&request), request).await
     }
 
     async fn drop_database(&self, request: Request<DropDatabaseRequest>) -> Reply<()> {
@@ -149,8 +155,8 @@ impl DatabaseAdmin for Gateway {
         &self,
         request: Request<GetDatabaseDdlRequest>,
     ) -> Reply<GetDatabaseDdlResponse> {
-        let name = DatabaseName::parse(&request.into_inner().database)?;
-        let database = self.registry.open(&name).await?;
+        let name = DatabaseName::parse(&request.get_ref().database)?;
+        let database = self.of_call(&request).open_as(&name, Some(Level::Reader)).await?;
         let transaction =
             database.read_only(TimestampBound::Strong).await.map_err(schema_status)?;
         let catalog = transaction.current_catalog().await.map_err(schema_status)?;
@@ -175,9 +181,10 @@ impl DatabaseAdmin for Gateway {
         &self,
         request: Request<ListDatabaseRolesRequest>,
     ) -> Reply<ListDatabaseRolesResponse> {
+        let name = DatabaseName::parse(&request.get_ref().parent)?;
+        let database = self.of_call(&request).open_as(&name, Some(Level::Reader)).await?;
         let request = request.into_inner();
         let parent = request.parent;
-        let database = self.registry.open(&DatabaseName::parse(&parent)?).await?;
         let names = async {
             let transaction = database.read_only(TimestampBound::Strong).await?;
             let catalog = transaction.current_catalog().await?;

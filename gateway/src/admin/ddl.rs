@@ -15,6 +15,7 @@ use crate::gateway::Gateway;
 use crate::names::DatabaseName;
 use crate::registry::{Resource, TIME_ZONE, schema_status};
 use crate::session::calls::call_id;
+use access::Level;
 use googleapis_tonic_google_longrunning::google::longrunning::Operation;
 use googleapis_tonic_google_spanner_admin_database_v1::google::spanner::admin::database::v1::{
     UpdateDatabaseDdlMetadata as Metadata, UpdateDatabaseDdlRequest,
@@ -43,11 +44,17 @@ pub(super) async fn update(
     let call = call_id(request.metadata()).filter(|call| call.len() <= CALL_ID_MAX);
     let request = request.into_inner();
     let name = DatabaseName::parse(&request.database)?;
-    let database = gateway.registry.open(&name).await?;
+    let database = gateway.open_as(&name, Some(Level::Owner)).await?;
     if request.statements.is_empty() {
         return Err(failure::invalid("The request has no statements"));
     }
     let statements = parse(&request.statements, &request.proto_descriptors)?;
+    // Check all statements now: a server that takes the operation over does not know its user.
+    for statement in statements.iter().filter(|_| database.acts_as().is_some()) {
+        check_ddl(statement)?;
+        let checked = database.check_rights(statement.parsed()).await;
+        checked.map_err(|error| failure::status(&error, failure::Request::Sql))?;
+    }
     if database.is_strict() {
         crate::strict::check_changes(&request.statements, &request.operation_id)?;
     }
@@ -56,6 +63,7 @@ pub(super) async fn update(
         Found::Earlier(row) => return join(gateway, &row, database, statements).await,
     };
     check(&database, &statements).await?;
+    gateway.log_changes(&statements);
     let metadata = Metadata {
         database: name.to_string(),
         statements: request.statements,

@@ -172,6 +172,7 @@ impl Operations for Gateway {
         &self,
         request: Request<ListOperationsRequest>,
     ) -> Reply<ListOperationsResponse> {
+        self.of_call(&request).check_operations(&request.get_ref().name).await?;
         let request = request.into_inner();
         let all = list(self, &request.name, &request.filter).await?;
         let name = |operation: &Operation| operation.name.clone();
@@ -184,10 +185,12 @@ impl Operations for Gateway {
     }
 
     async fn get_operation(&self, request: Request<GetOperationRequest>) -> Reply<Operation> {
+        self.of_call(&request).check_operations(&request.get_ref().name).await?;
         get(self, &request.into_inner().name).await.map(Response::new)
     }
 
     async fn wait_operation(&self, request: Request<WaitOperationRequest>) -> Reply<Operation> {
+        self.of_call(&request).check_operations(&request.get_ref().name).await?;
         let request = request.into_inner();
         let limit = request.timeout.and_then(|timeout| Duration::try_from(timeout).ok());
         let end = Instant::now() + limit.unwrap_or(WAIT_MAX).min(WAIT_MAX);

@@ -135,7 +135,7 @@ async fn commit_open(
         ));
     }
     check_can_end(session.database.prefix(), id)?;
-    let open = transactions.find(session.database.prefix(), id)?;
+    let open = transactions.find_own(&session.database, id)?;
     let mut guard = open.lock().await;
     if let Some(committed) = guard.settled().await? {
         return Ok(committed);
@@ -178,9 +178,13 @@ pub(super) async fn batch_write(
 ) -> Result<Receiver, Status> {
     let session = gateway.session(&request.session).await?;
     let (sender, receiver) = mpsc::channel(16);
+    let gateway = gateway.clone();
     tokio::spawn(async move {
         for (position, group) in request.mutation_groups.iter().enumerate() {
             let written = write(&session, &group.mutations).await;
+            if let Err(status) = &written {
+                gateway.log_if_refused(status.code(), status.message());
+            }
             let response = BatchWriteResponse {
                 indexes: vec![i32::try_from(position).unwrap_or(i32::MAX)],
                 commit_timestamp: written

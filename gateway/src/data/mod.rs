@@ -12,16 +12,18 @@ pub(crate) mod results;
 mod selector;
 
 use crate::convert::failure;
-use crate::gateway::{Gateway, as_role};
+use crate::gateway::Gateway;
 use crate::names::DatabaseName;
 use crate::services::spanner_server::Spanner;
 use crate::session::calls::call_id;
 use crate::session::tags::Tags;
 use crate::session::transactions::is_read_write;
+use access::Level;
 use caller::Caller;
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::*;
 use results::Receiver;
 use std::future::Future;
+use std::sync::Arc;
 use tonic::{Code, Request, Response, Status};
 
 /// Maximum number of sessions that one request creates.
@@ -49,12 +51,20 @@ impl Gateway {
         name: &DatabaseName,
         session: Option<Session>,
     ) -> Result<Session, Status> {
-        let database = self.registry.open(name).await?;
         let session = session.unwrap_or_default();
-        if !session.creator_role.is_empty() {
-            as_role(&database, &session.creator_role).await?;
-        }
+        let role = Some(&session.creator_role[..]).filter(|role| !role.is_empty());
+        self.open_in_role(name, role).await?;
         Ok(session)
+    }
+
+    /// Opens the database of a session that is ending something. Returns `None` if the session or
+    /// the database no longer exists: their transactions have ended.
+    async fn database_to_end(&self, session: &str) -> Result<Option<Arc<sql::Database>>, Status> {
+        let opened = async { self.open_as(&self.sessions.find(session)?.database, None).await };
+        match opened.await {
+            Err(status) if status.code() == Code::NotFound => Ok(None),
+            opened => opened.map(Some),
+        }
     }
 }
 
@@ -65,9 +75,10 @@ impl Spanner for Gateway {
     type BatchWriteStream = commit::Receiver;
 
     async fn create_session(&self, request: Request<CreateSessionRequest>) -> Reply<Session> {
+        let gateway = self.of_call(&request);
         let CreateSessionRequest { database, session } = request.into_inner();
         let name = DatabaseName::parse(&database)?;
-        let template = self.template(&name, session).await?;
+        let template = gateway.template(&name, session).await?;
         Ok(Response::new(self.sessions.create(&name, template, self.now())))
     }
 
@@ -75,9 +86,10 @@ impl Spanner for Gateway {
         &self,
         request: Request<BatchCreateSessionsRequest>,
     ) -> Reply<BatchCreateSessionsResponse> {
+        let gateway = self.of_call(&request);
         let request = request.into_inner();
         let name = DatabaseName::parse(&request.database)?;
-        let template = self.template(&name, request.session_template).await?;
+        let template = gateway.template(&name, request.session_template).await?;
         if template.multiplexed {
             return Err(failure::invalid("Multiplexed sessions are created one at a time"));
         }
@@ -90,9 +102,9 @@ impl Spanner for Gateway {
     }
 
     async fn get_session(&self, request: Request<GetSessionRequest>) -> Reply<Session> {
-        let name = request.into_inner().name;
-        let session = self.sessions.describe(&name)?;
-        self.registry.open(&self.sessions.find(&name)?.database).await?;
+        let name = &request.get_ref().name;
+        let session = self.sessions.describe(name)?;
+        self.of_call(&request).open_as(&self.sessions.find(name)?.database, None).await?;
         Ok(Response::new(session))
     }
 
@@ -100,9 +112,9 @@ impl Spanner for Gateway {
         &self,
         request: Request<ListSessionsRequest>,
     ) -> Reply<ListSessionsResponse> {
+        let name = DatabaseName::parse(&request.get_ref().database)?;
+        self.of_call(&request).open_as(&name, Some(Level::Owner)).await?;
         let request = request.into_inner();
-        let name = DatabaseName::parse(&request.database)?;
-        self.registry.open(&name).await?;
         let all = self.sessions.list(&name, &request.filter)?;
         let of = |session: &Session| session.name.clone();
         let (sessions, next_page_token) =
@@ -111,14 +123,15 @@ impl Spanner for Gateway {
     }
 
     async fn delete_session(&self, request: Request<DeleteSessionRequest>) -> Reply<()> {
-        let name = request.into_inner().name;
-        self.sessions.delete(&name);
-        self.transactions.end_session(&name).await;
+        let name = &request.get_ref().name;
+        let database = self.of_call(&request).database_to_end(name).await?;
+        self.sessions.delete(name);
+        self.transactions.end_session(name, database.as_deref()).await;
         Ok(Response::new(()))
     }
 
     async fn execute_sql(&self, request: Request<ExecuteSqlRequest>) -> Reply<ResultSet> {
-        let gateway = self.clone();
+        let gateway = self.of_call(&request);
         let call = call_id(request.metadata());
         let (caller, _waiting) = Caller::of_handler();
         to_the_end(async move { query::whole(&gateway, request.into_inner(), call, caller).await })
@@ -126,10 +139,13 @@ impl Spanner for Gateway {
     }
 
     async fn execute_streaming_sql(&self, request: Request<ExecuteSqlRequest>) -> Reply<Receiver> {
-        let gateway = self.clone();
+        let gateway = self.of_call(&request);
         let call = call_id(request.metadata());
         let request = request.into_inner();
-        let work = |sender| async move { query::stream(&gateway, request, call, &sender).await };
+        let work = |sender| async move {
+            let ended = query::stream(&gateway, request, call, &sender).await;
+            ended.inspect_err(|status| gateway.log_if_refused(status.code(), status.message()))
+        };
         Ok(Response::new(results::spawn(work)))
     }
 
@@ -137,7 +153,7 @@ impl Spanner for Gateway {
         &self,
         request: Request<ExecuteBatchDmlRequest>,
     ) -> Reply<ExecuteBatchDmlResponse> {
-        let gateway = self.clone();
+        let gateway = self.of_call(&request);
         let call = call_id(request.metadata());
         let (caller, _waiting) = Caller::of_handler();
         to_the_end(async move { query::batch(&gateway, request.into_inner(), call, &caller).await })
@@ -145,13 +161,16 @@ impl Spanner for Gateway {
     }
 
     async fn read(&self, request: Request<ReadRequest>) -> Reply<ResultSet> {
-        read::whole(self, request.into_inner()).await.map(Response::new)
+        read::whole(&self.of_call(&request), request.into_inner()).await.map(Response::new)
     }
 
     async fn streaming_read(&self, request: Request<ReadRequest>) -> Reply<Receiver> {
-        let gateway = self.clone();
+        let gateway = self.of_call(&request);
         let request = request.into_inner();
-        let work = |sender| async move { read::stream(&gateway, request, &sender).await };
+        let work = |sender| async move {
+            let ended = read::stream(&gateway, request, &sender).await;
+            ended.inspect_err(|status| gateway.log_if_refused(status.code(), status.message()))
+        };
         Ok(Response::new(results::spawn(work)))
     }
 
@@ -159,33 +178,29 @@ impl Spanner for Gateway {
         &self,
         request: Request<BeginTransactionRequest>,
     ) -> Reply<Transaction> {
+        let session = self.of_call(&request).session(&request.get_ref().session).await?;
         let request = request.into_inner();
-        let session = self.session(&request.session).await?;
         let options = request.options.unwrap_or_default();
         let begun = selector::begin(self, &session, &options).await?;
         if is_read_write(&begun.id) {
-            let open = self.transactions.find(session.database.prefix(), &begun.id)?;
+            let open = self.transactions.find_own(&session.database, &begun.id)?;
             Tags::of(request.request_options.as_ref()).apply(open.lock().await.transaction()?);
         }
         Ok(Response::new(begun))
     }
 
     async fn commit(&self, request: Request<CommitRequest>) -> Reply<CommitResponse> {
-        let gateway = self.clone();
+        let gateway = self.of_call(&request);
         to_the_end(async move { commit::commit(&gateway, request.into_inner()).await }).await
     }
 
     async fn rollback(&self, request: Request<RollbackRequest>) -> Reply<()> {
-        let request = request.into_inner();
-        let named = self.sessions.find(&request.session)?;
-        let database = match self.registry.open(&named.database).await {
-            Ok(database) => database.prefix(),
-            // The transactions of a dropped database have ended.
-            Err(status) if status.code() == Code::NotFound => return Ok(Response::new(())),
-            Err(status) => return Err(status),
-        };
-        selector::check_can_end(database, &request.transaction_id)?;
-        self.transactions.rollback(&self.registry, database, &request.transaction_id).await?;
+        let RollbackRequest { session, transaction_id: id } = request.get_ref();
+        self.sessions.find(session)?;
+        if let Some(database) = self.of_call(&request).database_to_end(session).await? {
+            selector::check_can_end(database.prefix(), id)?;
+            self.transactions.rollback(&self.registry, &database, id).await?;
+        }
         Ok(Response::new(()))
     }
 
@@ -193,17 +208,17 @@ impl Spanner for Gateway {
         &self,
         request: Request<PartitionQueryRequest>,
     ) -> Reply<PartitionResponse> {
-        partitions::of_query(self, request.into_inner()).await.map(Response::new)
+        partitions::of_query(&self.of_call(&request), request.into_inner()).await.map(Response::new)
     }
 
     async fn partition_read(
         &self,
         request: Request<PartitionReadRequest>,
     ) -> Reply<PartitionResponse> {
-        partitions::of_read(self, request.into_inner()).await.map(Response::new)
+        partitions::of_read(&self.of_call(&request), request.into_inner()).await.map(Response::new)
     }
 
     async fn batch_write(&self, request: Request<BatchWriteRequest>) -> Reply<commit::Receiver> {
-        commit::batch_write(self, request.into_inner()).await.map(Response::new)
+        commit::batch_write(&self.of_call(&request), request.into_inner()).await.map(Response::new)
     }
 }

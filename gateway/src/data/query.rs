@@ -534,6 +534,9 @@ pub(super) async fn batch(
             }
         }
     };
+    if let Some(status) = &response.status {
+        gateway.log_if_refused(status.code.into(), &status.message);
+    }
     if is_new {
         let Some(first) = response.result_sets.first_mut() else {
             drop(guard);

@@ -68,7 +68,7 @@ pub(super) async fn choose(
             _ => Err(failure::invalid("BeginTransaction begins a transaction of this kind")),
         },
         Some(Selector::Id(id)) if is_read_write(&id) => {
-            let open = gateway.transactions.find(database.prefix(), &id)?;
+            let open = gateway.transactions.find_own(database, &id)?;
             Ok(Chosen::ReadWrite { open, is_new: false })
         }
         Some(Selector::Id(id)) if id == partitioned_id(database.prefix()) => {

@@ -22,7 +22,9 @@ use crate::convert::failure;
 use crate::session::calls::call_id;
 use bytes::Bytes;
 use parking_lot::Mutex;
-use rules::{Action, Rule};
+use rand::SeedableRng;
+use rand::rngs::SmallRng;
+use rules::{Action, Counter, Rule, Which};
 use std::collections::VecDeque;
 use std::path::Path;
 use tonic::Status;
@@ -91,6 +93,18 @@ impl Faults {
         Ok(Faults { rules, ..Faults::default() })
     }
 
+    /// Adds a rule that aborts about one commit in twenty, like `--enable_fault_injection` of
+    /// Google's emulator. The same requests get the same aborts.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_random_aborts(mut self) -> Faults {
+        let counter = Counter::new(Which::Random(0.05, SmallRng::seed_from_u64(0))).into();
+        let rule =
+            Rule { line: 0, call: Some("Commit"), database: None, action: Action::Abort, counter };
+        self.rules.push(rule);
+        self
+    }
+
     /// Counts a request, and chooses its fault. A fault in the header takes precedence. Otherwise
     /// the first rule that selects the request wins.
     ///
@@ -114,7 +128,10 @@ impl Faults {
             if let Some(number) = number
                 && fault.is_none()
             {
-                let source = format!("line {}, request {number}", rule.line);
+                let source = match rule.line {
+                    0 => format!("--enable_fault_injection, request {number}"),
+                    line => format!("line {line}, request {number}"),
+                };
                 fault = Some(Fault { action: rule.action, call, source });
             }
         }

@@ -42,7 +42,7 @@ const ABORTABLE: &[&str] = &[
 /// A rule from the faults file. It determines which requests get which fault.
 #[derive(Debug)]
 pub(super) struct Rule {
-    /// The 1-based line number where the rule starts.
+    /// The 1-based line number where the rule starts, or 0 if it is not from a file.
     pub line: usize,
     /// The call that the rule applies to. `None` matches any call.
     pub call: Option<&'static str>,

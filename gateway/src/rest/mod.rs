@@ -10,22 +10,27 @@ pub(crate) mod json;
 
 use crate::Gateway;
 use crate::convert::failure;
+use crate::data::results::Receiver;
 use crate::services::database_admin_server::DatabaseAdmin;
 use crate::services::instance_admin_server::InstanceAdmin;
 use crate::services::operations_server::Operations;
 use crate::services::spanner_server::Spanner;
+use crate::users::Visitor;
 use axum::Router;
 use axum::body::{Body, Bytes};
 use axum::extract::State;
+use axum::http::request::Parts;
 use axum::http::{Method, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
+use futures::future::pending;
 use futures::stream::BoxStream;
-use futures::{Stream, StreamExt, stream};
+use futures::{FutureExt, Stream, StreamExt, stream};
 use heck::{ToShoutySnakeCase, ToUpperCamelCase};
 use percent_encoding::percent_decode_str;
 use prost::Message;
 use serde_json::{Map, Value, json};
 use std::convert::Infallible;
+use std::sync::Arc;
 use tonic::{Code, Request, Status};
 
 /// The routes for all services.
@@ -33,19 +38,34 @@ pub(crate) fn routes(gateway: Gateway) -> Router {
     Router::new().fallback(answer).with_state(gateway)
 }
 
-async fn answer(State(gateway): State<Gateway>, method: Method, uri: Uri, body: Body) -> Response {
+async fn answer(State(gateway): State<Gateway>, request: axum::extract::Request) -> Response {
+    let (Parts { method, uri, extensions, .. }, body) = request.into_parts();
     let answered = async {
         let body = body::read(body, body::PAUSE_MAX).await?;
         let (form, resource) = target(&method, &decoded(uri.path()))?;
-        Call { gateway, form, resource, query: query(&uri), body }.answer().await
+        Call {
+            gateway,
+            visitor: extensions.get().cloned(),
+            form,
+            resource,
+            query: query(&uri),
+            body,
+        }
+        .answer()
+        .await
     };
     answered.await.unwrap_or_else(|status| error(&status))
+}
+
+/// Returns the form of a request; see [`target`].
+pub(crate) fn form(request: &axum::extract::Request) -> Option<String> {
+    Some(target(request.method(), &decoded(request.uri().path())).ok()?.0)
 }
 
 /// Returns the verb of a request about sessions, such as `commit`, or an empty text if it has no
 /// verb. Returns `None` for any other request.
 pub(crate) fn session_verb(request: &axum::extract::Request) -> Option<String> {
-    let (form, _) = target(request.method(), &decoded(request.uri().path())).ok()?;
+    let form = form(request)?;
     let rest = form.split_once(' ')?.1.strip_prefix("sessions")?;
     Some(rest.split_once(':').map_or("", |(_, verb)| verb).to_owned())
 }
@@ -101,7 +121,10 @@ pub(crate) fn error(status: &Status) -> Response {
         "status": name(status.code()),
         "details": details.unwrap_or_else(|| json!([])),
     }});
-    (code, [(header::CONTENT_TYPE, "application/json")], body.to_string()).into_response()
+    let mut response =
+        (code, [(header::CONTENT_TYPE, "application/json")], body.to_string()).into_response();
+    response.extensions_mut().insert(status.clone()); // as gRPC does, for the layers above
+    response
 }
 
 /// Returns a code's name, such as `INVALID_ARGUMENT`.
@@ -126,6 +149,7 @@ fn query(uri: &Uri) -> Vec<(String, String)> {
 /// One request.
 struct Call {
     gateway: Gateway,
+    visitor: Option<Arc<Visitor>>,
     /// The method, the resource kind, and the verb; see [`target`].
     form: String,
     /// The resource name.
@@ -150,7 +174,7 @@ macro_rules! answer {
                 let message = format!("{}.{name}", $package);
                 let body: Option<&str> = None$(.or(Some($body)))?;
                 let request = $call.read(&format!("{message}Request"), $field, body)?;
-                let reply = $service::$method(&$call.gateway, Request::new(request)).await?;
+                let reply = $service::$method(&$call.gateway, $call.request(request)).await?;
                 let kind: Option<&str> = None$(.or(Some(stringify!($reply))))?;
                 let kind = match kind {
                     None => format!("{message}Response"),
@@ -166,6 +190,21 @@ macro_rules! answer {
 }
 
 impl Call {
+    /// Wraps a message with its caller.
+    fn request<M>(&self, message: M) -> Request<M> {
+        let mut request = Request::new(message);
+        if let Some(visitor) = &self.visitor {
+            request.extensions_mut().insert(visitor.clone());
+        }
+        request
+    }
+
+    /// Ends a stream of rows when the server stops, or the caller loses a right.
+    fn cut(&self, rows: Receiver) -> BoxStream<'static, <Receiver as Stream>::Item> {
+        let revoked = self.visitor.clone().map_or_else(|| pending().boxed(), Visitor::revoked);
+        self.gateway.stop.cut(rows, revoked).boxed()
+    }
+
     /// Parses a request message. `field` is the field that receives the resource name.
     fn read<M: Message + Default>(
         &self,
@@ -189,17 +228,17 @@ impl Call {
         match &self.form[..] {
             "POST sessions/*:executeStreamingSql" => {
                 let request = self.read("google.spanner.v1.ExecuteSqlRequest", "session", None)?;
-                let rows = self.gateway.execute_streaming_sql(Request::new(request)).await?;
-                self.stream(self.gateway.stop.cut(rows.into_inner()).boxed(), ROWS).await
+                let rows = self.gateway.execute_streaming_sql(self.request(request)).await?;
+                self.stream(self.cut(rows.into_inner()), ROWS).await
             }
             "POST sessions/*:streamingRead" => {
                 let request = self.read("google.spanner.v1.ReadRequest", "session", None)?;
-                let rows = self.gateway.streaming_read(Request::new(request)).await?;
-                self.stream(self.gateway.stop.cut(rows.into_inner()).boxed(), ROWS).await
+                let rows = self.gateway.streaming_read(self.request(request)).await?;
+                self.stream(self.cut(rows.into_inner()), ROWS).await
             }
             "POST sessions/*:batchWrite" => {
                 let request = self.read("google.spanner.v1.BatchWriteRequest", "session", None)?;
-                let results = self.gateway.batch_write(Request::new(request)).await?;
+                let results = self.gateway.batch_write(self.request(request)).await?;
                 self.stream(results.into_inner().boxed(), WRITTEN).await
             }
             _ => self.answer_whole().await,

@@ -163,7 +163,9 @@ impl Transactions {
             Some(previous) => previous.aborted_age(),
             None => None,
         };
-        for earlier in [before, previous].into_iter().flatten() {
+        for earlier in
+            [before, previous].into_iter().flatten().filter(|open| open.belongs_to(database))
+        {
             earlier.rollback().await;
         }
         let transaction = begin_attempt(database, age, is_repeatable_read).await?;
@@ -217,9 +219,10 @@ impl Transactions {
     pub async fn rollback(
         &self,
         registry: &Registry,
-        database: Prefix,
+        caller: &Database,
         id: &Bytes,
     ) -> Result<(), Status> {
+        let database = caller.prefix();
         let mut committed = self.committed(database, id);
         if self.is_foreign(id) {
             committed = match outcomes::stored_commit(registry, database, id).await {
@@ -228,6 +231,7 @@ impl Transactions {
             };
         } else if committed.is_none()
             && let Ok(open) = self.find(database, id)
+            && open.belongs_to(caller)
         {
             let attempt = open.rollback().await;
             if open.has_begun_commit.load(Ordering::SeqCst) {
@@ -244,10 +248,11 @@ impl Transactions {
     }
 
     /// Ends the transaction of a regular session that was deleted.
-    pub async fn end_session(&self, session: &str) {
+    pub async fn end_session(&self, session: &str, caller: Option<&Database>) {
         let last = self.last.lock().remove(session);
         let last = last.and_then(|number| self.known.lock().get(&number).cloned());
-        if let Some(last) = last {
+        if let Some(last) = last.filter(|last| caller.is_none_or(|caller| last.belongs_to(caller)))
+        {
             last.rollback().await;
         }
     }
@@ -286,6 +291,21 @@ impl Transactions {
         found.ok_or_else(|| Status::not_found("Transaction not found"))
     }
 
+    /// Like [`find`](Self::find), but only for the user who began the transaction (U13).
+    ///
+    /// # Errors
+    /// Also `ABORTED` if the user's roles have changed since.
+    pub fn find_own(&self, caller: &Database, id: &Bytes) -> Result<Arc<OpenTransaction>, Status> {
+        let open = self.find(caller.prefix(), id)?;
+        if !open.belongs_to(caller) {
+            return Err(Status::not_found("Transaction not found"));
+        }
+        if open.database.acts_as() != caller.acts_as() {
+            return Err(failure::aborted("The roles of the user have changed"));
+        }
+        Ok(open)
+    }
+
     /// Returns the stored result of a transaction that has already committed in this database.
     pub fn committed(&self, database: Prefix, id: &Bytes) -> Option<Committed> {
         let number = self.number(id)?;
@@ -300,6 +320,11 @@ pub(crate) fn is_read_write(id: &Bytes) -> bool {
 }
 
 impl OpenTransaction {
+    fn belongs_to(&self, caller: &Database) -> bool {
+        let user = |database: &Database| database.acts_as().map(|(user, _)| user);
+        user(&self.database) == user(caller)
+    }
+
     /// Waits until no other request is using the transaction.
     pub async fn lock(self: &Arc<Self>) -> TransactionGuard {
         let turn = self.turn.clone().lock_owned().await;

@@ -69,8 +69,11 @@ pub fn take_lock(folder: &Path, name: &str) -> Result<File, LockError> {
     }
     file.set_len(0)?;
     file.rewind()?;
-    write!(file, "{}", std::process::id())?;
-    Ok(file)
+    match write!(file, "{}", std::process::id()) {
+        // The lock holds without the id, and a folder on a full disk can still be read.
+        Err(error) if error.kind() != io::ErrorKind::StorageFull => Err(error.into()),
+        _ => Ok(file),
+    }
 }
 
 /// Writes a file atomically and durably: after a crash it has either the old or the new content.

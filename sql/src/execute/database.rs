@@ -7,6 +7,7 @@ use crate::query::NO_PARAMS;
 use crate::query::engine::Engine;
 use crate::query::program::Occasion;
 use crate::system::activity::Work;
+use access::Account;
 use futures::future::BoxFuture;
 use proto::request::Receipt;
 use std::sync::{Arc, OnceLock};
@@ -59,8 +60,10 @@ pub struct Database {
     pub(crate) named: Named,
     pub(crate) databases: Arc<Databases>,
     /// The role for all sessions and transactions started from this `Database`. They have only that
-    /// role's privileges.
+    /// role's privileges. For a user, this is a list of roles (U12).
     pub(crate) role: Option<Arc<str>>,
+    /// The user for whom a server runs the statements.
+    pub(crate) user: Option<Arc<Account>>,
 }
 
 impl Database {
@@ -104,10 +107,7 @@ impl Database {
     /// # Errors
     /// `PermissionDenied`: the role does not exist.
     pub fn as_role<'a>(&'a self, role: &'a str) -> BoxFuture<'a, Result<Arc<Database>>> {
-        Box::pin(async move {
-            let rights = self.schema.rights(role).await?;
-            Ok(self.with_role(Some(&rights.role)))
-        })
+        Box::pin(async move { Ok(self.narrowed(role).await?) })
     }
 
     /// Returns a handle to this database whose sessions and transactions run with `role`, or
@@ -120,6 +120,7 @@ impl Database {
             named: self.named.clone(),
             databases: self.databases.clone(),
             role: role.map(Arc::from),
+            user: self.user.clone(),
         })
     }
 
@@ -243,7 +244,7 @@ impl Database {
     }
 
     /// Samples all tables (O20).
-    pub(super) async fn analyze(&self) -> Result<(), Error> {
+    pub(crate) async fn analyze(&self) -> Result<(), Error> {
         let catalog = self.catalog().await;
         self.engine.samples.analyze(&self.for_sampling(&catalog)?).await
     }
@@ -311,7 +312,7 @@ impl Database {
     }
 
     /// Returns the current schema, along with the role's privileges if a role is set.
-    pub(super) async fn enter(&self) -> Result<SchemaPin> {
+    pub(crate) async fn enter(&self) -> Result<SchemaPin> {
         self.schema.enter().await?.for_role(self.role.as_ref())
     }
 

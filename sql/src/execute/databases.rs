@@ -2,9 +2,11 @@
 
 use super::database::{Database, Options};
 use super::ddl::{self, Ddl};
+use super::users::UserService;
 use crate::query::memory::Memory;
 use crate::query::stored::SharedEngine;
 use futures::future::BoxFuture;
+use parking_lot::Mutex;
 use proto::keys::Row;
 use proto::request::Receipt;
 use scalar::Zone;
@@ -22,8 +24,10 @@ use txn::client::Client;
 /// Databases are independent of each other, and no statement spans more than one.
 pub struct Databases {
     client: Client,
-    pub(super) engine: Arc<SharedEngine>,
-    known: databases::Databases,
+    pub(crate) engine: Arc<SharedEngine>,
+    pub(crate) known: databases::Databases,
+    /// Executes statements about users, if the universe can.
+    pub(super) users: Mutex<Option<UserService>>,
 }
 
 impl Databases {
@@ -53,6 +57,13 @@ impl Databases {
         &self.engine.memory
     }
 
+    /// Lets queries force a `NULL_FILTERED` index that may lack rows. Call it before the first one.
+    #[doc(hidden)]
+    pub fn skip_null_filtered_index_check(&self) -> Result<(), Error> {
+        self.engine.get()?.skips_index_check.store(true, std::sync::atomic::Ordering::Relaxed);
+        Ok(())
+    }
+
     pub(crate) fn client(&self) -> &Client {
         &self.client
     }
@@ -72,7 +83,7 @@ impl Databases {
         };
         let known = databases::Databases::new(client.clone(), settings)
             .with_log(|line| tracing::warn!(target: "repair", "{line}"));
-        Arc::new(Databases { client, engine, known })
+        Arc::new(Databases { client, engine, known, users: Mutex::default() })
     }
 
     /// Opens a database by name, ignoring case. Every universe has a `main` database.
@@ -91,7 +102,7 @@ impl Databases {
         let engine = self.engine.get()?;
         engine.activity.open(&schema);
         let databases = self.clone();
-        Ok(Arc::new(Database { client, engine, schema, named, databases, role: None }))
+        Ok(Arc::new(Database { client, engine, schema, named, databases, role: None, user: None }))
     }
 
     /// Creates a database with the schema that `statements` define, in one transaction.

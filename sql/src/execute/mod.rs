@@ -19,11 +19,13 @@ pub(crate) mod placement;
 pub(crate) mod prepared;
 mod ranges;
 pub(crate) mod returning;
+mod rights;
 mod run;
 pub mod session;
 pub(crate) mod show;
 mod strict;
 pub mod transaction;
+pub(crate) mod users;
 
 pub use crate::frozen::{index_of, kind_of};
 pub use crate::query::parsed::StatementKind;

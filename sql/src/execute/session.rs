@@ -23,7 +23,7 @@ mod timeout;
 use super::database::Database;
 use super::locate::locate;
 use super::transaction::{ReadOnlyTransaction, Transaction};
-use super::{placement, show, strict};
+use super::{placement, show, strict, users};
 use crate::parser::session::staleness_text;
 use crate::parser::{Ast, Name, TransactionKind, Variable};
 use crate::parser::{DatabaseCommand, PlacementCommand, SchemaCommand, SessionCommand};
@@ -115,7 +115,7 @@ pub type MoveWatcher = Arc<dyn Fn(MovedRange) + Send + Sync>;
 impl Session {
     pub(crate) fn new(database: Arc<Database>) -> Session {
         Session {
-            role: database.role.clone(),
+            role: database.role.clone().filter(|_| database.user.is_none()),
             database,
             state: State::Idle,
             savepoints: Vec::new(),
@@ -259,7 +259,9 @@ impl Session {
     async fn dispatch(&mut self, parsed: &Parsed, params: &Params) -> Result<ResultSet> {
         self.notice_abort();
         let ast = parsed.statement();
-        check_role(&self.database, ast)?;
+        if self.database.user.is_some() || self.database.role.is_some() {
+            Box::pin(self.database.check_rights(parsed)).await?;
+        }
         match ast {
             Ast::Batch(command) => self.batch_command(command).await,
             // The timeout statements run at once, even in a batch.
@@ -288,6 +290,10 @@ impl Session {
             Ast::Schema(_) => self.change_schema(parsed).await,
             Ast::Database(command) => self.database_command(command).await,
             Ast::Placement(command) => self.placement_command(command, params).await,
+            Ast::User(command) => {
+                self.check_idle()?;
+                Box::pin(users::run(&self.database, command)).await
+            }
             Ast::Query(_)
             | Ast::Explain { .. }
             | Ast::ExplainChange { .. }
@@ -309,7 +315,9 @@ impl Session {
             SessionCommand::Release(name) => self.release(name),
             SessionCommand::ResetAll => {
                 self.check_idle()?;
-                self.database = self.database.with_role(self.role.as_deref());
+                if self.role.is_none() {
+                    self.database = Box::pin(self.database.widened()).await?;
+                }
                 self.timeout = None;
                 self.set_staleness(TimestampBound::Strong)
             }
@@ -452,7 +460,7 @@ impl Session {
                 let limited = self.database.as_role(&role.text).await;
                 limited.map_err(|error| error.at(role.position))?
             }
-            None => self.database.with_role(None),
+            None => Box::pin(self.database.widened()).await?,
         };
         Ok(ResultSet::done(Tag::Set))
     }
@@ -612,7 +620,12 @@ impl Session {
             }
             DatabaseCommand::Use(name) => {
                 let opened = databases.open(&name.text).await;
-                self.database = opened.map_err(|error| error.at(name.position))?;
+                let mut opened = opened.map_err(|error| error.at(name.position))?;
+                if let Some(user) = &self.database.user {
+                    opened = opened.as_user(user).await?;
+                    opened.check_entry()?;
+                }
+                self.database = opened;
                 Ok(ResultSet::done(Tag::Use))
             }
             DatabaseCommand::SetSwitch { database, switch, is_on } => {
@@ -703,27 +716,6 @@ fn tag_of(change: &change::Statement) -> Tag {
         S::CreateBundle(_) => Tag::CreateProtoBundle,
         S::AlterBundle(_) => Tag::Alter,
         S::DropBundle => Tag::DropProtoBundle,
-    }
-}
-
-/// Rejects statements that need full privileges if the session has a role.
-fn check_role(database: &Database, statement: &Ast) -> Result<()> {
-    let is_allowed = matches!(
-        statement,
-        Ast::Query(_)
-            | Ast::Explain { .. }
-            | Ast::ExplainChange { .. }
-            | Ast::Dml(..)
-            | Ast::Partitioned(_)
-            | Ast::Session(_)
-    );
-    match &database.role {
-        Some(role) if !is_allowed => {
-            let message = format!("role `{role}` can only run queries and changes of rows");
-            Err(Error::new(ErrorKind::PermissionDenied, message)
-                .with_hint("run other statements in a session without a role"))
-        }
-        _ => Ok(()),
     }
 }
 

@@ -148,6 +148,7 @@ pub fn parse(sql: &str) -> Result<Statement> {
         Ast::Session(SessionCommand::SetTimeout(_) | SessionCommand::ShowTimeout) => {
             return Err(session::needs_session().into());
         }
+        Ast::User(_) => return Err(needs_session("a statement about users")),
         Ast::Database(DatabaseCommand::SetSwitch { switch, .. }) => {
             return Err(needs_session(&format!("the option {}", switch.name())));
         }

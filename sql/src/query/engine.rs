@@ -30,6 +30,8 @@ pub(crate) struct Engine {
     pub(crate) rows_changed: AtomicU64,
     /// Whether all databases are in strict mode, whatever their options.
     is_always_strict: AtomicBool,
+    /// Whether queries may force `NULL_FILTERED` indexes that may lack rows.
+    pub(crate) skips_index_check: AtomicBool,
 }
 
 impl Engine {
@@ -44,6 +46,7 @@ impl Engine {
             rows_read: Arc::default(),
             rows_changed: AtomicU64::new(0),
             is_always_strict: AtomicBool::new(false),
+            skips_index_check: AtomicBool::new(false),
         })
     }
 
@@ -63,7 +66,8 @@ impl Engine {
         if let Some(known) = self.parsed.lock().get(sql) {
             return Ok(known.clone());
         }
-        let mut parsed = Parsed::new(sql)?;
+        let mut parsed =
+            Parsed::with_index_check(sql, !self.skips_index_check.load(Ordering::Relaxed))?;
         parsed.is_always_strict = self.is_always_strict.load(Ordering::Relaxed);
         let parsed = Arc::new(parsed);
         if sql.len() <= PARSED_BYTES_MAX && parsed.is_repeatable() {

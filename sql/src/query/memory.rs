@@ -37,7 +37,8 @@ impl Memory {
         self.limit.store(bytes, Relaxed);
     }
 
-    pub(crate) fn used(&self) -> usize {
+    /// The bytes in use.
+    pub fn used(&self) -> usize {
         self.used.load(Relaxed)
     }
 

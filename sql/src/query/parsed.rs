@@ -8,6 +8,7 @@ use super::result::Tag;
 use super::stack;
 use crate::parser::conflict::OnConflict;
 use crate::parser::hints::StatementHints;
+use crate::parser::user::{UserCommand, holds_secret};
 use crate::parser::{
     self, Ast, DatabaseCommand, Delete, Dml, Name, PlacementCommand, SchemaCommand, SessionCommand,
     Update, pending,
@@ -66,7 +67,18 @@ pub enum StatementKind {
 
 impl Parsed {
     pub(crate) fn new(sql: &str) -> Result<Parsed> {
-        let (ast, hints) = stack::parsing(|| parser::parse_with_hints(sql))?;
+        Parsed::with_index_check(sql, true)
+    }
+
+    /// Like [`new`](Self::new). Without the check, a query may force any `NULL_FILTERED` index.
+    pub(super) fn with_index_check(sql: &str, is_checked: bool) -> Result<Parsed> {
+        let (ast, hints) = stack::parsing(|| parser::parse_with_hints(sql, !is_checked))?;
+        // U8: the text of a statement appears in statistics, logs and errors.
+        let sql = match &ast {
+            Ast::User(UserCommand::Create { .. }) if holds_secret(sql) => "CREATE USER …",
+            Ast::User(UserCommand::Alter { .. }) if holds_secret(sql) => "ALTER USER …",
+            _ => sql,
+        };
         check_time_zone(&ast)?;
         let inner = match &ast {
             Ast::ExplainChange { change, .. } | Ast::Partitioned(change) => change,
@@ -292,6 +304,7 @@ impl Parsed {
                     | Ast::Show(_)
                     | Ast::Schema(SchemaCommand::ShowJobs)
                     | Ast::Database(DatabaseCommand::Show)
+                    | Ast::User(UserCommand::Show | UserCommand::ShowHistory)
                     | Ast::Placement(
                         PlacementCommand::ShowRanges(_) | PlacementCommand::ShowPlacements
                     )

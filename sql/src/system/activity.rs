@@ -6,7 +6,7 @@
 
 use super::Rows;
 use super::attempts::Attempts;
-use super::statements::Statements;
+use super::statements::{Statements, Totals};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -42,6 +42,8 @@ pub(super) const TABLES: &[(&str, &str, Rows)] = &[
 pub(crate) struct Activity {
     running: Mutex<Running>,
     past: Mutex<BTreeMap<Prefix, Past>>,
+    /// All statements since the process started.
+    pub(super) totals: Mutex<Totals>,
     /// The schemas of the open databases.
     schemas: Mutex<BTreeMap<Prefix, Weak<Schema>>>,
 }
@@ -109,6 +111,11 @@ impl Activity {
     /// Updates a database's statistics.
     pub(super) fn note(&self, database: Prefix, change: impl FnOnce(&mut Past)) {
         change(self.past.lock().entry(database).or_default());
+    }
+
+    /// The databases that have statistics.
+    pub(super) fn databases(&self) -> Vec<Prefix> {
+        self.past.lock().keys().copied().collect()
     }
 
     /// Reads a database's statistics.

@@ -5,7 +5,8 @@ use super::Rows;
 use super::intervals::sum;
 use futures::future::{BoxFuture, try_join_all};
 use proto::claim::{Claim, Columns};
-use proto::keys::Span;
+use proto::keys::{Span, prefix_end};
+use proto::layout::ROOT_PREFIX;
 use proto::locks::{Lock, Locks};
 use proto::request::{Body, ReplyBody};
 use proto::terms::Term;
@@ -38,7 +39,9 @@ pub(super) const TABLES: &[(&str, &str, Rows)] = &[
 /// Fetches the locks on a database's keys from the groups that store them.
 async fn read(schema: &Schema) -> Result<Locks> {
     let client = schema.client();
-    let range = schema.prefix().range();
+    let mut range = schema.prefix().range();
+    // The range of `main` begins with root rows, which are in no table and closed to its users.
+    range.start = range.start.max(prefix_end(&ROOT_PREFIX));
     let pieces = client.placement().pieces_of(&range);
     let groups: BTreeSet<GroupId> = pieces.into_iter().map(|(group, _)| group).collect();
     let asks = groups.into_iter().map(|group| {
@@ -56,7 +59,10 @@ async fn read(schema: &Schema) -> Result<Locks> {
     Ok(all)
 }
 
-fn locks<'a>(schema: &'a Arc<Schema>, catalog: &'a Catalog) -> BoxFuture<'a, Result<Vec<Row>>> {
+pub(super) fn locks<'a>(
+    schema: &'a Arc<Schema>,
+    catalog: &'a Catalog,
+) -> BoxFuture<'a, Result<Vec<Row>>> {
     Box::pin(async move {
         let row = |lock: Lock| {
             let blocked_by: Vec<String> = lock.blocked_by.iter().map(TxnId::to_string).collect();

@@ -22,6 +22,7 @@ mod indexes;
 mod intervals;
 mod jobs;
 mod locks;
+pub(crate) mod observe;
 mod privileges;
 mod relations;
 mod sizes;

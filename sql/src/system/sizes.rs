@@ -18,7 +18,10 @@ pub(super) const TABLES: &[(&str, &str, Rows)] = &[(
 
 /// Measures the tables and indexes that have a key range of their own. Interleaved tables and
 /// indexes count towards their root table.
-fn rows<'a>(schema: &'a Arc<Schema>, catalog: &'a Catalog) -> BoxFuture<'a, Result<Vec<Row>>> {
+pub(super) fn rows<'a>(
+    schema: &'a Arc<Schema>,
+    catalog: &'a Catalog,
+) -> BoxFuture<'a, Result<Vec<Row>>> {
     Box::pin(async move {
         let mut ranges: Vec<(&str, KeyRange)> = Vec::new();
         for table in catalog.tables() {

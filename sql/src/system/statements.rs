@@ -11,6 +11,7 @@ use std::time::{Duration, Instant};
 use tables::internal::Result;
 use tables::{Prefix, Row};
 use truetime::Timestamp;
+use txn::histogram::Histogram;
 use txn::minutes::add_to_largest;
 
 /// The number of distinct statements kept per minute. Those with the highest total time are kept.
@@ -35,6 +36,34 @@ pub(super) const TABLES: &[(&str, &str, Rows)] = &[
     ("QUERY_STATS_TOTAL_10MINUTE", TOTAL, Rows::Activity(total::<10>)),
     ("QUERY_STATS_TOTAL_HOUR", TOTAL, Rows::Activity(total::<60>)),
 ];
+
+/// The statements that this process has run, in all databases.
+#[derive(Clone, Copy, Debug, Default)]
+#[doc(hidden)]
+pub struct Totals {
+    /// The time of each, without the pauses in which its client read rows.
+    pub times: Histogram,
+    /// The number of those that have failed.
+    pub failed: u64,
+}
+
+/// The executions of one text in the last hour.
+#[derive(Clone, Debug)]
+#[doc(hidden)]
+pub struct Recent {
+    /// The statement.
+    pub text: Arc<str>,
+    /// Whether the text lacks its end.
+    pub is_truncated: bool,
+    /// The number of executions.
+    pub count: u64,
+    /// The number of those that have failed.
+    pub failed: u64,
+    /// Their total time.
+    pub time: Duration,
+    /// Their total number of rows.
+    pub rows: u64,
+}
 
 /// The statement statistics for one minute.
 #[derive(Debug, Default)]
@@ -149,6 +178,11 @@ impl Drop for Execution {
             failed_time,
             in_transactions: self.is_read_write.into(),
         };
+        {
+            let mut totals = self.activity.totals.lock();
+            totals.times.record(u64::try_from(time.as_micros()).unwrap_or(u64::MAX));
+            totals.failed += executions.failed;
+        }
         let cut = self.text.char_indices().nth(TEXT_MAX);
         let text = cut.map_or_else(|| self.text.clone(), |(end, _)| self.text[..end].into());
         self.activity.note(self.database, |past| {
@@ -156,6 +190,31 @@ impl Drop for Execution {
             minute.all += executions;
             add_to_largest(&mut minute.by_text, TEXTS_MAX, (text, cut.is_some()), executions);
         });
+    }
+}
+
+impl Activity {
+    pub(crate) fn totals(&self) -> Totals {
+        *self.totals.lock()
+    }
+
+    /// The statements of the last hour, each with its database.
+    pub(crate) fn recent(&self) -> Vec<(Prefix, Recent)> {
+        let oldest = now().minus(Duration::from_secs(3_600));
+        let mut sums: BTreeMap<(Prefix, Text), Executions> = BTreeMap::new();
+        for database in self.databases() {
+            self.past(database, |past| {
+                let minutes = past.statements.iter().filter(|(end, _)| *end > oldest);
+                for (text, executions) in minutes.flat_map(|(_, minute)| &minute.by_text) {
+                    *sums.entry((database, text.clone())).or_default() += *executions;
+                }
+            });
+        }
+        let recent = |((database, (text, is_truncated)), sum): ((Prefix, Text), Executions)| {
+            let Executions { time, count, rows, failed, .. } = sum;
+            (database, Recent { text, is_truncated, count, failed, time, rows })
+        };
+        sums.into_iter().map(recent).collect()
     }
 }
 

@@ -6,10 +6,10 @@ use client::ConnectError;
 use futures::stream::{FuturesUnordered, StreamExt};
 use meridian_command::exit::Exit;
 use meridian_command::target::Tls;
-use meridian_status::gather::Control;
+use meridian_status::gather::{Control, Nodes};
 use proto::control::{ControlReply, ControlRequest};
 use proto::request::{Reply, Request};
-use proto::universe::{NodeState, UniverseMap};
+use proto::universe::{NodeInfo, NodeState, UniverseMap};
 use proto::{Error, GroupId, NodeId};
 use rpc::{CallError, Connections, Faults, Security, Target};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -66,6 +66,7 @@ const HINTS_MAX: usize = 4;
 /// A connection to a cluster.
 pub struct Connection {
     connections: Connections,
+    security: Security,
     /// The addresses from the command line. The map may list different addresses for the same
     /// nodes.
     addresses: Vec<String>,
@@ -80,10 +81,13 @@ impl Connection {
     /// No address responds, the responding server belongs to no universe, or the servers belong to
     /// different universes.
     pub async fn open(addresses: Vec<String>, security: Security) -> Result<Connection, Exit> {
-        let connections =
-            Connections::new(security, Arc::new(Faults::new(0)), u64::from(std::process::id()));
+        let connections = Connections::new(
+            security.clone(),
+            Arc::new(Faults::new(0)),
+            u64::from(std::process::id()),
+        );
         let map = Mutex::new(Arc::new(UniverseMap::default()));
-        let connection = Connection { connections, addresses, map };
+        let connection = Connection { connections, security, addresses, map };
         match connection.fresh_map().await {
             Ok(_) => Ok(connection),
             Err(error) => {
@@ -91,6 +95,15 @@ impl Connection {
                 Err(Exit::failed(format!("{error}{hint}")))
             }
         }
+    }
+
+    /// Asks a node for the warnings about its doors.
+    pub async fn doors(&self, node: NodeId) -> Option<Vec<(String, String)>> {
+        let (to, map) = (self.target(node).ok()?, self.cached_map());
+        let question = serde_json::to_string(&access::Question::Doors).ok()?;
+        let asked =
+            rpc::question::ask(&to, &self.security, &map.founding.cluster, question, REPLY_TIMEOUT);
+        serde_json::from_str::<Result<_, access::Error>>(&asked.await.ok()??).ok()?.ok()
     }
 
     /// Asks all known servers for the map, because any one node's copy may be stale.
@@ -178,7 +191,7 @@ fn newer(
     Ok(if received.version > known.version { (address, received) } else { (first, known) })
 }
 
-impl Control for Connection {
+impl Nodes for Connection {
     async fn map(&self) -> Result<UniverseMap, String> {
         let map = self.fresh_map().await.map_err(|error| error.to_string())?;
         Ok((*map).clone())
@@ -187,13 +200,20 @@ impl Control for Connection {
     async fn node(&self, node: NodeId, request: ControlRequest) -> Result<ControlReply, CallError> {
         self.connections.control(&self.target(node)?, &request, REPLY_TIMEOUT).await
     }
+}
 
-    /// Tries each node that hosts a root group replica in turn, until the leader responds to the
-    /// request. If a node names the leader, the leader is tried next.
+impl Control for Connection {
+    /// Tries each node in turn, until the root group's leader responds to the request. The members
+    /// of that group come first, but it may have moved. If a node names the leader, the leader is
+    /// tried next.
     async fn order(&self, request: ControlRequest) -> Result<ControlReply, CallError> {
-        let root = self.cached_map().groups.get(&GroupId::ROOT).cloned().unwrap_or_default();
+        let map = self.cached_map();
+        let members = map.groups.get(&GroupId::ROOT).map(|root| root.nodes()).unwrap_or_default();
+        let is_other =
+            |info: &&NodeInfo| info.state != NodeState::Removed && !members.contains(&info.node);
+        let others = map.nodes.values().filter(is_other).map(|info| info.node);
         let mut last = Error::NotLeader { hint: None }.into();
-        for node in root.nodes() {
+        for node in members.iter().copied().chain(others).collect::<Vec<_>>() {
             let mut next = Some(node);
             for _ in 0..HINTS_MAX {
                 let Some(node) = next.take() else { break };

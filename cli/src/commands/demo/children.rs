@@ -9,9 +9,11 @@ use super::plan::{Folder, Node, Plan};
 use meridian_command::exit::Exit;
 use std::fs::{self, File};
 use std::io::{self, Read, Seek, SeekFrom};
+use std::io::{BufRead, BufReader};
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 /// A process that takes longer than this to exit is killed.
@@ -21,8 +23,6 @@ const POLL_EVERY: Duration = Duration::from_millis(10);
 const TAIL_LINES: usize = 12;
 /// Number of bytes that are read from the end of a log.
 const TAIL_BYTES: u64 = 16 << 10;
-/// How many bytes of a log to search for the `ready` line, starting at `log_begin`.
-const HEAD_BYTES: u64 = 256 << 10;
 
 /// All server processes. Those still running are killed when the value is dropped.
 #[derive(Debug, Default)]
@@ -38,6 +38,8 @@ pub struct Server {
     /// The length of the log when the process started. If the folder was used before, the log
     /// begins with lines from earlier runs.
     log_begin: u64,
+    /// The link to the console, which the server prints when it is ready.
+    console: Arc<OnceLock<String>>,
 }
 
 impl Server {
@@ -81,8 +83,12 @@ impl Server {
 
     /// Whether the server has printed its `ready` line.
     fn is_ready(&self) -> bool {
-        let text = read(&self.log, self.log_begin, HEAD_BYTES).unwrap_or_default();
-        text.lines().any(|line| line.starts_with("ready: "))
+        self.console.get().is_some()
+    }
+
+    /// The link to the server's console. It is empty until the server is ready.
+    pub fn console(&self) -> &str {
+        self.console.get().map_or("", String::as_str)
     }
 }
 
@@ -186,9 +192,19 @@ fn start(binary: &Path, plan: &Plan, node: &Node, folder: &Folder) -> io::Result
         }
     }
     command.args(flags(plan, node, folder));
-    command.stdin(Stdio::piped()).stderr(out.try_clone()?).stdout(out).process_group(0);
-    let child = command.spawn()?;
-    Ok(Server { number: node.number, child, log, ended: None, log_begin })
+    command.stdin(Stdio::piped()).stderr(out).stdout(Stdio::piped()).process_group(0);
+    let mut child = command.spawn()?;
+    let console = Arc::new(OnceLock::new());
+    // The link contains a secret, so standard output does not go to the log (U8).
+    if let Some(out) = child.stdout.take() {
+        let console = console.clone();
+        std::thread::spawn(move || {
+            let mut lines = BufReader::new(out).lines().map_while(Result::ok);
+            let link = lines.find_map(|line| Some(line.strip_prefix("console: ")?.to_owned()));
+            link.map(|link| console.set(link))
+        });
+    }
+    Ok(Server { number: node.number, child, log, ended: None, log_begin, console })
 }
 
 /// Returns a node's flags. The node does not drain before it stops, because all nodes stop at the
@@ -201,6 +217,7 @@ fn flags(plan: &Plan, node: &Node, folder: &Folder) -> Vec<String> {
     let mut all = vec!["server", "--until-stdin-closes"];
     all.extend(["--node", &number, "--listen", &address, "--data", &data, "--zone", &node.zone]);
     all.extend(["--clock", "local", "--http", "127.0.0.1:0", "--drain-seconds", "0"]);
+    all.extend(["--console", "127.0.0.1:0"]);
     let others = plan.nodes.iter().filter(|other| other.number != node.number);
     let others = others.map(Node::address).collect::<Vec<_>>().join(",");
     if !others.is_empty() {
@@ -231,7 +248,8 @@ mod tests {
         let mut command = Command::new("sh");
         command.args(["-c", script]).stdin(Stdio::piped()).process_group(0);
         let child = command.spawn().expect("there is a shell");
-        Server { number: 2, child, log: log.to_owned(), ended: None, log_begin: 4 }
+        let console = Arc::default();
+        Server { number: 2, child, log: log.to_owned(), ended: None, log_begin: 4, console }
     }
 
     #[tokio::test]

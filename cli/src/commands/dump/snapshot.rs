@@ -16,7 +16,8 @@ pub struct KeptSnapshot {
     /// The read-only transaction at the snapshot's timestamp.
     pub reads: ReadOnlyTransaction,
     client: Client,
-    pinned: Pinned,
+    /// `None` for a user who may not pin (U11). The snapshot then lasts for the retention period.
+    pinned: Option<Pinned>,
 }
 
 impl KeptSnapshot {
@@ -27,7 +28,10 @@ impl KeptSnapshot {
     pub async fn begin(database: &Arc<Database>) -> Result<KeptSnapshot, Exit> {
         let reads = database.read_only(TimestampBound::Strong).await.map_err(Exit::failed)?;
         let client = database.client().clone();
-        let pinned = client.pin(reads.timestamp(), KEPT_FOR).await.map_err(Exit::failed)?;
+        let pinned = match client.pin(reads.timestamp(), KEPT_FOR).await {
+            Err(proto::Error::FailedPrecondition(_)) => None,
+            pinned => Some(pinned.map_err(Exit::failed)?),
+        };
         Ok(KeptSnapshot { reads, client, pinned })
     }
 
@@ -37,16 +41,18 @@ impl KeptSnapshot {
     /// The servers do not answer.
     pub async fn renew(&mut self) -> Result<(), Exit> {
         let now = self.client.now().map_err(Exit::failed)?.latest();
-        if self.pinned.until.since(now) < KEPT_FOR / 2 {
-            let Pinned { id, at, .. } = self.pinned;
-            self.pinned = self.client.pin_as(id, at, KEPT_FOR).await.map_err(Exit::failed)?;
+        if let Some(pinned) = self.pinned.as_mut().filter(|pin| pin.until.since(now) < KEPT_FOR / 2)
+        {
+            let Pinned { id, at, .. } = *pinned;
+            *pinned = self.client.pin_as(id, at, KEPT_FOR).await.map_err(Exit::failed)?;
         }
         Ok(())
     }
 
     /// Releases the pin, so that the universe can remove the old versions.
     pub async fn release(self) {
-        // If this fails, the pin expires by itself.
-        let _ = self.client.unpin(self.pinned).await;
+        if let Some(pinned) = self.pinned {
+            let _ = self.client.unpin(pinned).await; // if this fails, the pin expires by itself
+        }
     }
 }

@@ -217,6 +217,15 @@ pub const FIELDS: &[Field] = &[
         help: "Keep old versions readable for this long, 1s to 7 days",
     },
     Field {
+        name: "admin-password-file",
+        placeholder: "FILE",
+        kind: Text,
+        default: None,
+        heading: FOUNDING,
+        help: "Create the user admin, with the password in this file, before a client is \
+               admitted; it has no effect if there are users",
+    },
+    Field {
         name: "split-bytes",
         placeholder: "BYTES",
         kind: Number,
@@ -249,6 +258,33 @@ pub const FIELDS: &[Field] = &[
         heading: WATCHING,
         help: "Serve /metrics, /healthz and /readyz on this address, without TLS [default: port of \
                --listen plus 1000, on 127.0.0.1]",
+    },
+    Field {
+        name: "console",
+        placeholder: "HOST:PORT",
+        kind: Text,
+        default: None,
+        heading: WATCHING,
+        help: "Serve the web console on this address, and print its link; beyond loopback it \
+               needs TLS and users",
+    },
+    Field {
+        name: "console-host",
+        placeholder: "NAME,…",
+        kind: List,
+        default: None,
+        heading: WATCHING,
+        help: "Accept these names in the console's URLs, beside loopback and the host of \
+               --advertise",
+    },
+    Field {
+        name: "access-log",
+        placeholder: "FILE",
+        kind: Text,
+        default: None,
+        heading: WATCHING,
+        help: "Write sign-ins, refusals and administration to this file [default: access.log in \
+               the data folder]",
     },
     Field {
         name: "log",

@@ -41,7 +41,12 @@ pub struct Settings {
     pub allow_origin: Vec<Origin>,
     pub allow_faults: bool,
     pub init: Option<Init>,
+    /// Set only together with `init`.
+    pub admin_password_file: Option<PathBuf>,
     pub http: Option<String>,
+    pub console: Option<String>,
+    pub console_hosts: Vec<String>,
+    pub access_log: Option<PathBuf>,
     pub log: LogForm,
     pub log_level: String,
     pub drain: Duration,
@@ -52,6 +57,8 @@ pub struct Settings {
 
 /// The accepted retention periods, in seconds.
 const RETENTION_S: std::ops::RangeInclusive<u64> = 1..=7 * 86_400;
+/// The hosts that stand for all addresses of this machine.
+const EVERYWHERE: [&str; 2] = ["0.0.0.0", "[::]"];
 /// Maximum length of a zone name, in characters.
 const ZONE_LETTERS_MAX: usize = 64;
 
@@ -63,6 +70,7 @@ impl Settings {
     pub fn new(effective: &Effective) -> Result<Settings, Exit> {
         let parser = Parser(effective);
         let listen = parser.required("listen", address)?;
+        let init = parser.init()?;
         let settings = Settings {
             node: parser.required("node", node)?,
             advertise: parser.optional("advertise", reachable)?,
@@ -78,7 +86,13 @@ impl Settings {
             insecure: parser.required("insecure", switch)?,
             allow_origin: parser.optional("allow-origin", origins)?.unwrap_or_default(),
             allow_faults: parser.required("allow-faults", switch)?,
-            init: parser.init()?,
+            admin_password_file: parser
+                .optional("admin-password-file", path)?
+                .filter(|_| init.is_some()),
+            init,
+            console: parser.optional("console", address)?,
+            console_hosts: parser.optional("console-host", hosts)?.unwrap_or_default(),
+            access_log: parser.optional("access-log", path)?,
             http: parser.http(&listen)?,
             log: parser.required("log", log_form)?,
             log_level: parser.required("log-level", filter)?,
@@ -99,7 +113,7 @@ impl Settings {
     /// Rejects combinations of settings that cannot work.
     fn check(&self) -> Result<(), Exit> {
         let (host, _) = split(&self.listen);
-        let is_everywhere = ["0.0.0.0", "[::]"].contains(&host);
+        let is_everywhere = EVERYWHERE.contains(&host);
         if is_everywhere && self.advertise.is_none() {
             return Err(Exit::Usage(format!(
                 "--listen {}: other hosts cannot connect to this address\nHint: announce another \
@@ -116,6 +130,14 @@ impl Settings {
             ));
         }
         Ok(())
+    }
+
+    /// The names in the console's URLs: those that are given, and the node's own.
+    pub fn console_hosts(&self) -> Vec<String> {
+        let own = [self.advertise.as_ref(), self.console.as_ref(), Some(&self.listen)];
+        let own = own.into_iter().flatten().map(|address| split(address).0.to_owned());
+        let own = own.filter(|host| !EVERYWHERE.contains(&&host[..]));
+        self.console_hosts.iter().cloned().chain(own).collect()
     }
 
     /// Converts the settings to a node configuration.
@@ -187,10 +209,12 @@ impl Parser<'_> {
         })?;
         let retention = self.required("retention", retention)?;
         let is_founder = self.required("init", switch)?;
-        let chosen = ["groups", "replicas", "retention"].into_iter().find_map(|name| {
-            let sourced = self.0.get(name).filter(|sourced| sourced.by == Source::Flag)?;
-            find(name).map(|field| sourced.origin(field))
-        });
+        let chosen = ["groups", "replicas", "retention", "admin-password-file"]
+            .into_iter()
+            .find_map(|name| {
+                let sourced = self.0.get(name).filter(|sourced| sourced.by == Source::Flag)?;
+                find(name).map(|field| sourced.origin(field))
+            });
         match chosen {
             // Without --init, a flag that only applies to a new universe is an error. The same
             // setting in the environment or the file is ignored, because all nodes may share one
@@ -305,6 +329,16 @@ fn filter(text: &str) -> Result<String, String> {
 
 fn origins(text: &str) -> Result<Vec<Origin>, String> {
     text.split(',').map(|item| item.trim().parse()).collect()
+}
+
+fn hosts(text: &str) -> Result<Vec<String>, String> {
+    let host = |host: &str| match address(&format!("{host}:0")) {
+        Ok(_) => Ok(host.to_owned()),
+        Err(_) => Err(format!(
+            "invalid name {host}; write a host without a port, such as db1.example.com"
+        )),
+    };
+    text.split(',').map(str::trim).map(host).collect()
 }
 
 fn addresses(text: &str) -> Result<Vec<String>, String> {

@@ -245,7 +245,7 @@ impl Binder<'_> {
         if !self.has_all_rights() {
             self.privileges.add_view(name);
         }
-        let (Ast::Query(query), hints) = parse_with_hints(&view.query)? else {
+        let (Ast::Query(query), hints) = parse_with_hints(&view.query, false)? else {
             return Err(Error::internal("the query of a view cannot be read"));
         };
         let has_all_rights = self.has_all_rights() || view.is_definer;

@@ -7,6 +7,7 @@ use super::conflict::OnConflict;
 use super::dml::{Delete, Insert, Name, Update};
 use super::placement::{DefinePlacement, Move, SetOptions};
 use super::session::{Characteristics, Variable};
+use super::user::UserCommand;
 use sqlparser::ast::{Expr, Query};
 use std::time::Duration;
 use tables::change::{self, CreateTable};
@@ -36,6 +37,7 @@ pub enum Ast {
     Batch(BatchCommand),
     Database(DatabaseCommand),
     Placement(PlacementCommand),
+    User(UserCommand),
 }
 
 /// A change of rows, which a read-write transaction runs.

@@ -49,7 +49,7 @@ pub(super) fn altered_name(parser: &mut Parser<'_>) -> Result<Name> {
 }
 
 /// Parses a database name. It may be a string literal, because names can contain dashes.
-fn name(parser: &mut Parser<'_>) -> Result<Name> {
+pub(super) fn name(parser: &mut Parser<'_>) -> Result<Name> {
     let token = parser.peek_token();
     match token.token {
         Token::SingleQuotedString(text) | Token::DoubleQuotedString(text) => {

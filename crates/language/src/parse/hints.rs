@@ -86,7 +86,10 @@ pub(crate) fn split(name: &str) -> (&str, Option<&str>) {
 }
 
 /// Removes the hints from a statement.
-pub(super) fn take(mut tokens: Vec<TokenWithSpan>) -> Result<(Vec<TokenWithSpan>, StatementHints)> {
+pub(super) fn take(
+    mut tokens: Vec<TokenWithSpan>,
+    is_unchecked: bool,
+) -> Result<(Vec<TokenWithSpan>, StatementHints)> {
     join_starts(&mut tokens);
     let mut found = StatementHints::default();
     if !tokens.iter().any(|token| begins(&token.token).is_some()) {
@@ -126,7 +129,7 @@ pub(super) fn take(mut tokens: Vec<TokenWithSpan>) -> Result<(Vec<TokenWithSpan>
         found.locks_exclusively |= hints.locks_exclusively;
         of_next_join = (hints.join != JoinHints::default()).then_some(hints.join);
         let Some(mut index) = hints.index else { continue };
-        if hints.is_unchecked || of_statement.is_unchecked {
+        if is_unchecked || hints.is_unchecked || of_statement.is_unchecked {
             index.push(UNCHECKED);
         }
         let Some(TokenWithSpan { token: Token::Word(word), span }) =

@@ -12,6 +12,7 @@
 //! - [`placement`]: placements and moves
 //! - `role`: roles, `GRANT` and `REVOKE`
 //! - [`session`]: transactions and staleness
+//! - [`user`]: users, their grants and tokens
 //!
 //! [`split()`] splits a script into statements without parsing them, and [`Literal`] formats
 //! values.
@@ -49,6 +50,7 @@ pub mod split;
 pub mod timeout;
 mod tokens;
 mod types;
+pub mod user;
 pub(crate) mod variables;
 
 pub use ast::{
@@ -94,12 +96,18 @@ const KINDS_OF_TWO_WORDS: [&str; 5] =
 /// # Errors
 /// `Syntax`, `Unsupported` or `Limit`, with the position if it is known.
 pub fn parse(sql: &str) -> Result<Ast> {
-    parse_with_hints(sql).map(|(statement, _)| statement)
+    parse_with_hints(sql, false).map(|(statement, _)| statement)
 }
 
-/// Like [`parse`], but also returns the hints that are not part of the tree.
-pub fn parse_with_hints(sql: &str) -> Result<(Ast, hints::StatementHints)> {
-    let (mut tokens, hints) = tokens_of(sql)?;
+/// Like [`parse`], but also returns the hints that are not part of the tree. With
+/// `is_unchecked`, every `FORCE_INDEX` has the hint `disable_query_null_filtered_index_check`.
+pub fn parse_with_hints(sql: &str, is_unchecked: bool) -> Result<(Ast, hints::StatementHints)> {
+    let hide = |error| if user::holds_secret(sql) { user::malformed() } else { error };
+    whole_statement(sql, is_unchecked).map_err(hide)
+}
+
+fn whole_statement(sql: &str, is_unchecked: bool) -> Result<(Ast, hints::StatementHints)> {
+    let (mut tokens, hints) = tokens_of(sql, is_unchecked)?;
     assertion::mark(&mut tokens);
     let mut parser = parser_for(tokens);
     let parsed = statement(&mut parser).and_then(|ast| expect_end(&parser).map(|()| ast));
@@ -110,22 +118,22 @@ pub fn parse_with_hints(sql: &str) -> Result<(Ast, hints::StatementHints)> {
 
 /// Parses an expression that is not part of the user's text, and therefore has no positions.
 pub fn generated(text: &str) -> Result<Expr> {
-    let (mut tokens, _) = tokens_of(text)?;
+    let (mut tokens, _) = tokens_of(text, false)?;
     tokens.iter_mut().for_each(|token| token.span = Span::empty());
     parser_for(tokens).parse_expr().map_err(from_parser)
 }
 
 /// Returns the name of each parameter in a statement, in lower case.
 pub fn parameter_names(sql: &str) -> impl Iterator<Item = String> {
-    let tokens = tokens_of(sql).map(|(tokens, _)| tokens).unwrap_or_default();
+    let tokens = tokens_of(sql, false).map(|(tokens, _)| tokens).unwrap_or_default();
     tokens.into_iter().filter_map(|token| match token.token {
         Token::Placeholder(name) => name.strip_prefix('@').map(str::to_lowercase),
         _ => None,
     })
 }
 
-fn tokens_of(sql: &str) -> Result<(Vec<TokenWithSpan>, hints::StatementHints)> {
-    let (mut tokens, hints) = hints::take(tokens::tokenize(&GoogleSql, sql)?)?;
+fn tokens_of(sql: &str, is_unchecked: bool) -> Result<(Vec<TokenWithSpan>, hints::StatementHints)> {
+    let (mut tokens, hints) = hints::take(tokens::tokenize(&GoogleSql, sql)?, is_unchecked)?;
     while tokens.last().is_some_and(|t| matches!(t.token, Token::SemiColon | Token::Whitespace(_)))
     {
         tokens.pop();
@@ -207,6 +215,11 @@ fn statement(parser: &mut Parser<'_>) -> Result<Ast> {
         Token::LParen => Keyword::SELECT,
         _ => Keyword::NoKeyword,
     };
+    if matches!(keyword, Keyword::CREATE | Keyword::ALTER | Keyword::DROP | Keyword::SHOW)
+        && let Some(statement) = user::statement(parser)?
+    {
+        return Ok(statement);
+    }
     match keyword {
         Keyword::SELECT | Keyword::WITH | Keyword::FROM | Keyword::VALUES => {
             Ok(Ast::Query(query(parser)?))

@@ -8,6 +8,7 @@
 use super::SchemaCommand;
 use super::ddl::eat;
 use super::dml::Name;
+use super::user::{self, Right};
 use super::{Ast, expected, unsupported};
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::Parser;
@@ -37,8 +38,19 @@ pub(super) fn grant(parser: &mut Parser<'_>) -> Result<Ast> {
     if !is_revoked {
         parser.next_token();
     }
+    if let Some(right) = user::databases(parser)? {
+        return user::grant(parser, right, is_revoked);
+    }
     let what =
         if eat(parser, "ROLE") { Granted::Membership(list(parser)?) } else { privileges(parser)? };
+    if matches!(&parser.peek_nth_token_ref(1).token, Token::Word(word) if word.keyword == Keyword::USER)
+    {
+        let Granted::Membership(roles) = what else {
+            return Err(unsupported(parser, "a privilege for a user")
+                .with_hint("grant it to a role, and then GRANT ROLE … TO USER"));
+        };
+        return user::grant(parser, Right::Roles(roles), is_revoked);
+    }
     let preposition = if is_revoked { "FROM" } else { "TO" };
     if !eat(parser, preposition) || !eat(parser, "ROLE") {
         return Err(expected(parser, &format!("{preposition} ROLE and a role")));

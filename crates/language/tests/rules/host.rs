@@ -55,7 +55,7 @@ struct Recorder {
 
 impl Statement {
     pub fn new(sql: &str, params: &Params) -> Result<Statement> {
-        let (ast, hints) = parse_with_hints(sql)?;
+        let (ast, hints) = parse_with_hints(sql, false)?;
         let parameters = &Parameters::of(params);
         let environment = Environment {
             catalog: &CATALOG,

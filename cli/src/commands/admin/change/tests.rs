@@ -3,6 +3,7 @@
 
 use super::super::samples::{self, info, silence};
 use super::*;
+use meridian_status::gather::Nodes;
 use proto::control::ControlReply;
 use proto::request::{Reply, Request};
 use proto::universe::UniverseMap;
@@ -34,7 +35,7 @@ impl FakeCluster {
     }
 }
 
-impl Control for FakeCluster {
+impl Nodes for FakeCluster {
     async fn map(&self) -> Result<UniverseMap, String> {
         let mut inner = self.0.lock().expect("no test panics with it");
         if let Some(order) = inner.orders.last().cloned() {
@@ -68,7 +69,9 @@ impl Control for FakeCluster {
             other => panic!("unexpected request to a node: {other:?}"),
         })
     }
+}
 
+impl Control for FakeCluster {
     async fn order(&self, request: ControlRequest) -> Result<ControlReply, CallError> {
         if let ControlRequest::Why(_) = request {
             return Ok(ControlReply::Why(Vec::new())); // `watch` asks why an operation is slow

@@ -1,0 +1,48 @@
+//! Sends statements about users to a server, which knows who the caller is (U10).
+
+use super::map_cache::{MapCache, present};
+use access::{Error, Question, Reply, Request};
+use futures::FutureExt;
+use rpc::security::Security;
+use rpc::{CallError, Target};
+use sql::internal::UserService;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// How long a server may take. The first user needs an answer from every node.
+const ANSWER_WITHIN: Duration = Duration::from_secs(60);
+
+pub(super) fn service(map: Arc<MapCache>, security: Security) -> UserService {
+    Arc::new(move |_, request| ask(map.clone(), security.clone(), request).boxed())
+}
+
+/// Asks the nodes in turn, until one is reached.
+async fn ask(map: Arc<MapCache>, security: Security, request: Request) -> Result<Reply, Error> {
+    let map = map.get();
+    let question = serde_json::to_string(&Question::Users(request)).expect("keys are text");
+    let mut last = Error::Invalid("all nodes of the cluster were removed".into());
+    for info in present(&map) {
+        let to = Target::node(info.node, &info.address);
+        let cluster = &map.founding.cluster;
+        let asked = rpc::question::ask(&to, &security, cluster, question.clone(), ANSWER_WITHIN);
+        let answer = match asked.await {
+            Ok(Some(text)) => serde_json::from_str(&text).unwrap_or_else(|error| {
+                Err(Error::Invalid(format!("the answer of {to} cannot be read: {error}")))
+            }),
+            Ok(None) => Err(Error::Invalid(format!("{to} has no users yet: upgrade all servers"))),
+            Err(error @ CallError::Unreachable { .. }) => {
+                last = proto::Error::DeadlineExceeded(error.to_string()).into();
+                continue;
+            }
+            Err(CallError::Lost { reason, .. }) => {
+                Err(proto::Error::OutcomeUnknown { reason }.into())
+            }
+            Err(CallError::Refused(error)) => Err(error.into()),
+        };
+        match answer {
+            Err(Error::Unread) => last = Error::Unread,
+            answer => return answer,
+        }
+    }
+    Err(last)
+}

@@ -1,0 +1,118 @@
+//! What the program around a [`Server`] adds to it, and what it may use of it: `meridian server`
+//! adds SQL, the Cloud Spanner API and the console.
+
+use crate::handler::Service;
+use crate::server::{Inner, Server};
+use access::{Account, Guard, Question, Reply, Request};
+use futures::future::BoxFuture;
+use proto::NodeId;
+use proto::control::{ControlReply, ControlRequest};
+use proto::universe::UniverseMap;
+use rpc::{CallError, Caller, Handler, Target};
+use serde::de::DeserializeOwned;
+use spanserver::runtime::Node;
+use std::net::{Ipv4Addr, SocketAddr};
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// How long another node may take to answer a control request.
+const REPLY_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The settings for which [`Config`](crate::Config) has no field.
+#[derive(Clone, Debug, Default)]
+#[doc(hidden)]
+pub struct Extras {
+    /// The server is not ready until [`Handle::set_unready`] removes this reason.
+    pub unready: Option<&'static str>,
+    /// The file of the access log. The default is `access.log` in the data folder.
+    pub access_log: Option<PathBuf>,
+    /// Whether the program creates the first user. No client is admitted before that (U3).
+    pub creates_users: bool,
+}
+
+/// The parts of the program that answer through the server's ports.
+pub trait Program: Send + Sync {
+    /// More lines for `/metrics`.
+    fn metrics(&self) -> BoxFuture<'_, String>;
+
+    /// The answer to [`Question::Measurements`].
+    fn measure<'a>(&'a self, topic: &'a str) -> BoxFuture<'a, serde_json::Value>;
+
+    /// The answer to [`Question::Doors`]: messages with hints.
+    fn door_warnings(&self) -> Vec<(String, String)>;
+}
+
+/// A handle to a running server.
+#[derive(Clone)]
+pub struct Handle(Arc<Inner>);
+
+impl Server {
+    /// Returns a handle for the other parts of the program.
+    #[doc(hidden)]
+    pub fn handle(&self) -> Handle {
+        Handle(self.inner.clone())
+    }
+}
+
+impl Handle {
+    /// Connects the program to the server's ports. Only the first call has an effect.
+    pub fn attach(&self, program: Arc<dyn Program>) {
+        let _ = self.0.program.set(program);
+    }
+
+    /// Sets or removes the program's own reason for which the server is not ready.
+    pub fn set_unready(&self, reason: Option<&'static str>) {
+        self.0.health.set_unready(reason);
+    }
+
+    /// The node's replicas.
+    pub fn node(&self) -> &Arc<Node> {
+        &self.0.node
+    }
+
+    /// The guard, which all doors share.
+    pub fn guard(&self) -> &Arc<Guard> {
+        &self.0.guard
+    }
+
+    /// The node's copy of the map.
+    pub fn map(&self) -> Arc<UniverseMap> {
+        self.0.map_cache.get()
+    }
+
+    /// Executes a request about users for an account. `name` stands for it in the history.
+    pub async fn manage_users(
+        &self,
+        account: &Arc<Account>,
+        name: &str,
+        request: &Request,
+    ) -> Result<Reply, access::Error> {
+        self.0.manage_users(account, name, request).await
+    }
+
+    /// Asks a node about itself. `None` means that it runs an earlier release.
+    pub async fn ask<T: DeserializeOwned>(
+        &self,
+        node: NodeId,
+        question: &Question,
+    ) -> Result<Option<T>, access::Error> {
+        self.0.ask(node, question).await
+    }
+
+    /// Sends a control request to a node, with the rights of this one.
+    pub async fn control(
+        &self,
+        node: NodeId,
+        request: ControlRequest,
+    ) -> Result<ControlReply, CallError> {
+        let inner = &self.0;
+        if node == inner.node.id() {
+            let caller = Caller::unchecked(SocketAddr::from((Ipv4Addr::LOCALHOST, 0)));
+            return Ok(Service { inner: inner.clone() }.control(caller, request).await?);
+        }
+        let unknown = || proto::Error::InvalidArgument(format!("unknown node {node}"));
+        let to = Target::node(node, inner.map_cache.address(node).ok_or_else(unknown)?);
+        inner.root.transport.connections.control(&to, &request, REPLY_TIMEOUT).await
+    }
+}

@@ -1,0 +1,242 @@
+//! This node's part of access control: the checks at its own port, and the steps before the
+//! universe's first user (U4, U11).
+
+use crate::error::StartError;
+use crate::rows;
+use crate::server::Inner;
+use access::{
+    Account, Actor, BeforeFirstUser, Check, Door, Error, Question, Reply, Request, Visit, native,
+};
+use futures::FutureExt;
+use futures::future::{BoxFuture, try_join_all};
+use proto::NodeId;
+use proto::control::ControlRequest;
+use proto::identity::{Identity, Peer};
+use proto::universe::{NodeState, UniverseMap};
+use rpc::server::Asked;
+use rpc::{Security, Target};
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// How long another node may take to answer a question.
+const ANSWER_WITHIN: Duration = Duration::from_secs(3);
+/// The pause before a joining node asks all nodes again.
+const ASK_AGAIN_AFTER: Duration = Duration::from_millis(500);
+const INSECURE: &str =
+    "--insecure and users exclude each other, because any caller could pose as a node; use TLS";
+
+/// The error for a start with `--insecure` in a universe with users (U6).
+pub(crate) fn insecure() -> StartError {
+    StartError::Invalid(INSECURE.into())
+}
+
+/// Asks another node a question. `None` means that it runs an earlier release.
+async fn ask<T: DeserializeOwned>(
+    to: &Target,
+    security: &Security,
+    cluster: &str,
+    question: &Question,
+) -> Result<Option<T>, Error> {
+    let question = serde_json::to_string(question).expect("keys are text");
+    let answer = rpc::question::ask(to, security, cluster, question, ANSWER_WITHIN).await;
+    let Some(answer) = answer.map_err(|error| Error::Invalid(error.to_string()))? else {
+        return Ok(None);
+    };
+    let unreadable = |error| Error::Invalid(format!("the answer of {to} cannot be read: {error}"));
+    serde_json::from_str::<Result<T, Error>>(&answer).map_err(unreadable)?.map(Some)
+}
+
+/// Asks the other nodes whether the universe has users, for a node that has just been admitted.
+///
+/// One answer is enough. If the first user has committed, every node that serves has recorded it.
+/// Otherwise its transaction will find this node's row, and this node will be told too.
+pub(crate) async fn are_expected(map: &UniverseMap, me: NodeId, security: &Security) -> bool {
+    loop {
+        for info in
+            map.nodes.values().filter(|info| info.node != me && info.state != NodeState::Removed)
+        {
+            let to = Target::node(info.node, &info.address);
+            match ask(&to, security, &map.founding.cluster, &Question::ExpectsUsers).await {
+                Ok(answer) => return answer.unwrap_or(false),
+                Err(error) => tracing::warn!(%error, "cannot ask whether the universe has users"),
+            }
+        }
+        tokio::time::sleep(ASK_AGAIN_AFTER).await;
+    }
+}
+
+impl Inner {
+    /// Decides whether a caller at this node's own port may make a request, and logs the decision.
+    pub async fn permit(&self, peer: &Peer, asked: Asked<'_>) -> Result<(), Error> {
+        use ControlRequest as R;
+        // The answers to these tell a node that it was removed.
+        if matches!(
+            (asked, &peer.identity),
+            (Asked::Control(R::Join(_) | R::Heartbeat(_)), Identity::Nodes(_))
+        ) {
+            return Ok(());
+        }
+        let decided = self.guard.decide(|guard| {
+            let account = guard.native(peer)?;
+            match asked {
+                Asked::Call(call) => native::check_call(&account, call),
+                Asked::Control(request) => account.check_rank(native::rank_for(request)),
+                Asked::Compact => account.check_rank(access::Rank::Admin),
+            }
+        });
+        let visit = Visit { door: Door::Native, peer, user: None };
+        let log = self.guard.log();
+        decided.await.map_err(|error| log.refused(visit, &describe(asked), error))?;
+        if is_administration(asked) && self.guard.is_enforcing() {
+            log.allowed(visit, &describe(asked));
+        }
+        Ok(())
+    }
+
+    /// Answers a question from a caller at this node's own port.
+    pub async fn answer(&self, peer: &Peer, question: Question) -> Result<Value, Error> {
+        let visit = Visit { door: Door::Native, peer, user: None };
+        let action = match &question {
+            Question::Users(request) => request.to_string(),
+            other => format!("{other:?}"),
+        };
+        let refused = |error| self.guard.log().refused(visit, &action, error);
+        let decided = self.guard.decide(|guard| {
+            let account = guard.native(peer)?;
+            account.check_rank(question.rank()).map(|()| account)
+        });
+        let account = decided.await.map_err(refused)?;
+        let Question::Users(request) = &question else { return self.answer_here(&question).await };
+        let name = peer.identity.to_string();
+        match self.manage_users(&account, &name, request).await {
+            Err(error @ Error::Denied(_)) => Err(refused(error)),
+            Err(error) => Err(error),
+            Ok(reply) => {
+                if !request.only_reads() {
+                    self.guard.log().allowed(visit, &action);
+                }
+                Ok(json!(reply))
+            }
+        }
+    }
+
+    /// Answers a question about this node.
+    async fn answer_here(&self, question: &Question) -> Result<Value, Error> {
+        let starting = || Error::Invalid(format!("{} is starting", self.node.id()));
+        Ok(match question {
+            Question::ExpectUsers if self.is_insecure => {
+                return Err(Error::Invalid(format!("{}: {INSECURE}", self.node.id())));
+            }
+            Question::ExpectUsers => {
+                self.level.expect_users()?;
+                self.guard.expect_users();
+                Value::Null
+            }
+            Question::ExpectsUsers => json!(self.guard.expects_users()),
+            Question::Doors => {
+                json!(self.program.get().map(|of| of.door_warnings()).unwrap_or_default())
+            }
+            Question::Measurements(topic) => {
+                self.program.get().ok_or_else(starting)?.measure(topic).await
+            }
+            Question::Users(_) => {
+                return Err(Error::Invalid("this question needs a caller".into()));
+            }
+        })
+    }
+
+    /// Asks this node or another one about itself.
+    pub async fn ask<T: DeserializeOwned>(
+        &self,
+        node: NodeId,
+        question: &Question,
+    ) -> Result<Option<T>, Error> {
+        if node == self.node.id() {
+            let answer = serde_json::from_value(self.answer_here(question).await?);
+            return answer.map(Some).map_err(|error| Error::Invalid(error.to_string()));
+        }
+        let address = self.map_cache.address(node);
+        let address = address.ok_or_else(|| Error::Invalid(format!("unknown node {node}")))?;
+        let cluster = &self.map_cache.get().founding.cluster;
+        ask(&Target::node(node, address), &self.security, cluster, question).await
+    }
+
+    /// Executes a request about users. The change counts at this node when the call returns.
+    pub async fn manage_users(
+        &self,
+        account: &Arc<Account>,
+        name: &str,
+        request: &Request,
+    ) -> Result<Reply, Error> {
+        let reply =
+            access::apply(&self.root.client, self, Actor { account, name }, request).await?;
+        if !request.only_reads() {
+            self.guard.refresh().await;
+        }
+        Ok(reply)
+    }
+}
+
+impl BeforeFirstUser for Inner {
+    fn prepare(&self) -> BoxFuture<'_, Result<Check<'_>, Error>> {
+        Box::pin(async move {
+            if self.is_insecure {
+                return Err(Error::Invalid(INSECURE.into()));
+            }
+            crate::Levels(self.root.clone()).raise(access::LEVEL).await?;
+            let map = self.root.reload().await?;
+            let present = map.nodes.values().filter(|info| info.state != NodeState::Removed);
+            let told: Arc<BTreeSet<NodeId>> = Arc::new(present.map(|info| info.node).collect());
+            let tell = |node: NodeId| async move {
+                let told = self.ask::<()>(node, &Question::ExpectUsers).await;
+                let told = told.map_err(|error| {
+                    Error::Invalid(format!("the first user needs every node: {error}"))
+                })?;
+                told.ok_or_else(|| Error::Invalid(format!("upgrade {node} first")))
+            };
+            try_join_all(told.iter().copied().map(tell).collect::<Vec<_>>()).await?;
+            let check = move |txn| {
+                let told = told.clone();
+                async move {
+                    let is_complete = rows::present_nodes(&txn).await?.is_subset(&told);
+                    let joined = || Error::Invalid("a node has joined meanwhile: try again".into());
+                    is_complete.then_some(()).ok_or_else(joined)
+                }
+                .boxed()
+            };
+            Ok(Box::new(check) as Check<'_>)
+        })
+    }
+}
+
+/// Whether a request is an operator's order. Nodes send the other changes to each other.
+fn is_administration(asked: Asked<'_>) -> bool {
+    use ControlRequest as R;
+    match asked {
+        Asked::Call(_) => false,
+        Asked::Compact => true,
+        Asked::Control(request) => matches!(
+            request,
+            R::Faults(_)
+                | R::Clock(_)
+                | R::Drain { .. }
+                | R::Replace { .. }
+                | R::Decommission { .. }
+                | R::Pause(_)
+                | R::MoveLeader { .. }
+        ),
+    }
+}
+
+fn describe(asked: Asked<'_>) -> String {
+    match asked {
+        Asked::Call(call) => native::describe(&call.base().body).to_owned(),
+        Asked::Control(ControlRequest::Join(_)) => "Join".to_owned(),
+        Asked::Control(ControlRequest::Heartbeat(_)) => "Heartbeat".to_owned(),
+        Asked::Control(request) => format!("{request:?}"),
+        Asked::Compact => "Compact".to_owned(),
+    }
+}

@@ -1,0 +1,45 @@
+//! # Users
+//!
+//! Who may do what in a universe. `docs/reference/access.md` describes it for operators, and
+//! `docs/internals/rules.md` lists the rules U. A *door* is a port with a protocol.
+//!
+//! ```text
+//!   CREATE USER … ─▶ Request ─▶ a server: apply ─▶ rows `a` of the root group
+//!                                                      │ every second
+//!   certificate, token, password ─▶ Guard ◀────────────┘
+//!                                     └─▶ Account ─▶ the door checks each request against it
+//! ```
+//!
+//! - `account`: users, their grants, and the copy of all users that a server holds.
+//! - `rows`: their stored form. `request`, `apply`: changes, and who may make them.
+//! - `secret`: verifiers of passwords, and tokens. `throttle`: pauses after wrong passwords.
+//! - `guard`: turns credentials into an account. `log`: the access log.
+//! - [`native`]: what each request of Meridian's own protocol needs.
+//! - `question`: what servers ask each other about users.
+//!
+//! This crate knows no SQL and opens no socket. The privileges of roles are in `tables`. It offers
+//! no API to programs.
+
+mod account;
+mod apply;
+mod error;
+mod guard;
+mod log;
+pub mod native;
+mod question;
+mod request;
+mod rows;
+mod secret;
+mod throttle;
+
+pub use account::{Account, DatabaseId, Grant, Level, Rank, Role, Token, User};
+pub use apply::{Actor, BeforeFirstUser, Check, apply};
+pub use error::Error;
+pub use guard::{Guard, Start};
+pub use log::{AccessLog, Door, Visit};
+pub use question::Question;
+pub use request::{Change, NewUser, PastChange, Reply, Request};
+pub use secret::{Digest, Secret, Verifier};
+
+/// The level that a universe with users has at least (U1).
+pub const LEVEL: u32 = 5;

@@ -1,0 +1,194 @@
+//! What each request of Meridian's own protocol needs (U11).
+//!
+//! Clients of this protocol run SQL themselves, so a server sees only keys. It can keep a user
+//! within the keys of a database, and no further. The matches have no wildcard, so that the compiler
+//! requires a decision for each new kind of request.
+
+use crate::account::{Account, DatabaseId, Level, Rank};
+use crate::{Error, LEVEL};
+use proto::KeyRange;
+use proto::command::Handover;
+use proto::control::ControlRequest;
+use proto::keys::{Write, prefix_end};
+use proto::layout::ROOT_PREFIX;
+use proto::plant::{Fault, has_fault};
+use proto::request::{Body, ReadSet};
+use proto::root_rows::{BATCH, DATABASE, JOB, KEPT, LEVEL as LEVEL_ROW, MAP, NEXT_TABLE, TABLE};
+use proto::stamp::{IN_KEY, Stamps};
+use proto::terms::{Call, Term};
+
+/// The keys of all databases but `main` begin with this byte or a higher one (D1).
+const OTHER_DATABASES: u8 = 0x80;
+/// The bytes at the start of a key that decide whose it is, unless it is a root row. A commit
+/// timestamp must not replace them.
+const OWNER_BYTES: usize = 4;
+
+/// Whose keys they are.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Keys {
+    /// The rows, catalog and jobs of one database.
+    Of(DatabaseId),
+    /// What every client reads: the map, the level, and the names and retention of databases.
+    Common,
+    /// All others, such as those of users.
+    Closed,
+}
+
+/// Checks a request to a group.
+///
+/// # Errors
+/// `Denied`.
+pub fn check_call(account: &Account, call: &Call) -> Result<(), Error> {
+    if account.is_admin() {
+        return Ok(());
+    }
+    let level = match &call.base().body {
+        Body::Read { .. } => Level::Owner,
+        _ => Level::Reader,
+    };
+    for term in call.extras() {
+        if let Term::MoreRanges(ranges) = term {
+            ranges.iter().try_for_each(|range| check_range(account, level, range))?;
+        }
+    }
+    match &call.base().body {
+        Body::Read { what, .. } | Body::Snapshot { what, .. } | Body::SafeTime { what } => {
+            check_read(account, level, what)
+        }
+        Body::Locks(range) => check_range(account, level, range),
+        Body::Commit { writes, .. } => check_writes(account, writes, &[], &None),
+        Body::CommitStamped { writes, stamps, .. } => check_writes(account, writes, stamps, &None),
+        Body::CommitIfAbsent { writes, stamps, .. } => {
+            check_writes(account, writes, stamps.as_deref().unwrap_or_default(), &None)
+        }
+        Body::Prepare { writes, handover, .. } => check_writes(account, writes, &[], handover),
+        Body::PrepareStamped { writes, stamps, handover, .. } => {
+            check_writes(account, writes, stamps, handover)
+        }
+        Body::PrepareIfAbsent { writes, stamps, handover, .. } => {
+            check_writes(account, writes, stamps.as_deref().unwrap_or_default(), handover)
+        }
+        Body::Rollback { .. } | Body::KeepAlive { .. } | Body::Resolve { .. } | Body::Status => {
+            Ok(())
+        }
+        Body::Copy(_)
+        | Body::Copied(_)
+        | Body::Retain(_)
+        | Body::Members(_)
+        | Body::Transfer { .. } => account.check_rank(Rank::Admin),
+    }
+}
+
+/// The rank that a request about the universe needs.
+pub fn rank_for(request: &ControlRequest) -> Rank {
+    use ControlRequest as R;
+    match request {
+        R::Map | R::Now => Rank::Member,
+        // A universe with users has this level already.
+        R::Raise(level) if *level <= LEVEL => Rank::Member,
+        R::Node | R::Groups | R::Locks(_) | R::Why(_) | R::Hot => Rank::Monitor,
+        R::Faults(_)
+        | R::Clock(_)
+        | R::Join(_)
+        | R::Heartbeat(_)
+        | R::Found(_)
+        | R::Drain { .. }
+        | R::Replace { .. }
+        | R::Decommission { .. }
+        | R::Pause(_)
+        | R::MoveLeader { .. }
+        | R::Raise(_)
+        | R::NameLevel(_) => Rank::Admin,
+    }
+}
+
+/// Names a request for the access log, without its keys and values.
+pub fn describe(body: &Body) -> &'static str {
+    match body {
+        Body::Read { .. } => "locking read",
+        Body::Snapshot { .. } | Body::SafeTime { .. } => "read",
+        Body::Locks(_) => "list locks",
+        Body::Commit { .. }
+        | Body::CommitStamped { .. }
+        | Body::CommitIfAbsent { .. }
+        | Body::Prepare { .. }
+        | Body::PrepareStamped { .. }
+        | Body::PrepareIfAbsent { .. } => "write",
+        Body::Rollback { .. } | Body::KeepAlive { .. } | Body::Resolve { .. } => "transaction",
+        Body::Status => "status",
+        Body::Copy(_) | Body::Copied(_) => "move keys",
+        Body::Retain(_) => "set retention",
+        Body::Members(_) | Body::Transfer { .. } => "change a group",
+    }
+}
+
+fn check_read(account: &Account, level: Level, what: &ReadSet) -> Result<(), Error> {
+    match what {
+        ReadSet::Keys(keys) => {
+            keys.iter().try_for_each(|key| check(account, level, keys_at(key).0))
+        }
+        ReadSet::History { range, resume, .. } => {
+            resume.iter().try_for_each(|(key, _)| check(account, level, keys_at(key).0))?;
+            check_range(account, level, range)
+        }
+        ReadSet::Range { range, .. } | ReadSet::Cuts { range, .. } | ReadSet::Size(range) => {
+            check_range(account, level, range)
+        }
+    }
+}
+
+fn check_writes(
+    account: &Account,
+    writes: &[Write],
+    stamps: &[Stamps],
+    handover: &Option<Handover>,
+) -> Result<(), Error> {
+    let changes_owner = |stamps: &Stamps| {
+        let is_root = |write: &Write| write.key.starts_with(&ROOT_PREFIX);
+        let is_root = writes.get(stamps.write as usize).is_some_and(is_root);
+        let mut offsets = stamps.places.iter().filter_map(|place| place.checked_sub(IN_KEY));
+        offsets.any(|offset| is_root || (offset as usize) < OWNER_BYTES)
+    };
+    if handover.is_some() || stamps.iter().any(changes_owner) {
+        return account.check_rank(Rank::Admin);
+    }
+    writes.iter().try_for_each(|write| check(account, Level::Owner, keys_at(&write.key).0))
+}
+
+fn check_range(account: &Account, level: Level, range: &KeyRange) -> Result<(), Error> {
+    let (keys, last) = keys_at(&range.start);
+    let whole = KeyRange { start: range.start.clone(), end: prefix_end(last) };
+    let is_inside = whole.covers(range) || has_fault(Fault::RangeEndUnchecked);
+    check(account, level, if is_inside { keys } else { Keys::Closed })
+}
+
+fn check(account: &Account, level: Level, keys: Keys) -> Result<(), Error> {
+    match (keys, level) {
+        (Keys::Of(database), _) if account.has(level, database) => Ok(()),
+        (Keys::Of(_), Level::Reader) => Err(account.lacks("READER or OWNER on the database")),
+        (Keys::Of(_), Level::Owner) => Err(account.lacks("OWNER on the database")),
+        (Keys::Common, Level::Reader) => Ok(()),
+        (Keys::Common | Keys::Closed, _) => account.check_rank(Rank::Admin),
+    }
+}
+
+/// Returns whose `key` is, and the prefix of the last keys after it that are surely theirs too.
+fn keys_at(key: &[u8]) -> (Keys, &[u8]) {
+    const MAIN: Keys = Keys::Of(DatabaseId::MAIN);
+    const CATALOG_END: &[u8] = &[0, 0, 0, 0, TABLE[0]];
+    let prefix = |length: usize| key.get(..ROOT_PREFIX.len() + length);
+    let Some(first) = prefix(0) else { return (Keys::Closed, key) };
+    if first[0] >= OTHER_DATABASES {
+        return (Keys::Of(DatabaseId::of(first)), first);
+    }
+    if first != ROOT_PREFIX {
+        return (MAIN, &[OTHER_DATABASES - 1]);
+    }
+    let Some(tagged) = prefix(1) else { return (Keys::Closed, key) };
+    match (&tagged[ROOT_PREFIX.len()..], prefix(5)) {
+        (MAP | LEVEL_ROW | DATABASE | KEPT, _) => (Keys::Common, tagged),
+        (JOB | BATCH, Some(own)) => (Keys::Of(DatabaseId::of(&own[tagged.len()..])), own),
+        (tag, _) if (NEXT_TABLE..=TABLE).contains(&tag) => (MAIN, CATALOG_END),
+        _ => (Keys::Closed, key),
+    }
+}

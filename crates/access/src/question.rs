@@ -1,0 +1,34 @@
+//! The questions that a server answers beside its published requests (`rpc::question`).
+
+use crate::account::Rank;
+use crate::request::Request;
+use serde::{Deserialize, Serialize};
+
+/// A question to a server. The answer is the JSON of a `Result<T, Error>`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Question {
+    /// Executes a request about users. `T` is [`Reply`](crate::Reply).
+    Users(Request),
+    /// Records in the server's folder that the universe has users (U4). `T` is `()`.
+    ExpectUsers,
+    /// Whether the server's folder has that record. `T` is `bool`.
+    ExpectsUsers,
+    /// The warnings about the server's doors (U2, U6). `T` is a list of messages and hints.
+    Doors,
+    /// What the server has measured about a topic of the console. `T` is any JSON.
+    Measurements(String),
+}
+
+impl Question {
+    /// The rank that a caller needs to ask.
+    pub fn rank(&self) -> Rank {
+        match self {
+            // `apply` decides.
+            Question::Users(_) => Rank::Member,
+            Question::Doors => Rank::Monitor,
+            Question::ExpectUsers | Question::ExpectsUsers | Question::Measurements(_) => {
+                Rank::Admin
+            }
+        }
+    }
+}
