@@ -9,6 +9,7 @@
 #                                                if one is not found
 #   scripts/check-reports.sh URL [DIR]           use the page of `meridian lab serve`, and save
 #                                                screenshots in DIR
+#   scripts/check-reports.sh --console URL [DIR] control the console with check_console.py
 #
 # Needs Chromium and Python 3 without packages. On Debian, as root, the script installs them.
 set -euo pipefail
@@ -21,10 +22,13 @@ usage() {
     exit 2
 }
 
+script=check_sliders.py
+if [ "${1:-}" = --console ]; then
+    script=check_console.py
+    shift
+fi
 [ $# -ge 1 ] && [ $# -le 2 ] || usage
-if [[ $1 == http://* ]]; then
-    script=check_sliders.py
-else
+if [[ $1 != http://* ]]; then
     script=check-reports.py
     [ -d "$1" ] || usage
     case "${2:-}" in '' | --screenshots | --self-test) ;; *) usage ;; esac

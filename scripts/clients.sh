@@ -17,6 +17,7 @@ folder=$cache/clients-$wanted
 missing=()
 python3 -m pip --version >/dev/null 2>&1 || missing+=(python3-pip)
 command -v npm >/dev/null || missing+=(nodejs npm)
+PATH=$PATH:/usr/sbin command -v haproxy >/dev/null || missing+=(haproxy)
 if [ ${#missing[@]} -gt 0 ]; then
     sudo=
     [ "$(id -u)" -eq 0 ] || sudo="sudo -n"

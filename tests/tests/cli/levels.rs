@@ -40,7 +40,7 @@ fn level(level: u32, name: &str) -> PathBuf {
 }
 
 /// Unpacks one of a level's archived folders.
-fn unpack(of: u32, name: &str, into: &Path) -> PathBuf {
+pub fn unpack(of: u32, name: &str, into: &Path) -> PathBuf {
     let packed = level(of, &format!("{name}.tar.gz"));
     let mut tar = Command::new("tar");
     run(tar.arg("xzf").arg(packed).arg("-C").arg(into)).ok();

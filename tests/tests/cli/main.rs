@@ -3,12 +3,14 @@
 #[path = "../support/mod.rs"]
 mod support;
 
+mod adoption;
 mod backup;
 mod bad_input;
 mod bench;
 mod certificates;
 mod clock;
 mod connect;
+mod console;
 mod crash;
 mod demo;
 mod dump;
@@ -20,6 +22,7 @@ mod kill_clients;
 mod lab;
 mod levels;
 mod masters;
+mod metrics;
 mod past;
 mod prompt;
 mod server;
@@ -28,3 +31,4 @@ mod shell;
 mod shell_jobs;
 mod terminal;
 mod tour;
+mod users;

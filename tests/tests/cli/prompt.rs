@@ -42,6 +42,20 @@ fn names_are_completed_and_statements_have_colours() {
 }
 
 #[test]
+fn a_password_stays_out_of_the_history() {
+    let Prompt { mut terminal, universe } = prompt();
+    terminal.types("CREATE USER ada ADMIN\rPASSWORD 'a marker password';\r");
+    terminal.types("SELECT 6 * 700;\r");
+    terminal.shows("4200");
+    terminal.waits_at("meridian>");
+    terminal.types("\\q\r");
+    assert_eq!(terminal.code(), 0);
+    let history = std::fs::read_to_string(universe.beside("state/meridian/history"));
+    let history = history.expect("a history");
+    assert!(history.contains("6 * 700") && !history.contains("marker"), "{history}");
+}
+
+#[test]
 fn a_statement_of_several_lines_is_one_entry_of_the_history() {
     let Prompt { mut terminal, universe } = prompt();
     terminal.types("SELECT name\rFROM singers\rWHERE id = 2;\r");

@@ -206,3 +206,34 @@ fn a_start_on_a_full_disk_has_the_exit_code_of_a_disk_failure() {
         assert_eq!(ended.code, Some(EXIT_DISK), "{ended:?}");
     }
 }
+
+#[test]
+fn a_folder_on_a_full_disk_can_be_read_and_backed_up() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let Some(disk) = SmallDisk::mount(&folder.path().join("small")) else {
+        return skip("only root may mount a tmpfs");
+    };
+    let (data, backup, copy) = (disk.0.join("u"), folder.path().join("b"), folder.path().join("c"));
+    let on = |data: &Path, words: &[&str]| run(meridian().args(words).arg("--data").arg(data));
+    let sql = |data: &Path, text| on(data, &["sql", "--format=csv", "-e", text]);
+    // The second start moves the first row from the log to a table file.
+    for text in [
+        "CREATE TABLE t (id INT64) PRIMARY KEY (id); INSERT INTO t (id) VALUES (1)",
+        "INSERT INTO t (id) VALUES (2)",
+    ] {
+        assert_eq!(sql(&data, text).code, Some(0));
+    }
+    let ballast = disk.fill();
+    let read = sql(&data, "SELECT id FROM t");
+    assert!(read.stdout == "id\n1\n2\n" && read.stderr.contains("is full"), "{read:?}");
+    assert_eq!(sql(&data, "DELETE FROM t WHERE true").code, Some(EXIT_DISK));
+    assert!(on(&data, &["dump"]).stdout.contains("(2)"));
+    let backup = backup.to_str().expect("a path in UTF-8");
+    assert_eq!(on(&data, &["backup", "--to", backup]).code, Some(0));
+    assert_eq!(on(&copy, &["restore", "--from", backup]).code, Some(0));
+    fs::remove_file(ballast).expect("the ballast");
+    for data in [copy, data] {
+        let read = sql(&data, "SELECT id FROM t");
+        assert_eq!((&read.stdout[..], &read.stderr[..]), ("id\n1\n2\n", ""));
+    }
+}

@@ -57,7 +57,7 @@ fn a_packed_binary_works_in_an_empty_folder() {
         sql.current_dir(&root).args(["sql", "--data", "universe", "--format", "csv"]);
         assert_eq!(feed(&mut sql, MAIN_JOB).ok(), "id\n7\n");
     } else {
-        skip("dpkg-deb is missing, so the .deb is not tested");
+        skip("dpkg-shlibdeps is missing, so the .deb is not tested");
     }
 }
 

@@ -2,6 +2,7 @@
 //! client tests faults and roles.
 
 mod bad_input;
+mod balancer;
 mod bounds;
 mod connections;
 mod emulator;

@@ -194,8 +194,16 @@ pub struct Process {
 impl Process {
     /// Starts the process.
     pub fn start(command: &mut Command) -> Process {
-        let command = command.stdout(Stdio::piped()).stderr(Stdio::null());
-        let mut child = command.spawn().expect("the binary runs");
+        Process::spawn(command.stderr(Stdio::null()))
+    }
+
+    /// Starts the process, with its standard error in a file.
+    pub fn start_logging(command: &mut Command, log: &Path) -> Process {
+        Process::spawn(command.stderr(std::fs::File::create(log).expect("a temporary file")))
+    }
+
+    fn spawn(command: &mut Command) -> Process {
+        let mut child = command.stdout(Stdio::piped()).spawn().expect("the binary runs");
         let stdout = child.stdout.take().expect("it is piped");
         Process { child, lines: BufReader::new(stdout).lines() }
     }
@@ -261,6 +269,17 @@ pub fn repository() -> &'static Path {
 /// The path of a file in `examples/flights`.
 pub fn flights(name: &str) -> PathBuf {
     repository().join("examples/flights").join(name)
+}
+
+/// Creates the tables of `examples/flights` and imports their rows. `target` selects the universe.
+pub fn load_flights(target: [&str; 2]) {
+    run(meridian().arg("sql").args(target).arg("-f").arg(flights("schema.sql"))).ok();
+    for file in ["airlines.csv", "airports.csv.gz", "planes.csv.gz", "flights.csv.gz"] {
+        let table = file.split('.').next().unwrap_or_default();
+        let mut import = meridian();
+        run(import.args(["import", "--null=NA", "--table", table]).args(target).arg(flights(file)))
+            .ok();
+    }
 }
 
 /// A command that runs the binary.

@@ -46,13 +46,18 @@ impl Node {
         command
     }
 
+    /// The address for clients of Meridian's own protocol.
+    pub fn address(&self) -> String {
+        format!("127.0.0.1:{}", self.port)
+    }
+
     pub fn start(&self) -> Process {
         ready(&mut self.command())
     }
 
     /// Runs a command that connects to this node.
     pub fn ask(&self, words: &[&str]) -> Ended {
-        run(meridian().args(words).arg(format!("--connect=127.0.0.1:{}", self.port)))
+        run(meridian().args(words).args(["--connect", &self.address()]))
     }
 
     /// The state of each group, from `meridian admin groups`.
@@ -76,7 +81,7 @@ pub fn ready(command: &mut Command) -> Process {
 }
 
 #[track_caller]
-pub fn until(what: &str, is_so: impl Fn() -> bool) {
+pub fn until(what: &str, mut is_so: impl FnMut() -> bool) {
     let began = Instant::now();
     while !is_so() {
         assert!(began.elapsed() < PATIENCE, "not within {PATIENCE:?}: {what}");

@@ -1,0 +1,17 @@
+//! Users and their rights, at every door of real servers with TLS (U1 to U17).
+//!
+//! The servers run in this process, so that `plants` can put faults into them.
+
+#[path = "../../../../rpc/tests/support/certificates.rs"]
+#[allow(dead_code, reason = "the tests of `rpc` use the rest")]
+mod certificates;
+mod console;
+mod doors;
+mod keys;
+mod lifetimes;
+mod matrix;
+#[cfg(feature = "plants")]
+mod plants;
+#[path = "../../../../tests/tests/support/ports.rs"]
+mod ports;
+mod universe;

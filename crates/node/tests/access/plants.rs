@@ -1,0 +1,33 @@
+//! The tests of access catch their planted faults. There is a single test, because a fault applies
+//! to the whole process.
+
+use crate::universe::Universe;
+use crate::{keys, lifetimes, matrix};
+use proto::plant::{Fault, plant_fault};
+use std::time::Duration;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_tests_catch_every_planted_fault() {
+    let universe = Universe::with_shop().await;
+    let has = |wrong: Vec<String>, words| wrong.iter().any(|line| line == words);
+    for fault in Fault::OF_ACCESS {
+        plant_fault(Some(*fault));
+        let is_caught = match fault {
+            Fault::UsersUnread => lifetimes::a_lone_server_admits_strangers().await,
+            Fault::RevocationIgnored => {
+                !lifetimes::a_revoked_stream_ends(&universe, Duration::from_secs(3)).await
+            }
+            Fault::RangeEndUnchecked => {
+                has(keys::findings(&universe).await.wrong, "reader, scan past its end: Allowed")
+            }
+            Fault::RoleFromSessionName => has(
+                matrix::borrowed_roles(&universe).await.wrong,
+                r#"clerk, as boss, {"sql":"SELECT * FROM wages"}: Allowed"#,
+            ),
+            _ => false,
+        };
+        assert!(is_caught, "{}", fault.name());
+    }
+    plant_fault(None);
+    universe.close().await;
+}
