@@ -331,6 +331,7 @@ impl Databases {
                 return Err(SqlError::schema("the database `main` cannot be dropped")
                     .with_hint("drop its tables instead"));
             }
+            names::check_right(&self.client, &named).await?;
             self.schema(&named).await?.end().await?;
             names::forget(&self.client, &named).await?;
             self.forget_retention(named.prefix).await?;

@@ -148,6 +148,16 @@ pub(super) fn draw(client: &Client, prefixes: u32) -> Prefix {
     Prefix::from_bits(u32::try_from(mixed).unwrap_or(0) % prefixes)
 }
 
+/// Fails unless the client may free the name. The owner of a database can end its schema, and a drop
+/// that is refused after that step would still destroy the database (U11).
+pub(super) async fn check_right(client: &Client, named: &Named) -> Result<()> {
+    let lock = |txn: ReadWrite| async move {
+        txn.get_many(&[name_key(&named.name)], LockMode::Exclusive).await?;
+        Ok::<(), SqlError>(())
+    };
+    client.run(lock).await.map(drop)
+}
+
 /// Frees a dropped database's name, removes its users' grants, and marks its rows for deletion.
 pub(super) async fn forget(client: &Client, named: &Named) -> Result<()> {
     let forget = |txn: ReadWrite| async move {

@@ -223,6 +223,10 @@ async fn statements_at_the_native_door() {
     let universe = Universe::with_shop().await;
     let findings = Findings::of_all(async |name| native_statements(&universe, name).await).await;
     findings.check(&universe, "native").await;
+    let owner = universe.connect("owner").await.expect("it connects");
+    let error = native_sql(&owner, "DROP DATABASE shop").await.expect_err("it needs ADMIN");
+    assert!(is_refusal(&error.message), "{error}");
+    assert!(!universe.administer("USE shop; SELECT * FROM items").await.is_empty());
     universe.close().await;
 }
 
