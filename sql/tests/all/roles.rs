@@ -223,3 +223,19 @@ async fn a_role_sees_its_part_of_the_schema() {
     assert!(allowed.parse::<u32>().is_ok(), "{allowed}");
     assert!(result_text(&mut s, columns).await.contains("staff|salary"));
 }
+
+#[tokio::test]
+async fn an_index_tells_a_role_nothing_about_hidden_columns() {
+    let script = "CREATE UNIQUE INDEX by_salary ON staff (salary);
+        GRANT UPDATE(salary) ON TABLE staff TO ROLE clerk";
+    let mut owner = session(script).await;
+    let mut s = clerk(&owner).await;
+    let forced = "SELECT id FROM staff@{FORCE_INDEX=by_salary}";
+    refuses(&mut s, forced, "SELECT on column `salary`").await;
+    let sql = "UPDATE staff SET salary = 200 WHERE id = 1";
+    for (session, shows) in [(&mut owner, true), (&mut s, false)] {
+        let error = session.execute(sql).await.expect_err("Bob has this salary");
+        assert_eq!(error.kind, ErrorKind::AlreadyExists);
+        assert_eq!(error.message.contains("(2)"), shows, "{error}");
+    }
+}

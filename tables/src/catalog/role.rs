@@ -284,6 +284,19 @@ impl Catalog {
     pub fn try_check(&self, table: &Table, access: Access<'_>) -> Result<()> {
         self.rights.as_ref().map_or(Ok(()), |rights| rights.try_check(table, access))
     }
+
+    /// The message of a broken constraint quotes stored rows. This leaves them out, unless the
+    /// session may read the whole table.
+    pub(crate) fn conceal(&self, error: Error) -> Error {
+        let table = error.table().and_then(|name| self.try_table(name).ok());
+        let (Some(table), Some(constraint)) = (table, error.constraint()) else { return error };
+        let all: Vec<usize> = (0..table.columns().len()).collect();
+        if self.try_check(table, Access::Select(&all)).is_ok() {
+            return error;
+        }
+        let message = format!("a row of table `{}` breaks constraint `{constraint}`", table.name());
+        Error::new(error.code(), message).with_table(table.name()).with_constraint(constraint)
+    }
 }
 
 #[cfg(test)]

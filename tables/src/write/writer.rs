@@ -130,7 +130,12 @@ impl<'t> Writer<'t> {
     /// would refer to a row that does not exist. `CheckFailed` if mutations leave a row that breaks
     /// a `CHECK` constraint. Also fails if a read fails.
     #[doc(hidden)]
-    pub async fn try_finish(mut self) -> Result<()> {
+    pub async fn try_finish(self) -> Result<()> {
+        let catalog = self.catalog;
+        self.check_all().await.map_err(|error| catalog.conceal(error))
+    }
+
+    async fn check_all(mut self) -> Result<()> {
         self.check_suspects()?;
         self.cascade().await?;
         self.txn.check_size()?;
@@ -156,7 +161,8 @@ impl<'t> Writer<'t> {
         // Deleting a row releases its keys only once, so this loop ends even if the foreign keys
         // form a cycle.
         loop {
-            std::mem::take(&mut self.entries).write(self.txn).await?;
+            let written = std::mem::take(&mut self.entries).write(self.txn).await;
+            written.map_err(|error| self.catalog.conceal(error))?;
             let cascading = self.references.take_cascades();
             if cascading.is_empty() {
                 return Ok(());

@@ -177,6 +177,9 @@ impl Binder<'_> {
             self.privileges.add_table(table, positions(&scan), true);
         }
         if let Some((index, is_loose)) = index.map(hints::forced) {
+            if !self.has_all_rights() {
+                self.privileges.add_index(table, index);
+            }
             scan.forced = Some(index.to_owned());
             scan.is_forced_loosely = is_loose;
         }

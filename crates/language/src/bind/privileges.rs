@@ -4,7 +4,7 @@
 use engine::tree::Col;
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use tables::catalog::{Access, Catalog, Table};
+use tables::catalog::{Access, Catalog, Table, TableIndex};
 use tables::internal::Result;
 
 /// The tables, columns and views that a session must be allowed to read.
@@ -12,6 +12,8 @@ use tables::internal::Result;
 pub struct Privileges {
     reads: Vec<Read>,
     views: Vec<String>,
+    /// The key columns of the indexes that hints force.
+    orders: Vec<(Arc<Table>, Vec<usize>)>,
 }
 
 /// One use of a table.
@@ -40,7 +42,15 @@ impl Privileges {
             let columns: Vec<usize> = columns.iter().map(|(_, position)| *position).collect();
             rights.try_check(table, Access::Select(&columns))?;
         }
-        Ok(())
+        let mut orders = self.orders.iter();
+        orders.try_for_each(|(table, columns)| rights.try_check(table, Access::Select(columns)))
+    }
+
+    /// The order of an index tells about its columns, even if the result has none of them.
+    pub(super) fn add_index(&mut self, table: &Arc<Table>, name: &str) {
+        let short = |index: &TableIndex| index.name().rsplit('.').next().map(str::to_lowercase);
+        let named = table.indexes().iter().find(|index| short(index) == Some(name.to_lowercase()));
+        self.orders.extend(named.map(|index| (table.clone(), index.indexed().to_vec())));
     }
 
     pub(super) fn add_table(
