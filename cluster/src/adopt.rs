@@ -13,7 +13,7 @@
 use crate::config::{Config, Init};
 use crate::error::StartError;
 use crate::folder::{self, DATABASE, Identity, damaged, first_level};
-use crate::host::{open_clock, wait_for_bound};
+use crate::host::{open_clock, open_ports, wait_for_bound};
 use proto::request::{Body, Members};
 use proto::universe::Founding;
 use proto::{GroupId, NodeId};
@@ -64,6 +64,8 @@ pub(crate) async fn if_embedded(config: &Config, newest: u32) -> Result<(), Star
     if description.users && config.insecure {
         return Err(crate::users::insecure());
     }
+    // A server that cannot open its ports must leave the folder as it was.
+    drop(open_ports(config).await?);
     let (_host, clock) = open_clock(&config.clock)?;
     wait_for_bound(&clock, &config.clock).await?;
     let failed = || StartError::io(format!("adopting {}", path.display()));

@@ -1,10 +1,13 @@
 //! Information that a server reads from its host: the time, free disk space and memory.
 
+use crate::config::Config;
 use crate::error::StartError;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use spanserver::Settings;
+use std::net::SocketAddr;
 use std::path::Path;
 use std::time::{Duration, Instant};
+use tokio::net::TcpListener;
 use truetime::providers::{HostTime, Opened, SharedHostTime, open};
 use truetime::spec::ClockSpec;
 
@@ -74,4 +77,24 @@ pub(crate) fn memory() -> u64 {
     let line = text.lines().find_map(|line| line.strip_prefix("VmRSS:"));
     let kib = line.and_then(|line| line.trim().trim_end_matches(" kB").parse::<u64>().ok());
     kib.unwrap_or(0).saturating_mul(1_024)
+}
+
+/// Returns the listener of the protocol, its address, and the listener of the web port.
+pub(crate) async fn open_ports(
+    config: &Config,
+) -> Result<(TcpListener, SocketAddr, Option<TcpListener>), StartError> {
+    let listener = listen(&config.listen).await?;
+    let address = listener.local_addr().map_err(StartError::io("reading the port"))?;
+    config.security.check_listen(address, config.insecure)?;
+    let pages = match &config.http {
+        Some(http) => Some(listen(http).await?),
+        None => None,
+    };
+    Ok((listener, address, pages))
+}
+
+async fn listen(address: &str) -> Result<TcpListener, StartError> {
+    TcpListener::bind(address)
+        .await
+        .map_err(|source| StartError::Listen { address: address.to_owned(), source })
 }

@@ -11,7 +11,7 @@ use crate::folder_level::FolderLevel;
 use crate::handler::Service;
 use crate::health::HealthMonitor;
 use crate::heartbeat::HeartbeatSender;
-use crate::host::{connections_max, open_clock, wait_for_bound};
+use crate::host::{connections_max, open_clock, open_ports, wait_for_bound};
 use crate::http;
 use crate::join;
 use crate::level::keep_level;
@@ -60,13 +60,7 @@ pub(super) async fn start(
     adopt::if_embedded(&config, versions.max).await?;
     let folder = Folder::lock(&config.data, me, versions.max)?;
     let (host, clock) = open_clock(&config.clock)?;
-    let listener = listen(&config.listen).await?;
-    let address = listener.local_addr().map_err(StartError::io("reading the port"))?;
-    config.security.check_listen(address, config.insecure)?;
-    let pages = match &config.http {
-        Some(http) => Some(listen(http).await?),
-        None => None,
-    };
+    let (listener, address, pages) = open_ports(&config).await?;
     wait_for_bound(&clock, &config.clock).await?;
     let advertised = config.advertise.clone().unwrap_or_else(|| address.to_string());
     let boot = boot_id().map_err(StartError::io("reading the id of this boot"))?;
@@ -447,10 +441,4 @@ impl Outbound for LinkOutbound {
     fn send(&self, to: NodeId, message: Message) {
         self.0.tell(to, &message, message.overtakes());
     }
-}
-
-async fn listen(address: &str) -> Result<TcpListener, StartError> {
-    TcpListener::bind(address)
-        .await
-        .map_err(|source| StartError::Listen { address: address.to_owned(), source })
 }
