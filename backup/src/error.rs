@@ -183,11 +183,12 @@ impl BackupError {
             BackupError::OtherRestore { .. } => {
                 "run that restore again to finish it, or restore into a new universe"
             }
-            BackupError::Universe(_) => "run the same command again to continue",
-            BackupError::File { .. }
+            BackupError::Universe(proto::Error::FailedPrecondition(_))
+            | BackupError::File { .. }
             | BackupError::InUse { .. }
             | BackupError::TakenOver
             | BackupError::Catalog(_) => return None,
+            BackupError::Universe(_) => "run the same command again to continue",
         })
     }
 }

@@ -165,6 +165,12 @@ fn check_range(account: &Account, level: Level, range: &KeyRange) -> Result<(), 
 fn check(account: &Account, level: Level, keys: Keys) -> Result<(), Error> {
     match (keys, level) {
         (Keys::Of(database), _) if account.has(level, database) => Ok(()),
+        (Keys::Of(DatabaseId::MAIN), Level::Reader) => {
+            Err(account.lacks("READER or OWNER on the database `main`"))
+        }
+        (Keys::Of(DatabaseId::MAIN), Level::Owner) => {
+            Err(account.lacks("OWNER on the database `main`"))
+        }
         (Keys::Of(_), Level::Reader) => Err(account.lacks("READER or OWNER on the database")),
         (Keys::Of(_), Level::Owner) => Err(account.lacks("OWNER on the database")),
         (Keys::Common, Level::Reader) => Ok(()),

@@ -31,7 +31,7 @@ struct Found {
 
 pub(crate) async fn answer(page: Page<'_>) -> Result<Value, Failure> {
     let mut readable = page.readable().await?;
-    let mut notes = Vec::new();
+    let mut notes = Vec::from_iter(page.left_out(readable.len()).await?.map(String::from));
     if readable.len() > DATABASES_MAX {
         notes.push(format!(
             "Only the first {DATABASES_MAX} of {} databases are shown.",

@@ -119,6 +119,12 @@ impl Page<'_> {
         Ok(all)
     }
 
+    /// A note for a page that shows only `readable` databases, if there are more.
+    pub async fn left_out(&self, readable: usize) -> Result<Option<&'static str>, Failure> {
+        let note = "Databases on which you lack READER are left out.";
+        Ok((self.all_databases().await?.len() > readable).then_some(note))
+    }
+
     /// Like [`readable`](Self::readable), whatever the user's rights.
     pub async fn all_databases(&self) -> Result<Vec<(String, Prefix)>, Failure> {
         let all = self.console.databases.named().await?.into_iter();

@@ -84,7 +84,8 @@ pub(crate) async fn answer(page: Page<'_>) -> Result<Value, Failure> {
             "mean_rows": statement.rows as f64 / statement.count.max(1) as f64,
         })
     });
-    Ok(json!({ "missing": missing, "statements": Value::from_iter(shown) }))
+    let notes = Vec::from_iter(page.left_out(readable.len()).await?);
+    Ok(json!({ "missing": missing, "notes": notes, "statements": Value::from_iter(shown) }))
 }
 
 /// The plan that a statement gets now.

@@ -22,7 +22,7 @@ import { card, empty, lines, loaded, missingServers, notice } from "./widgets.js
 
 const HEADINGS = ["Mean", "Total", "Runs", "Failed", "Mean rows"];
 
-/** @type {Source<{missing: string[], statements: Statement[]}>} */
+/** @type {Source<{missing: string[], notes: string[], statements: Statement[]}>} */
 const source = new Source("statements");
 /** @type {Map<string, OpenRow>} */
 const openRows = new Map();
@@ -32,7 +32,12 @@ export const statements = {
   title: "Statements",
   purpose: "The slowest statements of the last hour. Open a row to see its plan.",
   sources: () => [source],
-  view: () => loaded(source, (data) => [missingServers(data.missing), list(data.statements)]),
+  view: () =>
+    loaded(source, (data) => [
+      missingServers(data.missing),
+      data.notes.map((note) => notice("warning", note)),
+      list(data.statements),
+    ]),
 };
 
 /** @param {Statement} statement */

@@ -412,7 +412,7 @@ fn replicas_at(cluster: &ClusterState, node: NodeId) -> u64 {
 async fn collect_state(control: &impl Control) -> Result<ClusterState, Exit> {
     collect(control)
         .await
-        .map_err(|error| Exit::failed(format!("the cluster does not answer: {error}")))
+        .map_err(|error| Exit::failed(format!("cannot read the state of the cluster: {error}")))
 }
 
 /// Looks up a node by number, including removed nodes.

@@ -165,9 +165,15 @@ pub async fn hot(target: &Target, json: bool) -> Result<(), Exit> {
     let headings = columns.map(|(name, kind)| Heading::new(name, kind)).into();
     let mut out = io::stdout();
     let mut printer = Printer::new(&mut out, format, headings)?;
+    let catalog = database.catalog().await;
     for usage in &ranges {
         let int = |n: u64| Value::Int64(i64::try_from(n).unwrap_or(i64::MAX));
-        let keys = database.range_name(&usage.range).await;
+        let is_named = catalog.tables().any(|table| table.range().overlaps(&usage.range));
+        let keys = if is_named || usage.bytes == 0 {
+            database.range_name(&usage.range).await
+        } else {
+            "no table that you can read in `main`".into()
+        };
         let group = usage.group.to_string();
         printer.row(vec![group.into(), int(usage.rate), int(usage.bytes), keys.into()])?;
     }
