@@ -278,6 +278,8 @@ mod tests {
         let log = folder.path().join("n2.log");
         fs::write(&log, "old\nready: n2\nit fell\n").unwrap();
         let mut children = Children(vec![server(&log, "read line; exit 74")]);
+        assert_eq!(children.ready(), 0);
+        children.0[0].console.set("a link".into()).unwrap();
         assert_eq!(children.ready(), 1);
         drop(children.0[0].child.stdin.take());
         while children.0[0].child.try_wait().unwrap().is_none() {

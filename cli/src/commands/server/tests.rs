@@ -106,7 +106,7 @@ fn every_field_has_its_effect() {
             .copied()
             .collect();
         flags.push(&flag);
-        let founding = ["groups", "replicas", "retention"].contains(name);
+        let founding = ["groups", "replicas", "retention", "admin-password-file"].contains(name);
         let mut before = usual.clone();
         if founding {
             flags.push("--init");
@@ -307,6 +307,7 @@ init = false                             # default
 groups = 4                               # default
 replicas = 3                             # default
 retention = \"3600s\"                      # default
+# admin-password-file =                  # not set
 
 # Data placement
 split-bytes = 536870912                  # default
@@ -315,6 +316,9 @@ grace-seconds = 300                      # default
 
 # Monitoring and shutdown
 http = \"127.0.0.1:8100\"                  # default: the port of listen, plus 1000
+# console =                              # not set
+# console-host =                         # not set
+# access-log =                           # not set
 log = \"text\"                             # default
 log-level = \"info\"                       # default
 drain-seconds = 15                       # default
