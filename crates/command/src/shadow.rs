@@ -9,9 +9,9 @@ use access::{Account, DatabaseId, Grant, Level};
 use client::Database;
 use spanserver::storage::folder::{LockError, take_lock};
 
-use std::fs::{self, File};
+use std::fs::{self, DirBuilder, File};
 use std::io;
-use std::os::unix::fs::symlink;
+use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, symlink};
 use std::path::Path;
 use std::sync::Arc;
 
@@ -63,12 +63,13 @@ fn mirror(from: &Path, to: &Path) -> io::Result<()> {
         if entry.file_name() == "lost+found" {
             continue;
         } else if from.is_dir() {
-            fs::create_dir(&to)?;
+            DirBuilder::new().mode(0o700).create(&to)?;
             mirror(&from, &to)?;
         } else if from.extension().is_some_and(|extension| extension == "sst") {
             symlink(from, to)?;
         } else if from.is_file() {
-            fs::copy(from, to)?;
+            let mut copy = File::options().write(true).create_new(true).mode(0o600).open(to)?;
+            io::copy(&mut File::open(from)?, &mut copy)?;
         }
     }
     Ok(())
