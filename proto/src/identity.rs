@@ -1,8 +1,8 @@
 //! Who is at the other end of a connection, according to its certificate (U6, U10).
 
 use crate::ids::NodeId;
+use core::net::SocketAddr;
 use std::fmt;
-use std::net::SocketAddr;
 use std::sync::Arc;
 
 /// The end of a node's name in a certificate, as in `n3.node.meridian`.

@@ -26,6 +26,9 @@ const CORES: &[&str] = &[
 ];
 const HEAVY: &[&str] = &["tokio", "rocksdb", "datafusion", "sqlparser", "crossbeam"];
 
+/// Outside crates whose name, after `meridian-`, is also the name of one of ours.
+const NAMESAKES: &[&str] = &["console"];
+
 /// The rows of the table, by package name.
 type Layers<'p> = BTreeMap<&'p str, Allowed<'p>>;
 
@@ -88,7 +91,8 @@ fn check_manifest(layers: &Layers<'_>, manifest: &toml::Table) -> Result<Vec<Str
         for key in dependencies(manifest, section) {
             // The crates of the query engine are imported without the prefix of their packages.
             let package = format!("meridian-{key}");
-            let dependency = if layers.contains_key(&package[..]) { &package[..] } else { key };
+            let is_short = layers.contains_key(&package[..]) && !NAMESAKES.contains(&key);
+            let dependency = if is_short { &package[..] } else { key };
             let is_allowed = allowed.always.contains(&dependency)
                 || in_tests && (dependency == name || allowed.in_tests.contains(&dependency));
             if layers.contains_key(dependency) && !is_allowed {

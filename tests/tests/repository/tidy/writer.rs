@@ -38,6 +38,7 @@ const WRITERS: &[(&str, &str)] = &[
     ("tables/src/databases/retention.rs", "the retention periods of databases"),
     ("backup/src/restore.rs", "rows with their entries, into a universe that is not in use"),
     ("backup/src/source.rs", "the mark of a backup"),
+    ("crates/access/src/apply.rs", "users, their grants and the record of their changes"),
     ("crates/bench/src/overhead.rs", "rows of its own table, to measure the cost of the writer"),
     ("crates/lab/src/run/session.rs", "the keys of a named workload, which has no tables"),
 ];
