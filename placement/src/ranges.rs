@@ -11,6 +11,7 @@ use crate::situation::{Fragment, Group, Limits};
 use crate::step::{Action, Cause};
 use crate::tail::{PIECES, Tail};
 use crate::usage::{Home, Usage};
+use proto::directory::is_of_streams;
 use proto::{GroupId, KeyRange};
 
 /// Plans range moves.
@@ -180,7 +181,8 @@ impl<'a> Ranges<'_, 'a> {
             return;
         }
         let large = bytes > s.limits.split_bytes;
-        let busy = rate > s.limits.split_rate;
+        let is_lane = is_of_streams(&fragment.range.start);
+        let busy = rate > s.limits.split_rate && !is_lane;
         if !(large || busy) {
             return;
         }
@@ -204,8 +206,13 @@ impl<'a> Ranges<'_, 'a> {
         let bytes = if busy { bytes / 2 } else { part(bytes) };
         let rate = part(rate);
         let Some(to) = self.home(fragment, bytes, rate) else { return };
-        let why = format!("{message}: {percent} % of that moves to {to}, from {at:?} on");
-        let range = KeyRange { start: at, end: fragment.range.end.clone() };
+        // The end of a lane stays with the rows whose changes it records (F9).
+        let (side, range) = if is_of_streams(&at) {
+            (format!("up to {at:?}"), KeyRange { start: fragment.range.start.clone(), end: at })
+        } else {
+            (format!("from {at:?} on"), KeyRange { start: at, end: fragment.range.end.clone() })
+        };
+        let why = format!("{message}: {percent} % of that moves to {to}, {side}");
         if self.go(fragment, range, to, Cause::Split, why) {
             self.usage.take(from, bytes, rate);
             self.usage.add(to, bytes, rate);
@@ -222,7 +229,11 @@ impl<'a> Ranges<'_, 'a> {
         if of.rate <= 2 * s.limits.merge_rate && of.bytes <= large || !self.is_free(of) {
             return;
         }
-        let Some(tail) = Tail::new(of, &s.limits).filter(|_| !of.swept) else { return };
+        let Some(tail) =
+            Tail::new(of, &s.limits).filter(|tail| !of.swept && !is_of_streams(&tail.newest))
+        else {
+            return;
+        };
         // For a fragment that is large but not busy, estimate the width of a range that will hold
         // half of `split_bytes`.
         let half = || {
@@ -341,7 +352,9 @@ impl<'a> Ranges<'_, 'a> {
             let led_here = self.group(fragment).is_some_and(|group| group.leader == Some(node));
             let several = self.usage.of(fragment.group).rate > fragment.rate;
             let hot = fragment.rate > 2 * s.limits.merge_rate && fragment.age >= s.limits.settle;
-            if !(led_here && several && hot && self.is_free(fragment)) {
+            if !(led_here && several && hot && self.is_free(fragment))
+                || is_of_streams(&fragment.range.start)
+            {
                 continue;
             }
             let Home::Group(to) = self.usage.home(
@@ -383,7 +396,9 @@ impl<'a> Ranges<'_, 'a> {
         let quiet = |fragment: &Fragment| {
             let options = self.group(fragment).map(|group| &group.options);
             let old = fragment.age >= merge_after && options == Some(&fragment.options);
-            old && fragment.measured && self.is_free(fragment)
+            old && fragment.measured
+                && self.is_free(fragment)
+                && !is_of_streams(&fragment.range.start)
         };
         let bytes = one.bytes + other.bytes;
         let rate = one.rate + other.rate;

@@ -32,6 +32,12 @@ pub const TAG_TIMESTAMP: u8 = 0x16;
 
 /// The tag for a four-byte FLOAT32 (level 3).
 pub const TAG_FLOAT32: u8 = TAG_SIZED + 4;
+/// The tag for a TIMESTAMP with nanoseconds (level 5): microseconds as above, then two bytes.
+#[doc(hidden)]
+pub const TAG_NANOS: u8 = TAG_SIZED + 10;
+/// The table id under which each database keeps the records of its change streams (level 5).
+#[doc(hidden)]
+pub const STREAMS_TABLE: u32 = 0x7fff_ffff;
 /// The tag for a 16-byte NUMERIC or UUID (level 3). The column type determines which.
 pub const TAG_16_BYTES: u8 = TAG_SIZED + 16;
 
@@ -55,6 +61,13 @@ pub fn directory_of(key: &[u8]) -> Option<&[u8]> {
         length += part_length(&key[length..])?;
     }
     Some(&key[..length])
+}
+
+/// Whether a key lies among the records of change streams.
+#[doc(hidden)]
+pub fn is_of_streams(key: &[u8]) -> bool {
+    let prefix = if key.first().is_some_and(|first| *first >= 0x80) { 4 } else { 0 };
+    key.get(prefix..).is_some_and(|rest| rest.starts_with(&STREAMS_TABLE.to_be_bytes()))
 }
 
 /// Returns the length of the key part at the start of `bytes`, including the tag. Returns `None` if

@@ -260,6 +260,22 @@ pub enum Fault {
     RangeEndUnchecked = 22,
     /// A session gets the role in its name, even if its user lacks that role (breaks U13).
     RoleFromSessionName = 23,
+    /// A change stream takes effect before all writers know it (breaks F1).
+    StreamEarly = 24,
+    /// Rows that are deleted with their parent have no record (breaks F5).
+    CascadeUnrecorded = 25,
+    /// The notes of undone writes become records (breaks F2).
+    NotesSurviveRollback = 26,
+    /// A reader's position passes a page that has not ended (breaks F10).
+    PageOvertaken = 27,
+    /// A reader keeps the first number of lanes that it has seen (breaks F11).
+    LanesCached = 28,
+    /// Old records are deleted without a note in the stream's state (breaks F12).
+    TrimUnannounced = 29,
+    /// A reader continues from a position whose changes a restore has lost (breaks F13).
+    GapIgnored = 30,
+    /// The transactions of one timestamp become several batches (breaks F18).
+    TimestampSplit = 31,
 }
 
 impl Fault {
@@ -299,6 +315,18 @@ impl Fault {
         Fault::CacheIgnoresClaim,
     ];
 
+    /// The faults of change streams.
+    pub const OF_STREAMS: &[Fault] = &[
+        Fault::StreamEarly,
+        Fault::CascadeUnrecorded,
+        Fault::NotesSurviveRollback,
+        Fault::PageOvertaken,
+        Fault::LanesCached,
+        Fault::TrimUnannounced,
+        Fault::GapIgnored,
+        Fault::TimestampSplit,
+    ];
+
     /// The fault's name.
     pub fn name(self) -> &'static str {
         match self {
@@ -325,6 +353,14 @@ impl Fault {
             Fault::RevocationIgnored => "revocation-ignored",
             Fault::RangeEndUnchecked => "range-end-unchecked",
             Fault::RoleFromSessionName => "role-from-session-name",
+            Fault::StreamEarly => "stream-early",
+            Fault::CascadeUnrecorded => "cascade-unrecorded",
+            Fault::NotesSurviveRollback => "notes-survive-rollback",
+            Fault::PageOvertaken => "page-overtaken",
+            Fault::LanesCached => "lanes-cached",
+            Fault::TrimUnannounced => "trim-unannounced",
+            Fault::GapIgnored => "gap-ignored",
+            Fault::TimestampSplit => "timestamp-split",
         }
     }
 }

@@ -17,7 +17,7 @@
 //! key is still unknown at that point, so the group locks the range of all its possible values
 //! ([`span`]). Stamps in keys require level 4.
 
-use crate::directory::TAG_TIMESTAMP;
+use crate::directory::{TAG_NANOS, TAG_TIMESTAMP};
 use crate::error::Error;
 use crate::keys::{Key, KeyRange, Span, Value, Write, prefix_end};
 use crate::request::Body;
@@ -95,7 +95,8 @@ pub fn check_places(key: &[u8], value: Option<&Value>, places: &[u32]) -> Result
     free = 0;
     for place in in_key {
         let tag = place.checked_sub(1).and_then(|tag| key.get(tag));
-        let is_timestamp = tag.is_some_and(|tag| [TAG_TIMESTAMP, !TAG_TIMESTAMP].contains(tag));
+        let tags = [TAG_TIMESTAMP, !TAG_TIMESTAMP, TAG_NANOS, !TAG_NANOS];
+        let is_timestamp = tag.is_some_and(|tag| tags.contains(tag));
         if value.is_none() || !is_timestamp || place <= free || place + WIDTH > key.len() {
             return refused(format!(
                 "a key of {} bytes has no place for the commit timestamp at byte {place}",
@@ -160,7 +161,7 @@ pub fn key_at(key: &Key, places: &[u32], at: Timestamp) -> Key {
 /// Encodes a timestamp for a key. `tag` says whether the column is ascending or `DESC`.
 fn part(tag: u8, at: Timestamp) -> [u8; WIDTH] {
     let ascending = at.micros() ^ (1 << 63);
-    if tag == TAG_TIMESTAMP { ascending.to_be_bytes() } else { (!ascending).to_be_bytes() }
+    if tag < 0x80 { ascending.to_be_bytes() } else { (!ascending).to_be_bytes() }
 }
 
 /// Returns a span that covers every value that `key` can take if the commit timestamp is `from` or
@@ -171,7 +172,7 @@ pub fn span(key: &Key, places: &[u32], from: Timestamp) -> Span {
     let tag = key[place - 1];
     let first = [before, &part(tag, from)].concat();
     Span::Range(match tag {
-        TAG_TIMESTAMP => KeyRange { start: Key::from(first), end: prefix_end(before) },
+        ..0x80 => KeyRange { start: Key::from(first), end: prefix_end(before) },
         _ => KeyRange { start: Key::copy_from_slice(before), end: prefix_end(&first) },
     })
 }

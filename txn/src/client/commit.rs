@@ -341,6 +341,7 @@ impl ReadWrite {
     /// looking up the key's group.
     fn take_parts(&self, now: Timestamp) -> Result<BTreeMap<GroupId, Part>, Error> {
         let mut state = self.open_state()?;
+        state.notes.check_taken()?;
         state.check_size()?;
         for (key, write) in &state.writes {
             stamp::check_places(key, write.value.as_ref(), &write.places)?;

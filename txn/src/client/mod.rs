@@ -27,6 +27,7 @@ mod compare;
 mod isolation;
 mod keep_alive;
 mod mover;
+mod notes;
 mod options;
 mod pins;
 mod placement;

@@ -7,6 +7,7 @@ use super::batch::{Batches, KEYS_MAX, Values};
 use super::cache::Cache;
 use super::commit::{COMMIT_BYTES_MAX, Coordinator, size};
 use super::isolation::{Isolated, View};
+use super::notes::Notes;
 use super::options::{Limits, TransactionOptions};
 use super::ranges::{Plan, Source};
 use super::read_only::unexpected;
@@ -105,6 +106,8 @@ pub(super) struct State {
     /// The ranges that the buffered stamped keys will fall into once the commit timestamp is filled
     /// in.
     unknown: BTreeSet<KeyRange>,
+    /// The notes about the writes.
+    pub notes: Notes,
     /// The stored rows that were read.
     pub cache: Cache,
     /// `None` unless the attempt has snapshot isolation.
@@ -143,7 +146,7 @@ pub(super) struct State {
 impl State {
     /// Fails if the buffered writes do not fit into one commit.
     pub fn check_size(&self) -> Result<(), Error> {
-        let bytes = self.written_bytes;
+        let bytes = self.written_bytes + self.notes.bytes;
         if bytes <= COMMIT_BYTES_MAX {
             return Ok(());
         }
@@ -696,6 +699,7 @@ impl ReadWrite {
     /// Discards the writes buffered since the savepoint. Locks are kept.
     pub fn rollback_to(&self, savepoint: Savepoint) {
         let mut state = self.shared.state.lock();
+        state.notes.roll_back(savepoint.0);
         while state.undo.len() > savepoint.0 {
             let Some((key, mut before)) = state.undo.pop() else { break };
             if has_fault(Fault::UndoLosesColumns)
