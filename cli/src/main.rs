@@ -9,6 +9,7 @@
 //! | `backup` | writes the tables of a universe at one timestamp to files |
 //! | `restore` | creates the tables of a backup in an empty universe |
 //! | `dump` | writes the tables of a database as SQL statements |
+//! | `watch` | prints the changes of a change stream |
 //! | `demo` | runs a cluster of processes on this host |
 //! | `emulator` | serves the API of Cloud Spanner |
 //! | `admin` | shows nodes, groups and clocks; moves leaders, drains and replaces nodes |
@@ -106,6 +107,8 @@ enum Command {
     Backup(commands::backup::Arguments),
     /// Write the tables and rows of a database as SQL statements.
     Dump(commands::dump::Arguments),
+    /// Print the changes of a change stream as JSON lines.
+    Watch(commands::watch::Arguments),
     /// Create a universe or one database from a backup.
     Restore(commands::restore::Arguments),
     /// Run a cluster of processes on this host until Ctrl-C.
@@ -154,6 +157,7 @@ fn main() -> ExitCode {
         Command::Import(arguments) => block_on(commands::import::run(arguments)),
         Command::Backup(arguments) => block_on(commands::backup::run(arguments)),
         Command::Dump(arguments) => block_on(commands::dump::run(arguments)),
+        Command::Watch(arguments) => block_on(commands::watch::run(arguments)),
         Command::Restore(arguments) => block_on(commands::restore::run(arguments)),
         Command::Demo(arguments) => block_on(commands::demo::run(arguments)),
         Command::Emulator(arguments) => block_on(commands::emulator::run(arguments)),

@@ -191,6 +191,7 @@ pub use simulated::{
     Anomaly, FaultRates, SimulatedRun, SimulatedUniverse, Simulation, SimulationError, Story, Tally,
 };
 pub use sql::catalog::{Catalog, Column, Table};
+pub use sql::{ChangeBatch, ChangeKind, RowChange, Watch, WatchBuilder};
 pub use sql::{
     Code, Database, Databases, Element, Error, ErrorKind, Field, JobKind, JobProgress, JobWatcher,
     MoveWatcher, Mutation, MutationKind, Params, Prepared, ReadOnlyTransaction, ResultSet, Session,

@@ -77,6 +77,7 @@ pub mod internal {
     pub use tables::write::NewRows;
 }
 
+pub use execute::watch::{Watch, WatchBuilder};
 pub use execute::{
     COMMIT_DELAY_MAX, Database, Databases, JobProgress, JobWatcher, MoveWatcher, Mutation,
     MutationKind, Options, Params, Prepared, ReadOnlyTransaction, ResultColumn, ResultSet,
@@ -93,6 +94,7 @@ pub use tables::encoding::key::{CATALOG_PREFIX, directory_of};
 pub use tables::encoding::{key as keys, row};
 pub use tables::jobs::Kind as JobKind;
 pub use tables::lease::Raise;
+pub use tables::{ChangeBatch, ChangeKind, RowChange};
 pub use tables::{
     Code, Element, Error, ErrorKind, Field, Position, Prefix, Result, Row, SqlError, Struct, Type,
     Value, catalog, json, kind_name, numeric, timestamp_text,

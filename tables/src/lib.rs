@@ -14,6 +14,8 @@
 //! jobs       background work that adapts stored data to a new schema
 //! batch      runs a list of statements as a series of changes and jobs
 //! databases  create, drop and list the databases of a universe
+//! streams    change streams: the records of changes, and their reader
+//! search     the stored form of tokens, and the terms of a search index
 //! verify     compares indexes with tables
 //! ```
 //!
@@ -46,7 +48,9 @@ pub mod lease;
 mod level_tests;
 mod plant;
 pub mod read;
+mod search;
 pub mod sequence;
+mod streams;
 mod value;
 pub mod verify;
 pub mod write;
@@ -55,17 +59,36 @@ pub mod write;
 #[doc(hidden)]
 pub mod internal {
     pub use crate::batch::{RESULT_KEPT, is_idle, run, run_once};
+    pub use crate::catalog::extension::{
+        Extension, Function, GROUP_PREFIX, Parameter, VectorIndex,
+    };
+    pub use crate::catalog::extra::{Options, Search, TOKENLIST, options_of};
+    pub use crate::catalog::indexes::options_text;
     pub use crate::catalog::role::{ALL_READER, ROLE_SEPARATOR};
+    pub use crate::catalog::rules::NEXT_NUMBER;
+    pub use crate::catalog::spelling::{SEQUENCE_CLAUSES, SEQUENCE_START, Spellings, loose};
+    pub use crate::catalog::stream::{Capture, SWITCHES as STREAM_SWITCHES, Stream};
+    pub use crate::change::extended::{
+        Change, Clauses, Element, NewOptions, NewSearchIndex, Watched,
+    };
     pub use crate::change::plan::Plan;
     pub use crate::error::{GrpcCode, Request, Result};
     #[cfg(feature = "plants")]
     pub use crate::plant::{Fault, plant};
+    pub use crate::read::pages::marks;
+    pub use crate::search::{
+        ANY as ANY_TERM, Grams, TokenList, Tokenizer, grams, key_of as term_key,
+    };
+    pub use crate::streams::{
+        Author, ChangeRecord, ChangedColumn, Reader, function_of_stream, stream_of_function,
+    };
     pub use proto::ranges::RangeRead;
 }
 
 pub use encoding::Prefix;
 pub use error::{Code, Error, ErrorKind, Position, nearest};
 pub use frozen::{Result, SqlError};
+pub use streams::{ChangeBatch, ChangeKind, RowChange};
 pub use value::{
     Element, Field, Row, Struct, Type, Value, json, kind_name, numeric, timestamp_from_text,
     timestamp_text, unbounded, unescape_bytes,

@@ -47,12 +47,17 @@ pub fn verify<'a>(
 ) -> BoxFuture<'a, Result<Verified>> {
     Box::pin(async move {
         let mut verified = Verified::default();
+        let mut found = 0;
         let mut next = Some(table.range().start);
         while let Some(from) = next.take() {
             let page = pages::at(snapshot, table.path(), &from, PAGE_ROWS).await?;
-            rows(snapshot, table, index, &page.rows, &mut verified).await?;
+            found += rows(snapshot, table, index, &page.rows, &mut verified).await?;
             tell(verified.rows);
             next = page.next;
+        }
+        // A search index has many entries for a row. Reading the row for each would be quadratic.
+        if !index.lists().is_empty() && count(snapshot, index).await? == found {
+            return Ok(Verified { entries: found, ..verified });
         }
         let mut next = Some(index.path().range().start);
         while let Some(from) = next.take() {
@@ -65,24 +70,37 @@ pub fn verify<'a>(
     })
 }
 
-/// Checks that each row has a matching entry.
+async fn count(snapshot: &Snapshot, index: &TableIndex) -> Result<u64> {
+    let (mut count, mut next) = (0, Some(index.path().range().start));
+    while let Some(from) = next.take() {
+        let page = pages::at(snapshot, index.path(), &from, PAGE_ROWS).await?;
+        (count, next) = (count + page.rows.len() as u64, page.next);
+    }
+    Ok(count)
+}
+
+/// Checks that each row has its entries. Returns the number of those that match.
 async fn rows(
     snapshot: &Snapshot,
     table: &Table,
     index: &TableIndex,
     stored: &[proto::keys::Row],
     verified: &mut Verified,
-) -> Result<()> {
+) -> Result<u64> {
     let (mut keys, mut expected): (Vec<Key>, Vec<(Row, proto::Value)>) = (Vec::new(), Vec::new());
     for row in stored {
         let Some(values) = table.decode(&row.key, &row.value)? else { continue };
         verified.rows += 1;
-        if let Some((key, value)) = index.try_entry(table.columns(), &values)? {
+        for (key, value) in index.entries(table.columns(), &values)? {
             keys.push(key);
             expected.push((table.key_values(&values), value));
         }
     }
-    let found = if keys.is_empty() { Vec::new() } else { snapshot.get_many(&keys).await? };
+    let mut found = Vec::new();
+    for keys in keys.chunks(PAGE_ROWS as usize) {
+        found.extend(snapshot.get_many(keys).await?);
+    }
+    let before = verified.differences;
     for ((row, value), found) in expected.into_iter().zip(found) {
         let problem = match found {
             Some(found) if found == value => continue,
@@ -91,7 +109,7 @@ async fn rows(
         };
         verified.tell(|| format!("row {} {problem}", table.key_text(&row)));
     }
-    Ok(())
+    Ok(keys.len() as u64 - (verified.differences - before))
 }
 
 /// Checks that each entry has a matching row.
@@ -113,9 +131,9 @@ async fn entries(
     let found = if keys.is_empty() { Vec::new() } else { snapshot.get_many(&keys).await? };
     for (((entry, values), key), found) in from.into_iter().zip(&keys).zip(found) {
         let row = found.map(|value| table.decode(key, &value)).transpose()?.flatten();
-        let computed = row.as_ref().map(|row| index.try_entry(table.columns(), row)).transpose()?;
-        let problem = match computed.flatten() {
-            Some((computed, _)) if computed == *entry => continue,
+        let computed = row.as_ref().map(|row| index.entries(table.columns(), row)).transpose()?;
+        let problem = match computed {
+            Some(computed) if computed.iter().any(|(key, _)| key == entry) => continue,
             _ if row.is_none() => "does not exist",
             _ => "has other values",
         };

@@ -50,7 +50,7 @@ def main():
     _, configs = call("GET", "projects/p/instanceConfigs")
     assert configs["instanceConfigs"][0]["name"] == "projects/p/instanceConfigs/emulator-config"
     _, ddl = call("GET", f"{database}/ddl")
-    assert ddl["statements"][1] == "CREATE INDEX i ON t (a DESC)", ddl
+    assert ddl["statements"][1] == "CREATE INDEX i ON t(a DESC)", ddl
     assert call("GET", f"{database}/ddl", host=sys.argv[2]) == (200, ddl)
 
     _, session = call("POST", f"{database}/sessions", {})
@@ -67,7 +67,7 @@ def main():
     _, result = call("POST", f"{session}:executeSql", {"sql": "SELECT TIMESTAMP '2024-07-01'"})
     assert result["rows"] == [["2024-07-01T07:00:00Z"]], result
 
-    option = "ALTER DATABASE `utc` SET OPTIONS (default_time_zone = 'UTC')"
+    option = "ALTER DATABASE utc SET OPTIONS (default_time_zone = 'UTC')"
     new = {"createStatement": "CREATE DATABASE utc", "extraStatements": [option]}
     assert call("POST", f"{instance}/databases", new)[0] == 200
     _, ddl = call("GET", f"{instance}/databases/utc/ddl")

@@ -75,7 +75,7 @@ pub struct Order {
     restart: bool,
 }
 
-fn timestamp(words: &str) -> Result<Timestamp, String> {
+pub(super) fn timestamp(words: &str) -> Result<Timestamp, String> {
     let expected = || "write it with a time zone, for example 2026-03-01T12:00:00Z".into();
     from_text(words).ok_or_else(expected)
 }

@@ -19,7 +19,7 @@ use meridian_command::output::{Heading, Printer, RowFormat, Style};
 use meridian_command::private_files;
 use meridian_command::target::{DatabaseChoice, Opened, Target};
 use snapshot::KeptSnapshot;
-use sql::catalog::{Catalog, Column, Object, Table};
+use sql::catalog::{Catalog, Column, Table};
 use sql::timestamp_text;
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -107,8 +107,9 @@ async fn write(snapshot: &mut KeptSnapshot, arguments: &Arguments) -> Result<(),
         if let Some(text) = statements.time_zone().filter(|_| is_whole) {
             writeln!(out, "{text};")?;
         }
-        let is_view = |object: &&Object| object.view().is_some();
-        let objects = catalog.objects.iter().filter(|object| is_whole && !is_view(object));
+        let readers: BTreeSet<u32> = statements.readers().iter().map(|object| object.id).collect();
+        let objects =
+            catalog.objects.iter().filter(|object| is_whole && !readers.contains(&object.id));
         for text in objects.filter_map(|object| statements.object(object)) {
             writeln!(out, "{text};")?;
         }
@@ -134,7 +135,7 @@ async fn write(snapshot: &mut KeptSnapshot, arguments: &Arguments) -> Result<(),
         for text in tables.iter().filter_map(|table| statements.add_deletion(table)) {
             writeln!(out, "{text};")?;
         }
-        let views = statements.views().into_iter().filter(|_| is_whole);
+        let views = statements.readers().into_iter().filter(|_| is_whole);
         for text in views.filter_map(|object| statements.object(object)) {
             writeln!(out, "{text};")?;
         }
@@ -181,7 +182,7 @@ async fn write_rows(
         let style = Style { table: table.name().into(), ..format.into() };
         let mut printer = Printer::new(out, style, headings(table))?;
         let column_indexes = written(table);
-        let mut rows = snapshot.reads.rows(table).map_err(failed)?;
+        let mut rows = snapshot.reads.rows(table).map_err(failed)?.with_nanos();
         while let Some(page) = rows.next_page().await.map_err(failed)? {
             count += page.len() as u64;
             for row in page {

@@ -15,3 +15,4 @@ pub mod server;
 pub mod sim;
 pub mod sql;
 pub mod timemaster;
+pub mod watch;

@@ -19,6 +19,8 @@ pub struct Target {
     /// Whether the column is declared as NOT NULL.
     pub not_null: bool,
     pub omitted: Omitted,
+    /// Whether its timestamps keep nanoseconds.
+    pub has_nanos: bool,
 }
 
 /// The value of a column that a file omits.
@@ -43,6 +45,7 @@ impl Target {
             in_key: false,
             not_null: false,
             omitted: Omitted::Null,
+            has_nanos: true,
         }
     }
 
@@ -98,6 +101,7 @@ impl Columns {
             data_type: column.data_type,
             in_key: index.is_some(),
             not_null: column.not_null,
+            has_nanos: column.has_nanos(),
             omitted: match (&column.generated, column.sequence, &column.default) {
                 (Some(_), ..) => Omitted::Generated,
                 (_, Some(_), _) => Omitted::Identity,

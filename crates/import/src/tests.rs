@@ -231,7 +231,8 @@ fn booleans_and_timestamps_of_other_tools_are_read() {
     let expected = "1|2025-06-30T08:15:00.000000Z";
     assert_eq!(with_flags("", "id,seen\n1,2025-06-30T08:15:00+0000\n", seen), expected);
     let nanos = "id,seen\n1,2025-06-30 08:15:00.000000007+00:00\n";
-    let refused = with_flags("", nanos, seen);
+    assert_eq!(with_flags("", nanos, seen), "1|2025-06-30T08:15:00.000000007Z");
+    let refused = with_flags("", "id,seen\n1,30.06.2025 08:15:00.000000007\n", seen);
     assert!(refused.contains("line 2, column seen") && refused.contains("--truncate"), "{refused}");
     assert_eq!(with_flags("--truncate", nanos, seen), expected);
 }

@@ -82,7 +82,7 @@ impl Datum {
         self.converted(of, false)
     }
 
-    /// As [`to_value`](Self::to_value), but a TIMESTAMP with nanoseconds becomes its text.
+    /// As [`to_value`](Self::to_value), but a TIMESTAMP keeps its nanoseconds.
     pub fn to_exact_value(&self, of: &Type) -> Value {
         self.converted(of, true)
     }
@@ -98,9 +98,7 @@ impl Datum {
             Datum::String(text) => Value::String(text.as_str().to_owned()),
             Datum::Bytes(bytes) => Value::Bytes(bytes.to_vec()),
             Datum::Date(days) => Value::Date(*days),
-            Datum::Timestamp(at) if is_exact && at.nanos != 0 => {
-                Value::String(at.to_string().trim_end_matches(['Z', '0']).to_owned() + "Z")
-            }
+            Datum::Timestamp(at) if is_exact => Value::timestamp_with_nanos(at.micros, at.nanos),
             Datum::Timestamp(at) => Value::Timestamp(at.micros),
             Datum::Interval(interval) => Value::String(interval.to_string()),
             Datum::Json(text) => Value::Json(text.as_str().to_owned()),
@@ -150,7 +148,10 @@ impl From<&Value> for Datum {
             Value::Json(text) => Datum::Json(text.into()),
             Value::Uuid(bytes) => Datum::Uuid(*bytes),
             Value::Array(elements) => Datum::Array(elements.iter().map(Datum::from).collect()),
-            Value::Struct(of) => Datum::Struct(of.values.iter().map(Datum::from).collect()),
+            Value::Struct(of) => match value.micros_and_nanos() {
+                Some((micros, nanos)) => Datum::Timestamp(Timestamp { micros, nanos }),
+                None => Datum::Struct(of.values.iter().map(Datum::from).collect()),
+            },
         }
     }
 }
@@ -191,9 +192,6 @@ impl<T: Into<Datum>> From<Option<T>> for Datum {
 /// Shows a value as results and messages do.
 impl fmt::Display for Datum {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Datum::Timestamp(at) => at.fmt(f),
-            _ => self.to_exact_value(&Type::Int64).fmt(f),
-        }
+        self.to_exact_value(&Type::Int64).fmt(f)
     }
 }

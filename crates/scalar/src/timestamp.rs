@@ -6,7 +6,7 @@ use std::fmt;
 use tables::Value;
 use tables::internal::Result;
 
-/// A TIMESTAMP in an expression. A column keeps only its microseconds.
+/// A TIMESTAMP in an expression.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Timestamp {
     /// The whole microseconds since 1970.
@@ -41,10 +41,6 @@ impl Timestamp {
 /// Writes the time in UTC. The fraction has six digits, or nine if it needs them.
 impl fmt::Display for Timestamp {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let text = Value::Timestamp(self.micros).to_string();
-        match self.nanos {
-            0 => f.write_str(&text),
-            nanos => write!(f, "{}{nanos:03}Z", text.trim_end_matches('Z')),
-        }
+        Value::timestamp_with_nanos(self.micros, self.nanos).fmt(f)
     }
 }

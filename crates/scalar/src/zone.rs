@@ -53,8 +53,10 @@ impl Zone {
     /// `OutOfRange` if the time is not in the years 1 to 9999.
     pub fn fit(&self, value: Value, column: &Type) -> Result<Value> {
         match (value, column) {
-            (Value::String(text), Type::Timestamp) if Value::try_parse(&text, column).is_ok() => {
-                read_timestamp(&text, Some(self)).map(|at| Value::Timestamp(at.micros))
+            (Value::String(text), Type::Timestamp) if Value::parse_exact(&text, column).is_ok() => {
+                // Nanoseconds stay text, so that a column with microseconds refuses them.
+                let at = read_timestamp(&text, Some(self))?;
+                Ok(if at.nanos == 0 { Value::Timestamp(at.micros) } else { at.to_string().into() })
             }
             (Value::Array(elements), Type::Array(Element::Timestamp)) => {
                 let elements = elements.into_iter().map(|value| self.fit(value, &Type::Timestamp));

@@ -42,12 +42,12 @@ pub const COMMANDS: &str = r"\h [STATEMENT]      list the statements of SQL, or 
 \clock [n2 drift=9] show all clocks, or set a simulated one's offset, drift,
                     epsilon, lie, hasty, evict, applied, check; or `honest`
 \certificate        show the proof of the last commit, and its duration
-\?  \q              show this help; quit, as Ctrl-D does";
+\changes S  \?  \q  follow a change stream; show this help; quit, like Ctrl-D";
 
 /// Names of all commands, for completion.
 #[rustfmt::skip]
-pub const NAMES: [&str; 33] = [
-    "\\!", "\\?", "\\G", "\\c", "\\certificate", "\\clock", "\\conninfo", "\\copy", "\\d", "\\d+",
+pub const NAMES: [&str; 34] = [
+    "\\!", "\\?", "\\G", "\\c", "\\certificate", "\\changes", "\\clock", "\\conninfo", "\\copy", "\\d", "\\d+",
     "\\df", "\\di", "\\dt", "\\dv", "\\e", "\\echo", "\\format", "\\g", "\\gx", "\\h", "\\i", "\\l",
     "\\leaders", "\\null", "\\o", "\\pager", "\\pset", "\\q", "\\set", "\\timing", "\\unset",
     "\\watch", "\\x",
@@ -92,6 +92,7 @@ impl Shell {
                     return Err(ShellError::command("\\G must be the end of its line"));
                 }
                 "\\g" | "\\gx" | "\\G" | "\\watch" => self.again(command, argument).await?,
+                "\\changes" => self.changes(argument).await?,
                 "\\copy" => copy::run(self, argument).await?,
                 "\\set" => self.set(argument)?,
                 "\\clock" => {
@@ -288,6 +289,30 @@ impl Shell {
                     return if self.is_prompt { Ok(()) } else { Err(ShellError::Interrupted) };
                 }
             }
+        }
+    }
+
+    /// Prints the changes of a stream until Ctrl-C.
+    async fn changes(&self, stream: &str) -> Result<(), ShellError> {
+        if stream.is_empty() {
+            return Err(ShellError::command("\\changes needs the name of a change stream"));
+        }
+        let failed = |error: sql::Error| ShellError::command(error.message());
+        let print = async {
+            let mut watch =
+                self.session.database().watch(unquoted(stream)).start().await.map_err(failed)?;
+            eprintln!("waiting for changes; Ctrl-C stops");
+            while let Some(batch) = watch.next().await.map_err(failed)? {
+                meridian_command::output::changes::write(
+                    &mut io::BufWriter::new(io::stdout()),
+                    &batch,
+                )?;
+            }
+            Ok(())
+        };
+        tokio::select! {
+            ended = print => ended,
+            () = ctrl_c() => if self.is_prompt { Ok(()) } else { Err(ShellError::Interrupted) },
         }
     }
 

@@ -4,7 +4,7 @@ use super::databases::{check_free, create_database, created_name};
 use super::ddl;
 use super::kinds;
 use super::operations::{self, ended};
-use super::{Reply, all_allowed, backups, is_there, no_policy, zones};
+use super::{Reply, all_allowed, backups, is_there, no_policy, schema};
 use crate::admin::pages::page;
 use crate::convert::failure;
 use crate::convert::protos;
@@ -160,7 +160,11 @@ impl DatabaseAdmin for Gateway {
         let transaction =
             database.read_only(TimestampBound::Strong).await.map_err(schema_status)?;
         let catalog = transaction.current_catalog().await.map_err(schema_status)?;
-        let statements = zones::schema(&catalog, &name.database);
+        let default = sql::parse::placement::retention_text(database.client().founding_retention());
+        let whole = self.registry.open(&name).await?;
+        let retention =
+            Some(super::databases::retention(&whole).await?).filter(|period| *period != default);
+        let statements = schema::statements(&catalog, &name.database, retention);
         let proto_descriptors = protos::descriptors(&catalog)?.into();
         Ok(Response::new(GetDatabaseDdlResponse { statements, proto_descriptors }))
     }

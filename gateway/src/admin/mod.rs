@@ -9,7 +9,7 @@ pub(crate) mod filter;
 mod instances;
 mod operations;
 pub(crate) mod pages;
-mod zones;
+mod schema;
 
 use googleapis_tonic_google_iam_v1::google::iam::v1::{Policy, TestIamPermissionsResponse};
 use prost::Message;

@@ -116,6 +116,9 @@ pub(crate) fn write(value: &Value) -> prost_types::Value {
         Value::Array(elements) => {
             Kind::ListValue(ListValue { values: elements.iter().map(write).collect() })
         }
+        Value::Struct(_) if value.has_nanos() => {
+            Kind::StringValue(short_timestamp(value.to_string()))
+        }
         Value::Struct(of) => {
             Kind::ListValue(ListValue { values: of.values.iter().map(write).collect() })
         }
@@ -191,18 +194,7 @@ fn read_text(text: &str, of: &sql::Type) -> Option<Value> {
                 _ => Value::Float64(value),
             })
         }
-        // Clients may send nanoseconds. A `Value` keeps microseconds, so drop the extra digits.
-        sql::Type::Timestamp => {
-            let text = match text.find('.') {
-                Some(dot) => {
-                    let digits = text[dot + 1..].bytes().take_while(u8::is_ascii_digit).count();
-                    let kept = dot + 1 + digits.min(6);
-                    format!("{}{}", &text[..kept], &text[dot + 1 + digits..])
-                }
-                None => text.to_owned(),
-            };
-            Value::try_parse(&text, of).ok()
-        }
+        sql::Type::Timestamp => Value::parse_exact(text, of).ok(),
         sql::Type::Bool | sql::Type::Array(_) | sql::Type::Struct => None,
         _ => Value::try_parse(text, of).ok(),
     }
@@ -310,7 +302,7 @@ mod tests {
         assert!(read(&text("1.5"), &sql::Type::Float64).is_err());
         assert!(read(&text("*"), &sql::Type::Bytes(None)).is_err());
         let nanos = read(&text("2020-01-02T03:04:05.123456789Z"), &sql::Type::Timestamp);
-        assert_eq!(write(&nanos.expect("valid")), text("2020-01-02T03:04:05.123456Z"));
+        assert_eq!(write(&nanos.expect("valid")), text("2020-01-02T03:04:05.123456789Z"));
     }
 
     #[test]

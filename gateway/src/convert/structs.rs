@@ -115,33 +115,13 @@ fn read_field(name: &str, own: sql::Type, declared: &Type) -> Result<Field, Stat
     Ok(if element.code == TypeCode::Interval as i32 { field.of_intervals() } else { field })
 }
 
-/// Replaces each declared TIMESTAMP that has lost nanoseconds with its text.
-pub(crate) fn restore_nanos(
-    params: &mut Params,
-    values: Option<&prost_types::Struct>,
-    declared: &[Field],
-) {
-    for Field { name, .. } in declared {
-        let message = values.and_then(|values| values.fields.get(name));
-        if let (Some(value), Some(message)) = (params.get_mut(&name.to_lowercase()), message) {
-            restore(value, message);
-        }
+/// Whether a parameter has a timestamp between two microseconds.
+pub(crate) fn has_nanos(value: &sql::Value) -> bool {
+    match value {
+        sql::Value::Array(elements) => elements.iter().any(has_nanos),
+        sql::Value::Struct(of) => value.has_nanos() || of.values.iter().any(has_nanos),
+        _ => false,
     }
-}
-
-fn restore(value: &mut sql::Value, message: &Value) {
-    let (parts, list) = match (&mut *value, &message.kind) {
-        (sql::Value::Array(elements), Some(Kind::ListValue(list))) => (elements, list),
-        (sql::Value::Struct(of), Some(Kind::ListValue(list))) => (&mut of.values, list),
-        (sql::Value::Timestamp(_), Some(Kind::StringValue(text)))
-            if sql::Value::try_parse(text, &sql::Type::Timestamp).is_err() =>
-        {
-            *value = text[..].into();
-            return;
-        }
-        _ => return,
-    };
-    parts.iter_mut().zip(&list.values).for_each(|(part, message)| restore(part, message));
 }
 
 /// Returns the declared parameters that have a complete type.

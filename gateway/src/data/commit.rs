@@ -6,6 +6,7 @@ use super::selector::check_can_end;
 use crate::convert;
 use crate::convert::failure::{self, Request};
 use crate::gateway::{Gateway, Session};
+use crate::session::tags::Tags;
 use crate::session::transactions::outcomes::stored_commit;
 use crate::session::transactions::{Committed, must_run_again};
 use crate::strict;
@@ -93,13 +94,17 @@ pub(super) async fn commit(
         return Err(failure::invalid("max_commit_delay must be between 0 and 500 milliseconds"));
     }
     let database = session.database.prefix();
+    let tags = Tags::of(request.request_options.as_ref());
     let committed = match &request.transaction {
         Some(Chosen::TransactionId(id)) => match gateway.transactions.committed(database, id) {
             Some(committed) => committed,
-            None => commit_open(gateway, &session, id, &request.mutations).await?,
+            None => commit_open(gateway, &session, id, &request.mutations, &tags).await?,
         },
         Some(Chosen::SingleUseTransaction(options)) => match options.mode {
-            Some(Mode::ReadWrite(_)) => write(&session, &request.mutations).await?,
+            Some(Mode::ReadWrite(_)) => {
+                write(&session, &request.mutations, &tags, options.exclude_txn_from_change_streams)
+                    .await?
+            }
             _ => return Err(failure::invalid("Only a read-write transaction can be committed")),
         },
         None => return Err(failure::invalid("The request has no transaction")),
@@ -118,6 +123,7 @@ async fn commit_open(
     session: &Session,
     id: &Bytes,
     mutations: &[api::Mutation],
+    tags: &Tags,
 ) -> Result<Committed, Status> {
     let transactions = &gateway.transactions;
     if transactions.is_foreign(id) {
@@ -142,7 +148,7 @@ async fn commit_open(
     }
     guard.transaction()?.inner().assume_new_keys();
     loop {
-        let transaction = guard.transaction()?.clone();
+        let transaction = tags.apply(guard.transaction()?);
         let committed = match apply(&transaction, mutations).await {
             Ok(count) => guard.commit(count).await,
             Err(Refusal::Sql(error)) => Err(guard.give_up(error).await),
@@ -162,10 +168,18 @@ async fn commit_open(
 }
 
 /// Applies mutations in a transaction of their own. Retries the transaction after a conflict.
-async fn write(session: &Session, mutations: &[api::Mutation]) -> Result<Committed, Status> {
+async fn write(
+    session: &Session,
+    mutations: &[api::Mutation],
+    tags: &Tags,
+    is_excluded: bool,
+) -> Result<Committed, Status> {
     let run = session.database.run(|txn| async move {
         txn.inner().assume_new_keys();
-        apply(&txn, mutations).await
+        if is_excluded {
+            txn.exclude_from_change_streams();
+        }
+        apply(&tags.apply(&txn), mutations).await
     });
     let (mutations, receipt) = run.await.map_err(Refusal::status)?;
     Ok(Committed { timestamp: receipt.timestamp, mutations })
@@ -179,9 +193,12 @@ pub(super) async fn batch_write(
     let session = gateway.session(&request.session).await?;
     let (sender, receiver) = mpsc::channel(16);
     let gateway = gateway.clone();
+    let tags = Tags::of(request.request_options.as_ref());
     tokio::spawn(async move {
         for (position, group) in request.mutation_groups.iter().enumerate() {
-            let written = write(&session, &group.mutations).await;
+            let written =
+                write(&session, &group.mutations, &tags, request.exclude_txn_from_change_streams)
+                    .await;
             if let Err(status) = &written {
                 gateway.log_if_refused(status.code(), status.message());
             }

@@ -2,12 +2,14 @@
 
 pub(crate) mod caller;
 mod cascades;
+mod changes;
 pub(crate) mod chunks;
 mod commit;
 mod partitions;
 pub(crate) mod plan;
 mod query;
 mod read;
+mod records;
 pub(crate) mod results;
 mod selector;
 

@@ -1,9 +1,9 @@
 //! Partitioned queries and reads, which clients can run from several processes: `PartitionQuery`
 //! and `PartitionRead`.
 //!
-//! The response always has a single partition that contains the whole result, so any query can be
-//! partitioned. The partition token is a digest of the query or read, and identifies the database.
-//! The client sends it back with the same query or read and the transaction id.
+//! Each partition is a range of the keys of a table or index. A query has several if each of its rows
+//! comes from one row of its first table. Any other query has one. A token has a digest of the
+//! request, the database, and the range. The client sends it back with the same request.
 
 use super::selector::{Chosen, choose};
 use crate::convert::failure;
@@ -13,25 +13,39 @@ use googleapis_tonic_google_spanner_v1::google::spanner::v1::{
     ExecuteSqlRequest, KeySet, Partition, PartitionQueryRequest, PartitionReadRequest,
     PartitionResponse, ReadRequest, TransactionSelector,
 };
+use googleapis_tonic_google_spanner_v1::google::spanner::v1::{PartitionOptions, Transaction};
 use prost::Message;
 use prost_types::Struct;
+use proto::KeyRange;
+use sql::ReadOnlyTransaction;
 use sql::StatementKind;
 use std::hash::{DefaultHasher, Hasher};
 use tonic::Status;
+
+/// The number of partitions that a large table gets, unless the client asks for another.
+const PARTITIONS: usize = 16;
+const PARTITIONS_MAX: usize = 1_024;
 
 /// Handles `PartitionQuery`.
 pub(super) async fn of_query(
     gateway: &Gateway,
     request: PartitionQueryRequest,
 ) -> Result<PartitionResponse, Status> {
-    let parsed = gateway.session(&request.session).await?.database.parse(&request.sql);
-    if parsed.map_err(|error| failure::of_statement(&error, &request.sql))?.kind()
-        != StatementKind::Query
-    {
+    let PartitionQueryRequest { session, transaction, sql, params, param_types, partition_options } =
+        request;
+    let session = gateway.session(&session).await?;
+    let (parsed, values) =
+        super::query::prepare(&session, &sql, params.as_ref(), &param_types).await?;
+    if parsed.kind() != StatementKind::Query {
         return Err(failure::invalid("Only a query can be partitioned"));
     }
-    let digest = query_digest(&request.sql, request.params.as_ref());
-    partition(gateway, &request.session, request.transaction, digest).await
+    let (reads, transaction) = begin(gateway, &session, transaction).await?;
+    let ranges = reads.partitions_of_query(&parsed, &values, count(partition_options)).await;
+    let ranges = ranges.map_err(|error| failure::of_statement(&error, &sql))?;
+    Ok(PartitionResponse {
+        partitions: tokens(&session, query_digest(&sql, params.as_ref()), &ranges),
+        transaction,
+    })
 }
 
 /// Handles `PartitionRead`.
@@ -39,61 +53,100 @@ pub(super) async fn of_read(
     gateway: &Gateway,
     request: PartitionReadRequest,
 ) -> Result<PartitionResponse, Status> {
-    let PartitionReadRequest { table, index, columns, key_set, .. } = &request;
-    let digest = read_digest(table, index, columns, key_set.as_ref());
-    partition(gateway, &request.session, request.transaction, digest).await
+    let PartitionReadRequest {
+        session,
+        transaction,
+        table,
+        index,
+        columns,
+        key_set,
+        partition_options,
+    } = request;
+    let session = gateway.session(&session).await?;
+    let digest = read_digest(&table, &index, &columns, key_set.as_ref());
+    let (reads, transaction) = begin(gateway, &session, transaction).await?;
+    let ranges = async {
+        let (table, index) =
+            reads.try_source(&table, Some(&index[..]).filter(|name| !name.is_empty())).await?;
+        // The tokens contain keys, so the caller must be allowed to read those.
+        let path = index.map_or(table.path(), |index| table.indexes()[index].path());
+        if reads.try_rows_within(&table, index, &[], path.parts()).is_err() {
+            return Ok(vec![KeyRange::all()]);
+        }
+        reads.partitions(&path.range(), count(partition_options)).await
+    };
+    let ranges = ranges.await.map_err(|error| failure::status(&error, failure::Request::Rows))?;
+    Ok(PartitionResponse { partitions: tokens(&session, digest, &ranges), transaction })
 }
 
-async fn partition(
+async fn begin(
     gateway: &Gateway,
-    session: &str,
+    session: &Session,
     selector: Option<TransactionSelector>,
-    digest: u64,
-) -> Result<PartitionResponse, Status> {
-    let session = gateway.session(session).await?;
-    let partition_token = token_of(&session, digest);
-    match choose(gateway, &session, selector, None).await? {
-        Chosen::ReadOnly(_, transaction) => {
-            let transaction = transaction.map(|transaction| *transaction);
-            Ok(PartitionResponse { partitions: vec![Partition { partition_token }], transaction })
-        }
+) -> Result<(Box<ReadOnlyTransaction>, Option<Transaction>), Status> {
+    match choose(gateway, session, selector, None).await? {
+        Chosen::ReadOnly(reads, reply) => Ok((reads, reply.map(|reply| *reply))),
         _ => Err(failure::invalid("Only a read-only transaction can be partitioned")),
     }
 }
 
-/// Checks a query's partition token.
-///
-/// # Errors
-/// `INVALID_ARGUMENT` if the token belongs to another query or database.
-pub(super) fn check_query(session: &Session, request: &ExecuteSqlRequest) -> Result<(), Status> {
-    let digest = || query_digest(&request.sql, request.params.as_ref());
-    check(session, &request.partition_token, digest)
+fn count(options: Option<PartitionOptions>) -> usize {
+    let asked = options.and_then(|options| usize::try_from(options.max_partitions).ok());
+    asked.filter(|count| *count > 0).unwrap_or(PARTITIONS).min(PARTITIONS_MAX)
 }
 
-/// Checks a read's partition token.
-///
-/// # Errors
-/// `INVALID_ARGUMENT` if the token belongs to another read or database, or if the read has a limit.
-pub(super) fn check_read(session: &Session, request: &ReadRequest) -> Result<(), Status> {
+/// Checks a query's partition token, and returns its range unless it has all keys.
+pub(super) fn check_query(
+    session: &Session,
+    request: &ExecuteSqlRequest,
+) -> Result<Option<KeyRange>, Status> {
+    range_of(session, &request.partition_token, || {
+        query_digest(&request.sql, request.params.as_ref())
+    })
+}
+
+/// Like [`check_query`], for a read.
+pub(super) fn check_read(
+    session: &Session,
+    request: &ReadRequest,
+) -> Result<Option<KeyRange>, Status> {
     let ReadRequest { table, index, columns, key_set, .. } = request;
     if !request.partition_token.is_empty() && request.limit != 0 {
         return Err(failure::invalid("A read of a partition cannot have a limit"));
     }
-    let digest = || read_digest(table, index, columns, key_set.as_ref());
-    check(session, &request.partition_token, digest)
+    range_of(session, &request.partition_token, || {
+        read_digest(table, index, columns, key_set.as_ref())
+    })
 }
 
-fn check(session: &Session, token: &Bytes, digest: impl FnOnce() -> u64) -> Result<(), Status> {
-    if token.is_empty() || *token == token_of(session, digest()) {
-        return Ok(());
+fn range_of(
+    session: &Session,
+    token: &Bytes,
+    digest: impl FnOnce() -> u64,
+) -> Result<Option<KeyRange>, Status> {
+    if token.is_empty() {
+        return Ok(None);
     }
-    Err(failure::invalid("The partition token belongs to another request"))
+    let foreign = || failure::invalid("The partition token belongs to another request");
+    match token.strip_prefix(&head(session, digest())[..]).ok_or_else(foreign)? {
+        [] => Ok(None),
+        range => proto::codec::decode(range).map(Some).map_err(|_| foreign()),
+    }
 }
 
-fn token_of(session: &Session, digest: u64) -> Bytes {
-    let mut token = digest.to_be_bytes().to_vec();
-    token.extend_from_slice(session.database.prefix().as_bytes());
-    token.into()
+fn head(session: &Session, digest: u64) -> Vec<u8> {
+    [&digest.to_be_bytes(), session.database.prefix().as_bytes()].concat()
+}
+
+fn tokens(session: &Session, digest: u64, ranges: &[KeyRange]) -> Vec<Partition> {
+    let token = |range: &KeyRange| {
+        let mut token = head(session, digest);
+        if *range != KeyRange::all() {
+            token.extend(proto::codec::encode(range));
+        }
+        Partition { partition_token: token.into() }
+    };
+    ranges.iter().map(token).collect()
 }
 
 fn query_digest(sql: &str, params: Option<&Struct>) -> u64 {

@@ -1,6 +1,7 @@
 //! SQL statements: `ExecuteSql`, `ExecuteStreamingSql` and `ExecuteBatchDml`.
 
 use super::caller::{Caller, has_left};
+use super::changes;
 use super::partitions;
 use super::plan;
 use super::selector::{Chosen, check_directed, choose};
@@ -72,7 +73,11 @@ pub(super) async fn stream(
     call: Option<String>,
     sender: &Sender,
 ) -> Result<(), Status> {
-    let resume = Resume::read(&request.resume_token)?;
+    let resume = if changes::is_token(&request.resume_token) {
+        None
+    } else {
+        Resume::read(&request.resume_token)?
+    };
     let output = Output::Stream(sender, resume, gateway.memory());
     run(gateway, request, call, Caller::Stream(sender.clone()), output).await
 }
@@ -85,13 +90,27 @@ async fn run(
     output: Output<'_>,
 ) -> Result<(), Status> {
     let session = gateway.session(&request.session).await?;
-    partitions::check_query(&session, &request)?;
+    let partition = partitions::check_query(&session, &request)?;
     check_directed(request.transaction.as_ref(), request.directed_read_options.as_ref())?;
     if let Some(resume) = output.resume() {
         resume.check(session.database.prefix())?;
     }
     let resumed = output.resume().map(|resume| resume.at).filter(|at| *at > Timestamp::MIN);
-    let statement = Statement::read(&session, &request, call, caller, output.resume()).await?;
+    let mut statement = Statement::read(&session, &request, call, caller, output.resume()).await?;
+    if let Some(call) = statement
+        .parsed
+        .stream_call()
+        .map_err(|error| failure::of_statement(&error, &request.sql))?
+    {
+        let Output::Stream(sender, ..) = output else { return Err(changes::misused()) };
+        return Box::pin(changes::read(&session, &request, call, &statement.params, sender)).await;
+    }
+    if changes::is_token(&request.resume_token) {
+        return Err(failure::invalid("The resume token is invalid"));
+    }
+    if partition.is_some() {
+        statement.parsed = Arc::new(statement.parsed.restricted(partition));
+    }
     if statement.mode == QueryMode::Plan {
         let chosen = choose(gateway, &session, request.transaction, None).await?;
         let result = plan::describe(&session, &chosen, &statement.parsed, &statement.params).await;
@@ -127,8 +146,22 @@ async fn run(
             }
             done
         }
-        Chosen::Partitioned => output.send(partitioned(&session, &statement).await?).await,
+        Chosen::Partitioned { is_excluded } => {
+            output.send(partitioned(&session, &statement, is_excluded).await?).await
+        }
     }
+}
+
+/// Parses a query and its parameters.
+pub(super) async fn prepare(
+    session: &Session,
+    sql: &str,
+    values: Option<&Struct>,
+    declared: &BTreeMap<String, Type>,
+) -> Result<(Arc<Parsed>, Params), Status> {
+    let statement =
+        Statement::prepare(session, sql, values, declared, false, Caller::of_handler().0).await?;
+    Ok((statement.parsed, statement.params))
 }
 
 /// Converts a statement error in a read-only transaction.
@@ -206,8 +239,10 @@ impl Statement {
             }
         }
         let protos = protos::selected(&parsed, declared);
-        if parsed.takes_nanos() {
-            structs::restore_nanos(&mut params, values, &types);
+        if params.values().any(structs::has_nanos)
+            && !parsed.takes_nanos(&*session.database.catalog().await)
+        {
+            params.values_mut().for_each(sql::Value::drop_nanos);
         }
         let parsed = Arc::new(parsed.typed(&types, &params).exact());
         let mode = QueryMode::Normal;
@@ -478,13 +513,17 @@ fn exact(count: u64) -> googleapis_tonic_google_spanner_v1::google::spanner::v1:
 }
 
 /// Runs an `UPDATE` or `DELETE` with one transaction per key range.
-async fn partitioned(session: &Session, statement: &Statement) -> Result<ResultSet, Status> {
+async fn partitioned(
+    session: &Session,
+    statement: &Statement,
+    is_excluded: bool,
+) -> Result<ResultSet, Status> {
     let Statement { parsed, params, .. } = statement;
     if parsed.kind() != StatementKind::RowChange {
         let message = "Partitioned DML accepts only UPDATE and DELETE, without THEN RETURN";
         return Err(failure::invalid(message));
     }
-    let run = session.database.run_partitioned(parsed, params);
+    let run = session.database.run_partitioned_as(parsed, params, is_excluded);
     let ran = statement.caller.wait_for(run).await?;
     let count = ran.map_err(|error| failure::of_statement(&error, parsed.text()))?;
     let count = RowCount::RowCountLowerBound(i64::try_from(count).unwrap_or(i64::MAX));

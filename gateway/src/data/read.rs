@@ -87,7 +87,10 @@ impl Wanted {
         let path = index.map_or(table.path(), |index| table.indexes()[index].path());
         let columns = request.columns.iter().map(|name| {
             let position = table.try_column(name).map_err(status)?;
-            if !path.covers(position) {
+            if table.columns()[position].is_tokenlist() {
+return Err(failure::invalid(format!("Column {name} is a TOKENLIST, which cannot be read")));
+}
+if !path.covers(position) {
                 return Err(Status::not_found(format!(
                     "Reading non-indexed columns using an index is not supported. Consider adding {name} \
                      to the index using a STORING clause."
@@ -132,9 +135,14 @@ pub(super) fn spans(
         if key.values.len() > requested {
             return Err(wrong(key.values.len()));
         }
-        let types = path.parts().iter().map(|position| &table.columns()[*position].data_type);
-        let values = key.values.iter().zip(types);
-        let values = values.map(|(value, of)| convert::read(value, &tables::unbounded(of)));
+        let values = key.values.iter().zip(path.parts()).map(|(value, position)| {
+            let column = &table.columns()[*position];
+            let mut value = convert::read(value, &tables::unbounded(&column.data_type))?;
+            if !column.has_nanos() {
+                value.drop_nanos();
+            }
+            Ok(value)
+        });
         let values = values.collect::<Result<Row, Status>>();
         values.map_err(|status| Status::failed_precondition(status.message()))
     };
@@ -221,7 +229,8 @@ async fn begin(
 ) -> Result<Begun, Status> {
     let session = gateway.session(&request.session).await?;
     let database = session.database.prefix();
-    partitions::check_read(&session, &request)?;
+    let partition =
+        partitions::check_read(&session, &request)?.unwrap_or_else(proto::KeyRange::all);
     check_directed(request.transaction.as_ref(), request.directed_read_options.as_ref())?;
     if let Some(resume) = resume {
         resume.check(database)?;
@@ -243,7 +252,8 @@ async fn begin(
             let head = head(&table, &columns, reply.map(|reply| *reply));
             let rows =
                 transaction.try_rows_within(&table, index, &spans, &columns).map_err(status)?;
-            let rows = Rows { rows, columns, limit, open: None };
+            let rows =
+                Rows { rows: rows.with_nanos().clipped(&partition), columns, limit, open: None };
             let start = Resume::start(database, transaction.timestamp());
             Ok(Begun { head, rows, start, open: None })
         }
@@ -252,10 +262,15 @@ async fn begin(
             let begun = under_locks(&open, is_new, &request, resume).await;
             end_if_failed(&begun, new.clone()).await;
             let (head, rows, columns, start) = begun?;
-            let rows = Rows { rows, columns, limit, open: Some(open) };
+            let rows = Rows {
+                rows: rows.with_nanos().clipped(&partition),
+                columns,
+                limit,
+                open: Some(open),
+            };
             Ok(Begun { head, rows, start, open: new })
         }
-        Chosen::Partitioned => {
+        Chosen::Partitioned { .. } => {
             Err(failure::invalid("A transaction for partitioned DML cannot read rows"))
         }
     }

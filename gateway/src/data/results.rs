@@ -34,7 +34,7 @@ use tonic::{Code, Status};
 use truetime::Timestamp;
 
 /// The approximate size of a message in bytes.
-const MESSAGE_BYTES: usize = 1 << 20;
+pub(super) const MESSAGE_BYTES: usize = 1 << 20;
 /// The approximate size of the first message. It is small, so that the first rows arrive early.
 const FIRST_BYTES: usize = 16 << 10;
 /// Maximum size, in bytes, of a result that is sent as a single message.

@@ -14,6 +14,7 @@ use googleapis_tonic_google_spanner_v1::google::spanner::v1::{
 };
 use sql::{Database, ErrorKind, ReadOnlyTransaction};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tables::encoding::Prefix;
 use tonic::Status;
@@ -25,6 +26,8 @@ use txn::client::TimestampBound;
 const READ_ONLY: u8 = b'r';
 /// The first byte of a partitioned DML transaction id. It is followed by the database prefix.
 const PARTITIONED: u8 = b'p';
+/// The same for a transaction that change streams may leave out.
+const EXCLUDED: u8 = b'x';
 /// How far in the future a read timestamp may be. The read waits until then.
 const AHEAD_MAX: Duration = Duration::from_secs(3_600);
 
@@ -35,7 +38,7 @@ pub(super) enum Chosen {
     /// A read-write transaction. `is_new` is true if this request began it.
     ReadWrite { open: Arc<OpenTransaction>, is_new: bool },
     /// Partitioned DML: the statement runs in transactions of its own.
-    Partitioned,
+    Partitioned { is_excluded: bool },
 }
 
 /// Finds or begins the transaction that a request specifies. If the request resumes a stream,
@@ -71,8 +74,8 @@ pub(super) async fn choose(
             let open = gateway.transactions.find_own(database, &id)?;
             Ok(Chosen::ReadWrite { open, is_new: false })
         }
-        Some(Selector::Id(id)) if id == partitioned_id(database.prefix()) => {
-            Ok(Chosen::Partitioned)
+        Some(Selector::Id(id)) if is_partitioned(database.prefix(), &id) => {
+            Ok(Chosen::Partitioned { is_excluded: id[0] == EXCLUDED })
         }
         Some(Selector::Id(id)) => {
             let at = timestamp_of(database.prefix(), &id);
@@ -93,7 +96,9 @@ pub(super) fn check_directed(
 ) -> Result<(), Status> {
     let writes = match selector.and_then(|selector| selector.selector.as_ref()) {
         Some(Selector::Begin(options)) => matches!(options.mode, Some(Mode::ReadWrite(_))),
-        Some(Selector::Id(id)) => is_read_write(id) || id.first() == Some(&PARTITIONED),
+        Some(Selector::Id(id)) => {
+            is_read_write(id) || matches!(id.first(), Some(&PARTITIONED | &EXCLUDED))
+        }
         Some(Selector::SingleUse(_)) | None => false,
     };
     if writes && directed.is_some() {
@@ -108,7 +113,7 @@ pub(super) fn check_directed(
 /// # Errors
 /// `FAILED_PRECONDITION`.
 pub(super) fn check_can_end(database: Prefix, id: &Bytes) -> Result<(), Status> {
-    if timestamp_of(database, id).is_some() || *id == partitioned_id(database) {
+    if timestamp_of(database, id).is_some() || is_partitioned(database, id) {
         let message = "A read-only or partitioned DML transaction has no commit and no rollback";
         return Err(Status::failed_precondition(message));
     }
@@ -137,7 +142,8 @@ pub(super) async fn begin(
             Ok(Transaction { id: open.id.clone(), ..Transaction::default() })
         }
         Some(Mode::PartitionedDml(_)) => {
-            let id = partitioned_id(session.database.prefix());
+            let kind = if options.exclude_txn_from_change_streams { EXCLUDED } else { PARTITIONED };
+            let id = [&[kind], session.database.prefix().as_bytes()].concat().into();
             Ok(Transaction { id, ..Transaction::default() })
         }
         None => Err(failure::invalid("The options of the transaction have no mode")),
@@ -156,10 +162,15 @@ async fn begin_read_write(
         Some(Mode::ReadWrite(mode)) => mode.multiplexed_session_previous_transaction_id.clone(),
         _ => Bytes::new(),
     };
-    gateway
-        .transactions
-        .begin(&session.database, &previous, session.regular.as_deref(), is_repeatable_read)
-        .await
+    let begun = gateway.transactions.begin(
+        &session.database,
+        &previous,
+        session.regular.as_deref(),
+        is_repeatable_read,
+    );
+    let open = begun.await?;
+    open.is_excluded.store(options.exclude_txn_from_change_streams, Ordering::Relaxed);
+    Ok(open)
 }
 
 async fn read_only(
@@ -230,10 +241,8 @@ async fn at_bound(
     }
 }
 
-fn partitioned_id(database: Prefix) -> Bytes {
-    let mut id = vec![PARTITIONED];
-    id.put_slice(database.as_bytes());
-    id.into()
+fn is_partitioned(database: Prefix, id: &[u8]) -> bool {
+    matches!(id.strip_suffix(database.as_bytes()), Some([PARTITIONED | EXCLUDED]))
 }
 
 fn id_of(database: Prefix, at: Timestamp) -> Bytes {
@@ -262,7 +271,10 @@ mod tests {
                 assert_eq!(timestamp_of(other, &id), (other == database).then_some(at));
             }
             assert_eq!(timestamp_of(database, &Bytes::from_static(b"r1")), None);
-            assert_eq!(timestamp_of(database, &partitioned_id(database)), None);
+            assert_eq!(
+                timestamp_of(database, &[&[PARTITIONED], database.as_bytes()].concat().into()),
+                None
+            );
             assert!(!is_read_write(&id));
         }
     }

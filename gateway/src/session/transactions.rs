@@ -83,6 +83,8 @@ pub(crate) struct OpenTransaction {
     pub id: Bytes,
     pub database: Arc<Database>,
     pub age: Age,
+    /// Whether change streams may leave the transaction out.
+    pub is_excluded: AtomicBool,
     is_repeatable_read: bool,
     number: u64,
     /// The transaction, for keep-alives and rollbacks. `None` once it has ended.
@@ -197,6 +199,7 @@ impl Transactions {
             is_repeatable_read,
             number,
             alive,
+            is_excluded: AtomicBool::new(false),
             is_rolled_back: AtomicBool::new(false),
             has_begun_commit: AtomicBool::new(false),
             is_marked: AtomicBool::new(false),
@@ -590,6 +593,9 @@ impl TransactionGuard {
     pub async fn commit(&mut self, mutations: i64) -> Result<Committed, Status> {
         self.open.has_begun_commit.store(true, Ordering::SeqCst);
         let transaction = self.transaction()?.clone();
+        if self.open.is_excluded.load(Ordering::Relaxed) {
+            transaction.exclude_from_change_streams();
+        }
         match transaction.commit().await {
             Ok(receipt) => {
                 let committed = Committed { timestamp: receipt.timestamp, mutations };

@@ -117,7 +117,7 @@ impl Databases {
     ) -> BoxFuture<'a, Result<Arc<Database>>> {
         Box::pin(async move {
             let statements = ddl::changes(&ddl::parse_all(statements)?)?;
-            let (named, schema) = self.known.create(name, &statements).await?;
+            let (named, schema) = self.known.try_create_in(name, None, &statements).await?;
             self.database(named, schema)
         })
     }

@@ -7,7 +7,8 @@ use crate::parser::{
 use crate::query::parsed::Parsed;
 use std::sync::Arc;
 use tables::Error;
-use tables::change::{self, Statement::AlterBundle, Statement::CreateBundle};
+use tables::change::Statement::{AlterBundle, CreateBundle};
+use tables::internal::Change;
 use tables::internal::Result;
 
 /// A statement of such a request.
@@ -25,6 +26,14 @@ impl Ddl {
             }
             Ast::Database(DatabaseCommand::SetSwitch { switch, is_on, .. }) => ddl
                 .with(Ast::Database(DatabaseCommand::SetSwitch { database: None, switch, is_on })),
+            Ast::Database(DatabaseCommand::Tune { ref options, ref others, .. }) => {
+                let others = others.clone().map(|set| SetOptions { database: None, ..set });
+                ddl.with(Ast::Database(DatabaseCommand::Tune {
+                    database: None,
+                    options: options.clone(),
+                    others,
+                }))
+            }
             _ => ddl,
         })
     }
@@ -50,7 +59,10 @@ impl Ddl {
                     | PlacementCommand::Define(_)
                     | PlacementCommand::Drop { .. }
             ),
-            ast => matches!(ast, Ast::Database(DatabaseCommand::SetSwitch { .. })),
+            ast => matches!(
+                ast,
+                Ast::Database(DatabaseCommand::SetSwitch { .. } | DatabaseCommand::Tune { .. })
+            ),
         }
     }
 
@@ -59,7 +71,9 @@ impl Ddl {
     pub fn runs_alone(&self) -> bool {
         match self.0.statement() {
             Ast::Placement(PlacementCommand::SetOptions(set)) => set.keys == Keys::Database,
-            Ast::Database(command) => matches!(command, DatabaseCommand::SetSwitch { .. }),
+            Ast::Database(command) => {
+                matches!(command, DatabaseCommand::SetSwitch { .. } | DatabaseCommand::Tune { .. })
+            }
             ast => {
                 matches!(ast, Ast::Schema(SchemaCommand::Analyze | SchemaCommand::CreateTableAs(_)))
             }
@@ -110,8 +124,8 @@ pub(super) fn parse_all(statements: &[&str]) -> Result<Vec<Ddl>> {
 }
 
 /// Returns the schema changes that statements make.
-pub(super) fn changes(statements: &[Ddl]) -> Result<Vec<change::Statement>> {
+pub(super) fn changes(statements: &[Ddl]) -> Result<Vec<Change>> {
     let other =
         || Error::unsupported("a new database takes only statements that change the schema");
-    statements.iter().map(|ddl| ddl.0.statement().schema_change().ok_or_else(other)).collect()
+    statements.iter().map(|ddl| ddl.0.schema_change().ok_or_else(other)).collect()
 }

@@ -156,7 +156,7 @@ impl<'c> Change<'c> {
             reader: Reader::ReadWrite(self.before.clone(), LockMode::Shared),
             params: self.params,
             is_measured,
-            is_exact: false,
+            is_exact: true,
         }
     }
 

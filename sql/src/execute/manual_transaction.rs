@@ -65,6 +65,11 @@ impl Transaction {
         self.active.set_tag(tag);
     }
 
+    /// Keeps the transaction out of the change streams that have the option `allow_txn_exclusion`.
+    pub fn exclude_from_change_streams(&self) {
+        self.active.exclude();
+    }
+
     /// Returns a tagged handle to the same transaction. `SPANNER_SYS.OLDEST_ACTIVE_QUERIES` shows
     /// the tag for each statement that runs through this handle.
     #[must_use]
@@ -79,7 +84,7 @@ impl Transaction {
     /// that the coordinator did not respond in time. Call `inner().outcome()` to ask it again.
     pub fn commit(&self) -> BoxFuture<'_, Result<Receipt, SqlError>> {
         Box::pin(async move {
-            self.enter().await?.bind(&self.txn).await?;
+            self.enter().await?.bind_as(&self.txn, &self.active.author()).await?;
             let commit = Commit::begin(self.active.clone(), self.txn.written_bytes());
             let committed = self.txn.commit().await;
             self.written.clear();
@@ -266,7 +271,7 @@ fn source(catalog: &Catalog, table: &str, index: Option<&str>) -> Result<Source>
 /// `UnknownTable` if the table has no such index, or if the index is being built or dropped.
 pub fn try_index_of(table: &Table, name: &str) -> Result<usize> {
     let is_meant = |index: &tables::catalog::TableIndex| {
-        index.is_public() && index.name().eq_ignore_ascii_case(name)
+        index.is_readable() && index.name().eq_ignore_ascii_case(name)
     };
     table.indexes().iter().position(is_meant).ok_or_else(|| {
         let message = format!("table `{}` has no index `{name}`", table.name());

@@ -15,6 +15,7 @@ mod locate;
 pub(crate) mod manual_transaction;
 mod parameters;
 mod partitioned;
+mod partitions;
 pub(crate) mod placement;
 pub(crate) mod prepared;
 mod ranges;
@@ -26,6 +27,7 @@ pub(crate) mod show;
 mod strict;
 pub mod transaction;
 pub(crate) mod users;
+pub(crate) mod watch;
 
 pub use crate::frozen::{index_of, kind_of};
 pub use crate::query::parsed::StatementKind;

@@ -13,11 +13,14 @@ use crate::query::parsed::Parsed;
 use crate::query::program::{Occasion, pages};
 use futures::TryStreamExt;
 use futures::future::BoxFuture;
+use futures::{StreamExt, stream};
 use language::bind;
 use proto::{Key, KeyRange};
 use sqlparser::ast::{Expr, visit_relations};
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 use tables::internal::Result;
 use tables::read::Reader;
 use tables::{Error, ErrorKind};
@@ -25,6 +28,8 @@ use txn::client::TimestampBound;
 
 /// The number of matching rows per range.
 const RANGE_ROWS: usize = 1_000;
+/// The ranges that run side by side.
+const RANGES_AT_ONCE: usize = 4;
 /// A range is split further if its transaction would write more than this many bytes.
 const RANGE_BYTES_MAX: usize = 4 << 20;
 /// The number of parts for a range whose statement has stopped at a limit, and so has no known size.
@@ -38,6 +43,8 @@ struct Partitioned<'p> {
     table: &'p Name,
     alias: Option<&'p str>,
     filter: &'p Expr,
+    /// Whether change streams may leave the transactions out.
+    is_excluded: bool,
 }
 
 /// The result of the transaction for one range.
@@ -56,6 +63,17 @@ impl Database {
         &'a self,
         parsed: &'a Parsed,
         params: &'a Params,
+    ) -> BoxFuture<'a, Result<u64>> {
+        self.run_partitioned_as(parsed, params, false)
+    }
+
+    /// Like [`run_partitioned`](Self::run_partitioned), perhaps excluded from change streams.
+    #[doc(hidden)]
+    pub fn run_partitioned_as<'a>(
+        &'a self,
+        parsed: &'a Parsed,
+        params: &'a Params,
+        is_excluded: bool,
     ) -> BoxFuture<'a, Result<u64>> {
         Box::pin(async move {
             if parsed.asserted().is_some() {
@@ -77,10 +95,17 @@ impl Database {
                 }
             };
             if has_subquery || reads_tables(filter) {
-                let run = self.run(|txn| async move { txn.run_any(parsed, params).await });
+                let run = self.run(|txn| async move {
+                    if is_excluded {
+                        txn.exclude_from_change_streams();
+                    }
+                    txn.run_any(parsed, params).await
+                });
                 return run.await.map(|(result, _)| result.affected.unwrap_or(0));
             }
-            Partitioned { database: self, parsed, params, table, alias, filter }.run().await
+            Partitioned { database: self, parsed, params, table, alias, filter, is_excluded }
+                .run()
+                .await
         })
     }
 }
@@ -90,7 +115,21 @@ impl Partitioned<'_> {
         // A run on an empty range validates the statement and the privileges before `divide` reads.
         let key = Key::from_static(&[0]);
         self.change(KeyRange { start: key.clone(), end: key }, false).await?;
-        let mut open = self.divide(KeyRange::all(), RANGE_ROWS).await?;
+        let ranges = self.divide(KeyRange::all(), RANGE_ROWS).await?.into_iter().rev();
+        // After an error, no range begins. Those in progress end, so that none commits later.
+        let has_failed = &AtomicBool::new(false);
+        let complete = |range| async move {
+            self.complete(range).await.inspect_err(|_| has_failed.store(true, Relaxed))
+        };
+        let ranges = stream::iter(ranges.take_while(|_| !has_failed.load(Relaxed)));
+        let counts: Vec<Result<u64>> =
+            ranges.map(complete).buffer_unordered(RANGES_AT_ONCE).collect().await;
+        counts.into_iter().sum()
+    }
+
+    /// Changes the rows of one range, in as many transactions as they need.
+    async fn complete(&self, range: (KeyRange, usize)) -> Result<u64> {
+        let mut open = vec![range];
         let mut count = 0;
         let mut may_divide = true;
         while let Some((range, rows)) = open.pop() {
@@ -122,6 +161,9 @@ impl Partitioned<'_> {
         let parsed = &self.within(&range);
         let params = self.params;
         let run = self.database.run(|txn| async move {
+            if self.is_excluded {
+                txn.exclude_from_change_streams();
+            }
             let before = txn.inner().savepoint();
             let rows = txn.run_any(parsed, params).await?.affected.unwrap_or(0);
             let bytes = txn.inner().written_bytes();
@@ -153,7 +195,7 @@ impl Partitioned<'_> {
             reader: Reader::Snapshot(snapshot.snapshot.clone()),
             params: self.params,
             is_measured: false,
-            is_exact: false,
+            is_exact: true,
         };
         let mut keys = pages(program.start(occasion, Vec::new()).await?);
         let mut starts: BTreeSet<Key> = BTreeSet::from([range.start.clone()]);

@@ -64,7 +64,7 @@ impl Transaction {
         Box::pin(async move {
             let mode = LockMode::Exclusive;
             let access = Access::Delete;
-            let mut rows = self.rows_within(table, None, &[span], mode, access)?;
+            let mut rows = self.rows_within(table, None, &[span], mode, access)?.with_nanos();
             let mut deletions = Vec::new();
             while let Some(page) = rows.next_page().await? {
                 for row in page {
@@ -84,7 +84,10 @@ fn typed_bound(table: &Table, bound: Bound<Row>) -> Result<(Row, bool)> {
         Bound::Unbounded => (Row::new(), true),
     };
     for (value, part) in values.iter_mut().zip(table.key()) {
-        let Column { name, data_type, .. } = &table.columns()[part.column];
+        let column @ Column { name, data_type, .. } = &table.columns()[part.column];
+        if !column.has_nanos() {
+            value.drop_nanos();
+        }
         // Maximum lengths do not matter in comparisons.
         *value = value
             .clone()

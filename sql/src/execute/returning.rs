@@ -74,6 +74,9 @@ impl Returned {
     ) -> Result<ResultSet> {
         let affected = rows.len() as u64;
         let mut values = change.over_rows(&self.program, &rows).await?;
+        if !change.parsed.is_exact {
+            values.iter_mut().flatten().for_each(Value::drop_nanos);
+        }
         if let Some((_, action)) = &self.action {
             for (index, row) in values.iter_mut().enumerate() {
                 let is_update = self.updates.get(index) == Some(&true);

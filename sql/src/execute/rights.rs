@@ -128,7 +128,10 @@ impl Database {
             Ast::User(_) | Ast::Database(DatabaseCommand::Show | DatabaseCommand::Use(_)) => {
                 return Ok(());
             }
-            Ast::Database(DatabaseCommand::SetSwitch { database, .. })
+            Ast::Database(
+                DatabaseCommand::SetSwitch { database, .. }
+                | DatabaseCommand::Tune { database, others: None, .. },
+            )
             | Ast::Placement(PlacementCommand::SetOptions(SetOptions {
                 database,
                 retention: None,

@@ -219,7 +219,11 @@ impl TransactionBuilder<'_> {
                     let message = "the transaction was aborted, and its closure ignored the error";
                     return Err(SqlError::new(ErrorKind::Aborted, message).into());
                 }
-                transaction.enter().await?.bind(&transaction.txn).await?;
+                transaction
+                    .enter()
+                    .await?
+                    .bind_as(&transaction.txn, &transaction.active.author())
+                    .await?;
                 attempts.commit(&transaction);
                 Ok::<T, E>(value)
             };

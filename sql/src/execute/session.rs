@@ -41,7 +41,9 @@ use savepoints::Savepoint;
 use std::sync::Arc;
 use std::time::Duration;
 use tables::catalog::Catalog;
+use tables::catalog::quoted_name;
 use tables::change;
+use tables::internal::{Change, Element, Parameter};
 use tables::internal::{Plan, Result};
 use tables::lease::Made;
 use tables::{Code, Error, ErrorKind};
@@ -153,8 +155,7 @@ impl Session {
         self.watcher = watcher;
     }
 
-    /// Makes queries return a TIMESTAMP with nanoseconds as its text, instead of dropping them.
-    #[doc(hidden)]
+    /// Makes results keep the nanoseconds of timestamps; see [`Value::timestamp_with_nanos`].
     pub fn show_nanos(&mut self) {
         self.is_exact = true;
     }
@@ -527,22 +528,24 @@ impl Session {
     }
 
     async fn change_schema(&mut self, parsed: &Parsed) -> Result<ResultSet> {
-        let statement = parsed.statement();
         if self.in_transaction() {
             return Err(state_error("the schema cannot change inside a transaction")
                 .with_hint("run COMMIT or ROLLBACK first"));
         }
-        let change = statement.schema_change();
+        let change = parsed.schema_change();
         let change = change.ok_or_else(|| Error::internal("not a schema change"))?;
         if let Some(query) = view_query(&change) {
             self.check_view(query, None).await?;
+        }
+        if let Change::CreateFunction { .. } = change {
+            self.check_function(&change, Plan::new(self.database.schema.newest().await)).await?;
         }
         let schema = &self.database.schema;
         if self.database.is_strict() {
             strict::check_change(parsed, &Plan::new(schema.newest().await), schema.formulas())?;
         }
         let tag = tag_of(&change);
-        let position = match statement {
+        let position = match parsed.statement() {
             Ast::Schema(SchemaCommand::DropTable { name, .. }) => name.position,
             _ => None,
         };
@@ -550,11 +553,28 @@ impl Session {
         Ok(ResultSet::done(tag).committed(receipt))
     }
 
-    async fn apply_changes(&mut self, changes: &[change::Statement]) -> Result<Receipt> {
+    async fn apply_changes(&mut self, changes: &[Change]) -> Result<Receipt> {
         let Made { from, receipt } = self.run_changes(changes).await?;
         self.token.observe(from.unwrap_or(Timestamp::MIN));
         self.has_committed(receipt.clone());
         Ok(receipt)
+    }
+
+    /// Plans a call of a new function, which follows the statements of `plan`.
+    async fn check_function(&self, change: &Change, mut plan: Plan) -> Result<()> {
+        let Change::CreateFunction { name, function, .. } = change else { return Ok(()) };
+        plan.add(change, self.database.schema.formulas())?;
+        let argument = |of: &Parameter| {
+            if of.default.is_some() {
+                String::new()
+            } else {
+                format!("{} => NULL", quoted_name(&of.name))
+            }
+        };
+        let arguments: Vec<String> =
+            function.parameters.iter().map(argument).filter(|text| !text.is_empty()).collect();
+        let call = format!("SELECT {}({}) IS NULL", quoted_name(name), arguments.join(", "));
+        self.check_view(&call, Some(plan.catalog()?)).await
     }
 
     /// Plans a new view's query, so that errors in it are caught when the view is created. It
@@ -629,20 +649,37 @@ impl Session {
                 Ok(ResultSet::done(Tag::Use))
             }
             DatabaseCommand::SetSwitch { database, switch, is_on } => {
-                let prefix = match database {
-                    Some(name) => {
-                        let prefix = databases.prefix_of(&name.text).await;
-                        prefix.map_err(|error| error.at(name.position))?
-                    }
-                    None => self.database.schema.prefix(),
-                };
+                let prefix = self.prefix_of(database.as_ref()).await?;
                 let receipt =
                     databases.schema_of(prefix).await?.set_switch(*switch, *is_on).await?;
                 self.has_committed(receipt.clone());
                 Ok(ResultSet::done(Tag::Alter).committed(receipt))
             }
+            DatabaseCommand::Tune { database, options, others } => {
+                let prefix = self.prefix_of(database.as_ref()).await?;
+                if let Some(set) = others {
+                    placement::set_options(&self.database, set, &NO_PARAMS).await?;
+                }
+                let change = [Change::SetOptions(Element::Database, options.clone())];
+                let made =
+                    tables::internal::run(&databases.schema_of(prefix).await?, &change, None)
+                        .await?;
+                self.has_committed(made.receipt.clone());
+                Ok(ResultSet::done(Tag::Alter).committed(made.receipt))
+            }
             DatabaseCommand::Show => show::databases(&self.database).await,
         }
+    }
+
+    /// The prefix of the database that `ALTER DATABASE` means.
+    async fn prefix_of(&self, database: Option<&Name>) -> Result<tables::Prefix> {
+        let Some(name) = database else { return Ok(self.database.prefix()) };
+        Ok(self
+            .database
+            .databases
+            .prefix_of(&name.text)
+            .await
+            .map_err(|error| error.at(name.position))?)
     }
 
     /// Runs a key placement statement.
@@ -683,15 +720,21 @@ impl Session {
 }
 
 /// Returns the query of a `CREATE VIEW`.
-fn view_query(change: &change::Statement) -> Option<&str> {
-    let change::Statement::CreateObject(object) = change else { return None };
+fn view_query(change: &Change) -> Option<&str> {
+    let change::Statement::CreateObject(object) = change.statement()? else { return None };
     let change::NewObject::View { query, .. } = &object.kind else { return None };
     Some(query)
 }
 
-fn tag_of(change: &change::Statement) -> Tag {
+/// [`Tag`] is frozen, so the newer kinds of objects report `ALTER`.
+fn tag_of(change: &Change) -> Tag {
     use change::Statement as S;
-    match change {
+    let statement = match change {
+        Change::Released(statement) | Change::With(statement, _) => statement,
+        Change::CreateSearchIndex(_) | Change::CreateVectorIndex(..) => return Tag::CreateIndex,
+        _ => return Tag::Alter,
+    };
+    match statement {
         S::CreateTable(_) => Tag::CreateTable,
         S::DropTable { .. } => Tag::DropTable,
         S::AlterTable { .. } | S::AlterIndex(_) | S::AlterSequence { .. } | S::SetTimeZone(_) => {
@@ -707,7 +750,8 @@ fn tag_of(change: &change::Statement) -> Tag {
         S::DropObject { what, .. } => match *what {
             "view" => Tag::DropView,
             "sequence" => Tag::DropSequence,
-            _ => Tag::DropSchema,
+            "schema" => Tag::DropSchema,
+            _ => Tag::Alter,
         },
         S::CreateRole(_) => Tag::CreateRole,
         S::DropRole(_) | S::DropRoleIfExists(_) => Tag::DropRole,

@@ -513,7 +513,7 @@ pub(crate) async fn read(
     check_whole_rows(catalog, table)?;
     let key = encode(table, key)?;
     match reader.get_many(std::slice::from_ref(&key)).await?.pop().flatten() {
-        Some(value) => table.decode(&key, &value).map_err(Error::from),
+        Some(value) => released_row(table, &key, &value),
         None => Ok(None),
     }
 }
@@ -531,10 +531,17 @@ async fn read_many(
     let encoded = encoded.collect::<Result<Vec<_>>>()?;
     let found = reader.get_many(&encoded).await?;
     let row = |(key, value): (&proto::Key, Option<proto::Value>)| match value {
-        Some(value) => Ok(table.decode(key, &value)?),
+        Some(value) => released_row(table, key, &value),
         None => Ok(None),
     };
     encoded.iter().zip(found).map(row).collect()
+}
+
+/// Decodes a row for a program, which may expect every TIMESTAMP as `Value::Timestamp`.
+fn released_row(table: &Table, key: &[u8], value: &[u8]) -> Result<Option<Row>> {
+    let mut row = table.decode(key, value)?;
+    row.iter_mut().flatten().for_each(Value::drop_nanos);
+    Ok(row)
 }
 
 /// Checks that the session may read all columns of a table.
@@ -556,8 +563,7 @@ fn encode(table: &Table, key: &[Value]) -> Result<proto::Key> {
         )));
     }
     let parts = table.key().iter().zip(key);
-    let values = parts
-        .map(|(part, value)| value.clone().try_coerce(&table.columns()[part.column].data_type));
+    let values = parts.map(|(part, value)| table.columns()[part.column].coerce(value.clone()));
     table.layout().encode(&values.collect::<Result<Row>>()?).map_err(Error::from)
 }
 

@@ -148,6 +148,8 @@ pub fn parse(sql: &str) -> Result<Statement> {
         Ast::Session(SessionCommand::SetTimeout(_) | SessionCommand::ShowTimeout) => {
             return Err(session::needs_session().into());
         }
+        Ast::Schema(SchemaCommand::Extended(change)) => return Err(needs_session(&change.title())),
+        Ast::Database(DatabaseCommand::Tune { .. }) => return Err(needs_session("this option")),
         Ast::User(_) => return Err(needs_session("a statement about users")),
         Ast::Database(DatabaseCommand::SetSwitch { switch, .. }) => {
             return Err(needs_session(&format!("the option {}", switch.name())));

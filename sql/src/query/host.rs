@@ -19,6 +19,7 @@ use tables::lease::Schema;
 use tables::read::Reader;
 use tables::{Error, ErrorKind};
 use tokio::runtime::Handle;
+use txn::client::Snapshot;
 
 /// The most threads that one scan keeps busy.
 const WORKERS_MAX: usize = 8;
@@ -106,16 +107,7 @@ impl Host for Transactional {
     fn cuts<'a>(&'a self, range: &'a KeyRange, parts: usize) -> BoxFuture<'a, Result<Vec<Key>>> {
         Box::pin(async move {
             let Reader::Snapshot(snapshot) = &self.reader else { return Ok(Vec::new()) };
-            let pieces = snapshot.pieces_of(range);
-            let each = parts.div_ceil(pieces.len().max(1)) as u32;
-            let large = pieces.iter().filter(|_| each > 1);
-            let cuts = large.map(|(group, piece)| snapshot.cuts(*group, piece, each));
-            let mut cuts = try_join_all(cuts).await?.concat();
-            cuts.extend(pieces.iter().map(|(_, piece)| piece.start.clone()));
-            cuts.retain(|key| *key > range.start && range.contains(key));
-            cuts.sort();
-            cuts.dedup();
-            Ok(cuts)
+            cuts(snapshot, range, parts).await
         })
     }
 
@@ -166,4 +158,18 @@ impl Host for Transactional {
             Ok(next.map(|next| i64::try_from(*next).unwrap_or(i64::MAX)))
         })
     }
+}
+
+/// Keys that divide a range into about this many parts. Each group has at least one part.
+pub(crate) async fn cuts(snapshot: &Snapshot, range: &KeyRange, parts: usize) -> Result<Vec<Key>> {
+    let pieces = snapshot.pieces_of(range);
+    let each = parts.div_ceil(pieces.len().max(1)) as u32;
+    let large = pieces.iter().filter(|_| each > 1);
+    let cuts = large.map(|(group, piece)| snapshot.cuts(*group, piece, each));
+    let mut cuts = try_join_all(cuts).await?.concat();
+    cuts.extend(pieces.iter().map(|(_, piece)| piece.start.clone()));
+    cuts.retain(|key| *key > range.start && range.contains(key));
+    cuts.sort();
+    cuts.dedup();
+    Ok(cuts)
 }

@@ -15,7 +15,7 @@ pub(crate) mod cache;
 pub(crate) mod engine;
 pub(crate) mod explain;
 pub(crate) mod failures;
-mod host;
+pub(crate) mod host;
 pub(crate) mod lines;
 pub(crate) mod memory;
 pub(crate) mod parsed;

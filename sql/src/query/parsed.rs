@@ -16,15 +16,20 @@ use crate::parser::{
 use crate::system;
 use engine::Settings;
 use language::bind::{self, Bound, Declared, Environment, Parameters, parameter_name};
+use language::parse::written;
 use proto::KeyRange;
 use scalar::Zone;
 use sqlparser::ast::{self, Expr, SelectItem, SetExpr};
+use std::collections::BTreeSet;
 use std::ops::Deref;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use tables::catalog::Catalog;
+use tables::catalog::Column;
+use tables::internal::Change;
 use tables::internal::Result;
 use tables::{Code, Error, ErrorKind, Field};
+use tables::{Element, Type};
 
 /// A statement's syntax tree. The compiler checks that the values of each future can move between
 /// threads, and the trait object keeps it from examining all types of the parser each time.
@@ -38,16 +43,17 @@ pub struct Parsed {
     pub(crate) shows_schema: bool,
     /// Whether the result keeps its plan for profiling.
     pub(crate) is_profiled: bool,
-    /// Whether a query returns a TIMESTAMP with nanoseconds as its text, instead of dropping them.
+    /// Whether the timestamps of the result keep their nanoseconds.
     pub(crate) is_exact: bool,
-    /// Whether the statement is a query that names no table.
-    is_constant: bool,
+
+    /// Whether the statement is a query that may call the function of a change stream.
+    reads_stream: bool,
     /// Whether strict mode applies in every database.
     pub(super) is_always_strict: bool,
     hints: Arc<StatementHints>,
     declared: Arc<Declared>,
     settings: Settings,
-    /// The primary key range to which an `UPDATE` or `DELETE` without subqueries is restricted.
+    /// The primary key range to which a partitioned change or query is restricted.
     pub(crate) within: Option<KeyRange>,
     programs: Arc<Cache>,
 }
@@ -104,7 +110,8 @@ impl Parsed {
     pub(crate) fn of(ast: Ast, text: Arc<str>) -> Parsed {
         Parsed {
             shows_schema: shows_schema(&ast),
-            is_constant: matches!(&ast, Ast::Query(query) if names_no_table(query)),
+            reads_stream: matches!(&ast, Ast::Query(query) if !matches!(parser::stream::call(query), Ok(None))),
+
             hints: Arc::default(),
             declared: Arc::default(),
             settings: Settings::default(),
@@ -195,13 +202,13 @@ impl Parsed {
         }
     }
 
-    /// Returns the same `UPDATE` or `DELETE`, restricted to a range of primary keys.
-    pub(crate) fn restricted(&self, within: Option<KeyRange>) -> Parsed {
+    /// Returns the same statement, restricted to a range of primary keys.
+    pub fn restricted(&self, within: Option<KeyRange>) -> Parsed {
         Parsed { within, ..self.uncached() }
     }
 
     /// Gives parameters their declared `types` where their values have none, as NULL does.
-    /// An INTERVAL is given as its text, and so is a TIMESTAMP with nanoseconds.
+    /// An INTERVAL is given as its text.
     pub fn typed(self: &Arc<Self>, types: &[Field], params: &Params) -> Arc<Parsed> {
         let needed: Vec<Field> =
             types.iter().filter(|of| Parameters::needs(params, of)).cloned().collect();
@@ -236,15 +243,40 @@ impl Parsed {
         found
     }
 
-    /// Returns the same statement. As a query, it returns a TIMESTAMP with nanoseconds as its text.
+    /// Returns the same statement. The timestamps of its result keep their nanoseconds.
     pub fn exact(&self) -> Parsed {
         Parsed { is_exact: true, programs: self.programs.clone(), ..self.uncached() }
     }
 
-    /// Whether parameters keep their nanoseconds. A statement that names a table truncates them, as
-    /// columns do, so that a timestamp matches the row that was written with it.
-    pub fn takes_nanos(&self) -> bool {
-        self.is_constant
+    /// Whether parameters keep their nanoseconds. They lose them if the statement names a table and its
+    /// column with microseconds, so that a timestamp matches the row that was written with it.
+    pub fn takes_nanos(&self, catalog: &Catalog) -> bool {
+        let words = self.text.split(|char: char| !char.is_alphanumeric() && char != '_');
+        let words: BTreeSet<String> = words.map(str::to_lowercase).collect();
+        let is_named =
+            |name: &str| words.contains(&name.rsplit('.').next().unwrap_or(name).to_lowercase());
+        let is_coarse = |of: &&Column| {
+            !of.has_nanos()
+                && matches!(of.data_type, Type::Timestamp | Type::Array(Element::Timestamp))
+        };
+        let tables = catalog.tables().filter(|table| is_named(table.name()));
+        !tables
+            .flat_map(|table| table.columns())
+            .filter(is_coarse)
+            .any(|column| is_named(&column.name))
+    }
+
+    /// If the query reads a change stream, returns its name, and a query for its four arguments.
+    ///
+    /// # Errors
+    /// The query does more than that, or the arguments are wrong.
+    pub fn stream_call(&self) -> Result<Option<(String, Parsed)>> {
+        let Ast::Query(query) = self.statement() else { return Ok(None) };
+        if !self.reads_stream {
+            return Ok(None);
+        }
+        let call = stack::parsing(|| parser::stream::call(query))?;
+        Ok(call.map(|(stream, arguments)| (stream, self.with_tree(arguments).exact())))
     }
 
     /// The text, as the user wrote it.
@@ -315,6 +347,15 @@ impl Parsed {
         &self.tree
     }
 
+    /// The schema change that the statement makes, with the spellings in its text.
+    pub(crate) fn schema_change(&self) -> Option<Change> {
+        let mut change = self.statement().schema_change()?;
+        if let Some(statement) = change.statement() {
+            change.spell(written::spellings(self.text(), statement));
+        }
+        Some(change)
+    }
+
     /// The `ON CONFLICT` clause of an `INSERT`.
     pub(crate) fn conflict(&self) -> Option<&OnConflict> {
         let Ast::Dml(_, clauses) = self.statement() else { return None };
@@ -362,7 +403,15 @@ impl Parsed {
         let (Ast::Query(query) | Ast::Explain { query, .. }) = self.statement() else {
             return Err(Error::internal("the statement is not a query"));
         };
-        let bind = |of: Environment<'_>| Ok((bind::query(of, query)?, Vec::new()));
+        let bind = |of: Environment<'_>| {
+            let mut bound = bind::query(of, query)?;
+            if let Some(range) = &self.within {
+                let scan = bound.tree.rel.driving_scan();
+                scan.ok_or_else(|| Error::new(Code::NotAllowed, "the query has no partitions"))?
+                    .within = Some(range.clone());
+            }
+            Ok((bound, Vec::new()))
+        };
         let program = self.program(Part::Rows, catalog, params, bind)?;
         if program.is_for_update && !is_locking {
             let error = Error::new(Code::NotAllowed, "FOR UPDATE needs a read-write transaction");
@@ -427,10 +476,6 @@ pub(crate) fn check_time_zone(ast: &Ast) -> Result<()> {
         Zone::find(&zone.text).map_err(|error| error.at(zone.position))?;
     }
     Ok(())
-}
-
-fn names_no_table(query: &ast::Query) -> bool {
-    ast::visit_relations(query, |_| std::ops::ControlFlow::Break(())).is_continue()
 }
 
 /// Whether a statement shows the schema, as `SHOW TABLES` and queries on system tables do.

@@ -18,6 +18,7 @@ use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::task::Poll;
 use tables::catalog::Catalog;
+use tables::catalog::Table;
 use tables::internal::Result;
 use tables::lease::Schema;
 use tables::read::Reader;
@@ -39,6 +40,8 @@ pub(crate) struct Program {
     system: Vec<[String; 2]>,
     /// The positions in a given row that the plan uses.
     pub(crate) used: Vec<usize>,
+    /// The table whose ranges divide the result, if there is one.
+    pub(crate) divisible: Option<Arc<Table>>,
 }
 
 /// What one run of a program gets.
@@ -62,12 +65,23 @@ impl Occasion<'_> {
 
 impl Program {
     pub(crate) fn new(bound: Bound, used: Vec<usize>, settings: Settings) -> Result<Program> {
-        let Bound { tree, columns, privileges, is_for_update, system } = bound;
+        let Bound { mut tree, columns, privileges, is_for_update, system } = bound;
         let parameters = parameter_uses(&tree.rel);
+        let divisible = tree.rel.driving_scan().map(|scan| scan.table.clone());
         let plan = Arc::new(Plan::informed(&tree, settings, Statistics::default())?);
         let is_settled = plan.tables().is_empty() || plan.reads_single_key();
         let others = (!is_settled).then(|| Plans::new(tree, settings));
-        Ok(Program { plan, others, columns, privileges, is_for_update, parameters, system, used })
+        Ok(Program {
+            plan,
+            others,
+            columns,
+            privileges,
+            is_for_update,
+            parameters,
+            system,
+            used,
+            divisible,
+        })
     }
 
     pub(crate) fn fields(&self) -> Vec<Field> {

@@ -11,10 +11,13 @@ use crate::query::{NO_PARAMS, Params, stack};
 use engine::{Inputs, Settings};
 use language::bind::{self, Bound, Environment, Given, Parameters};
 use scalar::{Datum, Zone};
+use sqlparser::ast::visit_expressions_mut;
 use sqlparser::ast::{Expr, SelectItem, SetExpr};
+use std::ops::ControlFlow;
 use std::sync::{Arc, OnceLock};
 use tables::catalog::{Catalog, Column};
 use tables::formula::{Compiled, Formulas, Text};
+use tables::internal::NEXT_NUMBER;
 use tables::internal::Result;
 use tables::{Code, Error, ErrorKind, Row, SqlError, Type, Value};
 use txn::client::Client;
@@ -93,7 +96,15 @@ impl Stored {
         columns: &[Column],
         texts: &[Text<'_>],
     ) -> Result<Stored> {
-        let exprs = texts.iter().map(|text| parse(text.text)).collect::<Result<Vec<Expr>>>()?;
+        let mut exprs = texts.iter().map(|text| parse(text.text)).collect::<Result<Vec<Expr>>>()?;
+        if matches!(columns, [only] if only.name == NEXT_NUMBER) {
+            let _: ControlFlow<()> = visit_expressions_mut(&mut exprs, |part| {
+                if parser::sequence::sequence_of(part).is_some() {
+                    *part = Expr::Identifier(NEXT_NUMBER.into());
+                }
+                ControlFlow::Continue(())
+            });
+        }
         bind::refuse_sequences(&exprs)?;
         let targets: Vec<Option<Type>> = texts.iter().map(|text| text.column).collect();
         let types = targets.iter().map(|target| (&target.unwrap_or(Type::Bool)).into());
@@ -126,8 +137,11 @@ impl Compiled for Stored {
     }
 
     fn try_evaluate(&self, rows: &[Row]) -> Result<Vec<Row>> {
-        let inputs =
-            Inputs { given: given(&self.program, rows)?, ..self.ambient.inputs(&NO_PARAMS) };
+        let inputs = Inputs {
+            given: given(&self.program, rows)?,
+            is_exact: true,
+            ..self.ambient.inputs(&NO_PARAMS)
+        };
         let mut found = self.program.plan.evaluate(inputs)?;
         let Some(zone) = &self.zone else { return Ok(found) };
         for (value, target) in found.iter_mut().flat_map(|row| row.iter_mut().zip(&self.targets)) {
@@ -186,8 +200,11 @@ pub(crate) fn constant(
     if !is_constant {
         return Ok(None);
     }
-    let inputs =
-        Inputs { parameters: params.values().map(Into::into).collect(), ..Inputs::default() };
+    let inputs = Inputs {
+        parameters: params.values().map(Into::into).collect(),
+        is_exact: true,
+        ..Inputs::default()
+    };
     let value =
         Program::new(bound, Vec::new(), Settings::default())?.plan.evaluate(inputs)?.concat().pop();
     match (value, zone) {

@@ -12,6 +12,7 @@ use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant, SystemTime};
+use tables::internal::Author;
 use tables::lease::Schema;
 use tables::{Prefix, Row, Value};
 use truetime::Timestamp;
@@ -88,6 +89,8 @@ pub(crate) struct Active {
     pub(super) database: Prefix,
     pub(super) began: Instant,
     id: u64,
+    /// What change streams record about a transaction.
+    author: Mutex<Author>,
 }
 
 impl Activity {
@@ -97,7 +100,13 @@ impl Activity {
         running.last += 1;
         let id = running.last;
         running.entries.insert(id, Entry { database, began: SystemTime::now(), work, tag });
-        Active { activity: self.clone(), database, began: Instant::now(), id }
+        Active {
+            activity: self.clone(),
+            database,
+            began: Instant::now(),
+            id,
+            author: Mutex::default(),
+        }
     }
 
     /// Registers the schema of a newly opened database.
@@ -137,8 +146,17 @@ impl Activity {
 }
 
 impl Active {
+    pub(crate) fn author(&self) -> Author {
+        self.author.lock().clone()
+    }
+
+    pub(crate) fn exclude(&self) {
+        self.author.lock().is_excluded = true;
+    }
+
     /// Changes the tag.
     pub(crate) fn set_tag(&self, tag: &str) {
+        tag.clone_into(&mut self.author.lock().tag);
         if let Some(entry) = self.activity.running.lock().entries.get_mut(&self.id) {
             entry.tag = Some(tag.into());
         }

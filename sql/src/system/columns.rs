@@ -1,9 +1,11 @@
 //! The columns of tables and views.
 
+use super::option_row;
 use super::{Declaration, TABLES as SYSTEM_TABLES, in_schema, named, yes};
 use crate::query::NO_PARAMS;
 use crate::query::parsed::Parsed;
 use tables::catalog::{Catalog, Column, Formula, Sequence, Statements, Table, View};
+use tables::internal::options_of;
 use tables::{Row, Value};
 
 pub(super) const TABLES: &[Declaration] = &[
@@ -125,6 +127,14 @@ fn options(catalog: &Catalog) -> Vec<Row> {
     for table in catalog.tables() {
         let columns = table.columns().iter().filter(|column| column.commit_timestamp);
         rows.extend(columns.map(|column| row(table, column)));
+        for column in table.columns() {
+            let names = [named(table.name()), vec![column.name[..].into()]].concat();
+            rows.extend(
+                options_of(&column.unknown)
+                    .iter()
+                    .map(|option| [names.clone(), option_row(option)].concat()),
+            );
+        }
     }
     rows
 }

@@ -1,10 +1,12 @@
 //! Tables that describe the database's options and sequences.
 
+use super::option_row;
 use super::{Declaration, named, none};
 use crate::parser::placement::retention_text;
 use tables::catalog::{Catalog, Object, Sequence};
 use tables::databases::Databases;
 use tables::internal::Result;
+use tables::internal::{Extension, GROUP_PREFIX};
 use tables::lease::Schema;
 use tables::{Row, Value};
 
@@ -18,6 +20,11 @@ pub(super) const TABLES: &[Declaration] = &[
         name: "SPANNER_STATISTICS",
         columns: "CATALOG_NAME, SCHEMA_NAME, PACKAGE_NAME, ALLOW_GC BOOL",
         rows: none,
+    },
+    Declaration {
+        name: "LOCALITY_GROUP_OPTIONS",
+        columns: "LOCALITY_GROUP_NAME, OPTION_NAME, OPTION_VALUE NULL",
+        rows: locality_groups,
     },
     Declaration { name: "SEQUENCES", columns: "CATALOG, SCHEMA, NAME, DATA_TYPE", rows: sequences },
     Declaration {
@@ -37,7 +44,26 @@ fn options(catalog: &Catalog) -> Vec<Row> {
         .chain(zone)
         .chain(switches)
         .map(|row| row.map(Value::from).to_vec())
+        .chain(
+            catalog
+                .objects
+                .database_options()
+                .iter()
+                .map(|option| [vec!["".into(), "".into()], option_row(option)].concat()),
+        )
         .collect()
+}
+
+fn locality_groups(catalog: &Catalog) -> Vec<Row> {
+    let mut rows = Vec::new();
+    for object in catalog.objects.iter() {
+        let Some(Extension::LocalityGroup(options)) = object.extension() else { continue };
+        let group = object.name.trim_start_matches(GROUP_PREFIX);
+        rows.extend(
+            options.into_iter().map(|(name, value)| vec![group.into(), name.into(), value.into()]),
+        );
+    }
+    rows
 }
 
 /// Returns the `DATABASE_OPTIONS` row for the retention period, which is not stored in the catalog.

@@ -2,6 +2,7 @@
 
 use super::{Declaration, in_schema, named, yes};
 use tables::catalog::{Catalog, Column, Phase, Table, TableIndex};
+use tables::internal::VectorIndex;
 use tables::{Row, Value};
 
 pub(super) const TABLES: &[Declaration] = &[
@@ -9,7 +10,7 @@ pub(super) const TABLES: &[Declaration] = &[
         name: "INDEXES",
         columns: "TABLE_CATALOG, TABLE_SCHEMA, TABLE_NAME, INDEX_NAME, INDEX_TYPE,
             PARENT_TABLE_NAME, IS_UNIQUE BOOL, IS_NULL_FILTERED BOOL, INDEX_STATE NULL,
-            SPANNER_IS_MANAGED BOOL",
+            SPANNER_IS_MANAGED BOOL, FILTER NULL",
         rows: indexes,
     },
     Declaration {
@@ -28,10 +29,37 @@ fn indexes(catalog: &Catalog) -> Vec<Row> {
     for table in catalog.tables() {
         rows.extend(table.declared_indexes().map(|index| index_row(catalog, table, index)));
         let mut row = names(table, PRIMARY_KEY, PRIMARY_KEY);
-        row.extend(["".into(), true.into(), false.into(), Value::Null, false.into()]);
+        row.extend(["".into(), true.into(), false.into(), Value::Null, false.into(), Value::Null]);
+        rows.push(row);
+    }
+    for (name, table, index) in vector_indexes(catalog) {
+        let mut row = names(table, name, "VECTOR");
+        row.extend([
+            "".into(),
+            false.into(),
+            false.into(),
+            "READ_WRITE".into(),
+            false.into(),
+            filter(table, &index.filter),
+        ]);
         rows.push(row);
     }
     rows
+}
+
+fn vector_indexes(catalog: &Catalog) -> impl Iterator<Item = (&str, &Table, VectorIndex)> {
+    catalog.objects.iter().filter_map(|object| {
+        let index = object.vector_index()?;
+        Some((&object.name[..], &**catalog.by_id(index.table)?, index))
+    })
+}
+
+fn filter(table: &Table, columns: &[u32]) -> Value {
+    (!columns.is_empty()).then(|| table.filter_text(columns)).into()
+}
+
+fn index_type(index: &TableIndex) -> &'static str {
+    if index.lists().is_empty() { "INDEX" } else { "SEARCH" }
 }
 
 fn index_row(catalog: &Catalog, table: &Table, index: &TableIndex) -> Row {
@@ -41,13 +69,14 @@ fn index_row(catalog: &Catalog, table: &Table, index: &TableIndex) -> Row {
         Phase::Building | Phase::Leaving => "WRITE_ONLY",
         Phase::Public => "READ_WRITE",
     };
-    let mut row = names(table, index.name(), "INDEX");
+    let mut row = names(table, index.name(), index_type(index));
     row.extend([
         Value::from(parent.map_or("", |parent| in_schema(parent.name())[1])),
         definition.unique.into(),
         definition.null_filtered.into(),
         state.into(),
         definition.is_managed.into(),
+        filter(table, &definition.filter()),
     ]);
     row
 }
@@ -64,12 +93,30 @@ fn index_columns(catalog: &Catalog) -> Vec<Row> {
             rows.push(column_row([table.name(), PRIMARY_KEY, PRIMARY_KEY], column, order, false));
         }
     }
+    for (name, table, index) in vector_indexes(catalog) {
+        rows.extend(listed(table, [table.name(), name, "VECTOR"], &index.columns, &index.storing));
+    }
     rows
+}
+
+/// The columns of an index without an order.
+fn listed(table: &Table, names: [&str; 3], indexed: &[u32], stored: &[u32]) -> Vec<Row> {
+    let all = indexed
+        .iter()
+        .zip((1..).map(|position| Some((position, false))))
+        .chain(stored.iter().map(|id| (id, None)));
+    all.filter_map(|(id, order)| {
+        Some(column_row(names, table.definition().column(*id)?, order, false))
+    })
+    .collect()
 }
 
 fn columns_of_index(table: &Table, index: &TableIndex) -> Vec<Row> {
     let definition = index.definition();
-    let names = [table.name(), index.name(), "INDEX"];
+    let names = [table.name(), index.name(), index_type(index)];
+    if let Some(search) = definition.search() {
+        return listed(table, names, &search.lists, &search.storing);
+    }
     let column = |id: u32| table.definition().column(id);
     let key = definition.key.iter().zip(1..).filter_map(|(part, position)| {
         let order = Some((position, part.desc));

@@ -25,8 +25,10 @@ mod locks;
 pub(crate) mod observe;
 mod privileges;
 mod relations;
+mod routines;
 mod sizes;
 pub(crate) mod statements;
+mod streams;
 
 use crate::parser::{INFORMATION_SCHEMA, SPANNER_SYS, is_system_schema};
 use activity::Activity;
@@ -79,6 +81,8 @@ static TABLES: LazyLock<Vec<SystemTable>> = LazyLock::new(|| {
         indexes::TABLES,
         privileges::TABLES,
         relations::TABLES,
+        routines::TABLES,
+        streams::TABLES,
     ];
     let declared = groups.into_iter().flatten().map(|table| {
         let rows = Rows::Schema(table.rows);
@@ -204,6 +208,16 @@ fn in_schema(name: &str) -> [&str; 2] {
 fn named(name: &str) -> Row {
     let [schema, name] = in_schema(name);
     vec!["".into(), schema.into(), name.into()]
+}
+
+/// Returns the `OPTION_NAME`, `OPTION_TYPE` and `OPTION_VALUE` column values.
+fn option_row((name, value): &(String, String)) -> Row {
+    let (of, value) = match &value[..] {
+        "true" | "false" => ("BOOL", value.to_uppercase()),
+        _ if value.parse::<i64>().is_ok() => ("INT64", value.clone()),
+        _ => ("STRING", value.clone()),
+    };
+    vec![name[..].into(), of.into(), value.into()]
 }
 
 /// Formats a boolean as `YES` or `NO`, following the SQL standard.

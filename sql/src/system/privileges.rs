@@ -1,6 +1,7 @@
 //! Roles and their privileges, and the rows that a session with a role may see.
 
 use super::{Declaration, SPANNER_SYS, SystemTable, is_system_schema, named};
+use tables::catalog::Object;
 use tables::catalog::{
     Catalog, Grant, INFO_READER, Privilege, Role, SYS_READER, SYSTEM_ROLES, Table, is_system,
 };
@@ -80,6 +81,14 @@ pub(super) fn visible(of: &SystemTable, mut rows: Vec<Row>, catalog: &Catalog) -
     rows
 }
 
+/// Whether the session may see an object in the system tables.
+pub(super) fn knows(catalog: &Catalog, object: &Object) -> bool {
+    catalog
+        .rights
+        .as_ref()
+        .is_none_or(|rights| rights.includes(INFO_READER) || rights.knows(object.id, None))
+}
+
 fn text(value: &Value) -> &str {
     if let Value::String(text) = value { text } else { "" }
 }
@@ -92,7 +101,7 @@ fn declared(catalog: &Catalog) -> impl Iterator<Item = (&str, &Role)> {
 
 /// Whether the session may see the grants of `role`. If the session runs with a role, that role
 /// must be a member of `role` or of [`INFO_READER`].
-fn sees(catalog: &Catalog, role: &str) -> bool {
+pub(super) fn sees(catalog: &Catalog, role: &str) -> bool {
     let rights = catalog.rights.as_ref();
     rights.is_none_or(|rights| rights.includes(role) || rights.includes(INFO_READER))
 }
@@ -126,7 +135,13 @@ fn granted(catalog: &Catalog) -> Vec<Granted<'_>> {
     for (role, grants) in declared(catalog) {
         for grant in grants.grants.iter().filter(|grant| grant.privilege != Privilege::Usage) {
             let table = catalog.by_id(grant.on).map(|table| &**table);
-            let view = || catalog.objects.by_id(grant.on).map(|view| &view.name[..]);
+            let view = || {
+                catalog
+                    .objects
+                    .by_id(grant.on)
+                    .filter(|of| of.view().is_some())
+                    .map(|view| &view.name[..])
+            };
             if let Some(name) = table.map(Table::name).or_else(view) {
                 all.push(Granted { role, grant, names: named(name), table });
             }

@@ -1,9 +1,11 @@
 //! Schemas, tables and views.
 
 use super::{
-    Declaration, INFORMATION_SCHEMA, SPANNER_SYS, TABLES as SYSTEM_TABLES, in_schema, named, none,
+    Declaration, INFORMATION_SCHEMA, SPANNER_SYS, TABLES as SYSTEM_TABLES, in_schema, named,
+    option_row,
 };
 use tables::catalog::{Catalog, Object, Statements, Table, action};
+use tables::internal::options_of;
 use tables::{Row, Value};
 
 pub(super) const TABLES: &[Declaration] = &[
@@ -22,7 +24,7 @@ pub(super) const TABLES: &[Declaration] = &[
     Declaration {
         name: "TABLE_OPTIONS",
         columns: "TABLE_CATALOG, TABLE_SCHEMA, TABLE_NAME, OPTION_NAME, OPTION_TYPE, OPTION_VALUE",
-        rows: none,
+        rows: options,
     },
     Declaration {
         name: "TABLE_SYNONYMS",
@@ -62,16 +64,32 @@ fn tables(catalog: &Catalog) -> Vec<Row> {
 }
 
 fn table_row(catalog: &Catalog, statements: &Statements<'_>, table: &Table) -> Row {
+    let is_loose = table.definition().is_loose();
     let mut row = named(table.name());
     row.extend([
         Value::from(catalog.parent(table).map(|parent| in_schema(parent.name())[1])),
-        table.interleave().map(|interleave| action(interleave.on_delete)).into(),
+        table
+            .interleave()
+            .filter(|_| !is_loose)
+            .map(|interleave| action(interleave.on_delete))
+            .into(),
         "BASE TABLE".into(),
         "COMMITTED".into(),
-        if table.interleave().is_some() { "IN PARENT" } else { "" }.into(),
+        table.interleave().map_or("", |_| if is_loose { "IN" } else { "IN PARENT" }).into(),
         statements.deletion(table).into(),
     ]);
     row
+}
+
+fn options(catalog: &Catalog) -> Vec<Row> {
+    let mut rows = Vec::new();
+    for table in catalog.tables() {
+        let options = options_of(&table.definition().unknown);
+        rows.extend(
+            options.iter().map(|option| [named(table.name()), option_row(option)].concat()),
+        );
+    }
+    rows
 }
 
 fn synonyms(catalog: &Catalog) -> Vec<Row> {

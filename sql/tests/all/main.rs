@@ -8,6 +8,7 @@
 mod access_paths;
 mod bad_input;
 mod cached_plans;
+mod change_streams;
 mod column_names;
 mod commit_size_limit;
 mod commit_timestamps;
@@ -48,6 +49,7 @@ mod scans;
 mod schema_expressions;
 mod schema_leases;
 mod schema_objects;
+mod search_indexes;
 mod sequences;
 mod stale_reads;
 mod structs;

@@ -19,7 +19,7 @@ async fn each_matching_row_is_changed_once() {
     assert_eq!(result_text(&mut session, changes).await, "0|100\n1|1200");
 
     // The row with b = 700 has the last key, so the statement fails in the last range. The first
-    // range has committed by then, and is not rolled back.
+    // range commits, and is not rolled back.
     let none = params(&[]);
     let failing = "UPDATE t SET n = DIV(0, b - 700) WHERE TRUE";
     let error = database.execute_partitioned(failing, &none).await.expect_err("it divides by 0");

@@ -19,7 +19,7 @@ pub use record::RESULT_KEPT;
 pub(crate) use record::{expire, unfinished};
 pub(crate) use runner::Runner;
 
-use crate::change::Statement;
+use crate::change::Change;
 use crate::error::Result;
 use crate::jobs::{self, Watcher};
 use crate::lease::{Made, Schema};
@@ -37,7 +37,7 @@ use truetime::Timestamp;
 /// is undone, and no later statement runs. Also fails if a read or a write fails.
 pub fn run<'a>(
     schema: &'a Arc<Schema>,
-    statements: &'a [Statement],
+    statements: &'a [Change],
     watcher: Option<Watcher<'a>>,
 ) -> BoxFuture<'a, Result<Made>> {
     Box::pin(async move {
@@ -60,7 +60,7 @@ pub fn run<'a>(
 pub fn run_once<'a>(
     schema: &'a Arc<Schema>,
     name: &'a str,
-    statements: Option<&'a [Statement]>,
+    statements: Option<&'a [Change]>,
 ) -> BoxFuture<'a, (Vec<Timestamp>, Result<()>)> {
     Box::pin(async move {
         let mut runner = match statements {

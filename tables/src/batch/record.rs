@@ -5,8 +5,10 @@
 //! ```
 //! Older programs never read these rows, so the rows need no level. Backups and copies omit them.
 
+use crate::catalog::extra;
+use crate::catalog::spelling::{FIELD as SPELLINGS, Spellings};
 use crate::catalog::{Catalog, Phase, Unknown};
-use crate::change::Statement;
+use crate::change::Change;
 use crate::encoding::Prefix;
 use crate::error::{Error, Result};
 use crate::jobs::{Job, Kind};
@@ -30,7 +32,7 @@ pub(crate) struct Record {
     /// The name of the database, which is empty for `main`. A prefix can be reused (D3).
     pub database: String,
     /// All statements. They are removed when the batch has finished.
-    pub statements: Vec<Statement>,
+    pub statements: Vec<Change>,
     /// The number of statements that are in the catalog. The last may still wait for `jobs`.
     pub applied: usize,
     /// The commit timestamps of these statements. A stored record lacks those of its own
@@ -86,16 +88,26 @@ impl Record {
             Error::internal(format!("the record of a batch cannot be read: {error}"))
         })?;
         record.commits.resize(record.applied, row.written);
+        let spellings: Vec<Spellings> = extra::get(&record.unknown, SPELLINGS).unwrap_or_default();
+        record.unknown.remove(SPELLINGS);
+        record
+            .statements
+            .iter_mut()
+            .zip(spellings)
+            .for_each(|(change, own)| drop(change.spell(own)));
         Ok(record)
     }
 
     /// Returns the write that stores the record.
     pub fn write(&self, key: &Key) -> Write {
-        let value = if self.is_finished() {
-            serde_json::to_vec(&Record { statements: Vec::new(), ..self.clone() })
-        } else {
-            serde_json::to_vec(self)
-        };
+        let mut stored = self.clone();
+        if self.is_finished() {
+            stored.statements.clear();
+        }
+        let taken = stored.statements.iter_mut().map(|change| change.spell(Spellings::new()));
+        let taken = Some(Vec::from_iter(taken)).filter(|all| all.iter().any(|own| !own.is_empty()));
+        extra::set(&mut stored.unknown, SPELLINGS, taken);
+        let value = serde_json::to_vec(&stored);
         Write { key: key.clone(), value: Some(value.expect("a record has text keys only").into()) }
     }
 
@@ -154,6 +166,7 @@ impl AwaitedJob {
             Kind::Validate => {
                 table.checks.iter().any(|check| check.id == id)
                     || table.foreign_keys.iter().any(|key| key.id == id)
+                    || table.parent_rule().is_some_and(|rule| rule.id == id)
             }
         }
     }

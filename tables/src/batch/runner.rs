@@ -2,8 +2,9 @@
 
 use super::record::{self, Record, Unfinished};
 use super::step::{Step, counted};
+use crate::catalog::record::LEVEL_5;
 use crate::catalog::store::Locked;
-use crate::change::{Draft, Statement, named};
+use crate::change::{Change, Draft, named};
 use crate::error::{Error, Result};
 use crate::jobs::{self, Current, Job, Kind, is_violation, persist};
 use crate::lease::{Made, Schema, dropped};
@@ -33,7 +34,7 @@ pub(crate) struct Runner {
 
 impl Runner {
     /// Prepares a new batch. Its first call must be [`step`](Self::step).
-    pub fn new(schema: &Arc<Schema>, name: Option<&str>, statements: &[Statement]) -> Runner {
+    pub fn new(schema: &Arc<Schema>, name: Option<&str>, statements: &[Change]) -> Runner {
         let random = || format!("{:016x}", schema.client().unique());
         let key = record::key(schema.prefix(), &name.map_or_else(random, str::to_owned));
         let database = schema.name().to_owned();
@@ -132,6 +133,10 @@ impl Runner {
     /// # Errors
     /// A statement is invalid, or the catalog cannot be read or written.
     pub async fn step(&mut self) -> Result<Made> {
+        // Older programs cannot read the record of such a batch.
+        if self.record.statements.iter().any(Change::needs_level_5) {
+            self.schema.raise(LEVEL_5).await?;
+        }
         // Only a record tells whether a failed attempt has committed.
         let (made, record, is_stored) = if self.is_stored || self.is_named {
             persist(&self.schema, &|| Box::pin(self.try_to_step(Some(&self.key)))).await?

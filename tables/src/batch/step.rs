@@ -2,7 +2,7 @@
 
 use super::record::{AwaitedJob, ColumnRule, Failure, Record};
 use crate::catalog::Catalog;
-use crate::change::{Draft, Plan, Statement, named};
+use crate::change::{Change, Draft, Plan, named};
 use crate::error::{Error, Result};
 use crate::formula::Formulas;
 use crate::jobs::Kind;
@@ -75,7 +75,7 @@ impl Step<'_> {
     }
 
     /// Checks each statement against the schema that the earlier ones would leave (J8).
-    fn check_all(&self, statements: &[Statement]) -> Result<()> {
+    fn check_all(&self, statements: &[Change]) -> Result<()> {
         let mut plan = Plan::new(self.catalog.clone());
         statements.iter().enumerate().try_for_each(|(index, statement)| {
             plan.add(statement, self.formulas).map_err(|error| named(error, statements, index))

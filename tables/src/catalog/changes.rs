@@ -45,6 +45,13 @@ impl Changes {
         Changes { records, objects, continued, time_zone, next_id, dropped, notes }
     }
 
+    /// Lets the new change streams begin at a timestamp.
+    pub(crate) fn begin_streams(&mut self, since: Timestamp) {
+        for object in self.objects.values_mut().flatten() {
+            *object = object.with_stream(|stream| stream.since = stream.since.or(Some(since)));
+        }
+    }
+
     /// The level that the universe must have before these records are written (E2).
     pub fn level(&self) -> u32 {
         let records = self.records.values().flatten().map(|record| record.encode().0);

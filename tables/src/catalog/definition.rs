@@ -3,6 +3,7 @@
 //! Definitions refer to columns by id, because positions change when a column is dropped.
 //! [`Table`](super::Table) uses positions.
 
+use super::record::LEVEL_5;
 use super::record::{LEVEL_3, LEVEL_4};
 use crate::value::{Type, type_text};
 use serde::{Deserialize, Serialize};
@@ -387,7 +388,9 @@ impl Definition {
     /// any JSON record.
     pub fn level(&self) -> u32 {
         let is_in_own_table = |index: &Index| index.interleaved_in == Some(self.id);
-        if self.columns.iter().any(Column::needs_level_4)
+        if self.needs_level_5() {
+            LEVEL_5
+        } else if self.columns.iter().any(Column::needs_level_4)
             || self.indexes.iter().any(is_in_own_table)
         {
             LEVEL_4
@@ -452,6 +455,7 @@ impl Definition {
         for column in &mut self.columns {
             (column.unchecked, column.missing, column.filling) = (None, None, false);
         }
+        self.set_parent_rule(None);
         self
     }
 
@@ -470,6 +474,7 @@ impl Definition {
             (column.unchecked, column.filling, column.hidden) = (None, false, false);
         });
         (plain.synonyms, plain.deletion) = (Vec::new(), None);
+        plain.set_parent_rule(None);
         plain
     }
 }

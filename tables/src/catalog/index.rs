@@ -8,6 +8,10 @@
 //! in the ancestor row's key. If the index is not UNIQUE, the remaining primary key columns follow.
 //! An entry in a UNIQUE index can therefore be found from the indexed values alone. If an index is
 //! interleaved in its own table, the indexed row itself serves as the ancestor row.
+//!
+//! The one indexed column of a search index is its first `TOKENLIST`, and stands for a
+//! [term](crate::search) of any of them. Its entries have no values. It still lists all its columns as
+//! stored, so that writers read them, and no statement drops them.
 
 use super::definition::{Column, Definition, Index, KeyColumn, Phase};
 use super::path::{Path, is_ambiguous};
@@ -15,6 +19,7 @@ use super::table::{levels, place_of};
 use crate::encoding::Prefix;
 use crate::encoding::key::{KeyLayout, Level};
 use crate::error::{Error, Result};
+use crate::search::{self, TokenList};
 use crate::value::{Row, Value};
 use proto::Key;
 
@@ -25,6 +30,10 @@ pub struct TableIndex {
     path: Path,
     /// The positions of the indexed columns in the table.
     indexed: Vec<usize>,
+    /// The positions of the columns that are not NULL in any row with an entry.
+    required: Vec<usize>,
+    /// For a search index, the positions of its `TOKENLIST` columns.
+    lists: Vec<usize>,
 }
 
 impl TableIndex {
@@ -59,7 +68,8 @@ impl TableIndex {
         if !index.is_written() && used.any(|id| table.column(*id).is_none()) {
             // A repair has dropped the index. The layout suffices to find and delete its entries.
             let path = Path::new(columns, layout, Vec::new(), Vec::new());
-            return Ok(TableIndex { definition: index.clone(), path, indexed: Vec::new() });
+            let (indexed, required, lists) = Default::default();
+            return Ok(TableIndex { definition: index.clone(), path, indexed, required, lists });
         }
         let place = |id: u32| place_of(columns, id, &index.name);
         let parts = key.iter().map(|part| place(part.column)).collect::<Result<Vec<usize>>>()?;
@@ -67,7 +77,11 @@ impl TableIndex {
         let stored = stored.chain(others.iter().filter(|_| index.unique).map(|part| part.column));
         let mut packed = stored.map(place).collect::<Result<Vec<usize>>>()?;
         packed.extend(parts.iter().filter(|place| is_ambiguous(&columns[**place].data_type)));
+        let filtered = index.key.iter().filter(|_| index.null_filtered).map(|part| part.column);
+        let lists = index.search().map(|search| search.lists).unwrap_or_default();
         Ok(TableIndex {
+            required: filtered.chain(index.filter()).map(place).collect::<Result<_>>()?,
+            lists: lists.into_iter().map(place).collect::<Result<_>>()?,
             definition: index.clone(),
             path: Path::new(columns, layout, parts.clone(), packed),
             indexed: parts[..index.key.len()].to_vec(),
@@ -109,8 +123,7 @@ impl TableIndex {
         columns: &[Column],
         row: &[Value],
     ) -> Result<Option<(Key, proto::Value)>> {
-        let has_null = || self.indexed.iter().any(|column| row[*column].is_null());
-        if self.definition.null_filtered && has_null() {
+        if self.required.iter().any(|column| row[*column].is_null()) {
             return Ok(None);
         }
         let key = self
@@ -118,6 +131,47 @@ impl TableIndex {
             .try_encode_key(row)
             .map_err(|error| error.within(format!("index `{}`", self.name())))?;
         Ok(Some((key, self.path.try_encode_value(columns, row)?)))
+    }
+
+    /// The positions of the columns that are not NULL in any row with an entry.
+    #[doc(hidden)]
+    pub fn required(&self) -> &[usize] {
+        &self.required
+    }
+
+    /// The positions of the `TOKENLIST` columns of a search index. An ordinary index has none.
+    #[doc(hidden)]
+    pub fn lists(&self) -> &[usize] {
+        &self.lists
+    }
+
+    /// Whether queries can read the index in place of its table.
+    #[doc(hidden)]
+    pub fn is_readable(&self) -> bool {
+        self.is_public() && self.lists.is_empty()
+    }
+
+    /// Returns all entries for a row, in no order. A search index has one for each term.
+    pub(crate) fn entries(
+        &self,
+        columns: &[Column],
+        row: &[Value],
+    ) -> Result<Vec<(Key, proto::Value)>> {
+        if self.lists.is_empty() || self.required.iter().any(|column| row[*column].is_null()) {
+            return Ok(Vec::from_iter(self.try_entry(columns, row)?));
+        }
+        let value = proto::Value::from(crate::encoding::row::encode(std::iter::empty())?);
+        let rest = self.path.parts()[1..].iter().map(|column| row[*column].clone());
+        let mut key: Row = [Value::Null].into_iter().chain(rest).collect();
+        let mut entries = Vec::new();
+        for list in &self.lists {
+            let Value::Bytes(tokens) = &row[*list] else { continue };
+            for term in TokenList::decode(tokens)?.terms() {
+                key[0] = Value::Bytes(search::key_of(columns[*list].id, term));
+                entries.push((self.path.layout().encode(&key)?, value.clone()));
+            }
+        }
+        Ok(entries)
     }
 
     /// Returns the indexed values of a row.
@@ -134,6 +188,12 @@ impl Index {
     /// leave out rows with NULL, because nothing refers to them. The referring table needs an index
     /// that contains all its rows.
     pub(crate) fn serves_foreign_key(&self, is_referenced: bool) -> bool {
-        self.phase == Phase::Public && if is_referenced { self.unique } else { !self.null_filtered }
+        self.phase == Phase::Public
+            && if is_referenced {
+                self.unique
+                    && self.filter().iter().all(|id| self.key.iter().any(|part| part.column == *id))
+            } else {
+                !self.is_sparse()
+            }
     }
 }

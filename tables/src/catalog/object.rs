@@ -110,7 +110,7 @@ impl Object {
 
     /// Whether the object is a named schema.
     pub fn is_schema(&self) -> bool {
-        matches!(self.kind, ObjectKind::Schema {})
+        matches!(self.kind, ObjectKind::Schema {}) && !self.is_extended()
     }
 
     /// Returns the name of the object's kind, for use in messages.
@@ -118,7 +118,7 @@ impl Object {
         match self.kind {
             ObjectKind::View(_) => "view",
             ObjectKind::Sequence(_) => "sequence",
-            ObjectKind::Schema {} => "schema",
+            ObjectKind::Schema {} => self.extension().map_or("schema", |content| content.what()),
             ObjectKind::Role(_) => "role",
             ObjectKind::Bundle(_) => "proto bundle",
         }
@@ -128,7 +128,7 @@ impl Object {
         serde_json::to_vec(self).expect("a record has text keys only")
     }
 
-    pub(super) fn decode(bytes: &[u8]) -> Result<Object> {
+    pub(crate) fn decode(bytes: &[u8]) -> Result<Object> {
         #[derive(Deserialize)]
         struct Header {
             needs: Needs,

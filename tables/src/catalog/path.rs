@@ -49,7 +49,14 @@ impl Path {
         let missing = missing.filter_map(|index| Some((*index, missing_value(&columns[*index])?)));
         let missing = missing.collect();
         let types = parts.iter().map(|column| columns[*column].data_type).collect();
-        Path { layout: layout.with_types(types), parts, places, packed, missing }
+        let precise = (0..parts.len()).filter(|part| columns[parts[*part]].has_nanos()).collect();
+        Path {
+            layout: layout.with_types(types).with_nanos(precise),
+            parts,
+            places,
+            packed,
+            missing,
+        }
     }
 
     /// Returns the key layout.
@@ -154,11 +161,13 @@ impl Path {
             row[*column] = value;
         }
         let mut packed = self.packed.iter().copied().peekable();
-        for cell in Cells::new(value)? {
-            let (id, cell) = cell?;
+        let mut cells = Cells::new(value)?;
+        while let Some(id) = cells.read_id()? {
             while packed.next_if(|index| columns[*index].id < id).is_some() {}
             if let Some(index) = packed.next_if(|index| columns[*index].id == id) {
-                row[index] = cell.to_value().recoded(&columns[index].data_type);
+                row[index] = cells.read_exact()?.recoded(&columns[index].data_type);
+            } else {
+                cells.read_value()?;
             }
         }
         Ok(Some(row))

@@ -251,6 +251,23 @@ impl Rights {
         }
     }
 
+    /// Checks that the role may read a change stream, or call a function.
+    ///
+    /// # Errors
+    /// `PermissionDenied`.
+    #[doc(hidden)]
+    pub fn check_extension(&self, object: &Object) -> Result<()> {
+        self.check_schema(&object.name)?;
+        let (what, name) = (object.what(), &object.name);
+        if object.stream().is_some() && !self.has(Privilege::Select, object.id, None) {
+            return Err(self.refuse(what, name, "SELECT").into());
+        }
+        if !self.has(Privilege::Usage, object.id, None) {
+            return Err(self.refuse(what, name, "EXECUTE on its function").into());
+        }
+        Ok(())
+    }
+
     /// If `name` includes a named schema, checks that the role may use that schema.
     fn check_schema(&self, name: &str) -> Result<()> {
         let schema = name.split_once('.').and_then(|(schema, _)| self.objects.find(schema));

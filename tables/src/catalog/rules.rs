@@ -27,7 +27,12 @@ pub struct Rules {
     checks: Group,
     /// The columns that get their values from a sequence, each paired with the sequence id.
     sequences: Vec<(usize, u32)>,
+    /// For each default that contains a call of its sequence, the expression over the number.
+    over_numbers: Vec<Group>,
 }
+
+/// The name of the only column of such an expression. It stands for the call.
+pub const NEXT_NUMBER: &str = "$next";
 
 /// Expressions that are evaluated together.
 #[derive(Default)]
@@ -94,7 +99,12 @@ impl Rules {
     pub fn try_new(formulas: &dyn Formulas, table: &Definition) -> Result<Rules> {
         let columns = &table.columns[..];
         let all = || columns.iter().enumerate();
-        let defaults = all().filter_map(|(index, c)| Some((index, c.default.as_ref()?)));
+        let defaults = |is_numbered: bool| {
+            let all = all().filter(move |(_, column)| column.sequence.is_some() == is_numbered);
+            all.filter_map(|(index, column)| Some((index, column.default.as_ref()?)))
+        };
+        let number = [Column::new(0, NEXT_NUMBER, Type::Int64, true)];
+        let over_number = |default| Group::new(formulas, &number, columns, [default].into_iter());
         let on_update = all().filter_map(|(index, c)| Some((index, c.on_update.as_ref()?)));
         let key_inputs = key_inputs(table)?;
         let is_for_key = |(index, _): &(usize, &Formula)| {
@@ -113,7 +123,8 @@ impl Rules {
         Ok(Rules {
             // `DEFAULT` and `ON UPDATE` are compiled without columns, because the other columns may
             // have no values yet.
-            defaults: Group::new(formulas, &[], columns, defaults)?,
+            defaults: Group::new(formulas, &[], columns, defaults(false))?,
+            over_numbers: defaults(true).map(over_number).collect::<Result<_>>()?,
             on_update: Group::new(formulas, &[], columns, on_update)?,
             generated,
             key,
@@ -130,7 +141,7 @@ impl Rules {
     #[doc(hidden)]
     pub fn try_check_types(&self, table: &Definition) -> Result<()> {
         let groups = [&self.defaults, &self.on_update].into_iter().chain(&self.generated);
-        for group in groups {
+        for group in groups.chain(&self.over_numbers) {
             let types = group.compiled.iter().flat_map(|compiled| compiled.types());
             for (index, found) in group.places.iter().zip(types) {
                 let column = &table.columns[*index];
@@ -167,6 +178,15 @@ impl Rules {
     /// sequence id.
     pub fn sequences(&self) -> &[(usize, u32)] {
         &self.sequences
+    }
+
+    /// Turns numbers of a column's sequence into values of the column.
+    pub(crate) fn numbered(&self, column: usize, numbers: Vec<i64>) -> Result<Vec<Value>> {
+        let mut rows: Vec<Row> = numbers.into_iter().map(|number| vec![number.into()]).collect();
+        if let Some(group) = self.over_numbers.iter().find(|group| group.places == [column]) {
+            rows = group.evaluate(&rows)?;
+        }
+        Ok(rows.into_iter().flatten().collect())
     }
 
     /// Fills in the default for each column that has no value.

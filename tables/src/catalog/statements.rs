@@ -1,8 +1,16 @@
 //! Generates the statements that recreate an existing schema, for example in another database.
 
+use super::Privilege;
+use super::Unknown;
 use super::definition::{Column, ForeignKey, Formula, OnDelete};
+use super::extension::{Extension, Function, GROUP_PREFIX, Parameter};
+use super::extra::options_of;
+use super::indexes::{self, options_clause, options_text};
 use super::names::quoted_name;
+use super::spelling::{self, SEQUENCE_CLAUSES, SEQUENCE_START, Spellings, loose};
+use super::stream::Stream;
 use super::{Catalog, Grant, Object, ObjectKind, Sequence, Table, TableIndex, is_system};
+use crate::streams::function_of_stream;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::iter::once;
@@ -15,12 +23,43 @@ pub struct Statements<'c> {
     pub counters: BTreeMap<u32, u64>,
     /// Whether `CREATE PROTO BUNDLE` has the clause `WITH DESCRIPTORS`. The default is `true`.
     pub has_descriptors: bool,
+    /// Whether the text has the spelling of Google's emulator.
+    is_google: bool,
 }
 
 impl<'c> Statements<'c> {
     /// Creates a statement generator for a catalog.
     pub fn new(catalog: &'c Catalog) -> Statements<'c> {
-        Statements { catalog, counters: BTreeMap::new(), has_descriptors: true }
+        Statements { catalog, counters: BTreeMap::new(), has_descriptors: true, is_google: false }
+    }
+
+    /// Like [`elements`](Self::elements), but spelled as Google's emulator prints a schema. Tools
+    /// compare that text. The descriptors of a proto bundle and all options of the database are left out.
+    #[doc(hidden)]
+    pub fn as_google_prints(catalog: &Catalog) -> Vec<String> {
+        Statements { has_descriptors: false, is_google: true, ..Statements::new(catalog) }
+            .elements()
+    }
+
+    /// The text between a keyword or name and its list in parentheses.
+    fn gap(&self) -> &'static str {
+        if self.is_google { "" } else { " " }
+    }
+
+    /// The spellings of a table or an object, if the text follows them.
+    fn spellings(&self, map: &Unknown) -> Spellings {
+        if self.is_google { spelling::of(map) } else { Spellings::new() }
+    }
+
+    /// `CONSTRAINT name `, unless Google's spelling omits a name that was generated.
+    fn constraint(&self, name: &str, id: u32) -> String {
+        let is_generated = ["CK_", "FK_"].iter().any(|kind| name.starts_with(kind))
+            && name.ends_with(&format!("_{id}"));
+        if self.is_google && is_generated {
+            String::new()
+        } else {
+            format!("CONSTRAINT {} ", quoted_name(name))
+        }
     }
 
     /// Returns the statements that create the whole schema. Each statement comes after the
@@ -32,12 +71,20 @@ impl<'c> Statements<'c> {
     /// Like [`all`](Self::all), but without the database options.
     pub fn elements(&self) -> Vec<String> {
         let catalog = self.catalog;
-        let others = catalog.objects.iter().filter(|object| object.view().is_none());
+        let others = catalog
+            .objects
+            .iter()
+            .filter(|object| object.view().is_none() && !follows_tables(object));
         let mut all: Vec<String> = others.filter_map(|object| self.object(object)).collect();
         let mut listed = BTreeSet::new();
         let mut later = Vec::new();
         let roots = catalog.tables().filter(|table| table.interleave().is_none());
-        for table in roots.flat_map(|r| once(r.clone()).chain(catalog.descendants(r.id()))) {
+        let mut tables: Vec<_> =
+            roots.flat_map(|r| once(r.clone()).chain(catalog.descendants(r.id()))).collect();
+        if self.is_google {
+            tables.sort_by_key(|table| table.id());
+        }
+        for table in tables {
             listed.insert(table.id());
             let references = &table.definition().foreign_keys;
             if references.iter().all(|key| listed.contains(&key.table)) {
@@ -47,12 +94,96 @@ impl<'c> Statements<'c> {
                 later.extend(self.references(&table));
             }
             let indexes = table.declared_indexes().filter(|i| !i.definition().is_managed);
-            all.extend(indexes.map(|index| self.index(&table, index)));
+            let mut indexes = Vec::from_iter(indexes);
+            if self.is_google {
+                indexes.sort_by_key(|index| index.name());
+            }
+            all.extend(indexes.into_iter().map(|index| self.index(&table, index)));
         }
         all.extend(later);
-        all.extend(self.views().into_iter().filter_map(|view| self.object(view)));
+        all.extend(self.readers().into_iter().filter_map(|object| self.object(object)));
         all.extend(self.grants());
         all
+    }
+
+    /// Returns the objects that need tables: vector indexes, functions, views and change streams.
+    /// Each comes after those that it uses.
+    #[doc(hidden)]
+    pub fn readers(&self) -> Vec<&Object> {
+        let mut rest: Vec<&Object> =
+            self.catalog.objects.iter().filter(|of| follows_tables(of)).collect();
+        rest.extend(self.views());
+        let uses = |user: &Object, other: &Object| {
+            let tables = user.function().map(|function| function.tables).unwrap_or_default();
+            user.calls(other)
+                || user.view().is_some_and(|view| view.uses.contains(&other.id))
+                || tables.iter().any(|name| name.eq_ignore_ascii_case(&other.name))
+        };
+        let mut sorted = Vec::new();
+        while !rest.is_empty() {
+            let free = rest.iter().position(|user| !rest.iter().any(|other| uses(user, other)));
+            sorted.push(rest.remove(free.unwrap_or(0)));
+        }
+        sorted
+    }
+
+    fn extension(&self, object: &Object, content: Extension) -> Option<String> {
+        let name = quoted_name(&object.name);
+        Some(match content {
+            Extension::Stream(stream) => {
+                let options = if self.is_google && !stream.options.is_empty() {
+                    format!(" OPTIONS ( {} )", options_text(&stream.options))
+                } else {
+                    options_clause(&stream.options)
+                };
+                format!("CREATE CHANGE STREAM {name}{}{options}", self.watched(&stream))
+            }
+            Extension::Function(Function { parameters, returns, body, .. }) => {
+                let parameter = |Parameter { name, of, default }: &Parameter| {
+                    let default = default.as_ref().map(|default| format!(" DEFAULT {default}"));
+                    format!("{} {of}{}", quoted_name(name), default.unwrap_or_default())
+                };
+                let parameters =
+                    parameters.iter().map(parameter).collect::<Vec<String>>().join(", ");
+                let returns = returns.map(|of| format!(" RETURNS {of}")).unwrap_or_default();
+                format!(
+                    "CREATE FUNCTION {name}({parameters}){returns} SQL SECURITY INVOKER AS ({body})"
+                )
+            }
+            Extension::VectorIndex(index) => {
+                indexes::vector(&object.name, self.catalog.by_id(index.table)?, &index, self.gap())
+            }
+            Extension::LocalityGroup(options) => match object.name.strip_prefix(GROUP_PREFIX)? {
+                "default" if options.is_empty() => return None,
+                "default" => {
+                    format!("ALTER LOCALITY GROUP `default` SET{}", options_clause(&options))
+                }
+                name => format!(
+                    "CREATE LOCALITY GROUP {}{}",
+                    quoted_name(name),
+                    options_clause(&options)
+                ),
+            },
+            Extension::DatabaseOptions(options) if !options.is_empty() && !self.is_google => {
+                format!("ALTER DATABASE SET{}", options_clause(&options))
+            }
+            Extension::DatabaseOptions(_) | Extension::DroppedStream => return None,
+        })
+    }
+
+    /// The clause `FOR` of a change stream, with a space before it.
+    #[doc(hidden)]
+    pub fn watched(&self, stream: &Stream) -> String {
+        let table = |(id, columns): &(u32, Option<Vec<u32>>)| {
+            let table = self.catalog.by_id(*id)?;
+            let columns = columns.as_ref().map(|ids| format!("({})", table.listed(ids, "", ", ")));
+            Some(format!("{}{}", quoted_name(table.name()), columns.unwrap_or_default()))
+        };
+        match stream.tables.iter().filter_map(table).collect::<Vec<String>>() {
+            _ if stream.is_for_all => " FOR ALL".to_owned(),
+            tables if tables.is_empty() => String::new(),
+            tables => format!(" FOR {}", tables.join(", ")),
+        }
     }
 
     /// Returns the views, sorted so that each view comes after the views that it reads. Creation
@@ -92,6 +223,20 @@ impl<'c> Statements<'c> {
             for id in elements {
                 let Some(element) = self.element(id) else { continue };
                 let grants = role.grants.iter().filter(|grant| grant.on == id);
+                if let Some(object) = self.catalog.objects.by_id(id).filter(|of| of.is_extended()) {
+                    statements.extend(grants.map(|grant| {
+                        let what = match (grant.privilege, object.stream()) {
+                            (Privilege::Select, _) => format!("SELECT ON {element}"),
+                            (_, None) => format!("EXECUTE ON {element}"),
+                            _ => format!(
+                                "EXECUTE ON TABLE FUNCTION {}",
+                                quoted_name(&function_of_stream(&object.name))
+                            ),
+                        };
+                        format!("GRANT {what} TO ROLE {name}")
+                    }));
+                    continue;
+                }
                 let grants = grants.filter_map(|grant| self.privilege(grant));
                 let grants = grants.collect::<Vec<String>>().join(", ");
                 statements.push(format!("GRANT {grants} ON {element} TO ROLE {name}"));
@@ -166,24 +311,41 @@ impl<'c> Statements<'c> {
 
     /// Returns an index's `CREATE INDEX` statement.
     pub fn index(&self, table: &Table, index: &TableIndex) -> String {
-        let parent = index.definition().interleaved_in.and_then(|id| self.catalog.by_id(id));
-        table.create_index_statement(index, parent.map(|parent| parent.name()))
+        let parent = index
+            .definition()
+            .search()
+            .map_or(index.definition().interleaved_in, |of| of.interleaved_in);
+        let parent = parent.and_then(|id| self.catalog.by_id(id));
+        indexes::written(table, index.definition(), parent.map(|parent| parent.name()), self.gap())
     }
 
     /// Returns the statement that creates an object. Returns `None` for a system role, and for the
     /// sequence of an identity column, which `CREATE TABLE` creates.
     pub fn object(&self, object: &Object) -> Option<String> {
         let name = quoted_name(&object.name);
+        let spellings = &self.spellings(&object.unknown);
+        let has_start = spellings.contains_key(SEQUENCE_START);
         Some(match &object.kind {
             ObjectKind::View(view) => {
                 let security = if view.is_definer { "DEFINER" } else { "INVOKER" };
-                format!("CREATE VIEW {name} SQL SECURITY {security} AS {}", view.query)
+                format!(
+                    "CREATE VIEW {name} SQL SECURITY {security} AS {}",
+                    spelled(spellings, &view.query)
+                )
             }
             ObjectKind::Sequence(sequence) if sequence.identity_of.is_some() => return None,
-            ObjectKind::Sequence(sequence) => {
-                format!("CREATE SEQUENCE {name} {}", self.sequence(object.id, sequence))
+            ObjectKind::Sequence(sequence)
+                if self.is_google && !spellings.contains_key(SEQUENCE_CLAUSES) =>
+            {
+                format!("CREATE SEQUENCE {name} {}", sequence_options(sequence, has_start))
             }
-            ObjectKind::Schema {} => format!("CREATE SCHEMA {name}"),
+            ObjectKind::Sequence(sequence) => {
+                format!("CREATE SEQUENCE {name} {}", self.sequence(object.id, sequence, has_start))
+            }
+            ObjectKind::Schema {} => match object.extension() {
+                Some(content) => return self.extension(object, content),
+                None => format!("CREATE SCHEMA {name}"),
+            },
             ObjectKind::Role(_) if is_system(&object.name) => return None,
             ObjectKind::Role(_) => format!("CREATE ROLE {name}"),
             ObjectKind::Bundle(bundle) if self.has_descriptors => {
@@ -201,7 +363,8 @@ impl<'c> Statements<'c> {
     ) -> String {
         let mut text = self.create_without_deletion(table, parent, has_references);
         if let Some(policy) = self.deletion(table) {
-            text.push_str(&format!(",\n  ROW DELETION POLICY ({policy})"));
+            let gap = if self.is_google { " " } else { "\n  " };
+            text.push_str(&format!(",{gap}ROW DELETION POLICY ({policy})"));
         }
         text
     }
@@ -213,23 +376,40 @@ impl<'c> Statements<'c> {
         has_references: bool,
     ) -> String {
         let definition = table.definition();
-        let mut items: Vec<String> = table.columns().iter().map(|c| self.column(c)).collect();
+        let gap = self.gap();
+        let spellings = &self.spellings(&definition.unknown);
+        let mut items: Vec<String> =
+            table.columns().iter().map(|c| self.column(c, spellings)).collect();
         if has_references {
             let keys = definition.foreign_keys.iter();
             items.extend(keys.filter_map(|key| self.reference(table, key)));
         }
         items.extend(definition.checks.iter().map(|check| {
-            format!("CONSTRAINT {} CHECK ({})", quoted_name(&check.name), check.formula.text)
+            format!(
+                "{}CHECK{gap}({})",
+                self.constraint(&check.name, check.id),
+                spelled(spellings, &check.formula.text)
+            )
         }));
-        items.extend(definition.synonyms.iter().map(|n| format!("SYNONYM ({})", quoted_name(n))));
+        items.extend(
+            definition.synonyms.iter().map(|n| format!("SYNONYM{gap}({})", quoted_name(n))),
+        );
         let items: String = items.iter().map(|item| format!("  {item},\n")).collect();
         let key = table.key_columns(table.key().iter().map(|part| (part.column, part.desc)));
         let name = quoted_name(table.name());
-        let mut text = format!("CREATE TABLE {name} (\n{items}) PRIMARY KEY ({key})");
+        let mut text = format!("CREATE TABLE {name} (\n{items}) PRIMARY KEY{gap}({key})");
         if let (Some(interleave), Some(parent)) = (table.interleave(), parent) {
             let parent = quoted_name(parent);
             let action = action(interleave.on_delete);
-            text.push_str(&format!(",\n  INTERLEAVE IN PARENT {parent} ON DELETE {action}"));
+            text.push_str(&if definition.is_loose() {
+                format!(",\n  INTERLEAVE IN {parent}")
+            } else {
+                format!(",\n  INTERLEAVE IN PARENT {parent} ON DELETE {action}")
+            });
+        }
+        let options = options_of(&definition.unknown);
+        if !options.is_empty() {
+            text.push_str(&format!(",\n {}", options_clause(&options)));
         }
         text
     }
@@ -253,41 +433,47 @@ impl<'c> Statements<'c> {
         (!is_own).then(|| format!("GET_NEXT_SEQUENCE_VALUE(SEQUENCE {name})"))
     }
 
-    fn column(&self, column: &Column) -> String {
+    fn column(&self, column: &Column, spellings: &Spellings) -> String {
         let mut text = format!("{} {}", quoted_name(&column.name), column.declared_type());
         if column.not_null {
             text.push_str(" NOT NULL");
         }
         if let Some(default) = self.default_of(column) {
-            text.push_str(&format!(" DEFAULT ({default})"));
+            let key = if column.default.is_some() { default.clone() } else { loose(&default) };
+            text.push_str(&format!(" DEFAULT ({})", spellings.get(&key).unwrap_or(&default)));
         }
         let identity = column.sequence.and_then(|id| self.catalog.objects.by_id(id));
         if let Some(object) = identity
             && let Some(sequence) = object.sequence().filter(|own| own.identity_of.is_some())
         {
-            let sequence = self.sequence(object.id, sequence);
+            let sequence = self.sequence(object.id, sequence, false);
             text.push_str(&format!(" GENERATED BY DEFAULT AS IDENTITY ({sequence})"));
         }
         let mut add = |word: &str, formula: &Option<Formula>| {
             if let Some(Formula { text: formula, .. }) = formula {
-                text.push_str(&format!(" {word} ({formula})"));
+                text.push_str(&format!(" {word} ({})", spelled(spellings, formula)));
             }
         };
         add("ON UPDATE", &column.on_update);
         add("AS", &column.generated);
-        let words = [
-            (column.is_stored, " STORED"),
-            (column.hidden, " HIDDEN"),
-            (column.commit_timestamp, " OPTIONS (allow_commit_timestamp = true)"),
-        ];
+        let words = [(column.is_stored, " STORED"), (column.hidden, " HIDDEN")];
         text.extend(words.into_iter().filter_map(|(is_set, word)| is_set.then_some(word)));
-        text
+        let mut options = options_of(&column.unknown);
+        options.extend(
+            column.commit_timestamp.then(|| ("allow_commit_timestamp".into(), "true".into())),
+        );
+        if self.is_google && !options.is_empty() {
+            return format!("{text} OPTIONS (\n    {}\n  )", options_text(&options));
+        }
+        text + &options_clause(&options)
     }
 
-    fn sequence(&self, id: u32, sequence: &Sequence) -> String {
+    fn sequence(&self, id: u32, sequence: &Sequence, has_start: bool) -> String {
         let skip = sequence.skip.map(|(first, last)| format!(" SKIP RANGE {first}, {last}"));
         let start = self.counters.get(&id).copied().unwrap_or(sequence.start);
-        format!("BIT_REVERSED_POSITIVE{} START COUNTER WITH {start}", skip.unwrap_or_default())
+        let start = (!self.is_google || has_start || start > 1)
+            .then(|| format!(" START COUNTER WITH {start}"));
+        format!("BIT_REVERSED_POSITIVE{}{}", skip.unwrap_or_default(), start.unwrap_or_default())
     }
 
     /// Returns the `CREATE TABLE` clause for a foreign key, or `None` if the referenced table is
@@ -300,21 +486,48 @@ impl<'c> Statements<'c> {
                 columns.map(|column| quoted_name(&column.name).into_owned().into()).collect();
             names.join(", ")
         };
+        let gap = self.gap();
         let mut text = format!(
-            "CONSTRAINT {} FOREIGN KEY ({}) REFERENCES {} ({})",
-            quoted_name(&key.name),
+            "FOREIGN KEY{gap}({}) REFERENCES {}{gap}({})",
             names(table, &key.columns),
             quoted_name(to.name()),
             names(to, &key.referenced),
         );
         if key.on_delete == OnDelete::Cascade {
             text.push_str(" ON DELETE CASCADE");
+        } else if let Some(action) = self.spellings(&table.definition().unknown).get(&loose(&text))
+        {
+            text.push_str(action);
         }
         if !key.is_enforced() {
             text.push_str(" NOT ENFORCED");
         }
-        Some(text)
+        Some(self.constraint(&key.name, key.id) + &text)
     }
+}
+
+fn spelled<'t>(spellings: &'t Spellings, text: &'t str) -> &'t str {
+    spellings.get(text).map_or(text, String::as_str)
+}
+
+fn sequence_options(sequence: &Sequence, has_start: bool) -> String {
+    let mut options = vec!["sequence_kind = 'bit_reversed_positive'".to_owned()];
+    if let Some((first, last)) = sequence.skip {
+        options.extend([format!("skip_range_min = {first}"), format!("skip_range_max = {last}")]);
+    }
+    options.extend(
+        (has_start || sequence.start > 1)
+            .then(|| format!("start_with_counter = {}", sequence.start)),
+    );
+    format!("OPTIONS (\n  {})", options.join(",\n  "))
+}
+
+/// Whether an object can only be created after the tables. Views are sorted separately.
+fn follows_tables(object: &Object) -> bool {
+    matches!(
+        object.extension(),
+        Some(Extension::Stream(_) | Extension::Function(_) | Extension::VectorIndex(_))
+    )
 }
 
 /// Returns the SQL keywords for an `ON DELETE` action.

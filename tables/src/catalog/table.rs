@@ -6,6 +6,7 @@ use super::names::quoted_name;
 use super::path::{Path, is_negative_zero};
 use super::rules::Rules;
 use super::statements::Statements;
+use super::stream::Watch;
 use super::{Catalog, TableState};
 use crate::SqlError;
 use crate::encoding::Prefix;
@@ -48,6 +49,8 @@ pub struct Table {
     pub(super) time_zone: Option<Arc<str>>,
     /// The table's expressions, compiled on first use.
     rules: OnceLock<Result<Rules>>,
+    /// What the change streams record of the table.
+    pub(crate) watches: Vec<Watch>,
 }
 
 impl fmt::Debug for Table {
@@ -59,7 +62,7 @@ impl fmt::Debug for Table {
 /// Returns a column's value for rows that were written before the column was added.
 pub(super) fn missing_value(column: &Column) -> Option<Value> {
     // Parsing cannot fail, because the string was formatted from a value of this type.
-    Value::try_parse(column.missing.as_ref()?, &unbounded(&column.data_type)).ok()
+    Value::parse_exact(column.missing.as_ref()?, &unbounded(&column.data_type)).ok()
 }
 
 /// Returns the levels of a key layout, one for each of `tables`. The root table comes first.
@@ -109,7 +112,20 @@ impl Table {
         let needs = 1;
         let time_zone = None;
         let state = TableState::Live { from: Timestamp::MIN };
-        Ok(Table { definition, key, path, indexes, names, depth, needs, state, time_zone, rules })
+        let watches = definition.watches();
+        Ok(Table {
+            definition,
+            key,
+            path,
+            indexes,
+            names,
+            depth,
+            needs,
+            state,
+            time_zone,
+            rules,
+            watches,
+        })
     }
 
     /// Returns the id.
@@ -324,9 +340,8 @@ impl Table {
             return self.check_stamp(column);
         }
         let taken = std::mem::replace(value, Value::Null);
-        *value = taken
-            .try_coerce(&column.data_type)
-            .map_err(|error| error.in_column(self.name(), &column.name))?;
+        *value =
+            column.coerce(taken).map_err(|error| error.in_column(self.name(), &column.name))?;
         self.check_vector(column, value)
     }
 
@@ -385,23 +400,7 @@ impl Table {
     /// Returns an index's `CREATE INDEX` statement. `parent` names the table that the index is
     /// interleaved in.
     pub fn create_index_statement(&self, index: &TableIndex, parent: Option<&str>) -> String {
-        let definition = index.definition();
-        let unique = if definition.unique { "UNIQUE " } else { "" };
-        let filtered = if definition.null_filtered { "NULL_FILTERED " } else { "" };
-        let desc = definition.key.iter().map(|part| part.desc);
-        let key = self.key_columns(index.indexed().iter().copied().zip(desc));
-        let name = quoted_name(index.name());
-        let table = quoted_name(self.name());
-        let mut text = format!("CREATE {unique}{filtered}INDEX {name} ON {table} ({key})");
-        let stored = definition.storing.iter().filter_map(|id| self.definition.column(*id));
-        let stored: Vec<Cow<'_, str>> = stored.map(|column| quoted_name(&column.name)).collect();
-        if !stored.is_empty() {
-            text.push_str(&format!(" STORING ({})", stored.join(", ")));
-        }
-        if let Some(parent) = parent {
-            text.push_str(&format!(", INTERLEAVE IN {}", quoted_name(parent)));
-        }
-        text
+        super::indexes::statement(self, index, parent)
     }
 
     pub(super) fn key_columns(&self, columns: impl Iterator<Item = (usize, bool)>) -> String {

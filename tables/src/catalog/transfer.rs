@@ -43,6 +43,8 @@ pub fn reserve(there: &[Row], restored: &[Row]) -> Result<Vec<Write>> {
 /// # Errors
 /// `Internal` if the rows are damaged.
 pub fn adopt(there: &[Row], restored: &[Row], at: Timestamp) -> Result<Vec<Write>> {
+    // `reserve` has written the head.
+    let now = there.iter().map(|row| row.written).max().unwrap_or(at);
     let there = Stored::decode(Prefix::MAIN, there)?;
     let restored = Stored::decode(Prefix::MAIN, restored)?;
     let next_id = there.head.next_id.max(restored.head.next_id);
@@ -52,7 +54,7 @@ pub fn adopt(there: &[Row], restored: &[Row], at: Timestamp) -> Result<Vec<Write
             writes.push(write(record_key(Prefix::MAIN, id), adopted.encode().1));
         }
     }
-    for object in restored.objects.iter() {
+    for object in restored.objects.with_gap(at, now).iter() {
         writes.push(write(object_key(Prefix::MAIN, object.id), object.encode()));
     }
     Ok(writes)
@@ -114,12 +116,15 @@ pub(crate) fn settle(
     rows: &[Row],
     at: Timestamp,
 ) -> Result<(Option<String>, Vec<Write>)> {
-    let Stored { head, records, .. } = Stored::decode(prefix, rows)?;
+    let Stored { head, records, objects } = Stored::decode(prefix, rows)?;
     let settled = |(id, record): (u32, Record)| Write {
         key: record_key(prefix, id),
         value: adopted(record, at).map(|record| record.encode().1.into()),
     };
     let mut writes: Vec<Write> = records.into_iter().map(settled).collect();
+    let now = rows.iter().map(|row| row.written).max().unwrap_or(at);
+    let objects = objects.with_gap(at, now);
+    writes.extend(objects.streams().map(|(of, _)| write(object_key(prefix, of.id), of.encode())));
     let is_dropped = is_dropped(&head, at);
     let name = (!is_dropped).then(|| head.name.clone());
     let dropped = is_dropped.then_some(Timestamp::MIN);

@@ -12,6 +12,8 @@ use super::draft::Draft;
 use super::index::check_schema_of_index;
 use super::statement::{ColumnDefinition, Expression, TableChange};
 use super::table::{COLUMNS_MAX, check_column, check_name, deletion, limit};
+use crate::catalog::Phase;
+use crate::catalog::extra::TOKENLIST;
 use crate::catalog::{Column, Defaults, Definition, OnDelete, Rule, unknown_column};
 use crate::error::{Code, Error, Result};
 use crate::value::{Element, Type, Value, unbounded};
@@ -33,6 +35,10 @@ impl Draft<'_> {
             TableChange::DropColumn { name } => {
                 self.check_unused(&table, name)?;
                 let column = table.column_named(name).map(|column| column.id);
+                if let Some(user) = self.extension_using(&table, column) {
+                    let message = format!("cannot drop column `{name}`: {user} uses it");
+                    return Err(Error::schema(message).with_column(name));
+                }
                 self.check_not_granted("column", name, table.id, column)?;
                 drop_column(&mut table, name)?;
                 self.drop_identities(table.id, Some(&table));
@@ -40,7 +46,9 @@ impl Draft<'_> {
             TableChange::AlterColumn(expected) => {
                 let is_new = self.is_new(table.id);
                 let expected = &self.resolved(expected)?;
-                let is_shared = self.is_shared_key(&table, column(&table, &expected.name)?);
+                let position = column(&table, &expected.name)?;
+                self.check_fields_stay(&table, position, expected.proto.as_deref())?;
+                let is_shared = self.is_shared_key(&table, position);
                 alter_column(&mut table, expected, is_new, is_shared)?;
                 set_proto(&mut table, expected)?;
                 self.redeclare(&mut table, expected)?;
@@ -57,7 +65,7 @@ impl Draft<'_> {
                 self.drop_identities(table.id, Some(&table));
             }
             TableChange::SetSequence { name, sequence } => {
-                self.set_sequence(&mut table, name, sequence)?;
+                self.set_sequence(&mut table, name, sequence, None)?;
                 self.note_defaults(&mut table, name)?;
                 self.drop_identities(table.id, Some(&table));
             }
@@ -162,6 +170,7 @@ impl Draft<'_> {
             .or_else(|| check.map(|check| format!("constraint `{}`", check.name)))
             .or_else(|| key.map(|(_, key)| format!("foreign key `{}`", key.name)))
             .or_else(|| view.map(|(view, _)| format!("view `{}`", view.name)))
+            .or_else(|| self.function_using(table.id, Some(name)))
             .or_else(|| {
                 let policy = table.deletion.filter(|policy| policy.column == id);
                 policy.map(|_| "the row deletion policy".to_owned())
@@ -169,6 +178,26 @@ impl Draft<'_> {
         match user {
             Some(user) => {
                 let message = format!("cannot drop or rename column `{name}`: {user} uses it");
+                Err(Error::schema(message).with_column(name))
+            }
+            None => Ok(()),
+        }
+    }
+
+    /// Checks that a column keeps its protocol buffer type if the schema reads its fields.
+    fn check_fields_stay(
+        &self,
+        table: &Definition,
+        position: usize,
+        proto: Option<&str>,
+    ) -> Result<()> {
+        let column = &table.columns[position];
+        let is_changed = column.proto.as_deref().is_some_and(|own| Some(own) != proto);
+        match is_changed.then(|| self.reader_of_fields(table, column)).flatten() {
+            Some(user) => {
+                let name = &column.name;
+                let message =
+                    format!("cannot change the type of column `{name}`: {user} reads its fields");
                 Err(Error::schema(message).with_column(name))
             }
             None => Ok(()),
@@ -218,17 +247,40 @@ impl Draft<'_> {
         table.columns[index].on_update = on_update;
         match &expected.sequence {
             _ if is_computed => Ok(()),
-            Some(sequence) => self.set_sequence(table, name, sequence),
+            Some(sequence) => self.set_sequence(table, name, sequence, expected.default.as_ref()),
             None => set_default(table, name, expected.default.as_ref()),
         }
     }
 
-    /// Makes a sequence the default of a column.
-    fn set_sequence(&self, table: &mut Definition, name: &str, sequence: &str) -> Result<()> {
+    pub(super) fn set_numbered_default(
+        &mut self,
+        table: &str,
+        name: &str,
+        default: &Expression,
+        sequence: &str,
+    ) -> Result<()> {
+        let mut table = self.table(table)?.clone();
+        self.set_sequence(&mut table, name, sequence, Some(default))?;
+        self.note_defaults(&mut table, name)?;
+        self.drop_identities(table.id, Some(&table));
+        self.set(table);
+        Ok(())
+    }
+
+    /// Makes a sequence the default of a column, or an expression that contains a call of it.
+    fn set_sequence(
+        &self,
+        table: &mut Definition,
+        name: &str,
+        sequence: &str,
+        default: Option<&Expression>,
+    ) -> Result<()> {
         let id = self.named_sequence(sequence)?;
         let index = column(table, name)?;
-        check_numbered(name, &table.columns[index].data_type)?;
-        set_default(table, name, None)?;
+        if default.is_none() {
+            check_numbered(name, &table.columns[index].data_type)?;
+        }
+        set_default(table, name, default)?;
         table.columns[index].sequence = Some(id);
         Ok(())
     }
@@ -415,6 +467,12 @@ fn set_proto(table: &mut Definition, expected: &ColumnDefinition) -> Result<()> 
     if table.columns[position].proto == expected.proto {
         return Ok(());
     }
+    if table.columns[position].is_tokenlist() || expected.proto.as_deref() == Some(TOKENLIST) {
+        return Err(Error::schema(format!(
+            "cannot change column `{}` to or from TOKENLIST",
+            expected.name
+        )));
+    }
     table.columns[position].proto.clone_from(&expected.proto);
     let changed = &table.columns[position];
     let refuse = |why: &str| {
@@ -451,7 +509,7 @@ fn check_settled(column: &Column) -> Result<()> {
 fn set_type(column: &mut Column, data_type: Type) {
     let text = column.missing.take();
     column.missing =
-        text.map(|text| match Value::try_parse(&text, &unbounded(&column.data_type)) {
+        text.map(|text| match Value::parse_exact(&text, &unbounded(&column.data_type)) {
             Ok(value) => value.recoded(&data_type).to_string(),
             Err(_) => text,
         });
@@ -487,6 +545,10 @@ pub(super) fn length(data_type: &Type) -> u32 {
 }
 
 fn set_on_delete(table: &mut Definition, action: OnDelete) -> Result<()> {
+    if table.is_loose() || table.parent_rule().is_some_and(|rule| rule.phase == Phase::Building) {
+        let message = format!("the rows of table `{}` need no parent row", table.name);
+        return Err(Error::schema(message).with_hint("first SET INTERLEAVE IN PARENT"));
+    }
     let Some(parent) = &mut table.parent else {
         let message = format!("table `{}` is not interleaved in another one", table.name);
         return Err(Error::new(Code::InvalidDefinition, message).with_table(&table.name));

@@ -4,6 +4,7 @@ use super::draft::Draft;
 use super::statement::{BundleChange, ColumnDefinition};
 use super::table::{check_name, limit};
 use crate::catalog::descriptors::{Described, files, joined};
+use crate::catalog::extra::TOKENLIST;
 use crate::catalog::{Bundle, Object, ObjectKind, ProtoKind};
 use crate::error::{Error, Result};
 use crate::value::{Element, Type};
@@ -19,7 +20,7 @@ const DESCRIPTORS_BYTES_MAX: usize = 4 << 20;
 const NAME: &str = "$bundle";
 
 impl Draft<'_> {
-    fn bundle(&self) -> Option<(&Object, &Bundle)> {
+    pub(super) fn bundle(&self) -> Option<(&Object, &Bundle)> {
         self.all_objects().find_map(|object| Some((object, object.bundle()?)))
     }
 
@@ -50,7 +51,8 @@ impl Draft<'_> {
         Ok(())
     }
 
-    /// Returns the bundle that results from a change. Its descriptors must cover all of its types.
+    /// Returns the bundle that results from a change. Its descriptors must cover the new and
+    /// the updated types.
     fn changed_bundle(&self, old: &Bundle, change: &BundleChange) -> Result<Bundle> {
         let mut named = change.update.iter().chain(&change.delete);
         if let Some(name) = named.find(|name| !old.types.contains_key(*name)) {
@@ -70,7 +72,9 @@ impl Draft<'_> {
         let mut types = BTreeMap::new();
         for name in kept.chain(&change.insert) {
             name.split('.').try_for_each(|part| check_name("type", part))?;
-            let Some(kind) = described.get(name) else {
+            // A migration may replace the descriptors first, and delete a type later.
+            let former = old.types.get(name).filter(|_| !change.update.contains(name));
+            let Some(kind) = described.get(name).or(former) else {
                 let message = format!("the proto descriptors have no message or enum `{name}`");
                 return Err(Error::schema(message));
             };
@@ -99,7 +103,8 @@ impl Draft<'_> {
     /// Returns a declared column with its final data type. A protocol buffer type is looked up in
     /// the bundle: a message becomes `BYTES`, and an enum becomes `INT64`.
     pub(super) fn resolved(&self, declared: &ColumnDefinition) -> Result<ColumnDefinition> {
-        let Some(name) = &declared.proto else { return Ok(declared.clone()) };
+        let name = declared.proto.as_ref().filter(|name| *name != TOKENLIST);
+        let Some(name) = name else { return Ok(declared.clone()) };
         let element = match self.bundle().and_then(|(_, bundle)| bundle.types.get(name)) {
             Some(ProtoKind::Message) => Element::Bytes(None),
             Some(ProtoKind::Enum) => Element::Int64,

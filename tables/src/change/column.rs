@@ -3,6 +3,7 @@
 use super::constraint::formula;
 use super::draft::Draft;
 use super::statement::{ColumnDefinition, Expression};
+use crate::catalog::extra::TOKENLIST;
 use crate::catalog::{Column, Definition, Formula, Object, ObjectKind, Sequence};
 use crate::error::{Code, Error, Result};
 use crate::value::{Element, Type};
@@ -18,9 +19,8 @@ impl Draft<'_> {
     ) -> Result<()> {
         let ColumnDefinition { name, data_type, .. } = declared;
         let sources = [
-            declared.default.is_some(),
+            declared.default.is_some() || declared.sequence.is_some(),
             declared.generated.is_some(),
-            declared.sequence.is_some(),
             declared.identity.is_some(),
         ];
         if sources.into_iter().filter(|source| *source).count() > 1 {
@@ -37,7 +37,14 @@ impl Draft<'_> {
             (None, Some(identity)) => Some(self.identity(table.id, identity)),
             (None, None) => None,
         };
-        if sequence.is_some() {
+        if declared.proto.as_deref() == Some(TOKENLIST) && !(generated.is_some() && declared.hidden)
+        {
+            let message =
+                format!("column `{name}` is a TOKENLIST, so it must be generated and HIDDEN");
+            return Err(Error::schema(message)
+                .with_hint("write TOKENLIST AS (TOKENIZE_FULLTEXT(text)) HIDDEN"));
+        }
+        if sequence.is_some() && default.is_none() {
             check_numbered(name, data_type)?;
         }
         check_commit_timestamp(name, data_type, declared.commit_timestamp)?;

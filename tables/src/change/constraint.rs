@@ -8,6 +8,7 @@
 use super::draft::Draft;
 use super::statement::{Expression, NewCheck, NewForeignKey};
 use super::table::{check_name, check_ordered};
+use crate::catalog::extra::ParentRule;
 use crate::catalog::{
     Check, Definition, ForeignKey, Formula, Index, KeyColumn, Phase, Unknown, unknown_column,
     unknown_table,
@@ -255,6 +256,14 @@ impl Draft<'_> {
     /// finished.
     pub fn end_validation(&mut self, table: u32, constraint: u32, is_kept: bool) -> bool {
         let Some(mut table) = self.by_id(table).cloned() else { return false };
+        if table.parent_rule() == Some(ParentRule { id: constraint, phase: Phase::Building }) {
+            table.set_loose(!is_kept);
+            table.set_parent_rule(
+                is_kept.then_some(ParentRule { id: constraint, phase: Phase::Public }),
+            );
+            self.set(table);
+            return true;
+        }
         let checks = table.checks.iter_mut().map(|check| (check.id, &mut check.phase));
         let keys = table.foreign_keys.iter_mut().map(|key| (key.id, &mut key.phase));
         let found = checks.chain(keys).find(|(id, _)| *id == constraint);
@@ -328,8 +337,9 @@ fn has_index(table: &Definition, need: &Need<'_>) -> bool {
 /// # Errors
 /// `UnknownColumn`.
 pub(super) fn formula(table: &Definition, expression: &Expression) -> Result<Formula> {
-    let is_document =
-        |name: &str| table.column_named(name).is_some_and(|column| column.data_type == Type::Json);
+    let is_document = |name: &str| {
+        table.column_named(name).is_some_and(|of| of.data_type == Type::Json || of.proto.is_some())
+    };
     let column = |name: &String| match name.split_once('.') {
         Some((document, _)) if is_document(document) => document.to_owned(),
         Some((_, column)) => column.to_owned(),

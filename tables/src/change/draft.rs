@@ -1,8 +1,12 @@
 //! A draft schema change, which statements are applied to before it is written.
 
+use super::extended::{Change, Clauses};
 use super::list::Base;
 use super::statement::Statement;
+use super::{CreateIndex, CreateTable, TableChange};
 use crate::catalog::changes::Changes;
+use crate::catalog::extra;
+use crate::catalog::spelling::Spellings;
 use crate::catalog::store::Stored;
 use crate::catalog::{Catalog, Definition, Index, Object, Record, unknown_table};
 use crate::error::{Error, Result};
@@ -80,6 +84,10 @@ impl<'c> Draft<'c> {
     /// The statement violates a schema rule. The message says which one.
     #[doc(hidden)]
     pub fn try_apply(&mut self, statement: &Statement) -> Result<()> {
+        self.apply_change(&statement.clone().into())
+    }
+
+    pub(super) fn apply_change(&mut self, statement: &Change) -> Result<()> {
         if self.catalog.tables().all(|table| table.try_check_writable().is_ok()) {
             return self.apply_unchecked(statement);
         }
@@ -100,15 +108,100 @@ impl<'c> Draft<'c> {
             .try_for_each(|table| table.try_check_writable())
     }
 
-    fn apply_unchecked(&mut self, statement: &Statement) -> Result<()> {
+    fn apply_unchecked(&mut self, change: &Change) -> Result<()> {
+        match change {
+            Change::Released(statement) => self.apply_released(statement),
+            Change::With(statement, clauses) => self.apply_with(statement, clauses),
+            Change::RenameTables(names) => self.whole(|draft| {
+                names.iter().try_for_each(|(name, to)| {
+                    draft.alter_table(name, &TableChange::Rename { to: to.clone(), synonym: None })
+                })
+            }),
+            Change::SetInterleave { table, parent, on_delete } => {
+                self.set_interleave(table, parent, *on_delete)
+            }
+            Change::SetNumberedDefault { table, column, default, sequence } => {
+                self.set_numbered_default(table, column, default, sequence)
+            }
+            Change::SetOptions(element, options) => self.set_options(element, options),
+            Change::CreateLocalityGroup(name, options) => self.create_locality_group(name, options),
+            Change::CreateSearchIndex(new) => self.create_search_index(new),
+            Change::CreateVectorIndex(index, options) => self.create_vector_index(index, options),
+            Change::CreateStream { name, if_not_exists: true, .. } if self.stream(name).is_ok() => {
+                Ok(())
+            }
+            Change::CreateStream { name, watched, options, .. } => {
+                self.whole(|draft| draft.create_stream(name, watched, options))
+            }
+            Change::AlterStream { name, watched, options } => {
+                self.whole(|draft| draft.alter_stream(name, watched.as_ref(), options))
+            }
+            Change::CreateFunction { name, or_replace, if_not_exists, function } => {
+                self.create_function(name, [*or_replace, *if_not_exists], function)
+            }
+        }
+    }
+
+    /// Makes several changes, or none of them after an error.
+    fn whole(&mut self, work: impl FnOnce(&mut Self) -> Result<()>) -> Result<()> {
+        let before = self.clone();
+        work(self).inspect_err(|_| *self = before)
+    }
+
+    fn apply_with(&mut self, statement: &Statement, clauses: &Clauses) -> Result<()> {
+        if let Statement::CreateObject(object) = statement {
+            return self.create_object(object, &clauses.spellings);
+        }
+        let (Statement::CreateTable(CreateTable { name: table, .. })
+        | Statement::AlterTable { name: table, .. }
+        | Statement::CreateIndex(CreateIndex { table, .. })) = statement
+        else {
+            return self.apply_released(statement);
+        };
+        clauses.options.iter().try_for_each(|(_, options)| self.check_locality_group(options))?;
+        let before = self.find(table).cloned();
+        self.apply_released(statement)?;
+        let mut after = self.table(table)?.clone();
+        let is_altered = matches!(statement, Statement::AlterTable { change, .. } if !matches!(change, TableChange::AddColumn { .. }));
+        if before.as_ref() == Some(&after) && !is_altered {
+            return Ok(()); // IF NOT EXISTS
+        }
+        if clauses.has_nanos {
+            self.give_nanos(&mut after, before.map_or(0, |before| before.next_column));
+        }
+        after.spell(&clauses.spellings);
+        if clauses.is_loose {
+            after.set_loose(true);
+        }
+        for (column, options) in &clauses.options {
+            let map = match (column, statement, after.indexes.last_mut()) {
+                (None, Statement::CreateIndex(_), Some(index)) => &mut index.unknown,
+                (None, ..) => &mut after.unknown,
+                (Some(name), ..) => {
+                    let position = super::alter::column(&after, name)?;
+                    &mut after.columns[position].unknown
+                }
+            };
+            extra::set_options(map, options);
+        }
+        self.set(after);
+        Ok(())
+    }
+
+    fn apply_released(&mut self, statement: &Statement) -> Result<()> {
         match statement {
             Statement::CreateTable(statement) => self.create_table(statement),
             Statement::DropTable { name, if_exists } => self.drop_table(name, *if_exists),
             Statement::AlterTable { name, change } => self.alter_table(name, change),
             Statement::CreateIndex(statement) => self.create_index(statement),
             Statement::AlterIndex(statement) => self.alter_index(statement),
+            Statement::DropIndex { name, .. }
+                if self.object(name).is_some_and(|of| of.vector_index().is_some()) =>
+            {
+                self.drop_object("vector index", name, false)
+            }
             Statement::DropIndex { name, if_exists } => self.drop_index(name, *if_exists),
-            Statement::CreateObject(statement) => self.create_object(statement),
+            Statement::CreateObject(statement) => self.create_object(statement, &Spellings::new()),
             Statement::AlterSequence { name, if_exists: true, .. }
                 if self.named_sequence(name).is_err() =>
             {
@@ -119,6 +212,12 @@ impl<'c> Draft<'c> {
             }
             Statement::SetTimeZone(zone) => {
                 self.set_time_zone(zone.as_deref()).map_err(Error::from)
+            }
+            Statement::DropObject { what: "change stream", name, if_exists } => {
+                self.drop_stream(name, *if_exists)
+            }
+            Statement::DropObject { what: "locality group", name, .. } => {
+                self.drop_locality_group(name)
             }
             Statement::DropObject { what, name, if_exists } => {
                 self.drop_object(what, name, *if_exists)

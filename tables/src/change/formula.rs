@@ -34,6 +34,7 @@ impl Draft<'_> {
         before: Option<&Definition>,
         formulas: &dyn Formulas,
     ) -> Result<()> {
+        self.pin_fields(id, before);
         let Some(table) = self.by_id(id).filter(|table| table.has_formulas()) else {
             return Ok(());
         };
@@ -121,7 +122,7 @@ fn defaults(rules: &Rules, table: &Definition) -> Result<Vec<Value>> {
     let mut row = vec![vec![Value::Null; table.columns.len()]];
     rules.try_set_defaults(&mut row, &|_| true)?;
     let check = |(value, column): (Value, &Column)| {
-        value.try_coerce(&column.data_type).map_err(|error| in_default(column, error))
+        column.coerce(value).map_err(|error| in_default(column, error))
     };
     row.remove(0).into_iter().zip(&table.columns).map(check).collect()
 }
@@ -131,7 +132,8 @@ fn defaults(rules: &Rules, table: &Definition) -> Result<Vec<Value>> {
 /// position, which refers to the stored expression rather than the statement.
 fn explained(error: Error, formulas: &dyn Formulas, table: &Definition) -> Error {
     let failure = |column: &Column| {
-        let text = Text { text: &column.default.as_ref()?.text, column: Some(column.data_type) };
+        let default = column.default.as_ref().filter(|_| column.sequence.is_none())?;
+        let text = Text { text: &default.text, column: Some(column.data_type) };
         let compiled = formulas.try_compile(None, &[], &[text]);
         let error = compiled.and_then(|compiled| compiled.try_evaluate(&[Vec::new()])).err()?;
         Some(in_default(column, error))

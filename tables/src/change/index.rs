@@ -4,7 +4,8 @@ use super::alter::column;
 use super::draft::Draft;
 use super::statement::{AlterIndex, CreateIndex};
 use super::table::{key_columns, limit};
-use crate::catalog::{Definition, Index, KeyColumn, Phase, Unknown, unknown_column};
+use crate::catalog::Table;
+use crate::catalog::{Definition, Index, Phase, Unknown, unknown_column};
 use crate::error::{Code, Error, ErrorKind, Result, nearest};
 
 /// The maximum number of indexes per table (as in Cloud Spanner).
@@ -22,9 +23,7 @@ impl Draft<'_> {
         })?;
         let mut table = self.table(&statement.table)?.clone();
         check_schema_of_index(name, &table.name)?;
-        if table.indexes.iter().filter(|index| index.is_written()).count() >= INDEXES_MAX {
-            return Err(limit(format!("a table can have at most {INDEXES_MAX} indexes")));
-        }
+        check_count(&table)?;
         if statement.columns.is_empty() {
             return Err(Error::new(
                 Code::InvalidDefinition,
@@ -33,7 +32,7 @@ impl Draft<'_> {
         }
         let key = key_columns(&format!("index `{name}`"), &statement.columns, &table.columns)?;
         let storing = stored_columns(statement, &table)?;
-        let null_filtered = is_null_filtered(statement, &table, &key)?;
+
         let mut index = Index {
             id: self.take_id(),
             name: name.clone(),
@@ -41,12 +40,13 @@ impl Draft<'_> {
             key,
             storing,
             unique: statement.unique,
-            null_filtered,
+            null_filtered: statement.null_filtered,
             interleaved_in: None,
             replaces: None,
             is_managed: false,
             unknown: Unknown::new(),
         };
+        set_filter(&mut index, &table, &statement.not_null)?;
         if let Some(ancestor) = &statement.interleave_in {
             index.interleaved_in = Some(self.interleave_index(&table, &index, ancestor)?);
         }
@@ -81,7 +81,7 @@ impl Draft<'_> {
     /// until the new one is filled.
     pub(super) fn alter_index(&mut self, statement: &AlterIndex) -> Result<()> {
         let AlterIndex { name, column, is_added } = statement;
-        let mut table = self.table_of_index(name).ok_or_else(|| self.no_index(name))?.clone();
+        let table = self.table_of_index(name).ok_or_else(|| self.no_index(name))?.clone();
         let is_named = |index: &&Index| index.is_written() && index.name.eq_ignore_ascii_case(name);
         let old: Vec<Index> = table.indexes.iter().filter(is_named).cloned().collect();
         let [old] = &old[..] else {
@@ -91,6 +91,16 @@ impl Draft<'_> {
         let names = table.columns.iter().map(|column| &column.name[..]);
         let id = table.column_named(column).map(|column| column.id);
         let id = id.ok_or_else(|| unknown_column(&table.name, column, names))?;
+        if old.search().is_some() {
+            let new = super::search::altered(&table, old, id, *is_added)?;
+            self.replace_index(table, old.id, new);
+            return Ok(());
+        }
+        if old.filter().contains(&id) && !is_added {
+            return Err(Error::schema(format!(
+                "the WHERE clause of index `{name}` needs column `{column}`"
+            )));
+        }
         let mut storing = old.storing.clone();
         let is_contained =
             storing.contains(&id) || old.key.iter().chain(&table.key).any(|part| part.column == id);
@@ -105,20 +115,24 @@ impl Draft<'_> {
             let message = format!("index `{name}` does not store column `{column}`");
             return Err(Error::new(Code::UnknownObject, message).with_column(column));
         }
+        self.replace_index(table, old.id, Index { storing, ..old.clone() });
+        Ok(())
+    }
+
+    /// Adds the successor of the index with the id `old`.
+    fn replace_index(&mut self, mut table: Definition, old: u32, new: Index) {
         let is_new = self.is_new(table.id);
         let successor = Index {
             id: self.take_id(),
             phase: if is_new { Phase::Public } else { Phase::Building },
-            storing,
-            replaces: (!is_new).then_some(old.id),
-            ..old.clone()
+            replaces: (!is_new).then_some(old),
+            ..new
         };
         if is_new {
-            table.indexes.retain(|index| index.id != old.id);
+            table.indexes.retain(|index| index.id != old);
         }
         table.indexes.push(successor);
         self.set(table);
-        Ok(())
     }
 
     fn no_index(&self, name: &str) -> Error {
@@ -186,38 +200,37 @@ pub(super) fn check_schema_of_index(index: &str, table: &str) -> Result<()> {
     Err(Error::schema(format!("index `{index}` must be in the schema of its table `{table}`")))
 }
 
-/// Returns whether a new index is `NULL_FILTERED`. A `WHERE` clause is accepted only if it omits
-/// exactly the same rows as `NULL_FILTERED`, because the catalog stores no other filter.
-fn is_null_filtered(
-    statement: &CreateIndex,
+pub(super) fn check_count(table: &Definition) -> Result<()> {
+    if table.indexes.iter().filter(|index| index.is_written()).count() >= INDEXES_MAX {
+        return Err(limit(format!("a table can have at most {INDEXES_MAX} indexes")));
+    }
+    Ok(())
+}
+
+/// The ids of named columns.
+pub(super) fn ids_of<'n>(
     table: &Definition,
-    key: &[KeyColumn],
-) -> Result<bool> {
-    if statement.not_null.is_empty() {
-        return Ok(statement.null_filtered);
+    names: impl IntoIterator<Item = &'n String>,
+) -> Result<Vec<u32>> {
+    let id = |name: &String| {
+        Ok(table.columns[column(table, name).map_err(super::table::in_definition)?].id)
+    };
+    names.into_iter().map(id).collect()
+}
+
+/// Sets the columns of `WHERE`. If the clause omits the rows that `NULL_FILTERED` omits, the index
+/// gets that flag too, so that older programs can use it.
+fn set_filter(index: &mut Index, table: &Definition, names: &[String]) -> Result<()> {
+    let ids = ids_of(table, names)?;
+    let keys = index.key.iter().chain(&table.key).map(|part| part.column);
+    let contained: Vec<u32> = keys.chain(index.storing.iter().copied()).collect();
+    if let Some((name, _)) = names.iter().zip(&ids).find(|(_, id)| !contained.contains(id)) {
+        let message = format!("index `{}` lacks column `{name}` of its WHERE clause", index.name);
+        return Err(Error::schema(message).with_hint("add the column to STORING"));
     }
-    let named = statement.not_null.iter().map(|name| column(table, name));
-    let named = named.collect::<Result<Vec<usize>>>()?;
-    for (position, own) in table.columns.iter().enumerate() {
-        let is_in = |key: &[KeyColumn]| key.iter().any(|part| part.column == own.id);
-        // Only primary key columns are certain to stay `NOT NULL`.
-        if own.not_null && is_in(&table.key) {
-            continue;
-        }
-        let why = match (is_in(key), named.contains(&position)) {
-            (true, false) if !statement.null_filtered => "omits the indexed column",
-            (false, true) => "names the unindexed column",
-            _ => continue,
-        };
-        let index = &statement.name;
-        let name = &own.name;
-        let message =
-            format!("a WHERE clause that {why} `{name}` is not supported in index `{index}`");
-        return Err(Error::unsupported(message).with_hint(
-            "name exactly the indexed columns; NOT NULL columns of the primary key are optional",
-        ));
-    }
-    Ok(true)
+    index.set_filter(ids);
+    index.null_filtered |= Table::filter_implies_null_filtered(table, index);
+    Ok(())
 }
 
 fn stored_columns(statement: &CreateIndex, table: &Definition) -> Result<Vec<u32>> {

@@ -1,5 +1,6 @@
 //! Applies lists of statements, and decides which of them share a change (J8).
 
+use super::Change;
 use super::draft::Draft;
 use super::statement::{NewObject, Statement};
 use crate::catalog::Catalog;
@@ -35,9 +36,9 @@ impl Draft<'_> {
     /// A statement violates a schema rule. If the list has several statements, the message names
     /// the one that failed.
     #[doc(hidden)]
-    pub fn try_apply_all(&mut self, statements: &[Statement]) -> Result<()> {
+    pub fn try_apply_all(&mut self, statements: &[Change]) -> Result<()> {
         let apply = |(index, statement)| {
-            self.try_apply(statement).map_err(|error| named(error, statements, index))
+            self.apply_change(statement).map_err(|error| named(error, statements, index))
         };
         statements.iter().enumerate().try_for_each(apply)
     }
@@ -49,11 +50,11 @@ impl Draft<'_> {
     /// The statement is invalid. The draft must then be discarded.
     pub(crate) fn apply_checked(
         &mut self,
-        statement: &Statement,
+        statement: &Change,
         formulas: &dyn Formulas,
     ) -> Result<()> {
         self.replaced.clear();
-        self.try_apply(statement)?;
+        self.apply_change(statement)?;
         for (id, before) in std::mem::take(&mut self.replaced) {
             let before = before.or_else(|| Some(self.catalog.by_id(id)?.definition().clone()));
             if let Some(before) = &before {
@@ -71,7 +72,7 @@ impl Draft<'_> {
     /// The first statement is invalid.
     pub(crate) fn apply_neighbours(
         &mut self,
-        statements: &[Statement],
+        statements: &[Change],
         formulas: &dyn Formulas,
     ) -> Result<usize> {
         let mut count = 0;
@@ -97,8 +98,12 @@ impl Draft<'_> {
 
     /// Whether a statement must wait until the draft has taken effect. A view or a sequence changes
     /// at the commit, while tables can keep their old definitions for another lease.
-    pub(super) fn must_end_before(&self, statement: &Statement) -> bool {
-        matches!(statement, Statement::CreateObject(_) | Statement::DropObject { .. })
+    pub(super) fn must_end_before(&self, statement: &Change) -> bool {
+        let is_object = matches!(
+            statement.statement(),
+            Some(Statement::CreateObject(_) | Statement::DropObject { .. })
+        );
+        (is_object || matches!(statement, Change::CreateFunction { .. }))
             && self.altered().next().is_some()
     }
 
@@ -124,7 +129,7 @@ impl Draft<'_> {
 }
 
 /// If there are several statements, adds the failed statement's number and first words to an error.
-pub(crate) fn named(mut error: Error, statements: &[Statement], index: usize) -> Error {
+pub(crate) fn named(mut error: Error, statements: &[Change], index: usize) -> Error {
     if let Some(failed) = statements.get(index).filter(|_| statements.len() > 1) {
         error = error.within(format!("statement {}, {}", index + 1, failed.title()));
     }

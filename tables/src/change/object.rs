@@ -3,6 +3,7 @@
 use super::draft::Draft;
 use super::statement::{CreateObject, NewObject, Skip};
 use super::table::check_name;
+use crate::catalog::spelling::{self, Spellings};
 use crate::catalog::{Column, Object, ObjectKind, Objects, Sequence, View, unknown_table};
 use crate::error::{Code, Error, Result};
 
@@ -25,7 +26,11 @@ impl Draft<'_> {
         objects.find(|object| object.name.eq_ignore_ascii_case(name))
     }
 
-    pub(super) fn create_object(&mut self, statement: &CreateObject) -> Result<()> {
+    pub(super) fn create_object(
+        &mut self,
+        statement: &CreateObject,
+        spellings: &Spellings,
+    ) -> Result<()> {
         let name = &statement.name;
         let existing = self.object(name).map(|object| (object.id, object.what()));
         let kind = match &statement.kind {
@@ -39,7 +44,8 @@ impl Draft<'_> {
                 ObjectKind::View(View { query, is_definer: *is_definer, uses, names })
             }
         };
-        let expected = Object::new(0, name, kind);
+        let mut expected = Object::new(0, name, kind);
+        spelling::set(&mut expected.unknown, spellings.clone());
         let id = match existing {
             Some((_, what)) if statement.if_not_exists && what == expected.what() => return Ok(()),
             Some((id, what)) if statement.or_replace && what == expected.what() => {
@@ -63,7 +69,7 @@ impl Draft<'_> {
     }
 
     /// Returns the id of a table or view that a query reads.
-    fn id_of_source(&self, name: &str) -> Result<u32> {
+    pub(super) fn id_of_source(&self, name: &str) -> Result<u32> {
         let view = || self.object(name).filter(|object| object.view().is_some());
         let id = self.find(name).map(|table| table.id).or_else(|| Some(view()?.id));
         let names = self.tables().map(|table| &table.name[..]);
@@ -116,7 +122,7 @@ impl Draft<'_> {
         };
         let id = object.id;
         let is_schema = object.is_schema();
-        if let Some(user) = self.user_of(id) {
+        if let Some(user) = self.user_of(id).or_else(|| self.caller_of(id)) {
             let message = format!("cannot drop {message} `{name}`: {user} uses it");
             return Err(Error::schema(message));
         }
@@ -140,6 +146,9 @@ impl Draft<'_> {
         let uses = |object: &&Object| object.view().is_some_and(|view| view.uses.contains(&id));
         if let Some(view) = self.all_objects().find(uses) {
             return Some(format!("view `{}`", view.name));
+        }
+        if let Some(function) = self.function_using(id, None) {
+            return Some(function);
         }
         let takes_numbers = |column: &&Column| {
             let former = column.former_defaults().and_then(|former| former.sequence);

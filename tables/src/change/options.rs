@@ -1,7 +1,11 @@
 //! Database options.
 
 use super::draft::Draft;
+use super::extended::{Element, NewOptions};
 use crate::SqlError;
+use crate::catalog::extension::{DATABASE_OPTIONS, Extension, GROUP_PREFIX};
+use crate::catalog::extra::{self, Options};
+use crate::error::Error;
 use crate::error::Result;
 
 impl Draft<'_> {
@@ -34,4 +38,113 @@ impl Draft<'_> {
         self.time_zone = Some(zone.map(str::to_owned));
         Ok(())
     }
+}
+
+/// The options that only tune Google's service. They are stored and shown.
+impl Draft<'_> {
+    pub(super) fn set_options(&mut self, element: &Element, new: &NewOptions) -> Result<(), Error> {
+        self.check_locality_group(new)?;
+        let mut table = match element {
+            Element::Database => {
+                let mut options = self.stored_options(DATABASE_OPTIONS).unwrap_or_default();
+                extra::change_options(&mut options, new);
+                self.add_extension(DATABASE_OPTIONS, Extension::DatabaseOptions(options));
+                return Ok(());
+            }
+            Element::LocalityGroup(name) => {
+                let options = self.locality_group(name)?;
+                self.put_locality_group(name, options, new);
+                return Ok(());
+            }
+            Element::Table(name) | Element::Column(name, _) => self.table(name)?,
+            Element::Index(name) => {
+                self.table_of_index(name).ok_or_else(|| Error::unknown_object("index", name))?
+            }
+        }
+        .clone();
+        match element {
+            Element::Column(_, name) => {
+                let position = super::alter::column(&table, name)?;
+                extra::set_options(&mut table.columns[position].unknown, new);
+            }
+            Element::Index(name) => {
+                let named =
+                    table.indexes.iter_mut().filter(|index| index.name.eq_ignore_ascii_case(name));
+                named.for_each(|index| extra::set_options(&mut index.unknown, new));
+            }
+            _ => extra::set_options(&mut table.unknown, new),
+        }
+        self.set(table);
+        Ok(())
+    }
+
+    fn stored_options(&self, name: &str) -> Option<Options> {
+        match self.object(name)?.extension()? {
+            Extension::DatabaseOptions(options) | Extension::LocalityGroup(options) => {
+                Some(options)
+            }
+            _ => None,
+        }
+    }
+
+    /// The options of a locality group. The group `default` always exists.
+    fn locality_group(&self, name: &str) -> Result<Options, Error> {
+        let options = self.stored_options(&group_name(name)).or((name == "default").then(Vec::new));
+        options.ok_or_else(|| Error::unknown_object("locality group", name))
+    }
+
+    fn put_locality_group(&mut self, name: &str, mut options: Options, new: &NewOptions) {
+        extra::change_options(&mut options, new);
+        self.add_extension(&group_name(name), Extension::LocalityGroup(options));
+    }
+
+    /// Checks that the locality group which some options name exists.
+    pub(super) fn check_locality_group(&self, options: &NewOptions) -> Result<(), Error> {
+        let named = options.iter().filter(|(name, _)| name == LOCALITY_GROUP);
+        named
+            .filter_map(|(_, value)| value.as_ref())
+            .try_for_each(|name| self.locality_group(name).map(drop))
+    }
+
+    pub(super) fn create_locality_group(
+        &mut self,
+        name: &str,
+        new: &NewOptions,
+    ) -> Result<(), Error> {
+        super::table::check_name("locality group", name)?;
+        if self.locality_group(name).is_ok() {
+            return Err(Error::duplicate_name("locality group", name));
+        }
+        self.put_locality_group(name, Vec::new(), new);
+        Ok(())
+    }
+
+    pub(super) fn drop_locality_group(&mut self, name: &str) -> Result<(), Error> {
+        self.locality_group(name)?;
+        let is_named = |(option, value): &(String, String)| {
+            option == LOCALITY_GROUP && value.eq_ignore_ascii_case(name)
+        };
+        let user = self.tables().find(|table| {
+            let parts = table
+                .columns
+                .iter()
+                .map(|of| &of.unknown)
+                .chain(table.indexes.iter().map(|of| &of.unknown));
+            parts.chain([&table.unknown]).any(|map| extra::options_of(map).iter().any(is_named))
+        });
+        if let Some(table) = user {
+            return Err(Error::schema(format!(
+                "cannot drop locality group `{name}`: table `{}` uses it",
+                table.name
+            )));
+        }
+        self.drop_object("locality group", &group_name(name), true)
+    }
+}
+
+const LOCALITY_GROUP: &str = "locality_group";
+
+/// Locality groups have a namespace of their own.
+fn group_name(name: &str) -> String {
+    format!("{GROUP_PREFIX}{name}")
 }

@@ -1,8 +1,8 @@
 //! Checks the statements of a batch before any of them runs (J8).
 
+use super::Change;
 use super::draft::Draft;
 use super::list::Base;
-use super::statement::Statement;
 use crate::catalog::{Catalog, Record};
 use crate::error::Result;
 use crate::formula::Formulas;
@@ -17,7 +17,7 @@ pub struct Plan {
     /// The same change before its first statement.
     empty: Draft<'static>,
     /// The statements in `draft`.
-    shared: Vec<Statement>,
+    shared: Vec<Change>,
 }
 
 impl Plan {
@@ -34,7 +34,7 @@ impl Plan {
     ///
     /// # Errors
     /// The statement is invalid after the earlier ones. The plan is then unchanged.
-    pub fn add(&mut self, statement: &Statement, formulas: &dyn Formulas) -> Result<()> {
+    pub fn add(&mut self, statement: &Change, formulas: &dyn Formulas) -> Result<()> {
         if self.draft.must_end_before(statement) {
             self.end_change()?;
         }

@@ -7,6 +7,7 @@ use crate::catalog::{
     Grant, Object, ObjectKind, PUBLIC, Privilege, Role, SYSTEM_ROLES, is_system, unknown_column,
 };
 use crate::error::{Error, Result};
+use crate::streams::stream_of_function;
 
 /// The maximum number of roles per database, excluding system roles (as in Cloud Spanner).
 pub const ROLES_MAX: usize = 100;
@@ -160,7 +161,7 @@ impl Draft<'_> {
     ) -> Result<Grant> {
         let is_possible = match kind {
             "table" => privilege != Privilege::Usage,
-            "view" => privilege == Privilege::Select,
+            "view" | "change stream" => privilege == Privilege::Select,
             _ => privilege == Privilege::Usage,
         };
         if !is_possible {
@@ -170,6 +171,12 @@ impl Draft<'_> {
         if !columns.is_empty() && (kind != "table" || privilege == Privilege::Delete) {
             let message = format!("{privilege} on a {kind} cannot be limited to columns");
             return Err(Error::schema(message));
+        }
+        // `EXECUTE` on a stream's function is stored as `USAGE` on the stream.
+        if kind == "table function" {
+            let stream = stream_of_function(name).and_then(|name| self.stream(&name).ok());
+            let on = stream.ok_or_else(|| Error::unknown_object(kind, name))?.0.id;
+            return Ok(Grant { privilege, on, columns: Vec::new() });
         }
         if kind != "table" {
             let object = self.object(name).filter(|object| object.what() == kind);

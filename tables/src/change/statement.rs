@@ -2,6 +2,7 @@
 //!
 //! The record of an unfinished batch contains them as JSON, so their names are a stored format.
 
+use super::extended::{NEW_KINDS, OLD_KINDS};
 use crate::catalog::{OnDelete, Privilege, Sequence};
 use crate::error::{Error, Result};
 use crate::value::{Type, type_text};
@@ -13,7 +14,7 @@ type ElementKind = &'static str;
 
 fn element_kind<'d, D: Deserializer<'d>>(from: D) -> Result<ElementKind, D::Error> {
     let text = String::deserialize(from)?;
-    let found = ["table", "view", "sequence", "schema"].into_iter().find(|kind| *kind == text);
+    let found = OLD_KINDS.into_iter().chain(NEW_KINDS).find(|kind| *kind == text);
     found.ok_or_else(|| D::Error::custom(format!("unknown kind `{text}`")))
 }
 

@@ -56,6 +56,8 @@ impl Draft<'_> {
             self.add_synonym(&mut table, synonym)?;
         }
         table.deletion = deletion(&table, statement.deletion.as_ref())?;
+        self.follow_parent(&mut table);
+        table.set_watches(self.watches_of(&table));
         self.set(table);
         Ok(())
     }
@@ -98,6 +100,12 @@ impl Draft<'_> {
         if let Some(user) = self.user_of(table.id) {
             let message = format!("cannot drop table `{}`: {user} uses it", table.name);
             return Err(Error::schema(message));
+        }
+        if let Some(user) = self.extension_using(table, None) {
+            return Err(Error::schema(format!(
+                "cannot drop table `{}`: {user} uses it",
+                table.name
+            )));
         }
         self.check_not_granted("table", &table.name, table.id, None)?;
         let id = table.id;

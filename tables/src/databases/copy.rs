@@ -93,7 +93,8 @@ impl Databases {
             let client = &self.client;
             let snapshot = client.snapshot(TimestampBound::ReadTimestamp(at))?;
             let rows = snapshot.scan_all(&store::rows_range(source.prefix)).await?;
-            let catalog = Stored::decode(source.prefix, &rows)?;
+            let mut catalog = Stored::decode(source.prefix, &rows)?;
+            catalog.objects = catalog.objects.with_empty_streams(Some(at));
             if !is_in_use(source, &rows, &catalog.head, at) {
                 let at = timestamp_text(at);
                 let message = format!("database `{}` did not exist at {at}", source.name);
@@ -195,7 +196,7 @@ pub(super) struct Copy<'a> {
 }
 
 impl Copy<'_> {
-    /// Copies all rows except the catalog rows. `until` is when the lease expires. Returns the
+    /// Copies all rows except the catalog and the records of change streams. `until` is when the lease expires. Returns the
     /// expiry time after any extensions.
     async fn rows(
         &self,
@@ -205,7 +206,7 @@ impl Copy<'_> {
         on_progress: &(dyn Fn(CopyProgress) + Sync),
     ) -> Result<Timestamp> {
         let start = self.source.key(&prefix_end(&ROOT_PREFIX));
-        let end = self.source.range().end;
+        let end = crate::streams::range(self.source).start;
         let mut next = Some(start);
         let mut bytes = 0;
         let mut writing = FuturesOrdered::new();

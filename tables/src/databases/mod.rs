@@ -33,11 +33,10 @@ use crate::batch;
 use crate::catalog::record::LEVEL;
 use crate::catalog::timeline::Timeline;
 use crate::catalog::{Catalog, Definition, store};
-use crate::change::{Changes, Draft, Statement, named};
+use crate::change::{Change, Changes, Draft, Statement, named};
 use crate::encoding::Prefix;
 use crate::error::{Error, ErrorKind, Result, nearest};
 use crate::lease::{Schema, Settings, remembered};
-use futures::TryFutureExt;
 use futures::future::BoxFuture;
 use futures::lock::Mutex as AsyncMutex;
 use parking_lot::Mutex;
@@ -223,7 +222,7 @@ impl Databases {
         name: &'a str,
         statements: &'a [Statement],
     ) -> BoxFuture<'a, Result<(Named, Arc<Schema>), SqlError>> {
-        Box::pin(self.try_create_in(name, None, statements).err_into())
+        self.create_in(name, None, statements)
     }
 
     /// Like [`create`](Self::create), but also sets the `default_time_zone` option. The statements
@@ -236,7 +235,7 @@ impl Databases {
         &'a self,
         name: &'a str,
         time_zone: Option<&'a str>,
-        statements: &'a [Statement],
+        statements: &'a [Change],
     ) -> BoxFuture<'a, Result<(Named, Arc<Schema>)>> {
         Box::pin(async move {
             let empty = Catalog::default();
@@ -271,13 +270,14 @@ impl Databases {
             let mut draft = Draft::new(&empty, next_id(&catalog));
             draft.set_time_zone(catalog.time_zone.as_deref())?;
             catalog.tables().for_each(|table| draft.set(table.definition().clone().at_rest()));
-            draft.copy_objects(&catalog.objects);
+            draft.copy_objects(&catalog.objects.with_empty_streams(None));
             Ok(self.create_with(name, draft.finish(Timestamp::MIN)).await?)
         })
     }
 
-    async fn create_with(&self, name: &str, changes: Changes) -> Result<(Named, Arc<Schema>)> {
+    async fn create_with(&self, name: &str, mut changes: Changes) -> Result<(Named, Arc<Schema>)> {
         check_name(name)?;
+        changes.begin_streams(self.client.now()?.earliest());
         if name.eq_ignore_ascii_case(MAIN) {
             return Err(exists(name));
         }

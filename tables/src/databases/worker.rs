@@ -8,6 +8,7 @@ use crate::catalog::{Catalog, store};
 use crate::change::Draft;
 use crate::encoding::Prefix;
 use crate::jobs::{self, Job, claim};
+use crate::streams;
 use crate::{Result, SqlError};
 use futures::future::BoxFuture;
 use proto::Key;
@@ -126,6 +127,9 @@ impl Databases {
         if timeline.last().tables().any(|table| table.definition().deletion.is_some()) {
             self.schema(named).await?.expire().await?;
         }
+        if timeline.last().objects.streams().next().is_some() {
+            self.schema(named).await?.trim_streams(self.client.now()?.earliest()).await?;
+        }
         Ok(())
     }
 
@@ -199,11 +203,18 @@ impl Databases {
             self.schema(named).await?.try_change(&release).await?;
         }
         let is_overdue = before.is_some_and(|seen| seen.jobs.iter().any(|id| jobs.contains(id)));
-        if known.is_some() || is_overdue {
+        if (known.is_some() || is_overdue) && !jobs.is_empty() {
             self.schema(named).await?.work().await?;
         }
-        let has_work =
-            catalog.is_dropped || !jobs.is_empty() || !batches.is_empty() || must_release;
+        let has_streams = catalog.objects.iter().any(streams::needs_care);
+        if has_streams {
+            self.schema(named).await?.tend_streams().await?;
+        }
+        let has_work = has_streams
+            || catalog.is_dropped
+            || !jobs.is_empty()
+            || !batches.is_empty()
+            || must_release;
         Ok(Some(Seen { written, jobs, batches, has_work }))
     }
 }

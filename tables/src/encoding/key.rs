@@ -14,6 +14,7 @@
 //! | NULL | empty; the smallest tag, so NULLs sort first |
 //! | BOOL | one byte |
 //! | INT64, TIMESTAMP, DATE | big endian, sign bit flipped |
+//! | TIMESTAMP with nanoseconds | the same, then the nanoseconds in two bytes |
 //! | FLOAT64, FLOAT32 | big endian, negative numbers inverted; NaN first, `-0.0` as `0.0` |
 //! | STRING, BYTES | bytes with `00` as `00 FF`, then `00 01` |
 //! | NUMERIC | 16 bytes, big endian, sign bit flipped |
@@ -32,6 +33,7 @@ use super::Prefix;
 use crate::value::{Type, Value};
 use crate::{ErrorKind, Result, SqlError};
 use proto::Key;
+use proto::directory::TAG_NANOS;
 pub use proto::directory::directory_of;
 use proto::directory::{
     TAG_16_BYTES, TAG_BOOL, TAG_BYTES, TAG_DATE, TAG_FLOAT32, TAG_FLOAT64, TAG_INT64, TAG_NULL,
@@ -63,6 +65,8 @@ pub struct KeyLayout {
     levels: Vec<Level>,
     /// The key part types, where known.
     types: Vec<Type>,
+    /// The positions of the parts that have nanoseconds.
+    precise: Vec<usize>,
 }
 
 impl KeyLayout {
@@ -70,7 +74,7 @@ impl KeyLayout {
     /// root first.
     pub fn new(levels: Vec<Level>) -> KeyLayout {
         assert!(!levels.is_empty(), "a table is on its own path");
-        KeyLayout { prefix: Prefix::MAIN, levels, types: Vec::new() }
+        KeyLayout { prefix: Prefix::MAIN, levels, types: Vec::new(), precise: Vec::new() }
     }
 
     /// Returns the same layout with the given key part types. NUMERIC and UUID parts can be decoded
@@ -78,6 +82,27 @@ impl KeyLayout {
     #[must_use]
     pub fn with_types(self, types: Vec<Type>) -> KeyLayout {
         KeyLayout { types, ..self }
+    }
+
+    /// Returns the same layout, in which the parts at these positions have nanoseconds.
+    pub(crate) fn with_nanos(self, precise: Vec<usize>) -> KeyLayout {
+        KeyLayout { precise, ..self }
+    }
+
+    /// Whether the part at `index` has nanoseconds.
+    #[doc(hidden)]
+    pub fn has_nanos(&self, index: usize) -> bool {
+        self.precise.contains(&index)
+    }
+
+    /// Appends a value for the part at `index` to a key. A part with microseconds has no key for a
+    /// time between two of them, so such a time equals no stored key.
+    #[doc(hidden)]
+    pub fn append(&self, key: &mut Vec<u8>, index: usize, value: &Value, desc: bool) {
+        match value {
+            Value::Timestamp(micros) if self.has_nanos(index) => encode_time(key, *micros, 0, desc),
+            _ => encode_part(key, value, desc),
+        }
     }
 
     /// The same layout in another database.
@@ -120,7 +145,7 @@ impl KeyLayout {
     pub fn encode_prefix(&self, values: &[Value]) -> Vec<u8> {
         let mut key = Vec::with_capacity(20 + 12 * values.len());
         key.extend_from_slice(self.prefix.as_bytes());
-        let mut values = values.iter();
+        let mut values = values.iter().enumerate();
         for (depth, level) in self.levels.iter().enumerate() {
             key.extend_from_slice(&level.table.to_be_bytes());
             if depth == 0 {
@@ -128,7 +153,7 @@ impl KeyLayout {
             }
             for desc in &level.parts {
                 match values.next() {
-                    Some(value) => encode_part(&mut key, value, *desc),
+                    Some((index, value)) => self.append(&mut key, index, value, *desc),
                     None => return key,
                 }
             }
@@ -300,12 +325,19 @@ pub fn encode_part(key: &mut Vec<u8>, value: &Value, desc: bool) {
             key.extend_from_slice(bytes);
         }
         Value::Json(_) | Value::Array(_) | Value::Struct(_) => {
-            unreachable!("the catalog refuses such keys")
+            let (micros, nanos) = value.micros_and_nanos().expect("the catalog refuses such keys");
+            return encode_time(key, micros, nanos, desc);
         }
     }
     if desc {
         key[start..].iter_mut().for_each(|byte| *byte = !*byte);
     }
+}
+
+fn encode_time(key: &mut Vec<u8>, micros: i64, nanos: u16, desc: bool) {
+    let bytes =
+        [TAG_NANOS].into_iter().chain(flip(micros).to_be_bytes()).chain(nanos.to_be_bytes());
+    key.extend(bytes.map(|byte| if desc { !byte } else { byte }));
 }
 
 /// Decodes a key part without knowing its column type. NUMERIC and UUID parts also yield `None`,
@@ -345,6 +377,11 @@ fn decode_body(tag: u8, body: &[u8], data_type: Option<&Type>) -> Option<Value> 
         TAG_BYTES => Value::Bytes(unescape(body)?),
         TAG_DATE => Value::Date((u32::from_be_bytes(body.try_into().ok()?) ^ (1 << 31)) as i32),
         TAG_TIMESTAMP => Value::Timestamp(unflip(u64::from_be_bytes(body.try_into().ok()?))),
+        TAG_NANOS => {
+            let (micros, nanos) = body.split_first_chunk()?;
+            let nanos = u16::from_be_bytes(nanos.try_into().ok()?);
+            Value::timestamp_with_nanos(unflip(u64::from_be_bytes(*micros)), nanos)
+        }
         TAG_FLOAT32 => Value::Float32(float32_of(u32::from_be_bytes(body.try_into().ok()?))),
         TAG_16_BYTES => match data_type? {
             Type::Numeric => {

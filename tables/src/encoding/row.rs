@@ -35,6 +35,8 @@ const TAG_NUMERIC: u8 = 10;
 const TAG_JSON: u8 = 11;
 const TAG_UUID: u8 = 12;
 const TAG_ARRAY: u8 = 13;
+/// Microseconds, and nanoseconds from 1 to 999 (level 5).
+const TAG_NANOS: u8 = 14;
 
 /// Encodes columns, which must be sorted by id. The caller must omit any column whose value equals
 /// what readers assume for a missing column.
@@ -103,7 +105,16 @@ fn write_value(bytes: &mut Vec<u8>, value: &Value) -> Result<()> {
             }
             write_text(bytes, TAG_ARRAY, &array)?;
         }
-        Value::Struct(_) => return Err(SqlError::type_error("a column cannot contain a STRUCT")),
+        Value::Struct(_) => {
+            let Some((micros, nanos)) = value.micros_and_nanos() else {
+                return Err(SqlError::type_error("a column cannot contain a STRUCT"));
+            };
+            write_text(
+                bytes,
+                TAG_NANOS,
+                &[&micros.to_le_bytes()[..], &nanos.to_le_bytes()].concat(),
+            )?;
+        }
     }
     Ok(())
 }
@@ -201,6 +212,7 @@ impl<'r> Elements<'r> {
 
 /// A cursor over the columns of an encoded row. Use it as an iterator, or read and skip columns one
 /// by one.
+#[derive(Clone)]
 pub struct Cells<'r> {
     rest: &'r [u8],
 }
@@ -260,6 +272,33 @@ impl<'r> Cells<'r> {
     #[inline]
     pub fn read_value(&mut self) -> Result<Cell<'r>> {
         self.take_value().ok_or_else(damaged)
+    }
+
+    /// The nanoseconds that [`read_value`](Self::read_value) leaves out of the next value.
+    #[doc(hidden)]
+    #[inline]
+    pub fn peek_nanos(&self) -> u16 {
+        match self.rest.first_chunk::<12>() {
+            Some([TAG_NANOS, .., low, high]) => u16::from_le_bytes([*low, *high]),
+            _ => 0,
+        }
+    }
+
+    /// Reads and copies a column value, with the nanoseconds of its timestamps.
+    ///
+    /// # Errors
+    /// The row is damaged.
+    #[doc(hidden)]
+    pub fn read_exact(&mut self) -> Result<Value> {
+        let nanos = self.peek_nanos();
+        Ok(match self.read_value()? {
+            Cell::Timestamp(micros) => Value::timestamp_with_nanos(micros, nanos),
+            Cell::Array(Elements { count, bytes }) => {
+                let mut elements = Cells { rest: bytes };
+                Value::Array((0..count).map(|_| elements.read_exact()).collect::<Result<_>>()?)
+            }
+            cell => cell.to_value(),
+        })
     }
 
     /// Skips a column value without validating it.
@@ -336,6 +375,7 @@ impl<'r> Cells<'r> {
             TAG_NUMERIC => Cell::Numeric(i128::from_le_bytes(self.take_text()?.try_into().ok()?)),
             TAG_JSON => Cell::Json(std::str::from_utf8(self.take_text()?).ok()?),
             TAG_UUID => Cell::Uuid(self.take_text()?.try_into().ok()?),
+            TAG_NANOS => Cell::Timestamp(i64::from_le_bytes(*self.take_text()?.first_chunk()?)),
             TAG_ARRAY => return None,
             // A value with an unknown tag belongs to a dropped column. If the table still had the
             // column, this program would have rejected the table.
@@ -451,7 +491,7 @@ mod tests {
     #[test]
     fn values_of_later_levels_are_skipped() {
         let mut row = encode([(1, &Value::Bool(true))].into_iter()).expect("small");
-        row.extend_from_slice(&[2, 0x0e, 3, 9, 9, 9, 3, TAG_TRUE]);
+        row.extend_from_slice(&[2, 0x1e, 3, 9, 9, 9, 3, TAG_TRUE]);
         let expected = vec![(1, Value::Bool(true)), (2, Value::Null), (3, Value::Bool(true))];
         assert_eq!(decode(&row), Ok(expected));
     }

@@ -1,6 +1,7 @@
 //! The functions of [`crate::change`] that return an [`SqlError`](super::SqlError).
 
 use super::Result;
+use crate::change::Change;
 use crate::change::{Draft, Skip, Statement};
 use crate::formula::Formulas;
 
@@ -20,7 +21,7 @@ impl Draft<'_> {
 
     /// Applies a list of statements.
     pub fn apply_all(&mut self, statements: &[Statement]) -> Result<()> {
-        Ok(self.try_apply_all(statements)?)
+        Ok(self.try_apply_all(&Change::of_all(statements))?)
     }
 }
 

@@ -2,6 +2,7 @@
 
 use super::{Result, SqlError};
 use crate::catalog::Catalog;
+use crate::change::Change;
 use crate::change::{Draft, Statement};
 use crate::databases::{Databases, Named};
 use crate::jobs::Job;
@@ -18,7 +19,9 @@ impl Databases {
         time_zone: Option<&'a str>,
         statements: &'a [Statement],
     ) -> BoxFuture<'a, Result<(Named, Arc<Schema>)>> {
-        Box::pin(self.try_create_in(name, time_zone, statements).err_into())
+        Box::pin(async move {
+            Ok(self.try_create_in(name, time_zone, &Change::of_all(statements)).await?)
+        })
     }
 }
 

@@ -5,6 +5,7 @@ use crate::catalog::{Deletion, Table};
 use crate::error::{Error, ErrorKind, Result};
 use crate::lease::Schema;
 use crate::read::pages;
+use crate::streams::Author;
 use crate::value::{Row, Value};
 use crate::write::Writer;
 use futures::future::BoxFuture;
@@ -74,7 +75,7 @@ fn limit(now: Timestamp, policy: Deletion) -> i64 {
 
 fn is_expired(table: &Table, row: &[Value], policy: Deletion, before: i64) -> bool {
     let index = table.columns().iter().position(|column| column.id == policy.column);
-    index.is_some_and(|index| matches!(row[index], Value::Timestamp(at) if at < before))
+    index.and_then(|index| row[index].micros_and_nanos()).is_some_and(|(at, _)| at < before)
 }
 
 /// Whether the error means that other rows prevent a row from being deleted.
@@ -124,7 +125,7 @@ async fn delete(
         let mut writer = Writer::new(&txn, pin.catalog()).with(schema);
         let count = writer.try_delete_found(table, rows).await?;
         writer.try_finish().await?;
-        pin.bind(&txn).await?;
+        pin.bind_as(&txn, &Author::row_deletion_policy()).await?;
         Ok(count)
     };
     Ok(schema.client().run(write).await?.0)

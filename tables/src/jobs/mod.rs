@@ -43,6 +43,7 @@ pub(crate) use wait::{Current, is_temporary, persist};
 use crate::SqlError;
 use crate::batch::{self, Runner};
 use crate::catalog::{Catalog, Definition, Phase, Table};
+use crate::change::Change;
 use crate::change::{Draft, Statement};
 use crate::error::{Error, ErrorKind, Result};
 use crate::lease::{Made, Schema};
@@ -120,7 +121,7 @@ impl Job {
                 let checks = definition.checks.iter().map(|check| (check.id, &check.name));
                 let keys = definition.foreign_keys.iter().map(|key| (key.id, &key.name));
                 let name = checks.chain(keys).find(|(found, _)| *found == id);
-                format!("{table}.{}", name.map_or("?", |(_, name)| name))
+                name.map_or(table.to_owned(), |(_, name)| format!("{table}.{name}"))
             }
             (_, Some(index), _) => index.name().to_owned(),
             _ => table.to_owned(),
@@ -174,7 +175,8 @@ pub(crate) fn pending(table: &Definition) -> Vec<(Kind, u32)> {
     jobs.extend(filling.map(|column| (Kind::Compute, column.id)));
     let checks = table.checks.iter().map(|check| (check.phase, check.id));
     let keys = table.foreign_keys.iter().map(|key| (key.phase, key.id));
-    let building = checks.chain(keys).filter(|(phase, _)| *phase == Phase::Building);
+    let parents = table.parent_rule().map(|rule| (rule.phase, rule.id));
+    let building = checks.chain(keys).chain(parents).filter(|(phase, _)| *phase == Phase::Building);
     jobs.extend(building.map(|(_, id)| (Kind::Validate, id)));
     jobs
 }
@@ -209,7 +211,7 @@ impl Schema {
         self: &'a Arc<Self>,
         statements: &'a [Statement],
     ) -> BoxFuture<'a, Result<Made>> {
-        batch::run(self, statements, None)
+        Box::pin(async move { batch::run(self, &Change::of_all(statements), None).await })
     }
 
     /// Like [`apply`](Self::apply), but returns the jobs of the last statement instead of running
@@ -223,7 +225,7 @@ impl Schema {
         statements: &'a [Statement],
     ) -> BoxFuture<'a, Result<(Made, Vec<Job>)>> {
         Box::pin(async move {
-            let mut runner = Runner::new(self, None, statements);
+            let mut runner = Runner::new(self, None, &Change::of_all(statements));
             let first = runner.step().await?;
             let made = runner.apply_all().await?.unwrap_or(first);
             runner.failure().map_or_else(|| Ok((made, runner.jobs())), Err)
@@ -374,10 +376,19 @@ fn settle(draft: &mut Draft<'_>, job: &Job, satisfied: bool) -> bool {
 /// help.
 pub(crate) fn is_violation(error: &Error) -> bool {
     use ErrorKind::{
-        AlreadyExists, CheckFailed, ForeignKey, Limit, NotNull, OutOfRange, Schema, Type,
+        AlreadyExists, CheckFailed, ForeignKey, Limit, NotNull, OutOfRange, ParentMissing, Schema,
+        Type,
     };
     matches!(
         error.kind(),
-        AlreadyExists | CheckFailed | ForeignKey | Limit | NotNull | OutOfRange | Schema | Type
+        AlreadyExists
+            | CheckFailed
+            | ForeignKey
+            | Limit
+            | NotNull
+            | OutOfRange
+            | ParentMissing
+            | Schema
+            | Type
     )
 }

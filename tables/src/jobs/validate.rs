@@ -2,12 +2,15 @@
 
 use super::Job;
 use super::claim::Claim;
+use crate::catalog::{Catalog, Table};
 use crate::error::Result;
 use crate::lease::Schema;
 use crate::read::pages;
 use crate::value::Row;
 use crate::write::missing_references;
+use crate::write::orphan;
 use std::sync::Arc;
+use txn::client::Snapshot;
 use txn::client::TimestampBound;
 
 const PAGE_ROWS: u32 = 1_024;
@@ -30,8 +33,24 @@ pub(super) async fn run(schema: &Arc<Schema>, job: &Job, claim: &mut Claim) -> R
         if let Some(key) = key {
             missing_references(&snapshot, &schema.last(), table, key, &rows).await?;
         }
+        if table.definition().parent_rule().is_some_and(|rule| Some(rule.id) == job.element) {
+            check_parents(&snapshot, &schema.last(), table, &rows).await?;
+        }
         next = page.next.clone();
         claim.advance(page.rows.len(), page.next).await?;
     }
     Ok(())
+}
+
+async fn check_parents(
+    snapshot: &Snapshot,
+    catalog: &Catalog,
+    table: &Table,
+    rows: &[Row],
+) -> Result<()> {
+    let Some(parent) = catalog.parent(table).filter(|_| !rows.is_empty()) else { return Ok(()) };
+    let key = |row: &Row| parent.layout().encode(&table.key_values(row)[..parent.key().len()]);
+    let found = snapshot.get_many(&rows.iter().map(key).collect::<Result<Vec<_>, _>>()?).await?;
+    let missing = rows.iter().zip(found).find(|(_, found)| found.is_none());
+    missing.map_or(Ok(()), |(row, _)| Err(orphan(table, parent, row)))
 }

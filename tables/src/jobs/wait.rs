@@ -5,6 +5,7 @@
 
 use super::{Job, LOOK_AGAIN, Progress, claim, needed};
 use crate::SqlError;
+use crate::change::Change;
 use crate::change::{Statement, named};
 use crate::error::{Error, ErrorKind, Result};
 use crate::lease::Schema;
@@ -56,7 +57,7 @@ impl Schema {
                 _ => self.complete_all(jobs).await,
             };
             let last = statements.len().saturating_sub(1);
-            Ok(completed.map_err(|error| named(error, statements, last))?)
+            Ok(completed.map_err(|error| named(error, &Change::of_all(statements), last))?)
         })
     }
 

@@ -24,6 +24,7 @@ use futures::FutureExt;
 use futures::future::{BoxFuture, Either, select};
 use parking_lot::Mutex;
 use proto::keys::key_after;
+use proto::plant::{Fault, has_fault};
 use proto::plant::{Plant, planted};
 use proto::request::{LockMode, Receipt};
 use proto::{Key, KeyRange};
@@ -129,8 +130,12 @@ impl Schema {
         }
         draft.check_writable()?;
         draft.objects_changed().for_each(|id| self.blocks.forget(id));
-        let from = from(draft.counts_at_once());
-        Ok(Some(draft.finish(from)))
+        let is_early = has_fault(Fault::StreamEarly) && draft.changes_streams();
+        let from = from(draft.counts_at_once() || is_early);
+        let mut changes = draft.finish(from);
+        // A change that counts at once has no writer between now and its commit.
+        changes.begin_streams(from.max(self.client.now()?.earliest()));
+        Ok(Some(changes))
     }
 
     /// Stores the [repairs](crate::catalog::repair) that loading the catalog has made in memory,

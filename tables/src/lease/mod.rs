@@ -44,6 +44,7 @@ use crate::encoding::Prefix;
 use crate::formula::Formulas;
 use crate::jobs::Running;
 use crate::sequence::Blocks;
+use crate::streams::Lanes;
 use crate::{ErrorKind, Result, SqlError};
 use arc_swap::ArcSwap;
 use futures::future::BoxFuture;
@@ -203,6 +204,7 @@ pub struct Schema {
     level: AtomicU32,
     /// The numbers that this process has taken from sequences.
     blocks: Blocks,
+    pub(crate) lanes: Lanes,
     running: Running,
 }
 
@@ -241,6 +243,7 @@ impl Schema {
             gate: Arc::default(),
             level: AtomicU32::new(1),
             blocks: Blocks::default(),
+            lanes: Lanes::default(),
             running: Running::default(),
         };
         schema.known.load().confirm(read_at, schema.before(read_at));

@@ -4,6 +4,7 @@ use super::{Era, READS_MAX, Schema, changed, plus, too_slow};
 use crate::SqlError;
 use crate::catalog::{Catalog, Rights, store};
 use crate::error::{Error, ErrorKind, Result};
+use crate::streams::{self, Author};
 use proto::plant::{Plant, planted};
 use std::sync::Arc;
 use std::time::Duration;
@@ -87,6 +88,19 @@ impl SchemaPin {
     /// # Errors
     /// The same as for [`check`](Self::check).
     pub async fn bind(&self, txn: &ReadWrite) -> Result<(), SqlError> {
+        self.bind_as(txn, &Author::default()).await
+    }
+
+    /// Like [`bind`](Self::bind), with the author for the records of change streams (F3).
+    ///
+    /// # Errors
+    /// The same as for [`bind`](Self::bind).
+    #[doc(hidden)]
+    pub async fn bind_as(&self, txn: &ReadWrite, author: &Author) -> Result<(), SqlError> {
+        let notes = txn.take_notes();
+        if !notes.is_empty() {
+            Box::pin(streams::record(&self.schema, txn, notes, author)).await?;
+        }
         let is_long = txn.written_bytes() > LONG_BYTES;
         let before = match self.schema.settings.lease {
             None => {

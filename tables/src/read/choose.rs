@@ -71,14 +71,17 @@ pub fn choose(
         if name.eq_ignore_ascii_case(BASE_TABLE) {
             return Ok(Way::Table);
         }
-        return find(table, name, known).map(way);
+        // A search index has no entries for rows, so only the planner can use it.
+        let is_search = |position: &usize| !table.indexes()[*position].lists().is_empty();
+        return find(table, name, known)
+            .map(|found| if is_search(&found) { Way::Table } else { way(found) });
     }
     let mut best = (score(table.path(), known), Way::Table);
     if best.0.equalities == table.key().len() {
         return Ok(Way::Table);
     }
     for (position, index) in table.indexes().iter().enumerate() {
-        if !index.is_public() || !has_all_rows(table, index, known) {
+        if !index.is_readable() || !has_all_rows(table, index, known) {
             continue;
         }
         let score = score(index.path(), known);
@@ -121,7 +124,7 @@ fn has_all_rows(table: &Table, index: &TableIndex, known: &Constraints) -> bool 
         table.columns()[*column].has_no_null()
             || known.get(column).is_some_and(Constraint::excludes_null)
     };
-    !index.definition().null_filtered || index.indexed().iter().all(excludes)
+    index.required().iter().all(excludes)
 }
 
 fn find(table: &Table, name: &str, known: &Constraints) -> Result<usize> {
@@ -147,8 +150,13 @@ fn find(table: &Table, name: &str, known: &Constraints) -> Result<usize> {
     }
     if !has_all_rows(table, index, known) {
         let message = format!(
-            "index `{}` is NULL_FILTERED, so it lacks rows that the query may need",
-            index.name()
+            "index `{}` {}, so it lacks rows that the query may need",
+            index.name(),
+            if index.definition().null_filtered {
+                "is NULL_FILTERED"
+            } else {
+                "has a WHERE clause"
+            }
         );
         return Err(SqlError::schema(message)
             .with_hint("add IS NOT NULL conditions for the columns of the index"));

@@ -10,7 +10,7 @@
 
 use super::constraint::{Constraint, Constraints};
 use crate::catalog::Path;
-use crate::encoding::key::encode_part;
+use crate::encoding::key::KeyLayout;
 use crate::value::Value;
 use proto::keys::prefix_end;
 use proto::{Key, KeyRange};
@@ -57,7 +57,7 @@ fn ranges(path: &Path, prefixes: &[Vec<Value>], next: Option<(usize, &Constraint
     for prefix in prefixes {
         let bytes = path.layout().encode_prefix(prefix);
         let range = match next {
-            Some((part, known)) => narrowed(&bytes, path.layout().is_desc(part), known),
+            Some((part, known)) => narrowed(&bytes, path.layout(), part, known),
             None => KeyRange::prefix(&bytes),
         };
         if !range.is_empty() {
@@ -68,14 +68,15 @@ fn ranges(path: &Path, prefixes: &[Vec<Value>], next: Option<(usize, &Constraint
 }
 
 /// Returns the range of keys that begin with `prefix`, and whose next column satisfies the bounds.
-fn narrowed(prefix: &[u8], desc: bool, known: &Constraint) -> KeyRange {
+fn narrowed(prefix: &[u8], layout: &KeyLayout, part: usize, known: &Constraint) -> KeyRange {
+    let desc = layout.is_desc(part);
     let mut range = KeyRange::prefix(prefix);
     // A `DESC` column sorts its largest values first.
     let (first, last) =
         if desc { (&known.upper, &known.lower) } else { (&known.lower, &known.upper) };
     let key_of = |value: &Value| {
         let mut key = prefix.to_vec();
-        encode_part(&mut key, value, desc);
+        layout.append(&mut key, part, value, desc);
         key
     };
     if let Some((value, inclusive)) = first {

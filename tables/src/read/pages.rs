@@ -66,3 +66,23 @@ pub(crate) async fn first(reader: &impl Pages, range: &KeyRange, rows: u32) -> R
     rows.sort_by(|one, other| one.key.cmp(&other.key));
     Ok(Page { rows, is_dense: true, next })
 }
+
+/// The keys at which the second and all later pages of a range begin, but at most `most`.
+///
+/// # Errors
+/// A group is unavailable.
+pub async fn marks(
+    snapshot: &Snapshot,
+    range: &KeyRange,
+    rows: u32,
+    most: usize,
+) -> Result<Vec<Key>> {
+    let mut marks: Vec<Key> = Vec::new();
+    while marks.len() < most {
+        let start = marks.last().unwrap_or(&range.start).clone();
+        let page = first(snapshot, &KeyRange { start, end: range.end.clone() }, rows).await?;
+        let Some(next) = page.next.filter(|next| range.contains(next)) else { break };
+        marks.push(next);
+    }
+    Ok(marks)
+}

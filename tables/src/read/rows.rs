@@ -56,13 +56,15 @@ pub struct TableRows {
     /// The position of the index to read, or `None` to read the table's rows.
     index: Option<usize>,
     rest: VecDeque<Part>,
+    /// Whether timestamps keep their nanoseconds.
+    is_exact: bool,
 }
 
 impl TableRows {
     /// All rows of a table.
     pub fn new(snapshot: Snapshot, table: Arc<Table>) -> TableRows {
         let rest = VecDeque::from([Part::Range(table.range())]);
-        TableRows { reader: Reader::Snapshot(snapshot), table, index: None, rest }
+        TableRows { reader: Reader::Snapshot(snapshot), table, index: None, rest, is_exact: false }
     }
 
     /// Creates a reader for the rows in `spans`. It returns each row only once.
@@ -80,7 +82,27 @@ impl TableRows {
         spans: &[Span],
     ) -> Result<TableRows> {
         let rest = parts(path_of(&table, index), spans)?;
-        Ok(TableRows { reader, table, index, rest })
+        Ok(TableRows { reader, table, index, rest, is_exact: false })
+    }
+
+    /// Keeps the nanoseconds of timestamps; see [`Value::timestamp_with_nanos`].
+    #[must_use]
+    pub fn with_nanos(self) -> TableRows {
+        TableRows { is_exact: true, ..self }
+    }
+
+    /// Leaves out the rows whose stored keys lie outside a range.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn clipped(mut self, to: &KeyRange) -> TableRows {
+        self.rest.retain_mut(|part| match part {
+            Part::Keys(keys) => {
+                keys.retain(|key| to.contains(key));
+                !keys.is_empty()
+            }
+            Part::Range(range) => range.common(to).map(|common| *range = common).is_some(),
+        });
+        self
     }
 
     /// Returns the next page of rows, with all columns, or `None` after the last row. A page can be
@@ -102,7 +124,11 @@ impl TableRows {
         let path = path_of(&self.table, self.index);
         let columns = self.table.columns();
         let row = |(key, value): &(Key, proto::Value)| path.decode(columns, key, value).transpose();
-        found.iter().filter_map(row).collect::<Result<_>>().map(Some)
+        let mut rows = found.iter().filter_map(row).collect::<Result<Vec<Row>>>()?;
+        if !self.is_exact {
+            rows.iter_mut().flatten().for_each(Value::drop_nanos);
+        }
+        Ok(Some(rows))
     }
 
     /// Reads the remaining rows, and returns their count and the total length of their keys and

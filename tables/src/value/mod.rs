@@ -10,6 +10,7 @@
 //! | [`json`] | JSON documents |
 
 pub mod json;
+mod nanos;
 pub mod numeric;
 mod structs;
 mod text;

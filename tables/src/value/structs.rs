@@ -56,7 +56,7 @@ impl Struct {
     /// Creates a STRUCT from values. Its fields have no names, and each has the type of its value.
     pub fn unnamed(values: Vec<Value>) -> Struct {
         let fields_of = |value: &Value| match value {
-            Value::Struct(of) => Some(of.fields.clone()),
+            Value::Struct(of) if !value.has_nanos() => Some(of.fields.clone()),
             _ => None,
         };
         let field = |value: &Value| {

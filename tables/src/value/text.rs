@@ -46,7 +46,13 @@ impl fmt::Display for Value {
             Value::Numeric(units) => f.write_str(&numeric::text(*units)),
             Value::Json(text) => f.write_str(text),
             Value::Uuid(bytes) => write!(f, "{}", Uuid::from_bytes(*bytes)),
-            Value::Array(_) | Value::Struct(_) => write_json(f, self),
+            Value::Array(_) | Value::Struct(_) => match self.micros_and_nanos() {
+                Some((micros, nanos)) => {
+                    let text = Value::Timestamp(micros).to_string();
+                    write!(f, "{}{nanos:03}Z", text.trim_end_matches('Z'))
+                }
+                None => write_json(f, self),
+            },
         }
     }
 }
@@ -63,6 +69,7 @@ fn write_json(f: &mut fmt::Formatter<'_>, value: &Value) -> fmt::Result {
             }
             f.write_str("]")
         }
+        time if time.has_nanos() => write!(f, "\"{time}\""),
         Value::Struct(of) => {
             f.write_str("{")?;
             for (name, value) in of.iter() {
@@ -174,8 +181,8 @@ pub(super) fn parse_date(text: &str) -> Option<i32> {
 pub(super) const MICROS: std::ops::Range<i64> = -62_135_596_800_000_000..253_402_300_800_000_000;
 
 /// Parses a timestamp, which is UTC if the text has no zone. Returns the microseconds since the
-/// Unix epoch, and whether that value is exact (nothing was truncated).
-pub(super) fn parse_timestamp(text: &str) -> Option<(i64, bool)> {
+/// Unix epoch, and the nanoseconds after them.
+pub(super) fn parse_timestamp(text: &str) -> Option<(i64, u16)> {
     let (date, rest) = match text.find(['T', 't', ' ']) {
         Some(at) => (&text[..at], &text[at + 1..]),
         None => (text, "00:00"),
@@ -197,7 +204,7 @@ pub(super) fn parse_timestamp(text: &str) -> Option<(i64, bool)> {
     let nanos: u32 = format!("{fraction:0<9}").parse().ok()?;
     let instant = NaiveDateTime::new(date, time.with_nanosecond(nanos)?);
     let micros = instant.and_utc().timestamp_micros().checked_sub(zone_micros(zone)?)?;
-    MICROS.contains(&micros).then_some((micros, nanos.is_multiple_of(1_000)))
+    MICROS.contains(&micros).then_some((micros, (nanos % 1_000) as u16))
 }
 
 /// Parses a zone offset such as `Z`, `UTC`, `+2` or `-05:30`.

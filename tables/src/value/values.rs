@@ -105,6 +105,7 @@ impl Value {
                 let element = elements.iter().find_map(|value| value.type_of()?.as_element());
                 Type::Array(element.unwrap_or(Element::Int64))
             }
+            Value::Struct(_) if self.has_nanos() => Type::Timestamp,
             Value::Struct(_) => Type::Struct,
         })
     }
@@ -127,8 +128,8 @@ impl Value {
             Type::Bytes(_) => Value::Bytes(parse_bytes(text).ok_or_else(refuse)?),
             Type::Date => Value::Date(parse_date(text).ok_or_else(refuse)?),
             Type::Timestamp => {
-                let (micros, exact) = parse_timestamp(text).ok_or_else(refuse)?;
-                if !exact {
+                let (micros, nanos) = parse_timestamp(text).ok_or_else(refuse)?;
+                if nanos != 0 {
                     return Err(refuse()
                         .with_hint("a timestamp has at most six digits after the decimal point"));
                 }

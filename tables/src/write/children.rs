@@ -1,5 +1,6 @@
 //! Finds the rows interleaved in a row that is being deleted.
 
+use crate::catalog::Path;
 use crate::catalog::{Catalog, OnDelete, Table};
 use crate::error::{Error, ErrorKind, Result};
 use crate::value::Row;
@@ -16,7 +17,7 @@ const PAGE_ROWS: u32 = 4_096;
 pub(super) struct Below {
     /// The keys of all rows and interleaved index entries.
     pub keys: Vec<Key>,
-    /// The rows whose tables have indexes, or are referenced by foreign keys.
+    /// The rows whose tables have indexes or change streams, or are referenced by foreign keys.
     pub related: Vec<(Arc<Table>, Key, Row)>,
 }
 
@@ -32,6 +33,7 @@ pub(super) async fn below(
     key: &Key,
 ) -> Result<Below> {
     let tables = catalog.descendants(table.id());
+    let kept = independent(catalog, &tables);
     let mut range = KeyRange::prefix(key);
     range.start = proto::keys::key_after(key);
     let mut below = Below::default();
@@ -40,12 +42,16 @@ pub(super) async fn below(
         while let Some(part) = rest.take() {
             let page = txn.scan_page(group, &part, PAGE_ROWS, LockMode::Exclusive).await?;
             for row in page.rows {
+                if kept.iter().any(|path| path.layout().is_own(&row.key)) {
+                    continue;
+                }
                 // Any other keys are index entries, or rows of dropped tables.
                 if let Some(owner) = tables.iter().find(|t| t.layout().decode(&row.key).is_some()) {
                     check(table, key, owner)?;
                     owner.try_check_writable()?;
-                    let has_relations =
-                        !owner.indexes().is_empty() || !catalog.referring(owner.id()).is_empty();
+                    let has_relations = !owner.indexes().is_empty()
+                        || !owner.watches.is_empty()
+                        || !catalog.referring(owner.id()).is_empty();
                     if has_relations && let Some(values) = owner.decode(&row.key, &row.value)? {
                         below.related.push((owner.clone(), row.key.clone(), values));
                     }
@@ -56,6 +62,22 @@ pub(super) async fn below(
         }
     }
     Ok(below)
+}
+
+/// The paths of the descendants whose rows outlive this ancestor, because they or a table between
+/// are interleaved without `PARENT`.
+fn independent<'t>(catalog: &Catalog, descendants: &'t [Arc<Table>]) -> Vec<&'t Path> {
+    let mut ids = Vec::new();
+    let mut paths = Vec::new();
+    // Parents come before their children.
+    for table in descendants {
+        let is_below_one = catalog.parent(table).is_some_and(|parent| ids.contains(&parent.id()));
+        if table.definition().is_loose() || is_below_one {
+            ids.push(table.id());
+            paths.extend(table.indexes().iter().map(|index| index.path()).chain([table.path()]));
+        }
+    }
+    paths
 }
 
 fn check(table: &Table, key: &Key, child: &Table) -> Result<()> {

@@ -76,22 +76,22 @@ impl Entries {
             if !index.definition().is_written() {
                 continue;
             }
-            let entry = |row: &[Value]| index.try_entry(table.columns(), &table.as_stored(row));
-            let old = old.map(entry).transpose()?.flatten();
-            let new = new.map(entry).transpose()?.flatten();
-            if old == new {
-                continue;
-            }
-            if let Some((key, _)) = old
-                && !planted(Plant::OldEntryStays)
-            {
-                let entry = self.entry(table, place, key);
+            let entries = |row: &[Value]| index.entries(table.columns(), &table.as_stored(row));
+            let mut old = old.map(entries).transpose()?.unwrap_or_default();
+            let mut new = new.map(entries).transpose()?.unwrap_or_default();
+            old.sort_unstable();
+            new.sort_unstable();
+            for (key, _) in old.iter().filter(|entry| new.binary_search(entry).is_err()) {
+                if planted(Plant::OldEntryStays) {
+                    break;
+                }
+                let entry = self.entry(table, place, key.clone());
                 match entry.holders.iter().position(|holder| holder.row == *row) {
                     Some(holder) => drop(entry.holders.remove(holder)),
                     None => entry.released_by.push(row.clone()),
                 }
             }
-            if let Some((key, value)) = new {
+            for (key, value) in new.into_iter().filter(|entry| old.binary_search(entry).is_err()) {
                 self.entry(table, place, key).holders.push(Holder { row: row.clone(), value });
             }
         }
@@ -106,7 +106,7 @@ impl Entries {
         row: &Key,
         values: &[Value],
     ) -> Result<()> {
-        if let Some((key, value)) = table.indexes()[index].try_entry(table.columns(), values)? {
+        for (key, value) in table.indexes()[index].entries(table.columns(), values)? {
             self.entry(table, index, key).holders.push(Holder { row: row.clone(), value });
         }
         Ok(())

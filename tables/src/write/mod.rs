@@ -25,4 +25,5 @@ pub use mutation::NewRows;
 pub use mutation::{Mutation, MutationKind};
 pub(crate) use references::missing_references;
 pub(crate) use stamped::past;
+pub(crate) use writer::orphan;
 pub use writer::{InsertKind, Writer};

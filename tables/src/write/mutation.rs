@@ -176,7 +176,7 @@ fn key(table: &Table, columns: &[usize], values: Row) -> Result<proto::Key> {
     }
     let mut row = vec![Value::Null; table.columns().len()];
     for (index, value) in columns.iter().zip(values) {
-        row[*index] = value.try_coerce(&table.columns()[*index].data_type)?;
+        row[*index] = table.columns()[*index].coerce(value)?;
     }
     table.try_encode_key(&row)
 }

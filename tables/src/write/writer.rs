@@ -13,12 +13,14 @@ use crate::catalog::{Access, Catalog, Rules, Table};
 use crate::error::{Error, ErrorKind, Result};
 use crate::formula::NoFormulas;
 use crate::lease::Schema;
+use crate::streams;
 use crate::value::{Row, Value};
 use checks::Suspects;
 use futures::future::try_join_all;
 use keys::{check_kept, decides_key};
 use proto::Key;
 use proto::claim::{Claim, Columns, Need};
+use proto::plant::{Fault, has_fault};
 use proto::request::LockMode;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -184,8 +186,8 @@ impl<'t> Writer<'t> {
         for (index, sequence) in rules.sequences().iter().filter(|(index, _)| is_missing(*index)) {
             let schema = self.schema.ok_or_else(|| Error::internal("no schema is given"))?;
             let numbers = Box::pin(schema.numbers(self.catalog, *sequence, rows.len())).await?;
-            for (row, number) in rows.iter_mut().zip(numbers) {
-                row[*index] = Value::Int64(number);
+            for (row, value) in rows.iter_mut().zip(rules.numbered(*index, numbers)?) {
+                row[*index] = value;
             }
         }
         rules.try_set_defaults(rows, &is_missing)
@@ -209,7 +211,7 @@ impl<'t> Writer<'t> {
         match kind {
             InsertKind::Insert => self.insert_new(table, keyed).await,
             InsertKind::OrIgnore => Box::pin(self.insert_missing(table, keyed)).await,
-            InsertKind::OrUpdate if whole && !has_indexes(table) && self.updates.is_none() => {
+            InsertKind::OrUpdate if whole && !needs_old_rows(table) && self.updates.is_none() => {
                 self.overwrite(table, keyed).await
             }
             InsertKind::OrUpdate => Box::pin(self.merge(table, columns, keyed)).await,
@@ -300,7 +302,7 @@ impl<'t> Writer<'t> {
         self.put_new(table, missing)
     }
 
-    /// Writes whole rows without reading the old rows. The table must have no indexes (W3).
+    /// Writes whole rows without reading the old rows. The table must not need them (W3).
     async fn overwrite(&mut self, table: &Arc<Table>, rows: Vec<Keyed>) -> Result<u64> {
         self.check_parents(table, &rows).await?;
         self.put_new(table, rows)
@@ -366,6 +368,7 @@ impl<'t> Writer<'t> {
         self.check_parents(table, &keyed).await?;
         for ((key, new), old) in keyed.into_iter().zip(old) {
             check_kept(table, rules, &key, &new)?;
+            streams::note(self.txn, table, &key, old.as_deref(), Some(&new), columns);
             self.put(table, key, old.as_deref(), &new)?;
         }
         Ok(count)
@@ -454,6 +457,7 @@ impl<'t> Writer<'t> {
         for (old, new) in old.iter().zip(&new) {
             let key = table.try_encode_key(old)?;
             check_kept(table, rules, &key, new)?;
+            streams::note(self.txn, table, &key, Some(old), Some(new), set);
             self.put(table, key, Some(old), new)?;
         }
         Ok(())
@@ -493,6 +497,7 @@ impl<'t> Writer<'t> {
             self.check_rows(table, &rows)?;
         }
         for (key, row) in rows {
+            streams::note(self.txn, table, &key, None, Some(&row), &[]);
             self.put(table, key, None, &row)?;
         }
         Ok(count)
@@ -523,7 +528,8 @@ impl<'t> Writer<'t> {
 
     /// Checks that every row's parent exists, with one read per parent.
     async fn check_parents(&self, table: &Table, rows: &[Keyed]) -> Result<()> {
-        let Some(parent) = self.catalog.parent(table) else { return Ok(()) };
+        let parent = self.catalog.parent(table).filter(|_| !table.definition().is_loose());
+        let Some(parent) = parent else { return Ok(()) };
         let mut parents: BTreeMap<&[u8], &Row> = BTreeMap::new();
         for (key, row) in rows {
             let above = table
@@ -536,19 +542,7 @@ impl<'t> Writer<'t> {
         let reader = self.txn.claiming(Claim::reader(parent.path().id(), Columns::NONE));
         let found = Box::pin(reader.get_many(&keys, LockMode::Shared)).await?;
         let missing = parents.values().zip(found).find(|(_, found)| found.is_none());
-        let Some((row, _)) = missing else { return Ok(()) };
-        let key = table.key_values(row);
-        Err(Error::new(
-            ErrorKind::ParentMissing,
-            format!(
-                "row {} of table `{}` has no parent row {} in table `{}`",
-                table.key_text(&key),
-                table.name(),
-                table.key_text(&key[..parent.key().len()]),
-                parent.name()
-            ),
-        )
-        .with_table(table.name()))
+        missing.map_or(Ok(()), |(row, _)| Err(orphan(table, parent, row)))
     }
 
     /// Deletes the rows with these keys, and all rows interleaved in them. Returns the number of
@@ -586,13 +580,19 @@ impl<'t> Writer<'t> {
     /// Deletes rows without checking privileges, because `ON DELETE CASCADE` does not require any.
     async fn remove(&mut self, table: &Arc<Table>, rows: Vec<Row>) -> Result<u64> {
         let keyed = rows.into_iter().map(|row| Ok((table.try_encode_key(&row)?, row)));
-        let keyed = keyed.collect::<Result<BTreeMap<Key, Row>>>()?;
+        let mut keyed = keyed.collect::<Result<BTreeMap<Key, Row>>>()?;
+        if !table.watches.is_empty() {
+            Box::pin(self.read_whole(table, &mut keyed)).await?;
+        }
         let keys: Vec<&Key> = keyed.keys().collect();
         if self.catalog.children(table.id()).next().is_some() {
             for some in keys.chunks(PARENTS_AT_ONCE) {
                 let searches = some.iter().map(|key| below(self.txn, self.catalog, table, key));
                 for Below { keys, related } in try_join_all(searches).await? {
                     for (child, key, row) in related {
+                        if !has_fault(Fault::CascadeUnrecorded) {
+                            streams::note(self.txn, &child, &key, Some(&row), None, &[]);
+                        }
                         self.entries.change(&child, &key, Some(&row), None)?;
                         self.references.change(self.catalog, &child, &key, Some(&row), None)?;
                     }
@@ -604,10 +604,24 @@ impl<'t> Writer<'t> {
         for (key, row) in keyed {
             self.entries.change(table, &key, Some(&row), None)?;
             self.references.change(self.catalog, table, &key, Some(&row), None)?;
+            streams::note(self.txn, table, &key, Some(&row), None, &[]);
             stamped::delete(self.txn, table.path(), key);
         }
         self.txn.check_size()?;
         Ok(count)
+    }
+
+    /// Replaces rows that may lack columns by the stored ones, for the records of a stream (F2).
+    async fn read_whole(&self, table: &Table, rows: &mut BTreeMap<Key, Row>) -> Result<()> {
+        let keys: Vec<Key> = rows.keys().cloned().collect();
+        let found = stamped::get_many(self.txn, table, &keys, Columns::ALL).await?;
+        for ((key, row), value) in rows.iter_mut().zip(found) {
+            if let Some(whole) = value.map(|value| table.decode(key, &value)).transpose()?.flatten()
+            {
+                *row = whole;
+            }
+        }
+        Ok(())
     }
 
     /// Adds entries for `rows` to an index that is being built. The transaction must have read the
@@ -621,8 +635,9 @@ impl<'t> Writer<'t> {
     }
 }
 
-fn has_indexes(table: &Table) -> bool {
-    table.indexes().iter().any(|index| index.definition().is_written())
+/// Whether the table has an index or a change stream.
+fn needs_old_rows(table: &Table) -> bool {
+    !table.watches.is_empty() || table.indexes().iter().any(|index| index.definition().is_written())
 }
 
 fn keys_of(rows: &[Keyed]) -> Vec<Key> {
@@ -677,4 +692,17 @@ fn exists(table: &Table, row: &Row) -> Error {
         ),
     )
     .with_table(table.name())
+}
+
+/// The error for a row without its parent row.
+pub(crate) fn orphan(table: &Table, parent: &Table, row: &[Value]) -> Error {
+    let key = table.key_values(row);
+    let message = format!(
+        "row {} of table `{}` has no parent row {} in table `{}`",
+        table.key_text(&key),
+        table.name(),
+        table.key_text(&key[..parent.key().len()]),
+        parent.name()
+    );
+    Error::new(ErrorKind::ParentMissing, message).with_table(table.name())
 }

@@ -448,3 +448,39 @@ fn a_batch_that_a_kill_has_interrupted_is_finished() {
     let read = "SELECT * FROM t@{FORCE_INDEX=by_c};";
     assert_eq!(json(&data, read).ok(), "{\"id\":1,\"c\":7}\n");
 }
+
+#[test]
+fn nanoseconds_tokens_and_the_objects_of_level_5_are_kept() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let data = unpack(5, "applications", folder.path());
+    let read = "SELECT t, times, plus(1) AS two FROM ticks@{FORCE_INDEX=by_word} WHERE SEARCH(words, 'TÉ');
+        INSERT INTO ticks (t, body) VALUES ('2025-01-01', 'tea') THEN RETURN code IS NOT NULL AS has_code;
+        INSERT INTO boxes (id, box) VALUES (1, FROM_HEX('0a0178')) THEN RETURN label;
+        SELECT COUNT(*) AS n FROM loose;";
+    let rows = r#"{"t":"2024-03-01T08:00:00.000000100Z","times":["2024-03-01T08:00:00.000000007Z"],"two":2}
+{"has_code":true}
+{"label":"x"}
+{"n":1}
+"#;
+    assert_eq!(json(&data, read).ok(), rows);
+    run(meridian().args(["check", "indexes", "--data"]).arg(&data)).ok();
+    let dump = run(meridian().arg("dump").arg("--data").arg(&data)).ok();
+    let copy = folder.path().join("copy");
+    json(&copy, &dump).ok();
+    let schema = |data: &Path| {
+        let text = run(meridian().args(["dump", "--schema-only", "--data"]).arg(data)).ok();
+        text.lines()
+            .filter(|line| !line.contains("START COUNTER"))
+            .map(String::from)
+            .collect::<Vec<_>>()
+    };
+    assert_eq!(schema(&copy), schema(&data));
+    for part in [
+        "LOCALITY GROUP cold",
+        "optimizer_version = 6",
+        "VECTOR INDEX near",
+        "STREAM changes FOR ticks(body), loose",
+    ] {
+        assert!(dump.contains(part), "{dump}");
+    }
+}

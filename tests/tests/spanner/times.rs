@@ -18,7 +18,7 @@ async fn intervals_and_nanoseconds_keep_their_types_and_digits() {
         ("SELECT @p * 2", Interval, "P1Y-2DT0.000000001S", "P2Y-4DT0.000000002S"),
         ("SELECT @p", Timestamp, fine, fine),
         ("SELECT @p - INTERVAL 780 NANOSECOND", Timestamp, fine, cut),
-        ("SELECT @p FROM (SELECT COUNT(*) FROM t)", Timestamp, fine, cut),
+        ("SELECT @p FROM (SELECT COUNT(*) FROM t)", Timestamp, fine, fine),
     ] {
         let of = Type { code: code as i32, ..Type::default() };
         let request = ExecuteSqlRequest {

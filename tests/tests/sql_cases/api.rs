@@ -103,7 +103,7 @@ impl Session {
         let after_hint = sql.strip_prefix("@{").and_then(|rest| Some(rest.split_once('}')?.1));
         let words: Vec<&str> = after_hint.unwrap_or(sql).split_whitespace().collect();
         let answer = match words[..] {
-            ["CREATE" | "ALTER" | "DROP" | "GRANT" | "REVOKE" | "ANALYZE", ..] => {
+            ["CREATE" | "ALTER" | "DROP" | "RENAME" | "GRANT" | "REVOKE" | "ANALYZE", ..] => {
                 self.change_schema(sql).await
             }
             ["BEGIN"] => self.begin().await,
@@ -254,7 +254,7 @@ fn decode_row(values: &[prost_types::Value], fields: &[spanner::struct_type::Fie
 
 /// Decodes a value by the rules of the API. Panics if it does not have the encoding of its type.
 fn decode(value: &prost_types::Value, of: &spanner::Type) -> Value {
-    let parse = |text: &str, of: Type| Value::parse(text, &of).expect(text);
+    let parse = |text: &str, of: Type| Value::parse_exact(text, &of).expect(text);
     let float = |kind: &Kind| match kind {
         Kind::NumberValue(number) => *number,
         Kind::StringValue(text) if text == "NaN" => f64::NAN,

@@ -32,7 +32,8 @@ pub async fn insert(database: &Database, batches: Vec<Batch>) -> Result<(), SqlE
     let catalog = database.catalog().await;
     for (table, rows) in batches {
         let columns = catalog.table(table)?.columns();
-        let names: Vec<&str> = columns.iter().map(|column| &column.name[..]).collect();
+        let given = columns.iter().filter(|column| column.generated.is_none());
+        let names: Vec<&str> = given.map(|column| &column.name[..]).collect();
         for rows in rows.chunks(TRANSACTION_ROWS) {
             let mutation =
                 |row: &Row| Mutation::new(MutationKind::InsertOrUpdate, table, &names, row.clone());

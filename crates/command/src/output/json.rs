@@ -36,7 +36,7 @@ pub fn write_row(out: &mut dyn Write, headings: &[Heading], row: &[Value]) -> io
 
 /// Prints a value. A number that JSON cannot express (`NaN`, `inf`) becomes a string, and so does
 /// NUMERIC, which most programs would round.
-fn write_value(out: &mut dyn Write, value: &Value) -> io::Result<()> {
+pub(super) fn write_value(out: &mut dyn Write, value: &Value) -> io::Result<()> {
     let json = match value {
         Value::Null => Json::Null,
         Value::Bool(bool) => Json::from(*bool),
@@ -45,7 +45,7 @@ fn write_value(out: &mut dyn Write, value: &Value) -> io::Result<()> {
         Value::Float32(_) | Value::Json(_) => {
             return write!(out, "{}", sql::json::Json::from(value));
         }
-        Value::Array(_) | Value::Struct(_) => return write!(out, "{value}"),
+        Value::Array(_) | Value::Struct(_) if !value.has_nanos() => return write!(out, "{value}"),
         other => Json::from(other.to_string()),
     };
     write!(out, "{json}")

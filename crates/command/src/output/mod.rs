@@ -18,6 +18,7 @@
 //!
 //! Messages can quote stored text, so [`print_line`] and [`print_message`] escape all that they print.
 
+pub mod changes;
 mod csv;
 mod escape;
 mod inserts;

@@ -50,7 +50,8 @@ impl Parquet {
     }
 
     pub fn row(&mut self, out: &mut dyn Write, row: Row) -> io::Result<()> {
-        for (column, value) in self.columns.iter_mut().zip(row) {
+        for (column, mut value) in self.columns.iter_mut().zip(row) {
+            value.drop_nanos(); // nanoseconds in 64 bits end in the year 2262
             self.bytes += size(&value);
             column.add(value);
         }

@@ -9,6 +9,7 @@ use crate::tree::{Col, Expr, ExprKind, Rel, Scan, ScanColumn, SortKey};
 use proto::claim::Columns;
 use proto::request::LockMode;
 use scalar::Datum;
+use scalar::functions::search::SEARCHES;
 use scalar::order::Comparison;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -141,6 +142,10 @@ impl Planner {
         if ways.len() > 1 && self.has(Rule::IndexUnion) {
             candidates.extend(self.index_union(scan, &ways, &exprs)?);
         }
+        if let Some(search) = self.search(scan, conditions)? {
+            candidates.retain(|_| scan.forced.is_none());
+            candidates.push(search);
+        }
         // The conditions keep the same rows, whichever path reads them.
         let least = |rows: &dyn Fn(&Candidate<'_>) -> f64| {
             candidates.iter().map(rows).fold(f64::INFINITY, f64::min)
@@ -186,7 +191,7 @@ impl Planner {
         };
         let not_null = Constraint { not_null: true, ..Constraint::default() };
         let mut known = Constraints::new();
-        if table.indexes().iter().any(|index| index.definition().null_filtered) {
+        if table.indexes().iter().any(|index| index.definition().is_sparse()) {
             known.extend(
                 columns.iter().filter(is_never_null).map(|of| (of.position, not_null.clone())),
             );
@@ -200,7 +205,7 @@ impl Planner {
             })
         };
         let short = |name: &'_ str| name.rsplit('.').next().unwrap_or_default().to_owned();
-        let public = table.indexes().iter().filter(|index| index.is_public());
+        let public = table.indexes().iter().filter(|index| index.is_readable());
         let names: Vec<String> = public.map(|index| short(index.name())).collect();
         if let Some(forced) = &scan.forced {
             let exists = names.iter().any(|name| name.eq_ignore_ascii_case(forced));
@@ -338,6 +343,60 @@ impl Planner {
         }
     }
 
+    /// Reads the rows that a search index lists under the terms of a search.
+    fn search<'e>(
+        &mut self,
+        scan: &Scan,
+        conditions: &'e [Condition],
+    ) -> Result<Option<Candidate<'e>>> {
+        let column = |position: usize| {
+            scan.columns
+                .iter()
+                .find(|of| of.position == position && !of.is_carried)
+                .map(|of| of.column)
+        };
+        let is_never_null = |position: &usize| {
+            scan.table.columns()[*position].has_no_null()
+                || conditions
+                    .iter()
+                    .any(|of| of.rejects_null(&|own| Some(own) == column(*position)))
+        };
+        for (position, index) in
+            scan.table.indexes().iter().enumerate().filter(|(_, of)| !of.lists().is_empty())
+        {
+            let name = index.name().rsplit('.').next().unwrap_or_default();
+            let is_allowed = scan
+                .forced
+                .as_ref()
+                .map_or(self.has(Rule::Spans), |of| of.eq_ignore_ascii_case(name));
+            if !is_allowed
+                || !index.is_public()
+                || scan.within.is_some()
+                || !index.required().iter().all(is_never_null)
+            {
+                continue;
+            }
+            let lists: Vec<Col> = index.lists().iter().filter_map(|list| column(*list)).collect();
+            let Some(values) = conditions.iter().find_map(|of| terms(&of.expr, &lists)) else {
+                continue;
+            };
+            let restriction = Some(Restriction::or(
+                (0..values.len()).map(|value| Restriction::In { part: 0, value }),
+            ));
+            let read = Read { way: Way::Rows(position), values, restriction, ensured: Vec::new() };
+            let estimate = self.estimate(scan, &read, &[])?.0;
+            let sorted = Sorted::default();
+            return Ok(Some(Candidate {
+                reads: vec![read],
+                estimate,
+                unused: 0,
+                sorted,
+                is_backward: false,
+            }));
+        }
+        Ok(None)
+    }
+
     /// Reads each branch of an `OR` by its own best path.
     fn index_union<'e>(
         &mut self,
@@ -397,6 +456,26 @@ impl Planner {
             assigned.entry(best).or_default().push(branch);
         }
         Ok((assigned.len() > 1).then_some(assigned))
+    }
+}
+
+/// Arrays of terms, under which a search index of these columns lists all rows that meet a condition.
+fn terms<'e>(condition: &'e Expr, lists: &[Col]) -> Option<Vec<&'e Expr>> {
+    match &condition.kind {
+        ExprKind::Call(function, of) if SEARCHES.contains(function) => {
+            let is_known = |terms: &&Expr| {
+                matches!(terms.kind, ExprKind::Call(..))
+                    && !terms.uses(|_| true)
+                    && !terms.is_volatile()
+            };
+            let terms = of.last().filter(is_known)?;
+            lists.contains(&of[0].as_column()?).then(|| vec![terms])
+        }
+        ExprKind::And(all) => all.iter().find_map(|of| terms(of, lists)),
+        ExprKind::Or(all) => {
+            Some(all.iter().map(|of| terms(of, lists)).collect::<Option<Vec<_>>>()?.concat())
+        }
+        _ => None,
     }
 }
 

@@ -373,6 +373,13 @@ impl Node {
     }
 }
 
+impl Access {
+    /// Whether it reads a search index.
+    pub fn is_search(&self, table: &Table) -> bool {
+        self.way.index(table).is_some_and(|index| !index.lists().is_empty())
+    }
+}
+
 impl Scan {
     /// The lock for single keys of a path (X17).
     pub fn need_of_keys(&self, path: &Path) -> Need {
@@ -394,6 +401,11 @@ impl Scan {
         } else {
             self.need_of_keys(path)
         }
+    }
+
+    /// Whether the scan can meet a row twice: in several indexes, or under several terms.
+    pub fn repeats_rows(&self) -> bool {
+        self.accesses.len() > 1 || self.accesses.iter().any(|of| of.is_search(&self.table))
     }
 
     /// Whether the scan reads one whole key.

@@ -3,6 +3,7 @@
 use super::batch::Batch;
 use crate::plan::node::Scan;
 use scalar::Datum;
+use scalar::Timestamp;
 use tables::catalog::{Column, Path};
 use tables::encoding::key::{decode_part_as, plain_bytes};
 use tables::encoding::row::{Cell, Cells};
@@ -61,12 +62,21 @@ impl<'s> Decoder<'s> {
         while let [(next, _), ..] = expected
             && let Some(id) = cells.read_id_from(*next)?
         {
+            let mut start = cells.clone();
             let cell = cells.read_value()?;
             while let [(own, slot), later @ ..] = expected
                 && *own <= id
             {
                 if *own == id {
-                    put(&mut row[*slot], cell, || column(*slot));
+                    match cell {
+                        Cell::Timestamp(micros) => {
+                            row[*slot] = Timestamp { micros, nanos: start.peek_nanos() }.into()
+                        }
+                        Cell::Array(_) if column(*slot).has_nanos() => {
+                            row[*slot] = (&start.read_exact()?).into()
+                        }
+                        _ => put(&mut row[*slot], cell, || column(*slot)),
+                    }
                 }
                 expected = later;
             }

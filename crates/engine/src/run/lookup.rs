@@ -84,7 +84,7 @@ impl Run {
     ) -> Result<Vec<Share>> {
         let Some((node, scan)) = leading_scan(plan) else { return Ok(Vec::new()) };
         let [access] = &scan.accesses[..] else { return Ok(Vec::new()) };
-        if outers.len() < 2 || !self.plan.settings.has(Rule::Prefetch) {
+        if outers.len() < 2 || scan.repeats_rows() || !self.plan.settings.has(Rule::Prefetch) {
             return Ok(Vec::new());
         }
         let mut each = Vec::with_capacity(outers.len());

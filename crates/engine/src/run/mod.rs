@@ -7,6 +7,7 @@
 //! |---|---|
 //! | `evaluate` | computes expressions, and runs their subqueries |
 //! | `spans` | turns the values of a scan into keys and ranges |
+//! | `terms` | finds the rarest word of a search |
 //! | `scan`, `decode` | read pages, and decode the columns that are needed |
 //! | `filter`, `parts` | let servers filter a long scan, and run it on several tasks |
 //! | `lookup`, `hash` | join |
@@ -32,6 +33,7 @@ pub(crate) mod spans;
 pub(crate) mod stack;
 mod state;
 mod store;
+mod terms;
 mod window;
 
 use crate::host::{Host, NoTables};
@@ -76,7 +78,7 @@ pub struct Inputs {
     pub seed: u128,
     /// Whether the run keeps [`Figures`].
     pub is_measured: bool,
-    /// Whether a TIMESTAMP with nanoseconds is returned as its text, instead of losing them.
+    /// Whether a TIMESTAMP keeps its nanoseconds in the result.
     pub is_exact: bool,
 }
 

@@ -102,6 +102,7 @@ impl Run {
         let [access] = &scan.accesses[..] else { return None };
         let is_divisible = node.estimate.read >= READ_ROWS_MIN
             && !scan.is_backward
+            && !scan.repeats_rows()
             && self.plan.settings.has(Rule::Parts)
             && self.host.workers() > 1;
         is_divisible.then_some(Source { run: self, node, scan, way: access.way })

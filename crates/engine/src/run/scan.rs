@@ -93,9 +93,9 @@ impl Run {
             return rows.chain(rest).boxed();
         }
         Box::pin(try_stream! {
-            let mut seen = (scan.accesses.len() > 1 && !planted(Fault::IndexUnion)).then(BTreeSet::new);
+            let mut seen = (scan.repeats_rows() && !planted(Fault::IndexUnion)).then(BTreeSet::new);
             for access in &scan.accesses {
-                let spans = self.spans(scan, access, outer).await?;
+                let spans = self.narrowed(source(access), access, outer).await?;
                 let mut cursor = Cursor { seen, ..Cursor::new(source(access), spans, start.demand) };
                 while let Some(batch) = cursor.next().await? {
                     yield batch;
@@ -337,6 +337,18 @@ impl<'r> Source<'r> {
         let need = self.scan.need_of_keys(path);
         let need = if planted(Fault::KeysShared) { Claim::SHARED.into() } else { need };
         self.request(keys.len(), self.run.host.get(keys, need)).await
+    }
+
+    /// Whether the ranges have fewer than `rows` keys.
+    pub async fn has_fewer(&self, ranges: Vec<KeyRange>, rows: usize) -> Result<bool> {
+        let count = ranges.len();
+        if !(1..=SPANS_MAX).contains(&count) {
+            return Ok(count == 0);
+        }
+        let (rows, filter) = (rows as u32, Filter::default());
+        let read = RangeRead { ranges, rows, is_backward: false, locks_page: true, filter };
+        let need = self.scan.need_of_ranges(self.path());
+        Ok(self.request(count, self.run.host.read(&read, need)).await?.resume.is_none())
     }
 
     /// Waits for a request that names this many spans.

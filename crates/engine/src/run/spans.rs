@@ -17,13 +17,13 @@ use crate::plant::{Fault, planted};
 use proto::keys::{Span, key_after, prefix_end};
 use proto::{Key, KeyRange};
 use scalar::functions::operators::like_prefix;
-use scalar::functions::time::conversions::has_nanos;
+
 use scalar::order::{Comparison, compare};
 use scalar::{Datum, Type};
 use std::cmp::Ordering;
 use tables::Value;
 use tables::catalog::{Column, Path};
-use tables::encoding::key::{KEY_BYTES_MAX, encode_part};
+use tables::encoding::key::KEY_BYTES_MAX;
 use tables::numeric;
 
 /// An `AND` leaves out an operand that would give more boxes than this, and than each side has.
@@ -93,13 +93,12 @@ pub(super) fn merged(mut spans: Vec<Span>) -> Vec<Span> {
     united
 }
 
-/// A column keeps no nanoseconds.
 fn equals_no_key(value: &Datum) -> bool {
-    value.is_null() || value.is_nan() || has_nanos(value)
+    value.is_null() || value.is_nan()
 }
 
 fn stored(value: &Datum) -> Value {
-    value.to_value(&Type::Int64) // a key has no STRUCT, so the type does not matter
+    value.to_exact_value(&Type::Int64) // a key has no STRUCT, so the type does not matter
 }
 
 /// No row has a key that is too long.
@@ -123,7 +122,7 @@ fn span(path: &Path, boxed: &Boxed) -> Option<Span> {
         let mut key = prefix.clone();
         let mut is_behind = is_end;
         if let Some((value, is_included)) = bound {
-            encode_part(&mut key, &stored(&value), is_descending);
+            path.layout().append(&mut key, fixed.len(), &stored(&value), is_descending);
             is_behind = is_included == is_end;
         }
         if key.len() > KEY_BYTES_MAX {
@@ -250,7 +249,7 @@ impl Parts<'_> {
             return None;
         }
         let is_included = !matches!(comparison, Comparison::Less | Comparison::Greater);
-        let (low, high) = match enclosing(value, &self.column(part).data_type) {
+        let (low, high) = match enclosing(value, self.column(part)) {
             Some([low, high]) => {
                 (low.map(|of| (of, !planted(Fault::Spans))), high.map(|of| (of, true)))
             }
@@ -278,12 +277,12 @@ fn and(known: Vec<Boxed>, more: &[Boxed]) -> Vec<Boxed> {
 
 /// For a value of a wider type than its column: two values of the column that enclose all those
 /// that convert to it (O8). `None` stands for no bound.
-fn enclosing(value: &Datum, column: &tables::Type) -> Option<[Option<Datum>; 2]> {
+fn enclosing(value: &Datum, column: &Column) -> Option<[Option<Datum>; 2]> {
     let ints = |low: i128, high: i128| {
         [low, high]
             .map(|int| Some(Datum::Int64(int.clamp(i64::MIN.into(), i64::MAX.into()) as i64)))
     };
-    Some(match (value, column) {
+    Some(match (value, &column.data_type) {
         (Datum::Float64(float), tables::Type::Int64) => {
             // From 2⁵³ on, several integers convert to one float.
             let slack = if float.abs() < 9e15 { 0.0 } else { 2_048.0 };
@@ -310,7 +309,7 @@ fn enclosing(value: &Datum, column: &tables::Type) -> Option<[Option<Datum>; 2]>
         (Datum::Timestamp(at), tables::Type::Date) => [-1, 1].map(|days| {
             i32::try_from(at.micros.div_euclid(DAY_MICROS) + days).ok().map(Datum::Date)
         }),
-        (Datum::Timestamp(at), tables::Type::Timestamp) if at.nanos != 0 => {
+        (Datum::Timestamp(at), tables::Type::Timestamp) if at.nanos != 0 && !column.has_nanos() => {
             [at.micros, at.micros + 1].map(|micros| Some(Datum::from_micros(micros)))
         }
         _ => return None,

@@ -173,6 +173,16 @@ impl SortKey {
 }
 
 impl Rel {
+    /// The scan whose key ranges divide the result: each row comes from one of its rows alone.
+    pub fn driving_scan(&mut self) -> Option<&mut Scan> {
+        match self {
+            Rel::Scan(scan) => Some(scan).filter(|scan| scan.forced.is_none()),
+            Rel::Filter { input, .. } | Rel::Map { input, .. } => input.driving_scan(),
+            Rel::Join(join) if join.kind != JoinKind::Full => join.left.driving_scan(),
+            _ => None,
+        }
+    }
+
     /// One row without columns.
     pub fn unit() -> Rel {
         Rel::Values { columns: Vec::new(), rows: vec![Vec::new()] }

@@ -95,7 +95,8 @@ impl CellParser {
             };
         }
         if self.may_be_sql(cell, data_type)
-            && let Ok(value) = Value::parse(text, &data_type)
+            && let Ok(value) = Value::parse_exact(text, &data_type)
+            && (!has_nanos(&value) || (target.has_nanos && !self.options().truncate))
         {
             return Ok(value);
         }
@@ -224,6 +225,11 @@ impl CellParser {
             None => Ok(self.survey()?.has_documents(column)),
         }
     }
+}
+
+fn has_nanos(value: &Value) -> bool {
+    value.has_nanos()
+        || matches!(value, Value::Array(elements) if elements.iter().any(Value::has_nanos))
 }
 
 /// Parses `spelled`, which is the cell in SQL notation. Error messages show `text`, which is the

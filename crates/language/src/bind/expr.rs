@@ -34,6 +34,11 @@ impl Binder<'_> {
         if let Some(name) = super::sequences::function_of(expr) {
             return self.sequence_call(name, expr).map(Operand::from);
         }
+        if let E::Function(call) = expr
+            && let Some(bound) = self.declared_call(call)?
+        {
+            return Ok(bound);
+        }
         if let Some(call) = legacy::without_names(expr).filter(|_| !self.is_strict()) {
             return self.expr(&call);
         }

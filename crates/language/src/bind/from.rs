@@ -1,5 +1,6 @@
 //! Binds a `FROM` clause: tables, views, subqueries and arrays.
 
+use super::encoded::Encoded;
 use super::items::fields_of;
 use super::join::drops_left;
 use super::scope::{Level, Named};
@@ -176,7 +177,19 @@ impl Binder<'_> {
         if !self.has_all_rights() {
             self.privileges.add_table(table, positions(&scan), true);
         }
-        if let Some((index, is_loose)) = index.map(hints::forced) {
+        // A vector index has no entries, so the scan reads the table.
+        let is_vector = |name: &str| {
+            let schema = table
+                .name()
+                .rsplit_once('.')
+                .map_or(String::new(), |(schema, _)| format!("{schema}."));
+            let index =
+                catalog.objects.find(&(schema + name)).and_then(|object| object.vector_index());
+            index.is_some_and(|index| index.table == table.id())
+        };
+        if let Some((index, is_loose)) =
+            index.map(hints::forced).filter(|(name, _)| !is_vector(name))
+        {
             if !self.has_all_rights() {
                 self.privileges.add_index(table, index);
             }
@@ -209,6 +222,11 @@ impl Binder<'_> {
         {
             let column = self.new_column(&declared.name);
             columns.push(ScanColumn { column, position, is_carried: false });
+            if declared.is_tokenlist() {
+                self.encoded.insert(column, Encoded::Tokens(table.clone(), position));
+            } else {
+                self.note_proto(column, declared.proto.as_deref());
+            }
             names.push(Named {
                 is_hidden: declared.hidden,
                 proto: declared.proto.clone(),
@@ -234,7 +252,7 @@ impl Binder<'_> {
         )
     }
 
-    fn has_all_rights(&self) -> bool {
+    pub(super) fn has_all_rights(&self) -> bool {
         self.view.as_ref().is_some_and(|view| view.has_all_rights)
     }
 
@@ -275,6 +293,8 @@ impl Binder<'_> {
         let name = name_of(alias).unwrap_or("unnest");
         let element = self.new_column(name);
         let offset = self.new_column(offset_name.unwrap_or("offset"));
+        let proto = self.proto_of(&array.expr).map(str::to_owned);
+        self.note_proto(element, proto.as_deref());
         let rel = Rel::Unnest { array: array.expr, element, offset };
         let output = Output { name: name.to_owned(), ..Output::unnamed(element, of) };
         let elements = Relation { rel, outputs: vec![output], is_value: true };
@@ -340,7 +360,15 @@ fn refused_table(factor: &TableFactor) -> Error {
         TableFactor::Table { name, args: Some(_), .. } | TableFactor::Function { name, .. } => {
             let error = refusal(&format!("the table function {name}"));
             match name.to_string().to_lowercase() {
-                name if name.starts_with("read_") => error.with_hint(FROM_FILE),
+                name if ["read_csv", "read_json", "read_parquet", "read_xlsx"]
+                    .iter()
+                    .any(|own| name.starts_with(own)) =>
+                {
+                    error.with_hint(FROM_FILE)
+                }
+                name if name.starts_with("read_") => error.with_hint(
+                    "read a change stream with `meridian watch`, or through the Cloud Spanner API",
+                ),
                 name if name == "generate_series" || name == "range" => {
                     error.with_hint("write UNNEST(GENERATE_ARRAY(1, 3)) AS n")
                 }

@@ -8,6 +8,7 @@
 //! | `aggregate`, `window`, `frame` | aggregate and window functions |
 //! | `query`, `with`, `sets`, `pipes` | what surrounds a `SELECT` |
 //! | `expr`, `paths` | the expressions that need a scope: names and subqueries |
+//! | `functions`, `encoded` | declared functions; protocol buffer fields and lists of tokens |
 //! | `change` | the rows of a change, and expressions over given rows (B10) |
 //! | `nested` | statements that change an array |
 //! | `parameters`, `privileges` | what a bound statement needs from each run |
@@ -17,9 +18,11 @@
 
 mod aggregate;
 mod change;
+mod encoded;
 mod expr;
 mod frame;
 mod from;
+mod functions;
 mod items;
 mod join;
 mod nested;
@@ -52,8 +55,10 @@ use proto::request::LockMode;
 use scalar::{Type, Zone};
 use scope::{Level, Named};
 use sqlparser::ast;
+use std::collections::BTreeMap;
 use tables::catalog::{Catalog, Column};
 use tables::internal::Result;
+use tables::internal::TOKENLIST;
 use tables::{Code, Error, Field};
 
 /// The most uses of tables inside views and copies of `WITH` queries. Nesting can multiply them.
@@ -150,6 +155,10 @@ pub(crate) struct Binder<'b> {
     depth: usize,
     /// In strict mode, the types of the current expression's operands so far.
     operand_types: Vec<Type>,
+    /// The columns whose BYTES have more structure.
+    encoded: BTreeMap<Col, encoded::Encoded>,
+    /// The descriptors that these columns keep for the expressions of a schema, which see no bundle.
+    pinned: Vec<String>,
 }
 
 /// Rows with the columns that a query returns.
@@ -244,6 +253,8 @@ impl<'b> Binder<'b> {
             subquery_depth: 0,
             depth: 0,
             operand_types: Vec::new(),
+            encoded: BTreeMap::new(),
+            pinned: Vec::new(),
         };
         binder.lock = binder.least_lock();
         binder
@@ -252,6 +263,10 @@ impl<'b> Binder<'b> {
     /// Binds the outermost query. Unlike a subquery, it cannot return a STRUCT column.
     fn result(&mut self, query: &ast::Query) -> Result<Relation> {
         let relation = self.query(query)?;
+        if relation.outputs.iter().any(|output| output.proto.as_deref() == Some(TOKENLIST)) {
+            return Err(not_allowed("a TOKENLIST cannot be returned")
+                .with_hint("pass it to SEARCH or SCORE"));
+        }
         if relation.outputs.iter().any(|output| matches!(output.of, Type::Struct(_))) {
             let error = Error::unsupported("a STRUCT cannot be returned as a column value");
             return Err(
@@ -266,7 +281,9 @@ impl<'b> Binder<'b> {
         let described = |output: &Output| ResultColumn {
             field: match (output.of.described(&output.name), &output.proto) {
                 (field, None) => field,
-                (field, proto) => Field { proto: proto.clone(), ..field },
+                (field, proto) => {
+                    Field { proto: proto.clone().filter(|name| name != TOKENLIST), ..field }
+                }
             },
             is_named: output.is_named,
         };

@@ -163,7 +163,7 @@ impl Shape {
             Value::Null => return Shape::Null(Type::Int64),
             Value::Array(elements) => match elements.iter().find(|of| !of.is_null()) {
                 None => return Shape::EmptyArray,
-                Some(Value::Struct(first)) => {
+                Some(of @ Value::Struct(first)) if !of.has_nanos() => {
                     return Shape::of_structs(value, elements, first, Type::array);
                 }
                 Some(first) => match Shape::of(first) {
@@ -171,7 +171,7 @@ impl Shape {
                     _ => return Shape::Mixed,
                 },
             },
-            Value::Struct(own) => {
+            Value::Struct(own) if !value.has_nanos() => {
                 return Shape::of_structs(value, std::slice::from_ref(value), own, |of| of);
             }
             _ => return value.type_of().map_or(Shape::Mixed, |of| Shape::Typed((&of).into())),
@@ -225,6 +225,7 @@ fn has_type(value: &Value, of: &Type) -> bool {
             own.values.len() == fields.len()
                 && own.values.iter().zip(&**fields).all(|(value, field)| has_type(value, &field.of))
         }
+        (_, Type::Timestamp) if value.has_nanos() => true,
         (Value::Array(_) | Value::Struct(_), _) => false,
         _ => value.type_of() == Some(of.stored()) && *of != Type::Interval,
     }

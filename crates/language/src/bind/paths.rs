@@ -9,7 +9,7 @@ use tables::internal::Result;
 impl Binder<'_> {
     pub(super) fn path(&mut self, path: &[Ident]) -> Result<Operand> {
         let (value, count) = self.find(path)?.ok_or_else(|| self.unknown_column(path))?;
-        path[count..].iter().try_fold(value, syntax::member)
+        path[count..].iter().try_fold(value, |value, name| self.member(value, name))
     }
 
     /// Binds the start of a path, and returns the steps that are left. The parser does not know how
@@ -60,6 +60,8 @@ impl Binder<'_> {
         let Some(of) = value.expr.of.element().cloned() else { return Ok(value) };
         self.count_layer()?;
         let element = self.new_column("element");
+        let proto = self.proto_of(&value.expr).map(str::to_owned);
+        self.note_proto(element, proto.as_deref());
         let right = Rel::Unnest { array: value.expr, element, offset: self.new_column("offset") };
         *rows = Some(match rows.take() {
             None => right,

@@ -11,6 +11,7 @@ use tables::internal::Result;
 #[derive(Clone, Debug, Default)]
 pub struct Privileges {
     reads: Vec<Read>,
+    /// The names of views and functions.
     views: Vec<String>,
     /// The key columns of the indexes that hints force.
     orders: Vec<(Arc<Table>, Vec<usize>)>,
@@ -34,7 +35,11 @@ impl Privileges {
     pub fn check(&self, catalog: &Catalog) -> Result<()> {
         let Some(rights) = &catalog.rights else { return Ok(()) };
         for view in self.views.iter().filter_map(|name| catalog.objects.find(name)) {
-            rights.try_check_view(view)?;
+            if view.view().is_some() {
+                rights.try_check_view(view)?;
+            } else {
+                rights.check_extension(view)?;
+            }
         }
         for Read { table, columns, .. } in
             self.reads.iter().filter(|of| of.is_query || !of.columns.is_empty())

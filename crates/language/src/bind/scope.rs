@@ -142,9 +142,11 @@ impl Level {
         {
             return Ok(Some(Meaning::Value(found.clone().into(), 2)));
         }
-        // Only a JSON column has members, so any other name before a column is that of the table.
-        let is_table =
-            |of: &Named| takes_any_table && path.len() > 1 && of.value.expr.of != Type::Json;
+        // Only these columns have members, so any other name before a column is that of the table.
+        let has_members = |of: &Named| {
+            of.value.expr.of == Type::Json || (of.proto.is_some() && !binder.pinned.is_empty())
+        };
+        let is_table = |of: &Named| takes_any_table && path.len() > 1 && !has_members(of);
         let is_meant = |of: &&Named| !of.needs_table && !is_table(of);
         for names in [&self.aliases, &self.columns] {
             if let Some(found) = meaning(names.iter().filter(is_meant), &path[0])? {

@@ -35,7 +35,7 @@ pub fn refuse_sequences(part: &impl ast::Visit) -> Result<()> {
 
 fn misplaced(name: &str) -> Error {
     let hint = match name {
-        NEXT_VALUE => "call it in a statement, or as the whole DEFAULT of a column",
+        NEXT_VALUE => "call it in a statement, or in the DEFAULT of a column",
         _ => "call it in a read-only query, with a name that is not computed",
     };
     Error::unsupported(format!("{name} is not supported here")).with_hint(hint)

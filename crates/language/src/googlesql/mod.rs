@@ -10,6 +10,7 @@ mod strings;
 
 mod arrays;
 mod json;
+pub(crate) mod search;
 mod time;
 
 pub(crate) mod legacy;

@@ -10,7 +10,9 @@ use super::session::{Characteristics, Variable};
 use super::user::UserCommand;
 use sqlparser::ast::{Expr, Query};
 use std::time::Duration;
+use tables::Type;
 use tables::change::{self, CreateTable};
+use tables::internal::{Change, Element, NewOptions};
 use txn::client::TimestampBound;
 
 /// A parsed statement. Its names are not resolved yet.
@@ -95,8 +97,13 @@ pub enum SessionCommand {
 pub enum SchemaCommand {
     CreateTable(CreateTable),
     CreateTableAs(CreateTableAs),
-    DropTable { name: Name, if_exists: bool },
+    DropTable {
+        name: Name,
+        if_exists: bool,
+    },
     Change(change::Statement),
+    /// A change for which the released `Statement` has no variant or no field.
+    Extended(Change),
     ShowJobs,
     CancelJob(Name),
     Analyze,
@@ -138,6 +145,12 @@ pub enum DatabaseCommand {
         switch: tables::catalog::Switch,
         is_on: bool,
     },
+    /// `ALTER DATABASE … SET OPTIONS` with options that have no effect, and perhaps others.
+    Tune {
+        database: Option<Name>,
+        options: NewOptions,
+        others: Option<SetOptions>,
+    },
 }
 
 /// A statement about where keys are stored, or about options.
@@ -158,7 +171,22 @@ pub enum PlacementCommand {
 impl Ast {
     /// Returns the schema change that the statement makes, if it is one. `ALTER DATABASE` is one if
     /// it sets only `default_time_zone` and names no database.
-    pub fn schema_change(&self) -> Option<change::Statement> {
+    pub fn schema_change(&self) -> Option<Change> {
+        let (statement, mut clauses) = match self {
+            Ast::Schema(SchemaCommand::Extended(Change::With(statement, clauses))) => {
+                (statement.clone(), clauses.clone())
+            }
+            Ast::Schema(SchemaCommand::Extended(change)) => return Some(change.clone()),
+            Ast::Database(DatabaseCommand::Tune { database: None, options, others: None }) => {
+                return Some(Change::SetOptions(Element::Database, options.clone()));
+            }
+            _ => (self.released_change()?, tables::internal::Clauses::default()),
+        };
+        clauses.has_nanos = adds_timestamps(&statement);
+        Some(Change::with(statement, clauses))
+    }
+
+    fn released_change(&self) -> Option<change::Statement> {
         Some(match self {
             Ast::Schema(SchemaCommand::CreateTable(table)) => {
                 change::Statement::CreateTable(table.clone())
@@ -177,4 +205,31 @@ impl Ast {
             _ => return None,
         })
     }
+}
+
+impl From<Change> for Ast {
+    fn from(change: Change) -> Ast {
+        Ast::Schema(match change {
+            Change::Released(change::Statement::CreateTable(table)) => {
+                SchemaCommand::CreateTable(table)
+            }
+            Change::Released(statement) => SchemaCommand::Change(statement),
+            change => SchemaCommand::Extended(change),
+        })
+    }
+}
+
+/// Whether a statement declares a new column with timestamps.
+fn adds_timestamps(statement: &change::Statement) -> bool {
+    let columns = match statement {
+        change::Statement::CreateTable(table) => &table.columns[..],
+        change::Statement::AlterTable {
+            change: change::TableChange::AddColumn { column, .. },
+            ..
+        } => std::slice::from_ref(column),
+        _ => &[],
+    };
+    columns.iter().any(|column| {
+        matches!(column.data_type, Type::Timestamp | Type::Array(tables::Element::Timestamp))
+    })
 }

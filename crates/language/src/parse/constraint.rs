@@ -4,18 +4,22 @@ use super::ddl::{eat, names, on_delete};
 use super::dml::Name;
 use super::expression::{declared, deterministic, in_parentheses, of_one_row};
 use super::object::sequence;
+use super::options;
 use super::placement::{Setting, settings};
 use super::sequence::{NEXT_VALUE, sequence_of};
 use super::{expected, from_parser, position};
-use sqlparser::ast::{Expr, visit_expressions};
+use sqlparser::ast::{Expr, Ident, visit_expressions_mut};
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::{Token, Word};
 use std::ops::ControlFlow;
 use tables::Error;
+use tables::catalog::quoted_name;
 use tables::catalog::{OnDelete, Sequence};
+use tables::change::Expression;
 use tables::change::{ColumnDefinition, NewCheck, NewForeignKey};
 use tables::internal::Result;
+use tables::internal::{Clauses, NewOptions};
 
 /// A table constraint.
 pub(super) enum Constraint {
@@ -88,6 +92,7 @@ fn foreign_key(parser: &mut Parser<'_>, name: Option<String>) -> Result<NewForei
 pub(super) fn clauses(
     parser: &mut Parser<'_>,
     column: &mut ColumnDefinition,
+    extra: &mut Clauses,
     is_new: bool,
 ) -> Result<bool> {
     let mut is_key = false;
@@ -121,10 +126,12 @@ pub(super) fn clauses(
             column.hidden = true;
         } else if keyword_at(parser, 0) == Keyword::OPTIONS {
             let location = position(parser.peek_token().span);
-            column.commit_timestamp = commit_timestamp(parser)?;
+            let (is_allowed, others) = column_options(parser)?;
+            column.commit_timestamp = is_allowed == Some(true);
+            extra.options.extend((!others.is_empty()).then(|| (Some(column.name.clone()), others)));
             // A definition cannot distinguish `false` from an omitted option, which keeps the
             // column's current setting.
-            if !is_new && !column.commit_timestamp {
+            if !is_new && is_allowed == Some(false) {
                 let message = "ALTER COLUMN with a type cannot turn off allow_commit_timestamp";
                 let error = Error::unsupported(message).at(location);
                 return Err(error.with_hint("use ALTER COLUMN … SET OPTIONS"));
@@ -151,10 +158,10 @@ fn refuse(parser: &Parser<'_>) -> Result<()> {
     Err(Error::syntax(message).at(position(token.span)).with_hint(hint))
 }
 
-/// Parses `(expression)` or `(GET_NEXT_SEQUENCE_VALUE(SEQUENCE name))`.
+/// Parses `(expression)`, which may have one `GET_NEXT_SEQUENCE_VALUE(SEQUENCE name)`.
 pub(super) fn default(parser: &mut Parser<'_>, column: &mut ColumnDefinition) -> Result<()> {
     let location = position(parser.peek_token().span);
-    let expr = of_one_row(parser)?;
+    let mut expr = of_one_row(parser)?;
     let mut whole = &expr;
     while let Expr::Nested(inner) = whole {
         whole = &**inner;
@@ -163,17 +170,31 @@ pub(super) fn default(parser: &mut Parser<'_>, column: &mut ColumnDefinition) ->
         column.sequence = Some(sequence);
         return Ok(());
     }
-    let found = visit_expressions(&expr, |part: &Expr| match sequence_of(part) {
-        Some(_) => ControlFlow::Break(()),
-        None => ControlFlow::Continue(()),
-    });
-    if found.is_break() {
-        let message = format!("{NEXT_VALUE} is not supported as part of a larger DEFAULT");
-        let hint = "make the call the whole DEFAULT of an INT64 column";
-        return Err(Error::unsupported(message).at(location).with_hint(hint));
+    let columns = declared(expr.clone()).columns;
+    let mut sequences = name_sequences(&mut expr);
+    if sequences.len() > 1 {
+        return Err(
+            Error::unsupported(format!("a DEFAULT can call {NEXT_VALUE} only once")).at(location)
+        );
     }
-    column.default = Some(declared(expr));
+    column.sequence = sequences.pop();
+    column.default = Some(Expression { columns, ..declared(expr) });
     Ok(())
+}
+
+/// Prepares calls of sequences for the stored text, which has their names as a statement writes them.
+/// Returns the names.
+pub(super) fn name_sequences(expr: &mut Expr) -> Vec<String> {
+    let mut sequences = Vec::new();
+    let _: ControlFlow<()> = visit_expressions_mut(expr, |part| {
+        if let Some(name) = sequence_of(part) {
+            let call = format!("{NEXT_VALUE}(SEQUENCE {})", quoted_name(&name));
+            *part = Expr::Identifier(Ident::new(call));
+            sequences.push(name);
+        }
+        ControlFlow::Continue(())
+    });
+    sequences
 }
 
 fn identity(parser: &mut Parser<'_>) -> Result<Sequence> {
@@ -185,23 +206,25 @@ fn identity(parser: &mut Parser<'_>) -> Result<Sequence> {
     Ok(sequence)
 }
 
-/// Parses `OPTIONS (allow_commit_timestamp = true)`.
-pub(super) fn commit_timestamp(parser: &mut Parser<'_>) -> Result<bool> {
-    let mut is_allowed = false;
-    for Setting { name, value, position } in settings(parser)? {
+/// Parses the `OPTIONS` of a column. Returns `allow_commit_timestamp` if it is given, and the others.
+pub(super) fn column_options(parser: &mut Parser<'_>) -> Result<(Option<bool>, NewOptions)> {
+    let mut is_allowed = None;
+    let mut settings = settings(parser)?;
+    let others = options::take(&mut settings, options::OF_COLUMN);
+    for Setting { name, value, position } in settings {
         if !name.text.eq_ignore_ascii_case("allow_commit_timestamp") {
             let message = format!("unknown option {}", name.text);
-            return Err(Error::unsupported(message)
-                .at(name.position)
-                .with_hint("the option of a column is allow_commit_timestamp"));
+            return Err(Error::unsupported(message).at(name.position).with_hint(
+                "the options of a column are allow_commit_timestamp and locality_group",
+            ));
         }
         is_allowed = match value.as_deref() {
-            Some("true") => true,
-            Some("false") | None => false,
+            Some("true") => Some(true),
+            Some("false") | None => Some(false),
             Some(_) => return Err(Error::syntax("expected true, false or NULL").at(position)),
         };
     }
-    Ok(is_allowed)
+    Ok((is_allowed, others))
 }
 
 /// Parses `ROW DELETION POLICY (OLDER_THAN(column, INTERVAL n DAY))` after `ROW`.

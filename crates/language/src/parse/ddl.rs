@@ -8,14 +8,17 @@ use super::{
     unsupported_kind,
 };
 use super::{CreateTableAs, SchemaCommand, query};
+use super::{options, stream};
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
 use tables::Error;
 use tables::Type;
 use tables::catalog::OnDelete;
+use tables::change::Statement;
 pub use tables::change::{ColumnDefinition, CreateTable};
 use tables::internal::Result;
+use tables::internal::{Change, Clauses};
 
 pub(super) fn create(parser: &mut Parser<'_>) -> Result<Ast> {
     parser.next_token();
@@ -27,6 +30,12 @@ pub(super) fn create(parser: &mut Parser<'_>) -> Result<Ast> {
     }
     if eat(parser, "PROTO") {
         return bundle::create(parser);
+    }
+    if eat_all(parser, "CHANGE STREAM") {
+        return stream::create(parser);
+    }
+    if eat_all(parser, "LOCALITY GROUP") {
+        return options::create_group(parser);
     }
     if let Some(index) = schema::create_index(parser)? {
         return Ok(index);
@@ -43,10 +52,11 @@ pub(super) fn create(parser: &mut Parser<'_>) -> Result<Ast> {
     let if_not_exists = parser.parse_keywords(&[Keyword::IF, Keyword::NOT, Keyword::EXISTS]);
     let name = Name::parse(parser)?.text;
     let mut table = CreateTable { name, if_not_exists, ..CreateTable::default() };
+    let mut extra = Clauses::default();
     let has_columns = parser.consume_token(&Token::LParen);
     if has_columns {
         let mut wrong = Vec::new();
-        let parsed = items(parser, &mut table, &mut wrong);
+        let parsed = items(parser, &mut table, &mut extra, &mut wrong);
         types::refuse(wrong).and(parsed)?;
     }
     if parser.parse_keywords(&[Keyword::PRIMARY, Keyword::KEY]) {
@@ -63,24 +73,29 @@ pub(super) fn create(parser: &mut Parser<'_>) -> Result<Ast> {
         if parser.parse_keyword(Keyword::ROW) {
             table.deletion = Some(deletion(parser)?);
         } else if eat(parser, "INTERLEAVE") {
-            table.interleave = Some(interleave(parser)?);
+            let (parent, on_delete) = interleave(parser)?;
+            extra.is_loose = on_delete.is_none();
+            table.interleave = Some((parent, on_delete.unwrap_or(OnDelete::NoAction)));
+        } else if parser.peek_keyword(Keyword::OPTIONS) {
+            extra.options.push((None, options::required(parser, options::OF_TABLE)?));
         } else {
-            return Err(expected(parser, "INTERLEAVE IN PARENT or ROW DELETION POLICY"));
+            return Err(expected(parser, "INTERLEAVE IN, ROW DELETION POLICY or OPTIONS"));
         }
     }
-    Ok(Ast::Schema(SchemaCommand::CreateTable(table)))
+    Ok(Change::with(Statement::CreateTable(table), extra).into())
 }
 
 /// Parses the list of `CREATE TABLE` up to its closing parenthesis.
 fn items(
     parser: &mut Parser<'_>,
     table: &mut CreateTable,
+    extra: &mut Clauses,
     wrong: &mut Vec<WrongType>,
 ) -> Result<()> {
     while !parser.consume_token(&Token::RParen) {
         match WrongType::skip(parser) {
             Some(column) => wrong.push(column),
-            None => item(parser, table)?,
+            None => item(parser, table, extra)?,
         }
         if !parser.consume_token(&Token::Comma) && parser.peek_token().token != Token::RParen {
             return Err(expected(parser, "`,` or `)` after a column"));
@@ -91,7 +106,7 @@ fn items(
 
 /// Parses one item inside the parentheses of `CREATE TABLE`: a column, the primary key, a
 /// constraint or a list of synonyms.
-fn item(parser: &mut Parser<'_>, table: &mut CreateTable) -> Result<()> {
+fn item(parser: &mut Parser<'_>, table: &mut CreateTable, extra: &mut Clauses) -> Result<()> {
     if parser.parse_keywords(&[Keyword::PRIMARY, Keyword::KEY]) {
         return primary_key(parser, table);
     }
@@ -111,7 +126,7 @@ fn item(parser: &mut Parser<'_>, table: &mut CreateTable) -> Result<()> {
         table.synonyms.extend(names(parser)?);
         return Ok(());
     }
-    let (column, is_key) = column(parser, true)?;
+    let (column, is_key) = column(parser, extra, true)?;
     if is_key {
         set_key(parser, table, vec![(column.name.clone(), false)])?;
     }
@@ -121,7 +136,11 @@ fn item(parser: &mut Parser<'_>, table: &mut CreateTable) -> Result<()> {
 
 /// Parses a column, and returns whether it is declared as the primary key. `is_new` is false for
 /// `ALTER COLUMN`.
-pub(super) fn column(parser: &mut Parser<'_>, is_new: bool) -> Result<(ColumnDefinition, bool)> {
+pub(super) fn column(
+    parser: &mut Parser<'_>,
+    extra: &mut Clauses,
+    is_new: bool,
+) -> Result<(ColumnDefinition, bool)> {
     let name = Name::parse(parser)?.text;
     let mut proto = None;
     let data_type = column_type(parser, &mut proto)?;
@@ -129,7 +148,7 @@ pub(super) fn column(parser: &mut Parser<'_>, is_new: bool) -> Result<(ColumnDef
     if matches!(data_type, Type::Array(_)) && parser.consume_token(&Token::LParen) {
         column.vector_length = Some(vector_length(parser)?);
     }
-    let is_key = clauses(parser, &mut column, is_new)?;
+    let is_key = clauses(parser, &mut column, extra, is_new)?;
     Ok((column, is_key))
 }
 
@@ -187,16 +206,21 @@ fn set_key(parser: &Parser<'_>, table: &mut CreateTable, parts: Vec<(String, boo
     Ok(())
 }
 
-fn interleave(parser: &mut Parser<'_>) -> Result<(String, OnDelete)> {
+/// Parses what follows `INTERLEAVE`. Without `PARENT`, there is no action.
+pub(super) fn interleave(parser: &mut Parser<'_>) -> Result<(String, Option<OnDelete>)> {
     parser.expect_keyword_is(Keyword::IN).map_err(from_parser)?;
-    if !eat(parser, "PARENT") {
-        let hint = "INTERLEAVE IN without PARENT is not supported";
-        return Err(expected(parser, "PARENT").with_hint(hint));
-    }
+    let has_parent =
+        matches!(parser.peek_nth_token(1).token, Token::Word(_)) && eat(parser, "PARENT");
     let parent = Name::parse(parser)?.text;
-    let on_delete =
-        if parser.parse_keyword(Keyword::ON) { on_delete(parser)? } else { OnDelete::NoAction };
-    Ok((parent, on_delete))
+    if !parser.peek_keyword(Keyword::ON) {
+        return Ok((parent, has_parent.then_some(OnDelete::NoAction)));
+    }
+    if !has_parent {
+        return Err(expected(parser, "the end of the clause")
+            .with_hint("ON DELETE needs INTERLEAVE IN PARENT"));
+    }
+    parser.next_token();
+    Ok((parent, Some(on_delete(parser)?)))
 }
 
 /// Parses `DELETE CASCADE` or `DELETE NO ACTION`.
@@ -225,6 +249,14 @@ pub(super) fn eat(parser: &mut Parser<'_>, word: &str) -> bool {
     is_next
 }
 
+/// Consumes the next tokens if they are these words, and returns whether they matched.
+pub(super) fn eat_all(parser: &mut Parser<'_>, words: &str) -> bool {
+    let is_at = |(index, word): (usize, &str)| {
+        super::spelling::is(&parser.peek_nth_token_ref(index).token, word)
+    };
+    words.split(' ').enumerate().all(is_at) && words.split(' ').all(|word| eat(parser, word))
+}
+
 pub(super) fn drop(parser: &mut Parser<'_>) -> Result<Ast> {
     parser.next_token();
     if eat(parser, "PLACEMENT") {
@@ -236,7 +268,7 @@ pub(super) fn drop(parser: &mut Parser<'_>) -> Result<Ast> {
     if eat(parser, "PROTO") {
         return bundle::drop(parser);
     }
-    if parser.parse_keyword(Keyword::INDEX) {
+    if ["INDEX", "SEARCH INDEX", "VECTOR INDEX"].iter().any(|words| eat_all(parser, words)) {
         return schema::drop_index(parser);
     }
     if let Some(role) = role::create_or_drop(parser, false)? {

@@ -12,6 +12,7 @@ use sqlparser::ast::{
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
 use std::collections::BTreeSet;
+use std::fmt::Display;
 use std::ops::ControlFlow;
 use tables::change::Expression;
 use tables::internal::Result;
@@ -249,11 +250,11 @@ pub(super) struct StoredQuery {
     pub names: Vec<String>,
 }
 
-/// Converts a view's query to text, and collects the names that it uses.
-pub(super) fn stored(mut query: Box<Query>) -> StoredQuery {
+/// Converts a view's query or a function's body to text, and collects the names that it uses.
+pub(super) fn stored(mut query: impl Visit + VisitMut + Display) -> StoredQuery {
     let mut sources = Sources::default();
-    let _ = query.visit(&mut sources);
-    escape(&mut *query);
+    let _ = Visit::visit(&query, &mut sources);
+    escape(&mut query);
     let Sources { tables, names, .. } = sources;
     let tables = tables.into_iter().collect();
     let names = names.into_iter().collect();

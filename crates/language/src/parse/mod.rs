@@ -6,6 +6,8 @@
 //! - [`ddl`]: tables with `PRIMARY KEY` and `INTERLEAVE`
 //! - [`schema`]: indexes and `ALTER TABLE`
 //! - `object`: views, sequences and named schemas
+//! - `function`, [`stream`]: SQL functions and change streams
+//! - `options`: locality groups, and the options without an effect
 //! - `bundle`: protocol buffer types
 //! - [`database`]: statements about databases
 //! - [`dml`]: `INSERT OR UPDATE` and similar statements
@@ -32,11 +34,13 @@ mod dialect;
 pub mod dml;
 pub mod expression;
 pub(crate) mod forms;
+mod function;
 pub(crate) mod habits;
 pub mod hints;
 mod literal;
 pub mod nested;
 mod object;
+mod options;
 mod paths;
 pub mod pending;
 pub mod placement;
@@ -47,11 +51,13 @@ pub mod sequence;
 pub mod session;
 mod spelling;
 pub mod split;
+pub mod stream;
 pub mod timeout;
 mod tokens;
 mod types;
 pub mod user;
 pub(crate) mod variables;
+pub mod written;
 
 pub use ast::{
     Ast, BatchCommand, Clauses, CreateTableAs, DatabaseCommand, Dml, PlacementCommand,
@@ -87,9 +93,8 @@ pub fn is_system_schema(name: &str) -> bool {
 /// The deepest nesting. A subquery in `FROM` counts twice, and Cloud Spanner accepts 60 of them.
 const NESTING_MAX: usize = 160;
 
-/// Unsupported kinds of schema objects that have two-word names.
-const KINDS_OF_TWO_WORDS: [&str; 5] =
-    ["CHANGE STREAM", "LOCALITY GROUP", "PROPERTY GRAPH", "SEARCH INDEX", "VECTOR INDEX"];
+/// The unsupported kind of schema object that has a two-word name.
+const GRAPH: &str = "PROPERTY GRAPH";
 
 /// Parses exactly one statement, which may end with a semicolon.
 ///
@@ -121,6 +126,12 @@ pub fn generated(text: &str) -> Result<Expr> {
     let (mut tokens, _) = tokens_of(text, false)?;
     tokens.iter_mut().for_each(|token| token.span = Span::empty());
     parser_for(tokens).parse_expr().map_err(from_parser)
+}
+
+/// Parses an expression that a schema stores.
+pub(crate) fn stored(text: &str) -> Result<Expr> {
+    let mut expr = generated(text)?;
+    rewrite(&mut expr).map(|()| expr)
 }
 
 /// Returns the name of each parameter in a statement, in lower case.
@@ -242,6 +253,7 @@ fn statement(parser: &mut Parser<'_>) -> Result<Ast> {
         }
         Keyword::CREATE => ddl::create(parser),
         Keyword::DROP => ddl::drop(parser),
+        Keyword::RENAME => schema::rename_tables(parser),
         Keyword::ALTER => placement::alter(parser),
         Keyword::INSERT => dml::insert(parser),
         Keyword::UPDATE => dml::update(parser),
@@ -265,8 +277,8 @@ fn statement(parser: &mut Parser<'_>) -> Result<Ast> {
             let text = format!("unknown statement `{}`", first.token);
             let error = match keyword {
                 Keyword::NoKeyword => Error::syntax(text),
-                // Cloud Spanner has these two statements.
-                Keyword::RENAME | Keyword::CALL => Error::unsupported(text),
+                // Cloud Spanner has this statement.
+                Keyword::CALL => Error::unsupported(text),
                 _ => Error::new(Code::NotAllowed, text),
             };
             let hint = habits::statement_like(&first.token.to_string());
@@ -289,7 +301,7 @@ fn unsupported(parser: &Parser<'_>, what: &str) -> Error {
 fn unsupported_kind(parser: &Parser<'_>, verb: &str) -> Error {
     let first = parser.peek_token().token;
     let both = format!("{first} {}", parser.peek_nth_token(1).token).to_uppercase();
-    let kind = if KINDS_OF_TWO_WORDS.contains(&both.as_str()) { both } else { first.to_string() };
+    let kind = if both == GRAPH { both } else { first.to_string() };
     unsupported(parser, &format!("{verb} {kind}")).with_hint(habits::STATEMENTS)
 }
 

@@ -2,6 +2,7 @@
 
 use super::SchemaCommand;
 use super::ddl::eat;
+use super::ddl::eat_all;
 use super::dml::Name;
 use super::expression::{StoredQuery, stored};
 use super::placement::{Setting, settings};
@@ -18,10 +19,13 @@ use tables::{Code, Error};
 /// Parses what follows `CREATE`. Returns `None` for other statements.
 pub(super) fn create(parser: &mut Parser<'_>) -> Result<Option<Ast>> {
     let or_replace = parser.parse_keywords(&[Keyword::OR, Keyword::REPLACE]);
+    if eat(parser, "FUNCTION") {
+        return super::function::create(parser, or_replace).map(Some);
+    }
     let what = if eat(parser, "VIEW") {
         "VIEW"
     } else if or_replace {
-        return Err(expected(parser, "VIEW"));
+        return Err(expected(parser, "VIEW or FUNCTION"));
     } else if eat(parser, "SEQUENCE") {
         "SEQUENCE"
     } else if eat(parser, "SCHEMA") {
@@ -58,7 +62,7 @@ fn view(parser: &mut Parser<'_>) -> Result<NewObject> {
     super::pending::refuse_in(&query)?;
     super::chains::shorten(&mut *query)?;
     paths::resolve(&mut *query);
-    let StoredQuery { text, tables, names } = stored(query);
+    let StoredQuery { text, tables, names } = stored(*query);
     Ok(NewObject::View { query: text, is_definer, tables, names })
 }
 
@@ -195,8 +199,8 @@ pub(super) fn alter_sequence(parser: &mut Parser<'_>) -> Result<Ast> {
 
 /// Parses what follows `DROP`. Returns `None` for other statements.
 pub(super) fn drop(parser: &mut Parser<'_>) -> Result<Option<Ast>> {
-    let kinds = [("VIEW", "view"), ("SEQUENCE", "sequence"), ("SCHEMA", "schema")];
-    let Some((_, what)) = kinds.into_iter().find(|(word, _)| eat(parser, word)) else {
+    let kinds = ["view", "sequence", "schema", "function", "change stream", "locality group"];
+    let Some(what) = kinds.into_iter().find(|words| eat_all(parser, words)) else {
         return Ok(None);
     };
     let if_exists = parser.parse_keywords(&[Keyword::IF, Keyword::EXISTS]);

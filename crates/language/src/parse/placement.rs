@@ -1,9 +1,12 @@
 //! Parses `MOVE`, `ALTER … SET OPTIONS`, and the placement statements.
 
 use super::ddl::eat;
+use super::ddl::eat_all;
 use super::dml::Name;
+use super::options;
 use super::{Ast, expected, from_parser, object, position, schema, unsupported_kind};
 use super::{DatabaseCommand, PlacementCommand};
+use tables::internal::{Change, Element};
 
 use proto::GroupId;
 use proto::universe::{PlacementOptions, Replicas};
@@ -178,8 +181,15 @@ pub(super) fn alter(parser: &mut Parser<'_>) -> Result<Ast> {
         }
         return define(parser, DefinePlacement::new(name));
     }
-    if parser.parse_keyword(Keyword::INDEX) {
-        return schema::alter_index(parser);
+    let is_search = eat_all(parser, "SEARCH INDEX");
+    if is_search || eat(parser, "INDEX") {
+        return schema::alter_index(parser, is_search);
+    }
+    if eat_all(parser, "CHANGE STREAM") {
+        return super::stream::alter(parser);
+    }
+    if eat_all(parser, "LOCALITY GROUP") {
+        return options::alter_group(parser);
     }
     if eat(parser, "PROTO") {
         return super::bundle::alter(parser);
@@ -215,6 +225,36 @@ pub(super) fn alter(parser: &mut Parser<'_>) -> Result<Ast> {
     {
         return Ok(Ast::Database(DatabaseCommand::SetSwitch { database, switch, is_on }));
     }
+    set_options(keys, database, settings)
+}
+
+/// Separates the options that have no effect from the others.
+fn set_options(keys: Keys, database: Option<Name>, mut settings: Vec<Setting>) -> Result<Ast> {
+    let options = match keys {
+        Keys::Database => options::take(&mut settings, options::OF_DATABASE),
+        Keys::Table(_) => options::take(&mut settings, options::OF_TABLE),
+        Keys::Directory(..) => Vec::new(),
+    };
+    let has_others = !settings.is_empty();
+    let set = effective(keys, database, settings)?;
+    match &set.keys {
+        _ if options.is_empty() => Ok(Ast::Placement(PlacementCommand::SetOptions(set))),
+        Keys::Table(table) if has_others => {
+            Err(Error::unsupported("placement must be set in a statement of its own")
+                .at(table.position))
+        }
+        Keys::Table(table) => {
+            Ok(Change::SetOptions(Element::Table(table.text.clone()), options).into())
+        }
+        _ => Ok(Ast::Database(DatabaseCommand::Tune {
+            database: set.database.clone(),
+            options,
+            others: has_others.then_some(set),
+        })),
+    }
+}
+
+fn effective(keys: Keys, database: Option<Name>, settings: Vec<Setting>) -> Result<SetOptions> {
     let mut set = SetOptions { keys, database, retention: None, placement: None, time_zone: None };
     for Setting { name, value, position } in settings {
         match &name.text.to_lowercase()[..] {
@@ -226,11 +266,6 @@ pub(super) fn alter(parser: &mut Parser<'_>) -> Result<Ast> {
             "default_sequence_kind"
                 if set.keys == Keys::Database
                     && value.as_deref().is_none_or(|kind| kind == "bit_reversed_positive") => {}
-            "default_leader" => {
-                return Err(Error::unsupported("unknown option default_leader")
-                    .at(name.position)
-                    .with_hint("a placement names the zone of the leaders: see CREATE PLACEMENT"));
-            }
             "default_time_zone" if set.keys == Keys::Database => {
                 set.time_zone = Some(value.map(|text| Name { text, position }));
             }
@@ -258,7 +293,7 @@ pub(super) fn alter(parser: &mut Parser<'_>) -> Result<Ast> {
             }
         }
     }
-    Ok(Ast::Placement(PlacementCommand::SetOptions(set)))
+    Ok(set)
 }
 
 /// Returns the value of the option `strict`, if the settings have it.
@@ -383,7 +418,7 @@ pub(super) fn settings(parser: &mut Parser<'_>) -> Result<Vec<Setting>> {
     }
 }
 
-fn no_option(name: &Name, known: &str) -> Error {
+pub(super) fn no_option(name: &Name, known: &str) -> Error {
     Error::unsupported(format!("unknown option {}", name.text))
         .at(name.position)
         .with_hint(format!("options are {known}"))

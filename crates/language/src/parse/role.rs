@@ -7,6 +7,7 @@
 
 use super::SchemaCommand;
 use super::ddl::eat;
+use super::ddl::eat_all;
 use super::dml::Name;
 use super::user::{self, Right};
 use super::{Ast, expected, unsupported};
@@ -61,18 +62,26 @@ pub(super) fn grant(parser: &mut Parser<'_>) -> Result<Ast> {
 }
 
 fn privileges(parser: &mut Parser<'_>) -> Result<Granted> {
-    let mut privileges = vec![privilege(parser)?];
-    while parser.consume_token(&Token::Comma) {
+    // `EXECUTE` is stored as `USAGE`, because `Privilege` is frozen.
+    let is_execute = eat(parser, "EXECUTE");
+    let mut privileges =
+        vec![if is_execute { (Privilege::Usage, Vec::new()) } else { privilege(parser)? }];
+    while !is_execute && parser.consume_token(&Token::Comma) {
         privileges.push(privilege(parser)?);
     }
     if !parser.parse_keyword(Keyword::ON) {
         return Err(expected(parser, "ON and a table"));
     }
-    let kinds = [("TABLE", "table"), ("VIEW", "view"), ("SCHEMA", "schema")];
-    let Some((_, kind)) = kinds.into_iter().find(|(word, _)| eat(parser, word)) else {
+    let is_function = is_execute && eat_all(parser, "TABLE FUNCTION");
+    let kinds: &[&str] =
+        if is_execute { &["function"] } else { &["table", "view", "schema", "change stream"] };
+    let kind = is_function
+        .then_some("table function")
+        .or_else(|| kinds.iter().copied().find(|words| eat_all(parser, words)));
+    let Some(kind) = kind else {
         let message = format!("a privilege on {}", parser.peek_token().token);
         return Err(unsupported(parser, &message)
-            .with_hint("roles have privileges on a TABLE, a VIEW or a SCHEMA"));
+            .with_hint("roles have privileges on a TABLE, VIEW, SCHEMA or CHANGE STREAM, and EXECUTE on a FUNCTION"));
     };
     Ok(Granted::Privileges { privileges, kind, names: list(parser)? })
 }
@@ -87,7 +96,7 @@ fn privilege(parser: &mut Parser<'_>) -> Result<(Privilege, Vec<String>)> {
         Privilege::Usage,
     ];
     let Some(privilege) = all.into_iter().find(|known| eat(parser, &known.to_string())) else {
-        return Err(expected(parser, "SELECT, INSERT, UPDATE, DELETE, USAGE or ROLE"));
+        return Err(expected(parser, "SELECT, INSERT, UPDATE, DELETE, USAGE, EXECUTE or ROLE"));
     };
     if !parser.consume_token(&Token::LParen) {
         return Ok((privilege, Vec::new()));

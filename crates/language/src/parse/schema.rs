@@ -1,27 +1,33 @@
 //! `ALTER TABLE`, `CREATE INDEX`, `ALTER INDEX`, `DROP INDEX`.
 
 use super::SchemaCommand;
-use super::constraint::{Constraint, commit_timestamp, constraint, default, deletion};
+use super::constraint::{Constraint, column_options, constraint, default, deletion};
 use super::ddl::{column, eat, key_columns, names, on_delete};
+use super::ddl::{eat_all, interleave};
 use super::dml::Name;
 use super::object::{Changed, clauses};
+use super::options;
 use super::spelling::is;
 use super::{Ast, ColumnDefinition, expected, unsupported};
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
+use tables::Type;
 use tables::change::{self, AlterIndex, CreateIndex, TableChange};
 use tables::internal::Result;
-use tables::{Error, Type};
+use tables::internal::{Change, Clauses, Element, NewSearchIndex};
 
 /// The hint for a statement that tries to change the primary key.
 const FIXED_KEY: &str = "to change the primary key, create a new table and copy the rows";
 
-/// Parses the rest of `CREATE [UNIQUE] [NULL_FILTERED] INDEX`. Returns `None` for other statements.
+/// Parses the rest of `CREATE … INDEX`. Returns `None` for other statements.
 pub(super) fn create_index(parser: &mut Parser<'_>) -> Result<Option<Ast>> {
     let unique = parser.parse_keyword(Keyword::UNIQUE);
     let null_filtered = eat(parser, "NULL_FILTERED");
-    if !parser.parse_keyword(Keyword::INDEX) {
+    let is_plain = !unique && !null_filtered;
+    let is_search = is_plain && eat_all(parser, "SEARCH INDEX");
+    let is_vector = is_plain && eat_all(parser, "VECTOR INDEX");
+    if !is_search && !is_vector && !parser.parse_keyword(Keyword::INDEX) {
         return if unique || null_filtered { Err(expected(parser, "INDEX")) } else { Ok(None) };
     }
     let if_not_exists = parser.parse_keywords(&[Keyword::IF, Keyword::NOT, Keyword::EXISTS]);
@@ -43,6 +49,50 @@ pub(super) fn create_index(parser: &mut Parser<'_>) -> Result<Option<Ast>> {
     if eat(parser, "STORING") {
         index.storing = names(parser)?;
     }
+    if is_search {
+        return search_index(parser, index).map(Some);
+    }
+    last_clauses(parser, &mut index)?;
+    if is_vector {
+        return Ok(Some(
+            Change::CreateVectorIndex(index, options::optional(parser, options::OF_VECTOR_INDEX)?)
+                .into(),
+        ));
+    }
+    let options = options::optional(parser, options::OF_TABLE)?;
+    let options = Vec::from_iter((!options.is_empty()).then_some((None, options)));
+    Ok(Some(
+        Change::with(
+            change::Statement::CreateIndex(index),
+            Clauses { options, ..Clauses::default() },
+        )
+        .into(),
+    ))
+}
+
+/// Parses what follows the `STORING` clause of a search index.
+fn search_index(parser: &mut Parser<'_>, mut index: CreateIndex) -> Result<Ast> {
+    let partition = sorted_by(parser, "PARTITION BY")?.into_iter().map(|(name, _)| name).collect();
+    let order = sorted_by(parser, "ORDER BY")?;
+    last_clauses(parser, &mut index)?;
+    let options = options::optional(parser, options::OF_SEARCH_INDEX)?;
+    Ok(Change::CreateSearchIndex(NewSearchIndex { index, partition, order, options }).into())
+}
+
+/// Parses `a, b DESC` if it follows these words.
+fn sorted_by(parser: &mut Parser<'_>, words: &str) -> Result<Vec<(String, bool)>> {
+    let mut columns = Vec::new();
+    let mut has_more = eat_all(parser, words);
+    while has_more {
+        columns.push((Name::parse(parser)?.text, !eat(parser, "ASC") && eat(parser, "DESC")));
+        has_more = !is(&parser.peek_nth_token(1).token, "INTERLEAVE")
+            && parser.consume_token(&Token::Comma);
+    }
+    Ok(columns)
+}
+
+/// Parses `WHERE` and `INTERLEAVE IN`.
+fn last_clauses(parser: &mut Parser<'_>, index: &mut CreateIndex) -> Result<()> {
     if parser.parse_keyword(Keyword::WHERE) {
         index.not_null = not_null(parser)?;
     }
@@ -52,7 +102,24 @@ pub(super) fn create_index(parser: &mut Parser<'_>) -> Result<Option<Ast>> {
         }
         index.interleave_in = Some(Name::parse(parser)?.text);
     }
-    Ok(Some(Ast::Schema(SchemaCommand::Change(change::Statement::CreateIndex(index)))))
+    Ok(())
+}
+
+/// Parses `RENAME TABLE a TO b, c TO d`.
+pub(super) fn rename_tables(parser: &mut Parser<'_>) -> Result<Ast> {
+    if !eat_all(parser, "RENAME TABLE") {
+        parser.next_token();
+        return Err(expected(parser, "TABLE"));
+    }
+    let mut names = Vec::new();
+    while names.is_empty() || parser.consume_token(&Token::Comma) {
+        let name = Name::parse(parser)?.text;
+        if !parser.parse_keyword(Keyword::TO) {
+            return Err(expected(parser, "TO and the new name"));
+        }
+        names.push((name, Name::parse(parser)?.text));
+    }
+    Ok(Change::RenameTables(names).into())
 }
 
 /// Parses `a IS NOT NULL AND b IS NOT NULL`, and returns the column names.
@@ -77,13 +144,14 @@ pub(super) fn drop_index(parser: &mut Parser<'_>) -> Result<Ast> {
 
 /// Parses what follows `ALTER TABLE t`. Returns `None` for `SET OPTIONS`.
 pub(super) fn alter_table(parser: &mut Parser<'_>, table: &Name) -> Result<Option<Ast>> {
+    let mut extra = Clauses::default();
     let change = if parser.parse_keyword(Keyword::ADD) {
-        add(parser)?
+        add(parser, &mut extra)?
     } else if parser.parse_keyword(Keyword::DROP) {
         drop(parser)?
     } else if parser.parse_keyword(Keyword::ALTER) {
         let _ = parser.parse_keyword(Keyword::COLUMN);
-        alter_column(parser)?
+        return alter_column(parser, &table.text).and_then(|change| only_one(parser, change));
     } else if eat(parser, "REPLACE") {
         if !parser.parse_keyword(Keyword::ROW) {
             return Err(expected(parser, "ROW DELETION POLICY"));
@@ -93,27 +161,43 @@ pub(super) fn alter_table(parser: &mut Parser<'_>, table: &Name) -> Result<Optio
         rename(parser)?
     } else if parser.parse_keywords(&[Keyword::SET, Keyword::ON]) {
         TableChange::SetOnDelete(on_delete(parser)?)
-    } else if parser.peek_keyword(Keyword::SET) && is(&parser.peek_nth_token(1).token, "INTERLEAVE")
-    {
-        let error = Error::unsupported("SET INTERLEAVE IN is not supported").at(table.position);
-        return Err(error.with_hint("create a new table, and copy the rows"));
+    } else if eat_all(parser, "SET INTERLEAVE") {
+        let (parent, on_delete) = interleave(parser)?;
+        return only_one(
+            parser,
+            Change::SetInterleave { table: table.text.clone(), parent, on_delete },
+        );
     } else {
         return Ok(None);
     };
+    only_one(parser, altered(&table.text, change, extra))
+}
+
+fn altered(table: &str, change: TableChange, extra: Clauses) -> Change {
+    Change::with(change::Statement::AlterTable { name: table.to_owned(), change }, extra)
+}
+
+fn only_one(parser: &Parser<'_>, change: Change) -> Result<Option<Ast>> {
     if parser.peek_token().token == Token::Comma {
         let hint = "write one ALTER TABLE for each change";
         return Err(expected(parser, "the end of the statement").with_hint(hint));
     }
-    let name = table.text.clone();
-    Ok(Some(Ast::Schema(SchemaCommand::Change(change::Statement::AlterTable { name, change }))))
+    Ok(Some(change.into()))
 }
 
 /// Parses the rest of `ALTER INDEX i ADD STORED COLUMN c` or `DROP STORED COLUMN c`.
-pub(super) fn alter_index(parser: &mut Parser<'_>) -> Result<Ast> {
+pub(super) fn alter_index(parser: &mut Parser<'_>, is_search: bool) -> Result<Ast> {
     let name = Name::parse(parser)?.text;
+    if parser.parse_keyword(Keyword::SET) {
+        let known = [options::OF_TABLE, options::OF_SEARCH_INDEX].join(", ");
+        return Ok(
+            Change::SetOptions(Element::Index(name), options::required(parser, &known)?).into()
+        );
+    }
     let is_added = parser.parse_keyword(Keyword::ADD);
     let is_change = is_added || parser.parse_keyword(Keyword::DROP);
-    if !is_change || !eat(parser, "STORED") || !parser.parse_keyword(Keyword::COLUMN) {
+    if !is_change || !(eat(parser, "STORED") || is_search) || !parser.parse_keyword(Keyword::COLUMN)
+    {
         return Err(expected(parser, "ADD STORED COLUMN or DROP STORED COLUMN"));
     }
     let column = Name::parse(parser)?.text;
@@ -142,14 +226,16 @@ fn drop(parser: &mut Parser<'_>) -> Result<TableChange> {
 }
 
 /// Parses what follows `ALTER COLUMN`.
-fn alter_column(parser: &mut Parser<'_>) -> Result<TableChange> {
+fn alter_column(parser: &mut Parser<'_>, table: &str) -> Result<Change> {
+    let plain = |change| Ok(altered(table, change, Clauses::default()));
     let second = parser.peek_nth_token(1).token;
     if !["SET", "DROP", "ALTER"].into_iter().any(|word| is(&second, word)) {
-        let (column, is_key) = column(parser, false)?;
+        let mut extra = Clauses::default();
+        let (column, is_key) = column(parser, &mut extra, false)?;
         if is_key {
             return Err(unsupported(parser, "PRIMARY KEY in ALTER COLUMN").with_hint(FIXED_KEY));
         }
-        return Ok(TableChange::AlterColumn(column));
+        return Ok(altered(table, TableChange::AlterColumn(column), extra));
     }
     let name = Name::parse(parser)?.text;
     if parser.parse_keywords(&[Keyword::ALTER, Keyword::IDENTITY]) {
@@ -161,18 +247,24 @@ fn alter_column(parser: &mut Parser<'_>) -> Result<TableChange> {
                 "SET SKIP RANGE, SET NO SKIP RANGE or RESTART COUNTER WITH",
             ));
         }
-        return Ok(TableChange::AlterIdentity { name, start, skip });
+        return plain(TableChange::AlterIdentity { name, start, skip });
     }
     if parser.parse_keywords(&[Keyword::DROP, Keyword::DEFAULT]) {
-        return Ok(TableChange::SetDefault { name, default: None });
+        return plain(TableChange::SetDefault { name, default: None });
     }
     if parser.parse_keywords(&[Keyword::SET, Keyword::DEFAULT]) {
         let mut column = ColumnDefinition::new(&name, Type::Int64, false);
         default(parser, &mut column)?;
-        return Ok(match column.sequence {
-            Some(sequence) => TableChange::SetSequence { name, sequence },
-            None => TableChange::SetDefault { name, default: column.default },
-        });
+        return match (column.sequence, column.default) {
+            (Some(sequence), Some(default)) => Ok(Change::SetNumberedDefault {
+                table: table.to_owned(),
+                column: name,
+                default,
+                sequence,
+            }),
+            (Some(sequence), None) => plain(TableChange::SetSequence { name, sequence }),
+            (None, default) => plain(TableChange::SetDefault { name, default }),
+        };
     }
     if is(&parser.peek_nth_token(1).token, "NOT") {
         let hint = "declare the column again: ALTER COLUMN name type [NOT NULL]";
@@ -181,11 +273,20 @@ fn alter_column(parser: &mut Parser<'_>) -> Result<TableChange> {
     if !parser.parse_keyword(Keyword::SET) {
         return Err(expected(parser, "SET or DROP DEFAULT"));
     }
-    Ok(TableChange::SetCommitTimestamp { name, is_allowed: commit_timestamp(parser)? })
+    let (is_allowed, others) = column_options(parser)?;
+    let Some(is_allowed) = is_allowed else {
+        return Ok(Change::SetOptions(Element::Column(table.to_owned(), name), others));
+    };
+    let options = Vec::from_iter((!others.is_empty()).then(|| (Some(name.clone()), others)));
+    Ok(altered(
+        table,
+        TableChange::SetCommitTimestamp { name, is_allowed },
+        Clauses { options, ..Clauses::default() },
+    ))
 }
 
 /// Parses what follows `ALTER TABLE t ADD`.
-fn add(parser: &mut Parser<'_>) -> Result<TableChange> {
+fn add(parser: &mut Parser<'_>, extra: &mut Clauses) -> Result<TableChange> {
     match constraint(parser)? {
         Some(Constraint::Check(check)) => return Ok(TableChange::AddCheck(check)),
         Some(Constraint::ForeignKey(key)) => return Ok(TableChange::AddForeignKey(key)),
@@ -199,7 +300,7 @@ fn add(parser: &mut Parser<'_>) -> Result<TableChange> {
     }
     let _ = parser.parse_keyword(Keyword::COLUMN);
     let if_not_exists = parser.parse_keywords(&[Keyword::IF, Keyword::NOT, Keyword::EXISTS]);
-    let (column, is_key) = column(parser, true)?;
+    let (column, is_key) = column(parser, extra, true)?;
     if is_key {
         return Err(unsupported(parser, "a new column in the primary key").with_hint(FIXED_KEY));
     }

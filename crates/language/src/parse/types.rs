@@ -7,10 +7,11 @@ use sqlparser::keywords::Keyword;
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
 use tables::internal::Result;
+use tables::internal::TOKENLIST;
 use tables::{Code, Error, Type};
 
 const TYPES: &str = "types are BOOL, INT64, FLOAT32, FLOAT64, NUMERIC, STRING(n|MAX), BYTES(n|MAX), \
-    JSON, UUID, DATE, TIMESTAMP and ARRAY<…>";
+    JSON, UUID, DATE, TIMESTAMP, TOKENLIST and ARRAY<…>";
 
 /// Parses a type. For a protocol buffer type, stores its name in `proto` and returns `BYTES`.
 pub(super) fn column_type(parser: &mut Parser<'_>, proto: &mut Option<String>) -> Result<Type> {
@@ -43,6 +44,9 @@ pub(super) fn column_type(parser: &mut Parser<'_>, proto: &mut Option<String>) -
             if !parser.consume_token(&Token::Lt) {
                 return Err(expected(parser, "`<` and the type of the elements"));
             }
+            if next_is(parser, "TOKENLIST") {
+                return Err(refuse("a column cannot be an array of TOKENLIST".into()));
+            }
             if next_is(parser, "ARRAY") {
                 return Err(refuse("a column cannot have arrays inside an array".into())
                     .with_code(Code::NotAllowed)
@@ -62,7 +66,11 @@ pub(super) fn column_type(parser: &mut Parser<'_>, proto: &mut Option<String>) -
             *proto = Some(word.value.clone());
             Type::Bytes(None)
         }
-        "TOKENLIST" | "INTERVAL" => {
+        "TOKENLIST" => {
+            *proto = Some(TOKENLIST.to_owned());
+            Type::Bytes(None)
+        }
+        "INTERVAL" => {
             return Err(refuse(format!("columns of type {name} are not supported")));
         }
         _ => {

@@ -89,7 +89,10 @@ const REPLACEMENTS: &[(&str, &str)] = &[
 ];
 
 fn check_name(name: &str) -> Result<()> {
-    if is_listed(SCALARS, name) || is_listed(AGGREGATES, name) {
+    if [SCALARS, AGGREGATES, crate::googlesql::search::NAMES]
+        .iter()
+        .any(|list| is_listed(list, name))
+    {
         return Ok(());
     }
     let hint = match REPLACEMENTS.iter().find(|(names, _)| is_listed(names, name)) {

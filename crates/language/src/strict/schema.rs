@@ -27,7 +27,7 @@ type SystemColumns = fn(&str, &str) -> Result<&'static [Column]>;
 /// `NotInCloudSpanner` or `Limit`.
 pub fn check_change(
     sql: &str,
-    change: &Statement,
+    change: &tables::internal::Change,
     plan: &Plan,
     formulas: &dyn Formulas,
     system: SystemColumns,
@@ -41,7 +41,8 @@ pub fn check_change(
     let before = plan.catalog()?;
     let after = next.catalog()?.with_strict(true);
     // A position would refer to the stored text of an expression or a view.
-    let checked = Change { text, before: &before, after: &after, system }.check(change);
+    let examiner = Change { text, before: &before, after: &after, system };
+    let checked = change.statement().map_or(Ok(()), |statement| examiner.check(statement));
     checked.map_err(Error::without_position)?;
     rules::check(&before, &after)
 }

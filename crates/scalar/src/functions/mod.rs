@@ -8,6 +8,8 @@ pub mod strings;
 
 pub mod arrays;
 pub mod json;
+pub mod protos;
+pub mod search;
 pub mod sequences;
 pub mod time;
 

@@ -3,7 +3,7 @@
 use crate::parser::dml::is_default;
 use crate::parser::{Insert, Name, Update};
 use sqlparser::ast::Expr;
-use tables::catalog::{Column, Path, Table};
+use tables::catalog::{Column, Path, Table, TableIndex};
 use tables::internal::Result;
 use tables::{Code, Error, ErrorKind};
 
@@ -63,7 +63,11 @@ pub(super) fn assigned<'u>(update: &'u Update, table: &Table) -> Result<Assigned
 pub(super) fn key_columns(table: &Table) -> Vec<usize> {
     let is_key = |position: &usize| {
         let has_it = |path: &Path| path.places()[*position].is_some();
-        has_it(table.path()) || table.indexes().iter().any(|index| has_it(index.path()))
+        let decides = |index: &TableIndex| {
+            has_it(index.path())
+                || index.required().iter().chain(index.lists()).any(|own| own == position)
+        };
+        has_it(table.path()) || table.indexes().iter().any(decides)
     };
     (0..table.columns().len()).filter(is_key).collect()
 }

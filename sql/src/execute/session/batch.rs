@@ -10,13 +10,13 @@ use crate::parser::{Ast, BatchCommand, SchemaCommand};
 use crate::query::parsed::Parsed;
 use crate::query::result::{ResultSet, Tag};
 use tables::ErrorKind;
-use tables::change;
+use tables::internal::Change;
 use tables::internal::Plan;
 use tables::internal::Result;
 
 /// The schema changes between `START BATCH DDL` and `RUN BATCH`.
 pub(super) struct Batch {
-    statements: Vec<change::Statement>,
+    statements: Vec<Change>,
     plan: Plan,
 }
 
@@ -42,7 +42,7 @@ impl Session {
         if let Ast::Schema(SchemaCommand::CreateTableAs(_)) = parsed.statement() {
             return Err(state_error("CREATE TABLE … AS cannot be part of a batch").with_hint(END));
         }
-        let Some(change) = parsed.statement().schema_change() else {
+        let Some(change) = parsed.schema_change() else {
             let message =
                 "a batch consists of CREATE, ALTER and DROP statements for tables and indexes";
             return Err(state_error(message).with_hint(END));
@@ -56,6 +56,9 @@ impl Session {
             {
                 return Err(error);
             }
+        }
+        if let (Change::CreateFunction { .. }, Some(batch)) = (&change, &self.batch) {
+            self.check_function(&change, batch.plan.clone()).await?;
         }
         if let Some(batch) = &mut self.batch {
             let formulas = self.database.schema.formulas();

@@ -11,6 +11,7 @@ use language::strict;
 use std::sync::Arc;
 use tables::catalog::Sequence;
 use tables::change::{ColumnDefinition, CreateTable, Statement, TableChange};
+use tables::internal::Change;
 use tables::internal::{Plan, Result};
 use tables::write::{Mutation, MutationKind};
 use tables::{Code, Element, Error, Row, Type, Value};
@@ -35,15 +36,15 @@ impl Session {
         if *if_not_exists && catalog.find(name).is_some() {
             return Ok(ResultSet::done(Tag::CreateTable));
         }
-        let query = parsed.part(&Ast::Query(statement.query.clone()));
+        let query = parsed.part(&Ast::Query(statement.query.clone())).exact();
         let reads = self.database.begin_read_only(self.bound()).await?;
         let rows = reads.run_any(&query, params).await?;
         let mut table = definition(&statement.table, &rows)?;
         // Errors of the definition come before the copy, and name the final table.
         let formulas = self.database.schema.formulas();
-        Plan::new(catalog).add(&Statement::CreateTable(table.clone()), formulas)?;
+        Plan::new(catalog).add(&creation(&table)?, formulas)?;
         table.name = format!("unfinished_{}", self.database.client.now()?.latest().micros());
-        self.apply_changes(&[Statement::CreateTable(table.clone())]).await?;
+        self.apply_changes(&[creation(&table)?]).await?;
         let mut unfinished =
             Unfinished { database: self.database.clone(), table: Some(table.name.clone()) };
         let result = self.fill(&table, rows, name).await;
@@ -85,10 +86,15 @@ impl Session {
         }
         let change = TableChange::Rename { to: name.to_owned(), synonym: None };
         let receipt = self
-            .apply_changes(&[Statement::AlterTable { name: table.name.clone(), change }])
+            .apply_changes(&[Statement::AlterTable { name: table.name.clone(), change }.into()])
             .await?;
         Ok(ResultSet::changed(Tag::CreateTable, count.unsigned_abs()).committed(receipt))
     }
+}
+
+fn creation(table: &CreateTable) -> Result<Change> {
+    let change = Ast::from(Change::from(Statement::CreateTable(table.clone()))).schema_change();
+    change.ok_or_else(|| Error::internal("not a schema change"))
 }
 
 /// Writes rows in as many commits as they need.
@@ -141,7 +147,7 @@ fn definition(declared: &CreateTable, rows: &ResultSet) -> Result<CreateTable> {
 /// Drops an unfinished table. If that fails, the table stays, and its name says what it is.
 async fn drop_table(database: Arc<Database>, name: String) {
     let change = Statement::DropTable { name: name.clone(), if_exists: true };
-    if let Err(error) = database.session().apply_changes(&[change]).await {
+    if let Err(error) = database.session().apply_changes(&[change.into()]).await {
         tracing::warn!(%error, table = name, "cannot drop an unfinished table");
     }
 }

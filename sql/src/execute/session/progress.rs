@@ -6,6 +6,7 @@ use crate::query::result::{ResultSet, Tag};
 use std::ops::ControlFlow;
 use std::sync::Arc;
 use tables::change;
+use tables::internal::Change;
 use tables::internal::Result;
 use tables::jobs::{Kind, Progress};
 use tables::lease::Made;
@@ -47,13 +48,16 @@ impl Session {
     }
 
     /// Runs schema statements and their jobs, and returns the last change.
-    pub(super) async fn run_changes(&self, changes: &[change::Statement]) -> Result<Made> {
+    pub(super) async fn run_changes(&self, changes: &[Change]) -> Result<Made> {
         let schema = &self.database.schema;
         let engine = &self.database.engine;
-        let Some(watcher) = &self.job_watcher else { return schema.try_apply(changes).await };
-        let filled = changes.iter().filter_map(|change| match change {
-            change::Statement::CreateIndex(index) => Some(&index.table),
-            change::Statement::AlterTable { name, .. } => Some(name),
+        let Some(watcher) = &self.job_watcher else {
+            return tables::internal::run(schema, changes, None).await;
+        };
+        let filled = changes.iter().filter_map(|change| match (change, change.statement()) {
+            (Change::CreateSearchIndex(new), _) => Some(&new.index.table),
+            (_, Some(change::Statement::CreateIndex(index))) => Some(&index.table),
+            (_, Some(change::Statement::AlterTable { name, .. })) => Some(name),
             _ => None,
         });
         let catalog = schema.last();

@@ -330,7 +330,7 @@ impl Builder {
                 valid.push(true);
                 return values.iter().try_for_each(|value| elements.append_value(value));
             }
-            Value::Struct(_) => return Err(wrong_type()),
+            Value::Struct(_) => Cell::Timestamp(value.micros_and_nanos().ok_or_else(wrong_type)?.0),
         })
     }
 

@@ -78,7 +78,8 @@ impl Fill<'_> {
         while let Some(from) = next {
             let chunk = self.read(from.clone(), claim).await?;
             self.write(&chunk, &from, &mut pace, claim).await?;
-            claim.advance(chunk.rows - chunk.entries.len(), chunk.next.clone()).await?;
+            let counted = if self.is_search() { 0 } else { chunk.entries.len() };
+            claim.advance(chunk.rows - counted, chunk.next.clone()).await?;
             next = chunk.next;
         }
         Ok(())
@@ -86,6 +87,11 @@ impl Fill<'_> {
 
     fn index(&self) -> &TableIndex {
         &self.table.indexes()[self.index]
+    }
+
+    /// Progress counts rows, and a search index has many entries for each.
+    fn is_search(&self) -> bool {
+        !self.index().lists().is_empty()
     }
 
     async fn read(&self, from: Key, claim: &mut Claim) -> Result<Chunk> {
@@ -103,9 +109,9 @@ impl Fill<'_> {
             let page = pages::at(&snapshot, table.path(), &from, page_rows).await?;
             for stored in &page.rows {
                 let Some(row) = table.decode(&stored.key, &stored.value)? else { continue };
-                let entry = self.index().try_entry(table.columns(), &row)?;
-                bytes += entry.as_ref().map_or(0, |entry| size(entry) + ENTRY_BYTES);
-                chunk.entries.extend(entry);
+                let entries = self.index().entries(table.columns(), &row)?;
+                bytes += entries.iter().map(|entry| size(entry) + ENTRY_BYTES).sum::<usize>();
+                chunk.entries.extend(entries);
                 chunk.rows += 1;
             }
             chunk.next = page.next;
@@ -135,7 +141,8 @@ impl Fill<'_> {
                 writing.push_back(self.commit(batch, chunk.read_at));
             }
             let Some(written) = writing.next().await else { return Ok(()) };
-            claim.advance(written?, None).await?;
+            let written = written?;
+            claim.advance(if self.is_search() { 0 } else { written }, None).await?;
             // Batches hold locks, so pause only after all of them have finished.
             if writing.is_empty() && (!rest.is_empty() || chunk.next.is_some()) {
                 pace.pause(client, row).await;
@@ -154,6 +161,7 @@ impl Fill<'_> {
             let (table, index) = current(pin.catalog(), self.table, self.index)?;
             table.try_check_writable()?;
             let rows = self.put_unchanged(&txn, batch, read_at).await?;
+            let rows = Vec::from_iter(BTreeSet::from_iter(rows));
             let found = txn.get_many(&rows, LockMode::Shared).await?;
             let found = rows.into_iter().zip(found).filter_map(|(key, value)| Some((key, value?)));
             write_entries(&txn, pin.catalog(), table, index, found.collect()).await?;

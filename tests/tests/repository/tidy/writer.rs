@@ -36,6 +36,7 @@ const WRITERS: &[(&str, &str)] = &[
     ("tables/src/databases/names.rs", "the names of databases"),
     ("tables/src/databases/restored.rs", "the catalogs and names of restored databases"),
     ("tables/src/databases/retention.rs", "the retention periods of databases"),
+    ("tables/src/streams/", "the records and the states of change streams"),
     ("backup/src/restore.rs", "rows with their entries, into a universe that is not in use"),
     ("backup/src/source.rs", "the mark of a backup"),
     ("crates/access/src/apply.rs", "users, their grants and the record of their changes"),

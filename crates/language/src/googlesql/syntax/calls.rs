@@ -48,6 +48,7 @@ pub(super) fn bind(binder: &mut Binder<'_>, call: &ast::Function) -> Result<Oper
         json::special,
         time::special,
         legacy::special,
+        super::super::search::special,
     ];
     for special in areas {
         if let Some(bound) = special(binder, &name, call)? {

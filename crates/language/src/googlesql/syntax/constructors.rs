@@ -74,7 +74,7 @@ pub(crate) fn access(
     chain: &[AccessExpr],
 ) -> Result<Operand> {
     chain.iter().try_fold(of, |of, step| match step {
-        AccessExpr::Dot(ast::Expr::Identifier(name)) => member(of, name),
+        AccessExpr::Dot(ast::Expr::Identifier(name)) => binder.member(of, name),
         AccessExpr::Subscript(Subscript::Index { index })
             if of.expr.of == Type::Json || matches!(of.form, Form::Null) =>
         {
@@ -91,8 +91,8 @@ pub(crate) fn member(of: Operand, name: &ast::Ident) -> Result<Operand> {
         (Type::Struct(fields), _) => fields,
         (Type::Json, _) | (_, Form::Null) => return json::member(of, &name.value),
         (Type::Bytes, _) => {
-            let message = "fields of protocol buffer messages and of BYTES cannot be read in SQL";
-            let hint = "select the whole value, and decode it in the program";
+            let message = "fields can only be read from a column with a protocol buffer type";
+            let hint = "read the field where the statement names the column, and not in a stored expression";
             return Err(Error::unsupported(message).with_hint(hint));
         }
         (other, _) => {

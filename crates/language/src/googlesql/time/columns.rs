@@ -1,6 +1,6 @@
-//! Timestamps that a statement writes to columns, which keep only microseconds.
+//! Timestamps that a statement writes to columns. A column from before level 5 has microseconds.
 //!
-//! Nanoseconds from arithmetic are dropped. Those from a literal or a `CAST` are refused, because
+//! It drops nanoseconds from arithmetic. It refuses those from a literal or a `CAST`, because
 //! two texts that differ would otherwise become one key.
 
 use engine::tree::{Col, Expr, ExprKind, Rel, Tree};
@@ -8,7 +8,7 @@ use scalar::Type;
 use scalar::functions::casts::{CAST, READ};
 use scalar::functions::time::conversions::{STORABLE, has_nanos};
 
-/// Makes the value for a column fail if it has nanoseconds that may come from a text.
+/// Marks the value for a column if it has nanoseconds that may come from a text.
 pub(in crate::googlesql) fn storable(value: Expr) -> Expr {
     if has_timestamps(&value.of) && value.any(&reads_nanos) { checked(value) } else { value }
 }

@@ -113,15 +113,17 @@ pub static TIMESTAMP_MILLIS: Function =
 pub static TIMESTAMP_MICROS: Function =
     Function::new("TIMESTAMP_MICROS", |_, of| from_units(&of[0], 1));
 
-/// Returns its argument, unless a column would drop nanoseconds of it.
-pub static STORABLE: Function = Function::new("STORABLE", |_, of| {
-    if !has_nanos(&of[0]) {
-        return Ok(of[0].clone());
+/// Returns its argument for the row writer, with each timestamp that has nanoseconds as its text. A
+/// column with microseconds refuses such a text, whereas it would round the value down.
+pub static STORABLE: Function = Function::new("STORABLE", |_, of| Ok(storable(&of[0])));
+
+fn storable(value: &Datum) -> Datum {
+    match value {
+        Datum::Timestamp(at) if at.nanos != 0 => at.to_string().into(),
+        Datum::Array(elements) => Datum::Array(elements.iter().map(storable).collect()),
+        other => other.clone(),
     }
-    let message = format!("a column cannot store the nanoseconds of {}", of[0]);
-    Err(Error::new(tables::Code::InvalidValue, message)
-        .with_hint("use TIMESTAMP_TRUNC(…, MICROSECOND)"))
-});
+}
 
 /// Whether a value has a timestamp that is not a whole microsecond.
 pub fn has_nanos(value: &Datum) -> bool {

@@ -1,0 +1,73 @@
+//! `meridian watch`: prints a change stream.
+
+use super::backup::timestamp;
+use clap::Args;
+use client::{Code, Timestamp};
+use meridian_command::exit::Exit;
+use meridian_command::interrupt;
+use meridian_command::output::changes;
+use meridian_command::target::{DatabaseChoice, Opened, Target};
+use std::io::{self, BufWriter};
+use std::time::Duration;
+
+/// The pause before an unavailable group is asked again.
+const PAUSE: Duration = Duration::from_secs(1);
+
+const AFTER_HELP: &str = "\
+Each line is a JSON object with the change of one row. Without --until, the command runs until Ctrl-C.
+
+Examples:
+  meridian watch Orders --connect db1:7100
+  meridian watch Orders --data ./universe --after 2026-03-01T12:00:00Z --until 2026-03-01T13:00:00Z";
+
+/// Arguments for `meridian watch`.
+#[derive(Debug, Args)]
+#[command(after_help = AFTER_HELP)]
+pub struct Arguments {
+    /// The name of the change stream.
+    stream: String,
+    #[command(flatten)]
+    target: Target,
+    #[command(flatten)]
+    choice: DatabaseChoice,
+    /// Begin with the first commit after this timestamp [default: now].
+    #[arg(long, value_name = "TIMESTAMP", value_parser = timestamp)]
+    after: Option<Timestamp>,
+    /// End with the last commit at or before this timestamp.
+    #[arg(long, value_name = "TIMESTAMP", value_parser = timestamp)]
+    until: Option<Timestamp>,
+}
+
+/// Runs the command.
+///
+/// # Errors
+/// The stream does not exist, or lacks the changes after the start.
+pub async fn run(arguments: Arguments) -> Result<(), Exit> {
+    let opened = arguments.target.open_existing().await?;
+    let result = interrupt::or_stopped(print(&opened, &arguments)).await;
+    opened.close();
+    result
+}
+
+async fn print(opened: &Opened, arguments: &Arguments) -> Result<(), Exit> {
+    let failed = |error: client::Error| Exit::failed(error.render(""));
+    let database = arguments.choice.open(opened).await?;
+    let mut builder =
+        database.watch(&arguments.stream).until(arguments.until.unwrap_or(Timestamp::MAX));
+    if let Some(after) = arguments.after {
+        builder = builder.after(after);
+    }
+    let mut watch = builder.start().await.map_err(failed)?;
+    let mut out = BufWriter::new(io::stdout());
+    loop {
+        match watch.next().await {
+            Ok(Some(batch)) => changes::write(&mut out, &batch)?,
+            Ok(None) => return Ok(()),
+            Err(error) if matches!(error.code(), Code::Unavailable | Code::DeadlineExceeded) => {
+                eprintln!("waiting: {}", error.message());
+                tokio::time::sleep(PAUSE).await;
+            }
+            Err(error) => return Err(failed(error)),
+        }
+    }
+}

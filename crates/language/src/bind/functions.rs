@@ -1,0 +1,102 @@
+//! Binds calls of the functions that a schema declares. A call becomes the function's body, with a
+//! `Let` for each parameter (B6).
+
+use super::scope::{Level, Named};
+use super::{Binder, Operand};
+use crate::googlesql::conversions::{convert, cost};
+use crate::parse::expression::name_of;
+use crate::parse::stored;
+use engine::tree::{Expr, ExprKind};
+use scalar::Type;
+use sqlparser::ast::{self, FunctionArg, FunctionArgExpr, FunctionArguments};
+use tables::Error;
+use tables::internal::{Function, Parameter, Result};
+
+impl Binder<'_> {
+    /// Returns `None` if the schema has no function of this name.
+    pub(super) fn declared_call(&mut self, call: &ast::Function) -> Result<Option<Operand>> {
+        let name = name_of(&call.name);
+        let function =
+            self.environment.catalog.objects.find(&name).and_then(|object| object.function());
+        let Some(Function { parameters, returns, body, .. }) = function else { return Ok(None) };
+        self.count_layer()?;
+        if !self.has_all_rights() {
+            self.privileges.add_view(&name);
+        }
+        let (mut values, mut names) = (Vec::new(), Vec::new());
+        for (parameter, given) in parameters.iter().zip(arguments(&name, &parameters, call)?) {
+            let what = format!("parameter `{}` of function `{name}`", parameter.name);
+            let operand = match (given, &parameter.default) {
+                (Some(value), _) => self.expr(value)?,
+                (None, Some(default)) => self.closed(default, Vec::new())?,
+                (None, None) => return Err(Error::type_error(format!("{what} has no value"))),
+            };
+            let value = self.typed(operand, &parameter.of, &what)?;
+            let column = self.new_column(&parameter.name);
+            names.push(Named::new("", &parameter.name, Expr::column(column, value.of.clone())));
+            values.push((column, value));
+        }
+        let result = self.closed(&body, names)?;
+        let result = match returns {
+            Some(of) => self.typed(result, &of, &format!("the result of function `{name}`"))?,
+            None => result.expr,
+        };
+        let wrap = |body: Expr, (column, value)| Expr {
+            of: body.of.clone(),
+            kind: ExprKind::Let(column, Box::new([value, body])),
+        };
+        Ok(Some(values.into_iter().rfold(result, wrap).into()))
+    }
+
+    /// Binds a stored expression that sees only these names.
+    fn closed(&mut self, text: &str, names: Vec<Named>) -> Result<Operand> {
+        let expr = stored(text)?;
+        let bound =
+            self.apart(0, 0, |binder| binder.within(Level::of(names), |binder| binder.expr(&expr)));
+        Ok(bound.map_err(Error::without_position)?.0)
+    }
+
+    fn typed(&mut self, operand: Operand, of: &str, what: &str) -> Result<Expr> {
+        let of: Type = self.closed(&format!("CAST(NULL AS {of})"), Vec::new())?.expr.of;
+        if cost(&operand, &of).is_none() {
+            return Err(Error::type_error(format!(
+                "{what} has the type {of}, not {}",
+                operand.type_name()
+            )));
+        }
+        convert(operand, &of, self.zone())
+    }
+}
+
+/// The argument for each parameter, if the call gives one.
+fn arguments<'c>(
+    function: &str,
+    parameters: &[Parameter],
+    call: &'c ast::Function,
+) -> Result<Vec<Option<&'c ast::Expr>>> {
+    let wrong = || {
+        let names: Vec<&str> = parameters.iter().map(|parameter| &parameter.name[..]).collect();
+        Error::type_error(format!("function `{function}` takes ({})", names.join(", ")))
+    };
+    let FunctionArguments::List(list) = &call.args else { return Err(wrong()) };
+    if call.over.is_some()
+        || call.filter.is_some()
+        || list.duplicate_treatment.is_some()
+        || !list.clauses.is_empty()
+    {
+        return Err(wrong());
+    }
+    let mut given = vec![None; parameters.len()];
+    for (index, argument) in list.args.iter().enumerate() {
+        let (position, value) = match argument {
+            FunctionArg::Unnamed(FunctionArgExpr::Expr(value)) => (Some(index), value),
+            FunctionArg::Named { name, arg: FunctionArgExpr::Expr(value), .. } => {
+                (parameters.iter().position(|own| super::is_same(&own.name, &name.value)), value)
+            }
+            _ => return Err(wrong()),
+        };
+        let place = position.and_then(|position| given.get_mut(position));
+        *place.filter(|place| place.is_none()).ok_or_else(wrong)? = Some(value);
+    }
+    Ok(given)
+}

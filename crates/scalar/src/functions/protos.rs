@@ -1,0 +1,107 @@
+//! Reads a field of a protocol buffer message. The binder has found its number and its encoding.
+
+use super::out_of_range;
+use crate::{Datum, Function, Type};
+use prost::encoding::{DecodeContext, WireType, decode_key, decode_varint, skip_field};
+use tables::Error;
+use tables::internal::Result;
+
+/// The numbers of the field types in `descriptor.proto` whose values need a conversion.
+const DOUBLE: i64 = 1;
+const FLOAT: i64 = 2;
+const UINT64: i64 = 4;
+const FIXED64: i64 = 6;
+const FIXED32: i64 = 7;
+const BOOL: i64 = 8;
+const STRING: i64 = 9;
+const MESSAGE: i64 = 11;
+const BYTES: i64 = 12;
+const SFIXED32: i64 = 15;
+const SFIXED64: i64 = 16;
+const SINT32: i64 = 17;
+const SINT64: i64 = 18;
+
+/// `(message, number, type of the field, default, name of the field's own message type)`. Returns an
+/// array for a repeated field.
+pub static PROTO_FIELD: Function = Function::new("PROTO_FIELD", |call, of| {
+    if of[0].is_null() {
+        return Ok(Datum::Null);
+    }
+    let kind = of[2].int()?;
+    let mut values = Vec::new();
+    for (wire, mut bytes) in occurrences(of[0].bytes()?, of[1].int()?)? {
+        match kind {
+            STRING | BYTES | MESSAGE if wire != WireType::LengthDelimited => return Err(damaged()),
+            STRING => values.push(str::from_utf8(bytes).map_err(|_| damaged())?.into()),
+            BYTES | MESSAGE => values.push(Datum::from(bytes)),
+            // A packed field has several numbers.
+            _ => {
+                while !bytes.is_empty() {
+                    values.push(number(kind, &mut bytes)?);
+                }
+            }
+        }
+    }
+    Ok(match call.result {
+        Type::Array(_) => values.into(),
+        // The parts of a message are merged, and so are those of their concatenation.
+        _ if kind == MESSAGE && values.len() > 1 => {
+            values.iter().map(Datum::bytes).collect::<Result<Vec<_>>>()?.concat().into()
+        }
+        _ => values.pop().unwrap_or_else(|| of[3].clone()),
+    })
+})
+.taking_null();
+
+/// `(message, number)`: whether the field is set.
+pub static PROTO_HAS: Function = Function::new("PROTO_HAS", |_, of| {
+    Ok((!occurrences(of[0].bytes()?, of[1].int()?)?.is_empty()).into())
+});
+
+/// The encoded values of a field, without their lengths.
+fn occurrences(mut message: &[u8], wanted: i64) -> Result<Vec<(WireType, &[u8])>> {
+    let mut found = Vec::new();
+    while !message.is_empty() {
+        let (number, wire) = decode_key(&mut message).map_err(|_| damaged())?;
+        let start = message;
+        skip_field(wire, number, &mut message, DecodeContext::default()).map_err(|_| damaged())?;
+        let mut value = &start[..start.len() - message.len()];
+        if wire == WireType::LengthDelimited {
+            decode_varint(&mut value).map_err(|_| damaged())?;
+        }
+        found.extend((i64::from(number) == wanted).then_some((wire, value)));
+    }
+    Ok(found)
+}
+
+fn number(kind: i64, bytes: &mut &[u8]) -> Result<Datum> {
+    let unsigned = |number: u64| {
+        i64::try_from(number).map_err(|_| out_of_range(format!("{number} is too large for INT64")))
+    };
+    Ok(match kind {
+        DOUBLE => f64::from_le_bytes(take(bytes)?).into(),
+        FLOAT => f32::from_le_bytes(take(bytes)?).into(),
+        FIXED32 => i64::from(u32::from_le_bytes(take(bytes)?)).into(),
+        SFIXED32 => i64::from(i32::from_le_bytes(take(bytes)?)).into(),
+        FIXED64 => unsigned(u64::from_le_bytes(take(bytes)?))?.into(),
+        SFIXED64 => i64::from_le_bytes(take(bytes)?).into(),
+        _ => match (kind, decode_varint(bytes).map_err(|_| damaged())?) {
+            (BOOL, bits) => (bits != 0).into(),
+            (UINT64, bits) => unsigned(bits)?.into(),
+            (SINT32 | SINT64, bits) => {
+                ((bits >> 1).cast_signed() ^ -(bits & 1).cast_signed()).into()
+            }
+            (_, bits) => bits.cast_signed().into(),
+        },
+    })
+}
+
+fn take<const N: usize>(bytes: &mut &[u8]) -> Result<[u8; N]> {
+    let (first, rest) = bytes.split_first_chunk().ok_or_else(damaged)?;
+    *bytes = rest;
+    Ok(*first)
+}
+
+fn damaged() -> Error {
+    out_of_range("the value is not a message of its protocol buffer type")
+}

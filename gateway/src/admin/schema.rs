@@ -1,0 +1,42 @@
+//! The text of `GetDatabaseDdl`.
+
+use crate::registry::TIME_ZONE;
+use sql::catalog::{Catalog, Statements, quoted_name};
+use tables::internal::options_text;
+
+/// Returns the statements that recreate a schema in another database through the API. `retention` is
+/// the period, unless the database has the default one.
+///
+/// The API gives new databases the zone [`TIME_ZONE`], whereas one without that option uses UTC.
+pub(super) fn statements(
+    catalog: &Catalog,
+    database: &str,
+    retention: Option<String>,
+) -> Vec<String> {
+    let zone =
+        Some(catalog.time_zone.as_deref().unwrap_or("UTC")).filter(|zone| *zone != TIME_ZONE);
+    let own =
+        [("default_time_zone", zone.map(str::to_owned)), ("version_retention_period", retention)];
+    let own = own.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?)));
+    let name =
+        if database.contains('-') { format!("`{database}`").into() } else { quoted_name(database) };
+    let set =
+        |option| format!("ALTER DATABASE {name} SET OPTIONS ({})", options_text(&vec![option]));
+    let options = own.chain(catalog.objects.database_options()).map(set);
+    options.chain(Statements::as_google_prints(catalog)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use sql::Prefix;
+    use truetime::Timestamp;
+
+    #[test]
+    fn only_other_zones_are_part_of_the_schema() {
+        let usual = Catalog::in_zone(Prefix::MAIN, Timestamp::MIN, &[], Some(TIME_ZONE.into()));
+        assert_eq!(statements(&usual.expect("whole"), "db", None), [""; 0]);
+        let expected = "ALTER DATABASE `my-db` SET OPTIONS (default_time_zone = 'UTC')";
+        assert_eq!(statements(&Catalog::default(), "my-db", None), [expected]);
+    }
+}

@@ -1,0 +1,59 @@
+//! Divides a query or a read into ranges of keys, which several processes read at one timestamp.
+
+use super::{Params, ReadOnlyTransaction};
+use crate::query::host::cuts;
+use crate::query::parsed::Parsed;
+use proto::{Key, KeyRange};
+use std::sync::Arc;
+use tables::catalog::{Access, Table};
+use tables::internal::{Result, marks};
+
+/// A range with fewer parts by its files is small enough to count its rows.
+const FEW: usize = 16;
+const PARTITION_ROWS_MIN: u32 = 1_000;
+const MARKS_MAX: usize = 2_000;
+
+#[doc(hidden)]
+impl ReadOnlyTransaction {
+    /// Returns about `count` ranges for `Parsed::restricted`, or only the range of all keys if the
+    /// query has no partitions.
+    ///
+    /// # Errors
+    /// The query is invalid, or a group is unavailable.
+    pub async fn partitions_of_query(
+        &self,
+        parsed: &Parsed,
+        params: &Params,
+        count: usize,
+    ) -> Result<Vec<KeyRange>> {
+        let catalog = self.schema.settle().await?;
+        let program = parsed.query_program(&catalog, params, false)?;
+        // The ranges show keys, so the session must be allowed to read those.
+        let is_readable = |table: &&Arc<Table>| {
+            catalog.try_check(table, Access::Select(table.path().parts())).is_ok()
+        };
+        match program.divisible.as_ref().filter(is_readable) {
+            Some(table) => self.partitions(&table.range(), count).await,
+            None => Ok(vec![KeyRange::all()]),
+        }
+    }
+
+    /// Returns about `count` ranges that together have all keys, and that divide `keys` evenly.
+    ///
+    /// # Errors
+    /// A group is unavailable.
+    pub async fn partitions(&self, keys: &KeyRange, count: usize) -> Result<Vec<KeyRange>> {
+        let mut cuts = cuts(&self.snapshot, keys, count).await?;
+        if cuts.len() + 1 < count.min(FEW) {
+            // The estimates leave out recent writes, which are not in files yet.
+            let marks = marks(&self.snapshot, keys, PARTITION_ROWS_MIN, MARKS_MAX).await?;
+            let step = (marks.len() + 1).div_ceil(count - cuts.len());
+            cuts.extend(marks.into_iter().skip(step - 1).step_by(step));
+            cuts.sort();
+            cuts.dedup();
+        }
+        let starts = [Key::new()].into_iter().chain(cuts.iter().cloned());
+        let ends = cuts.iter().cloned().chain([Key::new()]);
+        Ok(starts.zip(ends).map(|(start, end)| KeyRange { start, end }).collect())
+    }
+}
