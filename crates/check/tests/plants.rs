@@ -31,4 +31,13 @@ fn the_checkers_catch_every_planted_fault() {
         println!("{} catches {name} with seed {seed}", checkers[0]);
         assert_eq!(run(Scenario::Columns, seed, false).map(drop), Ok(()), "{seed} without {name}");
     }
+    for fault in Fault::OF_STREAMS {
+        let name = fault.name();
+        plant_fault(Some(*fault));
+        let seed = first_caught(Scenario::Streams, 200, &["replay", "once"]);
+        plant_fault(None);
+        let seed = seed.unwrap_or_else(|| panic!("{name} within 200 seeds"));
+        println!("streams catches {name} with seed {seed}");
+        assert_eq!(run(Scenario::Streams, seed, false).map(drop), Ok(()), "{seed} without {name}");
+    }
 }

@@ -100,6 +100,9 @@ pub enum Command {
     /// Read and change single columns of interleaved tables under the same faults; the locks must
     /// keep every answer equal to that of a simple model.
     Columns(Arguments),
+    /// Follow a change stream under the same faults; its records must rebuild the tables at every
+    /// timestamp.
+    Streams(Arguments),
     /// List the faults that can be planted, and the checker that must find each.
     #[command(name = "plants", long_flag = "list-plants")]
     ListPlants,
@@ -184,6 +187,7 @@ pub fn run(command: Command) -> Result<(), Exit> {
         Command::Upgrade(arguments) => (only(Scenario::Upgrade), arguments),
         Command::Sql(arguments) => (vec![AnyScenario::Sql(WithSql::Sql)], arguments),
         Command::Columns(arguments) => (vec![AnyScenario::Sql(WithSql::Columns)], arguments),
+        Command::Streams(arguments) => (vec![AnyScenario::Sql(WithSql::Streams)], arguments),
         Command::ListPlants => {
             list_plants();
             return Ok(());

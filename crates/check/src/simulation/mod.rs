@@ -13,12 +13,15 @@
 //! | `history` | the reads and writes of keys are strictly serializable |
 //! | `servers`, `progress` | the servers keep their rules, and all processes finish (P8) |
 //!
+//! `streams` has its own processes and checkers.
+//!
 //! The scenarios are here and not in `sim`, so that the simulator builds without SQL.
 
 mod columns;
 mod model;
 mod process;
 mod statements;
+mod streams;
 
 use client::{FaultRates, SimulatedUniverse, SimulationError, Universe};
 use futures::future::{Either, select, try_join_all};
@@ -43,23 +46,30 @@ pub enum Scenario {
     Sql,
     /// Reads and changes of single columns of interleaved tables (X17 to X20, X27, X28).
     Columns,
+    /// Readers that rebuild tables from a change stream (F1 to F13, F18).
+    Streams,
 }
 
 impl Scenario {
     /// All scenarios.
-    pub const ALL: [Scenario; 2] = [Scenario::Sql, Scenario::Columns];
+    pub const ALL: [Scenario; 3] = [Scenario::Sql, Scenario::Columns, Scenario::Streams];
 
     /// The scenario's name on the command line.
     pub fn name(self) -> &'static str {
         match self {
             Scenario::Sql => "sql",
             Scenario::Columns => "columns",
+            Scenario::Streams => "streams",
         }
     }
 
     /// The statements that create the tables with the model's first rows.
     fn schema(self) -> &'static [&'static str] {
-        if self == Scenario::Sql { statements::SCHEMA } else { columns::SCHEMA }
+        match self {
+            Scenario::Sql => statements::SCHEMA,
+            Scenario::Columns => columns::SCHEMA,
+            Scenario::Streams => streams::SCHEMA,
+        }
     }
 
     fn queries(self) -> &'static [Statement] {
@@ -114,7 +124,7 @@ impl Setup {
             pause: Duration::from_millis(pick(rng, &[5, 50, 200])),
         };
         match scenario {
-            Scenario::Sql => setup,
+            Scenario::Sql | Scenario::Streams => setup,
             // Narrow locks matter only while transactions overlap.
             Scenario::Columns => Setup {
                 processes: setup.processes + 2,
@@ -174,8 +184,8 @@ pub fn run(scenario: Scenario, seed: u64, trace: bool) -> Result<Report, Violati
         trace_hash: run.trace_hash,
         tally: run.tally,
         operator,
-        committed: entries.len() - snapshots,
-        snapshots,
+        committed: entries.len() - snapshots + journal.committed.get(),
+        snapshots: snapshots + journal.replayed.get(),
         unknown: journal.unknown.get(),
     })
 }
@@ -198,14 +208,24 @@ async fn play(
         others.push(process(database.map_err(|error| failed("a connection", &error))?, number));
     }
     universe.begin_faults(setup.faults);
-    let work = try_join_all(others.iter_mut().map(|process| process.work(&setup)));
+    let work = async {
+        match setup.scenario {
+            Scenario::Streams => streams::work(&mut others, &setup).await.map(Some),
+            _ => try_join_all(others.iter_mut().map(|process| process.work(&setup)))
+                .await
+                .map(|_| None),
+        }
+    };
     // When the work ends, a move in progress is abandoned.
-    match select(pin!(work), pin!(first.move_ranges(setup.move_every))).await {
-        Either::Left((worked, _)) => drop(worked?),
+    let history = match select(pin!(work), pin!(first.move_ranges(setup.move_every))).await {
+        Either::Left((worked, _)) => worked?,
         Either::Right((never, _)) => match never? {},
-    }
+    };
     universe.end_faults();
-    first.audit().await?;
+    match history {
+        Some(history) => streams::audit(&first, history).await?,
+        None => first.audit().await?,
+    }
     Ok(Done { moves: journal.moves.get(), ..universe.operator_counts() })
 }
 

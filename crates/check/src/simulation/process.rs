@@ -28,13 +28,16 @@ pub struct Journal {
     pub unknown: Cell<usize>,
     /// The number of ranges that have moved.
     pub moves: Cell<u64>,
+    /// In `streams`, the number of commits, and of batches that were compared with the tables.
+    pub committed: Cell<usize>,
+    pub replayed: Cell<usize>,
 }
 
 pub struct Process<'j> {
     scenario: Scenario,
-    database: Arc<Database>,
-    rng: SmallRng,
-    journal: &'j Journal,
+    pub database: Arc<Database>,
+    pub rng: SmallRng,
+    pub journal: &'j Journal,
 }
 
 /// Statements with their arguments, and whether a savepoint undoes each.
@@ -46,14 +49,14 @@ pub fn failed(subject: &str, error: &SqlError) -> Violation {
 }
 
 /// Why an attempt has no result.
-enum Failure {
+pub enum Failure {
     /// A conflict or a fault has ended the attempt, without effect.
     Passing,
     Wrong(Violation),
 }
 
 impl Failure {
-    fn of(subject: &str) -> impl Fn(SqlError) -> Failure {
+    pub fn of(subject: &str) -> impl Fn(SqlError) -> Failure {
         move |error| match error.kind {
             ErrorKind::Aborted | ErrorKind::Unavailable | ErrorKind::DeadlineExceeded => {
                 Failure::Passing
@@ -139,7 +142,7 @@ impl<'j> Process<'j> {
         Ok(cuts)
     }
 
-    async fn pause(&mut self, longest: Duration) {
+    pub async fn pause(&mut self, longest: Duration) {
         let pause = self.rng.random_range(Duration::ZERO..=longest);
         self.database.client().pause(pause).await;
     }
@@ -188,15 +191,9 @@ impl<'j> Process<'j> {
     /// Repeats an attempt until it has a result, and records that.
     async fn record(
         &self,
-        mut attempt: impl AsyncFnMut() -> Result<Entry, Failure>,
+        attempt: impl AsyncFnMut() -> Result<Entry, Failure>,
     ) -> Result<(), Violation> {
-        let entry = loop {
-            match attempt().await {
-                Ok(entry) => break entry,
-                Err(Failure::Passing) => self.database.client().pause(RETRY_AFTER).await,
-                Err(Failure::Wrong(violation)) => return Err(violation),
-            }
-        };
+        let entry = persist(&self.database, attempt).await?;
         self.journal.entries.borrow_mut().push(entry);
         Ok(())
     }
@@ -238,7 +235,7 @@ impl<'j> Process<'j> {
     }
 
     /// Commits, and asks for the outcome until it is known.
-    async fn commit(&self, txn: &Transaction) -> Result<Timestamp, Failure> {
+    pub async fn commit(&self, txn: &Transaction) -> Result<Timestamp, Failure> {
         match txn.commit().await {
             Ok(receipt) => return Ok(receipt.timestamp),
             Err(error) if error.kind == ErrorKind::OutcomeUnknown => {}
@@ -254,6 +251,20 @@ impl<'j> Process<'j> {
                 Ok(Outcome::Aborted) => return Err(Failure::Passing),
                 Err(_) => self.database.client().pause(RETRY_AFTER).await,
             }
+        }
+    }
+}
+
+/// Repeats an attempt until it has a result.
+pub async fn persist<T>(
+    database: &Database,
+    mut attempt: impl AsyncFnMut() -> Result<T, Failure>,
+) -> Result<T, Violation> {
+    loop {
+        match attempt().await {
+            Ok(result) => return Ok(result),
+            Err(Failure::Passing) => database.client().pause(RETRY_AFTER).await,
+            Err(Failure::Wrong(violation)) => return Err(violation),
         }
     }
 }
