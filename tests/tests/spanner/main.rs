@@ -1,6 +1,7 @@
 //! Runs the official Cloud Spanner clients against `meridian emulator` and a cluster. A plain Rust
 //! client tests faults and roles.
 
+mod applications;
 mod bad_input;
 mod balancer;
 mod bounds;
