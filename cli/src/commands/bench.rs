@@ -3,8 +3,8 @@
 mod help;
 
 use meridian_bench::{
-    append, databases, endure, indexes, overhead, peers, queries, read, statements, sustain, tpcc,
-    transfer, write,
+    append, databases, endure, indexes, overhead, peers, queries, read, search, statements,
+    streams, sustain, tpcc, transfer, write,
 };
 use meridian_command::exit::Exit;
 
@@ -37,6 +37,12 @@ pub enum Command {
     /// an UPDATE and others.
     #[command(after_help = help::STATEMENTS)]
     Statements(statements::Arguments),
+    /// Measure what a change stream costs writers, and how soon its records arrive.
+    #[command(after_help = help::STREAMS)]
+    Streams(streams::Arguments),
+    /// Look for rare words in tables of several sizes, through a search index.
+    #[command(after_help = help::SEARCH)]
+    Search(search::Arguments),
     /// Read and update a large table for a long time, and show throughput and latency over time.
     #[command(after_help = help::SUSTAIN)]
     Sustain(sustain::Arguments),
@@ -73,6 +79,8 @@ pub async fn run(command: Command) -> Result<(), Exit> {
         Command::Indexes(arguments) => indexes::run(arguments).await,
         Command::Databases(arguments) => databases::run(arguments).await,
         Command::Statements(arguments) => statements::run(arguments).await,
+        Command::Streams(arguments) => streams::run(arguments).await,
+        Command::Search(arguments) => search::run(arguments).await,
         Command::Sustain(arguments) => sustain::run(arguments).await,
         Command::Tpcc(arguments) => tpcc::run(arguments).await,
         Command::Queries(arguments) => queries::run(arguments).await,

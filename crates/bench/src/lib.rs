@@ -10,6 +10,7 @@
 //! | [`statements`], [`tpcc`] | prepared statements, and transactions derived from TPC-C; both also run on PostgreSQL |
 //! | [`sustain`] | reads and updates of a large table over a long time |
 //! | [`indexes`], [`databases`] | index builds, and the creation of databases |
+//! | [`streams`], [`search`] | change streams, and search indexes |
 //! | [`queries`] | analytical queries over flights and the tables of TPC-H |
 //! | [`peers`] | etcd, and any server of the Cloud Spanner API, for comparison |
 //!
@@ -36,7 +37,9 @@ pub mod read;
 mod recorded_accounts;
 mod recording;
 mod results;
+pub mod search;
 pub mod statements;
+pub mod streams;
 pub mod sustain;
 mod tally;
 pub mod tpcc;

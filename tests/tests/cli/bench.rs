@@ -47,6 +47,19 @@ fn statements_have_processor_times_and_checked_results() {
 }
 
 #[test]
+fn a_stream_adds_no_second_phase_and_a_search_is_checked() {
+    let universe = Universe::new(1);
+    let report = run(&mut bench(&universe, "streams --seconds 1 --clients 2")).ok();
+    assert!(report.contains("the stream, 0 of ") && !report.contains(" of 0 "), "{report}");
+
+    let search = "search --rows 50 --seconds 1";
+    run(&mut bench(&universe, search)).ok();
+    let plant = "UPDATE notes SET body = 'other' WHERE TRUE";
+    run(universe.command("sql").args(["--database", "bench-search", "-e", plant])).ok();
+    run(&mut bench(&universe, search)).fails(&["a search returned wrong rows"]);
+}
+
+#[test]
 fn a_sustained_load_is_drawn_and_checked() {
     let universe = Universe::new(1);
     let chart = universe.beside("chart.svg");

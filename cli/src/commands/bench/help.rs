@@ -139,6 +139,22 @@ Examples:
   meridian bench databases --connect db1:7100,db2:7100 --clients 64
   meridian bench databases --data ./universe --tables 300 --databases 50";
 
+pub const STREAMS: &str = "\
+The writers take turns between two equal tables of the database `bench-streams`. A change stream watches
+one of them. Then a reader follows a single writer. The exit code is 1 when the stream lacks a change.
+
+Examples:
+  meridian bench streams --data ./universe
+  meridian bench streams --connect db1:7100 --clients 64";
+
+pub const SEARCH: &str = "\
+One client searches the database `bench-search` for a word that one row has, alone and together with a
+word that all rows have. It checks each result.
+
+Examples:
+  meridian bench search --data ./universe
+  meridian bench search --connect db1:7100 --rows 10000";
+
 pub const STATEMENTS: &str = "\
 The tables hold the posts, users and teams of a forum. Each client prepares a statement, and runs it
 for one random post after another, each time in its own transaction.
