@@ -107,7 +107,7 @@ impl Stored {
         }
         bind::refuse_sequences(&exprs)?;
         let targets: Vec<Option<Type>> = texts.iter().map(|text| text.column).collect();
-        let types = targets.iter().map(|target| (&target.unwrap_or(Type::Bool)).into());
+        let types = targets.iter().map(|target| bind::Receiver::of(&target.unwrap_or(Type::Bool)));
         let values: Vec<_> = exprs.iter().zip(types).collect();
         let given = [Given { name: None, columns, table: None, needs_name: false }];
         let bound = without_tables(zone.as_ref(), &NO_PARAMS, |of| {
@@ -183,7 +183,7 @@ pub(crate) fn constant(
 ) -> Result<Option<Value>> {
     let rows = [vec![expr.clone()]];
     let bound: Bound = match without_tables(zone, params, |environment| {
-        bind::values(environment, &rows, &[of.into()])
+        bind::values(environment, &rows, &[bind::Receiver::of(of)])
     }) {
         Err(error)
             if matches!(error.kind(), ErrorKind::UnknownColumn | ErrorKind::UnknownTable) =>

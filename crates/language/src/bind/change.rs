@@ -46,6 +46,27 @@ pub struct Given<'g> {
     pub needs_name: bool,
 }
 
+/// The column that receives a new value.
+#[derive(Clone)]
+pub struct Receiver<'c> {
+    of: Type,
+    /// The name of its protocol buffer type.
+    proto: Option<&'c str>,
+}
+
+impl<'c> From<&'c Column> for Receiver<'c> {
+    fn from(column: &'c Column) -> Receiver<'c> {
+        Receiver { of: (&column.data_type).into(), proto: column.proto.as_deref() }
+    }
+}
+
+impl Receiver<'_> {
+    /// A column without a protocol buffer type.
+    pub fn of(of: impl Into<Type>) -> Self {
+        Receiver { of: of.into(), proto: None }
+    }
+}
+
 /// Binds the rows of `INSERT … VALUES`. `DEFAULT` gives NULL. The values keep their own types,
 /// because the row writer converts them, and names the column if it cannot.
 ///
@@ -54,16 +75,16 @@ pub struct Given<'g> {
 pub fn values(
     environment: Environment<'_>,
     rows: &[Vec<ast::Expr>],
-    types: &[Type],
+    types: &[Receiver<'_>],
 ) -> Result<Bound> {
     let mut binder = Binder::new(environment);
     let outputs: Vec<Output> =
-        types.iter().map(|of| Output::unnamed(binder.new_column("value"), of.clone())).collect();
-    let mut value = |(expr, of): (&ast::Expr, &Type)| {
+        types.iter().map(|to| Output::unnamed(binder.new_column("value"), to.of.clone())).collect();
+    let mut value = |(expr, to): (&ast::Expr, &Receiver<'_>)| {
         if is_default(expr) {
-            Ok(Expr::literal(Datum::Null, of.clone()))
+            Ok(Expr::literal(Datum::Null, to.of.clone()))
         } else {
-            binder.new_value(expr, of)
+            binder.new_value(expr, to)
         }
     };
     let rows = rows.iter().map(|row| row.iter().zip(types).map(&mut value).collect());
@@ -77,11 +98,15 @@ pub fn values(
 ///
 /// # Errors
 /// The query is invalid.
-pub fn inserted(environment: Environment<'_>, query: &ast::Query, types: &[Type]) -> Result<Bound> {
+pub fn inserted(
+    environment: Environment<'_>,
+    query: &ast::Query,
+    types: &[Receiver<'_>],
+) -> Result<Bound> {
     let mut binder = Binder::new(environment);
     let mut relation = binder.result(query)?;
     let mut computed = Vec::new();
-    for (output, of) in relation.outputs.iter_mut().zip(types) {
+    for (output, Receiver { of, .. }) in relation.outputs.iter_mut().zip(types) {
         let value = output.operand();
         if matches!(value.form, Form::Number(_))
             && matches!(of, Type::Numeric | Type::Float32)
@@ -106,7 +131,7 @@ pub fn changed_rows(
     environment: Environment<'_>,
     target: &Target<'_>,
     carried: &[usize],
-    values: &[(&ast::Expr, Type)],
+    values: &[(&ast::Expr, Receiver<'_>)],
 ) -> Result<Bound> {
     let mut binder = Binder::new(environment);
     let (mut scan, names) = binder.scan(target.table, target.alias);
@@ -140,7 +165,7 @@ pub fn over_rows(
     environment: Environment<'_>,
     given: &[Given<'_>],
     items: &[SelectItem],
-    values: &[(&ast::Expr, Type)],
+    values: &[(&ast::Expr, Receiver<'_>)],
 ) -> Result<(Bound, Vec<usize>)> {
     let mut binder = Binder::new(environment);
     let names = given.iter().flat_map(|given| binder.given(given)).collect();
@@ -184,21 +209,21 @@ impl Binder<'_> {
         names
     }
 
-    /// Binds the new value of a column with the type `of`.
-    fn new_value(&mut self, expr: &ast::Expr, of: &Type) -> Result<Expr> {
+    /// Binds the new value of a column.
+    fn new_value(&mut self, expr: &ast::Expr, to: &Receiver<'_>) -> Result<Expr> {
         if let Some(nested) = Nested::of(expr) {
             return self.nested(&nested);
         }
-        let value = syntax::for_column(self, expr, of)?;
+        let value = syntax::for_column(self, expr, &to.of, to.proto)?;
         if self.is_strict() {
-            strict::types::check_assigned(&value, of)?;
+            strict::types::check_assigned(&value, &to.of)?;
         }
         Ok(value)
     }
 
     fn new_values(
         &mut self,
-        values: &[(&ast::Expr, Type)],
+        values: &[(&ast::Expr, Receiver<'_>)],
         computed: &mut Vec<(Col, Expr)>,
     ) -> Result<Vec<Output>> {
         let mut outputs = Vec::with_capacity(values.len());

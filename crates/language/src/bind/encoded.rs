@@ -1,7 +1,7 @@
 //! Values that are BYTES to the engine, and have more structure: protocol buffer messages and lists
 //! of tokens. The binder follows them from their columns.
 
-use super::{Binder, Operand};
+use super::{Binder, Form, Operand};
 use crate::googlesql::search::tokenizer_of;
 use crate::googlesql::syntax;
 use base64::prelude::{BASE64_STANDARD, Engine};
@@ -12,12 +12,12 @@ use prost_types::{DescriptorProto, EnumDescriptorProto, FieldDescriptorProto, Fi
 use scalar::functions::arrays::{
     ARRAY_FIRST, ARRAY_LAST, OFFSET, ORDINAL, SAFE_OFFSET, SAFE_ORDINAL,
 };
-use scalar::functions::protos::{PROTO_FIELD, PROTO_HAS};
+use scalar::functions::protos::{ENUM_CAST, PROTO_AS, PROTO_FIELD, PROTO_HAS};
 use scalar::{Datum, Type};
-use sqlparser::ast::Ident;
+use sqlparser::ast::{ArrayElemTypeDef, DataType, Ident};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use tables::catalog::{Column, Object, Table};
+use tables::catalog::{Bundle, Column, Object, ProtoKind, Table};
 use tables::internal::{Result, Tokenizer};
 use tables::{Error, Value};
 
@@ -61,22 +61,105 @@ impl Binder<'_> {
                 Encoded::Tokens(..) => None,
             },
             ExprKind::Call(function, of) if elements.contains(function) => self.proto_of(&of[0]),
-            ExprKind::Call(function, of) if **function == PROTO_FIELD => match &of[4].kind {
-                ExprKind::Literal(name) => name.text().ok(),
-                _ => None,
-            },
+            ExprKind::Call(function, of) if **function == PROTO_FIELD => literal_text(&of[4]),
+            ExprKind::Call(function, of) if **function == PROTO_AS => literal_text(&of[1]),
             _ => None,
         }
     }
 
+    /// The expressions that a table stores have no bundle.
+    fn bundle(&self) -> Option<&Bundle> {
+        self.environment.catalog.objects.iter().find_map(Object::bundle)
+    }
+
+    /// The name in the bundle, and the type of the values, if a cast names a protocol buffer type.
+    pub(crate) fn proto_named(&self, written: &DataType) -> Option<(String, Type)> {
+        match written {
+            DataType::Array(ArrayElemTypeDef::AngleBracket(element)) => {
+                let (name, of) = self.proto_named(element)?;
+                of.element().is_none().then(|| (name, of.array()))
+            }
+            DataType::Custom(path, sizes) if sizes.is_empty() => {
+                let parts = path.0.iter().map(|part| Some(&part.as_ident()?.value[..]));
+                let name = parts.collect::<Option<Vec<&str>>>()?.join(".");
+                let is_enum = *self.bundle()?.types.get(&name)? == ProtoKind::Enum;
+                Some((name, if is_enum { Type::Int64 } else { Type::Bytes }))
+            }
+            _ => None,
+        }
+    }
+
+    /// Casts a value to the type `name` of the bundle, whose values have the type `to`.
+    pub(crate) fn to_proto(
+        &self,
+        of: Operand,
+        name: &str,
+        to: &Type,
+        is_safe: bool,
+    ) -> Result<Expr> {
+        let is_null = matches!(of.form, Form::Null | Form::EmptyArray);
+        let value = match self.enum_values(name)? {
+            _ if is_null || of.expr.of == *to => syntax::cast(of, to, is_safe)?.expr,
+            Some(values) if of.expr.of == Type::String && *to == Type::Int64 => {
+                enum_cast(of.expr, name, &values, is_safe)
+            }
+            _ => return Err(Error::type_error(format!("{} cannot be cast to {name}", of.expr.of))),
+        };
+        Ok(with_proto(value, Some(name)))
+    }
+
+    /// Prepares a cast to a type outside the bundle. An enum becomes its name for `STRING`.
+    pub(crate) fn without_proto(&self, of: Operand, to: &Type) -> Result<Operand> {
+        let Some(name) = self.proto_of(&of.expr).map(str::to_owned) else { return Ok(of) };
+        let has_name = of.expr.of == Type::Int64 && *to == Type::String;
+        Ok(match self.enum_values(&name)?.filter(|_| has_name) {
+            Some(values) => enum_cast(of.expr, &name, &values, false).into(),
+            None => with_proto(of.expr, None).into(),
+        })
+    }
+
+    /// Converts the strings among `others` to numbers, if `value` is an enum or an array of them.
+    pub(crate) fn read_enums(&self, value: &Expr, others: &mut [Operand]) -> Result<()> {
+        let Some(name) = self.proto_of(value) else { return Ok(()) };
+        others.iter_mut().try_for_each(|other| self.read_enum(other, name))
+    }
+
+    /// Converts the strings among the operands to numbers, if another one is an enum.
+    pub(crate) fn read_enums_among(&self, all: &mut [Operand]) -> Result<()> {
+        let name = all.iter().find_map(|own| self.proto_of(&own.expr)).map(str::to_owned);
+        name.map_or(Ok(()), |name| all.iter_mut().try_for_each(|own| self.read_enum(own, &name)))
+    }
+
+    /// Converts a literal or a parameter that is a string to a number, if `name` is an enum.
+    pub(crate) fn read_enum(&self, text: &mut Operand, name: &str) -> Result<()> {
+        if !matches!(text.form, Form::Text) || text.expr.of != Type::String {
+            return Ok(());
+        }
+        let Some(values) = self.enum_values(name)? else { return Ok(()) };
+        let Some(wanted) = literal_text(&text.expr) else {
+            *text = enum_cast(text.expr.clone(), name, &values, false).into();
+            return Ok(());
+        };
+        let unknown = || Error::type_error(format!("enum `{name}` has no value `{wanted}`"));
+        let known = values.value.iter().find(|own| own.name() == wanted).ok_or_else(unknown)?;
+        *text = Expr::literal(i64::from(known.number()), Type::Int64).into();
+        Ok(())
+    }
+
+    fn enum_values(&self, name: &str) -> Result<Option<EnumDescriptorProto>> {
+        let mut descriptors = Descriptors::default();
+        self.bundle().map_or(Ok(()), |bundle| descriptors.read(&bundle.descriptors))?;
+        Ok(descriptors.enums.remove(name))
+    }
+
     /// Binds `value.name`.
     pub(crate) fn member(&self, of: Operand, name: &Ident) -> Result<Operand> {
-        let bundle = self.environment.catalog.objects.iter().find_map(Object::bundle);
         let message = self.proto_of(&of.expr).filter(|_| of.expr.of == Type::Bytes);
         let Some(message) = message.map(str::to_owned) else { return syntax::member(of, name) };
         let mut descriptors = Descriptors::default();
-        let sets =
-            bundle.map_or(&self.pinned[..], |bundle| std::slice::from_ref(&bundle.descriptors));
+        let sets = self
+            .bundle()
+            .map_or(&self.pinned[..], |bundle| std::slice::from_ref(&bundle.descriptors));
         sets.iter().try_for_each(|set| descriptors.read(set))?;
         let find = |name: &str| {
             descriptors
@@ -112,6 +195,39 @@ impl Binder<'_> {
             ))),
         }
     }
+}
+
+fn with_proto(value: Expr, name: Option<&str>) -> Expr {
+    let of = value.of.clone();
+    Expr::call(&PROTO_AS, vec![value, Expr::literal(name, Type::String)], of)
+}
+
+/// Removes casts that change only the protocol buffer type, so that the planner sees the column.
+pub(crate) fn plain(mut value: Expr) -> Expr {
+    while matches!(&value.kind, ExprKind::Call(function, _) if **function == PROTO_AS) {
+        value = value.operands()[0].clone();
+    }
+    value
+}
+
+fn literal_text(expr: &Expr) -> Option<&str> {
+    let ExprKind::Literal(value) = &expr.kind else { return None };
+    value.text().ok()
+}
+
+/// Converts a name of an enum to its number, or a number to its name.
+fn enum_cast(of: Expr, name: &str, values: &EnumDescriptorProto, is_safe: bool) -> Expr {
+    let pairs = values.value.iter().map(|own| (own.name().into(), i64::from(own.number()).into()));
+    let (names, numbers): (Vec<Datum>, Vec<Datum>) = pairs.unzip();
+    let to = if of.of == Type::String { Type::Int64 } else { Type::String };
+    let operands = vec![
+        of,
+        Expr::literal(name, Type::String),
+        Expr::literal(names, Type::String.array()),
+        Expr::literal(numbers, Type::Int64.array()),
+    ];
+    let call = if is_safe { ExprKind::SafeCall } else { ExprKind::Call };
+    Expr { kind: call(&ENUM_CAST, operands), of: to }
 }
 
 fn tokenizer(table: &Table, column: &Column, depth: usize) -> Option<Tokenizer> {

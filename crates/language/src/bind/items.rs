@@ -9,7 +9,7 @@ use engine::tree::{Col, Expr, ExprKind, JoinKind, Rel};
 use scalar::order::Comparison;
 use scalar::{Field, Type};
 use sqlparser::ast::{self, AccessExpr, Ident, SelectItem, SelectItemQualifiedWildcardKind};
-use tables::internal::Result;
+use tables::internal::{Result, TOKENLIST};
 use tables::{Code, Error};
 
 impl Binder<'_> {
@@ -62,7 +62,8 @@ impl Binder<'_> {
         let mut columns = self.levels.iter().flat_map(|level| &level.columns);
         let column =
             value.expr.as_column().and_then(|_| columns.find(|of| of.value.expr == value.expr));
-        let proto = column.and_then(|of| of.proto.clone());
+        let proto = column.and_then(|of| of.proto.as_deref()).or(self.proto_of(&value.expr));
+        let proto = proto.map(str::to_owned);
         let table = column.map_or("", |of| &of.table);
         let text = name.map_or_else(|| expr.to_string(), |name| name.value.clone());
         Ok(Named { is_named: name.is_some(), proto, ..Named::new(table, &text, value) })
@@ -149,6 +150,7 @@ impl Binder<'_> {
         let column =
             value.expr.as_column().filter(|column| *column >= first).unwrap_or_else(|| {
                 let column = self.new_column(&name);
+                self.note_proto(column, proto.as_deref().filter(|name| *name != TOKENLIST));
                 computed.push((column, value.expr));
                 column
             });

@@ -42,7 +42,8 @@ mod strict;
 mod window;
 mod with;
 
-pub use change::{Given, Target, changed_rows, inserted, over_rows, values};
+pub use change::{Given, Receiver, Target, changed_rows, inserted, over_rows, values};
+pub(crate) use encoded::plain;
 pub use items::implicit_name;
 pub use operand::{Form, Operand};
 pub use parameters::{Declared, Parameters, Params, parameter_name, parameter_uses};
@@ -179,7 +180,7 @@ struct Output {
     is_alias: bool,
     column: Col,
     of: Type,
-    /// The protocol buffer type, if the output is a table column that has one.
+    /// The protocol buffer type, if the output has one.
     proto: Option<String>,
     /// The value, if it is a literal or a parameter that can still change its type.
     flexible: Option<Operand>,

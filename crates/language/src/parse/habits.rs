@@ -21,6 +21,9 @@ pub const FROM_FILE: &str = "load the file first: \\copy NAME from FILE --create
 const HABITS: &[(&str, &str, &str)] = &[
     ("", "AS OF", "write SET READ_ONLY_STALENESS = 'EXACT_STALENESS 1s' before the query"),
     ("", "INTERVAL '", "write the count and the unit without quotes: INTERVAL 1 DAY"),
+    ("", "GRAPH_TABLE", GRAPHS),
+    ("", "MATCH (", GRAPHS),
+    ("", "( MODEL *", "models are not supported"),
     ("ALTER", "DEFAULT *", DEFAULT),
     ("BEGIN", "ISOLATION LEVEL *", "the levels are SERIALIZABLE, which is the default, and REPEATABLE READ"),
     ("BEGIN", "RO *", "write SET READ_ONLY_STALENESS = 'EXACT_STALENESS 60s' before BEGIN RO"),
@@ -38,6 +41,7 @@ const HABITS: &[(&str, &str, &str)] = &[
     ("DROP", "CASCADE", "write DROP TABLE name, after DROP for each index, view and child table of it"),
     ("EXPLAIN (", "", "write EXPLAIN or EXPLAIN ANALYZE, without parentheses"),
     ("FROM", "", "write SELECT * FROM name"),
+    ("GRAPH", "", GRAPHS),
     ("MERGE", "", UPSERT),
     ("REPLACE", "", UPSERT),
     ("UPSERT", "", UPSERT),
@@ -52,6 +56,7 @@ const HABITS: &[(&str, &str, &str)] = &[
 ];
 
 const DEFAULT: &str = "write the expression in parentheses: DEFAULT (0)";
+const GRAPHS: &str = "property graphs are not supported";
 const INDEX_NAME: &str = "give the index a name: CREATE INDEX name ON table (column)";
 const TEMPORARY: &str = "write CREATE TABLE, and DROP TABLE when you are done";
 const TIME_ZONE: &str = "write the zone in the query, as in DATE(time, 'Europe/Paris'); \

@@ -139,6 +139,8 @@ fn check_type(name: &DataType) -> Result<()> {
     match name {
         DataType::Array(ArrayElemTypeDef::AngleBracket(element)) => check_type(element),
         DataType::Struct(fields, _) => fields.iter().try_for_each(|of| check_type(&of.field_type)),
+        // The binder looks the name up in the proto bundle.
+        DataType::Custom(..) => Ok(()),
         _ if is_listed(TYPES, &name.to_string()) => Ok(()),
         _ => {
             let hint = format!("the types are {}, ARRAY and STRUCT", TYPES.replace(' ', ", "));

@@ -170,7 +170,8 @@ impl Change<'_> {
         let Some([SelectItem::UnnamedExpr(expr)]) = items else { return Ok(()) };
         Examiner::default().part(expr)?;
         let row = Given { name: None, columns: table.columns(), table: None, needs_name: false };
-        self.bound(|environment| bind::over_rows(environment, &[row], &[], &[(expr, of)])).map(drop)
+        let values = [(expr, bind::Receiver::of(of))];
+        self.bound(|environment| bind::over_rows(environment, &[row], &[], &values)).map(drop)
     }
 
     /// Runs the binder for its checks of types. Returns `None` if it finds another fault.

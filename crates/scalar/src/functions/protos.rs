@@ -1,4 +1,4 @@
-//! Reads a field of a protocol buffer message. The binder has found its number and its encoding.
+//! Fields of protocol buffer messages, and names of enum values. The binder has read the descriptors.
 
 use super::out_of_range;
 use crate::{Datum, Function, Type};
@@ -56,6 +56,28 @@ pub static PROTO_FIELD: Function = Function::new("PROTO_FIELD", |call, of| {
 /// `(message, number)`: whether the field is set.
 pub static PROTO_HAS: Function = Function::new("PROTO_HAS", |_, of| {
     Ok((!occurrences(of[0].bytes()?, of[1].int()?)?.is_empty()).into())
+});
+
+/// `(value, name of its type or NULL)`: the value itself.
+pub static PROTO_AS: Function = Function::new("PROTO_AS", |_, of| Ok(of[0].clone())).taking_null();
+
+/// `(value, name of the enum, its names, its numbers)`: the number for a name, or the name for a
+/// number. The name of an unknown number is its digits.
+pub static ENUM_CAST: Function = Function::new("ENUM_CAST", |_, of| {
+    let (names, numbers) = (of[2].parts()?, of[3].parts()?);
+    let mut pairs = names.iter().zip(numbers);
+    if let Datum::Int64(wanted) = of[0] {
+        let known = pairs.find(|(_, number)| number.int().is_ok_and(|own| own == wanted));
+        return Ok(known.map_or_else(|| wanted.to_string().into(), |(name, _)| name.clone()));
+    }
+    let (wanted, of_enum) = (of[0].text()?, of[1].text()?);
+    match pairs.find(|(name, _)| name.text().is_ok_and(|own| own == wanted)) {
+        Some((_, number)) => Ok(number.clone()),
+        None => wanted
+            .parse::<i64>()
+            .map(Datum::from)
+            .map_err(|_| out_of_range(format!("enum `{of_enum}` has no value `{wanted}`"))),
+    }
 });
 
 /// The encoded values of a field, without their lengths.

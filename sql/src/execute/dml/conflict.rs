@@ -70,7 +70,7 @@ impl Resolution {
                 Some(from) => Source::Excluded(from),
                 None if is_default(value) => Source::Default,
                 None => {
-                    let of = &table.columns()[position].data_type;
+                    let of = &(&table.columns()[position]).into();
                     Source::Computed(compile(
                         change,
                         table,
@@ -89,7 +89,9 @@ impl Resolution {
         let filter = clause
             .filter
             .as_ref()
-            .map(|of| compile(change, table, Part::ConflictFilter, of, &Type::Bool))
+            .map(|of| {
+                compile(change, table, Part::ConflictFilter, of, &bind::Receiver::of(&Type::Bool))
+            })
             .transpose()?;
         if filter.as_ref().is_some_and(|of| of.columns[0].field.data_type != Type::Bool) {
             return Err(Error::type_error("the condition of DO UPDATE must have type BOOL"));
@@ -195,7 +197,7 @@ fn compile(
     table: &Arc<Table>,
     part: Part,
     expr: &Expr,
-    of: &Type,
+    of: &bind::Receiver<'_>,
 ) -> Result<Arc<Program>> {
     let columns = table.columns();
     let stored =
@@ -203,6 +205,6 @@ fn compile(
     let excluded = Given { name: Some(EXCLUDED), columns, table: None, needs_name: true };
     let given = [stored, excluded];
     change.parsed.program(part, change.catalog, change.params, |environment| {
-        bind::over_rows(environment, &given, &[], &[(expr, of.into())])
+        bind::over_rows(environment, &given, &[], &[(expr, of.clone())])
     })
 }

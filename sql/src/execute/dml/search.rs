@@ -195,6 +195,6 @@ pub(crate) fn heading(parsed: &Parsed, table: &str) -> String {
     format!("{name}: table={table}")
 }
 
-fn types_of(table: &Table, columns: &[usize]) -> Vec<scalar::Type> {
-    columns.iter().map(|position| (&table.columns()[*position].data_type).into()).collect()
+fn types_of<'t>(table: &'t Table, columns: &[usize]) -> Vec<bind::Receiver<'t>> {
+    columns.iter().map(|position| (&table.columns()[*position]).into()).collect()
 }

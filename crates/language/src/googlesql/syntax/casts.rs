@@ -19,8 +19,12 @@ pub(super) fn bind(
     of: &ast::Expr,
     to: &DataType,
 ) -> Result<Operand> {
-    let to = named(to)?;
-    let Operand { expr, form } = bind_as(binder, of, &to, *kind != CastKind::Cast)?;
+    let is_safe = *kind != CastKind::Cast;
+    if let Some((name, to)) = binder.proto_named(to) {
+        let of = binder.expr(of)?;
+        return binder.to_proto(of, &name, &to, is_safe).map(Operand::from);
+    }
+    let Operand { expr, form } = bind_as(binder, of, &named(to)?, is_safe)?;
     // A default time zone takes precedence over `AT TIME ZONE`.
     let expr = if binder.zone().is_some() { expr } else { time::in_explicit_zone(expr) };
     Ok(Operand { expr, form })
@@ -39,7 +43,10 @@ pub(super) fn bind_as(
             let parts = array.elem.iter().map(|part| bind_as(binder, part, element, is_safe));
             Ok(of_parts(parts.collect::<Result<_>>()?, to))
         }
-        _ => cast(binder.expr(of)?, to, is_safe),
+        _ => {
+            let of = binder.expr(of)?;
+            cast(binder.without_proto(of, to)?, to, is_safe)
+        }
     }
 }
 

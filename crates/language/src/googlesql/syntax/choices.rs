@@ -27,7 +27,7 @@ pub(super) fn case(
 ) -> Result<Operand> {
     let column = operand.and_then(|operand| column_among([operand]));
     let operand = operand.map(|operand| binder.expr(operand)).transpose()?;
-    let whens = bind_all(binder, arms.iter().map(|arm| &arm.condition))?;
+    let mut whens = bind_all(binder, arms.iter().map(|arm| &arm.condition))?;
     let mut results = bind_all(binder, arms.iter().map(|arm| &arm.result))?;
     results.push(otherwise.map_or(Ok(Operand::null()), |otherwise| binder.expr(otherwise))?);
     let Results { values, of, form } = Results::new(binder, "CASE", results)?;
@@ -35,6 +35,7 @@ pub(super) fn case(
         let conditions = whens.into_iter().map(condition).collect::<Result<_>>()?;
         return Ok(Operand { expr: branches(conditions, values, of), form });
     };
+    binder.read_enums(&operand.expr, &mut whens)?;
     let common = compared_type(once(&operand).chain(&whens), column)?;
     let operand = convert(operand, &common, binder.zone())?;
     let whens = convert_all(whens, &common, binder.zone())?;
@@ -78,7 +79,8 @@ struct Results {
 }
 
 impl Results {
-    fn new(binder: &Binder<'_>, what: &str, operands: Vec<Operand>) -> Result<Results> {
+    fn new(binder: &Binder<'_>, what: &str, mut operands: Vec<Operand>) -> Result<Results> {
+        binder.read_enums_among(&mut operands)?;
         let of = combined_type(what, &operands)?;
         let is_null = operands.iter().all(|operand| matches!(operand.form, Form::Null));
         let form = if is_null { Form::Null } else { Form::Fixed };

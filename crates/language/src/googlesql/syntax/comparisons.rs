@@ -1,7 +1,7 @@
 //! Comparisons: `=` and `<`, `IS`, `BETWEEN`, `IN` and `ANY`.
 
 use super::{bind_all, literals, sharing};
-use crate::bind::{Binder, Form, Operand};
+use crate::bind::{Binder, Form, Operand, plain};
 use crate::googlesql::conversions::{Mismatch, construct, convert, convert_all, find_common};
 use engine::tree::{Expr, ExprKind};
 use scalar::Type;
@@ -132,13 +132,14 @@ pub(super) fn any(
 fn among(
     binder: &mut Binder<'_>,
     value: Operand,
-    list: Vec<Operand>,
+    mut list: Vec<Operand>,
     column: Option<&str>,
 ) -> Result<Expr> {
+    binder.read_enums(&value.expr, &mut list)?;
     let zone = binder.zone();
     let search = |value: Operand, list: Vec<Operand>| {
         let common = compared_type(once(&value).chain(&list), column)?;
-        let value = convert(value, &common, zone)?;
+        let value = plain(convert(value, &common, zone)?);
         Ok(value.is_in(construct(convert_all(list, &common, zone)?, common.array())))
     };
     let is_rounding = |element: &Operand| {
@@ -160,25 +161,31 @@ fn among(
 /// Converts a value and the elements of an array to their common type.
 fn value_and_array(
     binder: &Binder<'_>,
-    value: Operand,
+    mut value: Operand,
     array: Operand,
     column: Option<&str>,
 ) -> Result<[Expr; 2]> {
+    binder.read_enums(&array.expr, std::slice::from_mut(&mut value))?;
     let Some(element) = array.element() else {
         return Err(Error::type_error(format!("UNNEST needs an ARRAY, not {}", array.expr.of)));
     };
     let common = compared_type([&value, &element].into_iter(), column)?;
-    Ok([convert(value, &common, binder.zone())?, convert(array, &common.array(), binder.zone())?])
+    Ok([
+        plain(convert(value, &common, binder.zone())?),
+        convert(array, &common.array(), binder.zone())?,
+    ])
 }
 
 /// Converts operands that are compared with each other to their common type.
 pub(super) fn comparable<const N: usize>(
     binder: &Binder<'_>,
-    operands: [Operand; N],
+    mut operands: [Operand; N],
     column: Option<&str>,
 ) -> Result<[Expr; N]> {
+    binder.read_enums_among(&mut operands)?;
     let common = compared_type(operands.iter(), column)?;
     let converted = convert_all(operands.into(), &common, binder.zone())?;
+    let converted: Vec<Expr> = converted.into_iter().map(plain).collect();
     converted.try_into().map_err(|_| Error::internal("a conversion lost an operand"))
 }
 

@@ -91,8 +91,8 @@ pub(crate) fn member(of: Operand, name: &ast::Ident) -> Result<Operand> {
         (Type::Struct(fields), _) => fields,
         (Type::Json, _) | (_, Form::Null) => return json::member(of, &name.value),
         (Type::Bytes, _) => {
-            let message = "fields can only be read from a column with a protocol buffer type";
-            let hint = "read the field where the statement names the column, and not in a stored expression";
+            let message = "fields can only be read from a value with a protocol buffer type";
+            let hint = "write CAST(x AS shop.Item).name";
             return Err(Error::unsupported(message).with_hint(hint));
         }
         (other, _) => {

@@ -89,8 +89,14 @@ fn strictly(text: &str, of: &Type) -> Result<Datum> {
 /// Binds the new value of a column. A number literal takes the column's type if that is NUMERIC or
 /// FLOAT32, also inside an array. So do NULL and `[]`. The row writer converts and checks all other
 /// values.
-pub(crate) fn for_column(binder: &mut Binder<'_>, expr: &ast::Expr, column: &Type) -> Result<Expr> {
-    let operand = adapted(binder, expr, column)?;
+pub(crate) fn for_column(
+    binder: &mut Binder<'_>,
+    expr: &ast::Expr,
+    column: &Type,
+    proto: Option<&str>,
+) -> Result<Expr> {
+    let mut operand = adapted(binder, expr, column)?;
+    proto.map_or(Ok(()), |name| binder.read_enum(&mut operand, name))?;
     match (&operand.form, column) {
         (Form::Null, _) | (Form::EmptyArray, Type::Array(_)) => {
             convert(operand, column, binder.zone())
@@ -154,7 +160,7 @@ mod tests {
             system: bind::no_system_tables,
         };
         let rows = [vec![generated(literal).expect(literal)]];
-        let bound = bind::values(environment, &rows, &[of]).expect(literal);
+        let bound = bind::values(environment, &rows, &[bind::Receiver::of(of)]).expect(literal);
         let plan = Arc::new(Plan::new(bound.tree, Settings::default()).expect(literal));
         plan.evaluate(Inputs::default()).expect(literal)[0][0].clone()
     }
