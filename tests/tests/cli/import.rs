@@ -124,6 +124,19 @@ fn a_sorted_import_keeps_the_last_line_of_a_key_and_names_a_refused_line() {
 }
 
 #[test]
+fn a_sorted_import_keeps_nanoseconds() {
+    let table = "CREATE TABLE t (a TIMESTAMP, b TIMESTAMP, c ARRAY<TIMESTAMP>) PRIMARY KEY (b);";
+    let universe = Universe::with(1, table);
+    let at = |nanos: u32| format!("2024-01-01T00:00:00.{nanos:09}Z");
+    let line = |n| format!("{},{},\"[null,\"\"{}\"\"]\"\n", at(0), at(n), at(n + 1));
+    let lines: String = (0..20_010).rev().map(line).collect();
+    universe.import("t", &universe.file("t.csv", &format!("a,b,c\n{lines}"))).ok();
+    let right = "SELECT COUNT(*) FROM t WHERE a = '2024-01-01T00:00:00Z' \
+        AND TIMESTAMP_DIFF(c[OFFSET(1)], b, NANOSECOND) = 1";
+    assert_eq!(universe.query(right), ["20010"]);
+}
+
+#[test]
 fn a_file_may_omit_what_the_table_supplies() {
     let schema = "CREATE TABLE t (
       id INT64 NOT NULL AUTO_INCREMENT, n INT64, state STRING(9) NOT NULL DEFAULT ('new'),
