@@ -44,6 +44,24 @@ async fn a_hint_names_no_column_to_a_role() {
 }
 
 #[tokio::test]
+async fn a_failed_expression_quotes_no_hidden_value() {
+    let mut owner = session(
+        "ALTER TABLE staff ADD COLUMN a DATE AS (IF(name = 'a', CAST(CAST(salary AS STRING) AS DATE), NULL)) STORED;
+         ALTER TABLE staff ADD CHECK (IF(name = 'b', CAST(CAST(salary AS STRING) AS BOOL), true));
+         GRANT UPDATE(name) ON TABLE staff TO ROLE clerk",
+    )
+    .await;
+    let mut s = clerk(&owner).await;
+    for name in ["a", "b"] {
+        let sql = format!("UPDATE staff SET name = '{name}' WHERE id = 1");
+        for (session, shows) in [(&mut owner, true), (&mut s, false)] {
+            let error = session.execute(&sql).await.expect_err("the cast fails");
+            assert_eq!(error.to_string().contains("100"), shows, "{error}");
+        }
+    }
+}
+
+#[tokio::test]
 async fn queries_read_only_granted_columns() {
     let mut owner = session("").await;
     let mut s = clerk(&owner).await;

@@ -305,14 +305,26 @@ impl Catalog {
     /// The message of a broken constraint quotes stored rows. This leaves them out, unless the
     /// session may read the whole table.
     pub(crate) fn conceal(&self, error: Error) -> Error {
-        let table = error.table().and_then(|name| self.try_table(name).ok());
-        let (Some(table), Some(constraint)) = (table, error.constraint()) else { return error };
+        match error.table().and_then(|name| self.try_table(name).ok()) {
+            Some(table) if error.constraint().is_some() => self.conceal_in(table, error),
+            _ => error,
+        }
+    }
+
+    /// Like [`conceal`](Self::conceal), for any error of a generated column or a check of `table`.
+    pub(crate) fn conceal_in(&self, table: &Table, error: Error) -> Error {
         let all: Vec<usize> = (0..table.columns().len()).collect();
         if self.try_check(table, Access::Select(&all)).is_ok() {
             return error;
         }
-        let message = format!("a row of table `{}` breaks constraint `{constraint}`", table.name());
-        Error::new(error.code(), message).with_table(table.name()).with_constraint(constraint)
+        let name = table.name();
+        let hidden = |what: &str| {
+            Error::new(error.code(), format!("a row of table `{name}` {what}")).with_table(name)
+        };
+        match error.constraint() {
+            Some(own) => hidden(&format!("breaks constraint `{own}`")).with_constraint(own),
+            None => hidden("makes a generated column or a check fail"),
+        }
     }
 }
 

@@ -362,7 +362,7 @@ impl<'t> Writer<'t> {
             old.push(before);
             new.push(after);
         }
-        generate(table, rules, &mut new)?;
+        generate(table, rules, &mut new).map_err(|error| self.catalog.conceal_in(table, error))?;
         self.check_rows(table, &new)?;
         let keyed: Vec<Keyed> = keys.into_iter().zip(new).collect();
         self.check_parents(table, &keyed).await?;
@@ -452,7 +452,7 @@ impl<'t> Writer<'t> {
             rules.try_set_on_update(&mut new, &|index| !set.contains(&index))?;
         }
         new.iter_mut().try_for_each(|row| check_ungenerated(table, row))?;
-        generate(table, rules, &mut new)?;
+        generate(table, rules, &mut new).map_err(|error| self.catalog.conceal_in(table, error))?;
         self.check_rows(table, &new)?;
         for (old, new) in old.iter().zip(&new) {
             let key = table.try_encode_key(old)?;
