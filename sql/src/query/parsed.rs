@@ -458,7 +458,7 @@ impl Parsed {
                 system: system::columns,
             })?;
             if catalog.is_strict() {
-                language::strict::check(&self.text)?;
+                language::strict::check(&self.text, catalog)?;
             }
             Program::new(bound, used, self.settings)
         });

@@ -37,8 +37,9 @@ impl Draft<'_> {
 
     pub(super) fn alter_bundle(&mut self, change: &BundleChange) -> Result<()> {
         let (object, bundle) = self.bundle().ok_or_else(no_bundle)?;
-        let kind = ObjectKind::Bundle(self.changed_bundle(bundle, change)?);
-        let object = Object { kind, ..object.clone() };
+        let changed = self.changed_bundle(bundle, change)?;
+        self.check_pinned(&changed.descriptors)?;
+        let object = Object { kind: ObjectKind::Bundle(changed), ..object.clone() };
         self.objects.insert(object.id, Some(object));
         Ok(())
     }

@@ -1,14 +1,18 @@
 //! Protocol buffer fields in generated columns and checks.
 //!
 //! A column keeps the descriptors of the fields that the table's expressions read. So a writer needs
-//! no bundle, and a later `ALTER PROTO BUNDLE` cannot change or break an expression.
+//! no bundle. `ALTER PROTO BUNDLE` must keep these fields, because a dump declares the table again.
 
 use super::draft::Draft;
 use crate::catalog::{Definition, Formula};
+use crate::error::{Error, Result};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use prost::Message;
-use prost_types::{DescriptorProto, EnumDescriptorProto, FileDescriptorProto, FileDescriptorSet};
-use std::collections::BTreeSet;
+use prost_types::{
+    DescriptorProto, EnumDescriptorProto, FieldDescriptorProto, FileDescriptorProto,
+    FileDescriptorSet,
+};
+use std::collections::{BTreeMap, BTreeSet};
 
 impl Draft<'_> {
     /// Gives the columns of a table the descriptors for its expressions.
@@ -27,6 +31,65 @@ impl Draft<'_> {
             self.set(pinned);
         }
     }
+
+    /// Refuses new descriptors that lack or change a field that an expression reads.
+    pub(super) fn check_pinned(&self, descriptors: &str) -> Result<()> {
+        let new = messages(descriptors);
+        for (table, column) in
+            self.tables().flat_map(|of| of.columns.iter().map(move |own| (of, own)))
+        {
+            let mut pinned = column.fields().map(messages).unwrap_or_default();
+            let mut open: Vec<String> =
+                column.proto.iter().map(|name| format!(".{name}")).collect();
+            while let Some(name) = open.pop() {
+                for field in pinned.remove(&name).unwrap_or_default() {
+                    if !new
+                        .get(&name)
+                        .into_iter()
+                        .flatten()
+                        .any(|own| meaning(own) == meaning(&field))
+                    {
+                        return Err(Error::schema(format!(
+                            "cannot change field `{}` of `{}`: an expression of table `{}` reads it",
+                            field.name(),
+                            &name[1..],
+                            table.name
+                        )));
+                    }
+                    open.extend(field.type_name);
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The parts of a field's description that decide its value.
+fn meaning(of: &FieldDescriptorProto) -> impl PartialEq {
+    (of.name(), of.number, of.label, of.r#type, of.type_name(), of.default_value())
+}
+
+fn decoded(descriptors: &str) -> Option<FileDescriptorSet> {
+    FileDescriptorSet::decode(&BASE64_STANDARD.decode(descriptors).ok()?[..]).ok()
+}
+
+/// The fields of each message, by its full name after a dot.
+fn messages(descriptors: &str) -> BTreeMap<String, Vec<FieldDescriptorProto>> {
+    let scoped = |file: FileDescriptorProto| {
+        let package = file.package.filter(|name| !name.is_empty());
+        (package.map_or(String::new(), |name| format!(".{name}")), file.message_type)
+    };
+    let mut open: Vec<_> =
+        decoded(descriptors).unwrap_or_default().file.into_iter().map(scoped).collect();
+    let mut all = BTreeMap::new();
+    while let Some((scope, messages)) = open.pop() {
+        for message in messages {
+            let name = format!("{scope}.{}", message.name());
+            open.push((name.clone(), message.nested_type));
+            all.insert(name, message.field);
+        }
+    }
+    all
 }
 
 /// The words after a dot in the expressions that use a column, in lower case.
@@ -46,7 +109,7 @@ fn members(table: &Definition, column: u32) -> BTreeSet<String> {
 
 /// Reduces descriptors to the fields with these names. `None` if there is no such field.
 fn only(descriptors: &str, names: &BTreeSet<String>) -> Option<String> {
-    let set = FileDescriptorSet::decode(&BASE64_STANDARD.decode(descriptors).ok()?[..]).ok()?;
+    let set = decoded(descriptors)?;
     let mut types = BTreeSet::new();
     let reduce = |file: FileDescriptorProto| FileDescriptorProto {
         package: file.package,

@@ -138,6 +138,12 @@ impl Binder<'_> {
         };
         let column = calls.iter().find(is_same).map(|(column, _)| *column).unwrap_or_else(|| {
             let column = self.new_column(&written.name.to_lowercase());
+            if ["ANY_VALUE", "ARRAY_AGG", "MAX", "MIN"]
+                .iter()
+                .any(|own| written.name.eq_ignore_ascii_case(own))
+            {
+                call.arguments.iter().take(1).for_each(|value| self.pass_proto(value, column));
+            }
             calls.push((column, call));
             column
         });

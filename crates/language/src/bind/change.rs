@@ -194,7 +194,7 @@ impl Binder<'_> {
         }
         let mut names = Vec::new();
         for (column, declared) in columns.into_iter().zip(given.columns) {
-            self.note_proto(column, declared.proto.as_deref().filter(|_| !declared.is_tokenlist()));
+            self.note_proto(column, declared.proto.as_deref());
             self.pinned.extend(declared.fields().map(String::from));
             let value = Expr::column(column, (&declared.data_type).into());
             if !declared.filling || given.table.is_none() && !given.needs_name {

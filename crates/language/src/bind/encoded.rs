@@ -5,7 +5,7 @@ use super::{Binder, Form, Operand};
 use crate::googlesql::search::tokenizer_of;
 use crate::googlesql::syntax;
 use base64::prelude::{BASE64_STANDARD, Engine};
-use engine::tree::{Col, Expr, ExprKind};
+use engine::tree::{Col, Expr, ExprKind, SubqueryKind};
 use prost::Message;
 use prost_types::field_descriptor_proto::{Label, Type as Kind};
 use prost_types::{DescriptorProto, EnumDescriptorProto, FieldDescriptorProto, FileDescriptorSet};
@@ -18,7 +18,7 @@ use sqlparser::ast::{ArrayElemTypeDef, DataType, Ident};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tables::catalog::{Bundle, Column, Object, ProtoKind, Table};
-use tables::internal::{Result, Tokenizer};
+use tables::internal::{Result, TOKENLIST, Tokenizer};
 use tables::{Error, Value};
 
 /// How many `TOKENLIST` columns may lie between one and its text.
@@ -42,6 +42,7 @@ struct Descriptors {
 impl Binder<'_> {
     /// Remembers that a column has messages of a protocol buffer type.
     pub(super) fn note_proto(&mut self, column: Col, name: Option<&str>) {
+        let name = name.filter(|name| *name != TOKENLIST);
         self.encoded.extend(name.map(|name| (column, Encoded::Proto(name.to_owned()))));
     }
 
@@ -56,15 +57,44 @@ impl Binder<'_> {
     pub(super) fn proto_of<'e>(&'e self, expr: &'e Expr) -> Option<&'e str> {
         let elements = [&OFFSET, &ORDINAL, &SAFE_OFFSET, &SAFE_ORDINAL, &ARRAY_FIRST, &ARRAY_LAST];
         match &expr.kind {
-            ExprKind::Column(column) => match self.encoded.get(column)? {
-                Encoded::Proto(name) => Some(name),
-                Encoded::Tokens(..) => None,
-            },
+            ExprKind::Column(column) => self.proto_in(*column),
             ExprKind::Call(function, of) if elements.contains(function) => self.proto_of(&of[0]),
             ExprKind::Call(function, of) if **function == PROTO_FIELD => literal_text(&of[4]),
             ExprKind::Call(function, of) if **function == PROTO_AS => literal_text(&of[1]),
+            ExprKind::Let(_, parts) => self.proto_of(&parts[1]),
+            ExprKind::Coalesce(values) => self.shared_proto(values.iter()),
+            ExprKind::Case(arms) => {
+                self.shared_proto(arms.iter().skip(1).step_by(2).chain(arms.last()))
+            }
+            ExprKind::Subquery(query) => match query.kind {
+                SubqueryKind::Scalar(of) | SubqueryKind::Array(of) => self.proto_in(of),
+                SubqueryKind::Exists => None,
+            },
             _ => None,
         }
+    }
+
+    fn proto_in(&self, column: Col) -> Option<&str> {
+        let Encoded::Proto(name) = self.encoded.get(&column)? else { return None };
+        Some(name)
+    }
+
+    /// The protocol buffer type that all values have, apart from literals.
+    fn shared_proto<'e>(&'e self, values: impl Iterator<Item = &'e Expr>) -> Option<&'e str> {
+        let computed = values.filter(|value| !matches!(value.kind, ExprKind::Literal(_)));
+        let mut names = computed.map(|value| self.proto_of(value));
+        names.next()?.filter(|first| names.all(|name| name == Some(first)))
+    }
+
+    /// Gives a column the protocol buffer type of the value that it holds.
+    pub(crate) fn pass_proto(&mut self, value: &Expr, column: Col) {
+        let name = self.proto_of(value).map(str::to_owned);
+        self.note_proto(column, name.as_deref());
+    }
+
+    /// Whether any message has known fields.
+    pub(super) fn has_descriptors(&self) -> bool {
+        !self.pinned.is_empty() || self.bundle().is_some()
     }
 
     /// The expressions that a table stores have no bundle.

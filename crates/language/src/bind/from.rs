@@ -293,8 +293,7 @@ impl Binder<'_> {
         let name = name_of(alias).unwrap_or("unnest");
         let element = self.new_column(name);
         let offset = self.new_column(offset_name.unwrap_or("offset"));
-        let proto = self.proto_of(&array.expr).map(str::to_owned);
-        self.note_proto(element, proto.as_deref());
+        self.pass_proto(&array.expr, element);
         let rel = Rel::Unnest { array: array.expr, element, offset };
         let output = Output { name: name.to_owned(), ..Output::unnamed(element, of) };
         let elements = Relation { rel, outputs: vec![output], is_value: true };

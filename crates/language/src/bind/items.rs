@@ -9,7 +9,7 @@ use engine::tree::{Col, Expr, ExprKind, JoinKind, Rel};
 use scalar::order::Comparison;
 use scalar::{Field, Type};
 use sqlparser::ast::{self, AccessExpr, Ident, SelectItem, SelectItemQualifiedWildcardKind};
-use tables::internal::{Result, TOKENLIST};
+use tables::internal::Result;
 use tables::{Code, Error};
 
 impl Binder<'_> {
@@ -150,7 +150,7 @@ impl Binder<'_> {
         let column =
             value.expr.as_column().filter(|column| *column >= first).unwrap_or_else(|| {
                 let column = self.new_column(&name);
-                self.note_proto(column, proto.as_deref().filter(|name| *name != TOKENLIST));
+                self.note_proto(column, proto.as_deref());
                 computed.push((column, value.expr));
                 column
             });

@@ -60,8 +60,7 @@ impl Binder<'_> {
         let Some(of) = value.expr.of.element().cloned() else { return Ok(value) };
         self.count_layer()?;
         let element = self.new_column("element");
-        let proto = self.proto_of(&value.expr).map(str::to_owned);
-        self.note_proto(element, proto.as_deref());
+        self.pass_proto(&value.expr, element);
         let right = Rel::Unnest { array: value.expr, element, offset: self.new_column("offset") };
         *rows = Some(match rows.take() {
             None => right,

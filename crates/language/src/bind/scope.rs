@@ -144,7 +144,7 @@ impl Level {
         }
         // Only these columns have members, so any other name before a column is that of the table.
         let has_members = |of: &Named| {
-            of.value.expr.of == Type::Json || (of.proto.is_some() && !binder.pinned.is_empty())
+            of.value.expr.of == Type::Json || (of.proto.is_some() && binder.has_descriptors())
         };
         let is_table = |of: &Named| takes_any_table && path.len() > 1 && !has_members(of);
         let is_meant = |of: &&Named| !of.needs_table && !is_table(of);

@@ -161,6 +161,7 @@ impl Binder<'_> {
                 ..own.clone()
             });
         }
+        outputs.iter().for_each(|own| self.note_proto(own.column, own.proto.as_deref()));
         Ok(outputs)
     }
 

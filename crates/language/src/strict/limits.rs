@@ -177,7 +177,12 @@ mod tests {
             ("SELECT STRUCT(1", ", 1", ")", 999),
         ];
         for (start, part, end, max) in cases {
-            let verdict = |count| check(&format!("{start}{}{end}", part.repeat(count)));
+            let verdict = |count| {
+                check(
+                    &format!("{start}{}{end}", part.repeat(count)),
+                    &tables::catalog::Catalog::default(),
+                )
+            };
             assert_eq!(verdict(max).map_err(|error| error.code()), Ok(()), "{part}");
             assert_eq!(verdict(max + 1).map_err(|error| error.code()), Err(Code::Limit), "{part}");
         }

@@ -31,6 +31,7 @@ pub use text::check_request;
 
 use crate::parse;
 use std::fmt::Display;
+use tables::catalog::Catalog;
 use tables::internal::Result;
 use tables::{Code, Error};
 
@@ -38,10 +39,10 @@ use tables::{Code, Error};
 ///
 /// # Errors
 /// `NotInCloudSpanner` or `Limit`.
-pub fn check(sql: &str) -> Result<()> {
+pub fn check(sql: &str, catalog: &Catalog) -> Result<()> {
     let text = text::Text::new(sql);
     text.check()?;
-    syntax::statement(&parse::parse(sql)?, &text)
+    syntax::statement(&parse::parse(sql)?, &text, catalog)
 }
 
 /// The error for a feature that Cloud Spanner lacks. `hint` says what to write instead.

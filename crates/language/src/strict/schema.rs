@@ -137,7 +137,11 @@ impl Change<'_> {
         self.text.check_name(&column.name)?;
         let mut expressions =
             column.default.iter().chain(&column.on_update).chain(&column.generated);
-        expressions.try_for_each(|of| self.expression(table, of, (&column.data_type).into()))
+        // Only the table knows whether a name from the proto bundle is an enum.
+        let stored =
+            table.definition().column_named(&column.name).filter(|own| own.proto.is_some());
+        let data_type = stored.map_or(&column.data_type, |own| &own.data_type);
+        expressions.try_for_each(|of| self.expression(table, of, data_type.into()))
     }
 
     fn constraint(&self, table: &Table, check: &NewCheck) -> Result<()> {

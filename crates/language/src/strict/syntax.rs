@@ -5,27 +5,31 @@ use super::text::{Text, check_ident};
 use super::{expressions, refusal, refuse_if};
 use crate::parse::aggregates::is_aggregate;
 use crate::parse::dml::{Returning, is_default};
+use crate::parse::expression::name_of;
 use crate::parse::nested::{Action, Nested};
 use crate::parse::{Ast, Clauses, Dml, InsertSource, Name, position};
 use sqlparser::ast::{
-    AccessExpr, Distinct, Expr, GroupByExpr, JoinConstraint, JoinOperator, LimitClause, OffsetRows,
-    OrderBy, OrderByExpr, OrderByKind, Query, Select, SelectFlavor, SelectItem, SetExpr,
-    SetQuantifier, Spanned, TableAlias, TableFactor, TableSampleKind, TableSampleMethod,
+    AccessExpr, Distinct, Expr, Function, GroupByExpr, JoinConstraint, JoinOperator, LimitClause,
+    OffsetRows, OrderBy, OrderByExpr, OrderByKind, Query, Select, SelectFlavor, SelectItem,
+    SetExpr, SetQuantifier, Spanned, TableAlias, TableFactor, TableSampleKind, TableSampleMethod,
     TableWithJoins, Visit, Visitor,
 };
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use tables::Error;
+use tables::catalog::Catalog;
 use tables::internal::Result;
 
-pub(super) fn statement(ast: &Ast, text: &Text<'_>) -> Result<()> {
+pub(super) fn statement(ast: &Ast, text: &Text<'_>, catalog: &Catalog) -> Result<()> {
     match ast {
-        Ast::Query(query) | Ast::Explain { query, .. } => Examiner::default().outermost(query),
-        Ast::ExplainChange { change, .. } | Ast::Partitioned(change) => statement(change, text),
+        Ast::Query(query) | Ast::Explain { query, .. } => Examiner::of(catalog).outermost(query),
+        Ast::ExplainChange { change, .. } | Ast::Partitioned(change) => {
+            statement(change, text, catalog)
+        }
         Ast::Dml(_, clauses) if clauses.is_truncate => {
             Err(refusal("TRUNCATE", "write DELETE FROM … WHERE true"))
         }
-        Ast::Dml(change, clauses) => Examiner::default().change(change, clauses, text),
+        Ast::Dml(change, clauses) => Examiner::of(catalog).change(change, clauses, text),
         _ => Ok(()),
     }
 }
@@ -34,6 +38,8 @@ pub(super) fn statement(ast: &Ast, text: &Text<'_>) -> Result<()> {
 #[derive(Default)]
 pub(super) struct Examiner<'s> {
     size: Size,
+    /// Has the declared functions, if the text may call them.
+    catalog: Option<&'s Catalog>,
     /// The only query that may have `WITH`.
     outermost: Option<&'s Query>,
     /// Nodes that are valid only where they are: `AT TIME ZONE` in `EXTRACT`, and the names of fields.
@@ -41,6 +47,15 @@ pub(super) struct Examiner<'s> {
 }
 
 impl<'s> Examiner<'s> {
+    pub fn of(catalog: &'s Catalog) -> Examiner<'s> {
+        Examiner { catalog: Some(catalog), ..Examiner::default() }
+    }
+
+    fn is_declared(&self, call: &Function) -> bool {
+        let object = self.catalog.and_then(|catalog| catalog.objects.find(&name_of(&call.name)));
+        object.is_some_and(|object| object.function().is_some())
+    }
+
     pub fn part(&mut self, part: &impl Visit) -> Result<()> {
         part.visit(self).break_value().map_or(Ok(()), Err)
     }
@@ -169,6 +184,7 @@ impl Visitor for Examiner<'_> {
                     _ => None,
                 }));
             }
+            Expr::Function(call) if self.is_declared(call) => return ControlFlow::Continue(()),
             _ if self.exempt.remove(&std::ptr::from_ref(expr)) => return ControlFlow::Continue(()),
             _ => {}
         }

@@ -15,7 +15,7 @@ use tables::catalog::Catalog;
 use tables::internal::Result;
 
 pub(super) fn check(query: &Query, columns: &[ResultColumn], catalog: &Catalog) -> Result<()> {
-    Examiner::default().outermost(query)?;
+    Examiner::of(catalog).outermost(query)?;
     let mut seen = BTreeSet::new();
     for ResultColumn { field, is_named, .. } in columns {
         let is_new = *is_named && seen.insert(field.name.to_lowercase());

@@ -167,6 +167,7 @@ fn with_column(
     build: impl FnOnce(&mut Binder<'_>, &Expr) -> Result<Expr>,
 ) -> Result<Expr> {
     let column = binder.new_column("value");
+    binder.pass_proto(&value, column);
     let body = build(binder, &Expr::column(column, value.of.clone()))?;
     let of = body.of.clone();
     Ok(Expr { kind: ExprKind::Let(column, Box::new([value, body])), of })
