@@ -13,11 +13,10 @@ import random
 import sys
 import threading
 
+import offline  # noqa: F401
 from google.api_core import exceptions
 from google.cloud import spanner
 from google.cloud.spanner_v1.database import BatchSnapshot
-
-import offline  # noqa: F401
 
 SEED = 1
 ROWS = 5_000
@@ -49,7 +48,7 @@ def write(database, seed, failures):
                 lambda txn, sql=sql: txn.execute_update(sql), timeout_secs=math.inf)
         except exceptions.Unknown:
             pass  # the stream shows whether it has committed
-        except Exception as error:
+        except exceptions.GoogleAPIError as error:
             return failures.put(error)
 
 
@@ -64,7 +63,7 @@ def follow(database, start, records):
         for changes, _, _ in read(repr(token)):
             for record in changes:
                 records.put(record)
-    except Exception as error:
+    except exceptions.GoogleAPIError as error:
         records.put(error)
 
 
@@ -99,7 +98,8 @@ def read_partitions(database):
     assert len(batches) >= 4, len(batches)
     with multiprocessing.get_context("spawn").Pool(4) as pool:
         parts = pool.map(read_partition, [(snapshot.to_dict(), batch) for batch in batches], 1)
-    assert sum(parts, []) == list(snapshot.execute_sql(ALL + " ORDER BY id"))
+    rows = list(itertools.chain.from_iterable(parts))
+    assert rows == list(snapshot.execute_sql(ALL + " ORDER BY id"))
 
 
 def main():
