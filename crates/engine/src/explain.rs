@@ -246,6 +246,7 @@ impl Printer<'_> {
             Code::Parameter(index) => value_text(&self.run.inputs.parameters[*index]),
             Code::Literal(value) => value_text(value),
             Code::Once(_, code) | Code::Try(code) => self.code(code),
+            Code::Early(code) => format!("IFERROR({}, true)", self.code(code)),
             Code::Call(call) => match &call.arguments[..] {
                 [_, _]
                     if !call.function.name.starts_with(char::is_alphabetic)

@@ -41,6 +41,7 @@ pub use explain::{Step, key_text};
 pub use host::Host;
 pub use plan::{Plan, Rule, Settings, Statistics};
 #[cfg(feature = "plants")]
-pub use plant::{Fault, plant};
+pub use plant::plant;
+pub use plant::{Fault, planted};
 pub use run::{Figures, Inputs, Run};
 pub use sample::Sample;

@@ -30,6 +30,14 @@ pub enum Fault {
     Spool,
     /// The order of a key replaces a sort that puts NULL elsewhere (breaks O16).
     Order,
+    /// A condition that no step checks marks a column as fixed (breaks O15).
+    HintFixes,
+    /// The same, and runs verify no order, as in a build without assertions.
+    HintFixesUnverified,
+    /// A scan claims the reversed order of its key, but reads forwards (breaks O15).
+    ScanRunsForward,
+    /// The binder takes the columns of a `WITH` query for those of an enclosing query (breaks B2).
+    WithIsOuter,
     /// `MAX` of a float reads one row, and misses NaN (breaks O16).
     Extremes,
     /// One limit covers the rows of several partitions (breaks O16).
@@ -59,12 +67,14 @@ pub fn plant(fault: Option<Fault>) {
     PLANTED.set(fault);
 }
 
+/// Whether this thread has the fault.
 #[cfg(feature = "plants")]
-pub(crate) fn planted(fault: Fault) -> bool {
+pub fn planted(fault: Fault) -> bool {
     PLANTED.get() == Some(fault)
 }
 
+/// Always false: this build has no faults.
 #[cfg(not(feature = "plants"))]
-pub(crate) const fn planted(_: Fault) -> bool {
+pub const fn planted(_: Fault) -> bool {
     false
 }

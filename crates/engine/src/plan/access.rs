@@ -1,10 +1,11 @@
 //! Chooses how a scan reads its table: by the primary key, by an index, or by several (O9).
 
-use super::condition::Condition;
+use super::condition::{Condition, split};
 use super::estimate::{Estimate, Goal, Narrowed};
 use super::node::{self, Access, Node, Operator, Sorted};
 use super::restriction::{Narrowing, Restriction, Restrictor};
 use super::{Planner, Rule};
+use crate::plant::{Fault, planted};
 use crate::tree::{Col, Expr, ExprKind, Rel, Scan, ScanColumn, SortKey};
 use proto::claim::Columns;
 use proto::request::LockMode;
@@ -40,6 +41,28 @@ struct Read<'e> {
     ensured: Vec<&'e Expr>,
 }
 
+impl Candidate<'_> {
+    /// The conditions that the keys do not ensure. The order of the rows relies on each condition
+    /// that fixes a column, so such a hint is checked too (O15).
+    fn left_to_check(&self, scan: &Scan, mut conditions: Vec<Condition>) -> Vec<Condition> {
+        let read = &self.reads[0];
+        // One key that fails widens the read to all rows. Its original then lets none of them pass.
+        let is_exact = !read.values.iter().any(|value| value.can_fail());
+        conditions.retain(|condition| {
+            let is_key = read.ensured.iter().any(|key| std::ptr::eq(*key, &*condition.expr));
+            !is_key || !is_exact && condition.is_original()
+        });
+        let restrictor = Restrictor::new(scan, read.way.path(&scan.table));
+        let is_faulty = planted(Fault::HintFixes) || planted(Fault::HintFixesUnverified);
+        for condition in conditions.iter_mut().filter(|condition| !condition.is_original()) {
+            if fixed_column(&restrictor, &condition.expr).is_some() {
+                *condition = if is_faulty { condition.hint() } else { condition.copy() };
+            }
+        }
+        conditions
+    }
+}
+
 impl Planner {
     pub(super) fn scan(
         &mut self,
@@ -65,16 +88,8 @@ impl Planner {
         {
             return self.spool(&Rel::Scan(scan.clone()), conditions);
         }
-        let is_gate =
-            |of: &&Condition| of.may_move() && !of.uses_any(&own) && !of.expr.has_subquery();
-        let gates: Vec<Condition> = conditions.iter().filter(is_gate).cloned().collect();
-        // One key that fails widens the read to all rows.
-        let is_exact = !best.reads[0].values.iter().any(|value| value.can_fail());
-        let is_ensured = |of: &Condition| {
-            is_exact && best.reads[0].ensured.iter().any(|own| std::ptr::eq(*own, &*of.expr))
-        };
-        let checked = conditions.iter().filter(|of| !is_gate(of) && !is_ensured(of));
-        let checked: Vec<Condition> = checked.cloned().collect();
+        let (gates, rest) = split(conditions, |of| !of.uses_any(&own) && !of.expr.has_subquery());
+        let checked = best.left_to_check(scan, rest);
         let tests = self.compile_tests(scan, best.reads[0].way.path(&scan.table), &checked)?;
         let mut accesses = Vec::new();
         for Read { way, values, restriction, .. } in best.reads {
@@ -94,10 +109,14 @@ impl Planner {
             gate: self.compile_conditions(&gates, &[])?,
             tests,
         });
-        let has_filter = self.is_informed() && checked.iter().any(|of| !of.is_hint);
-        let rows = if has_filter { best.estimate.read } else { best.estimate.rows };
-        let read = self.node(operator, slots, best.sorted, Estimate { rows, ..best.estimate });
-        self.filter_to(read, &checked, best.estimate)
+        if checked.iter().all(Condition::is_hint) {
+            return Ok(self.node(operator, slots, best.sorted, best.estimate));
+        }
+        let rows = if self.is_informed() { best.estimate.read } else { best.estimate.rows };
+        // A column may be fixed only in the rows that pass the filter.
+        let read =
+            self.node(operator, slots, Sorted::default(), Estimate { rows, ..best.estimate });
+        self.filter_claiming(read, &checked, best.sorted, best.estimate)
     }
 
     /// Returns the conditions with their subqueries in a cheaper form, if there is one.
@@ -337,7 +356,7 @@ impl Planner {
         let reverse = |key: &SortKey| SortKey::new(key.column, !key.is_descending);
         let reversed = Sorted { keys: sorted.keys.iter().map(reverse).collect(), ..sorted.clone() };
         if reversed.prefix_of(goal.order) > sorted.prefix_of(goal.order) {
-            (reversed, true)
+            (reversed, !planted(Fault::ScanRunsForward))
         } else {
             (sorted, false)
         }

@@ -58,9 +58,14 @@ impl Planner {
         conditions: &[Condition],
         slots: &[Col],
     ) -> Result<Option<Code>> {
-        let mut checked: Vec<&Condition> = conditions.iter().filter(|of| !of.is_hint).collect();
-        checked.sort_by_cached_key(|of| !of.may_move() || of.expr.has_subquery());
-        let all = self.compile_all(checked.into_iter().map(|of| &*of.expr), slots)?;
+        let mut checked: Vec<&Condition> = conditions.iter().filter(|of| !of.is_hint()).collect();
+        checked.sort_by_cached_key(|of| of.can_fail || of.is_volatile || of.expr.has_subquery());
+        let mut all = Vec::with_capacity(checked.len());
+        for condition in checked {
+            let code = self.compile(&condition.expr, slots)?;
+            let is_early = condition.is_copy() && condition.can_fail;
+            all.push(if is_early { Code::Early(Box::new(code)) } else { code });
+        }
         Ok((!all.is_empty()).then_some(Code::All(all)))
     }
 

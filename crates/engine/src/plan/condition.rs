@@ -2,7 +2,8 @@
 //!
 //! `x != 0 AND 10 / x > 1` must not divide by zero. So a condition that can fail stays where it
 //! was written, behind the conditions that protect it. But `id = author + 1` should still find its
-//! row by key. So a copy travels down as a *hint*, which may become a key and is never checked.
+//! row by key, and `name LIKE @p` should remove rows before a join. So a *copy* travels down, which
+//! keeps each row for which it fails.
 
 use crate::tree::{Col, Expr, ExprKind};
 use scalar::order::Comparison;
@@ -18,8 +19,18 @@ pub(super) struct Condition {
     pub size: usize,
     pub can_fail: bool,
     pub is_volatile: bool,
-    /// Whether the condition follows from others, and only serves to find keys.
-    pub is_hint: bool,
+    role: Role,
+}
+
+/// What a plan does with a condition. The result depends only on the originals.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Role {
+    /// It is checked, and its error fails the statement.
+    Original,
+    /// It is checked, but an error keeps the row.
+    Copy,
+    /// It may become a key, and is not checked.
+    Hint,
 }
 
 impl Condition {
@@ -31,18 +42,49 @@ impl Condition {
             size: expr.size(),
             can_fail: expr.can_fail(),
             is_volatile: expr.is_volatile(),
-            is_hint: false,
+            role: Role::Original,
             expr: Rc::new(expr),
         }
     }
 
     pub fn hint(&self) -> Condition {
-        Condition { is_hint: true, ..self.clone() }
+        Condition { role: Role::Hint, ..self.clone() }
+    }
+
+    pub fn copy(&self) -> Condition {
+        Condition { role: Role::Copy, ..self.clone() }
+    }
+
+    pub fn is_original(&self) -> bool {
+        self.role == Role::Original
+    }
+
+    pub fn is_copy(&self) -> bool {
+        self.role == Role::Copy
+    }
+
+    pub fn is_hint(&self) -> bool {
+        self.role == Role::Hint
+    }
+
+    /// What moves in place of a condition that can fail. The subqueries of a copy run twice, so
+    /// nested ones would double the work with each level.
+    fn forerunner(&self) -> Condition {
+        let has_nested_runs = self.expr.any(&|part| {
+            let mut found = false;
+            if let ExprKind::Subquery(subquery) = &part.kind
+                && !subquery.runs_once()
+            {
+                subquery.rel.each_expr(&mut |inner| found |= runs_for_each_row(inner));
+            }
+            found
+        });
+        if has_nested_runs { self.hint() } else { self.copy() }
     }
 
     /// Whether the condition may be checked for more rows than it was written for.
     pub fn may_move(&self) -> bool {
-        self.is_hint || !(self.can_fail || self.is_volatile)
+        !self.is_original() || !(self.can_fail || self.is_volatile)
     }
 
     pub fn uses_any(&self, columns: &BTreeSet<Col>) -> bool {
@@ -61,7 +103,7 @@ impl Condition {
             }
             open.extend(expr.operands_mut());
         }
-        Condition { is_hint: self.is_hint, ..Condition::new(expr) }
+        Condition { role: self.role, ..Condition::new(expr) }
     }
 
     /// The sides of an equality: first one that `is_inner` describes, and then one that `is_outer`
@@ -104,6 +146,11 @@ impl Condition {
     }
 }
 
+/// Whether an expression has a subquery with outer columns.
+pub(super) fn runs_for_each_row(expr: &Expr) -> bool {
+    expr.any(&|part| matches!(&part.kind, ExprKind::Subquery(query) if !query.outer.is_empty()))
+}
+
 fn rejects_null(condition: &Expr, is_null: &impl Fn(Col) -> bool) -> bool {
     match &condition.kind {
         ExprKind::And(all) => all.iter().any(|of| rejects_null(of, is_null)),
@@ -140,9 +187,22 @@ pub(super) fn split(
         } else if condition.may_move() {
             below.push(condition.clone());
         } else {
-            below.push(condition.hint());
+            below.push(condition.forerunner());
             above.push(condition.clone());
         }
     }
     (below, above)
+}
+
+/// Like [`split`], for a node that removes no rows. If all conditions pass it, each keeps its
+/// guards, and none needs a copy.
+pub(super) fn split_at_projection(
+    conditions: &[Condition],
+    fits: impl Fn(&Condition) -> bool,
+) -> (Vec<Condition>, Vec<Condition>) {
+    if conditions.iter().all(|condition| fits(condition) && !condition.is_volatile) {
+        (conditions.to_vec(), Vec::new())
+    } else {
+        split(conditions, fits)
+    }
 }

@@ -47,7 +47,7 @@ impl Planner {
     /// Returns the hint of an `EXISTS`, unless its subquery would scan a whole table.
     fn keys_of_exists(&mut self, exists: &Arc<Subquery>) -> Result<Option<Condition>> {
         let address = Arc::as_ptr(exists).addr();
-        if let Some(known) = self.rewritten.get(&address) {
+        if let Some(known) = self.key_hints.get(&address) {
             return Ok(known.clone());
         }
         let mut hint = None;
@@ -64,7 +64,7 @@ impl Planner {
                 hint = Some(Condition::new(outer.is_in(keys)).hint());
             }
         }
-        self.rewritten.insert(address, hint.clone());
+        self.key_hints.insert(address, hint.clone());
         Ok(hint)
     }
 }
@@ -74,7 +74,7 @@ pub(super) struct Uncorrelated {
     /// A key of the outer query, and the inner key that equals it.
     pub outer: Expr,
     pub inner: Expr,
-    /// Rows that contain all inner keys.
+    /// Rows that contain all inner keys. Their conditions may have lost guards, so they can fail.
     pub rel: Rel,
     /// Whether they contain no others.
     pub is_exact: bool,
@@ -91,8 +91,9 @@ pub(super) fn uncorrelated(exists: &Subquery) -> Option<Uncorrelated> {
     let is_outer = |column: Col| exists.outer.contains(&column);
     let mut keys = (Vec::new(), Vec::new());
     let mut rest = Vec::new();
-    for condition in conditions.iter().cloned().map(Condition::new).filter(Condition::may_move) {
-        if let Some((inner, outer)) = condition.equality(|column| !is_outer(column), is_outer) {
+    for condition in conditions.iter().cloned().map(Condition::new).filter(|of| !of.is_volatile) {
+        let sides = condition.equality(|column| !is_outer(column), is_outer);
+        if let Some((inner, outer)) = sides.filter(|_| !condition.can_fail) {
             keys.0.push(outer.clone());
             keys.1.push(inner.clone());
         } else if !condition.expr.uses(is_outer) {
@@ -122,8 +123,8 @@ fn conjuncts(branch: &Expr) -> &[Expr] {
 /// Returns what an `OR` over several inputs of a join demands of the one with these columns.
 pub(super) fn implied(condition: &Condition, own: &BTreeSet<Col>) -> Option<Condition> {
     let ExprKind::Or(branches) = &condition.expr.kind else { return None };
-    if !condition.may_move()
-        || condition.is_hint
+    if condition.is_volatile
+        || condition.is_hint()
         || condition.columns.iter().all(|of| own.contains(of))
     {
         return None;
@@ -135,7 +136,7 @@ pub(super) fn implied(condition: &Condition, own: &BTreeSet<Col>) -> Option<Cond
         let own: Vec<Expr> = conjuncts(branch).iter().filter(is_own).cloned().collect();
         (!own.is_empty()).then(|| Expr::and(own))
     };
-    Some(Condition::new(Expr::or(branches.iter().map(demands).collect::<Option<Vec<_>>>()?)))
+    Some(Condition::new(Expr::or(branches.iter().map(demands).collect::<Option<Vec<_>>>()?)).copy())
 }
 
 fn common_equalities(branches: &[Expr]) -> Vec<Condition> {
@@ -212,7 +213,7 @@ pub(super) fn shorten_chains(
 /// The sides of a checked equality of two columns, in both orders.
 fn equal_columns(condition: &Condition) -> impl Iterator<Item = [(Col, &Expr); 2]> {
     let sides = match &condition.expr.kind {
-        ExprKind::Compare(Comparison::Equal, sides) if !condition.is_hint => {
+        ExprKind::Compare(Comparison::Equal, sides) if condition.is_original() => {
             let [one, other] = sides.each_ref().map(|side| Some((side.as_column()?, side)));
             one.zip(other)
         }

@@ -1,13 +1,14 @@
 //! Chooses the order of joins, and the side that checks each condition (O4, O11).
 
-use super::condition::{Condition, split};
+use super::condition::{Condition, runs_for_each_row, split};
 use super::derive::{equivalences, implied, shorten_chains};
 use super::estimate::Goal;
 use super::node::Node;
 use super::{Planner, Rule};
 use crate::plant::{Fault, planted};
-use crate::tree::{Col, Expr, ExprKind, Join, JoinHints, JoinKind, Rel};
+use crate::tree::{Col, Join, JoinHints, JoinKind, Rel};
 use std::collections::BTreeSet;
+use std::rc::Rc;
 use std::sync::Arc;
 use tables::internal::Result;
 
@@ -163,15 +164,17 @@ impl Planner {
             let implied: Vec<Condition> = inputs.iter().flat_map(each).collect();
             conditions.extend(implied);
         }
-        let (conditions, last) = split(&conditions, |_| true);
-        let mut group = Group { inputs, columns, conditions };
+        let (mut early, last) = split(&conditions, |_| true);
+        // A copy that needs all inputs would run directly before its original.
+        demote(&mut early, &last, |copy| inputs.iter().all(|input| copy.uses_any(&input.columns)));
+        let mut group = Group { inputs, columns, conditions: early };
         let joined = self.join_all(&group, goal)?;
         let mut plans = vec![self.filter(joined, &last)?];
         // A subquery that runs for each row may see far fewer rows after the joins.
-        let (late, early): (Vec<_>, Vec<_>) =
-            group.conditions.drain(..).partition(runs_for_each_row);
-        if self.trusts() && !late.is_empty() && self.may_compare() {
-            group.conditions = early;
+        let is_late = |of: &Condition| !of.is_hint() && runs_for_each_row(&of.expr);
+        if self.trusts() && group.conditions.iter().any(is_late) && self.may_compare() {
+            demote(&mut group.conditions, &last, is_late);
+            let late = group.conditions.extract_if(.., |condition| is_late(condition)).collect();
             let joined = self.join_all(&group, goal)?;
             plans.push(self.filter(joined, &[late, last].concat())?);
         }
@@ -256,10 +259,18 @@ fn needs_its_left_side(join: &Join) -> bool {
     !outer.is_empty() && !join.left.columns().is_disjoint(&outer.into_iter().collect())
 }
 
-fn runs_for_each_row(condition: &Condition) -> bool {
-    let is_correlated =
-        |of: &Expr| matches!(&of.kind, ExprKind::Subquery(of) if !of.outer.is_empty());
-    !condition.is_hint && condition.expr.any(&is_correlated)
+/// Turns the needless copies of `originals` into hints.
+fn demote(
+    conditions: &mut [Condition],
+    originals: &[Condition],
+    is_needless: impl Fn(&Condition) -> bool,
+) {
+    for copy in conditions.iter_mut().filter(|condition| condition.is_copy()) {
+        let has_original = originals.iter().any(|original| Rc::ptr_eq(&original.expr, &copy.expr));
+        if has_original && is_needless(copy) {
+            *copy = copy.hint();
+        }
+    }
 }
 
 /// The first of the plans with the lowest rank.

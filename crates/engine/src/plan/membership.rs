@@ -74,7 +74,7 @@ impl Planner {
     ) -> Result<Estimate> {
         let mut checked = Estimate { rows: input.rows * self.kept(conditions, is_own)?, ..input };
         for condition in conditions {
-            if condition.expr.has_subquery() && !condition.is_hint {
+            if condition.expr.has_subquery() && !condition.is_hint() {
                 let rows = input.rows * self.kept(&without_subqueries(conditions), is_own)?;
                 checked = checked.with(self.cost_of(&condition.expr, rows)?);
             }
@@ -103,7 +103,8 @@ impl Planner {
     fn as_set(&mut self, condition: &Condition) -> Option<Condition> {
         let (test, is_negated) = without_not(&condition.expr);
         let ExprKind::Subquery(exists) = &test.kind else { return None };
-        if exists.kind != SubqueryKind::Exists || !condition.may_move() || condition.is_hint {
+        if exists.kind != SubqueryKind::Exists || !condition.may_move() || !condition.is_original()
+        {
             return None;
         }
         let known = self.sets.entry(Arc::as_ptr(exists).addr());
@@ -124,19 +125,21 @@ impl Planner {
         let [value, array @ Expr { kind: ExprKind::Subquery(subquery), .. }] = &**pair else {
             return Ok(None);
         };
-        let is_plain = condition.may_move() && !condition.is_hint && subquery.outer.is_empty();
+        let is_plain =
+            condition.is_original() && !condition.is_volatile && subquery.outer.is_empty();
         if !is_plain || !self.has(Rule::InAsLookup) || matches!(value.of, Type::Struct(_)) {
             return Ok(None);
         }
-        let address = Arc::as_ptr(subquery).addr();
-        if let Some(known) = self.rewritten.get(&address) {
+        let Some(column) = value.as_column() else { return Ok(None) };
+        let key = (Arc::as_ptr(subquery).addr(), column, is_negated);
+        if let Some(known) = self.lookups.get(&key) {
             return Ok(known.clone());
         }
         let mut lookup = None;
-        if value.as_column().is_some() && self.elements(array)?.whole_scans > 0 {
+        if self.elements(array)?.whole_scans > 0 {
             lookup = self.lookup(value, subquery, is_negated)?.map(Condition::new);
         }
-        self.rewritten.insert(address, lookup.clone());
+        self.lookups.insert(key, lookup.clone());
         Ok(lookup)
     }
 

@@ -42,7 +42,8 @@ impl Planner {
         }
         let lookup = self.for_each_row(&left, right, on, goal)?;
         let expected = lookup.estimate;
-        if !expected.is_keyed || expected.whole_scans > 0 {
+        let repeats_whole_scan = expected.whole_scans > 0 && !left.sorted.is_single();
+        if !expected.is_keyed || repeats_whole_scan {
             return self.hash_join(kind, left, right, on);
         }
         if self.is_informed() {

@@ -42,8 +42,8 @@ pub use prune::needed;
 pub use settings::{Rule, Settings};
 pub use statistics::Statistics;
 
-use crate::tree::{Col, Expr, Rel, Subquery, Tree};
-use condition::{Condition, split};
+use crate::tree::{Col, Expr, ExprKind, Rel, Subquery, Tree};
+use condition::{Condition, split, split_at_projection};
 use estimate::{Estimate, Goal};
 use node::{Code, Node, Operator, Sorted, Subplan};
 use scalar::{Type, Zone};
@@ -106,7 +106,8 @@ impl Plan {
             sets: BTreeMap::new(),
             settings,
             subplans: BTreeMap::new(),
-            rewritten: BTreeMap::new(),
+            key_hints: BTreeMap::new(),
+            lookups: BTreeMap::new(),
             readings: BTreeMap::new(),
             nodes: 0,
             cells: 0,
@@ -171,8 +172,11 @@ struct Planner {
     settings: Settings,
     /// The plan of each subquery, by its address. The entry keeps that address taken.
     subplans: BTreeMap<usize, (Arc<Subquery>, Arc<Subplan>)>,
-    /// What [`derive`] or [`membership`] has made of each subquery, by its address.
-    rewritten: BTreeMap<usize, Option<Condition>>,
+    /// The hint that each `EXISTS` gives, by the address of its subquery.
+    key_hints: BTreeMap<usize, Option<Condition>>,
+    /// The form of each `IN` as a lookup: by the address of its subquery, its column, and whether
+    /// it has `NOT`. Several conditions can share one subquery.
+    lookups: BTreeMap<(usize, Col, bool), Option<Condition>>,
     /// See [`Plan::readings`]. The key is the position of the parameter.
     readings: BTreeMap<usize, Expr>,
     nodes: usize,
@@ -196,6 +200,9 @@ impl Planner {
         }
         match rel {
             Rel::Scan(scan) => self.scan(scan, &conditions, goal),
+            Rel::Filter { input, conditions: written } if written.is_empty() => {
+                self.fenced(input, &conditions, goal)
+            }
             Rel::Filter { input, conditions: own } => {
                 let mut all = self.derived(own)?;
                 all.extend(conditions);
@@ -289,16 +296,31 @@ impl Planner {
         self.source(operator, columns, SYSTEM_ROWS)
     }
 
+    /// Plans a definer's view. A condition that can fail only supplies keys to it (O3).
+    fn fenced(
+        &mut self,
+        view: &Rel,
+        conditions: &[Condition],
+        goal: Goal<'_>,
+    ) -> Result<Arc<Node>> {
+        let (mut below, above) = split(conditions, |condition| !condition.can_fail);
+        below.extend(above.iter().filter(|condition| !condition.is_volatile).map(Condition::hint));
+        let rows = self.plan(view, below, goal)?;
+        self.filter(rows, &above)
+    }
+
     /// Checks conditions on the rows of a node.
     fn filter(&mut self, input: Arc<Node>, conditions: &[Condition]) -> Result<Arc<Node>> {
         if self.is_informed() {
             let is_own = |column: Col| input.columns.contains(&column);
-            let conditions: Vec<_> = conditions.iter().filter(|of| !of.is_hint).cloned().collect();
+            let conditions: Vec<_> =
+                conditions.iter().filter(|of| !of.is_hint()).cloned().collect();
             let conditions = self.cheapest_forms(&conditions, input.estimate.rows, &is_own)?;
             let estimate = self.checking(input.estimate, &conditions, &is_own)?;
             return self.filter_to(input, &conditions, estimate);
         }
-        let estimate = input.estimate.filtered(conditions.iter().filter(|of| !of.is_hint).count());
+        let estimate =
+            input.estimate.filtered(conditions.iter().filter(|of| !of.is_hint()).count());
         self.filter_to(input, conditions, estimate)
     }
 
@@ -308,11 +330,22 @@ impl Planner {
         conditions: &[Condition],
         estimate: Estimate,
     ) -> Result<Arc<Node>> {
+        let sorted = input.sorted.clone();
+        self.filter_claiming(input, conditions, sorted, estimate)
+    }
+
+    /// `sorted` describes the rows that meet the conditions.
+    fn filter_claiming(
+        &mut self,
+        input: Arc<Node>,
+        conditions: &[Condition],
+        sorted: Sorted,
+        estimate: Estimate,
+    ) -> Result<Arc<Node>> {
         let Some(condition) = self.compile_conditions(conditions, &input.columns)? else {
             return Ok(input);
         };
         let columns = input.columns.clone();
-        let sorted = input.sorted.clone();
         Ok(self.node(Operator::Filter { input, condition }, columns, sorted, estimate))
     }
 
@@ -325,7 +358,7 @@ impl Planner {
     ) -> Result<Arc<Node>> {
         let added: Vec<_> = added.iter().filter(|(own, _)| self.needed.contains(own)).collect();
         let own: BTreeSet<Col> = added.iter().map(|(column, _)| *column).collect();
-        let (below, above) = split(conditions, |of| !of.uses_any(&own));
+        let (below, above) = split_at_projection(conditions, |of| !of.uses_any(&own));
         let input = self.plan(input, below, goal)?;
         if added.is_empty() {
             return self.filter(input, &above);
@@ -351,8 +384,11 @@ impl Planner {
         inputs: &[(Rel, Vec<Col>)],
         conditions: &[Condition],
     ) -> Result<Arc<Node>> {
-        // A subquery names the columns of the union, and its plan cannot be renamed.
-        let (below, above) = split(conditions, |of| !of.expr.has_subquery());
+        // The plan of a subquery cannot be renamed.
+        let is_bound = |part: &Expr| {
+            matches!(part.kind, ExprKind::Subquery(_)) && part.uses(|used| columns.contains(&used))
+        };
+        let (below, above) = split_at_projection(conditions, |of| !of.expr.any(&is_bound));
         let mut planned = Vec::with_capacity(inputs.len());
         for (input, own) in inputs {
             let renamed = below.iter().map(|of| of.renamed(columns, own)).collect();

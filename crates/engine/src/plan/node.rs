@@ -211,6 +211,8 @@ pub(crate) enum Code {
     /// A key that is computed ahead of the conditions that protect it. If it fails, it matches every
     /// row, and the condition that it came from decides later (O3).
     Try(Box<Code>),
+    /// The copy of a condition, ahead of the conditions that protect it. It is true if it fails (O3).
+    Early(Box<Code>),
     Call(Box<Call>),
     Compare(Comparison, Box<[Code; 2]>),
     /// An array that is the same for all rows has a cell, which holds it as a hash set.
@@ -238,6 +240,8 @@ pub(crate) struct Call {
 }
 
 /// The order of a node's rows. Only scans and sorts create it (O15).
+///
+/// It need not hold for the rows that a failed key or copy admits, because they reach no result.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Sorted {
     pub keys: Vec<SortKey>,
@@ -418,9 +422,11 @@ impl Code {
     pub fn operands(&self) -> &[Code] {
         match self {
             Code::Slot(..) | Code::Outer(_) | Code::Parameter(_) | Code::Literal(_) => &[],
-            Code::Once(_, one) | Code::Try(one) | Code::IsNull(one) | Code::Not(one) => {
-                std::slice::from_ref(one)
-            }
+            Code::Once(_, one)
+            | Code::Try(one)
+            | Code::Early(one)
+            | Code::IsNull(one)
+            | Code::Not(one) => std::slice::from_ref(one),
             Code::Call(call) => &call.arguments,
             Code::Compare(_, pair) | Code::In(_, pair) | Code::Let(_, pair) => &pair[..],
             Code::And(all) | Code::All(all) | Code::Or(all) => all,

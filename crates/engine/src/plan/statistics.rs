@@ -191,7 +191,7 @@ impl Planner {
     /// The share of rows that meet a condition that no sample can answer.
     fn kept_by(&mut self, condition: &Condition) -> Result<f64> {
         let is_computed = !condition.columns.iter().any(|of| self.known.origins.contains_key(of));
-        // A condition that cannot move has counted already, as a hint.
+        // A condition that cannot move has counted already, as a copy.
         let is_first = condition.may_move();
         Ok(match &condition.expr.kind {
             ExprKind::In(pair)
@@ -199,7 +199,7 @@ impl Planner {
             {
                 (self.elements(&pair[1])?.rows / values).min(1.0)
             }
-            _ if condition.is_hint => 1.0,
+            _ if condition.is_hint() => 1.0,
             _ if condition.expr.has_subquery() => KEPT_SUBQUERY,
             _ if is_computed => KEPT_COMPUTED,
             _ => KEPT,

@@ -1,5 +1,6 @@
 //! Rows on their way between operators.
 
+use super::memory::Tally;
 use scalar::Datum;
 
 /// Rows of equal width, one after the other in one allocation. A batch may be empty.
@@ -49,7 +50,7 @@ impl Batch {
 
     /// The memory that the rows hold, in bytes.
     pub fn size(&self) -> usize {
-        self.len + size(&self.values)
+        self.len + Tally::default().add(&self.values)
     }
 
     pub fn push(&mut self, row: impl IntoIterator<Item = Datum>) {

@@ -18,6 +18,7 @@ use parking_lot::Mutex;
 use scalar::order::{Comparison, write_key};
 use scalar::{Context, Datum};
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, LazyLock};
 use tables::internal::Result;
@@ -310,7 +311,8 @@ impl<'e, 'c, 'r> Evaluator<'e, 'c, 'r> {
             Code::Parameter(index) => self.run.inputs.parameters[*index].clone(),
             Code::Literal(value) => value.clone(),
             Code::Once(cell, code) => self.once(*cell, code)?,
-            Code::Try(code) => self.key(code)?,
+            Code::Try(code) => self.or_else(code, || Datum::Struct(FAILED_KEY.clone()))?,
+            Code::Early(code) => self.or_else(code, || true.into())?,
             Code::Call(call) if Requests::include(call) => self.sequence(call)?,
             Code::Call(call) => super::stack::with_room(|| self.call(call))?,
             Code::Compare(..) | Code::All(_) => self.truth(code)?.into(),
@@ -384,12 +386,14 @@ impl<'e, 'c, 'r> Evaluator<'e, 'c, 'r> {
         Ok(self.run.keep(self.value(code)?, cell)?)
     }
 
-    fn key(&mut self, code: &'c Code) -> Evaluated {
+    /// Computes code ahead of its guards. If it fails, `substitute` gives the value.
+    fn or_else(&mut self, code: &'c Code, substitute: fn() -> Datum) -> Evaluated {
         let base = self.stack.len();
         match self.value(code) {
             Err(Stop::Failed(error)) if error.kind() != ErrorKind::Internal => {
                 self.stack.truncate(base);
-                Ok(Datum::Struct(FAILED_KEY.clone()))
+                self.run.has_deferred_error.store(true, Relaxed);
+                Ok(substitute())
             }
             result => result,
         }
@@ -513,8 +517,10 @@ impl<'e, 'c, 'r> Evaluator<'e, 'c, 'r> {
         if let Some(answer) = questions.answers.get(&key) {
             return Ok(answer.clone()?);
         }
-        self.meter.kept.grow(key.len())?;
-        questions.open.insert(key, subplan.outer.iter().copied().zip(values).collect());
+        if let Entry::Vacant(question) = questions.open.entry(key) {
+            self.meter.kept.grow(question.key().len())?;
+            question.insert(subplan.outer.iter().copied().zip(values).collect());
+        }
         Err(Stop::Suspended)
     }
 }

@@ -1,9 +1,9 @@
 //! Hash joins, and the spools of subqueries (O10, O14).
 
-use super::batch::Batch;
+use super::batch::{Batch, size};
 use super::evaluate::has_failed;
 use super::members::equality_key;
-use super::memory::Reservation;
+use super::memory::{Reservation, Tally};
 use super::parts::Held;
 use super::store::Store;
 use super::{Batches, Outer, Run, Start};
@@ -106,10 +106,12 @@ impl Run {
             failed: Vec::new(),
             bytes: 0,
         };
+        let mut tally = Tally::default();
         let mut batches = self.open(&hashed.input, outer, Start::default());
         while let Some(batch) = batches.try_next().await? {
             let keys = self.evaluate(&hashed.keys, &batch, outer).await?;
-            table.bytes += batch.size() + keys.size() + batch.len() * ENTRY_BYTES;
+            let entry = |(row, key)| tally.add(row) + size(key) + ENTRY_BYTES;
+            table.bytes += batch.rows().zip(keys.rows()).map(entry).sum::<usize>();
             memory.set(table.bytes)?;
             table.add(batch, &keys);
         }

@@ -1,13 +1,14 @@
 //! Counts the memory that an operator holds (Q9).
 //!
-//! An operator that keeps rows counts them in full. An operator that passes rows on counts only the
-//! values that it has created, until its consumer asks for the next batch. So a run that waits for
-//! its reader still counts.
+//! An operator that keeps rows counts them in full, but a value that they share only once. An
+//! operator that passes rows on counts only the values that it has created, until its consumer asks
+//! for the next batch. So a run that waits for its reader still counts.
 
 use super::pace::{ROW_BYTES, STEP_ROWS};
 use super::{Cell, Run};
 use crate::host::Host;
 use scalar::Datum;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use tables::internal::Result;
@@ -15,6 +16,39 @@ use tables::internal::Result;
 /// Memory is taken from the host in steps of this many bytes. The first step is free, so a short
 /// statement touches no shared counter.
 const STEP: usize = 4_096;
+/// A smaller value counts for each row that shares it, which is cheaper than remembering it.
+const SHARED_BYTES_MIN: usize = 256;
+
+/// Sizes the rows that an operator keeps. A join gives the same array or text to many of them.
+///
+/// It knows values by their addresses, so it must be replaced when rows are dropped.
+#[derive(Default)]
+pub(super) struct Tally(BTreeSet<usize>);
+
+impl Tally {
+    /// The memory that values add to those counted so far, in bytes.
+    pub fn add(&mut self, values: &[Datum]) -> usize {
+        let added = |value: &Datum| {
+            let large = address(value).filter(|_| outer_size(value) >= SHARED_BYTES_MIN);
+            match value {
+                _ if large.is_some_and(|address| !self.0.insert(address)) => size_of::<Datum>(),
+                Datum::Array(parts) | Datum::Struct(parts) => size_of::<Datum>() + self.add(parts),
+                _ => value.size(),
+            }
+        };
+        values.iter().map(added).sum()
+    }
+}
+
+/// Where the bytes of a text, or the parts of an array or a STRUCT, lie in memory.
+pub(super) fn address(value: &Datum) -> Option<usize> {
+    match value {
+        Datum::String(text) | Datum::Json(text) => Some(text.as_ptr().addr()),
+        Datum::Bytes(bytes) => Some(bytes.as_ptr().addr()),
+        Datum::Array(parts) | Datum::Struct(parts) => Some(parts.as_ptr().addr()),
+        _ => None,
+    }
+}
 
 /// Memory that goes back to the host when this value is dropped.
 pub(super) struct Reservation<'r> {

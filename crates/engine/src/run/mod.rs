@@ -14,6 +14,7 @@
 //! | `group`, `state`, `sort` | aggregate and sort |
 //! | `memory`, `pace` | count memory and work |
 //! | `window` | computes window functions |
+//! | `verify` | checks the orders that a plan claims, in builds with assertions |
 
 mod batch;
 mod decode;
@@ -34,6 +35,7 @@ pub(crate) mod stack;
 mod state;
 mod store;
 mod terms;
+mod verify;
 mod window;
 
 use crate::host::{Host, NoTables};
@@ -48,7 +50,7 @@ use parking_lot::Mutex;
 use parts::Share;
 use scalar::Datum;
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicU64, AtomicUsize};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
 use std::sync::{Arc, OnceLock, Weak};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
@@ -111,6 +113,8 @@ pub struct Run {
     cells: Box<[Cell]>,
     /// The number of seeds that have been drawn.
     seeds: AtomicU64,
+    /// Whether a key or the copy of a condition has failed, and so has admitted more rows (O3).
+    has_deferred_error: AtomicBool,
     pace: pace::Pace,
     /// The number of spans that have been locked in each table, by the table's id.
     locked: Mutex<BTreeMap<u32, usize>>,
@@ -167,6 +171,7 @@ impl Run {
             host,
             inputs,
             seeds: AtomicU64::new(0),
+            has_deferred_error: AtomicBool::new(false),
             pace: pace::Pace::default(),
             locked: Mutex::default(),
             figures: Mutex::default(),
@@ -223,6 +228,7 @@ impl Run {
             Some(source) => self.gather(node, source),
             None => self.operate(node, outer, start),
         });
+        let batches = if cfg!(debug_assertions) { self.verified(node, batches) } else { batches };
         if self.inputs.is_measured { self.measured(node, batches) } else { batches }
     }
 

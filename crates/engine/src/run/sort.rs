@@ -1,6 +1,7 @@
 //! Sorts rows. Under a limit, only the best rows are kept (O16).
 
 use super::batch::{Batch, size};
+use super::memory::Tally;
 use super::{Batches, Outer, Run, Share, Start};
 use crate::plan::node::{Node, Sort};
 use crate::tree::SortKey;
@@ -48,6 +49,11 @@ pub(super) fn size_of_keyed((key, row): &Keyed) -> usize {
     size_of::<Keyed>() + key.bytes.len() + size(row)
 }
 
+/// The memory that a row adds to those that a sort holds.
+fn added_size((key, row): &Keyed, tally: &mut Tally) -> usize {
+    size_of::<Keyed>() + key.bytes.len() + tally.add(row)
+}
+
 impl Run {
     pub(super) fn sort<'r>(&'r self, of: &'r Sort, outer: &'r Outer, start: Start) -> Batches<'r> {
         self.sorted(of, outer, None, start)
@@ -80,13 +86,14 @@ impl Run {
         Box::pin(try_stream! {
             let mut memory = self.reservation();
             let mut held: Vec<Keyed> = Vec::new();
+            let mut tally = Tally::default();
             let mut is_done = false;
             while !is_done {
                 let batch = batches.try_next().await?;
                 is_done = batch.is_none();
                 for row in batch.iter().flat_map(Batch::rows) {
                     let keyed = (sort_key(row, &of.keys), row.to_vec());
-                    memory.grow(size_of_keyed(&keyed))?;
+                    memory.grow(added_size(&keyed, &mut tally))?;
                     held.push(keyed);
                 }
                 let mut complete = if is_done { std::mem::take(&mut held) } else { of.take_complete(&mut held) };
@@ -96,7 +103,8 @@ impl Run {
                     held.truncate(limit);
                 }
                 if !is_done && (is_pruned || !complete.is_empty()) {
-                    memory.set(held.iter().map(size_of_keyed).sum())?;
+                    tally = Tally::default();
+                    memory.set(held.iter().map(|keyed| added_size(keyed, &mut tally)).sum())?;
                 }
                 self.sort_keyed(&mut complete).await;
                 complete.truncate(limit);

@@ -209,7 +209,7 @@ impl Binder<'_> {
         computed: &mut Vec<(Col, Expr)>,
     ) -> Result<(AggregateCall, Type)> {
         let (mut call, of) = self.plain_call(written)?;
-        let first = self.level().first;
+        let locals = self.level().locals.clone();
         let keys = self.order_by(written.order, None)?;
         let is_argument = |(key, _): &(Expr, _)| {
             let key = match &key.kind {
@@ -222,19 +222,19 @@ impl Binder<'_> {
             let message = format!("{}(DISTINCT …) can sort only by its argument", written.name);
             return Err(not_allowed(message));
         }
-        call.order = self.sort_keys(keys, first, computed);
+        call.order = self.sort_keys(keys, &locals, computed);
         if let Some(condition) = self.filter(written, &mut call.arguments)? {
-            call.filter = Some(self.column_for(condition, "filter", first, computed));
+            call.filter = Some(self.column_for(condition, "filter", &locals, computed));
         }
         if let Some(HavingBound(kind, by)) = written.having {
             let by = self.expr(by)?.expr;
             has_order(&format!("HAVING {kind}"), &by.of)?;
-            let column = self.column_for(by, "key", first, computed);
+            let column = self.column_for(by, "key", &locals, computed);
             call.extreme = Some(SortKey::new(column, *kind == HavingBoundKind::Max));
         }
         if let Some(limit) = written.limit {
             let limit = self.count("LIMIT", limit)?;
-            call.limit = Some(self.column_for(limit, "limit", first, computed));
+            call.limit = Some(self.column_for(limit, "limit", &locals, computed));
         }
         Ok((call, of))
     }

@@ -2,7 +2,7 @@
 //! becomes a relation, so the engine runs them as it runs queries.
 
 use super::from::positions;
-use super::scope::{Level, Named};
+use super::scope::{Level, Locals, Named};
 use super::{Binder, Bound, Environment, Form, Output, Relation};
 use crate::googlesql::conversions::{convert, cost};
 use crate::googlesql::{make_storable, syntax};
@@ -175,7 +175,7 @@ pub fn over_rows(
     let (outputs, _) = binder.within(level, |binder| {
         let items = binder.items(items)?.into_iter();
         let mut outputs: Vec<Output> =
-            items.map(|item| binder.output(item, end, &mut computed)).collect();
+            items.map(|item| binder.output(item, &Locals::since(end), &mut computed)).collect();
         outputs.extend(binder.new_values(values, &mut computed)?);
         Ok(outputs)
     })?;

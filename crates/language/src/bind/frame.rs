@@ -51,10 +51,10 @@ impl Binder<'_> {
         keys: &[Key<'_>],
         computed: &mut Vec<(Col, Expr)>,
     ) -> Result<FrameBound> {
-        let first = self.level().first;
+        let locals = self.level().locals.clone();
         if units != WindowFrameUnits::Range {
             let count = self.count(&units.to_string(), distance)?;
-            let column = self.column_for(count, "distance", first, computed);
+            let column = self.column_for(count, "distance", &locals, computed);
             let distance = Some(Distance { column, is_preceding });
             let is_rows = units == WindowFrameUnits::Rows;
             return Ok(if is_rows { FrameBound::Rows } else { FrameBound::Groups }(distance));
@@ -70,7 +70,7 @@ impl Binder<'_> {
         let is_lower = is_preceding != (options.asc == Some(false));
         let value = self.moved(&key, &distance, is_lower)?;
         let mut both = unify(vec![key.into(), value.into()], self.zone())?;
-        let mut column = |expr, name| self.column_for(expr, name, first, computed);
+        let mut column = |expr, name| self.column_for(expr, name, &locals, computed);
         Ok(FrameBound::Value {
             key: column(both.remove(0), "key"),
             value: column(both.remove(0), "bound"),

@@ -330,8 +330,8 @@ impl Binder<'_> {
         let mut computed = Vec::new();
         if let Ok(fields) = fields_of(&row.value) {
             row.is_hidden = true;
-            let first = self.next_column();
-            let column = |field| self.output(field, first, &mut computed).into_named(table);
+            let locals = self.locals(&rel);
+            let column = |field| self.output(field, &locals, &mut computed).into_named(table);
             names.extend(fields.into_iter().map(column));
         }
         Source { rel: rel.map(computed), names }

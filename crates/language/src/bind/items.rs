@@ -1,6 +1,6 @@
 //! Binds a select list, and expands its stars (B6).
 
-use super::scope::{Level, Named};
+use super::scope::{Level, Locals, Named};
 use super::{Binder, Form, Operand, Output, Relation, TYPE_PARTS_MAX, is_same, refusal};
 use crate::googlesql::conversions::construct;
 use crate::googlesql::syntax;
@@ -136,7 +136,7 @@ impl Binder<'_> {
     pub(super) fn output(
         &mut self,
         item: Named,
-        first: Col,
+        locals: &Locals,
         computed: &mut Vec<(Col, Expr)>,
     ) -> Output {
         let Named { table, name, value, is_named, is_alias, proto, .. } = item;
@@ -148,7 +148,7 @@ impl Binder<'_> {
         let constant = is_flexible.then(|| value.clone());
         let of = value.expr.of.clone();
         let column =
-            value.expr.as_column().filter(|column| *column >= first).unwrap_or_else(|| {
+            value.expr.as_column().filter(|column| locals.contains(*column)).unwrap_or_else(|| {
                 let column = self.new_column(&name);
                 self.note_proto(column, proto.as_deref());
                 computed.push((column, value.expr));

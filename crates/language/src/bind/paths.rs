@@ -1,8 +1,9 @@
 //! Binds paths: a name or a value, followed by steps such as `.field` and `[OFFSET(0)]`.
 
+use super::scope::Locals;
 use super::{Binder, Operand};
 use crate::googlesql::syntax;
-use engine::tree::{Col, Expr, Rel, SubqueryKind};
+use engine::tree::{Expr, Rel, SubqueryKind};
 use sqlparser::ast::{self, AccessExpr, Ident};
 use tables::internal::Result;
 
@@ -50,7 +51,7 @@ impl Binder<'_> {
         let value = self.each_element(value, &mut rows)?.expr;
         let of = value.of.clone().array();
         let mut computed = Vec::new();
-        let column = self.column_for(value, "element", Col(0), &mut computed);
+        let column = self.column_for(value, "element", &Locals::all(), &mut computed);
         let rel = rows.unwrap_or_else(Rel::unit).map(computed);
         Ok(Expr::subquery(SubqueryKind::Array(column), rel, of).into())
     }

@@ -1,10 +1,10 @@
 //! Binds pipe operators, such as `|> WHERE x > 0`. Each works on the rows of the one before it.
 
 use super::from::Source;
-use super::scope::{Level, Named};
+use super::scope::{Level, Locals, Named};
 use super::select::{GroupBy, Shape};
 use super::{Binder, Relation, refusal};
-use engine::tree::{Col, Expr};
+use engine::tree::{Expr, Rel};
 use sqlparser::ast::{self, PipeOperator, SelectItem, SetOperator, SetQuantifier};
 use tables::internal::Result;
 
@@ -35,14 +35,21 @@ impl Binder<'_> {
                 self.selected(source, &Shape::of_items(&items))
             }
             P::Aggregate { full_table_exprs, group_by_expr } => {
-                let items: Vec<_> =
-                    group_by_expr.iter().chain(full_table_exprs).map(item).collect();
+                let written = || group_by_expr.iter().chain(full_table_exprs);
+                let items: Vec<_> = written().map(item).collect();
                 let group_by = GroupBy::First(group_by_expr.len());
-                self.selected(source, &Shape { group_by, ..Shape::of_items(&items) })
+                let groups =
+                    self.selected(source, &Shape { group_by, ..Shape::of_items(&items) })?;
+                let order: Vec<_> = (1..).zip(written()).filter_map(sort_key).collect();
+                self.sorted(groups, &order)
             }
             P::OrderBy { exprs } => self.sorted(source, exprs),
             P::Limit { expr, offset } => {
-                let rel = self.first_rows(source.rel, Vec::new(), offset.as_ref(), Some(expr))?;
+                let (rows, keys) = match source.rel {
+                    Rel::Order { input, keys, offset: None, limit: None } => (*input, keys),
+                    unsorted => (unsorted, Vec::new()),
+                };
+                let rel = self.first_rows(rows, keys, offset.as_ref(), Some(expr))?;
                 Ok(Source { rel, names: source.names })
             }
             P::As { alias } => {
@@ -69,9 +76,8 @@ impl Binder<'_> {
     }
 
     fn selected(&mut self, source: Source, shape: &Shape<'_>) -> Result<Source> {
-        // The columns of enclosing queries have lower numbers than all of these.
-        let first = source.rel.columns().first().copied().unwrap_or(self.next_column());
-        let (relation, _) = self.select_from(source, first, shape, &[])?;
+        let locals = self.locals(&source.rel);
+        let (relation, _) = self.select_from(source, &locals, shape, &[])?;
         Ok(self.with_tables(relation))
     }
 
@@ -81,7 +87,7 @@ impl Binder<'_> {
         let bind = |binder: &mut Self| binder.order_by(order, Some(&positions));
         let (keys, level) = self.within(Level::of(source.names), bind)?;
         let mut computed = Vec::new();
-        let keys = self.sort_keys(keys, self.next_column(), &mut computed);
+        let keys = self.sort_keys(keys, &self.locals(&source.rel), &mut computed);
         let rel = self.first_rows(source.rel.map(computed), keys, None, None)?;
         Ok(Source { rel, names: level.columns })
     }
@@ -114,7 +120,8 @@ impl Binder<'_> {
     fn all_of(&mut self, Source { rel, names }: Source) -> Relation {
         let mut computed = Vec::new();
         let listed: Vec<Named> = names.into_iter().filter(Named::is_listed).collect();
-        let outputs = listed.into_iter().map(|of| self.output(of, Col(0), &mut computed)).collect();
+        let outputs =
+            listed.into_iter().map(|of| self.output(of, &Locals::all(), &mut computed)).collect();
         Relation { rel: rel.map(computed), outputs, is_value: false }
     }
 }
@@ -126,4 +133,15 @@ fn item(written: &ast::ExprWithAliasAndOrderBy) -> SelectItem {
         }
         ast::ExprWithAlias { expr, alias: None } => SelectItem::UnnamedExpr(expr),
     }
+}
+
+/// An item of `AGGREGATE` with `ASC`, `DESC` or `NULLS` sorts the result by its position.
+fn sort_key((position, item): (usize, &ast::ExprWithAliasAndOrderBy)) -> Option<ast::OrderByExpr> {
+    let options = item.order_by;
+    let expr = ast::Expr::value(ast::Value::Number(position.to_string(), false));
+    (options != ast::OrderByOptions::default()).then_some(ast::OrderByExpr {
+        expr,
+        options,
+        with_fill: None,
+    })
 }

@@ -1,7 +1,7 @@
 //! Binds the clauses around a `SELECT`: `ORDER BY`, `LIMIT` and `FOR UPDATE`.
 
 use super::items::aliases;
-use super::scope::Level;
+use super::scope::{Level, Locals};
 use super::{Binder, Form, Operand, Relation, has_order, refusal, refuse_if};
 use crate::googlesql::conversions::convert;
 use crate::googlesql::syntax;
@@ -147,7 +147,6 @@ impl Binder<'_> {
         body: &SetExpr,
         order: &[ast::OrderByExpr],
     ) -> Result<(Relation, Vec<SortKey>)> {
-        let first = self.next_column();
         let mut relation = match body {
             SetExpr::Select(select) => return self.select(select, order),
             SetExpr::Query(query) if is_unordered(query) => return self.query_with(query, order),
@@ -166,7 +165,7 @@ impl Binder<'_> {
         }
         let (keys, _) = self.within(level, |binder| binder.order_by(order, Some(&positions)))?;
         let mut computed = Vec::new();
-        let keys = self.sort_keys(keys, first, &mut computed);
+        let keys = self.sort_keys(keys, &self.locals(&relation.rel), &mut computed);
         relation.rel = relation.rel.map(computed);
         Ok((relation, keys))
     }
@@ -203,11 +202,11 @@ impl Binder<'_> {
     pub(super) fn sort_keys(
         &mut self,
         keys: Vec<Key<'_>>,
-        first: Col,
+        locals: &Locals,
         computed: &mut Vec<(Col, Expr)>,
     ) -> Vec<SortKey> {
         let key = |(expr, ast::OrderByOptions { asc, nulls_first }): Key<'_>| {
-            let column = self.column_for(expr, "key", first, computed);
+            let column = self.column_for(expr, "key", locals, computed);
             let key = SortKey::new(column, *asc == Some(false));
             SortKey { has_nulls_first: nulls_first.unwrap_or(key.has_nulls_first), ..key }
         };

@@ -6,10 +6,12 @@ use super::window::Windows;
 use super::{Binder, Operand, is_same};
 use crate::googlesql::conversions::construct;
 use crate::parse::{is_system_schema, position};
-use engine::tree::{AggregateCall, Col, Expr};
+use engine::tree::{AggregateCall, Col, Expr, Rel};
 use scalar::{Field, Type};
 use sqlparser::ast::{self, Ident};
+use std::collections::BTreeSet;
 use std::ops::ControlFlow;
+use std::rc::Rc;
 use tables::internal::Result;
 use tables::{Code, Error, nearest};
 
@@ -63,6 +65,31 @@ impl Named {
     }
 }
 
+/// The columns of one query, as opposed to those of the queries around it.
+#[derive(Clone, Default)]
+pub(super) struct Locals {
+    /// The columns of its input. Those of a `WITH` query can be older than outer columns.
+    inputs: Rc<BTreeSet<Col>>,
+    /// The first column that its clauses create.
+    first: Col,
+}
+
+impl Locals {
+    /// All columns, for expressions that have no outer ones.
+    pub fn all() -> Locals {
+        Locals::default()
+    }
+
+    /// The columns that are created from `first` on.
+    pub fn since(first: Col) -> Locals {
+        Locals { first, ..Locals::default() }
+    }
+
+    pub fn contains(&self, column: Col) -> bool {
+        column >= self.first || self.inputs.contains(&column)
+    }
+}
+
 /// The scope of one `SELECT`: its names, and the aggregates, windows and subqueries bound so far.
 #[derive(Default)]
 pub(super) struct Level {
@@ -83,8 +110,7 @@ pub(super) struct Level {
     pub arrays: Option<Vec<(Col, Expr)>>,
     /// The subqueries so far, if the `SELECT` has `GROUP BY`.
     pub subqueries: Option<Vec<(ast::Expr, Operand)>>,
-    /// The first column of the `SELECT`.
-    pub first: Col,
+    pub locals: Locals,
     /// Whether any table name may qualify a column. A stored expression may still use the name that
     /// its table had before a rename.
     pub takes_any_table: bool,
@@ -115,8 +141,10 @@ impl Level {
 
     /// Whether an expression has a name that `AS` defines, and that the current clause sees.
     pub fn has_alias_in(&self, expr: &ast::Expr) -> bool {
-        let is_alias =
-            |name: &Ident| self.aliases.iter().any(|of| of.is_alias && of.has_name(&name.value));
+        let is_alias = |name: &Ident| {
+            let aliases = self.aliases.iter().filter(|named| named.is_alias);
+            aliases.chain(&self.copies).any(|named| named.has_name(&name.value))
+        };
         let found = ast::visit_expressions(expr, |part| match part {
             ast::Expr::Identifier(name) if is_alias(name) => ControlFlow::Break(()),
             ast::Expr::CompoundIdentifier(path) if is_alias(&path[0]) => ControlFlow::Break(()),
@@ -305,24 +333,29 @@ impl Binder<'_> {
     }
 
     /// Returns a column with the value of an expression. It is added to `computed`, unless it is
-    /// there already, or the expression is a column that was created at `first` or later.
+    /// there already, or the expression is one of the `locals`.
     pub(super) fn column_for(
         &mut self,
         expr: Expr,
         name: &str,
-        first: Col,
+        locals: &Locals,
         computed: &mut Vec<(Col, Expr)>,
     ) -> Col {
         let known = computed.iter().find(|(_, own)| *own == expr && !own.is_volatile());
         let known = known.map(|(column, _)| *column);
-        expr.as_column().filter(|column| *column >= first).or(known).unwrap_or_else(|| {
+        expr.as_column().filter(|column| locals.contains(*column)).or(known).unwrap_or_else(|| {
             let column = self.new_column(name);
             computed.push((column, expr));
             column
         })
     }
 
-    /// The number that the next column will get. Outer columns have lower numbers.
+    /// The columns of a query whose clauses are about to be bound over `input`.
+    pub(super) fn locals(&self, input: &Rel) -> Locals {
+        Locals { inputs: Rc::new(input.columns()), first: self.next_column() }
+    }
+
+    /// The number that the next column will get.
     pub(super) fn next_column(&self) -> Col {
         Col(self.names.len() as u32)
     }

@@ -10,10 +10,11 @@
 use super::from::Source;
 use super::items::{aliases, without_repeats};
 use super::query::{Key, ordinal};
-use super::scope::{Level, Named};
+use super::scope::{Level, Locals, Named};
 use super::window::Windows;
 use super::{Binder, Output, Relation, has_order, is_same, refusal, refuse_if};
 use engine::tree::{Col, Expr, Rel, SortKey, Window, WindowCall, WindowFunction};
+use engine::{Fault, planted};
 use scalar::Type;
 use scalar::order::Comparison;
 use sqlparser::ast::{self, SelectItem, ValueTableMode};
@@ -142,18 +143,19 @@ impl Binder<'_> {
         let shape = Shape::of(select)?;
         let first = self.next_column();
         let source = self.from(&select.from)?;
-        self.select_from(source, first, &shape, order)
+        let is_faulty = planted(Fault::WithIsOuter);
+        let locals = if is_faulty { Locals::since(first) } else { self.locals(&source.rel) };
+        self.select_from(source, &locals, &shape, order)
     }
 
-    /// The columns of enclosing queries come before `first`.
     pub(super) fn select_from(
         &mut self,
         source: Source,
-        first: Col,
+        locals: &Locals,
         shape: &Shape<'_>,
         order: &[ast::OrderByExpr],
     ) -> Result<(Relation, Vec<SortKey>)> {
-        let level = Level { first, ..Level::of(source.names) };
+        let level = Level { locals: locals.clone(), ..Level::of(source.names) };
         let ((filter, mut clauses), mut level) = self.within(level, |binder| {
             let filter = shape.filter.map(|of| binder.condition(of, "WHERE")).transpose()?;
             Ok((filter, binder.clauses(shape, order)?))
@@ -175,11 +177,11 @@ impl Binder<'_> {
         if shape.is_distinct() {
             rel = distinct(rel, &outputs)?;
             let keys = order.iter().map(|(key, _)| key);
-            self.check_columns(keys, &rel, first, "of ORDER BY must appear in SELECT DISTINCT")?;
+            self.check_columns(keys, &rel, locals, "of ORDER BY must appear in SELECT DISTINCT")?;
         }
         let mut computed = Vec::new();
-        let keys = self.sort_keys(order, first, &mut computed);
-        let rel = self.first_of_each(rel.map(computed), distinct_on, &keys, first);
+        let keys = self.sort_keys(order, locals, &mut computed);
+        let rel = self.first_of_each(rel.map(computed), distinct_on, &keys, locals);
         Ok((self.in_mode(Relation { rel, outputs, is_value: false }, shape.mode)?, keys))
     }
 
@@ -190,7 +192,7 @@ impl Binder<'_> {
     ) -> Result<Clauses<'o>> {
         let mut clauses = Clauses::default();
         let level = self.level();
-        let first = level.first;
+        let locals = &level.locals.clone();
         level.aggregates = Some(Vec::new());
         level.windows = Some(Windows::new(shape.windows)?);
         level.arrays = Some(Vec::new());
@@ -204,7 +206,7 @@ impl Binder<'_> {
         self.level().items = without_repeats(items.clone());
         clauses.having = shape.having.map(|of| self.having(of, shape.group_by)).transpose()?;
         clauses.qualify = shape.qualify.map(|of| self.qualify(of, shape.group_by)).transpose()?;
-        let output = |item| self.output(item, first, &mut clauses.computed);
+        let output = |item| self.output(item, locals, &mut clauses.computed);
         clauses.outputs = items.into_iter().map(output).collect();
         self.level().aliases = aliases(&clauses.outputs);
         if let Some(ast::Distinct::On(keys)) = shape.distinct {
@@ -228,7 +230,7 @@ impl Binder<'_> {
         clauses: &mut Clauses<'_>,
     ) -> Result<()> {
         let level = self.level();
-        let first = level.first;
+        let locals = &level.locals.clone();
         let is_plain = |of: &Expr| !level.is_aggregated(of) && !level.is_windowed(of);
         let plain = items.iter().filter(|item| is_plain(&item.value.expr)).cloned();
         let plain: Vec<Named> = plain.collect();
@@ -236,7 +238,7 @@ impl Binder<'_> {
         let values = |items: &[Named]| items.iter().map(|of| of.value.expr.clone()).collect();
         let keys: Vec<Expr> = match group_by {
             GroupBy::All => {
-                let is_key = |of: &Named| of.value.expr.uses(|column| column >= first);
+                let is_key = |of: &Named| of.value.expr.uses(|column| locals.contains(column));
                 values(&plain.into_iter().filter(is_key).collect::<Vec<_>>())
             }
             GroupBy::First(count) => values(&items[..count]),
@@ -257,7 +259,7 @@ impl Binder<'_> {
             }
             let drawn = items.iter_mut().find(|of| key.is_volatile() && of.value.expr == key);
             let of = key.of.clone();
-            let column = self.column_for(key, "key", first, &mut clauses.computed_keys);
+            let column = self.column_for(key, "key", locals, &mut clauses.computed_keys);
             drawn.into_iter().for_each(|item| item.value = Expr::column(column, of.clone()).into());
             clauses.keys.extend((!clauses.keys.contains(&column)).then_some(column));
         }
@@ -361,7 +363,7 @@ impl Binder<'_> {
         used.retain(|column| !own.contains(column) && !windows.has_result(*column));
         self.refuse_columns(
             &used,
-            level.first,
+            &level.locals,
             "must appear in GROUP BY or in an aggregate function",
         )
         .map_err(|error| error.with_hint("add it to GROUP BY, or use ANY_VALUE"))?;
@@ -374,27 +376,35 @@ impl Binder<'_> {
         &self,
         exprs: impl Iterator<Item = &'e Expr>,
         rel: &Rel,
-        first: Col,
+        locals: &Locals,
         rule: &str,
     ) -> Result<()> {
         let mut used = BTreeSet::new();
         exprs.for_each(|expr| expr.each_column(&mut |column| _ = used.insert(column)));
-        self.refuse_columns(&(&used - &rel.columns()), first, rule)
+        self.refuse_columns(&(&used - &rel.columns()), locals, rule)
     }
 
-    fn refuse_columns(&self, missing: &BTreeSet<Col>, first: Col, rule: &str) -> Result<()> {
-        let Some(column) = missing.range(first..).next() else { return Ok(()) };
+    fn refuse_columns(&self, missing: &BTreeSet<Col>, locals: &Locals, rule: &str) -> Result<()> {
+        let Some(column) = missing.iter().find(|column| locals.contains(**column)) else {
+            return Ok(());
+        };
         let name = self.names[column.0 as usize].to_lowercase();
         Err(Error::type_error(format!("column `{name}` {rule}")).with_column(&name))
     }
 
     /// `DISTINCT ON`: keeps the first of the rows that agree in the keys, if there are any.
-    fn first_of_each(&mut self, rel: Rel, keys: Vec<Expr>, order: &[SortKey], first: Col) -> Rel {
+    fn first_of_each(
+        &mut self,
+        rel: Rel,
+        keys: Vec<Expr>,
+        order: &[SortKey],
+        locals: &Locals,
+    ) -> Rel {
         if keys.is_empty() {
             return rel;
         }
         let mut computed = Vec::new();
-        let key = |key| self.column_for(key, "key", first, &mut computed);
+        let key = |key| self.column_for(key, "key", locals, &mut computed);
         let partition = keys.into_iter().map(key).collect();
         let number = self.new_column("row_number");
         let calls = vec![(number, WindowCall::plain(WindowFunction::RowNumber))];

@@ -7,7 +7,7 @@
 //! | `EXCEPT DISTINCT` | the groups that have only rows of the first input |
 //! | `INTERSECT ALL`, `EXCEPT ALL` | the same, after each input has numbered its equal rows |
 
-use super::scope::Level;
+use super::scope::{Level, Locals};
 use super::select::distinct;
 use super::{Binder, Form, Operand, Output, Relation, has_order, is_same, refusal};
 use crate::googlesql::conversions::{convert, convert_all, find_common};
@@ -175,7 +175,7 @@ impl Binder<'_> {
             } else {
                 convert(own.operand(), &to.of, self.zone())?
             };
-            columns.push(self.column_for(value, &own.name, Col(0), &mut computed));
+            columns.push(self.column_for(value, &own.name, &Locals::all(), &mut computed));
         }
         Ok((input.rel.map(computed), columns))
     }

@@ -100,13 +100,13 @@ impl Binder<'_> {
         let (mut call, of) = self.window_call(written, &mut windows.computed)?;
         let keys = self.order_by(&spec.order_by, None)?;
         call.frame = self.frame(spec.window_frame.as_ref(), &keys, &mut windows.computed)?;
-        let first = self.level().first;
-        let order = self.sort_keys(keys, first, &mut windows.computed);
+        let locals = self.level().locals.clone();
+        let order = self.sort_keys(keys, &locals, &mut windows.computed);
         let mut partition = Vec::with_capacity(spec.partition_by.len());
         for key in &spec.partition_by {
             let key = self.expr(key)?.expr;
             has_order("PARTITION BY", &key.of)?;
-            let column = self.column_for(key, "key", first, &mut windows.computed);
+            let column = self.column_for(key, "key", &locals, &mut windows.computed);
             partition.extend((!partition.contains(&column)).then_some(column));
         }
         let window = Window { partition, order, calls: Vec::new() };
@@ -154,8 +154,8 @@ impl Binder<'_> {
             }
         };
         let filter = self.filter(written, &mut arguments)?;
-        let first = self.level().first;
-        let mut column = |expr| self.column_for(expr, "argument", first, computed);
+        let locals = self.level().locals.clone();
+        let mut column = |expr| self.column_for(expr, "argument", &locals, computed);
         let call = WindowCall {
             types: arguments.iter().map(|argument| argument.of.clone()).collect(),
             arguments: arguments.into_iter().map(&mut column).collect(),

@@ -58,6 +58,23 @@ fn values_count_wherever_they_are_held() {
 }
 
 #[test]
+fn a_value_that_rows_share_counts_once() {
+    let array = "(SELECT GENERATE_ARRAY(1, 2000) AS list), UNNEST(list) AS n";
+    let text = format!("(SELECT {SHARED} AS s), UNNEST(GENERATE_ARRAY(98001, LENGTH(s))) AS n");
+    for rows in [array, &text] {
+        for sql in [
+            format!("SELECT n FROM {rows} ORDER BY -n"),
+            format!("SELECT SUM(n) OVER () FROM {rows}"),
+            format!("SELECT n FROM (SELECT 1 AS m) FULL JOIN (SELECT n FROM {rows}) ON m <= n"),
+        ] {
+            let Outcome { rows, peak_bytes, .. } = run(&sql);
+            assert_eq!(rows.len(), 2_000, "{sql}");
+            assert!((64_000..2_000_000).contains(&peak_bytes), "{peak_bytes} bytes for {sql}");
+        }
+    }
+}
+
+#[test]
 fn values_stop_counting_when_they_are_dropped() {
     let bytes = run(&format!("SELECT SUM(LENGTH({LONG})) FROM {ROWS}")).peak_bytes;
     assert!((90_000..300_000).contains(&bytes), "{bytes} bytes");

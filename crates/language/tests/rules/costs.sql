@@ -232,3 +232,48 @@ WITH w AS (SELECT * FROM a) SELECT * FROM w AS l, w AS r WHERE l.id = 1 AND r.id
 answer=10 rows<=10
 WITH w AS (SELECT x, COUNT(*) AS n FROM child WHERE id = 907 GROUP BY x)
 SELECT x FROM w WHERE n = (SELECT MAX(n) FROM w);
+
+-- A condition that can fail removes rows before a join (O3)
+
+answer=10 rows<=1010
+SELECT child.x FROM a LEFT JOIN child USING (id) WHERE a.s LIKE CONCAT('%90', CAST(@seven AS STRING));
+
+answer=10 rows<=110
+SELECT child.x FROM triples AS t JOIN child USING (id) WHERE t.x BETWEEN 90 AND 99 AND t.n - 900 = @seven;
+
+answer=10 rows<=1011
+SELECT child.x FROM triples AS t LEFT JOIN child USING (id) WHERE t.f = (SELECT f FROM a WHERE id = 907);
+
+answer=10 rows<=1010
+SELECT child.x FROM triples AS t LEFT JOIN child USING (id)
+WHERE EXISTS (SELECT 1 FROM UNNEST([t.n]) AS e WHERE e - 900 = @seven);
+
+answer=0 requests=0
+SELECT * FROM a WHERE @seven + 1 = 0;
+
+-- A computed value or a subquery gives the keys and the order that a constant gives
+
+answer=2 rows<=4
+SELECT child.x FROM child JOIN a USING (id) WHERE child.id = 900 + @seven ORDER BY child.x DESC LIMIT 2;
+
+answer=11 rows<=12
+SELECT id FROM (SELECT id FROM a UNION ALL SELECT id FROM child) WHERE id = (SELECT id FROM a WHERE id = 907);
+
+answer=10 rows<=30
+SELECT id FROM a WHERE EXISTS (SELECT 1 FROM triples AS t WHERE t.id = a.id AND t.x = @seven + 1 AND t.y > 0) LIMIT 10;
+
+-- WITH queries and pipes keep keys and orders (O6)
+
+answer=1 rows<=1
+WITH one AS (SELECT * FROM a), two AS (SELECT id, s FROM one) SELECT s FROM two WHERE id = @seven;
+
+answer=3 rows<=3
+WITH one AS (SELECT * FROM triples) SELECT s FROM one ORDER BY x DESC LIMIT 3;
+
+answer=3 rows<=6
+SELECT * FROM a |> ORDER BY x DESC |> LIMIT 3;
+
+-- One joined row gives keys, even if another table must be scanned (O10)
+
+answer=14 rows<=1008
+SELECT u.id FROM (SELECT id FROM a UNION ALL SELECT id FROM triples) AS u JOIN a ON u.id < a.y WHERE a.id = @seven;

@@ -11,6 +11,7 @@ mod partition;
 mod slider;
 
 use super::batch::{Batch, size};
+use super::memory::Tally;
 use super::store::Store;
 use super::{Batches, Outer, PAGE_BYTES, Run, Start};
 use crate::plan::node::Node;
@@ -19,6 +20,7 @@ use async_stream::try_stream;
 use calls::Computation;
 use futures::TryStreamExt;
 use partition::{Partition, agree};
+use scalar::Datum;
 use tables::internal::Result;
 
 impl Run {
@@ -32,7 +34,9 @@ impl Run {
         let mut batches = self.open(input, outer, Start { demand: None, ..start });
         Box::pin(try_stream! {
             let keys = input.slots(window.partition.iter().copied())?;
+            let operands = input.slots(window.calls.iter().flat_map(|(_, call)| call.columns()))?;
             let mut memory = self.reservation();
+            let mut tally = Tally::default();
             let mut held = Store::new(input.columns.len());
             let mut out = Batch::new(input.columns.len() + window.calls.len());
             let mut out_bytes = 0;
@@ -51,10 +55,11 @@ impl Run {
                             out_bytes = 0;
                             yield out.take();
                         }
+                        tally = Tally::default();
                         memory.set(0)?;
                     }
                     if let Some(row) = row {
-                        memory.grow(size(row) + partition::ROW_BYTES)?;
+                        memory.grow(added_size(row, &operands, &mut tally))?;
                         held.push(row.iter().cloned());
                     }
                 }
@@ -63,6 +68,14 @@ impl Run {
             }
         })
     }
+}
+
+/// The memory that a row adds to its partition. A call may copy its operands, even shared ones.
+fn added_size(row: &[Datum], operands: &[usize], tally: &mut Tally) -> usize {
+    let added = |(slot, value): (usize, &[Datum])| {
+        if operands.contains(&slot) { size(value) } else { tally.add(value) }
+    };
+    partition::ROW_BYTES + row.chunks(1).enumerate().map(added).sum::<usize>()
 }
 
 /// The way through one partition.
