@@ -19,7 +19,7 @@ pub(crate) async fn explain(occasion: Occasion<'_>, parsed: &Parsed) -> Result<R
         occasion.is_locking() || !analyze,
     )?;
     let shows_locks = occasion.is_locking() || program.is_for_update;
-    let run = program.start(occasion, Vec::new()).await?;
+    let run = program.start_explained(occasion).await?;
     if analyze {
         pages(run.clone()).try_for_each(|_| async { Ok(()) }).await?;
     }

@@ -99,6 +99,33 @@ impl Program {
         occasion: Occasion<'_>,
         given: Vec<Vec<Datum>>,
     ) -> Result<Arc<Run>> {
+        if occasion.is_measured {
+            self.privileges.check_counts(occasion.catalog, self.plan.tables())?;
+        }
+        let plan = match &self.others {
+            Some(others) => others.choose(&self.plan, &occasion).await?,
+            None => self.plan.clone(),
+        };
+        self.start_plan(plan, occasion, given).await
+    }
+
+    /// Prepares a run for `EXPLAIN`. Estimates come from samples of all rows, so a role from which
+    /// a view hides rows sees the plan without statistics.
+    pub(crate) async fn start_explained(&self, occasion: Occasion<'_>) -> Result<Arc<Run>> {
+        let hides_rows =
+            self.privileges.check_counts(occasion.catalog, self.plan.tables()).is_err();
+        if hides_rows && !occasion.is_measured {
+            return self.start_plan(self.plan.clone(), occasion, Vec::new()).await;
+        }
+        self.start(occasion, Vec::new()).await
+    }
+
+    async fn start_plan(
+        &self,
+        plan: Arc<Plan>,
+        occasion: Occasion<'_>,
+        given: Vec<Vec<Datum>>,
+    ) -> Result<Arc<Run>> {
         let Occasion { engine, catalog, params, is_measured, is_exact, .. } = occasion;
         let mut system = Vec::new();
         if !self.system.is_empty() {
@@ -106,10 +133,6 @@ impl Program {
         }
         let inputs =
             Inputs { given, system, is_measured, is_exact, ..engine.ambient.inputs(params) };
-        let plan = match &self.others {
-            Some(others) => others.choose(&self.plan, &occasion).await?,
-            None => self.plan.clone(),
-        };
         let host = Transactional::new(occasion, plan.has_subqueries());
         Ok(Run::new(plan, Box::new(host), inputs))
     }

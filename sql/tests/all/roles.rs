@@ -113,6 +113,46 @@ async fn views_use_the_rights_of_their_definer_or_invoker() {
 }
 
 #[tokio::test]
+async fn no_plan_counts_the_rows_that_a_view_hides() {
+    let mut owner = session(
+        "INSERT INTO secrets SELECT n FROM UNNEST(GENERATE_ARRAY(1, 300)) AS n;
+         CREATE VIEW known SQL SECURITY DEFINER AS SELECT id FROM secrets JOIN staff USING (id);
+         CREATE VIEW wrapped SQL SECURITY INVOKER AS SELECT id FROM known;
+         GRANT SELECT ON VIEW known, wrapped TO ROLE clerk;
+         GRANT DELETE ON TABLE staff TO ROLE clerk;
+         ANALYZE",
+    )
+    .await;
+    let mut s = clerk(&owner).await;
+    for sql in [
+        "SELECT id FROM known WHERE id > 7",
+        "SELECT (SELECT MAX(id) FROM wrapped)",
+        "DELETE FROM staff WHERE id IN (SELECT id FROM known)",
+    ] {
+        refuses(&mut s, &format!("EXPLAIN ANALYZE {sql}"), "to get a profile").await;
+        for (session, has_estimates) in [(&mut owner, true), (&mut s, false)] {
+            let plan = result_text(session, &format!("EXPLAIN {sql}")).await;
+            assert!(plan.contains("table=secrets"), "{plan}");
+            assert_eq!(plan.contains("expected="), has_estimates, "{plan}");
+        }
+    }
+    assert!(result_text(&mut s, "EXPLAIN ANALYZE SELECT id FROM staff").await.contains("rows=2"));
+    run_script(&mut owner, "GRANT SELECT ON TABLE staff, secrets TO ROLE clerk").await;
+    assert!(result_text(&mut s, "EXPLAIN ANALYZE SELECT id FROM known").await.contains("rows=2"));
+}
+
+#[tokio::test]
+async fn a_condition_that_can_fail_stays_outside_the_view_of_a_definer() {
+    for (security, enters) in [("INVOKER", true), ("DEFINER", false)] {
+        let query = "SELECT name FROM staff JOIN secrets USING (id)";
+        let mut s = session(&format!("CREATE VIEW v SQL SECURITY {security} AS {query}")).await;
+        let plan = result_text(&mut s, "EXPLAIN SELECT 1 FROM v WHERE CAST(name AS BOOL)").await;
+        assert!(plan.contains("Filter"), "{plan}");
+        assert_eq!(plan.contains("IFERROR"), enters, "{plan}");
+    }
+}
+
+#[tokio::test]
 async fn changes_need_their_privileges() {
     let mut owner = session("GRANT INSERT, UPDATE(name) ON TABLE staff TO ROLE clerk").await;
     let mut s = clerk(&owner).await;

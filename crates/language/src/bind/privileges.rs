@@ -51,6 +51,27 @@ impl Privileges {
         orders.try_for_each(|(table, columns)| rights.try_check(table, Access::Select(columns)))
     }
 
+    /// Checks that the session may see counts of the rows that the statement reads in `tables`. A
+    /// definer's view reads rows that it hides, and counts would tell which conditions they meet.
+    ///
+    /// # Errors
+    /// `PermissionDenied`.
+    pub fn check_counts(&self, catalog: &Catalog, tables: &[Arc<Table>]) -> Result<()> {
+        let Some(rights) = &catalog.rights else { return Ok(()) };
+        let is_definer =
+            |name: &&String| catalog.objects.view(name).is_some_and(|view| view.is_definer);
+        let Some(view) = self.views.iter().find(is_definer) else { return Ok(()) };
+        let is_readable = |table: &Arc<Table>| {
+            let columns: Vec<usize> = (0..table.columns().len()).collect();
+            rights.try_check(table, Access::Select(&columns)).is_ok()
+        };
+        if tables.iter().all(is_readable) {
+            return Ok(());
+        }
+        let needed = "SELECT on all tables that the statement reads, to get a profile";
+        Err(rights.refuse("view", view, needed).into())
+    }
+
     /// The order of an index tells about its columns, even if the result has none of them.
     pub(super) fn add_index(&mut self, table: &Arc<Table>, name: &str) {
         let short = |index: &TableIndex| index.name().rsplit('.').next().map(str::to_lowercase);

@@ -144,8 +144,7 @@ impl<'s> Statement<'s> {
     /// Returns the lines of `EXPLAIN`. This reads and locks no rows.
     pub(crate) async fn explain(self, occasion: Occasion<'_>) -> Result<Vec<String>> {
         let (table, search) = self.table_and_search()?;
-        let below =
-            lines::of_steps(search.start(occasion, Vec::new()).await?.steps(true), 1, false);
+        let below = lines::of_steps(search.start_explained(occasion).await?.steps(true), 1, false);
         Ok([vec![heading(self.parsed, table.name())], below].concat())
     }
 
