@@ -1,8 +1,10 @@
-//! `meridian check queries`: compares the results of random statements with a naive evaluator.
+//! `meridian check queries`: compares the results of random statements with a naive evaluator,
+//! and with other forms of the same statements.
 
 use super::seeds;
 use meridian_command::exit::Exit;
-use sql::check;
+use sql::Session;
+use sql::check::{self, Summary, forms};
 use std::ops::Range;
 
 /// Runs the check for each seed.
@@ -14,7 +16,19 @@ pub fn run(seeds: Range<u64>) -> Result<(), Exit> {
         let mut session = universe.database().session();
         check::create(&mut session).await.map_err(Exit::failed)?;
         check::create_indexes(&mut session).await.map_err(Exit::failed)?;
-        let check = async |seed| check::run(&mut session, seed).await;
+        forms::create(&mut session).await.map_err(Exit::failed)?;
+        let check = async |seed| run_seed(&mut session, seed).await;
         seeds::run(seeds, "agreed", "wrong answer", check).await
+    })
+}
+
+async fn run_seed(session: &mut Session, seed: u64) -> sql::Result<Result<Summary, String>> {
+    let summary = match check::run(session, seed).await? {
+        Ok(summary) => summary,
+        Err(failure) => return Ok(Err(failure.to_string())),
+    };
+    Ok(match forms::run(session, seed).await? {
+        Ok(more) => Ok(Summary { agreed: summary.agreed + more.agreed, ..summary }),
+        Err(failure) => Err(failure.to_string()),
     })
 }

@@ -15,7 +15,8 @@
 //!
 //! The evaluator does not cover most SQL functions. Instead, [`functions`] calls each function with
 //! literals, parameters and columns, and compares the results. Nor does it cover window frames, so
-//! [`orders`] checks only that such queries are sorted.
+//! [`orders`] checks only that such queries are sorted. `forms` writes one query in several ways,
+//! and compares the answers and the rows read.
 //!
 //! The evaluator uses nothing from this crate outside the checker, so it shares no bugs with the
 //! planner under test.
@@ -31,6 +32,8 @@ pub mod codings;
 pub mod edges;
 pub mod evaluate;
 pub mod examples;
+#[doc(hidden)]
+pub mod forms;
 pub mod functions;
 pub mod generate;
 mod leaked_internals;

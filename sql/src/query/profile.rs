@@ -44,6 +44,12 @@ impl Profile {
         lines::of_steps(self.run.steps(self.is_locking), 1, true)
     }
 
+    /// The rows that the scans have read so far.
+    pub(crate) fn rows_read(&self) -> usize {
+        let steps = self.run.steps(self.is_locking).into_iter();
+        steps.filter(|step| step.figures.requests > 0).map(|step| step.figures.rows).sum()
+    }
+
     /// Returns the steps with their metrics so far. Call it after the last row.
     pub fn steps(&self) -> Vec<ProfileStep> {
         self.run.steps(self.is_locking).iter().map(of_step).collect()

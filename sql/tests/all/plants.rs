@@ -2,7 +2,8 @@
 
 use crate::access_paths;
 use crate::ddl_batches::first_difference;
-use crate::fake_groups::database;
+use crate::fake_groups::{database, result_text, run_script};
+use crate::random_queries::first_disagreement;
 use sql::check;
 use tables::read::plant_null_filter_ignored;
 
@@ -34,6 +35,42 @@ async fn random_queries_catch_wrong_rules_of_the_planner() {
         println!("{fault:?}: seed {seed}");
         assert_eq!(first_wrong(seed..=seed).await, None, "without {fault:?}");
     }
+}
+
+#[tokio::test]
+async fn the_forms_of_a_query_catch_faults_of_windows_and_of_with() {
+    use check::forms::{Failure, Symptom};
+    use engine::{Fault, plant};
+    for (fault, symptom, text) in [
+        (Fault::HintFixes, Symptom::Error, "a plan wrongly claims that a column has one value"),
+        (Fault::HintFixesUnverified, Symptom::Answer, "PARTITION BY"),
+        (Fault::WithIsOuter, Symptom::Answer, "a WITH query"),
+        (Fault::WithIsOuter, Symptom::RowsRead, "a WITH query"),
+    ] {
+        let is_wanted =
+            |found: &Failure| found.symptom == symptom && found.to_string().contains(text);
+        plant(Some(fault));
+        let failure = first_disagreement(0..SEEDS_MAX, is_wanted).await;
+        plant(None);
+        let seed = failure.unwrap_or_else(|| panic!("no seed detects {fault:?}, {symptom:?}")).seed;
+        println!("{fault:?}, {symptom:?}: seed {seed}");
+        let without = first_disagreement(seed..seed + 1, |_| true).await;
+        assert!(without.is_none(), "without {fault:?}: {without:?}");
+    }
+}
+
+/// A run fails on a false order, although `COUNT` hides it from the answer.
+#[tokio::test]
+async fn a_run_catches_a_false_order() {
+    let mut session = database().await.1.session();
+    let script = "CREATE TABLE t (id INT64) PRIMARY KEY (id); INSERT INTO t VALUES (NULL), (1)";
+    run_script(&mut session, script).await;
+    engine::plant(Some(engine::Fault::ScanRunsForward));
+    let answer =
+        result_text(&mut session, "SELECT COUNT(id) FROM (SELECT id FROM t ORDER BY id DESC)")
+            .await;
+    engine::plant(None);
+    assert!(answer.contains("a plan wrongly claims that rows are sorted"), "{answer}");
 }
 
 /// Comparing all access paths detects the planted fault `null-filter-ignored`.

@@ -3,7 +3,8 @@
 use crate::fake_groups::database;
 use sql::ErrorKind;
 use sql::check::relations::Relation;
-use sql::check::{self, Summary, examples, functions};
+use sql::check::{self, Summary, examples, forms, functions};
+use std::ops::Range;
 
 #[tokio::test]
 async fn random_queries_have_the_right_answers() {
@@ -21,6 +22,30 @@ async fn random_queries_have_the_right_answers() {
     }
     let refused: u64 = all.refused.values().sum();
     assert!(all.agreed > 3 * refused, "{all:?}");
+}
+
+/// Returns the first failure of `forms` that is wanted. A database keeps its plans, so each call
+/// has its own.
+pub async fn first_disagreement(
+    seeds: Range<u64>,
+    is_wanted: impl Fn(&forms::Failure) -> bool,
+) -> Option<forms::Failure> {
+    let mut session = database().await.1.session();
+    forms::create(&mut session).await.expect("creates");
+    for seed in seeds {
+        match forms::run(&mut session, seed).await.expect("fills") {
+            Err(failure) if is_wanted(&failure) => return Some(failure),
+            _ => {}
+        }
+    }
+    None
+}
+
+#[tokio::test]
+async fn all_forms_of_a_query_agree() {
+    if let Some(failure) = first_disagreement(0..30, |_| true).await {
+        panic!("{failure}");
+    }
 }
 
 #[tokio::test]

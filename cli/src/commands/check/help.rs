@@ -102,6 +102,12 @@ universe. Some use copies of the tables with dates, strings or floats. Six prope
   - a function has the same values for literals, parameters and columns
   - ORDER BY sorts the rows, also after window functions with frames
 
+Each seed also writes four queries over a larger table in eight forms. All forms must give the
+same answer, and read about as many rows:
+
+  - the table becomes a WITH query or a view
+  - a constant becomes a computed value, a subquery or a joined row
+
 A failure prints its seed, the statement, the smallest statement that fails in the same way, and
 both results.
 
@@ -110,7 +116,7 @@ Examples:
   meridian check queries --seeds 0..100000     run many seeds
   meridian check queries --seeds 42..43        repeat one seed
 
-The exit code is 1 when an answer is wrong.";
+The exit code is 1 when an answer is wrong, or when a form reads too many rows.";
 
 pub const SCHEMAS: &str = "\
 Each seed fills three small tables in a temporary universe, and draws a batch of two to eight schema
