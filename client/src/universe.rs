@@ -229,10 +229,11 @@ impl Universe {
         let limit = builder.clock_wait.unwrap_or(CLOCK_WAIT_DEFAULT);
         clocks.wait(limit, builder.on_wait).await?;
         let folders = (1..=description.replicas).map(|node| folder.node(node)).collect();
-        let engines = open_engines(folders)?;
         let key = folder.certificate_key()?;
+        let engines = open_engines(folders)?;
         let key_fingerprint = fingerprint(&key);
         if existing.is_none() {
+            engines.iter().try_for_each(|engine| check_unused(engine, path))?;
             // Create the groups only in a new universe. If a server loses its disk later, it must
             // not start again as if it had never voted (P9).
             let voters: Vec<NodeId> = (1..=description.replicas).map(NodeId).collect();
@@ -469,6 +470,17 @@ fn open_engines(folders: Vec<PathBuf>) -> Result<Vec<Rocks>, OpenError> {
         threads.into_iter().map(join).collect()
     });
     Ok(opened.into_iter().collect::<Result<_, _>>()?)
+}
+
+/// Refuses to create a universe over one that has only lost its settings.
+fn check_unused(engine: &dyn spanserver::storage::Engine, folder: &Path) -> Result<(), OpenError> {
+    let (root, keys) = (GroupId(0), proto::KeyRange::all());
+    let page = engine.scan(root, &keys, truetime::Timestamp::MAX, 1, usize::MAX)?;
+    if page.rows.is_empty() && engine.read_log(root, proto::Slot(0))?.is_empty() {
+        return Ok(());
+    }
+    let what = "it has data, but universe.toml is missing; put that file back".into();
+    Err(OpenError::Damaged { folder: folder.to_owned(), what })
 }
 
 fn start_nodes(

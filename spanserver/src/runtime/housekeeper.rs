@@ -1,5 +1,6 @@
 //! The thread that frees disk space. It removes rows that no group holds any more, raises the
-//! engine's horizon (R5, R10), and compacts deleted rows (R11). No other thread waits for it.
+//! engine's horizon (R5, R10), and compacts deleted rows (R11). It also marks how much of the log is
+//! synced (Y1). No other thread waits for it.
 //!
 //! All work is done in short steps. Between two steps the thread can stop, or accept a request to
 //! compact the whole disk.
@@ -8,7 +9,7 @@ use super::node::Shared;
 use super::shard::ShardEvent;
 use super::{fatal, spawn};
 use crate::server::Horizons;
-use crate::storage::Engine;
+use crate::storage::{Engine, mark_syncs};
 use crossbeam::channel::{self, Receiver, RecvTimeoutError, Sender};
 use proto::Error;
 use std::sync::Arc;
@@ -24,6 +25,9 @@ pub(super) const COLLECT_EVERY: Duration = Duration::from_secs(60);
 /// thread checks again after `LOOK_EVERY`.
 const STEP_EVERY: Duration = Duration::from_millis(20);
 const LOOK_EVERY: Duration = Duration::from_secs(1);
+
+/// The least time between two marks (Y1).
+const MARK_EVERY: Duration = Duration::from_secs(1);
 
 /// How long to wait for the shards. A shard without a clock bound answers too.
 const SHARDS_WAIT: Duration = Duration::from_secs(10);
@@ -67,12 +71,17 @@ impl Housekeeper<'_> {
     fn run(&mut self, requests: &Receiver<Compact>, collect_every: Duration) {
         let idle_pause = LOOK_EVERY.min(collect_every);
         let mut collected = Instant::now();
+        let mut marked = Instant::now();
         let mut pause = idle_pause;
         loop {
             match requests.recv_timeout(pause) {
                 Ok(reply) => self.begin_compaction(reply),
                 Err(RecvTimeoutError::Timeout) => {}
                 Err(RecvTimeoutError::Disconnected) => return,
+            }
+            if marked.elapsed() >= MARK_EVERY {
+                mark_syncs(self.engine);
+                marked = Instant::now();
             }
             if collected.elapsed() >= collect_every {
                 self.collect();

@@ -6,7 +6,7 @@ use super::meters::micros;
 use super::node::Shared;
 use super::shard::ShardEvent;
 use super::{fatal, spawn};
-use crate::storage::{Durability, Engine, WriteOp};
+use crate::storage::{Durability, Engine, WriteOp, mark_syncs};
 use crate::{Event, Message, Persist};
 use crossbeam::channel::Receiver;
 use proto::NodeId;
@@ -39,6 +39,8 @@ pub(super) fn start(
     spawn(name, move || {
         run(&shared, engine.as_ref(), &jobs);
         note_syncs(engine.as_ref());
+        // The process may exit without dropping the engine.
+        mark_syncs(engine.as_ref());
     })
 }
 

@@ -458,6 +458,15 @@ pub trait Engine: Send + Sync {
         Ok(())
     }
 
+    /// Records outside the log how much of it is synced, so that its loss is noticed (Y1).
+    ///
+    /// # Errors
+    /// I/O errors.
+    #[doc(hidden)]
+    fn mark_syncs(&self) -> Result<(), StorageError> {
+        Ok(())
+    }
+
     /// Removes some rows from replaced tablets and dropped ranges. Returns whether more may be
     /// left.
     ///
@@ -514,6 +523,13 @@ pub trait Engine: Send + Sync {
 
     /// The engine's counters.
     fn stats(&self) -> EngineStats;
+}
+
+/// Calls [`Engine::mark_syncs`]. A failure loses no data, because the earlier mark stays true.
+pub(crate) fn mark_syncs(engine: &dyn Engine) {
+    if let Err(error) = engine.mark_syncs() {
+        tracing::warn!(%error, "cannot record how much of the log is synced");
+    }
 }
 
 /// A single-threaded reader for point lookups. It may keep a cursor between reads.

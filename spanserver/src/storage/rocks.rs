@@ -30,6 +30,7 @@
 //!   the unsynced writes before a power failure. Such writes were never acknowledged and are
 //!   dropped. Other damage is a [`StorageError::Corruption`], and the folder is not opened.
 //!   [`torn_tail`] also detects the one kind of damage that RocksDB ignores in this mode.
+//!   [`mark`] detects a log that is missing, or has lost its end.
 //! - *Damage in `log` is repaired*: the other replicas have the same entries. Reads skip the damage
 //!   ([`log`]), and opening the database moves all logs to a new family without damaged blocks
 //!   ([`heal`]). That family's name alternates between `log` and `log2`.
@@ -52,6 +53,7 @@ mod ingest;
 mod keys;
 mod log;
 mod log_starts;
+mod mark;
 mod options;
 mod parts;
 mod pin;
@@ -70,6 +72,7 @@ use self::gaps::Gaps;
 use self::garbage::Garbage;
 use self::keys::{bounds, timestamp, unseal};
 use self::log_starts::LogStarts;
+use self::mark::Mark;
 use self::parts::Part;
 use self::pin::{PinCount, View};
 use self::points::Points;
@@ -91,8 +94,8 @@ use proto::request::Versioned;
 use proto::{GroupId, Key, KeyRange, Page, Slot};
 use rocksdb::statistics::Ticker;
 use rocksdb::{
-    Cache, ColumnFamily, DBRawIteratorWithThreadMode, DBRecoveryMode, DBWithThreadMode, Options,
-    ReadOptions, SingleThreaded, WriteBatch,
+    Cache, ColumnFamily, ColumnFamilyDescriptor, DBRawIteratorWithThreadMode, DBRecoveryMode,
+    DBWithThreadMode, Options, ReadOptions, SingleThreaded, WriteBatch,
 };
 use std::borrow::Cow;
 use std::path::{Path, PathBuf};
@@ -148,6 +151,8 @@ pub struct Rocks {
     pins: Arc<AtomicUsize>,
     /// The last sequence number that a finished sync has covered (P12).
     synced: AtomicU64,
+    /// The last mark that was written (Y1).
+    mark: Mutex<Mark>,
     syncs: AtomicU64,
     batches: AtomicU64,
     bytes_logged: AtomicU64,
@@ -172,27 +177,10 @@ impl Rocks {
     /// acknowledged.
     pub fn open(path: &Path) -> Result<Rocks, StorageError> {
         create_folder(path).map_err(|e| world(path, &e))?;
-        // Look for missing records before the database is opened, because opening replaces the
-        // write-ahead log with the records that RocksDB has read.
-        if let Some((file, at)) = torn_tail::find_silent_gap(path).map_err(|e| world(path, &e))? {
-            if !torn_tail::is_only_damage(path).map_err(|e| world(path, &e))? {
-                let file = file.display();
-                return Err(beyond_repair(format!(
-                    "{file}: records are missing from byte {at} on"
-                )));
-            }
-            torn_tail::expose_gap(&file, at).map_err(|e| world(path, &e))?;
-        }
         let cache = options::cache();
-        let (mut db, options) = match open_db(path, &cache, DBRecoveryMode::AbsoluteConsistency) {
-            Err(StorageError::Corruption(damage)) => {
-                if !torn_tail::is_only_damage(path).map_err(|e| world(path, &e))? {
-                    return Err(beyond_repair(damage));
-                }
-                open_db(path, &cache, DBRecoveryMode::PointInTime)?
-            }
-            opened => opened?,
-        };
+        let (mut db, options) = recover(path, &cache)?;
+        // A recovery moves all that it finds into synced table files.
+        let mark = Mark::begin(path, db.latest_sequence_number())?;
         ingest::remove_draft(path)?;
         let log_starts = heal::make_whole(&mut db, &options::log(&cache))?;
         // The result is empty if the horizon was never raised.
@@ -214,6 +202,7 @@ impl Rocks {
             raising: Mutex::new(Timestamp::from_micros(horizon)),
             pins: Arc::default(),
             synced: AtomicU64::new(0),
+            mark: Mutex::new(mark),
             syncs: AtomicU64::new(0),
             batches: AtomicU64::new(0),
             bytes_logged: AtomicU64::new(0),
@@ -347,6 +336,12 @@ impl Rocks {
     }
 }
 
+impl Drop for Rocks {
+    fn drop(&mut self) {
+        super::mark_syncs(self);
+    }
+}
+
 impl Engine for Rocks {
     fn write(&self, ops: &[WriteOp], durability: Durability) -> Result<(), StorageError> {
         let tablets = self.tablets.read();
@@ -377,6 +372,10 @@ impl Engine for Rocks {
         let batch = self.batch(&self.tablets.read(), &[]).0;
         self.write_batch(batch, &[])?;
         self.db.flush_wal(false).map_err(|error| self.refused(storage_error(error)))
+    }
+
+    fn mark_syncs(&self) -> Result<(), StorageError> {
+        self.mark.lock().advance(&self.path, self.synced.load(Ordering::Acquire))
     }
 
     fn load(&self, versions: &[WriteOp]) -> Result<(), StorageError> {
@@ -583,24 +582,61 @@ fn forget_stages(db: &Db) -> Result<Tablets, StorageError> {
     Ok(tablets)
 }
 
+/// Opens the database, unless it has lost a synced write.
+fn recover(path: &Path, cache: &Cache) -> Result<(Db, Options), StorageError> {
+    let is_torn = || torn_tail::is_only_damage(path).map_err(|e| world(path, &e));
+    // Look for missing records before the database is opened, because opening replaces the
+    // write-ahead log with the records that RocksDB has read.
+    let gap = torn_tail::find_silent_gap(path).map_err(|e| world(path, &e))?;
+    if let Some((file, at)) = &gap
+        && !is_torn()?
+    {
+        let file = file.display();
+        return Err(beyond_repair(format!("{file}: records are missing from byte {at} on")));
+    }
+    let mark = Mark::read(path)?;
+    if let Some(mark) = &mark {
+        mark.check(path)?;
+    }
+    if let Some((file, at)) = gap {
+        torn_tail::expose_gap(&file, at).map_err(|e| world(path, &e))?;
+        // The recovery now ends at the gap.
+        mark.map_or(Ok(()), |mark| mark.check(path))?;
+    }
+    match open_db(path, cache, DBRecoveryMode::AbsoluteConsistency) {
+        Err(StorageError::Corruption(damage)) if !is_torn()? => Err(beyond_repair(damage)),
+        Err(StorageError::Corruption(_)) => open_db(path, cache, DBRecoveryMode::PointInTime),
+        opened => opened,
+    }
+}
+
 fn open_db(
     path: &Path,
     cache: &Cache,
     recovery: DBRecoveryMode,
 ) -> Result<(Db, Options), StorageError> {
     let options = options::database(recovery);
+    let families = existing_families(path, &options, cache)?;
+    let db = Db::open_cf_descriptors(&options, path, families).map_err(storage_error)?;
+    Ok((db, options))
+}
+
+/// The families of the database in a folder, or those of a new one.
+fn existing_families(
+    path: &Path,
+    options: &Options,
+    cache: &Cache,
+) -> Result<Vec<ColumnFamilyDescriptor>, StorageError> {
     // Without a `CURRENT` file, the folder has no database yet, and listing its families would
     // fail.
     let begun = path.join("CURRENT").exists();
-    let existing = if begun { Db::list_cf(&options, path).map_err(storage_error)? } else { vec![] };
+    let existing = if begun { Db::list_cf(options, path).map_err(storage_error)? } else { vec![] };
     let mut logs = LOGS.to_vec();
     logs.retain(|name| existing.iter().any(|existing| existing == name));
     if logs.is_empty() {
         logs.push(LOGS[0]);
     }
-    let families = options::families(cache, &logs).map_err(storage_error)?;
-    let db = Db::open_cf_descriptors(&options, path, families).map_err(storage_error)?;
-    Ok((db, options))
+    options::families(cache, &logs).map_err(storage_error)
 }
 
 fn family<'a>(db: &'a Db, name: &str) -> &'a ColumnFamily {

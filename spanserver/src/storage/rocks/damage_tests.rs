@@ -151,11 +151,11 @@ fn truncated_slots_under_a_damaged_block_stay_absent() {
 }
 
 /// Copies the folder as a killed process would leave it, with everything written to files but
-/// nothing that was only in memory.
+/// nothing that was only in memory. The copy has no mark, so its last writes can count as unsynced.
 pub(super) fn image(of: &Path) -> tempfile::TempDir {
     let copy = tempfile::tempdir().unwrap();
     for file in std::fs::read_dir(of).unwrap().flatten() {
-        if file.file_name() != "LOCK" {
+        if file.file_name() != "LOCK" && file.file_name() != mark::FILE {
             std::fs::copy(file.path(), copy.path().join(file.file_name())).unwrap();
         }
     }

@@ -70,8 +70,16 @@ fn folder_with_log(folder: &Path, count: u64) -> PathBuf {
     for slot in 1..=count {
         engine.write(&[entry(slot, &[slot as u8 | 1; 300])], Durability::Synced).unwrap();
     }
-    drop(engine);
+    close_unmarked(engine);
     newest_log(folder)
+}
+
+/// Closes the database as a power failure does: no mark covers its last writes.
+fn close_unmarked(engine: Rocks) {
+    let file = engine.path.join(mark::FILE);
+    let earlier = std::fs::read(&file).unwrap();
+    drop(engine);
+    std::fs::write(file, earlier).unwrap();
 }
 
 pub(super) fn newest_log(folder: &Path) -> PathBuf {
@@ -305,7 +313,7 @@ fn a_lost_page_is_refused_only_if_a_later_record_says_that_it_was_synced() {
         if is_synced {
             engine.note_syncs().unwrap();
         }
-        drop(engine);
+        close_unmarked(engine);
         let from = if is_silent { ends[1] } else { BLOCK_BYTES - 4_096 };
         overwrite(&log, from, &vec![0; (BLOCK_BYTES - from) as usize]);
         match Rocks::open(folder.path()) {
