@@ -36,8 +36,9 @@
 extern crate meridian_command;
 
 mod commands;
+mod paths;
 
-use clap::{CommandFactory, Parser, Subcommand};
+use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use meridian_command::exit::Exit;
 use proto::level::NEWEST;
 use std::process::ExitCode;
@@ -144,7 +145,11 @@ enum Command {
 }
 
 fn main() -> ExitCode {
-    let arguments = Arguments::parse();
+    let matches = Arguments::command().get_matches();
+    if let Err(message) = paths::check_all(&matches) {
+        return Exit::Usage(message).report();
+    }
+    let arguments = Arguments::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
     let Some(command) = arguments.command else {
         eprintln!("{NEXT_STEPS}");
         return ExitCode::from(2);

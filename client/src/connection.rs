@@ -46,6 +46,13 @@ impl Connection {
             let cluster = Cluster::connect(&servers, ConnectOptions::default()).await?;
             return Ok(Connection::Connected(Box::new(cluster)));
         }
+        if let Some((scheme, _)) = address.split_once("://")
+            && !scheme.contains('/')
+        {
+            let message =
+                format!("unknown scheme {scheme}://; write a folder, or {SERVERS}HOST:PORT");
+            return Err(OpenError::Invalid(message).into());
+        }
         let opened = match address {
             TEMPORARY => Universe::temporary().await?,
             folder => Universe::open(folder).await?,

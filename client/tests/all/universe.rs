@@ -119,3 +119,9 @@ async fn a_second_database_is_opened_by_its_name() {
     assert_eq!(error.message, "database `shop` does not exist");
     universe.close();
 }
+
+#[tokio::test]
+async fn an_unknown_scheme_is_not_a_folder() {
+    let error = client::Connection::open("store://a/b").await.err().expect("it is refused");
+    assert!(error.to_string().contains("unknown scheme store://"), "{error}");
+}

@@ -281,7 +281,7 @@ fn switch(text: &str) -> Result<bool, String> {
 fn path(text: &str) -> Result<PathBuf, String> {
     match text {
         "" => Err("the path is empty".to_owned()),
-        _ => Ok(PathBuf::from(text)),
+        _ => crate::paths::check(text.as_ref()).map(|()| text.into()),
     }
 }
 
