@@ -20,7 +20,8 @@ use crate::convert::failure::{self, Request};
 use crate::names::{DatabaseName, InstanceName};
 use parking_lot::Mutex;
 use prost::Message;
-use sql::internal::Ddl;
+pub(crate) use sql::internal::REGISTRY;
+use sql::internal::{Ddl, RESOURCES as TABLE};
 use sql::{
     Database, Databases, ErrorKind, Mutation, MutationKind, SqlError, Transaction, Value, params,
 };
@@ -30,15 +31,12 @@ use tonic::Status;
 use truetime::Timestamp;
 use txn::client::TimestampBound;
 
-/// The name of the internal database that stores the registry.
-pub(crate) const REGISTRY: &str = "spanner-names";
 /// The name prefix of the databases that hold backups.
 pub(crate) const BACKUP: &str = "spanner-backup-";
 /// The instance that exists in every project.
 pub(crate) const DEFAULT_INSTANCE: &str = "default";
 /// The default time zone of the databases that clients create, as in Cloud Spanner.
 pub(crate) const TIME_ZONE: &str = "America/Los_Angeles";
-const TABLE: &str = "Resources";
 const SCHEMA: &str = "CREATE TABLE Resources (Name STRING(MAX) NOT NULL, Target STRING(MAX), \
                       Record BYTES(MAX)) PRIMARY KEY (Name)";
 /// If all other candidate names for a new database are taken, a numeric suffix is appended. This is

@@ -64,6 +64,7 @@ use language::parse as parser;
 /// Items for the other crates of Meridian. They can change in any release.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::execute::databases::protection::{REGISTRY, RESOURCES};
     pub use crate::execute::databases::{finish_batch, run_batch_once};
     pub use crate::execute::ddl::Ddl;
     pub use crate::execute::prepared::example_value;

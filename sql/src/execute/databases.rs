@@ -1,5 +1,7 @@
 //! The databases in a universe, which share one query engine.
 
+pub(crate) mod protection;
+
 use super::database::{Database, Options};
 use super::ddl::{self, Ddl};
 use super::users::UserService;
@@ -210,8 +212,9 @@ impl Databases {
     /// Drops a database with all its rows. Transactions that use it are aborted.
     ///
     /// # Errors
-    /// The database does not exist, or is `main`.
+    /// The database does not exist, is `main`, or has drop protection.
     pub async fn drop_database(&self, name: &str) -> Result<()> {
+        Box::pin(self.check_unprotected(name)).await?;
         self.known.drop_database(name).await
     }
 

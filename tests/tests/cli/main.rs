@@ -21,6 +21,7 @@ mod kill;
 mod kill_clients;
 mod lab;
 mod levels;
+mod losses;
 mod masters;
 mod metrics;
 mod past;
