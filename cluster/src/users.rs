@@ -90,8 +90,10 @@ impl Inner {
         let visit = Visit { door: Door::Native, peer, user: None };
         let log = self.guard.log();
         decided.await.map_err(|error| log.refused(visit, &describe(asked), error))?;
-        if is_administration(asked) && self.guard.is_enforcing() {
-            log.allowed(visit, &describe(asked));
+        if let Some(action) = administration(peer, asked)
+            && self.guard.is_enforcing()
+        {
+            log.allowed(visit, &action);
         }
         Ok(())
     }
@@ -212,11 +214,14 @@ impl BeforeFirstUser for Inner {
     }
 }
 
-/// Whether a request is an operator's order. Nodes send the other changes to each other.
-fn is_administration(asked: Asked<'_>) -> bool {
+/// Names a request if it is an operator's order. Nodes send the other changes to each other.
+fn administration(peer: &Peer, asked: Asked<'_>) -> Option<String> {
     use ControlRequest as R;
-    match asked {
-        Asked::Call(_) => false,
+    let is_order = match asked {
+        Asked::Call(call) => {
+            let is_node = matches!(peer.identity, Identity::Nodes(_));
+            return native::administration(&call.base().body, is_node).map(str::to_owned);
+        }
         Asked::Compact => true,
         Asked::Control(request) => matches!(
             request,
@@ -228,7 +233,8 @@ fn is_administration(asked: Asked<'_>) -> bool {
                 | R::Pause(_)
                 | R::MoveLeader { .. }
         ),
-    }
+    };
+    is_order.then(|| describe(asked))
 }
 
 fn describe(asked: Asked<'_>) -> String {

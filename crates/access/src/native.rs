@@ -13,7 +13,9 @@ use proto::keys::{Write, prefix_end};
 use proto::layout::ROOT_PREFIX;
 use proto::plant::{Fault, has_fault};
 use proto::request::{Body, ReadSet};
-use proto::root_rows::{BATCH, DATABASE, JOB, KEPT, LEVEL as LEVEL_ROW, MAP, NEXT_TABLE, TABLE};
+use proto::root_rows::{
+    self, BATCH, DATABASE, JOB, KEPT, LEVEL as LEVEL_ROW, MAP, NEXT_TABLE, TABLE,
+};
 use proto::stamp::{IN_KEY, Stamps};
 use proto::terms::{Call, Term};
 
@@ -22,6 +24,17 @@ const OTHER_DATABASES: u8 = 0x80;
 /// The bytes at the start of a key that decide whose it is, unless it is a root row. A commit
 /// timestamp must not replace them.
 const OWNER_BYTES: usize = 4;
+
+/// The root rows that only an operator's command writes, each with the name of that action.
+const OPERATOR_ROWS: &[(&[u8], &str)] =
+    &[(root_rows::BACKED_UP, "backup"), (root_rows::RESTORING, "restore")];
+/// The same for rows that nodes also write, in their own work or for a caller that they have logged.
+const SHARED_ROWS: &[(&[u8], &str)] = &[
+    (DATABASE, "create, restore or drop a database"),
+    (KEPT, "set retention"),
+    (root_rows::RETENTION, "pin or release a snapshot, as a backup or dump does"),
+    (MAP, "change placement"),
+];
 
 /// Whose keys they are.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -120,6 +133,35 @@ pub fn describe(body: &Body) -> &'static str {
         Body::Retain(_) => "set retention",
         Body::Members(_) | Body::Transfer { .. } => "change a group",
     }
+}
+
+/// Names the administration that a request carries out, for the access log (U17). A client runs
+/// these commands itself, so the server knows them only by the root rows that they write.
+pub fn administration(body: &Body, is_node: bool) -> Option<&'static str> {
+    let writes = match body {
+        Body::Commit { writes, .. }
+        | Body::CommitStamped { writes, .. }
+        | Body::CommitIfAbsent { writes, .. }
+        | Body::Prepare { writes, .. }
+        | Body::PrepareStamped { writes, .. }
+        | Body::PrepareIfAbsent { writes, .. } => writes,
+        Body::Members(_) | Body::Transfer { .. } => return (!is_node).then(|| describe(body)),
+        Body::Read { .. }
+        | Body::Snapshot { .. }
+        | Body::SafeTime { .. }
+        | Body::Locks(_)
+        | Body::Rollback { .. }
+        | Body::KeepAlive { .. }
+        | Body::Resolve { .. }
+        | Body::Status
+        | Body::Copy(_)
+        | Body::Copied(_)
+        | Body::Retain(_) => return None,
+    };
+    let rows: Vec<&[u8]> =
+        writes.iter().filter_map(|write| write.key.strip_prefix(&ROOT_PREFIX)).collect();
+    let mut actions = OPERATOR_ROWS.iter().chain(if is_node { &[] } else { SHARED_ROWS });
+    actions.find(|(tag, _)| rows.iter().any(|row| row.starts_with(tag))).map(|(_, action)| *action)
 }
 
 fn check_read(account: &Account, level: Level, what: &ReadSet) -> Result<(), Error> {

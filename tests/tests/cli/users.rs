@@ -94,6 +94,38 @@ fn users_and_insecure_exclude_each_other() {
     assert!(refused.stderr.contains("exclude each other"), "{refused:?}");
 }
 
+/// U17.
+#[test]
+fn administration_that_runs_in_the_client_is_logged() {
+    let certificates = Certificates::new(&["node 1 127.0.0.1", "client app"]);
+    let [node] = Node::all();
+    let _server = certificates.start(&node);
+    let log = node.folder.path().join("access.log");
+    let logged = |words: &[&str]| {
+        fs::write(&log, "").expect("the log is emptied");
+        certificates.ask(&node, "app", words).ok();
+        fs::read_to_string(&log).expect("a log")
+    };
+    logged(&["sql", "-e", "CREATE USER app ADMIN"]);
+    let saved = certificates.0.path().join("saved").display().to_string();
+    for (words, action) in [
+        (&["backup", "--to", &saved][..], "\"backup\""),
+        (&["restore", "--from", &saved], "\"restore\""),
+        (&["dump"], "snapshot"),
+        (&["sql", "-e", "CREATE DATABASE attic"], "a database"),
+        (
+            &["sql", "-e", "ALTER DATABASE attic SET OPTIONS (version_retention_period = '2h')"],
+            "retention",
+        ),
+        (&["sql", "-e", "DROP DATABASE attic"], "a database"),
+    ] {
+        let lines = logged(words);
+        let is_logged = lines.lines().any(|line| line.contains(action) && line.contains("\"app\""));
+        assert!(is_logged, "{words:?}: {lines}");
+    }
+    assert_eq!(logged(&["sql", "-e", "CREATE TABLE t AS SELECT 1 AS a; SELECT a FROM t"]), "");
+}
+
 /// U8. The shell's history has its own test.
 #[test]
 fn a_password_appears_in_no_output_and_no_file() {
