@@ -146,3 +146,26 @@ fn other_processes_use_an_index_as_soon_as_it_is_filled() {
     });
     run.unwrap().value.unwrap();
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_stream_gets_the_rows_of_a_copied_table_only_if_the_query_succeeds() {
+    use client::Writes;
+    let universe = client::Universe::temporary().await.expect("it opens");
+    let db = universe.database();
+    db.exec("CREATE CHANGE STREAM everything FOR ALL").await.expect("a stream");
+    let mut watch = db.watch("everything").start().await.expect("it opens");
+    // The key repeats only after the first commit.
+    let repeated = "CREATE TABLE copied PRIMARY KEY (n) AS
+        SELECT MOD(x, 4200) AS n FROM UNNEST(GENERATE_ARRAY(0, 4200)) AS x";
+    assert_eq!(db.exec(repeated).await.expect_err("two rows").code(), client::Code::AlreadyExists);
+    db.exec("CREATE TABLE copied AS SELECT 'a' AS letter").await.expect("a table");
+    db.exec("UPDATE copied SET letter = 'b' WHERE true").await.expect("a change");
+    let mut lines = Vec::new();
+    while lines.len() < 2 {
+        for change in watch.next().await.expect("it reads").expect("no end").changes() {
+            let values: String = change.new_values().map(|(_, value)| value.to_string()).collect();
+            lines.push(format!("{} {} {values}", change.kind().name(), change.table()));
+        }
+    }
+    assert_eq!(lines, ["INSERT copied a", "UPDATE copied b"]);
+}

@@ -150,6 +150,10 @@ impl Active {
         self.author.lock().clone()
     }
 
+    pub(crate) fn set_author(&self, author: Author) {
+        *self.author.lock() = author;
+    }
+
     pub(crate) fn exclude(&self) {
         self.author.lock().is_excluded = true;
     }

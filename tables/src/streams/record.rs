@@ -25,12 +25,24 @@ pub struct Author {
     pub tag: String,
     /// Whether the streams with `allow_txn_exclusion` leave the transaction out.
     pub is_excluded: bool,
+    /// Whether all streams leave the transaction out, because a later one records its rows.
+    pub is_provisional: bool,
+    /// The table name for all records, while the written table has a temporary one.
+    pub table: Option<String>,
     is_system: bool,
 }
 
 impl Author {
     pub(crate) fn row_deletion_policy() -> Author {
-        Author { tag: "RowDeletionPolicy".into(), is_excluded: false, is_system: true }
+        Author { tag: "RowDeletionPolicy".into(), is_system: true, ..Author::default() }
+    }
+}
+
+impl Table {
+    /// Whether a change stream watches the table.
+    #[doc(hidden)]
+    pub fn is_watched(&self) -> bool {
+        !self.watches.is_empty()
     }
 }
 
@@ -55,7 +67,7 @@ pub(crate) fn note(
     new: Option<&[Value]>,
     set: &[usize],
 ) {
-    if table.watches.is_empty() {
+    if !table.is_watched() {
         return;
     }
     let is_assigned = |at: &usize| {
@@ -149,6 +161,7 @@ impl Note {
         let all: Vec<usize> = (0..row.len()).filter(is_watched).collect();
         let assigned: Vec<usize> = self.assigned.iter().copied().filter(is_watched).collect();
         if is_left_out
+            || author.is_provisional
             || (is_optional && author.is_excluded)
             || (kind == ChangeKind::Update && assigned.is_empty())
         {
@@ -173,7 +186,7 @@ impl Note {
             [encode(key, row)?, encode(new, row)?, encode(old, self.old.as_ref().unwrap_or(row))?];
         let columns = columns.iter().map(|at| column(table, *at)).collect();
         Ok(Some(Record {
-            table: table.name().to_owned(),
+            table: author.table.as_deref().unwrap_or(table.name()).to_owned(),
             kind,
             capture: watch.capture,
             columns,

@@ -1,20 +1,25 @@
 //! `CREATE TABLE … AS`. Its rows can need many commits, so it fills a table with another name, and
 //! renames that when it is complete.
+//!
+//! A change stream must not get rows of a query that fails later. So the first pass leaves no
+//! records. If a stream watches the table, a second pass records its rows under the final name.
 
 use super::Session;
 use crate::execute::database::Database;
+use crate::execute::transaction::Transaction;
 use crate::parser::{Ast, CreateTableAs};
 use crate::query::Params;
 use crate::query::parsed::Parsed;
 use crate::query::result::{ResultSet, Tag};
 use language::strict;
 use std::sync::Arc;
-use tables::catalog::Sequence;
+use tables::catalog::{Sequence, Table};
 use tables::change::{ColumnDefinition, CreateTable, Statement, TableChange};
-use tables::internal::Change;
+use tables::internal::{Author, Change};
 use tables::internal::{Plan, Result};
 use tables::write::{Mutation, MutationKind};
 use tables::{Code, Element, Error, Row, Type, Value};
+use txn::client::TimestampBound;
 
 /// The most rows that one transaction copies.
 const COPY_ROWS: usize = 4_096;
@@ -61,20 +66,16 @@ impl Session {
         mut rows: ResultSet,
         name: &str,
     ) -> Result<ResultSet> {
-        let columns: Vec<&str> = table.columns.iter().map(|column| &column.name[..]).collect();
+        let reads = self.database.begin_read_only(TimestampBound::Strong).await?;
+        let target = reads.try_table(&table.name).await?;
+        let first = Pass { database: self.database.clone(), table: target, recorded_as: None };
         let mut count: i64 = 0;
-        while let Some(batch) = rows.try_next_batch().await? {
-            let mutation = |mut row: Row| {
+        while let Some(mut batch) = rows.try_next_batch().await? {
+            for row in &mut batch {
                 count += 1;
-                row.resize(columns.len(), Value::Int64(count));
-                Mutation::new(MutationKind::Insert, &table.name, &columns, row)
-            };
-            // A schema change waits long for an abandoned commit, so a task sees each one through.
-            let written = tokio::spawn(write(
-                self.database.clone(),
-                batch.into_iter().map(mutation).collect(),
-            ));
-            let written = written.await.map_err(|error| Error::internal(error.to_string()))?;
+                row.resize(table.columns.len(), Value::Int64(count));
+            }
+            let written = first.clone().write(batch).await;
             written.map_err(|error| match error.code() {
                 Code::AlreadyExists => {
                     let message =
@@ -84,11 +85,31 @@ impl Session {
                 _ => error,
             })?;
         }
+        self.record_rows(&table.name, name).await?;
         let change = TableChange::Rename { to: name.to_owned(), synonym: None };
         let receipt = self
             .apply_changes(&[Statement::AlterTable { name: table.name.clone(), change }.into()])
             .await?;
         Ok(ResultSet::changed(Tag::CreateTable, count.unsigned_abs()).committed(receipt))
+    }
+
+    /// Gives change streams the rows of a complete table, as inserts into the table `name`.
+    async fn record_rows(&self, unfinished: &str, name: &str) -> Result<()> {
+        let reads = self.database.begin_read_only(TimestampBound::Strong).await?;
+        let table = reads.try_table(unfinished).await?;
+        if !table.is_watched() {
+            return Ok(());
+        }
+        if reads.current_catalog().await?.find(name).is_some() {
+            return Err(Error::duplicate_name("table", name));
+        }
+        let mut rows = reads.rows(&table)?.with_nanos();
+        let second =
+            Pass { database: self.database.clone(), table, recorded_as: Some(name.into()) };
+        while let Some(page) = rows.next_page().await? {
+            second.clone().write(page).await?;
+        }
+        Ok(())
     }
 }
 
@@ -97,18 +118,54 @@ fn creation(table: &CreateTable) -> Result<Change> {
     change.ok_or_else(|| Error::internal("not a schema change"))
 }
 
-/// Writes rows in as many commits as they need.
-async fn write(database: Arc<Database>, mutations: Vec<Mutation>) -> Result<()> {
-    let mut parts: Vec<&[Mutation]> = mutations.chunks(COPY_ROWS).rev().collect();
-    while let Some(part) = parts.pop() {
-        match database.try_apply(part.to_vec()).await {
-            Err(error) if error.code() == Code::Limit && part.len() > 1 => {
-                parts.extend(part.chunks(part.len().div_ceil(2)).rev());
+/// One pass over the rows of an unfinished table.
+#[derive(Clone)]
+struct Pass {
+    database: Arc<Database>,
+    table: Arc<Table>,
+    /// In the second pass, the final name of the table.
+    recorded_as: Option<String>,
+}
+
+impl Pass {
+    /// Writes rows in as many commits as they need.
+    async fn write(self, rows: Vec<Row>) -> Result<()> {
+        // A schema change waits long for an abandoned commit, so a task sees each one through.
+        let task = tokio::spawn(async move {
+            let mut parts: Vec<&[Row]> = rows.chunks(COPY_ROWS).rev().collect();
+            while let Some(part) = parts.pop() {
+                match self.database.run(|txn| self.buffer(txn, part)).await {
+                    Err(error) if error.code() == Code::Limit && part.len() > 1 => {
+                        parts.extend(part.chunks(part.len().div_ceil(2)).rev());
+                    }
+                    applied => drop(applied?),
+                }
             }
-            applied => drop(applied?),
-        }
+            Ok(())
+        });
+        task.await.map_err(|error| Error::internal(error.to_string()))?
     }
-    Ok(())
+
+    async fn buffer(&self, txn: Transaction, rows: &[Row]) -> Result<()> {
+        let Pass { table, recorded_as, .. } = self;
+        let mut author = Author::default();
+        let mut mutations = Vec::new();
+        if recorded_as.is_some() {
+            author.table.clone_from(recorded_as);
+            // A deletion and an insert give the record of an insert (F4).
+            mutations
+                .extend(rows.iter().map(|row| Mutation::deletion(table, table.key_values(row))));
+        } else {
+            author.is_provisional = true;
+            txn.inner().assume_new_keys();
+        }
+        txn.active.set_author(author);
+        let columns: Vec<&str> = table.columns().iter().map(|column| &column.name[..]).collect();
+        let insert =
+            |row: &Row| Mutation::new(MutationKind::Insert, table.name(), &columns, row.clone());
+        mutations.extend(rows.iter().map(insert));
+        txn.try_buffer_all(&mutations).await
+    }
 }
 
 /// Completes a table with the columns of a result. Without a key, it gets one that numbers the rows.
