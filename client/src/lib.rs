@@ -182,7 +182,8 @@ pub use proto::universe::UniverseMap;
 pub use proto::{GroupId, NodeId};
 pub use queries::{Pending, Queries, Sql, Writes};
 pub use rows::{
-    ArrayElement, ColumnIndex, FromRow, FromValue, Record, ToRow, ToValue, Typed, decimal,
+    ArrayElement, ColumnIndex, FromRow, FromValue, NanoTimestamp, Record, ToRow, ToValue, Typed,
+    decimal,
 };
 pub use rpc::security::{Security, SecurityError};
 pub use scripts::Scripts;
@@ -214,8 +215,9 @@ pub mod prelude {
     pub use crate::{Connection, Universe};
 }
 
-/// The types of other crates that rows and streams use, so that a program need not depend on them.
+/// The types that rows and streams use, so that a program need not depend on their crates.
 pub mod types {
+    pub use crate::NanoTimestamp;
     pub use bigdecimal::BigDecimal;
     pub use chrono::{DateTime, NaiveDate, Utc};
     pub use futures::stream::{BoxStream, StreamExt, TryStreamExt};

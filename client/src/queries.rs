@@ -87,6 +87,7 @@ pub trait Queries: Executor {
     /// Reads the row with a primary key. A key of several columns is a tuple.
     fn get<'a, T: FromRow>(&'a self, table: &'a str, key: impl ToValue) -> Pending<'a, Option<T>> {
         let key = match key.to_value() {
+            time if time.has_nanos() => vec![time],
             Value::Struct(parts) => parts.values,
             value => vec![value],
         };
@@ -202,7 +203,7 @@ impl Executor for Transaction {
 
     fn record<'a>(&'a self, table: &'a str, key: &'a [Value]) -> Pending<'a, Option<Record>> {
         Box::pin(async move {
-            let Some(row) = self.try_read(table, key).await? else { return Ok(None) };
+            let Some(row) = self.read_exact(table, key).await? else { return Ok(None) };
             Ok(Some(named(&*self.try_table(table).await?, row)))
         })
     }
@@ -235,7 +236,7 @@ impl Executor for ReadOnlyTransaction {
 
     fn record<'a>(&'a self, table: &'a str, key: &'a [Value]) -> Pending<'a, Option<Record>> {
         Box::pin(async move {
-            let Some(row) = self.try_read(table, key).await? else { return Ok(None) };
+            let Some(row) = self.read_exact(table, key).await? else { return Ok(None) };
             Ok(Some(named(&*self.try_table(table).await?, row)))
         })
     }
@@ -264,6 +265,7 @@ async fn collect(mut result: ResultSet, rows_max: usize) -> Result<Vec<Record>, 
     if result.columns.is_empty() {
         return Err(no_rows());
     }
+    result.show_nanos();
     let mut rows = Vec::new();
     while let Some(batch) = result.try_next_batch().await? {
         rows.extend(batch);

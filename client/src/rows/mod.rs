@@ -7,6 +7,7 @@
 //! - [`Typed`] extends [`ResultSet`] with methods that return these types.
 
 mod deserializer;
+mod timestamp;
 mod to_row;
 mod value;
 
@@ -15,7 +16,9 @@ use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
 use serde::de::DeserializeOwned;
 use sql::{ErrorKind, ResultSet, SqlError, Value};
+use std::borrow::Cow;
 use std::sync::Arc;
+pub use timestamp::NanoTimestamp;
 pub use to_row::ToRow;
 pub use value::{ArrayElement, FromValue, ToValue, decimal};
 
@@ -24,6 +27,8 @@ pub use value::{ArrayElement, FromValue, ToValue, decimal};
 pub struct Record {
     columns: Arc<[String]>,
     values: Vec<Value>,
+    /// Whether every type gets nanoseconds, because the session has asked for them.
+    shows_nanos: bool,
 }
 
 /// Gives rows the names of their columns.
@@ -32,7 +37,18 @@ pub(crate) fn records<'n>(
     rows: Vec<Vec<Value>>,
 ) -> Vec<Record> {
     let columns: Arc<[String]> = names.cloned().collect();
-    rows.into_iter().map(|values| Record { columns: columns.clone(), values }).collect()
+    rows.into_iter()
+        .map(|values| Record { columns: columns.clone(), values, shows_nanos: false })
+        .collect()
+}
+
+/// Whether a value has a timestamp with nanoseconds, at any depth.
+fn contains_nanos(value: &Value) -> bool {
+    match value {
+        Value::Array(elements) => elements.iter().any(contains_nanos),
+        Value::Struct(fields) => value.has_nanos() || fields.values.iter().any(contains_nanos),
+        _ => false,
+    }
 }
 
 /// Identifies a column in a [`Record`], by case-insensitive name or by zero-based position.
@@ -81,13 +97,24 @@ impl Record {
     /// `UnknownColumn` if no column or several columns have the name. `Type` if the value is NULL or
     /// does not fit the type.
     pub fn get<T: FromValue>(&self, column: impl ColumnIndex) -> Result<T, SqlError> {
+        self.convert(column, T::KEEPS_NANOS || self.shows_nanos)
+    }
+
+    fn convert<T: FromValue>(
+        &self,
+        column: impl ColumnIndex,
+        keeps_nanos: bool,
+    ) -> Result<T, SqlError> {
         let position = column.position(&self.columns)?.ok_or_else(|| {
             let message = format!("the result has no {}", column.describe());
             let known = format!("its columns are {}", self.columns.join(", "));
             SqlError::new(ErrorKind::UnknownColumn, message).with_hint(known)
         })?;
-        let value = &self.values[position];
-        T::from_value(value).ok_or_else(|| {
+        let mut value = Cow::Borrowed(&self.values[position]);
+        if !keeps_nanos && contains_nanos(&value) {
+            value.to_mut().drop_nanos();
+        }
+        T::from_value(&value).ok_or_else(|| {
             let column = column.describe();
             let expected = std::any::type_name::<T>();
             match value.type_of() {
@@ -108,17 +135,17 @@ impl Record {
     /// # Errors
     /// The same as for [`get`](Self::get) and [`FromRow`].
     pub fn rows<T: FromRow>(&self, column: impl ColumnIndex) -> Result<Vec<T>, SqlError> {
-        let values = self.get::<Vec<Value>>(column)?;
+        let values = self.convert::<Vec<Value>>(column, true)?;
         let mut columns: Option<Arc<[String]>> = None;
         let row = |value: Value| {
-            let Value::Struct(of) = value else {
+            let (false, Value::Struct(element)) = (value.has_nanos(), value) else {
                 let message = format!("an element of {} is no STRUCT", column.describe());
                 return Err(SqlError::new(ErrorKind::Type, message));
             };
             // All STRUCTs in an array have the same fields.
-            let names = || of.fields.iter().map(|field| field.name.clone()).collect();
+            let names = || element.fields.iter().map(|field| field.name.clone()).collect();
             let columns = columns.get_or_insert_with(names).clone();
-            T::from_row(&Record { columns, values: of.values })
+            T::from_row(&Record { columns, values: element.values, shows_nanos: self.shows_nanos })
         };
         values.into_iter().map(row).collect()
     }
@@ -134,11 +161,16 @@ impl Record {
     }
 
     /// The values, without their names.
-    pub fn into_values(self) -> Vec<Value> {
+    pub fn into_values(mut self) -> Vec<Value> {
+        if !self.shows_nanos {
+            self.values.iter_mut().for_each(Value::drop_nanos);
+        }
         self.values
     }
 
     /// Deserializes the row into a struct or map with `serde`, matching columns by name.
+    /// Timestamps are cut to microseconds, except for a [`NanoTimestamp`] outside flattened
+    /// structs and untagged enums.
     ///
     /// # Errors
     /// `Type` if a column is missing or a value does not fit.
@@ -174,7 +206,7 @@ macro_rules! single_values {
     )+};
 }
 
-single_values!(bool, i32, i64, f64, String);
+single_values!(bool, i32, i64, f64, String, NanoTimestamp);
 
 macro_rules! tuples {
     ($($name:ident $index:tt),+) => {
@@ -208,7 +240,8 @@ pub trait Typed {
 }
 
 impl Typed for ResultSet {
-    fn stream<T: FromRow + Send + 'static>(self) -> BoxStream<'static, Result<T, SqlError>> {
+    fn stream<T: FromRow + Send + 'static>(mut self) -> BoxStream<'static, Result<T, SqlError>> {
+        let shows_nanos = self.show_nanos();
         let columns: Arc<[String]> =
             self.columns.iter().map(|column| column.name.clone()).collect();
         let batches = stream::try_unfold(self, |mut rows| async move {
@@ -216,9 +249,9 @@ impl Typed for ResultSet {
         });
         let typed = batches.map_ok(move |batch| {
             let columns = columns.clone();
-            let rows = batch
-                .into_iter()
-                .map(move |values| T::from_row(&Record { columns: columns.clone(), values }));
+            let rows = batch.into_iter().map(move |values| {
+                T::from_row(&Record { columns: columns.clone(), values, shows_nanos })
+            });
             stream::iter(rows)
         });
         typed.try_flatten().boxed()

@@ -21,7 +21,7 @@ const SCALE: i64 = 9;
 /// | `STRING` | `String` |
 /// | `BYTES` | `Vec<u8>` |
 /// | `DATE` | `chrono::NaiveDate` |
-/// | `TIMESTAMP` | `chrono::DateTime<Utc>` |
+/// | `TIMESTAMP` | [`NanoTimestamp`](crate::NanoTimestamp); `chrono::DateTime<Utc>`, cut to microseconds |
 /// | `NUMERIC` | `bigdecimal::BigDecimal` |
 /// | `JSON` | `serde_json::Value` |
 /// | `UUID` | `uuid::Uuid` |
@@ -29,6 +29,10 @@ const SCALE: i64 = 9;
 /// | `STRING`, `INT64`, any | an enum or a newtype with `#[derive(SqlValue)]` |
 /// | any, with NULL | `Option<T>`, [`Value`] |
 pub trait FromValue: Sized {
+    /// Whether a row gives this type the nanoseconds of its timestamps. Set it if the type reads
+    /// a [`NanoTimestamp`](crate::NanoTimestamp); `#[derive(SqlValue)]` does so.
+    const KEEPS_NANOS: bool = false;
+
     /// Converts a value, or returns `None` if it does not fit the type.
     fn from_value(value: &Value) -> Option<Self>;
 }
@@ -77,7 +81,8 @@ values! {
     f32: Value::Float32(value) => Some(*value), own => Value::Float32(own);
     String: Value::String(value) => Some(value.clone()), own => Value::String(own);
     NaiveDate: Value::Date(days) => date(*days), own => within_years(own, Value::Date(days(own)));
-    DateTime<Utc>: Value::Timestamp(micros) => DateTime::from_timestamp_micros(*micros),
+    DateTime<Utc>: time @ (Value::Timestamp(_) | Value::Struct(_))
+        => DateTime::from_timestamp_micros(time.micros_and_nanos()?.0),
         own => within_years(own.date_naive(), Value::Timestamp(own.timestamp_micros()));
     Uuid: Value::Uuid(bytes) => Some(Uuid::from_bytes(*bytes)), own => Value::Uuid(own.into_bytes());
     serde_json::Value: Value::Json(text) => serde_json::from_str(text).ok(),
@@ -191,6 +196,8 @@ impl ArrayElement for Value {}
 impl<T: ArrayElement> ArrayElement for Option<T> {}
 
 impl<T: FromValue + ArrayElement> FromValue for Vec<T> {
+    const KEEPS_NANOS: bool = T::KEEPS_NANOS;
+
     fn from_value(value: &Value) -> Option<Self> {
         match value {
             Value::Array(elements) => elements.iter().map(T::from_value).collect(),
@@ -221,6 +228,8 @@ where
 }
 
 impl<T: FromValue> FromValue for Option<T> {
+    const KEEPS_NANOS: bool = T::KEEPS_NANOS;
+
     fn from_value(value: &Value) -> Option<Self> {
         if value.is_null() { Some(None) } else { T::from_value(value).map(Some) }
     }

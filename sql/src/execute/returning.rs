@@ -74,9 +74,6 @@ impl Returned {
     ) -> Result<ResultSet> {
         let affected = rows.len() as u64;
         let mut values = change.over_rows(&self.program, &rows).await?;
-        if !change.parsed.is_exact {
-            values.iter_mut().flatten().for_each(Value::drop_nanos);
-        }
         if let Some((_, action)) = &self.action {
             for (index, row) in values.iter_mut().enumerate() {
                 let is_update = self.updates.get(index) == Some(&true);
@@ -85,6 +82,6 @@ impl Returned {
         }
         let mut result = ResultSet::of_query(tag, self.columns(), RowStream::Ready(values));
         result.affected = Some(affected);
-        Ok(result.with_unnamed(self.program.unnamed()))
+        Ok(result.with_unnamed(self.program.unnamed()).with_nanos(change.parsed.is_exact))
     }
 }

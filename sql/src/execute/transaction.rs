@@ -69,8 +69,9 @@ pub struct ReadOnlyTransaction {
 }
 
 impl Transaction {
-    /// Like [`read`](Self::read), but an error has its code and its subject.
-    pub fn try_read<'a>(
+    /// Like [`try_read`](Self::try_read), but timestamps keep their nanoseconds.
+    #[doc(hidden)]
+    pub fn read_exact<'a>(
         &'a self,
         table: &'a str,
         key: &'a [Value],
@@ -87,8 +88,9 @@ impl Transaction {
         })
     }
 
-    /// Like [`read_to_change`](Self::read_to_change), but an error has its code and its subject.
-    pub fn try_read_to_change<'a>(
+    /// Like [`try_read_to_change`](Self::try_read_to_change), but timestamps keep their nanoseconds.
+    #[doc(hidden)]
+    pub fn read_exact_to_change<'a>(
         &'a self,
         table: &'a str,
         keys: &'a [&'a [Value]],
@@ -280,7 +282,7 @@ impl Transaction {
             reader: self.reader(LockMode::Shared),
             params,
             is_measured: parsed.is_profiled,
-            is_exact: parsed.is_exact,
+            is_exact: true,
         };
         if let Some(result) = read_statement(occasion, parsed, &self.request_tag).await {
             return result;
@@ -345,8 +347,9 @@ impl Drop for Undo<'_> {
 }
 
 impl ReadOnlyTransaction {
-    /// Like [`read`](Self::read), but an error has its code and its subject.
-    pub fn try_read<'a>(
+    /// Like [`try_read`](Self::try_read), but timestamps keep their nanoseconds.
+    #[doc(hidden)]
+    pub fn read_exact<'a>(
         &'a self,
         table: &'a str,
         key: &'a [Value],
@@ -485,7 +488,7 @@ impl ReadOnlyTransaction {
             reader: self.reader(),
             params,
             is_measured: parsed.is_profiled,
-            is_exact: parsed.is_exact,
+            is_exact: true,
         };
         match read_statement(occasion, parsed, &self.request_tag).await {
             Some(result) => result,
@@ -513,7 +516,7 @@ pub(crate) async fn read(
     check_whole_rows(catalog, table)?;
     let key = encode(table, key)?;
     match reader.get_many(std::slice::from_ref(&key)).await?.pop().flatten() {
-        Some(value) => released_row(table, &key, &value),
+        Some(value) => Ok(table.decode(&key, &value)?),
         None => Ok(None),
     }
 }
@@ -531,17 +534,10 @@ async fn read_many(
     let encoded = encoded.collect::<Result<Vec<_>>>()?;
     let found = reader.get_many(&encoded).await?;
     let row = |(key, value): (&proto::Key, Option<proto::Value>)| match value {
-        Some(value) => released_row(table, key, &value),
+        Some(value) => Ok(table.decode(key, &value)?),
         None => Ok(None),
     };
     encoded.iter().zip(found).map(row).collect()
-}
-
-/// Decodes a row for a program, which may expect every TIMESTAMP as `Value::Timestamp`.
-fn released_row(table: &Table, key: &[u8], value: &[u8]) -> Result<Option<Row>> {
-    let mut row = table.decode(key, value)?;
-    row.iter_mut().flatten().for_each(Value::drop_nanos);
-    Ok(row)
 }
 
 /// Checks that the session may read all columns of a table.
@@ -585,7 +581,8 @@ async fn run_query(occasion: Occasion<'_>, parsed: &Parsed, tag: &RequestTag) ->
     // A read of one key is too short to be worth listing among the active queries.
     let active = (!program.plan.reads_single_key())
         .then(|| begin(engine, catalog, parsed, occasion.is_locking(), tag));
-    program.query(occasion, active).await
+    // The result cuts timestamps itself, because its reader may still ask for their nanoseconds.
+    Ok(program.query(occasion, active).await?.with_nanos(parsed.is_exact))
 }
 
 /// Runs a read-only statement. Returns `None` if the statement changes rows.

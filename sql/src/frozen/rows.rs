@@ -8,7 +8,7 @@ use std::sync::Arc;
 use tables::catalog::{Access, Table};
 use tables::read::{Span, TableRows};
 use tables::write::Mutation;
-use tables::{Result, Row, Value};
+use tables::{Error, Result, Row, Value};
 
 impl ResultSet {
     /// Returns the next batch of rows, which is never empty, or `None` after the last row.
@@ -78,6 +78,27 @@ impl Transaction {
         Box::pin(self.try_read_to_change(table, keys).err_into())
     }
 
+    /// Like [`read`](Self::read), but an error has its code and its subject.
+    pub fn try_read<'a>(
+        &'a self,
+        table: &'a str,
+        key: &'a [Value],
+    ) -> BoxFuture<'a, Result<Option<Row>, Error>> {
+        Box::pin(self.read_exact(table, key).map_ok(released_row))
+    }
+
+    /// Like [`read_to_change`](Self::read_to_change), but an error has its code and its subject.
+    pub fn try_read_to_change<'a>(
+        &'a self,
+        table: &'a str,
+        keys: &'a [&'a [Value]],
+    ) -> BoxFuture<'a, Result<Vec<Option<Row>>, Error>> {
+        Box::pin(
+            self.read_exact_to_change(table, keys)
+                .map_ok(|rows| rows.into_iter().map(released_row).collect()),
+        )
+    }
+
     /// Buffers mutations in order. Consecutive mutations of the same kind are checked together.
     ///
     /// # Errors
@@ -111,6 +132,15 @@ impl ReadOnlyTransaction {
         Ok(self.try_rows_within(table, index, spans, columns)?)
     }
 
+    /// Like [`read`](Self::read), but an error has its code and its subject.
+    pub fn try_read<'a>(
+        &'a self,
+        table: &'a str,
+        key: &'a [Value],
+    ) -> BoxFuture<'a, Result<Option<Row>, Error>> {
+        Box::pin(self.read_exact(table, key).map_ok(released_row))
+    }
+
     /// Reads all columns of the row with this primary key.
     ///
     /// # Errors
@@ -134,4 +164,10 @@ impl Database {
     pub async fn apply(&self, mutations: Vec<Mutation>) -> Result<Receipt> {
         Ok(self.try_apply(mutations).await?)
     }
+}
+
+/// Cuts a row for a program, which may expect every TIMESTAMP as `Value::Timestamp`.
+fn released_row(mut row: Option<Row>) -> Option<Row> {
+    row.iter_mut().flatten().for_each(Value::drop_nanos);
+    row
 }

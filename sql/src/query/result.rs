@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::task::Poll;
 use tables::Error;
 use tables::internal::Result;
-use tables::{Field, Row, Type};
+use tables::{Field, Row, Type, Value};
 use txn::client::Retryable;
 
 /// A result column.
@@ -200,6 +200,8 @@ pub struct ResultSet {
     /// The position and type name of each column that has a protocol buffer type.
     protos: Vec<(usize, String)>,
     rows: RowStream,
+    /// Whether the reader gets the nanoseconds of timestamps.
+    shows_nanos: bool,
     profile: Option<Profile>,
 }
 
@@ -216,6 +218,7 @@ impl ResultSet {
             unnamed: Vec::new(),
             protos: Vec::new(),
             rows,
+            shows_nanos: false,
             profile: None,
         }
     }
@@ -259,6 +262,17 @@ impl ResultSet {
     /// expression.
     pub fn is_named(&self, column: usize) -> bool {
         !self.unnamed.contains(&column)
+    }
+
+    /// Says whether the reader gets the nanoseconds of timestamps.
+    pub(crate) fn with_nanos(self, shows_nanos: bool) -> ResultSet {
+        ResultSet { shows_nanos, ..self }
+    }
+
+    /// Lets the remaining rows keep their nanoseconds. Returns whether they already did.
+    #[doc(hidden)]
+    pub fn show_nanos(&mut self) -> bool {
+        std::mem::replace(&mut self.shows_nanos, true)
     }
 
     /// Keeps the plan that computes the rows.
@@ -351,6 +365,14 @@ impl ResultSet {
 
     /// Like [`next_batch`](Self::next_batch), but an error has its code and its subject.
     pub async fn try_next_batch(&mut self) -> Result<Option<Vec<Row>>> {
+        let mut batch = self.next_exact_batch().await?;
+        if !self.shows_nanos {
+            batch.iter_mut().flatten().flatten().for_each(Value::drop_nanos);
+        }
+        Ok(batch)
+    }
+
+    async fn next_exact_batch(&mut self) -> Result<Option<Vec<Row>>> {
         loop {
             let batch = match &mut self.rows {
                 RowStream::Ready(rows) => {

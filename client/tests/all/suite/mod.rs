@@ -14,6 +14,7 @@ mod cancelled;
 mod errors;
 mod migrations;
 mod mutations;
+mod nanos;
 mod rows;
 pub mod servers;
 mod transactions;
@@ -71,6 +72,9 @@ suite! {
     mutations::ranges_and_prefixes_are_deleted,
     mutations::a_refused_range_deletes_nothing,
     mutations::each_group_of_a_batch_commits_on_its_own,
+    nanos::a_row_that_is_written_back_keeps_its_key,
+    nanos::every_typed_call_reads_nanoseconds,
+    nanos::other_types_are_cut_to_microseconds,
     rows::rows_become_types_of_the_program,
     rows::arrays_of_structs_are_rows,
     rows::tuples_are_keys,

@@ -1,0 +1,96 @@
+//! A TIMESTAMP with all its digits.
+
+use super::{ArrayElement, FromValue, ToValue};
+use chrono::{DateTime, ParseError, SecondsFormat, TimeDelta, Utc};
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
+use sql::Value;
+use std::fmt;
+use std::str::FromStr;
+
+/// A `TIMESTAMP` that keeps its nanoseconds when it is read or written. Use it for keys: a
+/// `DateTime<Utc>` is cut to microseconds, and may then name another row.
+///
+/// It converts to and from `DateTime<Utc>` without loss. Its text, also for `serde`, is RFC 3339.
+///
+/// ```
+/// use client::types::{DateTime, NanoTimestamp, Utc};
+///
+/// let taken: NanoTimestamp = "2031-05-06T07:08:09.000000042Z".parse()?;
+/// assert_eq!(DateTime::<Utc>::from(taken).timestamp_subsec_nanos(), 42);
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct NanoTimestamp(DateTime<Utc>);
+
+impl From<DateTime<Utc>> for NanoTimestamp {
+    fn from(time: DateTime<Utc>) -> NanoTimestamp {
+        NanoTimestamp(time)
+    }
+}
+
+impl From<NanoTimestamp> for DateTime<Utc> {
+    fn from(time: NanoTimestamp) -> DateTime<Utc> {
+        time.0
+    }
+}
+
+impl From<NanoTimestamp> for Value {
+    fn from(time: NanoTimestamp) -> Value {
+        time.to_value()
+    }
+}
+
+impl FromValue for NanoTimestamp {
+    const KEEPS_NANOS: bool = true;
+
+    fn from_value(value: &Value) -> Option<Self> {
+        let (micros, nanos) = value.micros_and_nanos()?;
+        let time = DateTime::from_timestamp_micros(micros)?;
+        time.checked_add_signed(TimeDelta::nanoseconds(nanos.into())).map(NanoTimestamp)
+    }
+}
+
+impl ToValue for NanoTimestamp {
+    fn to_value(self) -> Value {
+        let nanos = (self.0.timestamp_subsec_nanos() % 1_000) as u16;
+        match self.0.to_value() {
+            Value::Timestamp(micros) => Value::timestamp_with_nanos(micros, nanos),
+            out_of_range => out_of_range,
+        }
+    }
+}
+
+impl ArrayElement for NanoTimestamp {}
+
+impl fmt::Display for NanoTimestamp {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(&self.0.to_rfc3339_opts(SecondsFormat::AutoSi, true))
+    }
+}
+
+impl FromStr for NanoTimestamp {
+    type Err = ParseError;
+
+    fn from_str(text: &str) -> Result<NanoTimestamp, ParseError> {
+        text.parse().map(NanoTimestamp)
+    }
+}
+
+/// The name under which `serde` asks a row for this type.
+pub(super) const SERDE_NAME: &str = "NanoTimestamp";
+
+#[derive(Serialize, Deserialize)]
+#[serde(rename = "NanoTimestamp")]
+struct Text(String);
+
+impl Serialize for NanoTimestamp {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        Text(self.to_string()).serialize(serializer)
+    }
+}
+
+impl<'de> Deserialize<'de> for NanoTimestamp {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        Text::deserialize(deserializer)?.0.parse().map_err(de::Error::custom)
+    }
+}
