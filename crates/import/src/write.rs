@@ -232,7 +232,7 @@ impl Writer {
         rows: &[FileRow],
     ) -> Result<Counts, Error> {
         let values: Vec<&[Value]> = keys.iter().map(|key| &key.values[..]).collect();
-        let stored = txn.try_read_to_change(&self.columns.table, &values).await?;
+        let stored = txn.read_exact_to_change(&self.columns.table, &values).await?;
         let mut counts = Counts::default();
         let mut changes = Vec::with_capacity(rows.len());
         // If two rows in the batch have the same key, the later row is compared with the earlier

@@ -1,7 +1,7 @@
 //! Exports and imports tables with the real binary. Existing rows are replaced, and rejected rows
 //! are written to a file.
 
-use crate::support::{Universe, feed, run};
+use crate::support::{Universe, feed, meridian, repository, run};
 
 const SCHEMA: &str = "CREATE TABLE things (
   id      INT64 NOT NULL,
@@ -189,7 +189,7 @@ fn a_table_is_created_from_parquet_and_from_a_pipe() {
 #[test]
 fn a_workbook_gives_the_sheet_that_fits() {
     let universe = Universe::with(1, SCHEMA);
-    let file = crate::support::repository().join("tests/files/things.xlsx");
+    let file = repository().join("tests/files/things.xlsx");
     let ended = universe.import("things", &file);
     assert!(
         ended.stderr.contains("sheet Things (--sheet reads another: Notes)"),
@@ -200,4 +200,75 @@ fn a_workbook_gives_the_sheet_that_fits() {
         universe.query("SELECT id, word, weight, is_good, day, moment FROM things ORDER BY id");
     let first = "1,\"a, \"\"b\"\"\",1.125,true,2024-01-31,2024-01-31T15:15:00.000000Z";
     assert_eq!(rows, [first, "2,007,,,,"]);
+}
+
+/// Opens a file as a table, and returns its names and sorted rows on one line, or the refusal.
+fn opened(file: &std::path::Path) -> String {
+    let query =
+        format!("SELECT * FROM {} ORDER BY 1, 2", file.file_stem().expect("a name").display());
+    let ended = run(meridian().args(["sql", "--format=csv", "-e", &query]).arg(file));
+    if ended.code == Some(1) { ended.stderr } else { ended.ok().trim_end().replace('\n', "|") }
+}
+
+#[test]
+fn a_file_keeps_its_names_and_all_its_rows() {
+    let folder = Universe::new(1);
+    for (text, expected) in [
+        ("{\"$key\":\"x\",\"key\":7}", "key_2,key|x,7"),
+        ("Cost %,Cost\n1,2\n", "cost_2,cost|1,2"),
+        ("a,a,a_2\n1,2,3\n", "a,a_3,a_2|1,2,3"),
+        (",column_1\n1,2\n", "column_1_2,column_1|1,2"),
+        (",,lo,hi\na,b,,\nc,d,1,2\ne,f,3,4\n", "column_1,column_2,lo,hi|a,b,,|c,d,1,2|e,f,3,4"),
+        (",,hi\na,b,N/A\nc,d,1\n", "column_1,column_2,hi|a,b,|c,d,1"),
+        ("k,,,hi\na,b,c,NULL\nd,e,f,1\n", "k,column_2,column_3,hi|a,b,c,|d,e,f,1"),
+        ("Games,May,,\nk,NA,EU,JP\na,1,2,3\n", "k,na,eu,jp|a,1,2,3"),
+        ("k,v\r1,a\r2,b\r\n", "k,v|1,a|2,b"),
+        ("k,v\r1,\"a\nb\"\r2,c\n3,d\n\n", "k,v|1,\"a|b\"|2,c|3,d"),
+        ("k,\"v\rw\"\r1,a\r", "k,v_w|1,a"),
+        ("k,v\r\r\n1,a\r\r\n", "k,v|1,a"),
+        ("[k],[v]\n1,a\n", "k,v|1,a"),
+    ] {
+        assert_eq!(opened(&folder.file("t.txt", text)), expected, "{text:?}");
+    }
+}
+
+#[test]
+fn a_file_that_would_lose_rows_is_refused() {
+    let folder = Universe::new(1);
+    for (name, text, expected) in [
+        ("t.txt", "[[\"x\",NaN],[\"y\",4]]", "must be an object"),
+        ("t.txt", "[\"x\",\"y\"]\n[\"z\",\"w\"]\n", "must be an object"),
+        ("t.txt", "[\n  true,\n  false\n]", "must be an object"),
+        ("t.json", "null", "the value on line 1"),
+        ("t.txt", "\"k\n", "line 1: the quote"),
+        ("t.txt", "k,,,n\na,b,c,unknown\nd,e,f,1\n", "line 1 or line 2"),
+        ("t.txt", "k,\"v\na,b\nc,d\n", "line 1: the quote"),
+        ("t.txt", "k,,\na,b,NA\nc,d,1\n", "line 1 or line 2"),
+    ] {
+        let found = opened(&folder.file(name, text));
+        assert!(found.contains(expected), "{text:?}: {found}");
+    }
+}
+
+#[test]
+fn times_keep_their_fractions_of_a_second() {
+    let rows = |name| opened(&repository().join("tests/files").join(name));
+    assert_eq!(rows("times.xlsx"), "id,took|1,00:01:59.996|2,26:00:00.040|3,08:30:00");
+    let first = r#"1,2001-09-09T01:46:40.123456789Z,"[""1970-01-01T00:00:00.000001001Z""]""#;
+    let expected = format!("id,taken,more|{first}|2,1969-12-31T23:59:59.999999999Z,[]|3,,");
+    assert_eq!(rows("int96.parquet"), expected);
+}
+
+#[test]
+fn stored_rows_are_compared_with_their_nanoseconds() {
+    let universe = Universe::with(1, SCHEMA);
+    for (digits, counts) in
+        [("000001007", "1 inserted"), ("000001007", "1 unchanged"), ("000001", "1 replaced")]
+    {
+        let moment = format!("2031-05-06T07:08:09.{digits}Z");
+        let file = universe.file("things.csv", &format!("id,moment\n1,{moment}\n"));
+        let summary = universe.import("things", &file).ok();
+        assert!(summary.contains(counts), "{summary}");
+        assert_eq!(universe.query("SELECT moment FROM things"), [moment]);
+    }
 }

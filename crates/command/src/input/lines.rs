@@ -23,7 +23,8 @@ impl Line {
 /// Reads lines that end with LF or CRLF, or with CR if the text has no LF.
 pub struct Lines {
     source: Box<dyn BufRead + Send>,
-    end: u8,
+    /// Whether a CR also ends a line.
+    splits_at_cr: bool,
     /// The number of lines that have been read from the source.
     read: u64,
     /// Lines that were put back. The last element is returned first.
@@ -33,7 +34,7 @@ pub struct Lines {
 impl Lines {
     /// Creates a line reader for UTF-8 text.
     pub fn new(source: Box<dyn BufRead + Send>) -> Lines {
-        Lines { source, end: b'\n', read: 0, again: Vec::new() }
+        Lines { source, splits_at_cr: false, read: 0, again: Vec::new() }
     }
 
     /// Returns the next line, or `None` at the end of the input.
@@ -44,13 +45,13 @@ impl Lines {
         if let Some(line) = self.again.pop() {
             return Ok(Some(line));
         }
-        let mut bytes = Vec::new();
-        self.source.read_until(self.end, &mut bytes)?;
-        if self.read == 0 && !bytes.ends_with(b"\n") && bytes.contains(&b'\r') {
+        let mut bytes = self.read_bytes()?;
+        if self.read == 0 && !self.splits_at_cr && !bytes.ends_with(b"\n") && bytes.contains(&b'\r')
+        {
             // The text has no LF, so its lines end with CR.
-            self.end = b'\r';
-            self.source = Box::new(Cursor::new(std::mem::take(&mut bytes)));
-            self.source.read_until(self.end, &mut bytes)?;
+            self.split_at_cr();
+            self.source = Box::new(Cursor::new(bytes));
+            bytes = self.read_bytes()?;
         }
         if bytes.is_empty() {
             return Ok(None);
@@ -61,6 +62,29 @@ impl Lines {
             Err(error) => (String::from_utf8_lossy(error.as_bytes()).into_owned(), true),
         };
         Ok(Some(Line { text, number: self.read, is_damaged }))
+    }
+
+    /// Lets a CR end a line, even if the text also has LF.
+    pub fn split_at_cr(&mut self) {
+        self.splits_at_cr = true;
+    }
+
+    fn read_bytes(&mut self) -> io::Result<Vec<u8>> {
+        let mut bytes = Vec::new();
+        if !self.splits_at_cr {
+            return self.source.read_until(b'\n', &mut bytes).map(|_| bytes);
+        }
+        while bytes.last() != Some(&b'\n') {
+            let rest = self.source.fill_buf()?;
+            if rest.is_empty() || bytes.last() == Some(&b'\r') && rest[0] != b'\n' {
+                break;
+            }
+            let end = rest.iter().position(|byte| matches!(byte, b'\r' | b'\n'));
+            let length = end.map_or(rest.len(), |end| end + 1);
+            bytes.extend_from_slice(&rest[..length]);
+            self.source.consume(length);
+        }
+        Ok(bytes)
     }
 
     /// Returns some of the text after the lines that have been read, without consuming it. It is

@@ -35,7 +35,7 @@ pub fn of(document: &Document, format: &Format) -> Result<Named, String> {
         Content::Objects(objects) => of_objects(objects, format.clone())?,
     };
     match named.columns.len() {
-        0 => Err("has no columns".into()),
+        0 => Err("has no columns\nHint: in JSON, each row must be an object: {\"id\":1}".into()),
         1..=COLUMNS_MAX => Ok(named),
         _ => Err(too_many()),
     }
@@ -120,21 +120,43 @@ fn assign(written: &[String], map: &[(String, String)]) -> Result<Vec<String>, S
     {
         return Err(format!("--map: the file has no column {name}"));
     }
-    let mut taken = HashSet::new();
-    let mut names = Vec::new();
-    for (index, name) in written.iter().enumerate() {
+    let wish = |(index, name): (usize, &String)| {
         let mapped = map.iter().find(|(from, _)| from == name.trim()).map(|(_, to)| &to[..]);
-        let name = match identifier(mapped.unwrap_or(name)) {
-            made if made.is_empty() && mapped == Some("") => made,
+        match identifier(mapped.unwrap_or(name)) {
+            _ if mapped == Some("") => None,
             made if made.is_empty() => {
-                unused_name(&format!("column_{}", index + 1), |of| taken.contains(of))
+                Some((Claim::Position, index, format!("column_{}", index + 1)))
             }
-            made => unused_name(&made, |of| taken.contains(of)),
-        };
-        taken.insert(name.clone());
-        names.push(name);
+            made if mapped.is_some() || made == *name => Some((Claim::Exact, index, made)),
+            made if made.eq_ignore_ascii_case(name.trim()) => Some((Claim::Letters, index, made)),
+            made => Some((Claim::Words, index, made)),
+        }
+    };
+    let mut wishes: Vec<_> = written.iter().enumerate().filter_map(wish).collect();
+    wishes.sort();
+    let mut taken = HashSet::new();
+    let mut names = vec![String::new(); written.len()];
+    // Numbered names come last, so that `a_2` stays with a column that the file calls so.
+    let (granted, numbered): (Vec<_>, Vec<_>) =
+        wishes.into_iter().partition(|(.., name)| taken.insert(name.clone()));
+    for (_, index, name) in granted {
+        names[index] = name;
+    }
+    for (_, index, name) in numbered {
+        names[index] = unused_name(&name, |name| taken.contains(name));
+        taken.insert(names[index].clone());
     }
     Ok(names)
+}
+
+/// Why a column would get a name. If several would, the first kind wins.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Claim {
+    Exact,
+    /// The name differs only in case, or in spaces around it.
+    Letters,
+    Words,
+    Position,
 }
 
 /// Returns `name`, or else `name_2`, `name_3` and so on.

@@ -138,7 +138,7 @@ impl DelimitedRows {
                 let has_more = record.cells.iter().skip(width).any(|cell| !cell.is_blank());
                 (found < width || has_more).then(|| count(found, width))
             };
-            let Record { line, raw, cells } = record;
+            let Record { line, raw, cells, .. } = record;
             return match reason {
                 Some(reason) => {
                     Err(ReadError::Row(RejectedRow { line, raw, column: None, reason }))

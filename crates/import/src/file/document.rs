@@ -7,6 +7,7 @@ use super::source::{Progress, Source};
 use super::workbook::Workbook;
 use crate::options::Format;
 use meridian_command::input::{Lines, decode};
+use serde::de::IgnoredAny;
 use std::io;
 use std::path::Path;
 
@@ -118,7 +119,11 @@ impl Document {
     fn text(&self, format: &Format, is_named_json: bool) -> io::Result<Reading> {
         let (bytes, progress) = self.source.read()?;
         let (text, encoding) = decode(bytes, format.encoding)?;
-        let mut lines = skip(Lines::new(text), format)?;
+        let mut lines = Lines::new(text);
+        if first_line_ends_with_cr(lines.peek()?.trim_ascii_start()) {
+            lines.split_at_cr();
+        }
+        let mut lines = skip(lines, format)?;
         let encoding = encoding.name();
         let start = lines.peek()?.trim_ascii_start();
         let first_line = start.split(|byte| matches!(byte, b'\n' | b'\r')).next();
@@ -128,7 +133,10 @@ impl Document {
             .is_some_and(|rest| matches!(rest.trim_ascii_start(), [] | [b'{' | b']', ..]));
         // JSON lines have no header, so the export of an empty table is an empty file.
         let is_lines = start.starts_with(b"{") || start.is_empty() && is_named_json;
-        let (content, description) = if is_array || is_open {
+        let has_layout =
+            format.delimiter.is_some() || format.no_header || !format.columns.is_empty();
+        let is_other = !is_lines && !has_layout && is_other_json(start, is_named_json);
+        let (content, description) = if is_array || is_open || is_other {
             let name = if is_array { "a JSON array" } else { "JSON objects" };
             (Content::Objects(Box::new(JsonValues::new(lines))), format!("{name}, {encoding}"))
         } else {
@@ -159,6 +167,26 @@ fn first_sheet<T>(
         };
     }
     Err(refusal.unwrap_or_else(|| "is empty; a row must name the columns".into()))
+}
+
+/// Whether the first line end outside of quotes is a CR without an LF.
+fn first_line_ends_with_cr(start: &[u8]) -> bool {
+    let mut is_quoted = false;
+    let end = start.iter().position(|byte| {
+        is_quoted ^= *byte == b'"';
+        !is_quoted && matches!(byte, b'\r' | b'\n')
+    });
+    end.is_some_and(|end| matches!(start[end..], [b'\r', next, ..] if next != b'\n'))
+}
+
+/// Whether a text begins like JSON whose values are not objects. As CSV, it would lose rows.
+fn is_other_json(start: &[u8], is_named_json: bool) -> bool {
+    let mut values = serde_json::Deserializer::from_slice(start).into_iter::<IgnoredAny>();
+    let mut is_valid = || values.find_map(Result::err).is_none_or(|error| error.is_eof());
+    match start.strip_prefix(b"[") {
+        Some(rest) => is_named_json || rest.trim_ascii_start().starts_with(b"[") || is_valid(),
+        None => is_named_json && is_valid(),
+    }
 }
 
 fn skip(mut lines: Lines, format: &Format) -> io::Result<Lines> {

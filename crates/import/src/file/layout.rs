@@ -6,11 +6,10 @@
 
 use super::cells::shortened;
 use super::document::unreadable;
-use super::json;
-use super::records::{Dialect, Record, Records};
+use super::records::{Dialect, NoRecord, Record, Records};
+use super::{header, json};
 use crate::columns::Columns;
 use crate::options::{Format, Quote};
-use crate::values::guess::is_data;
 use meridian_command::input::{Line, Lines};
 use std::cmp::Reverse;
 use std::io::Cursor;
@@ -70,11 +69,19 @@ impl Head {
 
     /// The record that starts at the line with this index. It is empty if the line is invalid.
     fn record(&self, index: usize, dialect: Dialect) -> Record {
+        self.try_record(index, dialect).unwrap_or_default()
+    }
+
+    fn try_record(&self, index: usize, dialect: Dialect) -> Result<Record, String> {
         let lines = &self.lines[index..];
         let mut text = Lines::new(Box::new(Cursor::new([])));
         // A header that cannot be decoded is still recognised by its other names.
         text.put_back(lines.iter().map(|line| Line { is_damaged: false, ..line.clone() }));
-        Records::new(text, dialect).next().ok().flatten().unwrap_or_default()
+        match Records::new(text, dialect).next() {
+            Ok(record) => Ok(record.unwrap_or_default()),
+            Err(NoRecord::Line(bad)) => Err(format!("line {}: {}", bad.line.number, bad.reason)),
+            Err(NoRecord::File(error)) => Err(unreadable(error)),
+        }
     }
 
     /// Lets a dialect skip spaces if one follows every separator in a line.
@@ -194,44 +201,14 @@ pub fn guess(lines: &mut Lines, format: &Format) -> Result<(Dialect, Record), St
         return Err(reason);
     }
     let dialect = head.regular_dialect();
-    let records = head.records(dialect);
-    let mut filled: Vec<usize> = records.iter().map(|(_, of)| of.cells.filled()).collect();
-    filled.retain(|count| *count > 0);
-    filled.sort_unstable();
-    let usual = filled.get(filled.len() / 2).copied().unwrap_or(0);
-    // A header may lack one name: that of a column of row numbers.
-    let is_wide = |record: &Record| match usual {
-        0..=1 => record.cells.filled() > 0,
-        2 => {
-            record.cells.filled() > 1 || record.cells.iter().nth(1).is_some_and(|of| !of.is_blank())
-        }
-        _ => record.cells.filled() + 1 >= usual,
-    };
-    let is_above_gap = |at: usize| {
-        let next = records.get(at + 1);
-        next.is_some_and(|(_, next)| next.cells.filled() == 0)
-            && records[at].1.cells.filled() < usual
-    };
-    let is_fixed = format.header || format.no_header;
-    let found =
-        (0..records.len()).find(|at| is_fixed || is_wide(&records[*at].1) && !is_above_gap(*at));
-    let found = found.unwrap_or(0);
-    let (index, record) = &records[found];
-    // Only numbers or dates below a line show that it is the header, and not the first row.
-    let has_data = records[found + 1..].iter().any(|(_, row)| row.cells.iter().any(is_data));
-    if found > 0 && records[found - 1].1.cells.filled() > 0 && !has_data {
-        return Err(format!(
-            "the header can be line {} or line {}\nHint: use --header, with --skip-lines {} for \
-             the second; --quote, --delimiter and --no-header describe other files",
-            records[0].1.line,
-            record.line,
-            record.line - 1
-        ));
-    }
-    if head.lines[*index].is_damaged {
+    let (indexes, records): (Vec<usize>, Vec<Record>) = head.records(dialect).into_iter().unzip();
+    let index =
+        indexes[if format.header || format.no_header { 0 } else { header::find(&records)? }];
+    let record = head.try_record(index, head.with_blanks(index, dialect))?;
+    if head.lines[index].is_damaged {
         return Err(format!("line {}: {}", record.line, super::records::NOT_UTF8));
     }
-    Ok((dialect, record.clone()))
+    Ok((dialect, record))
 }
 
 /// Returns the separator from a line such as `sep=;`, which Excel writes.

@@ -10,6 +10,8 @@
 pub mod cells;
 mod delimited;
 pub mod document;
+mod header;
+mod int96;
 mod json;
 pub mod layout;
 pub mod objects;

@@ -1,16 +1,19 @@
 //! Reads the rows of a Parquet file, one page of each column at a time.
 
 use super::cells::Kind;
+use super::int96;
 use super::objects::{Object, Objects};
 use super::rows::ReadError;
 use super::source::Progress;
-use chrono::{DateTime, NaiveTime, SecondsFormat, TimeDelta};
+use chrono::{DateTime, NaiveTime, SecondsFormat, TimeDelta, Utc};
 use parquet::basic::{ConvertedType, LogicalType, TimeUnit, Type as Physical};
 use parquet::data_type::Decimal;
-use parquet::file::reader::{FileReader, SerializedFileReader};
+use parquet::file::metadata::ParquetMetaDataReader;
+use parquet::file::reader::SerializedFileReader;
+use parquet::file::serialized_reader::ReadOptionsBuilder;
 use parquet::record::Field;
 use parquet::record::reader::RowIter;
-use parquet::schema::types::{Type as Schema, TypePtr};
+use parquet::schema::types::{SchemaDescriptor, Type as Schema, TypePtr};
 use serde_json::Value as Json;
 use sql::{Type, Value};
 use std::fs::File;
@@ -28,8 +31,13 @@ impl ParquetRows {
     /// Refuses a column of intervals, unless `map` skips it.
     pub fn open(file: File, map: &[(String, String)]) -> Result<(ParquetRows, Progress), String> {
         let progress = Progress::new(file.metadata().map_err(damaged)?.len());
-        let reader = guarded(|| SerializedFileReader::new(file))?.map_err(damaged)?;
-        let metadata = reader.metadata().file_metadata();
+        let footer =
+            guarded(|| ParquetMetaDataReader::new().parse_and_finish(&file))?.map_err(damaged)?;
+        let metadata = footer.file_metadata();
+        let stored = SchemaDescriptor::new(int96::as_bytes(metadata.schema()).into());
+        let options = ReadOptionsBuilder::new().with_parquet_schema(stored.into()).build();
+        let reader =
+            guarded(|| SerializedFileReader::new_with_options(file, options))?.map_err(damaged)?;
         let is_skipped =
             |column: &TypePtr| map.iter().any(|(from, to)| from == column.name() && to.is_empty());
         let mut columns = metadata.schema().get_fields().to_vec();
@@ -41,7 +49,7 @@ impl ParquetRows {
         }
         let schema =
             Schema::group_type_builder(metadata.schema().name()).with_fields(columns.clone());
-        let schema = schema.build().map_err(damaged)?;
+        let schema = int96::as_bytes(&schema.build().map_err(damaged)?);
         let total = u64::try_from(metadata.num_rows()).unwrap_or(0);
         let rows =
             RowIter::from_file_into(Box::new(reader)).project(Some(schema)).map_err(damaged)?;
@@ -159,6 +167,7 @@ fn cell(field: &Field, schema: &Schema) -> (Kind, String) {
             (Kind::Nested, text.clone())
         }
         (Field::Str(text), _) => (Kind::Text, text.clone()),
+        (Field::Bytes(bytes), _) if int96::is_int96(schema) => instant(int96::time(bytes.data())),
         (Field::Bytes(bytes), logical) => match (bytes.data().try_into(), logical) {
             (Ok(id), Some(LogicalType::Uuid)) => (Kind::Text, Value::Uuid(id).to_string()),
             _ => (Kind::Bytes, Value::Bytes(bytes.data().to_vec()).to_string()),
@@ -219,12 +228,21 @@ fn duration(count: i64, unit: TimeUnit) -> Option<TimeDelta> {
 }
 
 fn timestamp(count: i64, unit: TimeUnit) -> (Kind, String) {
-    let at = duration(count, unit).and_then(|age| DateTime::UNIX_EPOCH.checked_add_signed(age));
+    instant(duration(count, unit).and_then(|age| DateTime::UNIX_EPOCH.checked_add_signed(age)))
+}
+
+fn instant(at: Option<DateTime<Utc>>) -> (Kind, String) {
     let text = at.map(|at| at.to_rfc3339_opts(SecondsFormat::AutoSi, true));
     (Kind::Text, text.unwrap_or_else(|| OUT_OF_RANGE.into()))
 }
 
 fn time(count: i64, unit: TimeUnit) -> (Kind, String) {
-    let text = duration(count, unit).map(|age| (NaiveTime::MIN + age).to_string());
+    let text = duration(count, unit).map(|age| {
+        if age == TimeDelta::days(1) {
+            "24:00:00".into()
+        } else {
+            (NaiveTime::MIN + age).to_string()
+        }
+    });
     (Kind::Text, text.unwrap_or_else(|| OUT_OF_RANGE.into()))
 }

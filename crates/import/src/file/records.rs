@@ -35,12 +35,13 @@ pub struct Record {
     /// The record's original lines.
     pub raw: String,
     pub cells: Cells,
+    breaks: u64,
 }
 
 impl Record {
     /// The number of line breaks inside the record's cells.
     pub fn breaks(&self) -> u64 {
-        self.cells.text.bytes().filter(|byte| *byte == b'\n').count() as u64
+        self.breaks
     }
 }
 
@@ -112,7 +113,7 @@ impl Records {
         if first.content().trim_matches(' ').is_empty() {
             let mut cells = Cells::default();
             cells.push(Kind::Bare, first.content());
-            return Ok(Some(Record { line: first.number, raw: first.text, cells }));
+            return Ok(Some(Record { line: first.number, raw: first.text, cells, breaks: 0 }));
         }
         let mut record = Record { line: first.number, ..Record::default() };
         // Most cells have at least three characters and a separator.
@@ -141,6 +142,7 @@ impl Records {
             };
             return Err(NoRecord::Line(self.refuse(lines, record.cells.spans.len(), reason)));
         }
+        record.breaks = lines.len() as u64 - 1;
         record.cells.text = String::from_utf8_lossy(&self.output[..cutting.written]).into_owned();
         Ok(Some(record))
     }

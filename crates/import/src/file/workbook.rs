@@ -104,14 +104,20 @@ fn spelled(value: &DataRef<'_>) -> Option<String> {
 fn time_text(time: &ExcelDateTime) -> String {
     if time.is_duration() || time.as_f64() < 1.0 {
         let sign = if time.as_f64() < 0.0 { "-" } else { "" };
-        let seconds = (time.as_f64().abs() * 86_400.0).round() as u64;
-        return format!("{sign}{:02}:{:02}:{:02}", seconds / 3600, seconds / 60 % 60, seconds % 60);
+        let millis = (time.as_f64().abs() * 86_400_000.0).round() as u64;
+        let (hours, minute, second) =
+            (millis / 3_600_000, millis / 60_000 % 60, millis / 1_000 % 60);
+        return format!("{sign}{hours:02}:{minute:02}:{second:02}{}", fraction(millis % 1_000));
     }
     let (year, month, day, hour, minute, second, millis) = time.to_ymd_hms_milli();
     let date = format!("{year:04}-{month:02}-{day:02}");
     match (hour, minute, second, millis) {
         (0, 0, 0, 0) => date,
-        (.., 0) => format!("{date} {hour:02}:{minute:02}:{second:02}"),
-        _ => format!("{date} {hour:02}:{minute:02}:{second:02}.{millis:03}"),
+        _ => format!("{date} {hour:02}:{minute:02}:{second:02}{}", fraction(millis.into())),
     }
+}
+
+/// The digits after the seconds. A workbook has no smaller unit than milliseconds.
+fn fraction(millis: u64) -> String {
+    if millis == 0 { String::new() } else { format!(".{millis:03}") }
 }

@@ -1,0 +1,100 @@
+//! Finds the header of a file for a new table. Lines above it are a title, and are skipped, so a
+//! header that lacks names must not count as a title.
+
+use super::cells::Cell;
+use super::records::Record;
+use crate::values::guess::is_data;
+use crate::values::parser::USUAL_NULLS;
+
+/// Returns the position of the header among the first records. An invalid line has no cells; it is
+/// returned if it may be the header.
+///
+/// # Errors
+/// Two lines can be the header.
+pub fn find(records: &[Record]) -> Result<usize, String> {
+    let found = first_wide(records).unwrap_or(0);
+    let (above, line, below) = (&records[..found], &records[found], &records[found + 1..]);
+    // Only numbers or dates below a line show that it is the header, and not the first row.
+    let has_data = below.iter().any(|row| row.cells.iter().any(is_data));
+    let is_row = resembles_rows(line, below);
+    let has_rival = above.last().is_some_and(|record| has_names_across(record, line));
+    if has_data && !is_row && !has_rival {
+        return Ok(found);
+    }
+    let is_header = |record: &Record| match record.cells.spans.len() {
+        0 => true,
+        width => {
+            let has_names = record.cells.filled() > 1 || lacks_only_first_names(record);
+            is_row && has_names && width == line.cells.spans.len()
+        }
+    };
+    match above.iter().position(is_header) {
+        Some(header) => Ok(header),
+        None if above.last().is_none_or(|record| record.cells.filled() == 0) => Ok(found),
+        None => Err(format!(
+            "the header can be line {} or line {}\nHint: use --header, with --skip-lines {} for \
+             the second; --quote, --delimiter and --no-header describe other files",
+            records[0].line,
+            line.line,
+            line.line - 1
+        )),
+    }
+}
+
+/// Finds the first line that has about as many cells as most lines.
+fn first_wide(records: &[Record]) -> Option<usize> {
+    let mut filled: Vec<usize> = records.iter().map(|record| record.cells.filled()).collect();
+    filled.retain(|count| *count > 0);
+    filled.sort_unstable();
+    let usual = *filled.get(filled.len() / 2)?;
+    let width = records.iter().map(|record| record.cells.spans.len()).max()?;
+    // A header may lack the names of the columns that label the rows.
+    let is_wide = |record: &Record| match (usual, record.cells.filled()) {
+        (1, names) => names > 0,
+        (2, names) => names > 1 || record.cells.iter().nth(1).is_some_and(|cell| !cell.is_blank()),
+        (_, names) => {
+            names + 1 >= usual
+                || names > 1 && record.cells.spans.len() == width && lacks_only_first_names(record)
+        }
+    };
+    let is_above_gap = |at: usize| {
+        records.get(at + 1).is_some_and(|next| next.cells.filled() == 0)
+            && records[at].cells.filled() < usual
+    };
+    (0..records.len()).find(|at| is_wide(&records[*at]) && !is_above_gap(*at))
+}
+
+/// Whether a record has only names, and they reach the last cell of `line`. A title is shorter.
+fn has_names_across(record: &Record, line: &Record) -> bool {
+    let last = record.cells.iter().nth(line.cells.spans.len().saturating_sub(1));
+    last.is_some_and(|cell| !cell.is_blank()) && !record.cells.iter().any(is_data)
+}
+
+fn lacks_only_first_names(record: &Record) -> bool {
+    let names = record.cells.iter().skip_while(|cell| cell.is_blank()).count();
+    names > 0 && names == record.cells.filled()
+}
+
+/// Whether a line names no column of numbers or dates, and has a sign of a row: a missing value in
+/// such a column, or a text that its column repeats.
+fn resembles_rows(line: &Record, below: &[Record]) -> bool {
+    let mut has_sign = false;
+    for (index, cell) in line.cells.iter().enumerate() {
+        let rows = below.iter().filter(|row| row.cells.text != line.cells.text);
+        let column: Vec<Cell<'_>> = rows.filter_map(|row| row.cells.iter().nth(index)).collect();
+        if !column.iter().copied().any(is_data) {
+            has_sign |= !cell.is_blank() && column.contains(&cell);
+        } else if is_missing(cell.text.trim()) {
+            // A first column of row numbers often has no name.
+            has_sign |= index > 0;
+        } else if !is_data(cell) {
+            return false;
+        }
+    }
+    has_sign
+}
+
+fn is_missing(text: &str) -> bool {
+    let mut nulls = USUAL_NULLS.iter().chain(&["", "-", "?", ".", "NaN", "None"]);
+    nulls.any(|null| null.eq_ignore_ascii_case(text))
+}
