@@ -129,10 +129,19 @@ fn roughly(part: Part<'_>, to: &Type) -> Option<Datum> {
     let by_float = || casts::cast(&cast(&Type::Float64)?, to, None).ok();
     match (to, part.kind()) {
         (Type::Bool, "number") => Some(text.parse::<f64>().is_ok_and(|of| of != 0.0).into()),
-        (Type::String, "number") if text.parse::<i64>().is_err() => by_float(),
+        (Type::String, "number")
+            if text.parse::<i64>().is_err() && text.parse::<u64>().is_err() =>
+        {
+            by_float()
+        }
         (Type::Bool | Type::String, _) => cast(to),
         (Type::Int64, "boolean") => Some(Datum::Int64((text == "true").into())),
         (_, "boolean") => None,
+        (Type::Int64, "string") => match cast(&Type::Float64)? {
+            // A NUMERIC has all digits before the point, and a FLOAT64 more of those after it.
+            Datum::Float64(float) if float.abs() < 1e6 => cast(&Type::Numeric).and(by_float()),
+            _ => casts::cast(&cast(&Type::Numeric)?, to, None).ok(),
+        },
         (Type::Int64, _) => text.parse().ok().map(Datum::Int64).or_else(by_float),
         _ => by_float(),
     }

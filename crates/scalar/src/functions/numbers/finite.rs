@@ -3,12 +3,15 @@
 use super::{float_result, powers};
 use crate::functions::out_of_range;
 use crate::{Datum, Function};
+use std::f64::consts::LN_2;
 use tables::Error;
 use tables::internal::Result;
 
 /// `SQRT`, for FLOAT64 and NUMERIC.
-pub static SQRT: Function =
-    Function::new("SQRT", |_, of| unary("SQRT", of, f64::sqrt, powers::sqrt));
+pub static SQRT: Function = Function::new("SQRT", |_, of| match of[0] {
+    Datum::Float64(f64::NEG_INFINITY) => Err(no_result("SQRT", of)),
+    _ => unary("SQRT", of, f64::sqrt, powers::sqrt),
+});
 /// `EXP`, for FLOAT64 and NUMERIC.
 pub static EXP: Function = Function::new("EXP", |_, of| unary("EXP", of, f64::exp, powers::exp));
 /// `LN`, for FLOAT64 and NUMERIC.
@@ -49,17 +52,29 @@ macro_rules! of_float {
 }
 
 of_float!(total SIN => f64::sin, COS => f64::cos, TAN => f64::tan, ATAN => f64::atan,
-    TANH => f64::tanh, ASINH => f64::asinh, CBRT => f64::cbrt);
+    TANH => f64::tanh, ASINH => asinh, CBRT => f64::cbrt);
 of_float!(partial ASIN => f64::asin, ACOS => f64::acos, COT => cot, SINH => f64::sinh,
-    COSH => f64::cosh, ACOSH => f64::acosh, ATANH => f64::atanh);
+    COSH => f64::cosh, ACOSH => acosh, ATANH => f64::atanh);
 
 fn cot(angle: f64) -> f64 {
     angle.tan().recip()
 }
 
-/// Returns NaN for an infinite base.
+/// The standard library doubles the argument, which overflows near the greatest FLOAT64.
+fn asinh(number: f64) -> f64 {
+    let result = number.asinh();
+    if result.is_infinite() { (number.abs().ln() + LN_2).copysign(number) } else { result }
+}
+
+/// See [`asinh`].
+fn acosh(number: f64) -> f64 {
+    let result = number.acosh();
+    if result.is_infinite() { number.ln() + LN_2 } else { result }
+}
+
+/// Returns NaN for a base that is zero or infinite.
 fn log(number: f64, base: f64) -> f64 {
-    if base.is_infinite() { f64::NAN } else { number.log(base) }
+    if base == 0.0 || base.is_infinite() { f64::NAN } else { number.log(base) }
 }
 
 /// Evaluates a function of one FLOAT64 or NUMERIC.

@@ -44,11 +44,12 @@ pub static TO_BASE64: Function = Function::new("TO_BASE64", |_, of| {
     Ok(STANDARD.encode(bytes).into())
 });
 
-/// `FROM_BASE64`. It ignores white space, and the padding is optional.
+/// `FROM_BASE64`. It ignores white space and spare bits, and the padding is optional.
 pub static FROM_BASE64: Function = Function::new("FROM_BASE64", |_, of| {
     static OPTIONAL_PADDING: GeneralPurpose = GeneralPurpose::new(
         &alphabet::STANDARD,
-        PAD.with_decode_padding_mode(DecodePaddingMode::Indifferent),
+        PAD.with_decode_padding_mode(DecodePaddingMode::Indifferent)
+            .with_decode_allow_trailing_bits(true),
     );
     let mut digits = of[0].bytes()?.to_vec();
     digits.retain(|byte| !byte.is_ascii_whitespace());
