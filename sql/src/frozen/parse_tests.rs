@@ -196,7 +196,7 @@ fn sessions() {
         "BEGIN WORK" => "Syntax: unexpected `WORK` after the statement\n  BEGIN WORK\n        ^",
         " ; " => "Syntax: the statement is empty",
         "SELECT 'open" =>
-            "Syntax: Unterminated string literal\n  SELECT 'open\n          ^\nHint: check for an unclosed quote or comment",
+            "Syntax: Unterminated string literal\n  SELECT 'open\n         ^\nHint: check for an unclosed quote or comment",
         "SELECT a,\n  b c d FROM t" =>
             "Syntax: unexpected `d` after the statement\n    b c d FROM t\n        ^",
     );

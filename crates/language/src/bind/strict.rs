@@ -8,7 +8,7 @@ use tables::internal::Result;
 
 impl Binder<'_> {
     /// Whether strict mode applies to the current text. It does not apply to a stored view.
-    pub(super) fn is_strict(&self) -> bool {
+    pub(crate) fn is_strict(&self) -> bool {
         self.environment.catalog.is_strict() && self.view.is_none()
     }
 

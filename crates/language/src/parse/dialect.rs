@@ -1,7 +1,7 @@
 //! The dialect that `sqlparser` uses to parse statements. It is the BigQuery dialect plus the `<<`
 //! and `>>` operators, lambdas, `SEQUENCE name` arguments and the expressions of [`forms`].
 
-use super::{chains, forms, sequence};
+use super::{chains, forms, grouping, sequence};
 use sqlparser::ast::Expr;
 use sqlparser::dialect::{BigQueryDialect, Dialect, Precedence};
 use sqlparser::keywords::Keyword;
@@ -66,7 +66,9 @@ impl Dialect for GoogleSql {
             return Some(Err(ParserError::RecursionLimitExceeded));
         };
         OPERANDS_LEFT.set(left);
-        forms::operand(parser).or_else(|| sequence::is_next(parser).then(|| sequence::call(parser)))
+        grouping::operand(parser)
+            .or_else(|| forms::operand(parser))
+            .or_else(|| sequence::is_next(parser).then(|| sequence::call(parser)))
     }
 
     /// The parser would take all that follows `IS DISTINCT FROM` for its right side, even `AND`.
@@ -85,7 +87,7 @@ impl Dialect for GoogleSql {
         } else if parser.parse_keywords(&[IS, NOT, DISTINCT, FROM]) {
             Expr::IsNotDistinctFrom
         } else {
-            return forms::operator(parser, left);
+            return grouping::in_list(parser, left).or_else(|| forms::operator(parser, left));
         };
         let right = parser.parse_subexpr(precedence);
         Some(right.map(|right| operator(Box::new(left.clone()), Box::new(right))))

@@ -1,8 +1,9 @@
-//! Expressions that `sqlparser` cannot parse. Each becomes a tree that prints as it was written, so
-//! that a schema can store it.
+//! Expressions that `sqlparser` cannot parse. Each becomes a tree that prints as valid SQL, so that a
+//! schema can store it.
 //!
 //! | written | tree |
 //! |---|---|
+//! | `ARRAY<INT64>[1]` | `CAST([1] AS ARRAY<INT64>)` |
 //! | `STRUCT()` | a STRUCT without values |
 //! | `REPLACE_FIELDS(s, 1 AS a.b)` | a call whose second argument has the name `a.b` |
 //! | `x LIKE ALL ('a%', '%z')` | `LIKE` with a pattern that has the prefix `ALL` |
@@ -10,15 +11,15 @@
 
 use super::variables;
 use sqlparser::ast::{
-    Expr, Function, FunctionArg, FunctionArgExpr, FunctionArgumentList, FunctionArguments, Ident,
-    ObjectName,
+    CastKind, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArgumentList,
+    FunctionArguments, Ident, ObjectName,
 };
 use sqlparser::dialect::{BigQueryDialect, Dialect, Precedence};
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::Token;
 
-type Parsed = Result<Expr, ParserError>;
+pub(super) type Parsed = Result<Expr, ParserError>;
 
 /// Parses an operand, if it has one of these forms.
 pub(super) fn operand(parser: &mut Parser<'_>) -> Option<Parsed> {
@@ -33,6 +34,9 @@ pub(super) fn operand(parser: &mut Parser<'_>) -> Option<Parsed> {
         && parser.parse_keyword_with_tokens(Keyword::STRUCT, &[Token::LParen, Token::RParen])
     {
         return Some(Ok(Expr::Struct { values: Vec::new(), fields: Vec::new() }));
+    }
+    if parser.peek_keyword(Keyword::ARRAY) && parser.peek_nth_token_ref(1).token == Token::Lt {
+        return typed_array(parser).transpose();
     }
     None
 }
@@ -63,6 +67,17 @@ pub(super) fn is_next(parser: &Parser<'_>, name: &str) -> bool {
         if word.keyword == Keyword::NoKeyword
             && word.quote_style.is_none()
             && word.value.eq_ignore_ascii_case(name))
+}
+
+/// Returns `None` for a comparison of a column with the name `array`.
+fn typed_array(parser: &mut Parser<'_>) -> Result<Option<Expr>, ParserError> {
+    let start = parser.maybe_parse(|parser| {
+        let data_type = parser.parse_data_type()?;
+        parser.expect_token(&Token::LBracket).map(|_| data_type)
+    })?;
+    let Some(data_type) = start else { return Ok(None) };
+    let expr = Box::new(parser.parse_array_expr(false)?);
+    Ok(Some(Expr::Cast { kind: CastKind::Cast, expr, data_type, array: false, format: None }))
 }
 
 fn replacement(parser: &mut Parser<'_>) -> Parsed {

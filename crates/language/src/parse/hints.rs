@@ -6,6 +6,7 @@
 //! rest of the query can still refer to its columns.
 
 use super::position;
+use super::spelling::is_blank;
 use engine::tree::{JoinHints, JoinMethod};
 use sqlparser::keywords::{Keyword, RESERVED_FOR_TABLE_ALIAS};
 use sqlparser::tokenizer::{Token, TokenWithSpan, Whitespace, Word};
@@ -87,31 +88,27 @@ pub(crate) fn split(name: &str) -> (&str, Option<&str>) {
 
 /// Removes the hints from a statement.
 pub(super) fn take(
-    mut tokens: Vec<TokenWithSpan>,
+    tokens: Vec<TokenWithSpan>,
     is_unchecked: bool,
 ) -> Result<(Vec<TokenWithSpan>, StatementHints)> {
-    join_starts(&mut tokens);
     let mut found = StatementHints::default();
-    if !tokens.iter().any(|token| begins(&token.token).is_some()) {
+    if !tokens.iter().any(|token| token.token == Token::AtSign) {
         return Ok((tokens, found));
     }
     let mut kept: Vec<TokenWithSpan> = Vec::with_capacity(tokens.len());
-    let mut rest = tokens.into_iter().peekable();
+    let mut rest = tokens.into_iter();
     let mut of_statement = Hints::default();
     let mut of_next_join = None;
     while let Some(token) = rest.next() {
-        let Some(first) = begins(&token.token) else {
+        if token.token != Token::AtSign || first_of(rest.as_slice()) != &Token::LBrace {
             if matches!(token.token, Token::Word(_)) {
                 found.joins.extend(position(token.span).zip(of_next_join.take()));
             }
             kept.push(token);
             continue;
-        };
-        let first = first.map(|first| TokenWithSpan { token: first, span: token.span });
+        }
         let inside = rest.by_ref().take_while(|token| token.token != Token::RBrace);
-        let inside = first.into_iter().chain(inside);
-        let inside: Vec<TokenWithSpan> =
-            inside.filter(|token| !matches!(token.token, Token::Whitespace(_))).collect();
+        let inside: Vec<TokenWithSpan> = inside.filter(|token| !is_blank(token)).skip(1).collect();
         let hints = Hints::read(&inside)?;
         let place = kept.iter().rposition(|token| matches!(token.token, Token::Word(_)));
         // A statement may ask for the primary keys of all its tables. That concerns only speed.
@@ -141,45 +138,19 @@ pub(super) fn take(
         let name = word.value.to_lowercase();
         let span = *span;
         *word = quoted(format!("{name}{MARK}{index}"));
-        let blank = rest.next_if(|token| matches!(token.token, Token::Whitespace(_)));
-        if !rest.peek().is_some_and(|next| is_alias(&next.token)) {
+        if !is_alias(first_of(rest.as_slice())) {
             let space = Token::Whitespace(Whitespace::Space);
             let alias =
                 [space.clone(), Token::Word(keyword_as()), space, Token::Word(quoted(name))];
             kept.extend(alias.map(|token| TokenWithSpan { token, span }));
         }
-        kept.extend(blank);
     }
     Ok((kept, found))
 }
 
-/// Rewrites `@ {`, with white space between the signs, as `@{`.
-fn join_starts(tokens: &mut [TokenWithSpan]) {
-    let mut sign: Option<usize> = None;
-    for place in 0..tokens.len() {
-        sign = match &tokens[place].token {
-            Token::Whitespace(_) => sign,
-            Token::AtSign => Some(place),
-            Token::Placeholder(text) if text == "@" => Some(place),
-            Token::LBrace => {
-                if let Some(sign) = sign {
-                    tokens[sign].token = Token::Placeholder("@{".to_owned());
-                    tokens[place].token = Token::Whitespace(Whitespace::Space);
-                }
-                None
-            }
-            _ => None,
-        };
-    }
-}
-
-/// Returns `None` unless `token` starts a hint list. The tokenizer reads `@{name` as a single
-/// token; in that case the inner `Option` holds `name` as a separate token.
-fn begins(token: &Token) -> Option<Option<Token>> {
-    let Token::Placeholder(text) = token else { return None };
-    let name = text.strip_prefix("@{")?;
-    let word = || Word { value: name.into(), quote_style: None, keyword: Keyword::NoKeyword };
-    Some((!name.is_empty()).then(|| Token::Word(word())))
+/// The first token that is not white space.
+fn first_of(tokens: &[TokenWithSpan]) -> &Token {
+    tokens.iter().find(|token| !is_blank(token)).map_or(&Token::EOF, |first| &first.token)
 }
 
 /// The hints in one list that have an effect.

@@ -20,7 +20,6 @@
 //! values.
 
 pub mod aggregates;
-mod arrays;
 pub mod assertion;
 mod ast;
 mod batch;
@@ -35,8 +34,10 @@ pub mod dml;
 pub mod expression;
 pub(crate) mod forms;
 mod function;
+mod grouping;
 pub(crate) mod habits;
 pub mod hints;
+mod lexer;
 mod literal;
 pub mod nested;
 mod object;
@@ -144,7 +145,7 @@ pub fn parameter_names(sql: &str) -> impl Iterator<Item = String> {
 }
 
 fn tokens_of(sql: &str, is_unchecked: bool) -> Result<(Vec<TokenWithSpan>, hints::StatementHints)> {
-    let (mut tokens, hints) = hints::take(tokens::tokenize(&GoogleSql, sql)?, is_unchecked)?;
+    let (mut tokens, hints) = hints::take(tokens::tokenize(sql)?, is_unchecked)?;
     while tokens.last().is_some_and(|t| matches!(t.token, Token::SemiColon | Token::Whitespace(_)))
     {
         tokens.pop();

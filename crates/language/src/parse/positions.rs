@@ -1,6 +1,5 @@
 //! Locates names in a statement's text, so that errors can point at them.
 
-use super::dialect::GoogleSql;
 use super::{Ast, Dml, InsertSource, hints, position, tokens};
 use sqlparser::ast::{Expr, Ident, ObjectName, Visit, Visitor};
 use sqlparser::keywords::Keyword;
@@ -44,7 +43,7 @@ fn of_word(sql: &str, name: &str) -> Option<Position> {
     let name = name.to_lowercase();
     let is_name =
         |token: &Token| matches!(token, Token::Word(word) if word.value.to_lowercase() == name);
-    let all = tokens::tokenize(&GoogleSql, sql).ok()?;
+    let all = tokens::tokenize(sql).ok()?;
     position(all.into_iter().find(|token| is_name(&token.token))?.span)
 }
 
@@ -96,7 +95,7 @@ impl Visitor for Finder {
 /// Returns the position at which a statement declares, changes or writes a column. Uses of the
 /// column in expressions do not count.
 pub fn of_column(sql: &str, column: &str) -> Option<Position> {
-    let mut all = tokens::tokenize(&GoogleSql, sql).ok()?;
+    let mut all = tokens::tokenize(sql).ok()?;
     all.retain(|token| !matches!(token.token, Token::Whitespace(_)));
     // `ALTER TABLE` and `UPDATE` name columns outside of parentheses, after an action keyword such
     // as `ADD` or `SET`. `CREATE TABLE` and `INSERT` name them at the start of an item in

@@ -265,7 +265,7 @@ fn ends_alias(next: &Token, second: Option<&Token>) -> bool {
     }
 }
 
-fn keyword_of(token: &Token) -> Keyword {
+pub(super) fn keyword_of(token: &Token) -> Keyword {
     match token {
         Token::Word(word) => word.keyword,
         _ => Keyword::NoKeyword,

@@ -2,6 +2,7 @@
 
 use super::{is_listed, refusal, refuse_if};
 use crate::bind::{Form, Operand};
+use crate::googlesql::conversions::cost;
 use crate::parse::expression::name_of;
 use engine::tree::{Expr, ExprKind};
 use scalar::Type;
@@ -145,6 +146,18 @@ pub(crate) fn check_assigned(value: &Expr, column: &Type) -> Result<()> {
     if is_mismatch || is_computed && matches!(column, Type::Date | Type::Timestamp | Type::Uuid) {
         let feature = format!("this {} for a column of type {column}", value.of);
         return Err(refusal(feature, format!("write CAST(x AS {column})")));
+    }
+    Ok(())
+}
+
+/// Checks that a value becomes an element or a field of the type `to` without a `CAST`.
+pub(crate) fn check_implicit(value: &Operand, to: &Type) -> Result<()> {
+    let Some(from) = type_of(value) else { return Ok(()) };
+    let is_extension = changes_elements(&from, to)
+        || matches!((&from, to), (Type::String, Type::Bytes) | (Type::Date, Type::Timestamp));
+    if is_extension || cost(value, to).is_none() {
+        let feature = format!("{from} for an element or a field of type {to}");
+        return Err(refusal(feature, format!("write CAST(x AS {to})")));
     }
     Ok(())
 }

@@ -5,6 +5,7 @@ use crate::bind::{Binder, Form, Operand};
 use crate::googlesql::conversions::{construct, number};
 use crate::googlesql::time;
 use crate::parse::habits::type_like;
+use crate::strict::types::check_implicit;
 use engine::tree::{Expr, ExprKind};
 use scalar::functions::casts::{CAST, is_possible};
 use scalar::{Datum, Field, Type};
@@ -31,21 +32,36 @@ pub(super) fn bind(
 }
 
 /// Binds an expression and casts it. The elements of an array literal need no common type.
-pub(super) fn bind_as(
-    binder: &mut Binder<'_>,
-    of: &ast::Expr,
-    to: &Type,
-    is_safe: bool,
-) -> Result<Operand> {
+fn bind_as(binder: &mut Binder<'_>, of: &ast::Expr, to: &Type, is_safe: bool) -> Result<Operand> {
     match (of, to) {
         (ast::Expr::Nested(inner), _) => bind_as(binder, inner, to, is_safe),
         (ast::Expr::Array(array), Type::Array(element)) if is_by_parts(element, is_safe) => {
-            let parts = array.elem.iter().map(|part| bind_as(binder, part, element, is_safe));
+            let parts = array.elem.iter().map(|part| bind_part(binder, part, element, is_safe));
             Ok(of_parts(parts.collect::<Result<_>>()?, to))
         }
         _ => {
             let of = binder.expr(of)?;
             cast(binder.without_proto(of, to)?, to, is_safe)
+        }
+    }
+}
+
+/// Like [`bind_as`], for an element of `ARRAY<…>[…]` or a field of `STRUCT<…>(…)`. Cloud Spanner
+/// converts these only implicitly.
+pub(super) fn bind_part(
+    binder: &mut Binder<'_>,
+    part: &ast::Expr,
+    to: &Type,
+    is_safe: bool,
+) -> Result<Operand> {
+    match part {
+        ast::Expr::Nested(inner) => bind_part(binder, inner, to, is_safe),
+        ast::Expr::Array(_) => bind_as(binder, part, to, is_safe),
+        _ => {
+            let operand = binder.expr(part)?;
+            let verdict = if binder.is_strict() { check_implicit(&operand, to) } else { Ok(()) };
+            let converted = cast(binder.without_proto(operand, to)?, to, is_safe)?;
+            verdict.map(|()| converted)
         }
     }
 }

@@ -47,7 +47,7 @@ pub(super) fn structure(
     let field = |(index, value): (usize, &ast::Expr)| {
         if let Some(declared) = types.get(index) {
             let Field { name, of } = casts::field(declared)?;
-            return Ok((name, casts::bind_as(binder, value, &of, false)?));
+            return Ok((name, casts::bind_part(binder, value, &of, false)?));
         }
         let (name, value) = match value {
             ast::Expr::Named { expr, name } => (Some(name), &**expr),
