@@ -68,10 +68,11 @@ pub async fn table(
     let statements = reads.statements(&catalog).await?;
     let table = catalog.table(&name.replace('`', ""))?;
     let definition = table.definition();
+    let text = |formula| definition.written(formula);
     let mut lines = Vec::new();
     for Column { name, default, generated, sequence, hidden, .. } in table.columns() {
-        lines.extend(default.iter().map(|of| format!("{name} DEFAULT ({})", of.text)));
-        lines.extend(generated.iter().map(|of| format!("{name} AS ({})", of.text)));
+        lines.extend(default.iter().map(|value| format!("{name} DEFAULT ({})", text(value))));
+        lines.extend(generated.iter().map(|value| format!("{name} AS ({})", text(value))));
         lines.extend(sequence.iter().map(|_| format!("{name} takes its default from a sequence")));
         lines.extend(hidden.then(|| format!("{name} is hidden from SELECT *")));
     }
@@ -85,7 +86,7 @@ pub async fn table(
         definition
             .checks
             .iter()
-            .map(|check| format!("CONSTRAINT {} CHECK ({})", check.name, check.formula.text)),
+            .map(|check| format!("CONSTRAINT {} CHECK ({})", check.name, text(&check.formula))),
     );
     lines.extend(statements.references(table).into_iter().map(|text| {
         text.split_once(" ADD ").map_or(text.clone(), |(_, constraint)| constraint.to_owned())

@@ -430,12 +430,12 @@ fn remark(
     let is_timed = settings.timing && settings.output.is_none();
     let time = if is_timed { format!(", {}", milliseconds(took)) } else { String::new() };
     if settings.is_watched() {
+        let words = sql::parts(sql).into_iter().filter(|part| part.kind == sql::PartKind::Word);
+        let mut words = words.map(|word| sql[word.range].to_uppercase());
         let summary = affected.or(returned).unwrap_or_else(|| match result.tag {
             // `RESET`, `SAVEPOINT` and `RELEASE` have this tag too.
-            Tag::Set => sql.split_whitespace().next().unwrap_or_default().to_uppercase(),
-            Tag::Rollback if sql.split_whitespace().any(|of| of.eq_ignore_ascii_case("TO")) => {
-                "ROLLBACK TO".into()
-            }
+            Tag::Set => words.next().unwrap_or_default(),
+            Tag::Rollback if words.any(|word| word == "TO") => "ROLLBACK TO".into(),
             tag => tag.to_string(),
         });
         let at = result.receipt.as_ref().map(|receipt| timestamp_text(receipt.timestamp));

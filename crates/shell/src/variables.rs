@@ -1,6 +1,6 @@
 //! `\set` and `:{NAME}`: insert a text, or the first cell of a result, into later statements.
 
-use sql::{Literal, Part, PartKind, Value, parts, quoted};
+use sql::{Literal, Part, PartKind, Value, parts};
 use std::collections::BTreeMap;
 use std::ops::Range;
 
@@ -37,7 +37,7 @@ impl Variables {
 
     /// Replaces every `:{NAME}` in a statement, even inside strings. Text that only resembles a
     /// variable is not changed. But if no variables are set at all, strings are skipped, so that
-    /// `'http://localhost:{port}'` causes no error.
+    /// `'http://localhost:{port}'` causes no error. Comments never change.
     ///
     /// # Errors
     /// A variable is not set.
@@ -72,8 +72,12 @@ impl Variables {
     }
 
     fn in_braces(&self, sql: &str) -> Result<Vec<Place>, String> {
-        let leaves_texts = self.values.is_empty() && sql.contains(":{");
-        let texts = if leaves_texts { quoted(sql) } else { Vec::new() };
+        let is_left = |part: &Part| match part.kind {
+            PartKind::String | PartKind::QuotedName => self.values.is_empty(),
+            kind => kind == PartKind::Comment && !sql.starts_with('\\'),
+        };
+        let parts = if sql.contains(":{") { parts(sql) } else { Vec::new() };
+        let texts: Vec<_> = parts.into_iter().filter(is_left).map(|part| part.range).collect();
         let mut places = Vec::new();
         for (at, _) in sql.match_indices(":{") {
             let text = texts.partition_point(|text| text.end <= at);

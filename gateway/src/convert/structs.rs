@@ -115,15 +115,6 @@ fn read_field(name: &str, own: sql::Type, declared: &Type) -> Result<Field, Stat
     Ok(if element.code == TypeCode::Interval as i32 { field.of_intervals() } else { field })
 }
 
-/// Whether a parameter has a timestamp between two microseconds.
-pub(crate) fn has_nanos(value: &sql::Value) -> bool {
-    match value {
-        sql::Value::Array(elements) => elements.iter().any(has_nanos),
-        sql::Value::Struct(of) => value.has_nanos() || of.values.iter().any(has_nanos),
-        _ => false,
-    }
-}
-
 /// Returns the declared parameters that have a complete type.
 ///
 /// # Errors

@@ -218,7 +218,7 @@ impl Statement {
         let types = structs::declared_types(declared)?;
         let mut known = BTreeMap::new();
         let mut undeclared = None;
-        if (!is_declared || is_plan) && sql.contains('@') {
+        if (!is_declared || is_plan) && parsed.has_parameters() {
             known = session.database.infer_parameters(&parsed, &types).await;
             let types =
                 known.iter().map(|(name, of)| Field::new(name, of.unwrap_or(sql::Type::Int64)));
@@ -239,11 +239,6 @@ impl Statement {
             }
         }
         let protos = protos::selected(&parsed, declared);
-        if params.values().any(structs::has_nanos)
-            && !parsed.takes_nanos(&*session.database.catalog().await)
-        {
-            params.values_mut().for_each(sql::Value::drop_nanos);
-        }
         let parsed = Arc::new(parsed.typed(&types, &params).exact());
         let mode = QueryMode::Normal;
         let change = Change::default();

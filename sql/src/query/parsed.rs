@@ -20,16 +20,13 @@ use language::parse::written;
 use proto::KeyRange;
 use scalar::Zone;
 use sqlparser::ast::{self, Expr, SelectItem, SetExpr};
-use std::collections::BTreeSet;
 use std::ops::Deref;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use tables::catalog::Catalog;
-use tables::catalog::Column;
 use tables::internal::Change;
 use tables::internal::Result;
 use tables::{Code, Error, ErrorKind, Field};
-use tables::{Element, Type};
 
 /// A statement's syntax tree. The compiler checks that the values of each future can move between
 /// threads, and the trait object keeps it from examining all types of the parser each time.
@@ -248,22 +245,9 @@ impl Parsed {
         Parsed { is_exact: true, programs: self.programs.clone(), ..self.uncached() }
     }
 
-    /// Whether parameters keep their nanoseconds. They lose them if the statement names a table and its
-    /// column with microseconds, so that a timestamp matches the row that was written with it.
-    pub fn takes_nanos(&self, catalog: &Catalog) -> bool {
-        let words = self.text.split(|char: char| !char.is_alphanumeric() && char != '_');
-        let words: BTreeSet<String> = words.map(str::to_lowercase).collect();
-        let is_named =
-            |name: &str| words.contains(&name.rsplit('.').next().unwrap_or(name).to_lowercase());
-        let is_coarse = |of: &&Column| {
-            !of.has_nanos()
-                && matches!(of.data_type, Type::Timestamp | Type::Array(Element::Timestamp))
-        };
-        let tables = catalog.tables().filter(|table| is_named(table.name()));
-        !tables
-            .flat_map(|table| table.columns())
-            .filter(is_coarse)
-            .any(|column| is_named(&column.name))
+    /// Whether the statement uses a parameter.
+    pub fn has_parameters(&self) -> bool {
+        parser::parameter_names(&self.text).next().is_some()
     }
 
     /// If the query reads a change stream, returns its name, and a query for its four arguments.
@@ -350,9 +334,7 @@ impl Parsed {
     /// The schema change that the statement makes, with the spellings in its text.
     pub(crate) fn schema_change(&self) -> Option<Change> {
         let mut change = self.statement().schema_change()?;
-        if let Some(statement) = change.statement() {
-            change.spell(written::spellings(self.text(), statement));
-        }
+        stack::parsing(|| written::restore(self.text(), &mut change));
         Some(change)
     }
 

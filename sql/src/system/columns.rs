@@ -39,15 +39,20 @@ fn columns(catalog: &Catalog) -> Vec<Row> {
         for (column, index) in table.columns().iter().zip(1..) {
             let state = if column.filling { "VALIDATING" } else { "COMMITTED" };
             let identity = identity(catalog, column);
-            let default = statements.default_of(column);
+            let text = |formula: &Formula| table.definition().written(formula).to_owned();
+            let texts = Texts {
+                default: statements.written_default(table, column),
+                generated: column.generated.as_ref().map(text),
+                on_update: column.on_update.as_ref().map(text),
+            };
             let names = in_schema(table.name());
-            rows.push(row(names, index, column, Some(state), default, identity));
+            rows.push(row(names, index, column, Some(state), texts, identity));
         }
     }
     for table in SYSTEM_TABLES.iter() {
         let columns = table.columns.iter().zip(1..);
         let names = [table.schema, table.name];
-        rows.extend(columns.map(|(c, index)| row(names, index, c, None, None, None)));
+        rows.extend(columns.map(|(c, index)| row(names, index, c, None, Texts::default(), None)));
     }
     rows
 }
@@ -70,7 +75,14 @@ pub(super) fn of_views(catalog: &Catalog) -> Vec<Row> {
             let plain = Column::new(0, &field.name, field.data_type, false);
             let proto = field.proto.clone().filter(|_| !field.has_intervals());
             let column = Column { proto, ..plain };
-            rows.push(row(in_schema(&object.name), index, &column, Some("COMMITTED"), None, None));
+            rows.push(row(
+                in_schema(&object.name),
+                index,
+                &column,
+                Some("COMMITTED"),
+                Texts::default(),
+                None,
+            ));
         }
     }
     rows
@@ -82,15 +94,22 @@ fn identity<'c>(catalog: &'c Catalog, column: &Column) -> Option<&'c Sequence> {
     sequence.identity_of.is_some().then_some(sequence)
 }
 
+/// The expressions of a column, as they were declared.
+#[derive(Default)]
+struct Texts {
+    default: Option<String>,
+    generated: Option<String>,
+    on_update: Option<String>,
+}
+
 fn row(
     [schema, table]: [&str; 2],
     index: i64,
     column: &Column,
     state: Option<&str>,
-    default: Option<String>,
+    texts: Texts,
     identity: Option<&Sequence>,
 ) -> Row {
-    let text = |formula: &Option<Formula>| Value::from(formula.as_ref().map(|f| f.text.clone()));
     let is_generated = column.generated.is_some();
     let skip = identity.and_then(|sequence| sequence.skip);
     vec![
@@ -99,14 +118,14 @@ fn row(
         table.into(),
         column.name[..].into(),
         index.into(),
-        default.into(),
+        texts.default.into(),
         Value::Null, // DATA_TYPE: always NULL, as in Cloud Spanner
         yes(!column.not_null).into(),
         column.described_type().into(),
         if is_generated { "ALWAYS" } else { "NEVER" }.into(),
         column.hidden.into(),
-        text(&column.generated),
-        text(&column.on_update),
+        texts.generated.into(),
+        texts.on_update.into(),
         is_generated.then_some(yes(column.is_stored)).into(),
         state.into(),
         yes(identity.is_some()).into(),

@@ -117,7 +117,7 @@ fn constraints_of(table: &Table) -> Vec<Constraint<'_>> {
         table,
         columns: by_id(&check.formula.uses),
         rule: Rule::Check {
-            clause: check.formula.text.clone(),
+            clause: definition.written(&check.formula).to_owned(),
             is_checked: check.phase == Phase::Public,
         },
     }));

@@ -106,7 +106,7 @@ fn views(catalog: &Catalog) -> Vec<Row> {
         let view = object.view()?;
         let security = if view.is_definer { "DEFINER" } else { "INVOKER" };
         let mut row = named(&object.name);
-        row.extend([Value::from(&view.query[..]), security.into()]);
+        row.extend([Value::from(object.written(&view.query)), security.into()]);
         Some(row)
     };
     catalog.objects.iter().filter_map(row).collect()

@@ -14,7 +14,10 @@ pub(super) const TABLES: &[Declaration] = &[
 
 fn functions(catalog: &Catalog) -> impl Iterator<Item = (Row, Function)> {
     let known = catalog.objects.iter().filter(|object| super::privileges::knows(catalog, object));
-    known.filter_map(|object| Some((named(&object.name), object.function()?)))
+    known.filter_map(|object| {
+        let function = object.function()?;
+        Some((named(&object.name), Function { body: object.written(&function.body), ..function }))
+    })
 }
 
 fn routines(catalog: &Catalog) -> Vec<Row> {

@@ -4,7 +4,7 @@
 use crate::fake_groups::{assert_answers, database, result_text, run_script};
 use sql::Session;
 
-const TOO_DEEP: &str = "Limit: subqueries in expressions are nested more than 16 deep";
+const TOO_DEEP: &str = "Limit: subqueries in expressions are nested more than 25 deep";
 
 async fn session() -> Session {
     let mut session = database().await.1.session();
@@ -32,11 +32,11 @@ async fn subqueries_in_expressions_have_a_greatest_depth() {
     assert_answers(
         &mut session().await,
         &[
-            (&nested("SELECT ($)", "SELECT 1", 16), "1"),
-            (&nested("SELECT ($)", "SELECT 1", 17), TOO_DEEP),
-            (&nested(filtered, "SELECT 1", 10), "1"),
-            (&nested(filtered, "SELECT 1", 17), TOO_DEEP),
-            (&nested("SELECT id FROM t WHERE EXISTS ($)", "SELECT 1", 17), TOO_DEEP),
+            (&nested("SELECT ($)", "SELECT 1", 25), "1"),
+            (&nested("SELECT ($)", "SELECT 1", 26), TOO_DEEP),
+            (&nested(filtered, "SELECT 1", 25), "1"),
+            (&nested(filtered, "SELECT 1", 26), TOO_DEEP),
+            (&nested("SELECT id FROM t WHERE EXISTS ($)", "SELECT 1", 26), TOO_DEEP),
             (&chain("SELECT (SELECT id FROM $) AS id", 40), "1"),
             (&nested("SELECT id FROM ($)", "SELECT id FROM t", 20), "1"),
         ],

@@ -1,11 +1,15 @@
 //! Parameters: their types, and the clauses that accept them.
 
 use crate::fake_groups::{database, groups, result_text, run_script, text};
+use sql::catalog::store;
+use sql::parse::{Statement, parse};
 use sql::{
     Database, ErrorKind, Field, Session, SqlError, StatementKind, Struct, Type, Value, kind_of,
     params,
 };
 use std::sync::Arc;
+use tables::change::{self, Draft};
+use truetime::Timestamp;
 
 async fn pets() -> Arc<Database> {
     let database = database().await.1;
@@ -190,4 +194,67 @@ async fn a_null_count_is_refused() {
         }
     }
     assert_eq!(result_text(&mut s, "SELECT COUNT(*), SUM(n) FROM t").await, "4|150");
+}
+
+#[tokio::test]
+async fn a_parameter_needs_no_space_after_a_sign() -> Result<(), SqlError> {
+    let sql = "SELECT 1<@n, 1^@n, 1<<@n, 4<@`n`, @ n";
+    let result = pets().await.session().execute_with(sql, &params(&[("n", 3_i64.into())])).await?;
+    assert_eq!(text(result).await?, "true|2|8|false|3");
+    Ok(())
+}
+
+/// A database whose table `coarse` has microseconds, and whose table `fine` has nanoseconds.
+async fn two_precisions() -> Result<Arc<Database>, SqlError> {
+    let client = groups().1;
+    let create = client.run(|txn| async move {
+        let sql = "CREATE TABLE coarse (seen TIMESTAMP, other TIMESTAMP) PRIMARY KEY (seen)";
+        let Statement::CreateTable(table) = parse(sql)? else { panic!("no CREATE TABLE") };
+        let locked = store::lock(&txn, sql::Prefix::MAIN).await?;
+        let mut draft = Draft::new(locked.timeline.last(), locked.stored.head.next_id);
+        draft.apply(&change::Statement::CreateTable(table))?;
+        locked.write(&txn, &draft.finish(Timestamp::from_micros(1)));
+        Ok::<(), SqlError>(())
+    });
+    create.await?;
+    let database = Database::open(client).await?;
+    let script = "CREATE TABLE fine (seen TIMESTAMP) PRIMARY KEY (seen);
+        CREATE VIEW latest AS SELECT MAX(seen) AS moment FROM coarse";
+    run_script(&mut database.session(), script).await;
+    Ok(database)
+}
+
+#[tokio::test]
+async fn a_parameter_loses_nanoseconds_only_at_a_column_with_microseconds() -> Result<(), SqlError>
+{
+    let database = two_precisions().await?;
+    let mut session = database.session();
+    let time = Value::timestamp_with_nanos(5, 7);
+    let given = params(&[("t", time.clone()), ("times", Value::Array(vec![time]))]);
+    for (sql, expected) in [
+        ("INSERT coarse SELECT @t, CAST(CONCAT('2024', '-01-01') AS TIMESTAMP)", "(1 rows)"),
+        ("INSERT fine SELECT @t FROM coarse WHERE seen = @t", "(1 rows)"),
+        ("SELECT EXTRACT(NANOSECOND FROM seen) FROM coarse", "5000"),
+        ("SELECT EXTRACT(NANOSECOND FROM seen) FROM fine WHERE seen = @t -- coarse", "5007"),
+        ("SELECT seen IN (@t), seen IN UNNEST(@times), seen < @t FROM coarse", "true|true|false"),
+        ("SELECT seen + INTERVAL 7 NANOSECOND = @t FROM coarse", "true"),
+        ("SELECT (c.seen, f.seen) = (@t, @t), c.seen = f.seen FROM coarse c, fine f", "true|false"),
+        (
+            "SELECT moment BETWEEN @t AND @t, @t IN (SELECT seen FROM coarse) FROM latest",
+            "true|true",
+        ),
+        ("WITH c AS (SELECT seen FROM coarse) SELECT 1 FROM c, c d WHERE d.seen = @t", "1"),
+        (
+            "SELECT 1 FROM UNNEST(@times) t JOIN coarse c ON c.seen = t JOIN fine f ON f.seen = t",
+            "1",
+        ),
+        ("UPDATE coarse SET other = @t WHERE seen = @t THEN RETURN other = @t", "true"),
+        ("INSERT coarse (seen) VALUES ('2001-01-01'), ('2002-01-01')", "(2 rows)"),
+    ] {
+        assert_eq!(text(session.execute_with(sql, &given).await?).await?, expected, "{sql}");
+    }
+    let before = database.rows_read();
+    let deleted = session.execute_with("DELETE coarse WHERE seen = @t", &given).await?;
+    assert_eq!((deleted.affected, database.rows_read() - before), (Some(1), 1));
+    Ok(())
 }

@@ -164,3 +164,20 @@ async fn functions_over_several_rows_are_refused_in_all_four_places() {
     )
     .await;
 }
+
+/// `ALTER COLUMN` compares the stored text with one that an earlier release may have written.
+#[test]
+fn a_stored_expression_has_the_text_of_earlier_releases() {
+    for (written, stored) in [
+        (r#"a != "'x'""#, r"a <> '\'x\''"),
+        (r#"a IN ("it's", "dogs'")"#, "a IN ('it''s', 'dogs''')"),
+        ("-+a+~-a+-~a=1", "-+a + ~-a + -~a = 1"),
+        ("a IN UNNEST(ARRAY<BYTES>[b'a'])", "a IN UNNEST(CAST([X'61'] AS ARRAY<BYTES>))"),
+    ] {
+        let text = format!("CREATE TABLE t (a INT64, CHECK ({written})) PRIMARY KEY (a)");
+        let Ok(sql::parse::Statement::CreateTable(table)) = sql::parse::parse(&text) else {
+            panic!("no CREATE TABLE: {text}")
+        };
+        assert_eq!(table.checks[0].condition.text, stored);
+    }
+}

@@ -261,7 +261,8 @@ impl Rules {
                 let name = &check.name;
                 let message =
                     format!("row {key} of table `{}` breaks constraint `{name}`", table.name());
-                let hint = format!("the condition is {}", check.formula.text);
+                let hint =
+                    format!("the condition is {}", table.definition().written(&check.formula));
                 return Err(Error::new(ErrorKind::CheckFailed, message)
                     .with_table(table.name())
                     .with_constraint(name)

@@ -1,7 +1,7 @@
-//! How the author of a schema has spelled its parts. `GetDatabaseDdl` repeats that, like Google's
-//! emulator. A spelling has no other effect, so it needs no level.
+//! How the author of a schema has spelled its parts. Dumps, `GetDatabaseDdl` and system tables show
+//! that. A spelling has no other effect, so it needs no level.
 
-use super::{Definition, Unknown, extra};
+use super::{Definition, Formula, Object, Unknown, extra};
 use std::collections::BTreeMap;
 
 /// For a part as Meridian writes it, the text that was declared. If an older program changes the
@@ -23,11 +23,57 @@ pub(super) fn of(map: &Unknown) -> Spellings {
     extra::get(map, FIELD).unwrap_or_default()
 }
 
-pub(crate) fn set(map: &mut Unknown, spellings: Spellings) {
+pub(crate) fn set(map: &mut Unknown, mut spellings: Spellings) {
+    spellings.retain(|stored, written| stored != written);
     extra::set(map, FIELD, Some(spellings).filter(|all| !all.is_empty()));
 }
 
+/// The spelling of a stored text, if it has one.
+pub(super) fn find<'m>(map: &'m Unknown, stored: &str) -> Option<&'m str> {
+    map.get(FIELD)?.get(stored)?.as_str()
+}
+
+/// Restores the hints in a text whose spelling an older release has not kept. A printed tree has a
+/// forced index in the quoted name of its table: after U+0002, and with `?` if it is unchecked.
+fn with_hints(stored: &str) -> String {
+    const UNCHECKED: &str = ", spanner_emulator.disable_query_null_filtered_index_check=TRUE";
+    let mut text = String::with_capacity(stored.len());
+    let mut rest = stored.chars();
+    let mut quote = None;
+    while let Some(char) = rest.next() {
+        if (quote, char) == (Some('`'), '\u{2}') {
+            let index: String = rest.by_ref().take_while(|char| *char != '`').collect();
+            let (index, more) =
+                index.strip_suffix('?').map_or((&*index, ""), |name| (name, UNCHECKED));
+            text.push_str(&format!("`@{{FORCE_INDEX=`{index}`{more}}}"));
+            quote = None;
+            continue;
+        }
+        text.push(char);
+        match (quote, char) {
+            (None, '\'' | '"' | '`') => quote = Some(char),
+            (Some('\'' | '"'), '\\') => text.extend(rest.next()),
+            _ => quote = quote.filter(|open| *open != char),
+        }
+    }
+    text
+}
+
+impl Object {
+    /// The query of this view or the body of this function, as it was declared.
+    #[doc(hidden)]
+    pub fn written(&self, stored: &str) -> String {
+        find(&self.unknown, stored).map_or_else(|| with_hints(stored), str::to_owned)
+    }
+}
+
 impl Definition {
+    /// An expression of the table, as it was declared.
+    #[doc(hidden)]
+    pub fn written<'d>(&'d self, formula: &'d Formula) -> &'d str {
+        find(&self.unknown, &formula.text).unwrap_or(&formula.text)
+    }
+
     /// Adds spellings, and forgets those of expressions that the table no longer has.
     pub(crate) fn spell(&mut self, more: &Spellings) {
         let of_columns =
@@ -39,5 +85,15 @@ impl Definition {
         all.extend(more.clone());
         all.retain(|key, _| texts.contains(&&key[..]) || is_of_names(key));
         set(&mut self.unknown, all);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn an_old_text_shows_its_hint_and_keeps_its_strings() {
+        let stored = "SELECT '\\'`a\u{2}b`' FROM `jars\u{2}by_lid` AS `jars`";
+        let shown = "SELECT '\\'`a\u{2}b`' FROM `jars`@{FORCE_INDEX=`by_lid`} AS `jars`";
+        assert_eq!(super::with_hints(stored), shown);
     }
 }

@@ -229,3 +229,42 @@ fn schema_rows_and_rules_survive_a_backup() {
     run(restored.command("restore").arg("--from").arg(&backup)).ok();
     check_everything(&restored, &universe);
 }
+
+#[test]
+fn expressions_are_shown_and_dumped_as_they_were_written() {
+    let texts @ [default, generated, check, numbered, view, parameter, body] = [
+        "b'xy'",
+        "ARRAY<INT64>[id,0x10]",
+        "id!=0 -- it's (not; :{zero}\n  AND id<99",
+        "0x1+get_next_sequence_value(sequence numbers)",
+        "select b'z' z /* ;\n\\q\n*/ from Jars@{FORCE_INDEX=by_lid} # all\n where id>0",
+        "STRUCT<a INT64, b BOOL>(0x2,2>1)",
+        "pair.a*n+ -- and\n (select count(*) from Jars@{force_index=by_lid})",
+    ];
+    let schema = format!(
+        "CREATE SEQUENCE numbers BIT_REVERSED_POSITIVE;
+         CREATE TABLE Jars (id INT64, n INT64, lid BYTES(9) DEFAULT ({default} -- end
+           ), pair ARRAY<INT64> AS ({generated}) STORED, CHECK ({check})) PRIMARY KEY (id);
+         ALTER TABLE Jars ALTER COLUMN n SET DEFAULT ({numbered});
+         CREATE INDEX by_lid ON Jars (lid);
+         CREATE VIEW lids AS {view} -- end
+         ;
+         CREATE FUNCTION scaled(pair STRUCT<a INT64, b BOOL> DEFAULT {parameter}, n INT64 DEFAULT 3)
+           AS ({body} -- end
+         );
+         INSERT INTO Jars (id) VALUES (1);"
+    );
+    let dumped = dump(&Universe::with(1, &schema), &[]);
+    let copy = Universe::with(1, &dumped);
+    let queries = "SELECT column_default, generation_expression FROM information_schema.columns;
+        SELECT check_clause FROM information_schema.check_constraints;
+        SELECT view_definition FROM information_schema.views;
+        SELECT routine_definition FROM information_schema.routines;
+        SELECT parameter_default FROM information_schema.parameters;
+        SELECT scaled() AS seven FROM lids;";
+    let shown = run(copy.command("sql").args(["--format", "csv", "-e", queries])).ok();
+    for text in texts {
+        assert!(dumped.contains(text) && shown.contains(text), "{text} in {dumped} and {shown}");
+    }
+    assert!(shown.ends_with("seven\n7\n"), "{shown}");
+}

@@ -52,7 +52,7 @@ pub enum ExprKind {
 }
 
 /// A query in an expression. `x IN (SELECT …)` is [`ExprKind::In`] with an array of its rows.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Subquery {
     /// How the rows become a value.
     pub kind: SubqueryKind,

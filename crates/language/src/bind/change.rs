@@ -2,6 +2,7 @@
 //! becomes a relation, so the engine runs them as it runs queries.
 
 use super::from::positions;
+use super::precision::has_micros;
 use super::scope::{Level, Locals, Named};
 use super::{Binder, Bound, Environment, Form, Output, Relation};
 use crate::googlesql::conversions::{convert, cost};
@@ -50,20 +51,25 @@ pub struct Given<'g> {
 #[derive(Clone)]
 pub struct Receiver<'c> {
     of: Type,
+    has_micros: bool,
     /// The name of its protocol buffer type.
     proto: Option<&'c str>,
 }
 
 impl<'c> From<&'c Column> for Receiver<'c> {
     fn from(column: &'c Column) -> Receiver<'c> {
-        Receiver { of: (&column.data_type).into(), proto: column.proto.as_deref() }
+        Receiver {
+            of: (&column.data_type).into(),
+            has_micros: has_micros(column),
+            proto: column.proto.as_deref(),
+        }
     }
 }
 
 impl Receiver<'_> {
     /// A column without a protocol buffer type.
     pub fn of(of: impl Into<Type>) -> Self {
-        Receiver { of: of.into(), proto: None }
+        Receiver { of: of.into(), has_micros: false, proto: None }
     }
 }
 
@@ -79,7 +85,7 @@ pub fn values(
 ) -> Result<Bound> {
     let mut binder = Binder::new(environment);
     let outputs: Vec<Output> =
-        types.iter().map(|to| Output::unnamed(binder.new_column("value"), to.of.clone())).collect();
+        types.iter().map(|to| Output::unnamed(binder.value_column(to), to.of.clone())).collect();
     let mut value = |(expr, to): (&ast::Expr, &Receiver<'_>)| {
         if is_default(expr) {
             Ok(Expr::literal(Datum::Null, to.of.clone()))
@@ -106,7 +112,7 @@ pub fn inserted(
     let mut binder = Binder::new(environment);
     let mut relation = binder.result(query)?;
     let mut computed = Vec::new();
-    for (output, Receiver { of, .. }) in relation.outputs.iter_mut().zip(types) {
+    for (output, to @ Receiver { of, .. }) in relation.outputs.iter_mut().zip(types) {
         let value = output.operand();
         if matches!(value.form, Form::Number(_))
             && matches!(of, Type::Numeric | Type::Float32)
@@ -114,6 +120,10 @@ pub fn inserted(
         {
             *output = Output::unnamed(binder.new_column("value"), of.clone());
             computed.push((output.column, convert(value, of, binder.zone())?));
+        } else if to.has_micros {
+            let value = output.expr();
+            output.column = binder.value_column(to);
+            computed.push((output.column, value));
         }
     }
     relation.rel = relation.rel.map(computed);
@@ -197,6 +207,7 @@ impl Binder<'_> {
             self.note_proto(column, declared.proto.as_deref());
             self.pinned.extend(declared.fields().map(String::from));
             let value = Expr::column(column, (&declared.data_type).into());
+            self.micros.extend(has_micros(declared).then_some(column));
             if !declared.filling || given.table.is_none() && !given.needs_name {
                 names.push(Named {
                     is_hidden: declared.hidden,
@@ -207,6 +218,13 @@ impl Binder<'_> {
             }
         }
         names
+    }
+
+    /// Creates the column for a new value.
+    fn value_column(&mut self, receiver: &Receiver<'_>) -> Col {
+        let column = self.new_column("value");
+        self.micros.extend(receiver.has_micros.then_some(column));
+        column
     }
 
     /// Binds the new value of a column.
@@ -227,9 +245,9 @@ impl Binder<'_> {
         computed: &mut Vec<(Col, Expr)>,
     ) -> Result<Vec<Output>> {
         let mut outputs = Vec::with_capacity(values.len());
-        for (expr, of) in values {
-            let value = self.new_value(expr, of)?;
-            let column = self.new_column("value");
+        for (expr, to) in values {
+            let value = self.new_value(expr, to)?;
+            let column = self.value_column(to);
             outputs.push(Output::unnamed(column, value.of.clone()));
             computed.push((column, value));
         }

@@ -10,6 +10,7 @@
 //! | `expr`, `paths` | the expressions that need a scope: names and subqueries |
 //! | `functions`, `encoded` | declared functions; protocol buffer fields and lists of tokens |
 //! | `change` | the rows of a change, and expressions over given rows (B10) |
+//! | `precision` | parameters that meet a column with microseconds |
 //! | `nested` | statements that change an array |
 //! | `parameters`, `privileges` | what a bound statement needs from each run |
 //!
@@ -30,6 +31,7 @@ mod operand;
 mod parameters;
 mod paths;
 mod pipes;
+mod precision;
 mod privileges;
 mod query;
 mod repeats;
@@ -56,7 +58,7 @@ use proto::request::LockMode;
 use scalar::{Type, Zone};
 use scope::{Level, Named};
 use sqlparser::ast;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use tables::catalog::{Catalog, Column};
 use tables::internal::Result;
 use tables::internal::TOKENLIST;
@@ -66,8 +68,8 @@ use tables::{Code, Error, Field};
 const COPIES_MAX: usize = 1_000;
 /// The most `WITH` queries, windows, set operations and pipe operators. Each deepens the tree.
 const LAYERS_MAX: usize = 1_000;
-/// The deepest nesting of subqueries in expressions.
-const SUBQUERY_DEPTH_MAX: usize = 16;
+/// The deepest nesting of subqueries in expressions, as in Cloud Spanner.
+const SUBQUERY_DEPTH_MAX: usize = 25;
 /// The most parts in the type of a column. STRUCTs of STRUCTs can double them with each subquery.
 pub(crate) const TYPE_PARTS_MAX: usize = 10_000;
 
@@ -151,6 +153,8 @@ pub(crate) struct Binder<'b> {
     layers: usize,
     /// Whether the current text is that of a view or a `WITH` query, which each use copies.
     is_copy: bool,
+    /// The given columns and new values that stand for a column with microseconds.
+    micros: BTreeSet<Col>,
     subquery_depth: usize,
     /// The number of expressions around the current one, also across views.
     depth: usize,
@@ -251,6 +255,7 @@ impl<'b> Binder<'b> {
             copies: 0,
             layers: 0,
             is_copy: false,
+            micros: BTreeSet::new(),
             subquery_depth: 0,
             depth: 0,
             operand_types: Vec::new(),
@@ -278,6 +283,7 @@ impl<'b> Binder<'b> {
     }
 
     fn finish(self, Relation { mut rel, outputs, .. }: Relation) -> Bound {
+        precision::cut_parameters(&mut rel, &self.micros);
         rel.defer_failures();
         let described = |output: &Output| ResultColumn {
             field: match (output.of.described(&output.name), &output.proto) {

@@ -1,29 +1,58 @@
-//! Finds the parts of a schema change that `GetDatabaseDdl` repeats as they were written.
+//! Finds the parts of a schema change that are shown as they were written.
 
 use super::constraint::name_sequences;
 use super::expression::{declared, of_one_row};
 use super::sequence::NEXT_VALUE;
-use super::{Part, PartKind, parser_for, parts, tokens_of};
+use super::spelling::is_blank;
+use super::{lexer, parser_for, tokens_of};
+use sqlparser::tokenizer::Token;
+use std::ops::Range;
 use tables::change::{CreateObject, NewObject, Statement};
-use tables::internal::{SEQUENCE_CLAUSES, SEQUENCE_START, Spellings, loose};
+use tables::internal::{Change, Function, SEQUENCE_CLAUSES, SEQUENCE_START, Spellings, loose};
 
 /// The words before an expression in parentheses.
 const BEFORE_EXPRESSION: [&str; 4] = ["DEFAULT", "UPDATE", "AS", "CHECK"];
 
-/// A statement without its comments.
+/// A statement, and the places of its tokens. A text between two tokens never ends in a comment,
+/// so a dump can continue its line.
 struct Source<'s> {
     sql: &'s str,
-    parts: Vec<Part>,
+    parts: Vec<Range<usize>>,
 }
 
-/// The spellings in `sql`, which is the text of `statement`.
-pub fn spellings(sql: &str, statement: &Statement) -> Spellings {
-    let is_kept = |part: &Part| part.kind != PartKind::Comment && &sql[part.range.clone()] != ";";
-    let source = Source { sql, parts: parts(sql).into_iter().filter(is_kept).collect() };
-    let mut all = match statement {
+/// Adds the author's texts to the change that was parsed from `sql`.
+///
+/// Tables and views keep them as spellings beside their printed trees, which `ALTER COLUMN` compares
+/// and older releases read. The other changes have no spellings, and store the text itself.
+pub fn restore(sql: &str, change: &mut Change) {
+    let mut parts = Vec::new();
+    let scanned = lexer::scan(sql, |next, range| {
+        parts.extend((!is_blank(&next) && next.token != Token::SemiColon).then_some(range));
+    });
+    debug_assert!(scanned.is_ok(), "the statement has been parsed");
+    let source = Source { sql, parts };
+    match change {
+        Change::CreateFunction { function, .. } => source.restore_function(function),
+        Change::SetNumberedDefault { default, .. } => default.text = source.last_expression(0),
+        Change::Released(statement) | Change::With(statement, _) => {
+            let spellings = spellings(&source, statement);
+            change.spell(spellings);
+        }
+        _ => {}
+    }
+}
+
+fn spellings(source: &Source<'_>, statement: &Statement) -> Spellings {
+    match statement {
         Statement::CreateTable(_) | Statement::AlterTable { .. } => source.of_table(),
         Statement::CreateObject(CreateObject { kind: NewObject::View { query, .. }, .. }) => {
-            let written = source.find(&["AS"]).map(|at| source.text(at + 1, source.parts.len()));
+            // The name of the view may be `as` too.
+            let is_start = |at: &usize| {
+                source.has(at - 1, &["AS"])
+                    && !["AS", "SQL", "."].iter().any(|word| source.has(*at, &[word]))
+            };
+            let end = source.parts.len();
+            let written = (1..end).find(is_start).map(|start| source.text(start, end));
             written.map(|written| (query.clone(), written.to_owned())).into_iter().collect()
         }
         Statement::CreateObject(CreateObject { kind: NewObject::Sequence(_), .. }) => {
@@ -36,16 +65,14 @@ pub fn spellings(sql: &str, statement: &Statement) -> Spellings {
             marks.iter().filter(|mark| mark.1).map(|mark| (mark.0.into(), String::new())).collect()
         }
         _ => Spellings::new(),
-    };
-    all.retain(|own, written| own != written);
-    all
+    }
 }
 
 impl Source<'_> {
     /// The text from one part up to another.
     fn text(&self, start: usize, end: usize) -> &str {
         match self.parts.get(start..end) {
-            Some(all @ [first, ..]) => &self.sql[first.range.start..all[all.len() - 1].range.end],
+            Some(all @ [first, ..]) => &self.sql[first.start..all[all.len() - 1].end],
             _ => "",
         }
     }
@@ -66,6 +93,50 @@ impl Source<'_> {
             depth == 0 && self.has(*at, &[")"])
         };
         (start..self.parts.len()).find(closes).map_or(self.parts.len(), |at| at + 1)
+    }
+
+    /// The text in the next parentheses, which end the statement.
+    fn last_expression(&self, start: usize) -> String {
+        let end = self.parts.len().saturating_sub(1);
+        let open = (start..end).find(|at| self.has(*at, &["("])).unwrap_or(end);
+        self.text(open + 1, end).to_owned()
+    }
+
+    fn restore_function(&self, function: &mut Function) {
+        let end = self.after_parentheses(0);
+        let body = (end..self.parts.len()).find(|at| self.has(*at, &["AS", "("]));
+        function.body = self.last_expression(body.unwrap_or(end));
+        let mut start = self.find(&["("]).map_or(end, |open| open + 1);
+        for parameter in &mut function.parameters {
+            let after = self.parameter_end(start, end - 1);
+            if let Some(default) = &mut parameter.default
+                && let Some(word) = (start..after).find(|at| self.is_default(*at))
+            {
+                self.text(word + 1, after).clone_into(default);
+            }
+            start = after + 1;
+        }
+    }
+
+    /// Whether a part is the keyword `DEFAULT`, and not the name of a parameter or a field.
+    fn is_default(&self, at: usize) -> bool {
+        self.has(at, &["DEFAULT"]) && !["(", ",", "<", "."].contains(&self.text(at - 1, at))
+    }
+
+    /// The position of the next comma outside of brackets and types, or else `end`.
+    fn parameter_end(&self, start: usize, end: usize) -> usize {
+        let (mut brackets, mut types) = (0, 0_usize);
+        for at in start..end {
+            match self.text(at, at + 1) {
+                "(" | "[" => brackets += 1,
+                ")" | "]" => brackets -= 1,
+                "<" if self.has(at - 1, &["ARRAY"]) || self.has(at - 1, &["STRUCT"]) => types += 1,
+                sign @ (">" | ">>") => types = types.saturating_sub(sign.len()),
+                "," if brackets == 0 && types == 0 => return at,
+                _ => {}
+            }
+        }
+        end
     }
 
     fn of_table(&self) -> Spellings {

@@ -125,6 +125,19 @@ fn storable(value: &Datum) -> Datum {
     }
 }
 
+/// Returns its argument with each timestamp rounded down to microseconds.
+pub static WITHOUT_NANOS: Function =
+    Function::new("WITHOUT_NANOS", |_, arguments| Ok(without_nanos(&arguments[0]))).infallible();
+
+fn without_nanos(value: &Datum) -> Datum {
+    match value {
+        Datum::Timestamp(at) => Datum::from_micros(at.micros),
+        Datum::Array(elements) => Datum::Array(elements.iter().map(without_nanos).collect()),
+        Datum::Struct(fields) => Datum::Struct(fields.iter().map(without_nanos).collect()),
+        other => other.clone(),
+    }
+}
+
 /// Whether a value has a timestamp that is not a whole microsecond.
 pub fn has_nanos(value: &Datum) -> bool {
     match value {
