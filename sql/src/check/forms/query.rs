@@ -36,6 +36,9 @@ const ENDS: [&str; 6] = [
     "SELECT (SELECT n FROM numbers WHERE id = {x}), SUM(d) FROM {input} GROUP BY {x} ORDER BY {x}",
 ];
 const COLUMNS: [&str; 3] = ["t.a", "t.b", "t.c"];
+/// `{n}` is below this number, and the compared value is not. Constants that contradict each other
+/// spare a scan all its rows, which a join need not match.
+const VALUE_MIN: usize = 3;
 
 /// A way to write a query. Each differs from `Plain` in its table or in its value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -91,7 +94,7 @@ impl Query {
             steps: (0..random.below(4)).map(|_| step(&STEPS, random)).collect(),
             comparison: [*random.pick(&COLUMNS), *random.pick(&["=", "=", "=", "<", ">="])]
                 .join(" "),
-            value: random.below(SIDE),
+            value: VALUE_MIN + random.below(SIDE - VALUE_MIN),
             end: step(&ENDS, random),
         }
     }
@@ -150,5 +153,5 @@ fn step(templates: &[&str], random: &mut Random) -> String {
     let second = (first + 1 + random.below(COLUMNS.len() - 1)) % COLUMNS.len();
     let text =
         random.pick(templates).replace("{x}", COLUMNS[first]).replace("{y}", COLUMNS[second]);
-    text.replace("{n}", &random.below(SIDE).to_string())
+    text.replace("{n}", &random.below(VALUE_MIN).to_string())
 }
