@@ -1,6 +1,9 @@
-//! Tests `REPEATABLE READ` with two sessions that take turns (X29).
+//! Tests `REPEATABLE READ` (X29) and lost locks (X30) with two sessions that take turns.
 
-use client::{Database, ErrorKind, Queries, Scripts, Session, SqlError, Typed, Universe};
+use client::{
+    Database, ErrorKind, Mutation, MutationKind, Queries, Scripts, Session, SqlError, Typed,
+    Universe,
+};
 use std::cell::Cell;
 use std::sync::Arc;
 
@@ -70,6 +73,22 @@ fn a_statement_fails_if_another_transaction_has_changed_what_it_relies_on() {
         (DELETE, ADD, ErrorKind::Aborted),
         (ADD, "INSERT OR UPDATE INTO t (id, n) VALUES (1, 0)", ErrorKind::Aborted),
         (new_row, new_row, ErrorKind::Aborted),
+        (new_row, "INSERT INTO t (id) VALUES (4) ON CONFLICT DO NOTHING", ErrorKind::Aborted),
+        (
+            new_row,
+            "INSERT INTO t (id) VALUES (4) ON CONFLICT (id) DO UPDATE SET n = 1 WHERE false",
+            ErrorKind::Aborted,
+        ),
+        (
+            "UPDATE t SET name = 'z' WHERE id = 1",
+            "INSERT INTO t (id, name) VALUES (5, 'z') ON CONFLICT (name) DO NOTHING",
+            ErrorKind::Aborted,
+        ),
+        (
+            "DELETE FROM t WHERE id = 1; UPDATE t SET name = 'z' WHERE id = 2",
+            "UPDATE t SET name = 'z' WHERE id = 1",
+            ErrorKind::Aborted,
+        ),
         (ADD, "SELECT n FROM t WHERE id = 1 FOR UPDATE", ErrorKind::Aborted),
         (DELETE, "SELECT n FROM t WHERE id < 3 FOR UPDATE", ErrorKind::Aborted),
         (new_row, "SELECT n FROM t WHERE id > 2 FOR UPDATE", ErrorKind::Aborted),
@@ -123,6 +142,87 @@ fn a_closure_runs_again_with_a_new_snapshot() {
             Ok::<i64, client::Error>(sum)
         });
         assert_eq!((run.await?.0, attempts.get()), (61, 2));
+        Ok(())
+    });
+}
+
+/// Two tables in two groups. `issued` has one row for each number below `counter.n`.
+const NUMBERS: &str = "
+    CREATE TABLE counter (id INT64, n INT64) PRIMARY KEY (id);
+    CREATE TABLE issued (n INT64) PRIMARY KEY (n);
+    INSERT INTO counter (id, n) VALUES (0, 0);
+    MOVE TABLE counter TO GROUP 1;
+    MOVE TABLE issued TO GROUP 2;
+";
+const NEXT: &str = "SELECT n FROM counter WHERE id = 0";
+const ISSUE: &str = "INSERT INTO issued (n) VALUES (0)";
+
+async fn reading_next(db: &Arc<Database>) -> Result<Session, SqlError> {
+    let mut session = db.session();
+    session.execute("BEGIN").await?;
+    assert_eq!(number(&mut session, NEXT).await?, 0);
+    Ok(session)
+}
+
+/// Commits the first number, and so takes the locks of younger readers in group 1 only.
+async fn issue(mut older: Session) -> Result<(), SqlError> {
+    for statement in [ISSUE, "UPDATE counter SET n = 1 WHERE id = 0", "COMMIT"] {
+        older.execute(statement).await?;
+    }
+    Ok(())
+}
+
+#[test]
+fn a_statement_that_fails_after_a_lost_lock_aborts_its_transaction() {
+    for statement in [
+        ISSUE,
+        "SELECT DIV(1, n) FROM issued",
+        "SELECT DIV(1, n) FROM issued WHERE n = 0",
+        "SELECT DIV(1, 50000 - x + n) FROM issued, UNNEST(GENERATE_ARRAY(1, 50000)) AS x",
+        "DELETE FROM issued WHERE true ASSERT_ROWS_MODIFIED 0",
+    ] {
+        with_rows(async |db| {
+            db.run_script(NUMBERS).await?;
+            let older = reading_next(&db).await?;
+            let mut younger = reading_next(&db).await?;
+            younger.execute("SAVEPOINT a").await?;
+            issue(older).await?;
+            let done = async { younger.execute(statement).await?.collect().await };
+            assert_eq!(done.await.unwrap_err().kind, ErrorKind::Aborted, "{statement}");
+            assert!(younger.execute("ROLLBACK TO a").await.is_err() && younger.is_failed());
+            Ok(())
+        });
+    }
+}
+
+#[test]
+fn a_mutation_that_fails_after_a_lost_lock_reports_an_abort() {
+    with_rows(async |db| {
+        db.run_script(NUMBERS).await?;
+        let older = reading_next(&db).await?;
+        let younger = db.begin_transaction(None).await?;
+        let (next,): (i64,) = younger.query_one(NEXT).await?;
+        issue(older).await?;
+        let insertion = Mutation::new(MutationKind::Insert, "issued", &["n"], vec![next.into()]);
+        assert_eq!(younger.buffer(insertion).await.unwrap_err().kind, ErrorKind::Aborted);
+        Ok(())
+    });
+}
+
+#[test]
+fn a_closure_that_fails_after_a_lost_lock_runs_again() {
+    with_rows(async |db| {
+        db.run_script(NUMBERS).await?;
+        let older = &Cell::new(Some(reading_next(&db).await?));
+        let run = db.run(|txn| async move {
+            let (next,): (i64,) = txn.query_one(NEXT).await?;
+            if let Some(older) = older.take() {
+                issue(older).await?;
+            }
+            let (count,): (i64,) = txn.query_one("SELECT COUNT(*) FROM issued").await?;
+            Err::<(), _>(SqlError::new(ErrorKind::Limit, format!("{next} and {count}")))
+        });
+        assert_eq!(run.await.unwrap_err().message, "1 and 1");
         Ok(())
     });
 }

@@ -151,15 +151,19 @@ async fn commit_open(
         let transaction = tags.apply(guard.transaction()?);
         let committed = match apply(&transaction, mutations).await {
             Ok(count) => guard.commit(count).await,
-            Err(Refusal::Sql(error)) => Err(guard.give_up(error).await),
+            Err(Refusal::Sql(error)) => Err(guard.give_up(transaction.reported(error).await).await),
             Err(Refusal::Invalid(status)) => {
+                // The rows of a deleted range can make a mutation invalid.
+                if let Err(abort) = transaction.inner().confirm_reads().await {
+                    return Err(guard.give_up(abort).await);
+                }
                 drop(guard);
                 open.rollback().await;
                 return Err(status);
             }
         };
-        // The first attempt assumes that the inserted keys are new, so its error may be wrong. The
-        // second attempt reads these keys first.
+        // An attempt that has assumed its inserted keys to be new may have the wrong error. It had
+        // read nothing before, so the mutations are all there is to repeat.
         let may_repeat = committed.is_err() && transaction.inner().has_assumed();
         if !may_repeat || !guard.begin_again().await? {
             return committed;

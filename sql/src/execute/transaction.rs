@@ -151,7 +151,10 @@ impl Transaction {
                     return Ok(());
                 };
                 drop(undo);
-                catalog = Box::pin(self.try_newer(&catalog, error)).await?;
+                catalog = match Box::pin(self.try_newer(&catalog, error)).await {
+                    Ok(newer) => newer,
+                    Err(error) => return Err(self.reported(error).await),
+                };
             }
         })
     }
@@ -233,14 +236,19 @@ impl Transaction {
         let database = self.pins.begun.schema().prefix();
         let execution = Execution::begin(activity, database, &parsed.text, true);
         match execution.of(as_written(self.run_newest(parsed, params).await, parsed, params)) {
-            Ok(result) => Ok(result.watched(&self.aborted)),
-            Err(error) => {
-                if error.kind() == ErrorKind::Aborted {
-                    *self.aborted.lock() = Some(error.message().to_owned());
-                }
-                Err(error)
+            Ok(result) => {
+                let (txn, aborted) = (self.txn.clone(), self.aborted.clone());
+                Ok(result.map_failure(move |error| reported(txn.clone(), aborted.clone(), error)))
             }
+            Err(error) => Err(self.reported(error).await),
         }
+    }
+
+    /// Returns the error to report for a failed statement or mutation. That is `Aborted` if the
+    /// transaction has lost a lock, because `error` may come from a state that never existed (X30).
+    #[doc(hidden)]
+    pub async fn reported(&self, error: Error) -> Error {
+        reported(self.txn.clone(), self.aborted.clone(), error).await
     }
 
     /// Whether a statement or a read has failed with `Aborted`.
@@ -304,8 +312,15 @@ impl Transaction {
         let _active =
             begin(&self.engine, statement.catalog, statement.parsed, true, &self.request_tag);
         let result =
-            Change::new(&self.engine, &self.txn, self.pin().schema(), statement).run().await?;
-        Box::pin(self.txn.verify_writes()).await?;
+            Change::new(&self.engine, &self.txn, self.pin().schema(), statement).run().await;
+        // These checks compare rows of the snapshot with the newest rows (X29).
+        let is_mixed = |error: &Error| {
+            matches!(error.kind(), ErrorKind::AlreadyExists | ErrorKind::ForeignKey)
+        };
+        if result.as_ref().err().is_none_or(is_mixed) {
+            Box::pin(self.txn.verify_writes()).await?;
+        }
+        let result = result?;
         let counted = self.written.set(self.txn.written_bytes());
         counted.map_err(|error| error.with_hint("change fewer rows in one transaction"))?;
         if self.is_strict() {
@@ -314,6 +329,18 @@ impl Transaction {
         undo.keep();
         Ok(result)
     }
+}
+
+/// See [`Transaction::reported`]. Stores the reason for an abort in `aborted`.
+async fn reported(txn: ReadWrite, aborted: Aborted, error: Error) -> Error {
+    let error = match error.kind() {
+        ErrorKind::Aborted | ErrorKind::DeadlineExceeded | ErrorKind::Unavailable => error,
+        _ => txn.confirm_reads().await.map_or_else(Error::from, |()| error),
+    };
+    if error.kind() == ErrorKind::Aborted {
+        *aborted.lock() = Some(error.message().to_owned());
+    }
+    error
 }
 
 /// Changes that need no statement.

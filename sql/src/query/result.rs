@@ -3,7 +3,7 @@
 use super::profile::Profile;
 use crate::system::statements::Execution;
 use futures::stream::{self, BoxStream};
-use futures::{FutureExt, StreamExt};
+use futures::{FutureExt, StreamExt, TryStreamExt};
 use parking_lot::Mutex;
 use proto::request::Receipt;
 use std::fmt;
@@ -12,7 +12,6 @@ use std::task::Poll;
 use tables::Error;
 use tables::internal::Result;
 use tables::{Field, Row, Type, Value};
-use txn::client::Retryable;
 
 /// A result column.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -293,17 +292,13 @@ impl ResultSet {
         self
     }
 
-    /// Stores the reason in `aborted` if the rows end because the transaction was aborted.
-    pub(crate) fn watched(mut self, aborted: &Aborted) -> ResultSet {
+    /// Replaces an error that ends the rows by the result of `replace`.
+    pub(crate) fn map_failure<F: Future<Output = Error> + Send + 'static>(
+        mut self,
+        mut replace: impl FnMut(Error) -> F + Send + 'static,
+    ) -> ResultSet {
         if let RowStream::Pages(pages) = self.rows {
-            let aborted = aborted.clone();
-            let pages = pages.inspect(move |page| {
-                if let Err(error) = page
-                    && error.is_aborted()
-                {
-                    *aborted.lock() = Some(error.message().to_owned());
-                }
-            });
+            let pages = pages.or_else(move |error| replace(error).map(Err));
             self.rows = RowStream::Pages(pages.boxed());
         }
         self

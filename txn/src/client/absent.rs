@@ -22,10 +22,12 @@ use std::collections::BTreeSet;
 impl ReadWrite {
     /// Lets [`read_new`](Self::read_new) assume that keys have no rows. Call it only if no result
     /// of the transaction is used before the commit. The call has no effect on a retry, or on an
-    /// attempt that has already read or written.
+    /// attempt that has already written or read, with or without locks.
     pub fn assume_new_keys(&self) {
+        let has_snapshot = self.snapshot_timestamp().is_some();
         let mut state = self.shared.state.lock();
-        state.assumes = self.shared.is_first && state.asked.is_empty() && state.writes.is_empty();
+        let has_read = has_snapshot || !state.asked.is_empty();
+        state.assumes = self.shared.is_first && !has_read && state.writes.is_empty();
     }
 
     /// Reads keys that should have no rows, under exclusive locks. If

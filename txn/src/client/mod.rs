@@ -24,6 +24,7 @@ mod cache;
 mod changed;
 mod commit;
 mod compare;
+mod confirm;
 mod isolation;
 mod keep_alive;
 mod mover;
@@ -367,8 +368,10 @@ impl Client {
     /// Runs a transaction and commits it, retrying whenever it aborts (X2, X11).
     ///
     /// The closure is called once per attempt and must not carry state over from an earlier
-    /// attempt. If it fails with an error other than `Aborted`, the transaction is rolled back. The
-    /// locks are kept alive while the closure runs (X4). If an attempt has assumed that keys have
+    /// attempt. If it fails with an error other than `Aborted`, the transaction is rolled back. If
+    /// it had lost a lock by then, the error counts as `Aborted` (X30).
+    ///
+    /// The locks are kept alive while the closure runs (X4). If an attempt has assumed that keys have
     /// no rows ([`read_new`](ReadWrite::read_new)), it is retried after any error except
     /// `OutcomeUnknown`.
     ///
@@ -460,8 +463,9 @@ impl Client {
                     error
                 }
                 Err(error) => {
+                    let confirmed = txn.confirm_failure().await;
                     txn.rollback().await;
-                    error
+                    confirmed.map_or_else(E::from, |()| error)
                 }
             };
             if txn.has_assumed() && !is_unknown {

@@ -133,6 +133,8 @@ pub(super) struct State {
     pub has_assumed: bool,
     /// Whether a read has failed with `Aborted`.
     is_aborted: bool,
+    /// Whether the last locking read has failed for lack of time or of a clock bound.
+    pub is_unanswered: bool,
     /// Why this attempt was aborted, as far as its requests have shown.
     pub abort: Option<Error>,
     /// The same for the attempt before.
@@ -794,6 +796,8 @@ impl ReadWrite {
         let router = &self.shared.inner.router;
         let answer = router.call_within(group, body, &terms, held, limits).await;
         let mut state = self.shared.state.lock();
+        state.is_unanswered =
+            matches!(answer, Err(Error::DeadlineExceeded(_) | Error::ClockUnavailable { .. }));
         let answer = answer
             .map_err(|error| if error.is_aborted() { state.note_abort(error) } else { error });
         let Some(reply) = answer? else { return Ok(None) };

@@ -6,7 +6,7 @@ use crate::error::Result;
 use crate::value::Row;
 use crate::write::stamped;
 use proto::Key;
-use proto::claim::Columns;
+use proto::claim::{Claim, Columns, Need};
 use proto::request::LockMode;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -45,7 +45,9 @@ impl Writer<'_> {
             claims.push(claimed);
         }
         let unread: Vec<Key> = unread.into_iter().collect();
-        let found = self.txn.get_many(&unread, LockMode::Exclusive).await?;
+        // With snapshot isolation, a row must not yield to one that its transaction cannot see (X29).
+        let writer = self.txn.claiming(Need { claim: Claim::EXCLUSIVE, is_change: true });
+        let found = writer.get_many(&unread, LockMode::Exclusive).await?;
         taken.extend(unread.into_iter().zip(found).filter_map(|(key, value)| value.map(|_| key)));
         let mut new = Vec::new();
         for (row, claimed) in rows.into_iter().zip(claims) {

@@ -1,0 +1,38 @@
+//! Confirms the reads of a transaction that reports an error instead of committing (X30).
+//!
+//! A group does not tell the client when it takes a lock away. The transaction can then combine old
+//! rows of that group with new rows of another. A commit finds that out, because it asks every
+//! group. An error that follows from the rows needs the same proof.
+
+use super::ReadWrite;
+use proto::Error;
+
+impl ReadWrite {
+    /// Checks that the attempt still has all its locks, so that the rows it has read under them
+    /// belong to one state. Does nothing once the client has ended the attempt.
+    ///
+    /// # Errors
+    /// `Aborted` if a group has released the locks or does not answer. `DeadlineExceeded` after the
+    /// transaction's deadline.
+    #[doc(hidden)]
+    pub async fn confirm_reads(&self) -> Result<(), Error> {
+        let Ok(known) = self.open_state().map(|state| state.abort.clone()) else { return Ok(()) };
+        known.map_or(Ok(()), Err)?;
+        let abort = match Box::pin(self.keep_alive()).await {
+            Ok(()) => return Ok(()),
+            Err(error) if error.is_aborted() => error,
+            Err(error) if self.is_late() => return Err(error),
+            Err(error) => Error::aborted(format!("its locks cannot be confirmed: {error}")),
+        };
+        Err(self.shared.state.lock().note_abort(abort))
+    }
+
+    /// Like [`confirm_reads`](Self::confirm_reads), after a failure of an unknown kind.
+    pub(super) async fn confirm_failure(&self) -> Result<(), Error> {
+        // A read without an answer explains the failure, and asking again would double the wait.
+        if self.shared.state.lock().is_unanswered {
+            return Ok(());
+        }
+        self.confirm_reads().await
+    }
+}
