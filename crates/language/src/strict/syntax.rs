@@ -18,7 +18,7 @@ use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use tables::Error;
 use tables::catalog::Catalog;
-use tables::internal::Result;
+use tables::internal::{Result, stream_of_function};
 
 pub(super) fn statement(ast: &Ast, text: &Text<'_>, catalog: &Catalog) -> Result<()> {
     match ast {
@@ -325,6 +325,9 @@ fn check_factor(factor: &TableFactor) -> Result<()> {
         TableFactor::Table { name, alias, args: None, sample, .. } => {
             name.0.first().and_then(|part| part.as_ident()).map_or(Ok(()), check_ident)?;
             check_sample(sample.as_ref())?;
+            check_alias(alias.as_ref())
+        }
+        TableFactor::Table { name, alias, .. } if stream_of_function(&name_of(name)).is_some() => {
             check_alias(alias.as_ref())
         }
         TableFactor::Derived { lateral, alias, sample, .. } => {
