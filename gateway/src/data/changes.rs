@@ -126,7 +126,9 @@ fn is_strong_and_single(request: &ExecuteSqlRequest) -> bool {
             }
             mode => mode.is_none(),
         },
-        Some(Selector::Id(_) | Selector::Begin(_)) => false,
+        // Some clients resume with the empty id of their single-use transaction.
+        Some(Selector::Id(id)) => id.is_empty() && is_token(&request.resume_token),
+        Some(Selector::Begin(_)) => false,
     }
 }
 

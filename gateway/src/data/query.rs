@@ -29,7 +29,6 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 use std::time::Instant;
 use tonic::{Code, Status};
-use truetime::Timestamp;
 
 /// How many bytes a query in a read-write transaction reads ahead before sending any rows. This
 /// lets the client run its next statement while it is still receiving those rows.
@@ -92,10 +91,6 @@ async fn run(
     let session = gateway.session(&request.session).await?;
     let partition = partitions::check_query(&session, &request)?;
     check_directed(request.transaction.as_ref(), request.directed_read_options.as_ref())?;
-    if let Some(resume) = output.resume() {
-        resume.check(session.database.prefix())?;
-    }
-    let resumed = output.resume().map(|resume| resume.at).filter(|at| *at > Timestamp::MIN);
     let mut statement = Statement::read(&session, &request, call, caller, output.resume()).await?;
     if let Some(call) = statement
         .parsed
@@ -116,7 +111,7 @@ async fn run(
         let result = plan::describe(&session, &chosen, &statement.parsed, &statement.params).await;
         return output.send(statement.finish(result, &chosen).await?).await;
     }
-    match choose(gateway, &session, request.transaction, resumed).await? {
+    match choose(gateway, &session, request.transaction, output.resume()).await? {
         Chosen::ReadOnly(transaction, reply) => {
             let parsed = &*statement.parsed;
             let params = &statement.params;

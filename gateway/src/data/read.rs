@@ -20,7 +20,6 @@ use std::sync::Arc;
 use tables::catalog::Table;
 use tables::read::{Span, TableRows};
 use tonic::Status;
-use truetime::Timestamp;
 
 /// Handles `Read`.
 pub(super) async fn whole(gateway: &Gateway, request: ReadRequest) -> Result<ResultSet, Status> {
@@ -232,17 +231,13 @@ async fn begin(
     let partition =
         partitions::check_read(&session, &request)?.unwrap_or_else(proto::KeyRange::all);
     check_directed(request.transaction.as_ref(), request.directed_read_options.as_ref())?;
-    if let Some(resume) = resume {
-        resume.check(database)?;
-    }
-    let resumed = resume.map(|resume| resume.at).filter(|at| *at > Timestamp::MIN);
     let limit = match usize::try_from(request.limit) {
         Ok(0) => usize::MAX,
         Ok(limit) => limit,
         Err(_) => return Err(failure::invalid("The limit must not be negative")),
     };
     let status = |error| failure::status(&error, Request::Rows);
-    match choose(gateway, &session, request.transaction.clone(), resumed).await? {
+    match choose(gateway, &session, request.transaction.clone(), resume).await? {
         Chosen::ReadOnly(transaction, reply) => {
             let source = transaction
                 .try_source(&request.table, index_name(&request))

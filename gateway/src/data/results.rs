@@ -6,12 +6,17 @@
 //! order, the request fails, so a client never sees a duplicate row or misses one.
 //!
 //! A read-write transaction has no read timestamp. Its tokens have an [origin](Resume::origin)
-//! instead.
+//! instead, and the transaction's id if the request has begun it.
+//!
+//! Some clients buffer only ten messages without a token, and lose the columns of an unfinished row
+//! unless its last value is chunked. So a message ends after a row, with a token. Only a row that is
+//! larger than a message is split, and then inside a value.
 
 use crate::convert;
 use crate::convert::failure::{self, Request};
 use crate::data::chunks::{cut, size};
 use crate::data::plan::Profile;
+use crate::session::transactions::{ID_BYTES, is_read_write};
 use bytes::{Buf, BufMut, Bytes};
 use futures::FutureExt;
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::result_set_stats::RowCount;
@@ -37,6 +42,8 @@ use truetime::Timestamp;
 pub(super) const MESSAGE_BYTES: usize = 1 << 20;
 /// The approximate size of the first message. It is small, so that the first rows arrive early.
 const FIRST_BYTES: usize = 16 << 10;
+/// A value up to this size is never split. That covers numbers, dates and timestamps.
+const CHUNK_BYTES_MIN: usize = 128;
 /// Maximum size, in bytes, of a result that is sent as a single message.
 const WHOLE_BYTES_MAX: usize = 10 << 20;
 /// How long a stream waits before it reports `UNAVAILABLE` to the client.
@@ -69,6 +76,8 @@ pub(crate) struct Resume {
     rows: u64,
     digest: u64,
     database: Prefix,
+    /// The id of the read-write transaction that the stream's first request has begun.
+    pub begun: Option<[u8; ID_BYTES]>,
 }
 
 impl Resume {
@@ -104,19 +113,22 @@ impl Resume {
     /// # Errors
     /// `INVALID_ARGUMENT`.
     pub fn read(token: &Bytes) -> Result<Option<Resume>, Status> {
-        let mut token = token.clone();
-        match token.len() {
-            0 => Ok(None),
-            // The prefix of the `main` database is empty.
-            24 | 28 => {
-                let at = token.get_u64();
-                let rows = token.get_u64();
-                let digest = token.get_u64();
-                let database = Prefix::of(&token);
-                Ok(Some(Resume { at: Timestamp::from_micros(at), rows, digest, database }))
-            }
-            _ => Err(failure::invalid("The resume token is invalid")),
+        if token.is_empty() {
+            return Ok(None);
         }
+        let resume = Resume::decode(token);
+        resume.map(Some).ok_or_else(|| failure::invalid("The resume token is invalid"))
+    }
+
+    fn decode(mut token: &[u8]) -> Option<Resume> {
+        let at = Timestamp::from_micros(token.try_get_u64().ok()?);
+        let rows = token.try_get_u64().ok()?;
+        let digest = token.try_get_u64().ok()?;
+        let (begun, prefix) =
+            token.split_first_chunk().map_or((None, token), |(id, rest)| (Some(*id), rest));
+        // The prefix of the `main` database is empty.
+        let database = matches!(prefix.len(), 0 | 4).then(|| Prefix::of(prefix))?;
+        Some(Resume { at, rows, digest, database, begun })
     }
 
     fn write(&self) -> Bytes {
@@ -124,6 +136,7 @@ impl Resume {
         token.put_u64(self.at.micros());
         token.put_u64(self.rows);
         token.put_u64(self.digest);
+        token.extend(self.begun.iter().flatten());
         token.put_slice(self.database.as_bytes());
         token.into()
     }
@@ -302,6 +315,9 @@ struct Packer {
 
 impl Packer {
     fn new(head: Head, resume: Option<Resume>, start: Resume) -> Packer {
+        let id = head.metadata.transaction.as_ref().map(|transaction| &transaction.id);
+        let begun = id.filter(|id| is_read_write(id)).and_then(|id| id[..].try_into().ok());
+        let begun = resume.map_or(begun, |resume| resume.begun);
         Packer {
             metadata: resume.is_none().then_some(head.metadata),
             stats: head.stats,
@@ -309,7 +325,7 @@ impl Packer {
             values: Vec::new(),
             bytes: 0,
             bytes_max: FIRST_BYTES,
-            position: start,
+            position: Resume { begun, ..start },
             skip: resume,
             digest: DefaultHasher::new(),
         }
@@ -318,6 +334,7 @@ impl Packer {
     fn add(&mut self, row: Row) -> Result<(), Status> {
         let values: Vec<Value> = row.iter().map(convert::write).collect();
         values.iter().for_each(|value| digest(value, &mut self.digest));
+        let before = self.position;
         self.position.rows += 1;
         self.position.digest = self.digest.finish();
         if let Some(skip) = self.skip.filter(|skip| self.position.rows <= skip.rows) {
@@ -328,41 +345,40 @@ impl Packer {
                 Ok(())
             };
         }
-        for value in values {
-            if self.bytes >= self.bytes_max {
-                self.send(false, false);
-            }
-            let mut rest = Some(value);
-            while let Some(value) = rest.take() {
-                let room = self.bytes_max.saturating_sub(self.bytes);
-                let needed = size(&value);
-                if needed <= room || needed <= MESSAGE_BYTES {
-                    self.bytes += needed;
-                    self.values.push(value);
-                } else {
-                    let (head, tail) = cut(value, room.max(FIRST_BYTES));
-                    self.values.push(head);
-                    rest = tail;
-                    if rest.is_some() {
-                        self.send(true, false);
-                    }
-                }
-            }
+        let needed: usize = values.iter().map(size).sum();
+        let has_unsent = !self.values.is_empty() || self.metadata.is_some();
+        if self.bytes + needed > MESSAGE_BYTES && has_unsent {
+            self.send(Some(before));
         }
-        if self.bytes >= self.bytes_max {
-            self.send(false, true);
+        values.into_iter().for_each(|value| self.push(value));
+        if self.bytes >= self.bytes_max || needed > MESSAGE_BYTES {
+            self.send(Some(self.position));
         }
         Ok(())
     }
 
-    /// Completes a message. `is_chunked` means that its last value continues in the next message.
-    fn send(&mut self, is_chunked: bool, is_after_a_row: bool) {
-        let token = if is_after_a_row { self.position.write() } else { Bytes::new() };
+    /// Adds a value. The part that exceeds the message continues in the next ones.
+    fn push(&mut self, value: Value) {
+        let mut rest = Some(value);
+        while let Some(value) = rest {
+            let room = MESSAGE_BYTES.saturating_sub(self.bytes).max(CHUNK_BYTES_MIN);
+            let part;
+            (part, rest) = if size(&value) <= room { (value, None) } else { cut(value, room) };
+            self.bytes += size(&part);
+            self.values.push(part);
+            if rest.is_some() {
+                self.send(None);
+            }
+        }
+    }
+
+    /// Completes a message, which ends at a position between rows, or else inside a value.
+    fn send(&mut self, end: Option<Resume>) {
         self.ready.push_back(PartialResultSet {
             metadata: self.metadata.take(),
             values: std::mem::take(&mut self.values),
-            chunked_value: is_chunked,
-            resume_token: token,
+            chunked_value: end.is_none(),
+            resume_token: end.map(|end| end.write()).unwrap_or_default(),
             ..PartialResultSet::default()
         });
         (self.bytes, self.bytes_max) = (0, MESSAGE_BYTES);
@@ -373,7 +389,7 @@ impl Packer {
         if self.skip.is_some_and(|skip| self.position.rows < skip.rows) {
             return Err(moved());
         }
-        self.send(false, true);
+        self.send(Some(self.position));
         if let Some(last) = self.ready.back_mut() {
             last.stats = self.stats;
             last.last = true;
@@ -437,6 +453,26 @@ mod tests {
         assert!(others.iter().all(|message| !message.last && message.stats.is_none()));
         assert_eq!(messages.iter().filter(|message| message.metadata.is_some()).count(), 1);
         assert!(messages[0].metadata.is_some());
+    }
+
+    #[test]
+    fn a_message_ends_after_a_row_or_inside_a_value_of_a_large_row() {
+        for (count, width, bytes) in [(90, 40, 700), (5, 3, 300_000), (2, 9, 400_000)] {
+            let rows = vec![vec![sql::Value::String("y".repeat(bytes)); width]; count];
+            let messages = pack(&rows, None).expect("packed");
+            assert!(!messages[0].resume_token.is_empty());
+            let mut sent = 0;
+            for message in &messages {
+                sent += message.values.len() - usize::from(message.chunked_value);
+                assert!(message.values.iter().map(size).sum::<usize>() <= MESSAGE_BYTES);
+                match Resume::read(&message.resume_token).expect("valid") {
+                    Some(end) => assert_eq!(end.rows * width as u64, sent as u64),
+                    None => assert!(message.chunked_value && width * bytes > MESSAGE_BYTES),
+                }
+            }
+            let expected: Vec<Value> = rows.iter().flatten().map(convert::write).collect();
+            assert!(join(&messages) == expected, "the values differ");
+        }
     }
 
     #[test]

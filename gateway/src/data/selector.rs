@@ -1,5 +1,6 @@
 //! Finds or begins a request's transaction.
 
+use super::results::Resume;
 use crate::convert;
 use crate::convert::failure::{self, Request};
 use crate::gateway::{Gateway, Session};
@@ -42,7 +43,7 @@ pub(super) enum Chosen {
 }
 
 /// Finds or begins the transaction that a request specifies. If the request resumes a stream,
-/// `resumed` is that stream's read timestamp.
+/// `resume` is its position.
 ///
 /// # Errors
 /// Fails if the options are invalid, or if the session's database has no such transaction.
@@ -50,10 +51,16 @@ pub(super) async fn choose(
     gateway: &Gateway,
     session: &Session,
     selector: Option<TransactionSelector>,
-    resumed: Option<Timestamp>,
+    resume: Option<Resume>,
 ) -> Result<Chosen, Status> {
     let database = &session.database;
-    match selector.and_then(|selector| selector.selector) {
+    let mut selector = selector.and_then(|selector| selector.selector);
+    if let Some(resume) = resume {
+        resume.check(database.prefix())?;
+        selector = continued(selector, resume)?;
+    }
+    let resumed = resume.map(|resume| resume.at).filter(|at| *at > Timestamp::MIN);
+    match selector {
         None => read_only(database, &ReadOnly::default(), true, resumed).await,
         Some(Selector::SingleUse(options)) => match options.mode {
             None => read_only(database, &ReadOnly::default(), true, resumed).await,
@@ -83,6 +90,20 @@ pub(super) async fn choose(
             let transaction = at_bound(database, TimestampBound::ReadTimestamp(at)).await?;
             Ok(Chosen::ReadOnly(Box::new(transaction), None))
         }
+    }
+}
+
+/// The selector for the rest of a stream. Clients repeat their first selector, or send the id from
+/// the stream's metadata, which is empty for a single-use transaction.
+fn continued(selector: Option<Selector>, resume: Resume) -> Result<Option<Selector>, Status> {
+    match selector {
+        Some(Selector::Id(id)) if id.is_empty() => Ok(None),
+        // A new transaction would have neither the locks nor the writes behind the rows so far.
+        Some(Selector::Begin(TransactionOptions { mode: Some(Mode::ReadWrite(_)), .. })) => {
+            let lost = || failure::aborted("A stream cannot be resumed in a new transaction");
+            Ok(Some(Selector::Id(Bytes::copy_from_slice(&resume.begun.ok_or_else(lost)?))))
+        }
+        other => Ok(other),
     }
 }
 

@@ -39,7 +39,7 @@ use txn::client::ReadWrite;
 
 /// The first byte of a read-write transaction id, and the id's length.
 const READ_WRITE: u8 = b'w';
-const ID_BYTES: usize = 17;
+pub(crate) const ID_BYTES: usize = 17;
 /// How long a transaction may be idle.
 const IDLE_MAX: Duration = Duration::from_secs(60);
 /// After this time without a request, a transaction yields its locks to those that need them. It is

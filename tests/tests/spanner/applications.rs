@@ -1,6 +1,7 @@
 //! Change streams, partitions and the text of a schema.
 
 use crate::plain::{Client, SHOP, TwoDatabases, connect, query, rest, session};
+use crate::repetitions::by_id;
 use crate::support::Process;
 use crate::support::ports::free_port;
 use crate::support::servers::Servers;
@@ -13,19 +14,19 @@ use std::io::Write;
 use std::process::Stdio;
 use tonic::{Code, Status};
 
-fn call(server: &TwoDatabases, method: &str, path: &str, body: &Json) -> Json {
+pub fn call(server: &TwoDatabases, method: &str, path: &str, body: &Json) -> Json {
     let body = if body.is_null() { String::new() } else { body.to_string() };
     let (status, answer) = rest(server.rest_port, method, path, body.as_bytes()).expect("answers");
     assert!(status == 200 && answer["error"].is_null(), "{path}: {answer}");
     answer
 }
 
-fn change_schema(server: &TwoDatabases, statements: &[&str]) {
+pub fn change_schema(server: &TwoDatabases, statements: &[&str]) {
     call(server, "PATCH", &format!("{SHOP}/ddl"), &json!({ "statements": statements }));
 }
 
 /// Inserts rows, and returns the commit timestamp.
-fn insert(
+pub fn insert(
     server: &TwoDatabases,
     session: &str,
     table: &str,
@@ -70,7 +71,10 @@ async fn a_change_stream_has_one_partition_and_resumes_after_each_record() {
     let server = TwoDatabases::start();
     let client = &mut connect(server.port).await;
     let session = &session(client, SHOP).await;
-    change_schema(&server, &["CREATE CHANGE STREAM s FOR t"]);
+    change_schema(
+        &server,
+        &["CREATE CHANGE STREAM s FOR t", "ALTER DATABASE shop SET OPTIONS (strict = true)"],
+    );
     let [first, last] =
         ["1", "2"].map(|key| insert(&server, session, "t", &["a"], &json!([[key]])));
     let read = |start: &str, token: &str, heartbeat: u32| {
@@ -92,7 +96,8 @@ async fn a_change_stream_has_one_partition_and_resumes_after_each_record() {
     let rest =
         json!([true, "t", columns, mods, "INSERT", "OLD_AND_NEW_VALUES", "1", "1", "stock", false]);
     assert_eq!(Json::from(&one[0][0][0].as_array().expect("a record")[3..]), rest);
-    let later = streamed(client, resumed.clone()).await.expect("resumes");
+    let resumed = api::ExecuteSqlRequest { transaction: by_id(&[]), ..resumed.clone() };
+    let later = streamed(client, resumed).await.expect("resumes");
     assert_eq!(Vec::from_iter(later.iter().map(|(record, _)| record)), [two]);
 
     for (request, code) in [

@@ -10,6 +10,7 @@ mod emulator;
 mod migrations;
 mod plain;
 mod protos;
+mod repetitions;
 mod servers;
 mod strict;
 #[path = "../support/mod.rs"]
