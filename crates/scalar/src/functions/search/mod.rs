@@ -12,7 +12,7 @@ use crate::{Datum, Function};
 use query::Query;
 use std::collections::BTreeSet;
 use tables::Error;
-use tables::internal::{Grams, Result, TokenList, Tokenizer, grams, term_key};
+use tables::internal::{ANY_TERM, Grams, Result, TokenList, Tokenizer, grams, term_key};
 use words::{folded, without_markup, words};
 
 /// The longest query. Each row is compared with all its words.
@@ -103,6 +103,10 @@ pub static TERMS: Function = Function::new("TERMS", |_, of| {
     let mut all: Vec<&str> = asked.iter().flat_map(|word| sizes.of(word)).collect();
     if name == SEARCH_NGRAMS.name {
         return Ok(keys(vec![all]));
+    }
+    if all.is_empty() && !asked.is_empty() {
+        // An index has no terms for words below the least size, so each row must be matched.
+        all.push(ANY_TERM);
     }
     let longest = all.iter().map(|gram| gram.chars().count()).max();
     all.retain(|gram| Some(gram.chars().count()) == longest);
@@ -206,7 +210,7 @@ fn other_list(function: &str, tokenizer: &str) -> Error {
 }
 
 /// Whether each word of the query is part of a word in the list. `place` may say where. A word that
-/// is shorter than all n-grams is never found.
+/// is shorter than all n-grams must be a whole word of the list.
 fn has_substrings(list: &TokenList, query: &str, place: &str) -> Result<bool> {
     let sizes = sizes("SEARCH_SUBSTRING", list)?;
     let asked = words(query, sizes.is_plain);
@@ -230,5 +234,7 @@ fn has_substrings(list: &TokenList, query: &str, place: &str) -> Result<bool> {
             );
         }
     };
-    Ok(is_found && !asked.is_empty() && asked.iter().all(|word| sizes.of(word).next().is_some()))
+    let has_token =
+        |part: &String| sizes.of(part).next().is_some() || list.words().any(|word| word == part);
+    Ok(is_found && !asked.is_empty() && asked.iter().all(has_token))
 }
