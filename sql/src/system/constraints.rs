@@ -1,6 +1,7 @@
 //! Constraints: primary keys, foreign keys, checks, and `NOT NULL` as a check.
 
 use super::{Declaration, in_schema, named, yes};
+use std::collections::BTreeSet;
 use tables::catalog::{Catalog, ForeignKey, INFO_READER, Phase, Table, action};
 use tables::{Row, Value};
 
@@ -56,8 +57,10 @@ struct Constraint<'c> {
 
 enum Rule<'c> {
     PrimaryKey,
-    /// The UNIQUE index that was created for the columns to which a foreign key refers.
-    Unique,
+    /// Other columns to which a foreign key refers. If it is not enforced, they may lack an index.
+    Unique {
+        is_enforced: bool,
+    },
     ForeignKey(&'c ForeignKey),
     /// A condition that no row may violate. `is_checked` says whether all stored rows are known to
     /// satisfy it.
@@ -70,7 +73,12 @@ enum Rule<'c> {
 /// Returns all constraints that the session may see. Every system table in this file is derived
 /// from this list.
 fn constraints(catalog: &Catalog) -> Vec<Constraint<'_>> {
-    let all = catalog.tables().flat_map(|table| constraints_of(table));
+    let keys = catalog.tables().flat_map(|table| &table.definition().foreign_keys);
+    let mut seen = BTreeSet::new();
+    let unique = keys.filter_map(|key| referenced_key(catalog, key)).filter(|key| {
+        matches!(key.rule, Rule::Unique { .. }) && seen.insert((key.table.id(), key.name.clone()))
+    });
+    let all = catalog.tables().flat_map(|table| constraints_of(table)).chain(unique);
     all.filter(|constraint| is_known(constraint, catalog)).collect()
 }
 
@@ -90,32 +98,17 @@ fn constraints_of(table: &Table) -> Vec<Constraint<'_>> {
     let definition = table.definition();
     let columns = table.columns();
     let own = in_schema(table.name())[1];
-    let by_id = |ids: &[u32]| -> Vec<&str> {
-        ids.iter().filter_map(|id| Some(&definition.column(*id)?.name[..])).collect()
-    };
-    let mut all = vec![Constraint {
-        name: format!("PK_{own}"),
-        table,
-        columns: table.key().iter().map(|part| &columns[part.column].name[..]).collect(),
-        rule: Rule::PrimaryKey,
-    }];
-    let indexes = table.declared_indexes().map(|index| index.definition());
-    all.extend(indexes.filter(|index| index.unique && index.is_managed).map(|index| Constraint {
-        name: index.name.clone(),
-        table,
-        columns: by_id(&index.key.iter().map(|part| part.column).collect::<Vec<u32>>()),
-        rule: Rule::Unique,
-    }));
+    let mut all = vec![primary_key(table)];
     all.extend(definition.foreign_keys.iter().map(|key| Constraint {
         name: key.name.clone(),
         table,
-        columns: by_id(&key.columns),
+        columns: column_names(table, key.columns.iter().copied()),
         rule: Rule::ForeignKey(key),
     }));
     all.extend(definition.checks.iter().map(|check| Constraint {
         name: check.name.clone(),
         table,
-        columns: by_id(&check.formula.uses),
+        columns: column_names(table, check.formula.uses.iter().copied()),
         rule: Rule::Check {
             clause: definition.written(&check.formula).to_owned(),
             is_checked: check.phase == Phase::Public,
@@ -137,7 +130,7 @@ fn table_constraints(catalog: &Catalog) -> Vec<Row> {
     let row = |constraint: Constraint<'_>| {
         let (rule, is_enforced) = match constraint.rule {
             Rule::PrimaryKey => ("PRIMARY KEY", true),
-            Rule::Unique => ("UNIQUE", true),
+            Rule::Unique { is_enforced } => ("UNIQUE", is_enforced),
             Rule::ForeignKey(key) => ("FOREIGN KEY", key.is_enforced()),
             Rule::Check { .. } => ("CHECK", true),
         };
@@ -182,10 +175,14 @@ fn column_usage(catalog: &Catalog) -> Vec<Row> {
 
 fn key_columns(catalog: &Catalog) -> Vec<Row> {
     let rows = |constraint: &Constraint<'_>| -> Vec<Row> {
-        let is_foreign = matches!(constraint.rule, Rule::ForeignKey(_));
+        let positions = match constraint.rule {
+            Rule::ForeignKey(key) => referenced_positions(catalog, key),
+            _ => Vec::new(),
+        };
+        let mut positions = positions.into_iter();
         let row = |(column, index): (&&str, i64)| {
             let mut row = [name(constraint), named(constraint.table.name())].concat();
-            let unique = is_foreign.then_some(index);
+            let unique = positions.next();
             row.extend([Value::from(*column), index.into(), unique.into()]);
             row
         };
@@ -208,8 +205,7 @@ fn checks(catalog: &Catalog) -> Vec<Row> {
 fn references(catalog: &Catalog) -> Vec<Row> {
     let row = |constraint: Constraint<'_>| {
         let Rule::ForeignKey(key) = constraint.rule else { return None };
-        let to = catalog.by_id(key.table)?;
-        let mut row = [name(&constraint), unique_key(to, key)].concat();
+        let mut row = [name(&constraint), name(&referenced_key(catalog, key)?)].concat();
         let rule = action(key.on_delete);
         let state = state(key.phase == Phase::Public);
         row.extend([Value::from("SIMPLE"), "NO ACTION".into(), rule.into(), state.into()]);
@@ -218,25 +214,49 @@ fn references(catalog: &Catalog) -> Vec<Row> {
     constraints(catalog).into_iter().filter_map(row).collect()
 }
 
-/// The primary key or the UNIQUE index to which a foreign key refers.
-fn unique_key(to: &Table, key: &ForeignKey) -> Row {
-    let has_all = |mut ids: Vec<u32>| {
-        let mut expected = key.referenced.clone();
-        ids.sort_unstable();
-        expected.sort_unstable();
-        ids == expected
-    };
-    let index = to.declared_indexes().find(|index| {
-        let definition = index.definition();
-        definition.unique && has_all(definition.key.iter().map(|part| part.column).collect())
+fn column_names(table: &Table, ids: impl IntoIterator<Item = u32>) -> Vec<&str> {
+    ids.into_iter().filter_map(|id| Some(&table.definition().column(id)?.name[..])).collect()
+}
+
+fn primary_key(table: &Table) -> Constraint<'_> {
+    Constraint {
+        name: format!("PK_{}", in_schema(table.name())[1]),
+        table,
+        columns: column_names(table, table.definition().key.iter().map(|part| part.column)),
+        rule: Rule::PrimaryKey,
+    }
+}
+
+/// The primary key or the unique columns to which a foreign key refers.
+fn referenced_key<'c>(catalog: &'c Catalog, key: &ForeignKey) -> Option<Constraint<'c>> {
+    let table: &Table = catalog.by_id(key.table)?;
+    let columns = column_names(table, key.referenced.iter().copied());
+    let indexes = table.declared_indexes().map(|index| index.definition());
+    let mut indexes: Vec<_> = indexes.filter(|index| index.unique).collect();
+    indexes.sort_by_key(|index| !index.is_managed);
+    let indexes = indexes.into_iter().map(|index| Constraint {
+        name: index.name.clone(),
+        table,
+        columns: column_names(table, index.key.iter().map(|part| part.column)),
+        rule: Rule::Unique { is_enforced: true },
     });
-    let [schema, table] = in_schema(to.name());
-    let is_primary = has_all(to.definition().key.iter().map(|part| part.column).collect());
-    let name = match index.filter(|_| !is_primary) {
-        Some(index) => in_schema(index.name())[1].to_owned(),
-        None => format!("PK_{table}"),
-    };
-    vec!["".into(), schema.into(), name.into()]
+    let found = std::iter::once(primary_key(table))
+        .chain(indexes)
+        .find(|unique| BTreeSet::from_iter(&unique.columns) == BTreeSet::from_iter(&columns));
+    Some(found.unwrap_or_else(|| Constraint {
+        name: format!("UQ_{}_{}", in_schema(table.name())[1], columns.join("_")),
+        table,
+        columns,
+        rule: Rule::Unique { is_enforced: false },
+    }))
+}
+
+/// For each column of a foreign key, the position of its counterpart in the referenced key, from 1.
+fn referenced_positions(catalog: &Catalog, key: &ForeignKey) -> Vec<i64> {
+    let Some(unique) = referenced_key(catalog, key) else { return Vec::new() };
+    let position = |name| Some(unique.columns.iter().zip(1..).find(|pair| *pair.0 == name)?.1);
+    let names = column_names(unique.table, key.referenced.iter().copied());
+    names.into_iter().filter_map(position).collect()
 }
 
 fn state(is_checked: bool) -> &'static str {
