@@ -47,6 +47,13 @@ pub trait Formulas: Send + Sync {
             None => self.compile(columns, texts)?,
         })
     }
+
+    /// The full names of the protocol buffer fields that an expression reads, and of the types that
+    /// it converts from or to text.
+    #[doc(hidden)]
+    fn proto_names(&self, _columns: &[Column], _text: &str) -> Vec<String> {
+        Vec::new()
+    }
 }
 
 /// Compiles expressions for a database with a default time zone.

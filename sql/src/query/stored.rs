@@ -76,6 +76,17 @@ impl Formulas for SharedEngine {
         let ambient = self.get()?.ambient.clone();
         stack::parsing(|| Ok(Arc::new(Stored::new(ambient, zone, columns, texts)?) as _))
     }
+
+    fn proto_names(&self, columns: &[Column], text: &str) -> Vec<String> {
+        let given = Given { name: None, columns, table: None, needs_name: false };
+        stack::parsing(|| {
+            // Compiling the text reports its errors.
+            let Ok(expr) = parse(text) else { return Vec::new() };
+            without_tables(None, &NO_PARAMS, |environment| {
+                bind::proto_names(environment, &given, &expr)
+            })
+        })
+    }
 }
 
 /// Defaults, generated columns or checks of one table.

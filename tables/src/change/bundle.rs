@@ -39,7 +39,9 @@ impl Draft<'_> {
         let (object, bundle) = self.bundle().ok_or_else(no_bundle)?;
         let changed = self.changed_bundle(bundle, change)?;
         self.check_pinned(&changed.descriptors)?;
-        let object = Object { kind: ObjectKind::Bundle(changed), ..object.clone() };
+        let object = object.clone();
+        self.renew_pinned(&changed.descriptors)?;
+        let object = Object { kind: ObjectKind::Bundle(changed), ..object };
         self.objects.insert(object.id, Some(object));
         Ok(())
     }

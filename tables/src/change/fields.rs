@@ -2,10 +2,15 @@
 //!
 //! A column keeps the descriptors of the fields that the table's expressions read. So a writer needs
 //! no bundle. `ALTER PROTO BUNDLE` must keep these fields, because a dump declares the table again.
+//!
+//! These descriptors are extracts, in files without names. [`whole`] adds named files.
+
+mod whole;
 
 use super::draft::Draft;
-use crate::catalog::{Definition, Formula};
+use crate::catalog::{Column, Definition, Formula};
 use crate::error::{Error, Result};
+use crate::formula::Formulas;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use prost::Message;
 use prost_types::{
@@ -16,20 +21,44 @@ use std::collections::{BTreeMap, BTreeSet};
 
 impl Draft<'_> {
     /// Gives the columns of a table the descriptors for its expressions.
-    pub(super) fn pin_fields(&mut self, id: u32, before: Option<&Definition>) {
+    pub(super) fn pin_fields(
+        &mut self,
+        id: u32,
+        before: Option<&Definition>,
+        formulas: &dyn Formulas,
+    ) {
         let (Some(table), Some((_, bundle))) = (self.by_id(id), self.bundle()) else { return };
+        if !table.columns.iter().any(|column| type_of(column).is_some()) {
+            return;
+        }
+        let types = Types::of(decoded(&bundle.descriptors).unwrap_or_default().file);
+        let uses = uses(table, before, &types, formulas);
         let mut pinned = table.clone();
-        for column in
-            pinned.columns.iter_mut().filter(|of| of.proto.is_some() && !of.is_tokenlist())
-        {
-            let names = members(table, column.id);
-            if before.is_none_or(|before| members(before, column.id) != names) {
+        for column in pinned.columns.iter_mut().filter(|column| type_of(column).is_some()) {
+            let id = column.id;
+            let readers =
+                |table| expressions(table).filter(|(_, formula)| formula.uses.contains(&id));
+            if before.is_none_or(|before| readers(before).ne(readers(table))) {
+                let fields = uses.iter().filter(|used| used.column == id && !types.has(&used.name));
+                let names = fields.filter_map(|used| used.name.rsplit('.').next()).collect();
                 column.set_fields(only(&bundle.descriptors, &names));
             }
         }
+        whole::pin(&mut pinned, before, &types, &uses);
         if pinned != *table {
             self.set(pinned);
         }
+    }
+
+    /// Gives the columns that keep whole types the new fields and values of these descriptors.
+    pub(super) fn renew_pinned(&mut self, descriptors: &str) -> Result<()> {
+        let types = Types::of(decoded(descriptors).unwrap_or_default().file);
+        let mut changed = Vec::new();
+        for table in self.tables() {
+            changed.extend(Some(whole::renewed(table, &types)?).filter(|new| new != table));
+        }
+        changed.into_iter().for_each(|table| self.set(table));
+        Ok(())
     }
 
     /// Refuses new descriptors that lack or change a field that an expression reads.
@@ -75,40 +104,97 @@ fn decoded(descriptors: &str) -> Option<FileDescriptorSet> {
 
 /// The fields of each message, by its full name after a dot.
 fn messages(descriptors: &str) -> BTreeMap<String, Vec<FieldDescriptorProto>> {
-    let scoped = |file: FileDescriptorProto| {
-        let package = file.package.filter(|name| !name.is_empty());
-        (package.map_or(String::new(), |name| format!(".{name}")), file.message_type)
-    };
-    let mut open: Vec<_> =
-        decoded(descriptors).unwrap_or_default().file.into_iter().map(scoped).collect();
-    let mut all = BTreeMap::new();
-    while let Some((scope, messages)) = open.pop() {
-        for message in messages {
-            let name = format!("{scope}.{}", message.name());
-            open.push((name.clone(), message.nested_type));
-            all.insert(name, message.field);
-        }
-    }
-    all
+    Types::of(decoded(descriptors).unwrap_or_default().file).messages
 }
 
-/// The words after a dot in the expressions that use a column, in lower case.
-fn members(table: &Definition, column: u32) -> BTreeSet<String> {
-    let generated = table.columns.iter().filter_map(|column| column.generated.as_ref());
-    let all = generated.chain(table.checks.iter().map(|check| &check.formula));
-    let after_dots = all
-        .filter(|of: &&Formula| of.uses.contains(&column))
-        .flat_map(|of| of.text.split('.').skip(1));
-    let words = after_dots.filter_map(|rest| {
-        rest.trim_start_matches('`')
-            .split(|char: char| !char.is_alphanumeric() && char != '_')
-            .next()
-    });
-    words.map(str::to_lowercase).collect()
+/// Messages and enums, by their full names after a dot.
+#[derive(Default)]
+struct Types {
+    messages: BTreeMap<String, Vec<FieldDescriptorProto>>,
+    enums: BTreeMap<String, EnumDescriptorProto>,
+}
+
+impl Types {
+    fn has(&self, name: &str) -> bool {
+        self.messages.contains_key(name) || self.enums.contains_key(name)
+    }
+
+    fn of(files: impl IntoIterator<Item = FileDescriptorProto>) -> Types {
+        let scoped = |file: FileDescriptorProto| {
+            let package = file.package.filter(|name| !name.is_empty());
+            let scope = package.map_or(String::new(), |name| format!(".{name}"));
+            (scope, file.message_type, file.enum_type)
+        };
+        let mut open: Vec<_> = files.into_iter().map(scoped).collect();
+        let mut all = Types::default();
+        while let Some((scope, messages, enums)) = open.pop() {
+            for values in enums {
+                all.enums.insert(format!("{scope}.{}", values.name()), values);
+            }
+            for message in messages {
+                let name = format!("{scope}.{}", message.name());
+                open.push((name.clone(), message.nested_type, message.enum_type));
+                all.messages.entry(name).or_default().extend(message.field);
+            }
+        }
+        all
+    }
+}
+
+fn type_of(column: &Column) -> Option<String> {
+    column.proto.as_ref().filter(|_| !column.is_tokenlist()).map(|name| format!(".{name}"))
+}
+
+/// The id of the generated column or the check that has an expression.
+#[derive(PartialEq)]
+enum Owner {
+    Column(u32),
+    Check(u32),
+}
+
+fn expressions(table: &Definition) -> impl Iterator<Item = (Owner, &Formula)> {
+    let columns = table.columns.iter();
+    let generated =
+        columns.filter_map(|column| Some((Owner::Column(column.id), column.generated.as_ref()?)));
+    generated.chain(table.checks.iter().map(|check| (Owner::Check(check.id), &check.formula)))
+}
+
+/// A field or a whole type that an expression over a column needs.
+struct Use {
+    column: u32,
+    /// The full name, after a dot.
+    name: String,
+    /// Whether the table had the expression before this statement.
+    is_old: bool,
+}
+
+/// Asks the binder what the expressions of a table use, if they can see all `types`.
+fn uses(
+    table: &Definition,
+    before: Option<&Definition>,
+    types: &Types,
+    formulas: &dyn Formulas,
+) -> Vec<Use> {
+    let mut described = table.columns.clone();
+    for column in &mut described {
+        whole::set_files(column, types.files(type_of(column)));
+    }
+    let mut uses = Vec::new();
+    for (owner, formula) in expressions(table) {
+        let is_old = before.into_iter().flat_map(expressions).any(|(old, _)| old == owner);
+        for name in formulas.proto_names(&described, &formula.text) {
+            uses.extend(formula.uses.iter().map(|&column| Use {
+                column,
+                name: format!(".{name}"),
+                is_old,
+            }));
+        }
+    }
+    uses
 }
 
 /// Reduces descriptors to the fields with these names. `None` if there is no such field.
-fn only(descriptors: &str, names: &BTreeSet<String>) -> Option<String> {
+fn only(descriptors: &str, names: &BTreeSet<&str>) -> Option<String> {
     let set = decoded(descriptors)?;
     let mut types = BTreeSet::new();
     let reduce = |file: FileDescriptorProto| FileDescriptorProto {
@@ -125,14 +211,11 @@ fn only(descriptors: &str, names: &BTreeSet<String>) -> Option<String> {
 /// Removes all other fields. Adds the last part of each remaining field's type name to `types`.
 fn with_fields(
     messages: Vec<DescriptorProto>,
-    names: &BTreeSet<String>,
+    names: &BTreeSet<&str>,
     types: &mut BTreeSet<String>,
 ) -> Vec<DescriptorProto> {
     let reduce = |DescriptorProto { name, mut field, nested_type, enum_type, .. }| {
-        field.retain(|field| {
-            let name = field.name().to_lowercase();
-            names.contains(&name) || names.contains(&format!("has_{name}"))
-        });
+        field.retain(|field| names.contains(field.name()));
         types.extend(
             field.iter().filter_map(|of| of.type_name().rsplit('.').next()).map(String::from),
         );

@@ -34,7 +34,7 @@ impl Draft<'_> {
         before: Option<&Definition>,
         formulas: &dyn Formulas,
     ) -> Result<()> {
-        self.pin_fields(id, before);
+        self.pin_fields(id, before, formulas);
         let Some(table) = self.by_id(id).filter(|table| table.has_formulas()) else {
             return Ok(());
         };

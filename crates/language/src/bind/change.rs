@@ -196,6 +196,21 @@ pub fn over_rows(
     Ok((binder.finish(Relation { rel, outputs, is_value: false }), used))
 }
 
+/// The protocol buffer fields that an expression reads, and the types that it converts from or to
+/// text, by their full names.
+///
+/// For an invalid expression, the list ends at the error, which [`over_rows`] reports.
+pub fn proto_names(
+    environment: Environment<'_>,
+    given: &Given<'_>,
+    expr: &ast::Expr,
+) -> Vec<String> {
+    let mut binder = Binder::new(environment);
+    let level = Level { takes_any_table: true, ..Level::of(binder.given(given)) };
+    let _ = binder.within(level, |binder| binder.expr(expr));
+    binder.proto_names.take()
+}
+
 impl Binder<'_> {
     fn given(&mut self, given: &Given<'_>) -> Vec<Named> {
         let columns: Vec<Col> = given.columns.iter().map(|of| self.new_column(&of.name)).collect();

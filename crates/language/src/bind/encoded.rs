@@ -8,12 +8,17 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 use engine::tree::{Col, Expr, ExprKind, SubqueryKind};
 use prost::Message;
 use prost_types::field_descriptor_proto::{Label, Type as Kind};
-use prost_types::{DescriptorProto, EnumDescriptorProto, FieldDescriptorProto, FileDescriptorSet};
-use scalar::functions::arrays::{
-    ARRAY_FIRST, ARRAY_LAST, OFFSET, ORDINAL, SAFE_OFFSET, SAFE_ORDINAL,
+use prost_types::{
+    DescriptorProto, EnumDescriptorProto, FieldDescriptorProto, FileDescriptorProto,
+    FileDescriptorSet,
 };
-use scalar::functions::protos::{ENUM_CAST, PROTO_AS, PROTO_FIELD, PROTO_HAS};
-use scalar::{Datum, Type};
+use scalar::functions::arrays::{
+    ARRAY_CONCAT, ARRAY_FIRST, ARRAY_LAST, ARRAY_MAX, ARRAY_MIN, ARRAY_REVERSE, ARRAY_SLICE,
+    OFFSET, ORDINAL, SAFE_OFFSET, SAFE_ORDINAL,
+};
+use scalar::functions::operators::{ARRAY, GREATEST, LEAST, NULLIF, STRUCT};
+use scalar::functions::protos::{ENUM_CAST, PROTO_AS, PROTO_FIELD, PROTO_HAS, PROTO_TEXT};
+use scalar::{Datum, Field, Function, Type};
 use sqlparser::ast::{ArrayElemTypeDef, DataType, Ident};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,6 +28,14 @@ use tables::{Error, Value};
 
 /// How many `TOKENLIST` columns may lie between one and its text.
 const LISTS_DEPTH_MAX: usize = 4;
+/// The functions that return values of their first argument.
+#[rustfmt::skip]
+static FROM_FIRST: [&Function; 11] = [
+    &OFFSET, &ORDINAL, &SAFE_OFFSET, &SAFE_ORDINAL, &ARRAY_FIRST, &ARRAY_LAST, &ARRAY_MAX,
+    &ARRAY_MIN, &ARRAY_REVERSE, &ARRAY_SLICE, &NULLIF,
+];
+/// The functions that return values of any argument.
+static FROM_ALL: [&Function; 4] = [&ARRAY, &ARRAY_CONCAT, &GREATEST, &LEAST];
 
 /// What the bytes of a column, or of its elements, mean.
 pub(super) enum Encoded {
@@ -55,10 +68,12 @@ impl Binder<'_> {
 
     /// The name of the protocol buffer type of a value, or of its elements.
     pub(super) fn proto_of<'e>(&'e self, expr: &'e Expr) -> Option<&'e str> {
-        let elements = [&OFFSET, &ORDINAL, &SAFE_OFFSET, &SAFE_ORDINAL, &ARRAY_FIRST, &ARRAY_LAST];
         match &expr.kind {
             ExprKind::Column(column) => self.proto_in(*column),
-            ExprKind::Call(function, of) if elements.contains(function) => self.proto_of(&of[0]),
+            ExprKind::Call(function, of) if FROM_FIRST.contains(function) => self.proto_of(&of[0]),
+            ExprKind::Call(function, of) if FROM_ALL.contains(function) => {
+                self.shared_proto(of.iter())
+            }
             ExprKind::Call(function, of) if **function == PROTO_FIELD => literal_text(&of[4]),
             ExprKind::Call(function, of) if **function == PROTO_AS => literal_text(&of[1]),
             ExprKind::Let(_, parts) => self.proto_of(&parts[1]),
@@ -138,14 +153,63 @@ impl Binder<'_> {
         Ok(with_proto(value, Some(name)))
     }
 
-    /// Prepares a cast to a type outside the bundle. An enum becomes its name for `STRING`.
-    pub(crate) fn without_proto(&self, of: Operand, to: &Type) -> Result<Operand> {
-        let Some(name) = self.proto_of(&of.expr).map(str::to_owned) else { return Ok(of) };
-        let has_name = of.expr.of == Type::Int64 && *to == Type::String;
-        Ok(match self.enum_values(&name)?.filter(|_| has_name) {
-            Some(values) => enum_cast(of.expr, &name, &values, false).into(),
-            None => with_proto(of.expr, None).into(),
-        })
+    /// Prepares a cast to a type outside the bundle. For `STRING`, an enum becomes its name, and a
+    /// message its text form.
+    pub(crate) fn without_proto(&self, of: Operand, to: &Type, is_safe: bool) -> Result<Operand> {
+        if self.proto_of(&of.expr).is_none() {
+            return Ok(of);
+        }
+        if *to == shaped(&of.expr.of, Type::String)
+            && let Some(text) = self.spelled(&of.expr, &Type::String, is_safe)?
+        {
+            return Ok(text.into());
+        }
+        Ok(with_proto(of.expr, None).into())
+    }
+
+    /// Converts the enums in an operand to their names, for a function that writes any value as `to`:
+    /// STRING or JSON. For STRING, messages become their text form.
+    pub(crate) fn spell(&self, operand: &mut Operand, to: &Type) -> Result<()> {
+        if let Some(spelled) = self.spelled(&operand.expr, to, false)? {
+            *operand = spelled.into();
+        }
+        Ok(())
+    }
+
+    /// Returns `None` if the value has nothing to convert.
+    fn spelled(&self, value: &Expr, to: &Type, is_safe: bool) -> Result<Option<Expr>> {
+        let Some(name) = self.proto_of(value) else { return self.spelled_parts(value, to) };
+        let result = shaped(&value.of, to.clone());
+        if value.of == shaped(&value.of, Type::Int64) {
+            let cast =
+                |values| Expr { of: result, ..enum_cast(value.clone(), name, &values, false) };
+            return Ok(self.enum_values(name)?.map(cast));
+        }
+        if *to != Type::String {
+            return Ok(None);
+        }
+        let Some(members) = self.whole_types(name)?.members(name) else { return Ok(None) };
+        let operands = vec![value.clone(), Expr::literal(name, Type::String), members];
+        let call = if is_safe { ExprKind::SafeCall } else { ExprKind::Call };
+        Ok(Some(Expr { kind: call(&PROTO_TEXT, operands), of: result }))
+    }
+
+    /// Like [`spelled`](Self::spelled), for the fields of a STRUCT that is built in place.
+    fn spelled_parts(&self, value: &Expr, to: &Type) -> Result<Option<Expr>> {
+        let (mut parts, mut fields) = match (&value.kind, &value.of) {
+            (ExprKind::Call(function, parts), Type::Struct(fields)) if **function == STRUCT => {
+                (parts.clone(), fields.to_vec())
+            }
+            _ => return Ok(None),
+        };
+        for (part, field) in parts.iter_mut().zip(&mut fields) {
+            if let Some(spelled) = self.spelled(part, to, false)? {
+                field.of = spelled.of.clone();
+                *part = spelled;
+            }
+        }
+        let result = Type::Struct(fields.into());
+        Ok((result != value.of).then(|| Expr::call(&STRUCT, parts, result)))
     }
 
     /// Converts the strings among `others` to numbers, if `value` is an enum or an array of them.
@@ -177,26 +241,35 @@ impl Binder<'_> {
     }
 
     fn enum_values(&self, name: &str) -> Result<Option<EnumDescriptorProto>> {
+        Ok(self.whole_types(name)?.enums.remove(name))
+    }
+
+    /// The descriptors that have all names of their types. Notes that those of `name` are needed.
+    fn whole_types(&self, name: &str) -> Result<Descriptors> {
+        self.proto_names.borrow_mut().push(name.to_owned());
+        // In the descriptors that a column keeps, a file without a name is only an extract.
+        self.descriptors(|file| self.bundle().is_some() || file.name.is_some())
+    }
+
+    fn descriptors(&self, is_wanted: impl Fn(&FileDescriptorProto) -> bool) -> Result<Descriptors> {
         let mut descriptors = Descriptors::default();
-        self.bundle().map_or(Ok(()), |bundle| descriptors.read(&bundle.descriptors))?;
-        Ok(descriptors.enums.remove(name))
+        let sets = self
+            .bundle()
+            .map_or(&self.pinned[..], |bundle| std::slice::from_ref(&bundle.descriptors));
+        sets.iter().try_for_each(|set| descriptors.read(set, &is_wanted))?;
+        Ok(descriptors)
     }
 
     /// Binds `value.name`.
     pub(crate) fn member(&self, of: Operand, name: &Ident) -> Result<Operand> {
         let message = self.proto_of(&of.expr).filter(|_| of.expr.of == Type::Bytes);
         let Some(message) = message.map(str::to_owned) else { return syntax::member(of, name) };
-        let mut descriptors = Descriptors::default();
-        let sets = self
-            .bundle()
-            .map_or(&self.pinned[..], |bundle| std::slice::from_ref(&bundle.descriptors));
-        sets.iter().try_for_each(|set| descriptors.read(set))?;
+        let descriptors = self.descriptors(|_| true)?;
         let find = |name: &str| {
-            descriptors
-                .messages
-                .get(&message)?
-                .iter()
-                .find(|field| field.name().eq_ignore_ascii_case(name))
+            let mut fields = descriptors.messages.get(&message)?.iter();
+            let field = fields.find(|field| field.name().eq_ignore_ascii_case(name))?;
+            self.proto_names.borrow_mut().push(format!("{message}.{}", field.name()));
+            Some(field)
         };
         let number =
             |field: &FieldDescriptorProto| Expr::literal(i64::from(field.number()), Type::Int64);
@@ -225,6 +298,11 @@ impl Binder<'_> {
             ))),
         }
     }
+}
+
+/// The type `element`, or an array of it if `model` is an array.
+fn shaped(model: &Type, element: Type) -> Type {
+    if model.element().is_some() { element.array() } else { element }
 }
 
 fn with_proto(value: Expr, name: Option<&str>) -> Expr {
@@ -268,12 +346,13 @@ fn tokenizer(table: &Table, column: &Column, depth: usize) -> Option<Tokenizer> 
 }
 
 impl Descriptors {
-    fn read(&mut self, text: &str) -> Result<()> {
+    fn read(&mut self, text: &str, is_wanted: impl Fn(&FileDescriptorProto) -> bool) -> Result<()> {
         let set = BASE64_STANDARD
             .decode(text)
             .ok()
             .and_then(|bytes| FileDescriptorSet::decode(&bytes[..]).ok());
-        for file in set.ok_or_else(|| Error::schema("the proto descriptors cannot be read"))?.file {
+        let set = set.ok_or_else(|| Error::schema("the proto descriptors cannot be read"))?;
+        for file in set.file.into_iter().filter(is_wanted) {
             let scope = file.package.map_or(String::new(), |package| package + ".");
             self.add(scope.trim_start_matches('.'), file.message_type, file.enum_type);
         }
@@ -292,6 +371,37 @@ impl Descriptors {
             self.add(&format!("{name}."), message.nested_type, message.enum_type);
             self.messages.entry(name).or_default().extend(message.field);
         }
+    }
+
+    /// The last argument of [`PROTO_TEXT`], or `None` if the message is not described.
+    fn members(mut self, message: &str) -> Option<Expr> {
+        self.messages.get(message)?;
+        let mut members: BTreeMap<(String, i32), [Datum; 4]> = BTreeMap::new();
+        let mut open = vec![message.to_owned()];
+        while let Some(owner) = open.pop() {
+            let mut add = |number, name: &str, kind: Kind, inner: &str, is_repeated: bool| {
+                let member = [name.into(), (kind as i64).into(), inner.into(), is_repeated.into()];
+                members.entry((owner.clone(), number)).or_insert(member);
+            };
+            for field in self.messages.remove(&owner).unwrap_or_default() {
+                let inner = field.type_name().trim_start_matches('.');
+                let is_repeated = field.label() == Label::Repeated;
+                add(field.number(), field.name(), field.r#type(), inner, is_repeated);
+                open.push(inner.to_owned());
+            }
+            for value in self.enums.remove(&owner).unwrap_or_default().value {
+                add(value.number(), value.name(), Kind::Enum, "", false);
+            }
+        }
+        let rows = members.into_iter().map(|((owner, number), rest)| {
+            Datum::Struct(
+                [owner.into(), i64::from(number).into()].into_iter().chain(rest).collect(),
+            )
+        });
+        let types =
+            [Type::String, Type::Int64, Type::String, Type::Int64, Type::String, Type::Bool];
+        let fields = types.map(|of| Field { name: String::new(), of });
+        Some(Expr::literal(rows.collect::<Vec<Datum>>(), Type::Struct(fields.into()).array()))
     }
 
     /// The type of one value of a field, and its value if it is not set.

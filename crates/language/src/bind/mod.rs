@@ -44,7 +44,7 @@ mod strict;
 mod window;
 mod with;
 
-pub use change::{Given, Receiver, Target, changed_rows, inserted, over_rows, values};
+pub use change::{Given, Receiver, Target, changed_rows, inserted, over_rows, proto_names, values};
 pub(crate) use encoded::plain;
 pub use items::implicit_name;
 pub use operand::{Form, Operand};
@@ -164,6 +164,8 @@ pub(crate) struct Binder<'b> {
     encoded: BTreeMap<Col, encoded::Encoded>,
     /// The descriptors that these columns keep for the expressions of a schema, which see no bundle.
     pinned: Vec<String>,
+    /// See [`proto_names`].
+    proto_names: std::cell::RefCell<Vec<String>>,
 }
 
 /// Rows with the columns that a query returns.
@@ -261,6 +263,7 @@ impl<'b> Binder<'b> {
             operand_types: Vec::new(),
             encoded: BTreeMap::new(),
             pinned: Vec::new(),
+            proto_names: Default::default(),
         };
         binder.lock = binder.least_lock();
         binder

@@ -66,6 +66,13 @@ static SUBSCRIPTS: [Signature<Function>; 2] = [
 /// The names that a call may give to an argument of a signature.
 const ARGUMENT_NAMES: [&str; 2] = ["wide_number_mode", "stringify_wide_numbers"];
 
+/// The functions that convert values of any type to JSON.
+#[rustfmt::skip]
+const CONVERTING: [&str; 7] = [
+    "JSON_ARRAY", "JSON_ARRAY_APPEND", "JSON_ARRAY_INSERT", "JSON_OBJECT", "JSON_SET",
+    "SAFE_TO_JSON", "TO_JSON",
+];
+
 /// Binds a call of a JSON function, with its named arguments. `name` is in upper case.
 pub(super) fn special(
     binder: &mut Binder<'_>,
@@ -105,6 +112,9 @@ pub(super) fn special(
     {
         let hint = "convert the value first: TO_JSON_STRING(TO_JSON(x))";
         return Err(misuse(name, &operands).with_hint(hint));
+    }
+    if CONVERTING.contains(&name) {
+        operands.iter_mut().try_for_each(|operand| binder.spell(operand, &Type::Json))?;
     }
     let candidates = SIGNATURES.iter().filter(|own| own.name == name);
     let (function, arguments, result) = resolve(name, candidates, operands, binder.zone())?;

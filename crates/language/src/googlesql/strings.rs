@@ -7,7 +7,7 @@ use crate::bind::{Binder, Form, Operand};
 use engine::tree::{Expr, ExprKind};
 use scalar::functions::legacy::arrow::CAST_TO_TYPE;
 use scalar::functions::strings::*;
-use scalar::{Function, Type};
+use scalar::{Datum, Function, Type};
 use sqlparser::ast::{self, FunctionArg, FunctionArgExpr, TrimWhereField};
 use tables::Error;
 use tables::internal::Result;
@@ -158,6 +158,15 @@ pub(super) fn special(
             }
             _ => binder.expr(value)?,
         });
+    }
+    if let ("FORMAT", [format, values @ ..]) = (name, &mut operands[..])
+        && let ExprKind::Literal(Datum::String(format)) = &format.expr.kind
+    {
+        for (letter, value) in format_letters(format).zip(values) {
+            if matches!(letter, 't' | 'T') {
+                binder.spell(value, &Type::String)?;
+            }
+        }
     }
     apply(binder, name, operands).map(Some)
 }

@@ -1,10 +1,15 @@
 //! Fields of protocol buffer messages, and names of enum values. The binder has read the descriptors.
 
+mod text;
+
+pub use text::PROTO_TEXT;
+
 use super::out_of_range;
 use crate::{Datum, Function, Type};
 use prost::encoding::{DecodeContext, WireType, decode_key, decode_varint, skip_field};
 use tables::Error;
 use tables::internal::Result;
+use tables::json::Json;
 
 /// The numbers of the field types in `descriptor.proto` whose values need a conversion.
 const DOUBLE: i64 = 1;
@@ -16,6 +21,7 @@ const BOOL: i64 = 8;
 const STRING: i64 = 9;
 const MESSAGE: i64 = 11;
 const BYTES: i64 = 12;
+const ENUM: i64 = 14;
 const SFIXED32: i64 = 15;
 const SFIXED64: i64 = 16;
 const SINT32: i64 = 17;
@@ -62,15 +68,37 @@ pub static PROTO_HAS: Function = Function::new("PROTO_HAS", |_, of| {
 pub static PROTO_AS: Function = Function::new("PROTO_AS", |_, of| Ok(of[0].clone())).taking_null();
 
 /// `(value, name of the enum, its names, its numbers)`: the number for a name, or the name for a
-/// number. The name of an unknown number is its digits.
-pub static ENUM_CAST: Function = Function::new("ENUM_CAST", |_, of| {
+/// number, as STRING or JSON. An unknown number keeps its digits. The value may be an array.
+pub static ENUM_CAST: Function = Function::new("ENUM_CAST", |call, of| {
+    let is_json = *call.result.element().unwrap_or(call.result) == Type::Json;
+    each(&of[0], &|value| enum_cast(value, of, is_json))
+});
+
+/// Converts a value, or each element of an array.
+fn each(value: &Datum, convert: &dyn Fn(&Datum) -> Result<Datum>) -> Result<Datum> {
+    match value {
+        Datum::Null => Ok(Datum::Null),
+        Datum::Array(elements) => {
+            let elements = elements.iter().map(|element| each(element, convert));
+            Ok(elements.collect::<Result<Vec<Datum>>>()?.into())
+        }
+        _ => convert(value),
+    }
+}
+
+fn enum_cast(value: &Datum, of: &[Datum], is_json: bool) -> Result<Datum> {
     let (names, numbers) = (of[2].parts()?, of[3].parts()?);
     let mut pairs = names.iter().zip(numbers);
-    if let Datum::Int64(wanted) = of[0] {
+    if let Datum::Int64(wanted) = *value {
         let known = pairs.find(|(_, number)| number.int().is_ok_and(|own| own == wanted));
-        return Ok(known.map_or_else(|| wanted.to_string().into(), |(name, _)| name.clone()));
+        let text = match known {
+            Some((name, _)) if is_json => Json::String(name.text()?.to_owned()).to_string(),
+            Some((name, _)) => return Ok(name.clone()),
+            None => wanted.to_string(),
+        };
+        return Ok(if is_json { Datum::Json(text.into()) } else { text.into() });
     }
-    let (wanted, of_enum) = (of[0].text()?, of[1].text()?);
+    let (wanted, of_enum) = (value.text()?, of[1].text()?);
     match pairs.find(|(name, _)| name.text().is_ok_and(|own| own == wanted)) {
         Some((_, number)) => Ok(number.clone()),
         None => wanted
@@ -78,22 +106,28 @@ pub static ENUM_CAST: Function = Function::new("ENUM_CAST", |_, of| {
             .map(Datum::from)
             .map_err(|_| out_of_range(format!("enum `{of_enum}` has no value `{wanted}`"))),
     }
-});
+}
 
 /// The encoded values of a field, without their lengths.
 fn occurrences(mut message: &[u8], wanted: i64) -> Result<Vec<(WireType, &[u8])>> {
     let mut found = Vec::new();
     while !message.is_empty() {
-        let (number, wire) = decode_key(&mut message).map_err(|_| damaged())?;
-        let start = message;
-        skip_field(wire, number, &mut message, DecodeContext::default()).map_err(|_| damaged())?;
-        let mut value = &start[..start.len() - message.len()];
-        if wire == WireType::LengthDelimited {
-            decode_varint(&mut value).map_err(|_| damaged())?;
-        }
-        found.extend((i64::from(number) == wanted).then_some((wire, value)));
+        let (number, wire, value) = next_field(&mut message)?;
+        found.extend((number == wanted).then_some((wire, value)));
     }
     Ok(found)
+}
+
+/// Takes the first field from a message. Returns its number, and its value without the length.
+fn next_field<'m>(message: &mut &'m [u8]) -> Result<(i64, WireType, &'m [u8])> {
+    let (number, wire) = decode_key(message).map_err(|_| damaged())?;
+    let start = *message;
+    skip_field(wire, number, message, DecodeContext::default()).map_err(|_| damaged())?;
+    let mut value = &start[..start.len() - message.len()];
+    if wire == WireType::LengthDelimited {
+        decode_varint(&mut value).map_err(|_| damaged())?;
+    }
+    Ok((number.into(), wire, value))
 }
 
 fn number(kind: i64, bytes: &mut &[u8]) -> Result<Datum> {

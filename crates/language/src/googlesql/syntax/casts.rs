@@ -41,7 +41,7 @@ fn bind_as(binder: &mut Binder<'_>, of: &ast::Expr, to: &Type, is_safe: bool) ->
         }
         _ => {
             let of = binder.expr(of)?;
-            cast(binder.without_proto(of, to)?, to, is_safe)
+            cast(binder.without_proto(of, to, is_safe)?, to, is_safe)
         }
     }
 }
@@ -60,7 +60,7 @@ pub(super) fn bind_part(
         _ => {
             let operand = binder.expr(part)?;
             let verdict = if binder.is_strict() { check_implicit(&operand, to) } else { Ok(()) };
-            let converted = cast(binder.without_proto(operand, to)?, to, is_safe)?;
+            let converted = cast(binder.without_proto(operand, to, is_safe)?, to, is_safe)?;
             verdict.map(|()| converted)
         }
     }

@@ -29,6 +29,17 @@ pub static FORMAT_COMPUTED: Function = Function::new("FORMAT", |call, of| {
 })
 .taking_null();
 
+/// For each argument of a format, the letter of its specifier, or `*` for a width or a precision.
+pub fn format_letters(format: &str) -> impl Iterator<Item = char> {
+    let mut is_inside = false;
+    format.chars().filter(move |char| {
+        let takes_argument = is_inside && (char.is_ascii_alphabetic() || *char == '*');
+        is_inside =
+            if *char == '%' { !is_inside } else { is_inside && !char.is_ascii_alphabetic() };
+        takes_argument
+    })
+}
+
 /// Substitutes the arguments for the specifiers in a format string. Returns `None` if an argument
 /// is NULL, which makes the result NULL.
 fn formatted(format: &str, mut of: Iter<'_, Datum>) -> Result<Option<String>> {
