@@ -7,7 +7,7 @@
 use proto::Key;
 use sql::{Mutation, MutationKind, Row};
 use std::collections::{BTreeMap, BTreeSet};
-use tables::catalog::{Catalog, ForeignKey, OnDelete, Table};
+use tables::catalog::{Catalog, ForeignKey, Table};
 use tonic::Status;
 
 /// The rows and references written by earlier mutations in a commit. They can make a later deletion
@@ -95,7 +95,7 @@ impl Cascades {
 /// The foreign keys of a table that have `ON DELETE CASCADE`.
 fn cascading(table: &Table) -> impl Iterator<Item = &ForeignKey> {
     let all = table.definition().foreign_keys.iter();
-    all.filter(|constraint| constraint.is_enforced() && constraint.on_delete == OnDelete::Cascade)
+    all.filter(|constraint| constraint.cascades())
 }
 
 /// Encodes a primary key. `value` maps a column id to that column's value. Returns `None` if a

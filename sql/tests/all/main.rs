@@ -48,6 +48,7 @@ mod scan_pages;
 mod scans;
 mod schema_expressions;
 mod schema_leases;
+mod schema_moments;
 mod schema_objects;
 mod search_indexes;
 mod sequences;

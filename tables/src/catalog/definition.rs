@@ -289,7 +289,7 @@ pub struct Check {
 /// have NULL in a referring column.
 ///
 /// Writers enforce the constraint as soon as it is added. While it is `Building`, a job checks the
-/// stored rows.
+/// stored rows, and deletions do not cascade.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ForeignKey {
     /// The id, drawn from the same counter as table ids.
@@ -316,6 +316,12 @@ impl ForeignKey {
     /// Whether writers enforce the constraint.
     pub fn is_enforced(&self) -> bool {
         !self.is_note
+    }
+
+    /// Whether deleting a referenced row deletes the rows that refer to it (J12).
+    #[doc(hidden)]
+    pub fn cascades(&self) -> bool {
+        self.is_enforced() && self.on_delete == OnDelete::Cascade && self.phase == Phase::Public
     }
 }
 
@@ -459,8 +465,8 @@ impl Definition {
         self
     }
 
-    /// Returns the definition without the parts that do not change what a writer does: dropped
-    /// indexes, synonyms, the row deletion policy, `HIDDEN`, and the progress of jobs.
+    /// Returns the definition without the parts that change the result of no statement: dropped
+    /// indexes, and the progress of jobs whose success only confirms what writers already do.
     ///
     /// If this function returns equal results for two definitions, a transaction that was planned
     /// with the first can commit under the second.
@@ -469,11 +475,10 @@ impl Definition {
         plain.indexes.retain(Index::is_written);
         plain.indexes.iter_mut().for_each(|index| index.phase = Phase::Public);
         plain.checks.iter_mut().for_each(|check| check.phase = Phase::Public);
-        plain.foreign_keys.iter_mut().for_each(|key| key.phase = Phase::Public);
-        plain.columns.iter_mut().for_each(|column| {
-            (column.unchecked, column.filling, column.hidden) = (None, false, false);
-        });
-        (plain.synonyms, plain.deletion) = (Vec::new(), None);
+        let keys = plain.foreign_keys.iter_mut().filter(|key| key.on_delete != OnDelete::Cascade);
+        keys.for_each(|key| key.phase = Phase::Public);
+        let columns = plain.columns.iter_mut().filter(|column| column.is_only_tightened());
+        columns.for_each(|column| column.unchecked = None);
         plain.set_parent_rule(None);
         plain
     }

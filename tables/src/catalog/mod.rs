@@ -20,6 +20,7 @@ pub(crate) mod indexes;
 mod names;
 pub mod object;
 mod path;
+pub(crate) mod proven;
 pub mod record;
 pub(crate) mod repair;
 pub(crate) mod role;

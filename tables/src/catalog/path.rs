@@ -8,7 +8,6 @@
 //! that column too.
 
 use super::definition::Column;
-use super::table::missing_value;
 use crate::SqlError;
 use crate::encoding::key::KeyLayout;
 use crate::encoding::row::{self, Cells};
@@ -46,7 +45,7 @@ impl Path {
         }
         packed.sort_by_key(|index| columns[*index].id);
         let missing = packed.iter().filter(|index| places[**index].is_none());
-        let missing = missing.filter_map(|index| Some((*index, missing_value(&columns[*index])?)));
+        let missing = missing.filter_map(|index| Some((*index, columns[*index].missing_value()?)));
         let missing = missing.collect();
         let types = parts.iter().map(|column| columns[*column].data_type).collect();
         let precise = (0..parts.len()).filter(|part| columns[parts[*part]].has_nanos()).collect();

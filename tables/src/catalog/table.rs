@@ -13,7 +13,7 @@ use crate::encoding::Prefix;
 use crate::encoding::key::{KeyLayout, Level};
 use crate::error::{Code, Error, ErrorKind, Result, nearest};
 use crate::formula::{Formulas, InZone};
-use crate::value::{Row, Value, unbounded};
+use crate::value::{Row, Value};
 use proto::{Key, KeyRange};
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
@@ -34,6 +34,8 @@ pub struct KeyPart {
 /// A table with its key layout, indexes and column positions.
 pub struct Table {
     definition: Definition,
+    /// The definition that statements use while a job checks a column (J12).
+    former: Option<Box<Definition>>,
     key: Vec<KeyPart>,
     path: Path,
     indexes: Vec<TableIndex>,
@@ -57,12 +59,6 @@ impl fmt::Debug for Table {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_tuple("Table").field(&self.definition).finish()
     }
-}
-
-/// Returns a column's value for rows that were written before the column was added.
-pub(super) fn missing_value(column: &Column) -> Option<Value> {
-    // Parsing cannot fail, because the string was formatted from a value of this type.
-    Value::parse_exact(column.missing.as_ref()?, &unbounded(&column.data_type)).ok()
 }
 
 /// Returns the levels of a key layout, one for each of `tables`. The root table comes first.
@@ -90,7 +86,8 @@ impl Table {
         definition: Definition,
         ancestors: &[&Definition],
     ) -> Result<Table> {
-        let columns = &definition.columns;
+        let former = definition.with_former_columns().map(Box::new);
+        let columns = &former.as_deref().unwrap_or(&definition).columns;
         let tables: Vec<&Definition> = ancestors.iter().copied().chain([&definition]).collect();
         let key = definition.key.iter().map(|part| {
             let column = place_of(columns, part.column, &definition.name)?;
@@ -115,6 +112,7 @@ impl Table {
         let watches = definition.watches();
         Ok(Table {
             definition,
+            former,
             key,
             path,
             indexes,
@@ -159,11 +157,11 @@ impl Table {
     /// An expression cannot be compiled.
     #[doc(hidden)]
     pub fn try_rules(&self, formulas: &dyn Formulas) -> Result<Option<&Rules>> {
-        if !self.definition.has_formulas() {
+        if !self.in_use().has_formulas() {
             return Ok(None);
         }
         let formulas = InZone { formulas, zone: self.time_zone.as_deref() };
-        let rules = self.rules.get_or_init(|| Rules::try_new(&formulas, &self.definition));
+        let rules = self.rules.get_or_init(|| Rules::try_new(&formulas, self.in_use()));
         rules.as_ref().map(Some).map_err(Clone::clone)
     }
 
@@ -172,9 +170,14 @@ impl Table {
         &self.definition
     }
 
-    /// Returns the columns in declared order.
+    fn in_use(&self) -> &Definition {
+        self.former.as_deref().unwrap_or(&self.definition)
+    }
+
+    /// Returns the columns in declared order. An altered column keeps its former type and defaults
+    /// until its stored rows are checked.
     pub fn columns(&self) -> &[Column] {
-        &self.definition.columns
+        &self.in_use().columns
     }
 
     /// Returns the parts of the primary key.
@@ -321,6 +324,20 @@ impl Table {
     /// The same as for [`check_row`](Self::check_row).
     #[doc(hidden)]
     pub fn try_check_value(&self, column: &Column, value: &mut Value) -> Result<()> {
+        self.check_rule(column, value)?;
+        if column.unchecked.is_some() {
+            self.check_new_rule(column, value)?;
+        }
+        Ok(())
+    }
+
+    /// Checks a value against the rule that its column will have if the job's check succeeds.
+    pub(crate) fn check_new_rule(&self, column: &Column, value: &Value) -> Result<()> {
+        let altered = self.definition.column(column.id).unwrap_or(column);
+        self.check_rule(altered, &mut value.clone().recoded(&altered.data_type))
+    }
+
+    fn check_rule(&self, column: &Column, value: &mut Value) -> Result<()> {
         if value.is_null() {
             if column.not_null {
                 return Err(Error::new(

@@ -14,9 +14,10 @@ use super::statement::{ColumnDefinition, Expression, TableChange};
 use super::table::{COLUMNS_MAX, check_column, check_name, deletion, limit};
 use crate::catalog::Phase;
 use crate::catalog::extra::TOKENLIST;
-use crate::catalog::{Column, Defaults, Definition, OnDelete, Rule, unknown_column};
+use crate::catalog::proven::length;
+use crate::catalog::{Column, Definition, OnDelete, Rule, unknown_column};
 use crate::error::{Code, Error, Result};
-use crate::value::{Element, Type, Value, unbounded};
+use crate::value::{Type, Value};
 
 impl Draft<'_> {
     pub(super) fn alter_table(&mut self, name: &str, change: &TableChange) -> Result<()> {
@@ -292,16 +293,10 @@ impl Draft<'_> {
         let Some(mut table) = self.by_id(table).cloned() else { return false };
         let found = table.columns.iter_mut().find(|found| found.id == column);
         let Some(column) = found else { return false };
-        let Some(before) = column.unchecked.take() else { return false };
-        if !satisfied {
-            set_type(column, before.data_type);
-            column.not_null = before.not_null;
-            column.commit_timestamp &= !before.has_future;
-            if let Some(former) = before.defaults {
-                let Defaults { default, on_update, sequence } = *former;
-                (column.default, column.on_update, column.sequence) =
-                    (default, on_update, sequence);
-            }
+        match (&column.unchecked, satisfied) {
+            (None, _) => return false,
+            (Some(_), true) => column.unchecked = None,
+            (Some(_), false) => column.revert(),
         }
         self.set(table);
         true
@@ -426,6 +421,11 @@ fn alter_column(
             format!("cannot change the type of column `{name}`: index `{index}` contains it");
         return Err(Error::schema(message));
     }
+    let missing = column.missing_value().map(|value| value.recoded(&expected.data_type));
+    if let (Some(Value::Bytes(_)), Type::String(_)) = (missing, expected.data_type) {
+        let message = format!("column `{name}` was added with a default that is not valid UTF-8");
+        return Err(Error::new(Code::StoredValueMismatch, message).with_column(&name));
+    }
     if !is_recoded && !column.data_type.same_kind(&expected.data_type) {
         let message = format!(
             "cannot change column `{name}` from {} to {}",
@@ -454,7 +454,7 @@ fn alter_column(
     let not_null = column.not_null;
     let before = Rule { data_type, not_null, has_future: false, defaults: None };
     let column = &mut table.columns[position];
-    set_type(column, expected.data_type);
+    column.set_type(expected.data_type);
     column.not_null = expected.not_null;
     column.unchecked = (stricter && !is_new).then_some(before);
     Ok(())
@@ -496,24 +496,12 @@ fn set_proto(table: &mut Definition, expected: &ColumnDefinition) -> Result<()> 
 
 /// Rejects a change to a column while the stored rows are being checked against its new rule.
 fn check_settled(column: &Column) -> Result<()> {
-    if column.unchecked.is_none() {
+    if column.unchecked.is_none() && !column.filling {
         return Ok(());
     }
     let message =
         format!("cannot change column `{}`: the rows are still being checked", column.name);
     Err(Error::schema(message).with_hint("SHOW JOBS shows the progress"))
-}
-
-/// Changes a column's type. Also converts `missing`, the value for rows that were written before
-/// the column was added.
-fn set_type(column: &mut Column, data_type: Type) {
-    let text = column.missing.take();
-    column.missing =
-        text.map(|text| match Value::parse_exact(&text, &unbounded(&column.data_type)) {
-            Ok(value) => value.recoded(&data_type).to_string(),
-            Err(_) => text,
-        });
-    column.data_type = data_type;
 }
 
 fn set_default(table: &mut Definition, name: &str, default: Option<&Expression>) -> Result<()> {
@@ -530,18 +518,6 @@ fn set_default(table: &mut Definition, name: &str, default: Option<&Expression>)
     let column = &mut table.columns[index];
     (column.default, column.sequence) = (default, None);
     Ok(())
-}
-
-/// The maximum length of a type.
-pub(super) fn length(data_type: &Type) -> u32 {
-    match data_type {
-        Type::String(length)
-        | Type::Bytes(length)
-        | Type::Array(Element::String(length) | Element::Bytes(length)) => {
-            length.unwrap_or(u32::MAX)
-        }
-        _ => 0,
-    }
 }
 
 fn set_on_delete(table: &mut Definition, action: OnDelete) -> Result<()> {

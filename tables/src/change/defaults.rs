@@ -3,8 +3,9 @@
 //! `ALTER COLUMN` can tighten a rule and change the defaults at once. If a row breaks the rule, the
 //! whole statement is undone. Later statements about the defaults stay in effect.
 
-use super::alter::{column, length};
+use super::alter::column;
 use super::draft::Draft;
+use crate::catalog::proven::length;
 use crate::catalog::{Column, Defaults, Definition};
 use crate::error::{Error, Result};
 

@@ -58,21 +58,38 @@ impl Draft<'_> {
         Ok(())
     }
 
-    /// Rejects new uses of a column that a job is still computing. The job may fail, and drop the
-    /// column. `before` is a table's definition before the last statement.
+    /// Rejects new uses of a column whose existence or type depends on a job. `before` is a table's
+    /// definition before the last statement.
     pub(super) fn check_computed(&self, before: &Definition) -> Result<()> {
         let Some(after) = self.by_id(before.id) else { return Ok(()) };
-        let mut filling = before.columns.iter().filter(|column| column.filling);
-        let used = filling.find(|column| uses(after, column.id) > uses(before, column.id));
-        used.map_or(Ok(()), |column| Err(not_computed(column)))
+        let is_used = |column: &&Column| uses(after, column.id) > uses(before, column.id);
+        let undecided = before.columns.iter().filter(|column| check_decided(column).is_err());
+        undecided.filter(is_used).try_for_each(check_decided)
     }
 
-    /// Like [`check_computed`](Self::check_computed), for the indexes that foreign keys need.
+    /// Like [`check_computed`](Self::check_computed), for uses outside the column's table: foreign
+    /// keys with their indexes, change streams, vector indexes and grants.
     pub(super) fn check_prerequisites(&self) -> Result<()> {
         let mut indexed = self.first.iter().flat_map(|(table, index)| {
             index.key.iter().filter_map(|part| self.by_id(*table)?.column(part.column))
         });
-        indexed.find(|column| column.filling).map_or(Ok(()), |column| Err(not_computed(column)))
+        indexed.try_for_each(check_decided)?;
+        let before = Draft::new(&self.catalog, self.next_id);
+        for table in self.catalog.tables().map(|table| table.definition()) {
+            let is_used = |column: &&Column| {
+                self.is_named_elsewhere(table, column) && !before.is_named_elsewhere(table, column)
+            };
+            let undecided = table.columns.iter().filter(|column| check_decided(column).is_err());
+            undecided.filter(is_used).try_for_each(check_decided)?;
+        }
+        Ok(())
+    }
+
+    fn is_named_elsewhere(&self, table: &Definition, column: &Column) -> bool {
+        let mut keys = self.tables().flat_map(|from| &from.foreign_keys);
+        keys.any(|key| key.table == table.id && key.referenced.contains(&column.id))
+            || self.extension_using(table, Some(column.id)).is_some()
+            || self.check_not_granted("column", &column.name, table.id, Some(column.id)).is_err()
     }
 
     /// Makes a column visible after a job has computed its values, or drops the column if the job
@@ -112,9 +129,14 @@ fn uses(table: &Definition, column: u32) -> usize {
         .count()
 }
 
-fn not_computed(column: &Column) -> Error {
-    let message = format!("cannot use column `{}` yet: its values are being computed", column.name);
-    Error::schema(message).with_hint("SHOW JOBS shows the progress")
+fn check_decided(column: &Column) -> Result<()> {
+    let work = match (column.filling, column.is_being_recoded()) {
+        (true, _) => "computed",
+        (false, true) => "checked",
+        (false, false) => return Ok(()),
+    };
+    let message = format!("cannot use column `{}` yet: its values are being {work}", column.name);
+    Err(Error::schema(message).with_hint("SHOW JOBS shows the progress"))
 }
 
 /// Returns the default value of each column, and checks that it can be stored.
@@ -147,15 +169,12 @@ fn in_default(column: &Column, error: Error) -> Error {
 }
 
 fn complete(column: &mut Column, default: Value, is_volatile: bool) {
-    let is_stamp = default == Value::PENDING_COMMIT_TIMESTAMP;
+    // In a column that accepts the commit timestamp, the job also refuses a default in the future.
+    let is_stamp = default == Value::PENDING_COMMIT_TIMESTAMP
+        || (column.commit_timestamp && !default.is_null());
     if column.generated.is_some() || column.sequence.is_some() || is_volatile || is_stamp {
         column.filling = true;
     } else if !default.is_null() {
         column.missing = Some(default.to_string());
-        // Existing rows get the default value. In a column that accepts commit timestamps, no value
-        // may be in the future, so a job must check these rows.
-        if std::mem::take(&mut column.commit_timestamp) {
-            column.accept_stamps(true);
-        }
     }
 }

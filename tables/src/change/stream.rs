@@ -138,6 +138,7 @@ impl Watch {
     /// Whether records can have a column among their values.
     pub(crate) fn has(&self, table: &Definition, column: &Column) -> bool {
         is_watchable(table, column)
+            && !column.filling
             && self.columns.as_ref().is_none_or(|ids| ids.contains(&column.id))
     }
 }

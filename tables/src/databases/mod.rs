@@ -269,6 +269,7 @@ impl Databases {
             let empty = Catalog::default();
             let mut draft = Draft::new(&empty, next_id(&catalog));
             draft.set_time_zone(catalog.time_zone.as_deref())?;
+            let catalog = catalog.proven()?;
             catalog.tables().for_each(|table| draft.set(table.definition().clone().at_rest()));
             draft.copy_objects(&catalog.objects.with_empty_streams(None));
             Ok(self.create_with(name, draft.finish(Timestamp::MIN)).await?)

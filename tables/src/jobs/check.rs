@@ -24,9 +24,9 @@ pub(super) async fn run(schema: &Arc<Schema>, job: &Job, claim: &mut Claim) -> R
     while let Some(from) = next.take() {
         let page = pages::next(schema.client(), table.path(), &from, PAGE_ROWS).await?;
         for row in &page.rows {
-            let Some(mut values) = table.decode(&row.key, &row.value)? else { continue };
+            let Some(values) = table.decode(&row.key, &row.value)? else { continue };
             let key = table.key_values(&values);
-            let checked = table.try_check_value(column, &mut values[index]);
+            let checked = table.check_new_rule(column, &values[index]);
             let time =
                 checked.and_then(|()| past(schema.client().now()?, table, column, &values[index]));
             newest = newest.max(time.map_err(|error| {

@@ -281,7 +281,11 @@ impl Schema {
             let catalog = self.last();
             // The definition may have changed since the job was created.
             let current = needed(&catalog).into_iter().find(|current| current.is_same(job));
-            let Some(job) = current else { return claim::outcome(self, job).await };
+            let Some(job) = current else {
+                // Another worker has ended the job, but its change may not be in effect yet.
+                self.client().passed(catalog.since).await?;
+                return claim::outcome(self, job).await;
+            };
             job.table.try_check_writable()?;
             if let Some(claim) = Claim::take(self, &job).await? {
                 match self.do_job(&job, claim).await {

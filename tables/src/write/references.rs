@@ -65,7 +65,7 @@ impl Released {
 
     /// Whether the rows that refer to the key are deleted too.
     pub fn cascades(&self) -> bool {
-        self.is_deleted && self.foreign_key().on_delete == OnDelete::Cascade
+        self.is_deleted && self.foreign_key().cascades()
     }
 }
 
@@ -334,12 +334,16 @@ fn in_use(gone: &Released, row: &[Value]) -> Error {
     let key = from.key_text(&gone.values);
     let referring = from.key_text(&from.key_values(row));
     let verb = if gone.is_deleted { "deleted" } else { "changed" };
-    Error::new(
+    let error = Error::new(
         ErrorKind::ForeignKey,
         format!(
             "the row with key {key} cannot be {verb}: row {referring} of table `{}` refers to it (foreign key `{}`)",
             from.name(),
             constraint.name
         ),
-    ).with_table(from.name()).with_constraint(&constraint.name)
+    ).with_table(from.name()).with_constraint(&constraint.name);
+    if gone.is_deleted && constraint.on_delete == OnDelete::Cascade {
+        return error.with_hint("the foreign key cascades once the stored rows are checked");
+    }
+    error
 }

@@ -351,7 +351,7 @@ impl<'t> Writer<'t> {
                     row
                 }
             };
-            check_ungenerated(table, &mut new)?;
+            check_ungenerated(table, old.as_ref(), &mut new)?;
             merged.insert(key, (old, new));
         }
         let mut keys = Vec::new();
@@ -451,7 +451,9 @@ impl<'t> Writer<'t> {
         if let Some(rules) = rules {
             rules.try_set_on_update(&mut new, &|index| !set.contains(&index))?;
         }
-        new.iter_mut().try_for_each(|row| check_ungenerated(table, row))?;
+        for (old, new) in old.iter().zip(&mut new) {
+            check_ungenerated(table, Some(old), new)?;
+        }
         generate(table, rules, &mut new).map_err(|error| self.catalog.conceal_in(table, error))?;
         self.check_rows(table, &new)?;
         for (old, new) in old.iter().zip(&new) {
@@ -483,8 +485,11 @@ impl<'t> Writer<'t> {
             self.complete(rules, std::slice::from_mut(row), &is_column).await?;
         }
         rules.try_generate(&mut new)?;
-        for (old, mut new) in rows.iter().zip(new) {
-            table.try_check_some(&mut new, &is_column)?;
+        for (old, mut computed) in rows.iter().zip(new) {
+            table.try_check_some(&mut computed, &is_column)?;
+            // The other generated columns keep their values, which have their declared types.
+            let mut new = old.clone();
+            new[column] = computed.swap_remove(column);
             self.put(table, table.try_encode_key(&new)?, Some(old), &new)?;
         }
         Ok(())
@@ -667,9 +672,14 @@ fn check_given(table: &Table, columns: &[usize]) -> Result<()> {
     Err(Error::new(ErrorKind::Schema, message).with_hint("leave the column out"))
 }
 
-/// Checks the values of a row's non-generated columns.
-fn check_ungenerated(table: &Table, row: &mut Row) -> Result<()> {
-    table.try_check_some(row, &|index| table.columns()[index].generated.is_none())
+/// Checks the values of a row's non-generated columns. If a job has not filled a new column of the
+/// `old` row yet, it does so later, and checks that value itself.
+fn check_ungenerated(table: &Table, old: Option<&Row>, row: &mut Row) -> Result<()> {
+    table.try_check_some(row, &|index| {
+        let column = &table.columns()[index];
+        let is_unfilled = column.filling && old.is_some_and(|old| old[index].is_null());
+        column.generated.is_none() && !is_unfilled
+    })
 }
 
 /// Computes and checks each row's generated columns.
