@@ -1,23 +1,25 @@
 #!/usr/bin/env python3
 """Writes a program that compiles only while the public Rust API of a commit is intact.
 
-The program in tests/api/frozen/ was made from commit 03f5a21d, with Rust 1.95. To make it again,
-run this in a checkout of that commit:
+Each folder of tests/api/frozen/ has the program of one release. To add one, run this with Rust 1.95
+in a checkout of that commit:
 
     cat > rustdoc-json <<'END'
     #!/bin/sh
     export RUSTC_BOOTSTRAP=1
-    exec rustdoc "$@" -Zunstable-options --output-format json --document-hidden-items
+    exec rustdoc "$@" -Zunstable-options --output-format json
     END
     chmod +x rustdoc-json && . scripts/env.sh
     RUSTDOC=$PWD/rustdoc-json cargo doc --profile quick --no-deps --workspace --lib
 
 Then run this in the current checkout:
 
-    scripts/freeze_api.py 03f5a21d CHECKOUT/target/doc tests/api/frozen
+    scripts/freeze_api.py COMMIT CHECKOUT/target/doc tests/api/frozen/COMMIT
 
-The program leaves out:
+The items that need DataFusion go into scan.rs. The program leaves out:
 
+- the modules `internal`, and the crates in crates/ except for the items that `sql` exports;
+- hidden items. Those of 03f5a21d are API, so its program was made with `--document-hidden-items`;
 - items behind the feature `plants`, which the workspace does not enable;
 - traits that stable Rust cannot name (UNSTABLE_TRAITS);
 - blanket implementations of other crates, which follow from the implementations that it checks.
@@ -26,6 +28,7 @@ The script prints anything else that it cannot express.
 """
 
 import json
+import re
 import sys
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
@@ -38,6 +41,13 @@ Json = dict[str, Any]
 Key = tuple[str, str]
 
 FORMAT_VERSION = 57
+NEEDS_DATAFUSION = re.compile(r"\b(datafusion|sql::(query::)?scan)\b")
+# The crates at the top of the repository that programs may use.
+LIBRARIES = {
+    manifest.parent.name for manifest in Path(__file__).resolve().parents[1].glob("*/Cargo.toml")
+} - {"cli", "tests"}
+# Public signatures use this alias, which programs cannot name.
+INTERNAL_RESULT = "tables::error::Result"
 UNSTABLE_TRAITS = {"Freeze", "StructuralPartialEq", "TrivialClone", "UnsafeUnpin"}
 
 # rustdoc does not say whether a future or an `impl Trait` is `Send`. The program demands it of all
@@ -123,6 +133,13 @@ struct Parent {
     #[row(rows)] children: Vec<Child<i64>>,
 }
 trait Has: client::FromRow {} impl Has for Parent {}""",
+    "ToRow": """\
+#[derive(PATH)] #[row(crate = "::client")] struct Item { #[row(rename = "key")] id: i64 }
+trait Has: client::ToRow {} impl Has for Item {}""",
+    "SqlValue": """\
+#[derive(PATH)] struct Id(i64);
+#[derive(PATH)] enum State { Open, Closed }
+trait Has: client::FromValue + client::ToValue {} impl Has for Id {} impl Has for State {}""",
 }
 
 # `Vec<T>` is a value of `client` if `T` has a private trait, which rustdoc omits. These have it.
@@ -180,6 +197,7 @@ class Crate:
     def __init__(self, file: Path) -> None:
         self.name = file.stem
         self.json: Json = json.loads(file.read_text())
+        self.offers_api = self.name in LIBRARIES
         if self.json["format_version"] != FORMAT_VERSION:
             sys.exit(f"{file}: expected format {FORMAT_VERSION}; use the rustdoc of Rust 1.95")
 
@@ -214,7 +232,8 @@ class Api:
                 if key := crate.key(item["id"]):
                     self.items[key] = (crate, item)
         for crate in crates:
-            self.add_module(crate, crate.item(crate.json["root"]), crate.name)
+            if crate.offers_api:
+                self.add_module(crate, crate.item(crate.json["root"]), crate.name)
 
     def add_module(self, crate: Crate, module: Json, path: str) -> None:
         for item in map(crate.item, module["inner"]["module"]["items"]):
@@ -225,6 +244,9 @@ class Api:
                 self.add_module(*self.items[key], path)
                 continue
             inner = f"{path}::{export['name'] if export else item['name']}"
+            is_hidden = key not in self.items and key[1].split("::")[0] in self.crates
+            if is_hidden or inner.endswith("::internal"):
+                continue
             self.paths[key].append(inner)
             if key[0] == "module":
                 self.add_module(*self.items[key], inner)
@@ -293,6 +315,9 @@ class Printer:
         key = self.crate.key(path["id"])
         if not key:
             raise Unnameable(path["path"])
+        if key[1] == INTERNAL_RESULT:
+            given = [self.argument(each) for each in kind_of(path["args"])[1]["args"]]
+            return "std::result::Result" + angled([*given, "tables::Error"][:2])
         return self.api.name(key) + self.arguments(path["args"], constraints)
 
     def arguments(self, arguments: Json | None, constraints: Iterable[str] = ()) -> str:
@@ -480,7 +505,7 @@ def shape(printer: Printer, path: str, item: Json) -> Iterator[str]:
         arms = [arm]
     else:
         variants = [printer.crate.item(number) for number in value["variants"]]
-        is_closed = "non_exhaustive" not in item["attrs"]
+        is_closed = "non_exhaustive" not in item["attrs"] and not value["has_stripped_variants"]
         arms = [pattern(printer, f"{path}::{of['name']}", of)[0] for of in variants]
         arms += ["_ => {}"] * (not is_closed)
     generics = printer.generics(value["generics"])
@@ -549,7 +574,11 @@ def trait(printer: Printer, path: str, value: Json) -> Iterator[str]:
     required = [
         m for m in members if not any(map(kind_of(m["inner"])[1].get, ("has_body", "value")))
     ]
-    supertraits = printer.bounds(value["bounds"])
+    try:
+        supertraits = printer.bounds(value["bounds"])
+    except Unnameable:  # the trait is sealed, so programs can only call it
+        yield from uses_of_members(printer, path, value, members)
+        return
     associated = {
         m["name"]: m["inner"]["assoc_type"] for m in members if "assoc_type" in m["inner"]
     }
@@ -562,7 +591,12 @@ def trait(printer: Printer, path: str, value: Json) -> Iterator[str]:
     yield f"trait Has: {supertraits} {{}} impl<This: ?Sized + {path}> Has for This {{}}"
     if value["is_dyn_compatible"]:
         yield f"fn object(_: &dyn {path}{angled(name + ' = ()' for name in associated)}) {{}}"
-    for member in (m for m in members if m["name"] not in associated):
+    yield from uses_of_members(printer, path, value, members)
+
+
+def uses_of_members(printer: Printer, path: str, value: Json, members: list[Json]) -> Iterator[str]:
+    """A use of each function and constant of a trait."""
+    for member in (m for m in members if "assoc_type" not in m["inner"]):
         inputs = member["inner"].get("function", {}).get("sig", {}).get("inputs", [])
         is_unsized = value["is_dyn_compatible"] and ["self", {"generic": "Self"}] not in inputs
         this = Generics(types=[f"This: {'?Sized + ' * is_unsized}{path}"])
@@ -623,6 +657,15 @@ def bounds_of_type(printer: Printer, tagged: Json) -> Generics:
     return Generics(predicates=[text for text in own.types if ":" in text] + own.predicates)
 
 
+def nameable(path: str, checks: Iterator[str]) -> Iterator[str]:
+    """The checks of an item as one block, unless they name something that is no API."""
+    try:
+        if lines := list(checks):
+            yield block(lines)
+    except Unnameable as error:
+        print(f"{path}: left out, because it names {error}")
+
+
 def checks_of_impls(api: Api, crate: Crate) -> Iterator[str]:
     """A use of each inherent member, and a bound for each implemented trait."""
     traits: dict[tuple[str, str, str, str], list[str]] = defaultdict(list)
@@ -650,9 +693,10 @@ def checks_of_impls(api: Api, crate: Crate) -> Iterator[str]:
                 continue
             for member in map(crate.item, value["items"]):
                 path = f"<{this}>::{member['name']}"
-                yield block(use_of(replace(printer, elided="'_"), generics, path, member))
+                yield from nameable(path, use_of(replace(printer, elided="'_"), generics, path, member))
         except Unnameable as error:
-            print(f"{crate.name}: left out an implementation that names {error}")
+            if crate.offers_api:
+                print(f"{crate.name}: left out an implementation that names {error}")
     # A trait can only be implemented for a type that has its supertraits.
     for (this, declared, passed, where), bounds in sorted(traits.items()):
         has = f"trait Has{declared}: {' + '.join(sorted(bounds))}{where} {{}}"
@@ -665,12 +709,10 @@ def program(api: Api, crate: Crate) -> Iterator[str]:
         if path.split("::")[0] != crate.name:
             continue
         yield f"use {path} as _;"
-        try:
-            if checks := list(checks_of_path(api, key, path)):
-                yield block(checks)
-        except Unnameable as error:
-            print(f"{path}: left out, because it names {error}")
-    yield from checks_of_impls(api, crate)
+        yield from nameable(path, checks_of_path(api, key, path))
+    for source in api.crates.values():
+        if source is crate or (crate.name == "sql" and not source.offers_api):
+            yield from checks_of_impls(api, source)
 
 
 def main() -> None:
@@ -685,9 +727,14 @@ def main() -> None:
     )
     folder = Path(target)
     folder.mkdir(parents=True, exist_ok=True)
-    (folder / "mod.rs").write_text(header + "".join(f"mod {crate.name};\n" for crate in crates))
-    for crate in crates:
-        (folder / f"{crate.name}.rs").write_text(header + "\n".join(program(api, crate)) + "\n")
+    modules: dict[str, list[str]] = defaultdict(list)
+    for crate in (crate for crate in crates if crate.offers_api):
+        for item in program(api, crate):
+            modules["scan" if NEEDS_DATAFUSION.search(item) else crate.name].append(item)
+    listed = "".join(f"mod {name};\n" for name in modules if name != "scan")
+    (folder / "mod.rs").write_text(f'{header}{listed}#[cfg(feature = "datafusion")]\nmod scan;\n')
+    for name, items in modules.items():
+        (folder / f"{name}.rs").write_text(header + "\n".join(items) + "\n")
 
 
 if __name__ == "__main__":

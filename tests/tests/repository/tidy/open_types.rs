@@ -27,8 +27,11 @@ fn new_public_types_are_open() -> Result<()> {
         if name.starts_with("crates/") || WITHOUT_API.contains(&name.as_str()) {
             continue;
         }
-        let frozen = format!("tests/api/frozen/{name}.rs");
-        let frozen = if root().join(&frozen).exists() { read(&frozen)? } else { String::new() };
+        // Later releases have added no closed type.
+        let files = [&name[..]].into_iter().chain((name == "sql").then_some("scan"));
+        let files = files.map(|file| format!("tests/api/frozen/03f5a21d/{file}.rs"));
+        let files = files.filter(|path| root().join(path).exists());
+        let frozen = files.map(|path| read(&path)).collect::<Result<String>>()?;
         let mut released = released_types(&frozen);
         let parser = PARSER.iter().filter(|_| name == "sql");
         let parser = parser.map(|file| format!("crates/language/src/parse/{file}.rs"));

@@ -16,3 +16,5 @@ mod sql;
 mod tables;
 mod truetime;
 mod txn;
+#[cfg(feature = "datafusion")]
+mod scan;

@@ -1408,68 +1408,6 @@ const _: () = {
     const _: () = assert!(sql::query::rules::repairs::Repair::Zeros as i128 == 22);
     fn same(value: *mut sql::query::rules::repairs::Repair) -> *mut (sql::query::rules::repairs::Repair) { value }
 };
-use sql::query::scan as _;
-use sql::query::scan::Reader as _;
-const _: () = { fn same(value: *mut sql::query::scan::Reader) -> *mut (tables::read::Reader) { value } };
-use sql::query::scan::batch as _;
-use sql::query::scan::batch::Projection as _;
-const _: () = { fn same(value: *mut sql::query::scan::batch::Projection) -> *mut (sql::scan::batch::Projection) { value } };
-use sql::query::scan::batch::batch_of as _;
-const _: () = { fn call(a0: &[tables::catalog::Column], a1: &[usize], a2: &[tables::Row]) -> tables::Result<datafusion::arrow::record_batch::RecordBatch> { sql::query::scan::batch::batch_of(a0, a1, a2) } };
-use sql::query::scan::batch::name_in_queries as _;
-const _: () = { fn call(a0: &tables::catalog::Column) -> std::string::String { sql::query::scan::batch::name_in_queries(a0) } };
-use sql::query::scan::batch::schema_of as _;
-const _: () = { fn call(a0: &tables::catalog::Table) -> datafusion::arrow::datatypes::SchemaRef { sql::query::scan::batch::schema_of(a0) } };
-use sql::query::scan::batch::schema_of_columns as _;
-const _: () = { fn call(a0: &[tables::catalog::Column]) -> datafusion::arrow::datatypes::SchemaRef { sql::query::scan::batch::schema_of_columns(a0) } };
-use sql::query::scan::convert as _;
-use sql::query::scan::convert::NUMERIC as _;
-const _: () = { const fn read() { let _: *const datafusion::arrow::datatypes::DataType = &sql::query::scan::convert::NUMERIC; } };
-use sql::query::scan::convert::arrow_type as _;
-const _: () = { fn call(a0: &tables::Type) -> datafusion::arrow::datatypes::DataType { sql::query::scan::convert::arrow_type(a0) } };
-use sql::query::scan::convert::result_type as _;
-const _: () = { fn call(a0: &datafusion::arrow::datatypes::DataType) -> tables::Type { sql::query::scan::convert::result_type(a0) } };
-use sql::query::scan::convert::rows as _;
-const _: () = { fn call(a0: &datafusion::arrow::record_batch::RecordBatch) -> tables::Result<std::vec::Vec<tables::Row>> { sql::query::scan::convert::rows(a0) } };
-use sql::query::scan::convert::rows_of as _;
-const _: () = { fn call(a0: &[datafusion::arrow::array::ArrayRef], a1: usize) -> tables::Result<std::vec::Vec<tables::Row>> { sql::query::scan::convert::rows_of(a0, a1) } };
-use sql::query::scan::convert::scalar as _;
-const _: () = { fn call(a0: &datafusion::common::ScalarValue) -> std::option::Option<tables::Value> { sql::query::scan::convert::scalar(a0) } };
-use sql::query::scan::convert::sql_type as _;
-const _: () = { fn call(a0: &datafusion::arrow::datatypes::DataType) -> std::option::Option<tables::Type> { sql::query::scan::convert::sql_type(a0) } };
-use sql::query::scan::convert::values as _;
-const _: () = { fn call(a0: &datafusion::arrow::array::ArrayRef) -> tables::Result<std::vec::Vec<tables::Value>> { sql::query::scan::convert::values(a0) } };
-use sql::query::scan::estimates as _;
-use sql::query::scan::estimates::Count as _;
-const _: () = { fn same(value: *mut sql::query::scan::estimates::Count) -> *mut (sql::scan::estimates::Count) { value } };
-use sql::query::scan::estimates::Estimates as _;
-const _: () = { fn same(value: *mut sql::query::scan::estimates::Estimates) -> *mut (sql::scan::estimates::Estimates) { value } };
-use sql::query::scan::filters as _;
-use sql::query::scan::filters::constraints as _;
-const _: () = { fn call(a0: &tables::catalog::Table, a1: &[datafusion::logical_expr::Expr]) -> tables::read::Constraints { sql::query::scan::filters::constraints(a0, a1) } };
-use sql::query::scan::filters::is_useful as _;
-const _: () = { fn call(a0: &tables::catalog::Table, a1: &datafusion::logical_expr::Expr) -> bool { sql::query::scan::filters::is_useful(a0, a1) } };
-use sql::query::scan::parts as _;
-use sql::query::scan::parts::Part as _;
-const _: () = { fn same(value: *mut sql::query::scan::parts::Part) -> *mut (sql::scan::parts::Part) { value } };
-use sql::query::scan::parts::divide as _;
-const _: () = {
-    fn call(a0: &tables::read::Reader, a1: tables::read::KeySet, a2: bool) -> impl std::future::Future<Output = tables::Result<std::vec::Vec<sql::scan::parts::Part>>> { sql::query::scan::parts::divide(a0, a1, a2) }
-    fn send(a0: &tables::read::Reader, a1: tables::read::KeySet, a2: bool) -> impl Send + std::future::Future<Output = tables::Result<std::vec::Vec<sql::scan::parts::Part>>> { sql::query::scan::parts::divide(a0, a1, a2) }
-};
-use sql::query::scan::provider as _;
-use sql::query::scan::provider::TableScan as _;
-const _: () = { fn same(value: *mut sql::query::scan::provider::TableScan) -> *mut (sql::scan::provider::TableScan) { value } };
-use sql::query::scan::provider::TabletScan as _;
-const _: () = { fn same(value: *mut sql::query::scan::provider::TabletScan) -> *mut (sql::scan::provider::TabletScan) { value } };
-use sql::query::scan::stream as _;
-use sql::query::scan::stream::PAGE_ROWS as _;
-const _: () = { const fn read() { let _: *const u32 = &sql::query::scan::stream::PAGE_ROWS; } };
-use sql::query::scan::stream::batches as _;
-const _: () = {
-    fn call(a0: tables::read::Reader, a1: std::sync::Arc<sql::scan::batch::Projection>, a2: sql::scan::parts::Part, a3: std::option::Option<usize>, a4: std::option::Option<(std::sync::Arc<sql::scan::estimates::Count>, usize)>) -> impl futures::stream::Stream<Item = tables::Result<datafusion::arrow::record_batch::RecordBatch>> + std::marker::Send { sql::query::scan::stream::batches(a0, a1, a2, a3, a4) }
-    fn send(a0: tables::read::Reader, a1: std::sync::Arc<sql::scan::batch::Projection>, a2: sql::scan::parts::Part, a3: std::option::Option<usize>, a4: std::option::Option<(std::sync::Arc<sql::scan::estimates::Count>, usize)>) -> impl Send + futures::stream::Stream<Item = tables::Result<datafusion::arrow::record_batch::RecordBatch>> + std::marker::Send { sql::query::scan::stream::batches(a0, a1, a2, a3, a4) }
-};
 use sql::quoted as _;
 const _: () = { fn call(a0: &str) -> std::vec::Vec<std::ops::Range<usize>> { sql::quoted(a0) } };
 use sql::row as _;
@@ -1485,100 +1423,6 @@ use sql::row::encode as _;
 const _: () = { fn call<'v>(a0: impl std::iter::Iterator<Item = (u32, &'v tables::Value)>) -> tables::Result<std::vec::Vec<u8>> { sql::row::encode(a0) } };
 use sql::row::pending as _;
 const _: () = { fn call(a0: &[u8]) -> std::vec::Vec<u32> { sql::row::pending(a0) } };
-use sql::scan as _;
-use sql::scan::Reader as _;
-const _: () = { fn same(value: *mut sql::scan::Reader) -> *mut (tables::read::Reader) { value } };
-use sql::scan::batch as _;
-use sql::scan::batch::Projection as _;
-const _: () = {
-    fn shape(value: &sql::scan::batch::Projection) { match value {
-        sql::scan::batch::Projection { .. } => { }
-    } }
-    fn same(value: *mut sql::scan::batch::Projection) -> *mut (sql::scan::batch::Projection) { value }
-};
-use sql::scan::batch::batch_of as _;
-const _: () = { fn call(a0: &[tables::catalog::Column], a1: &[usize], a2: &[tables::Row]) -> tables::Result<datafusion::arrow::record_batch::RecordBatch> { sql::scan::batch::batch_of(a0, a1, a2) } };
-use sql::scan::batch::name_in_queries as _;
-const _: () = { fn call(a0: &tables::catalog::Column) -> std::string::String { sql::scan::batch::name_in_queries(a0) } };
-use sql::scan::batch::schema_of as _;
-const _: () = { fn call(a0: &tables::catalog::Table) -> datafusion::arrow::datatypes::SchemaRef { sql::scan::batch::schema_of(a0) } };
-use sql::scan::batch::schema_of_columns as _;
-const _: () = { fn call(a0: &[tables::catalog::Column]) -> datafusion::arrow::datatypes::SchemaRef { sql::scan::batch::schema_of_columns(a0) } };
-use sql::scan::convert as _;
-use sql::scan::convert::NUMERIC as _;
-const _: () = { const fn read() { let _: *const datafusion::arrow::datatypes::DataType = &sql::scan::convert::NUMERIC; } };
-use sql::scan::convert::arrow_type as _;
-const _: () = { fn call(a0: &tables::Type) -> datafusion::arrow::datatypes::DataType { sql::scan::convert::arrow_type(a0) } };
-use sql::scan::convert::result_type as _;
-const _: () = { fn call(a0: &datafusion::arrow::datatypes::DataType) -> tables::Type { sql::scan::convert::result_type(a0) } };
-use sql::scan::convert::rows as _;
-const _: () = { fn call(a0: &datafusion::arrow::record_batch::RecordBatch) -> tables::Result<std::vec::Vec<tables::Row>> { sql::scan::convert::rows(a0) } };
-use sql::scan::convert::rows_of as _;
-const _: () = { fn call(a0: &[datafusion::arrow::array::ArrayRef], a1: usize) -> tables::Result<std::vec::Vec<tables::Row>> { sql::scan::convert::rows_of(a0, a1) } };
-use sql::scan::convert::scalar as _;
-const _: () = { fn call(a0: &datafusion::common::ScalarValue) -> std::option::Option<tables::Value> { sql::scan::convert::scalar(a0) } };
-use sql::scan::convert::sql_type as _;
-const _: () = { fn call(a0: &datafusion::arrow::datatypes::DataType) -> std::option::Option<tables::Type> { sql::scan::convert::sql_type(a0) } };
-use sql::scan::convert::values as _;
-const _: () = { fn call(a0: &datafusion::arrow::array::ArrayRef) -> tables::Result<std::vec::Vec<tables::Value>> { sql::scan::convert::values(a0) } };
-use sql::scan::estimates as _;
-use sql::scan::estimates::Count as _;
-const _: () = {
-    fn shape(value: &sql::scan::estimates::Count) { match value {
-        sql::scan::estimates::Count { .. } => { }
-    } }
-    fn same(value: *mut sql::scan::estimates::Count) -> *mut (sql::scan::estimates::Count) { value }
-};
-use sql::scan::estimates::Estimates as _;
-const _: () = {
-    fn shape(value: &sql::scan::estimates::Estimates) { match value {
-        sql::scan::estimates::Estimates { .. } => { }
-    } }
-    fn same(value: *mut sql::scan::estimates::Estimates) -> *mut (sql::scan::estimates::Estimates) { value }
-};
-use sql::scan::filters as _;
-use sql::scan::filters::constraints as _;
-const _: () = { fn call(a0: &tables::catalog::Table, a1: &[datafusion::logical_expr::Expr]) -> tables::read::Constraints { sql::scan::filters::constraints(a0, a1) } };
-use sql::scan::filters::is_useful as _;
-const _: () = { fn call(a0: &tables::catalog::Table, a1: &datafusion::logical_expr::Expr) -> bool { sql::scan::filters::is_useful(a0, a1) } };
-use sql::scan::parts as _;
-use sql::scan::parts::Part as _;
-const _: () = {
-    // closed enum Part
-    fn shape(value: &sql::scan::parts::Part) { match value {
-        sql::scan::parts::Part::Points(f0) => { let _: *const std::vec::Vec<proto::Key> = f0; }
-        sql::scan::parts::Part::Ranges(f0, f1) => { let _: *const proto::GroupId = f0; let _: *const std::vec::Vec<proto::KeyRange> = f1; }
-    } }
-    fn same(value: *mut sql::scan::parts::Part) -> *mut (sql::scan::parts::Part) { value }
-};
-use sql::scan::parts::divide as _;
-const _: () = {
-    fn call(a0: &tables::read::Reader, a1: tables::read::KeySet, a2: bool) -> impl std::future::Future<Output = tables::Result<std::vec::Vec<sql::scan::parts::Part>>> { sql::scan::parts::divide(a0, a1, a2) }
-    fn send(a0: &tables::read::Reader, a1: tables::read::KeySet, a2: bool) -> impl Send + std::future::Future<Output = tables::Result<std::vec::Vec<sql::scan::parts::Part>>> { sql::scan::parts::divide(a0, a1, a2) }
-};
-use sql::scan::provider as _;
-use sql::scan::provider::TableScan as _;
-const _: () = {
-    fn shape(value: &sql::scan::provider::TableScan) { match value {
-        sql::scan::provider::TableScan { .. } => { }
-    } }
-    fn same(value: *mut sql::scan::provider::TableScan) -> *mut (sql::scan::provider::TableScan) { value }
-};
-use sql::scan::provider::TabletScan as _;
-const _: () = {
-    fn shape(value: &sql::scan::provider::TabletScan) { match value {
-        sql::scan::provider::TabletScan { .. } => { }
-    } }
-    fn same(value: *mut sql::scan::provider::TabletScan) -> *mut (sql::scan::provider::TabletScan) { value }
-};
-use sql::scan::stream as _;
-use sql::scan::stream::PAGE_ROWS as _;
-const _: () = { const fn read() { let _: *const u32 = &sql::scan::stream::PAGE_ROWS; } };
-use sql::scan::stream::batches as _;
-const _: () = {
-    fn call(a0: tables::read::Reader, a1: std::sync::Arc<sql::scan::batch::Projection>, a2: sql::scan::parts::Part, a3: std::option::Option<usize>, a4: std::option::Option<(std::sync::Arc<sql::scan::estimates::Count>, usize)>) -> impl futures::stream::Stream<Item = tables::Result<datafusion::arrow::record_batch::RecordBatch>> + std::marker::Send { sql::scan::stream::batches(a0, a1, a2, a3, a4) }
-    fn send(a0: tables::read::Reader, a1: std::sync::Arc<sql::scan::batch::Projection>, a2: sql::scan::parts::Part, a3: std::option::Option<usize>, a4: std::option::Option<(std::sync::Arc<sql::scan::estimates::Count>, usize)>) -> impl Send + futures::stream::Stream<Item = tables::Result<datafusion::arrow::record_batch::RecordBatch>> + std::marker::Send { sql::scan::stream::batches(a0, a1, a2, a3, a4) }
-};
 use sql::selected_parameters as _;
 const _: () = { fn call(a0: &str) -> tables::Result<std::vec::Vec<(usize, std::string::String)>> { sql::selected_parameters(a0) } };
 use sql::split as _;
@@ -1874,23 +1718,6 @@ const _: () = {
     fn send(a0: sql::ResultSet) -> impl Send + std::future::Future<Output = tables::Result<std::vec::Vec<tables::Row>>> { <sql::ResultSet>::collect(a0) }
 };
 const _: () = { const fn read() { let _: *const [sql::query::rules::repairs::Repair; 23] = &<sql::query::rules::repairs::Repair>::ALL; } };
-const _: () = { fn call(a0: std::sync::Arc<tables::catalog::Table>, a1: tables::read::Way, a2: &[usize], a3: datafusion::arrow::datatypes::SchemaRef) -> sql::scan::batch::Projection { <sql::scan::batch::Projection>::new(a0, a1, a2, a3) } };
-const _: () = { fn call<'this>(a0: &'this sql::scan::batch::Projection) -> &'this tables::catalog::Table { <sql::scan::batch::Projection>::table(a0) } };
-const _: () = { fn call<'this>(a0: &'this sql::scan::batch::Projection) -> tables::read::Way { <sql::scan::batch::Projection>::way(a0) } };
-const _: () = { fn call<'this>(a0: &'this sql::scan::batch::Projection) -> &'this datafusion::arrow::datatypes::SchemaRef { <sql::scan::batch::Projection>::schema(a0) } };
-const _: () = { fn call<'r, 'this>(a0: &'this sql::scan::batch::Projection, a1: impl std::iter::ExactSizeIterator<Item = (&'r [u8], &'r [u8])>) -> tables::Result<datafusion::arrow::record_batch::RecordBatch> { <sql::scan::batch::Projection>::batch(a0, a1) } };
-const _: () = { fn call<'this>(a0: &'this sql::scan::estimates::Estimates, a1: &tables::catalog::Table) -> datafusion::common::stats::Precision<usize> { <sql::scan::estimates::Estimates>::rows(a0, a1) } };
-const _: () = { fn call<'this>(a0: &'this sql::scan::estimates::Estimates) -> () { <sql::scan::estimates::Estimates>::forget(a0) } };
-const _: () = {
-    fn call<'this, 'item>(a0: &'this sql::scan::estimates::Estimates, a1: impl std::iter::Iterator<Item = &'item std::sync::Arc<tables::catalog::Table>>, a2: &tables::read::Reader) -> impl std::future::Future<Output = ()> { <sql::scan::estimates::Estimates>::prepare(a0, a1, a2) }
-    fn send<'this, 'item>(a0: &'this sql::scan::estimates::Estimates, a1: impl Send + std::iter::Iterator<Item = &'item std::sync::Arc<tables::catalog::Table>>, a2: &tables::read::Reader) -> impl Send + std::future::Future<Output = ()> { <sql::scan::estimates::Estimates>::prepare(a0, a1, a2) }
-};
-const _: () = { fn call(a0: std::sync::Arc<sql::scan::estimates::Estimates>, a1: &tables::catalog::Table, a2: usize) -> sql::scan::estimates::Count { <sql::scan::estimates::Count>::new(a0, a1, a2) } };
-const _: () = { fn call<'this>(a0: &'this sql::scan::estimates::Count, a1: usize, a2: usize) -> () { <sql::scan::estimates::Count>::ended(a0, a1, a2) } };
-const _: () = { fn call(a0: std::sync::Arc<tables::catalog::Table>, a1: impl std::convert::Into<std::option::Option<tables::read::Reader>>, a2: std::sync::Arc<sql::scan::estimates::Estimates>, a3: std::sync::Arc<std::sync::atomic::AtomicU64>) -> sql::scan::provider::TableScan { <sql::scan::provider::TableScan>::new(a0, a1, a2, a3) } };
-const _: () = { fn call<'this>(a0: &'this sql::scan::provider::TableScan) -> &'this tables::catalog::Table { <sql::scan::provider::TableScan>::table(a0) } };
-const _: () = { fn call(a0: sql::scan::provider::TableScan, a1: std::option::Option<&str>) -> sql::scan::provider::TableScan { <sql::scan::provider::TableScan>::with_index(a0, a1) } };
-const _: () = { fn call(a0: sql::scan::provider::TableScan, a1: std::option::Option<std::sync::Arc<tables::catalog::Rights>>) -> sql::scan::provider::TableScan { <sql::scan::provider::TableScan>::with_rights(a0, a1) } };
 const _: () = { trait Has: std::marker::Send + std::marker::Sync + std::marker::Unpin {} impl Has for sql::Database {} };
 const _: () = { trait Has: std::marker::Send + std::marker::Sync + std::marker::Unpin {} impl Has for sql::Databases {} };
 const _: () = { trait Has: std::clone::Clone + std::cmp::Eq + std::cmp::PartialEq + std::fmt::Debug + std::marker::Send + std::marker::Sync + std::marker::Unpin + std::panic::RefUnwindSafe + std::panic::UnwindSafe {} impl Has for sql::JobProgress {} };
@@ -1959,10 +1786,4 @@ const _: () = { trait Has: std::clone::Clone + std::cmp::Eq + std::cmp::PartialE
 const _: () = { trait Has: std::clone::Clone + std::cmp::PartialEq + std::fmt::Debug + std::marker::Send + std::marker::Sync + std::marker::Unpin + std::panic::RefUnwindSafe + std::panic::UnwindSafe {} impl Has for sql::parse::dml::Returning {} };
 const _: () = { trait Has: std::clone::Clone + std::cmp::Eq + std::cmp::Ord + std::cmp::PartialEq + std::cmp::PartialOrd + std::fmt::Debug + std::marker::Copy + std::marker::Send + std::marker::Sync + std::marker::Unpin + std::panic::RefUnwindSafe + std::panic::UnwindSafe {} impl Has for sql::parse::placement::Kind {} };
 const _: () = { trait Has: std::clone::Clone + std::cmp::Eq + std::cmp::PartialEq + std::fmt::Debug + std::marker::Copy + std::marker::Send + std::marker::Sync + std::marker::Unpin + std::panic::RefUnwindSafe + std::panic::UnwindSafe {} impl Has for sql::query::rules::repairs::Repair {} };
-const _: () = { trait Has: std::fmt::Debug + std::marker::Send + std::marker::Sync + std::marker::Unpin {} impl Has for sql::scan::batch::Projection {} };
-const _: () = { trait Has: std::fmt::Debug + std::marker::Send + std::marker::Sync + std::marker::Unpin {} impl Has for sql::scan::estimates::Count {} };
-const _: () = { trait Has: std::default::Default + std::fmt::Debug + std::marker::Send + std::marker::Sync + std::marker::Unpin + std::panic::UnwindSafe {} impl Has for sql::scan::estimates::Estimates {} };
-const _: () = { trait Has: std::clone::Clone + std::cmp::Eq + std::cmp::PartialEq + std::fmt::Debug + std::marker::Send + std::marker::Sync + std::marker::Unpin + std::panic::RefUnwindSafe + std::panic::UnwindSafe {} impl Has for sql::scan::parts::Part {} };
-const _: () = { trait Has: datafusion::catalog::TableProvider + std::clone::Clone + std::fmt::Debug + std::marker::Send + std::marker::Sync + std::marker::Unpin {} impl Has for sql::scan::provider::TableScan {} };
-const _: () = { trait Has: datafusion::physical_plan::DisplayAs + datafusion::physical_plan::ExecutionPlan + std::fmt::Debug + std::marker::Send + std::marker::Sync + std::marker::Unpin {} impl Has for sql::scan::provider::TabletScan {} };
 const _: () = { trait Has: std::clone::Clone + std::cmp::Eq + std::cmp::PartialEq + std::fmt::Debug + std::marker::Copy + std::marker::Send + std::marker::Sync + std::marker::Unpin + std::panic::RefUnwindSafe + std::panic::UnwindSafe {} impl Has for sql::split::Semicolon {} };
