@@ -130,7 +130,12 @@ impl Object {
         let text = text.unwrap_or_default().to_lowercase().replace('`', "");
         let is_whole =
             |at: usize| !text[..at].ends_with(|c: char| c.is_alphanumeric() || "_.".contains(c));
-        text.match_indices(&format!("{}(", called.name.to_lowercase())).any(|(at, _)| is_whole(at))
+        // A body is stored as written, so spaces or a comment may precede the arguments.
+        let is_call = |end: usize| {
+            ["(", "/*", "--", "#"].iter().any(|next| text[end..].trim_start().starts_with(next))
+        };
+        text.match_indices(&called.name.to_lowercase())
+            .any(|(at, name)| is_whole(at) && is_call(at + name.len()))
     }
 
     /// Returns the vector index, if the object is one.

@@ -20,8 +20,7 @@ impl Draft<'_> {
         match self.object(name).and_then(Object::function) {
             Some(_) if if_not_exists => return Ok(()),
             Some(old) if or_replace => {
-                let is_same =
-                    (&old.parameters, &old.returns) == (&function.parameters, &function.returns);
+                let is_same = signature(&old) == signature(function);
                 let caller = self.object(name).and_then(|object| self.caller_of(object.id));
                 if let Some(caller) = caller.filter(|_| !is_same) {
                     let message = format!(
@@ -103,6 +102,13 @@ impl Draft<'_> {
         };
         self.all_objects().find(uses).map(described)
     }
+}
+
+/// What the callers of a function rely on. The text of a default is not part of it.
+fn signature(function: &Function) -> (Vec<(&str, &str, bool)>, Option<&str>) {
+    let parameters = function.parameters.iter();
+    let parameters = parameters.map(|each| (&each.name[..], &each.of[..], each.default.is_some()));
+    (parameters.collect(), function.returns.as_deref())
 }
 
 fn described(object: &Object) -> String {
