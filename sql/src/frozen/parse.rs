@@ -17,6 +17,7 @@ use crate::parser::{
 };
 use crate::query::parsed::check_time_zone;
 use sqlparser::ast::Query;
+use tables::internal::Change;
 use tables::{Result, SqlError, change};
 use txn::client::TimestampBound;
 
@@ -147,6 +148,11 @@ pub fn parse(sql: &str) -> Result<Statement> {
         }
         Ast::Session(SessionCommand::SetTimeout(_) | SessionCommand::ShowTimeout) => {
             return Err(session::needs_session().into());
+        }
+        Ast::Schema(SchemaCommand::Extended(Change::With(statement, clauses)))
+            if clauses.adds_policy =>
+        {
+            Statement::ChangeSchema(statement)
         }
         Ast::Schema(SchemaCommand::Extended(change)) => return Err(needs_session(&change.title())),
         Ast::Database(DatabaseCommand::Tune { .. }) => return Err(needs_session("this option")),

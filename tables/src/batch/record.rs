@@ -104,7 +104,7 @@ impl Record {
         if self.is_finished() {
             stored.statements.clear();
         }
-        let taken = stored.statements.iter_mut().map(|change| change.spell(Spellings::new()));
+        let taken = stored.statements.iter_mut().map(Change::strip);
         let taken = Some(Vec::from_iter(taken)).filter(|all| all.iter().any(|own| !own.is_empty()));
         extra::set(&mut stored.unknown, SPELLINGS, taken);
         let value = serde_json::to_vec(&stored);

@@ -9,7 +9,7 @@ use crate::catalog::extra;
 use crate::catalog::spelling::Spellings;
 use crate::catalog::store::Stored;
 use crate::catalog::{Catalog, Definition, Index, Object, Record, unknown_table};
-use crate::error::{Error, Result};
+use crate::error::{Code, Error, Result};
 use proto::keys::Write;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -160,6 +160,11 @@ impl<'c> Draft<'c> {
         };
         clauses.options.iter().try_for_each(|(_, options)| self.check_locality_group(options))?;
         let before = self.find(table).cloned();
+        if clauses.adds_policy && before.as_ref().is_some_and(|before| before.deletion.is_some()) {
+            let message = format!("table `{table}` already has a row deletion policy");
+            let error = Error::new(Code::InvalidDefinition, message).with_table(table);
+            return Err(error.with_hint("REPLACE ROW DELETION POLICY changes it"));
+        }
         self.apply_released(statement)?;
         let mut after = self.table(table)?.clone();
         let is_altered = matches!(statement, Statement::AlterTable { change, .. } if !matches!(change, TableChange::AddColumn { .. }));

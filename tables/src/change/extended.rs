@@ -74,6 +74,10 @@ pub struct Clauses {
     /// The record of a batch keeps these apart, so that older programs can read it.
     #[serde(skip)]
     pub spellings: Spellings,
+    /// Whether a row deletion policy comes with `ADD`, and so must not replace one. All statements
+    /// are checked before their batch is stored, so its record omits this.
+    #[serde(skip)]
+    pub adds_policy: bool,
 }
 
 /// What has options.
@@ -144,6 +148,14 @@ impl Change {
         former
     }
 
+    /// Removes the clauses that a batch does not store with its statements. Returns the spellings.
+    pub(crate) fn strip(&mut self) -> Spellings {
+        if let Change::With(_, clauses) = self {
+            clauses.adds_policy = false;
+        }
+        self.spell(Spellings::new())
+    }
+
     /// The released statement that the change consists of or extends.
     pub fn statement(&self) -> Option<&Statement> {
         match self {
@@ -160,9 +172,10 @@ impl Change {
                 | Statement::Grant(GrantOrRevoke { what: Granted::Privileges { kind, .. }, .. }),
             ) => NEW_KINDS.contains(kind),
             Change::Released(_) => false,
-            Change::With(_, Clauses { has_nanos, is_loose, options, spellings: _ }) => {
-                *has_nanos || *is_loose || !options.is_empty()
-            }
+            Change::With(
+                _,
+                Clauses { has_nanos, is_loose, options, spellings: _, adds_policy: _ },
+            ) => *has_nanos || *is_loose || !options.is_empty(),
             _ => true,
         }
     }

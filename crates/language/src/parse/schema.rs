@@ -293,6 +293,7 @@ fn add(parser: &mut Parser<'_>, extra: &mut Clauses) -> Result<TableChange> {
         None => {}
     }
     if parser.parse_keyword(Keyword::ROW) {
+        extra.adds_policy = true;
         return Ok(TableChange::SetDeletion(Some(deletion(parser)?)));
     }
     if eat(parser, "SYNONYM") {
