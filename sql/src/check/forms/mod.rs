@@ -38,6 +38,7 @@ const SCHEMA: [&str; 5] = [
 
 /// How a form differs from the plain query.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum Symptom {
     /// One of the two fails.
     Error,
