@@ -202,7 +202,10 @@ fn columns_change() {
             table.columns()[2].has_no_null(),
         )
     };
-    assert_eq!(checked(&schema), (Type::String(Some(5)), true, false));
+    assert_eq!(checked(&schema), (Type::String(Some(10)), false, false), "until the job succeeds");
+    let altered = schema.catalog().try_table("t").unwrap().definition().columns[2].clone();
+    assert_eq!(altered.data_type, Type::String(Some(5)));
+    assert!(altered.not_null && !altered.has_no_null());
     let before = schema.with(|draft| {
         assert!(draft.end_check(1, 3, false));
         Ok(())
