@@ -107,6 +107,9 @@ pub async fn a_transaction_can_be_dropped_at_any_await(db: Arc<Database>) {
 pub async fn a_lock_that_is_left_is_noticed(db: Arc<Database>) {
     create_counters(&db).await;
     let open = db.begin_transaction(None).await.expect("it begins");
+    // The clock's bound can shrink. The next transaction must be younger, or it takes the locks.
+    let begun = db.client().now().expect("the clock has a bound").latest();
+    db.client().passed(begun).await.expect("the clock has a bound");
     count_up(&open).await.expect("it has the locks");
     let refused = counters(&db, Duration::from_millis(200)).await.expect_err("the rows are locked");
     assert_eq!(refused.kind, ErrorKind::DeadlineExceeded, "{refused}");
