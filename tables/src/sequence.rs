@@ -9,7 +9,7 @@
 
 use crate::catalog::{Catalog, Object, Sequence};
 use crate::encoding::Prefix;
-use crate::lease::Schema;
+use crate::lease::{Schema, changed};
 use crate::{ErrorKind, Result, SqlError};
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
@@ -17,7 +17,8 @@ use proto::request::LockMode;
 use proto::{Key, codec};
 use std::collections::BTreeMap;
 use std::ops::Range;
-use txn::client::{ReadWrite, Snapshot};
+use truetime::Timestamp;
+use txn::client::{ReadWrite, Snapshot, TimestampBound};
 
 /// Number of counter values that a process takes from a sequence at a time, unless it needs more.
 const BLOCK: u64 = 1_000;
@@ -27,9 +28,9 @@ const SKIPPED_MAX: u64 = 100_000;
 /// The exclusive upper bound of the counter, because sequence numbers have 63 bits.
 const COUNTER_MAX: u64 = 1 << 63;
 
-/// The blocks that a process has reserved, keyed by sequence id.
+/// The blocks that a process has reserved, keyed by sequence id, each with the timestamp of that.
 #[derive(Default)]
-pub(crate) struct Blocks(Mutex<BTreeMap<u32, Range<u64>>>);
+pub(crate) struct Blocks(Mutex<BTreeMap<u32, (Range<u64>, Timestamp)>>);
 
 /// The key of a sequence's counter.
 fn counter_key(prefix: Prefix, id: u32) -> Key {
@@ -100,6 +101,10 @@ impl Schema {
             let sequence = object.ok_or_else(|| SqlError::schema("the sequence does not exist"))?;
             let mut numbers = Vec::with_capacity(count);
             let mut skipped = 0;
+            if self.is_shared() {
+                // Another process may have restarted the sequence.
+                self.blocks().forget_older(id, catalog.since);
+            }
             while numbers.len() < count {
                 if skipped > SKIPPED_MAX {
                     let message = "the SKIP RANGE of the sequence leaves too few numbers";
@@ -110,6 +115,7 @@ impl Schema {
                 let values = match self.blocks().take(id, expected) {
                     Some(values) => values,
                     None => {
+                        self.complete_restart(id, catalog.since).await?;
                         self.blocks().add(id, self.take_block(id, expected.max(BLOCK)).await?);
                         continue;
                     }
@@ -124,12 +130,12 @@ impl Schema {
         })
     }
 
-    async fn take_block(&self, id: u32, values: u64) -> Result<Range<u64>> {
+    async fn take_block(&self, id: u32, values: u64) -> Result<(Range<u64>, Timestamp)> {
         let key = &counter_key(self.prefix(), id);
         let take = |txn: ReadWrite| async move {
             let found = txn.get_many(std::slice::from_ref(key), LockMode::Exclusive).await?;
             let Some(row) = found.into_iter().flatten().next() else {
-                return Err(SqlError::schema("the sequence was dropped"));
+                return Ok(None);
             };
             let first: u64 = codec::decode(&row).map_err(|_| damaged())?;
             let end = first.saturating_add(values).min(COUNTER_MAX);
@@ -137,9 +143,16 @@ impl Schema {
                 return Err(SqlError::new(ErrorKind::Limit, "the sequence has no more numbers"));
             }
             txn.put(key.clone(), codec::encode(&end).into());
-            Ok(first..end)
+            Ok(Some(first..end))
         };
-        Ok(self.client().run(take).await?.0)
+        match self.client().run(take).await? {
+            (Some(block), receipt) => Ok((block, receipt.timestamp)),
+            (None, _) => {
+                let snapshot = self.client().snapshot(TimestampBound::Strong)?;
+                let exists = self.fresh_at(&snapshot).await?.objects.by_id(id).is_some();
+                Err(if exists { damaged() } else { changed() })
+            }
+        }
     }
 }
 
@@ -148,16 +161,23 @@ impl Blocks {
     /// has no values left for that sequence.
     fn take(&self, id: u32, expected: u64) -> Option<Range<u64>> {
         let mut all = self.0.lock();
-        let block = all.get_mut(&id).filter(|block| !block.is_empty())?;
+        let (block, _) = all.get_mut(&id).filter(|(block, _)| !block.is_empty())?;
         let taken = block.start..block.end.min(block.start.saturating_add(expected));
         block.start = taken.end;
         Some(taken)
     }
 
-    fn add(&self, id: u32, block: Range<u64>) {
+    fn add(&self, id: u32, block: (Range<u64>, Timestamp)) {
         // Another statement may have added a block in the meantime. That block's unused values
         // become a gap.
         self.0.lock().insert(id, block);
+    }
+
+    fn forget_older(&self, id: u32, than: Timestamp) {
+        let mut all = self.0.lock();
+        if all.get(&id).is_some_and(|(_, reserved)| *reserved < than) {
+            all.remove(&id);
+        }
     }
 
     /// Discards a block, so that an altered sequence counts from its new start.
@@ -184,7 +204,7 @@ mod tests {
     fn a_block_is_handed_out_once() {
         let blocks = Blocks::default();
         assert_eq!(blocks.take(1, 5), None);
-        blocks.add(1, 10..13);
+        blocks.add(1, (10..13, Timestamp::MIN));
         assert_eq!((blocks.take(1, 2), blocks.take(1, 2)), (Some(10..12), Some(12..13)));
         assert_eq!((blocks.take(1, 2), blocks.take(2, 1)), (None, None));
     }

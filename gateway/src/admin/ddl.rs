@@ -24,9 +24,11 @@ use parking_lot::Mutex;
 use prost::Message;
 use sql::internal::{Ddl, finish_batch, run_batch_once};
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 use tables::internal::RESULT_KEPT;
 use tonic::{Code, Request, Response, Status};
+use truetime::Timestamp;
+use txn::client::TimestampBound;
 
 /// After so long without a heartbeat, a server that is asked about an operation takes it over.
 const ABANDONED_AFTER: Duration = Duration::from_secs(15);
@@ -204,8 +206,8 @@ async fn run(
         let done = metadata.commit_timestamps.len();
         let Some(rest @ [first, ..]) = statements.get(done..) else { return Ok(()) };
         if first.runs_alone() {
-            run_alone(database, first).await?;
-            metadata.commit_timestamps.push(SystemTime::now().into());
+            let at = run_alone(database, first).await?;
+            metadata.commit_timestamps.push(convert::write_timestamp(at));
         } else {
             let count = rest.iter().take_while(|statement| !statement.runs_alone()).count();
             let name = format!("{}/{done}", running.lock().name);
@@ -235,12 +237,20 @@ pub(crate) fn parse(statements: &[String], descriptors: &[u8]) -> Result<Vec<Ddl
     Ok(statements)
 }
 
-/// Runs a statement that cannot be part of a batch. Running it twice does no harm.
+/// Runs a statement that cannot be part of a batch. Running it twice does no harm. Returns a
+/// timestamp at which it is in effect.
 pub(super) async fn run_alone(
     database: &Arc<sql::Database>,
     statement: &Ddl,
-) -> Result<(), Status> {
-    run_in(&mut database.session(), statement).await
+) -> Result<Timestamp, Status> {
+    let mut session = database.session();
+    run_in(&mut session, statement).await?;
+    match session.last_commit() {
+        Some(receipt) => Ok(receipt.timestamp),
+        None => {
+            Ok(database.read_only(TimestampBound::Strong).await.map_err(schema_status)?.timestamp())
+        }
+    }
 }
 
 async fn run_in(session: &mut sql::Session, statement: &Ddl) -> Result<(), Status> {

@@ -45,7 +45,6 @@ use tables::catalog::quoted_name;
 use tables::change;
 use tables::internal::{Change, Element, Parameter};
 use tables::internal::{Plan, Result};
-use tables::lease::Made;
 use tables::{Code, Error, ErrorKind};
 use tables::{Value, timestamp_text};
 use tokio::task::AbortHandle;
@@ -554,8 +553,7 @@ impl Session {
     }
 
     async fn apply_changes(&mut self, changes: &[Change]) -> Result<Receipt> {
-        let Made { from, receipt } = self.run_changes(changes).await?;
-        self.token.observe(from.unwrap_or(Timestamp::MIN));
+        let receipt = self.run_changes(changes).await?.effective_receipt();
         self.has_committed(receipt.clone());
         Ok(receipt)
     }

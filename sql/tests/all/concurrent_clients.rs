@@ -150,8 +150,10 @@ async fn a_read_uses_the_schema_of_its_timestamp() {
         let (mut writer, mut reader) = (a.session(), b.session());
         run_script(&mut writer, PARENT).await;
         run_script(&mut writer, CHILD).await;
-        let written = writer.last_commit().expect("it was written").timestamp;
-        let from = writer.token().timestamp();
+        let snapshot = a.client().snapshot(TimestampBound::Strong).expect("a good bound");
+        let written = store::written(&snapshot, Prefix::MAIN).await.expect("it was written");
+        let from = writer.last_commit().expect("it took effect").timestamp;
+        assert_eq!(writer.token().timestamp(), from);
         assert!(from > written.plus_micros(LEASE_US), "S1: in use too early after {written}");
         for (at, found) in [
             (written, "UnknownTable: table `c` does not exist"),

@@ -2,12 +2,13 @@
 //! One process changes the schema, while another one with its own lease reads and writes.
 
 use crate::delayed_groups::Groups;
-use crate::fake_groups::{result_text, run_script};
-use sql::{Database, ErrorKind, Options, SqlError};
+use crate::fake_groups::{result_text, run_script, text};
+use sql::{Database, ErrorKind, Options, Params, SqlError};
 use std::cell::Cell;
 use std::sync::Arc;
 use std::time::Duration;
 use truetime::Timestamp;
+use txn::client::TimestampBound;
 
 const LEASE: Duration = Duration::from_millis(200);
 const DELAY_US: u64 = 4_000;
@@ -71,6 +72,13 @@ impl Processes {
 
     async fn write(&self, sql: &str) -> Result<(), ErrorKind> {
         self.user.session().execute(sql).await.map(drop).map_err(|error| error.kind)
+    }
+
+    /// Returns the timestamp of a query, and its rows or `refused`.
+    async fn read_at(&self, bound: TimestampBound, sql: &str) -> (Timestamp, String) {
+        let snapshot = self.user.read_only(bound).await.expect("it begins");
+        let rows = async { text(snapshot.query(sql, &Params::new()).await?).await };
+        (snapshot.timestamp(), rows.await.unwrap_or_else(|_| "refused".into()))
     }
 
     async fn read(&self, sql: &str) -> String {
@@ -157,6 +165,108 @@ async fn writes_continue_while_a_required_column_is_filled() {
         let add = "ALTER TABLE t ADD COLUMN tag STRING(36) NOT NULL DEFAULT (GENERATE_UUID())";
         both.during(add, write).await.expect("each row gets a value");
         assert_eq!(both.read("SELECT COUNT(*) - COUNT(DISTINCT tag) FROM t").await, "0");
+    })
+    .await;
+}
+
+const OBJECTS: &str = "
+    CREATE TABLE red (id INT64, s STRING(9), SYNONYM (lamp)) PRIMARY KEY (id);
+    CREATE TABLE green (id INT64) PRIMARY KEY (id);
+    INSERT INTO red (id, s) VALUES (1, 'ä');
+    INSERT INTO green (id) VALUES (2);
+    CREATE VIEW shown AS SELECT 1 AS n;
+    CREATE FUNCTION speed() AS (1);
+    CREATE SEQUENCE old BIT_REVERSED_POSITIVE";
+const STREAMS: &str = "SELECT COUNT(*) FROM INFORMATION_SCHEMA.CHANGE_STREAMS";
+/// Each change with a query, and its answers before and after.
+const CHANGES: [[&str; 4]; 13] = [
+    ["CREATE OR REPLACE VIEW shown AS SELECT 2 AS n", "SELECT n FROM shown", "1", "2"],
+    ["DROP VIEW shown", "SELECT n FROM shown", "2", "refused"],
+    ["CREATE VIEW shown AS SELECT 3 AS n", "SELECT n FROM shown", "refused", "3"],
+    ["CREATE OR REPLACE FUNCTION speed() AS (2)", "SELECT speed()", "1", "2"],
+    ["CREATE FUNCTION pace() AS (3)", "SELECT pace()", "refused", "3"],
+    [
+        "START BATCH DDL; ALTER TABLE red DROP SYNONYM lamp; ALTER TABLE green ADD SYNONYM lamp;
+         CREATE OR REPLACE VIEW shown AS SELECT 4 AS n; RUN BATCH",
+        "SELECT id, n FROM lamp, shown",
+        "1|3",
+        "2|4",
+    ],
+    ["ALTER TABLE green ADD COLUMN g INT64 AS (id * 3) STORED", "SELECT * FROM green", "2", "2|6"],
+    ["ALTER TABLE red ALTER COLUMN s BYTES(9)", "SELECT LENGTH(s) FROM red", "1", "2"],
+    ["CREATE INDEX by_s ON red (s)", "SELECT id FROM red@{FORCE_INDEX=by_s}", "refused", "1"],
+    ["DROP SEQUENCE old", "SELECT GET_INTERNAL_SEQUENCE_STATE(SEQUENCE old)", "NULL", "refused"],
+    [
+        "CREATE SEQUENCE old BIT_REVERSED_POSITIVE",
+        "SELECT GET_INTERNAL_SEQUENCE_STATE(SEQUENCE old)",
+        "refused",
+        "NULL",
+    ],
+    ["CREATE CHANGE STREAM lights FOR red", STREAMS, "0", "1"],
+    ["ALTER DATABASE SET OPTIONS (strict = true)", "SELECT ROW_NUMBER() OVER ()", "1", "refused"],
+];
+
+#[tokio::test]
+async fn every_read_agrees_with_the_timestamp_that_a_change_reports() {
+    with_processes(OBJECTS, async |both| {
+        for [change, query, before, after] in CHANGES {
+            let mut reads = Vec::new();
+            let read = async |_| reads.push(both.read_at(TimestampBound::Strong, query).await);
+            let reported = both.during(change, read).await.expect(change);
+            assert_eq!(reads.last().expect("one read follows").1, after, "{change}");
+            for at in [reported.minus(Duration::from_micros(1)), reported] {
+                reads.push(both.read_at(TimestampBound::ReadTimestamp(at), query).await);
+            }
+            for (at, found) in reads {
+                assert_eq!(found, if at < reported { before } else { after }, "{change}, at {at}");
+            }
+        }
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn an_identity_serves_writers_until_it_is_restarted_or_dropped() {
+    let setup = "CREATE TABLE t (id INT64, n INT64 AUTO_INCREMENT) PRIMARY KEY (id)";
+    with_processes(setup, async |both| {
+        let mut inserts = Vec::new();
+        let insert = async |id| {
+            let sql =
+                format!("INSERT t (id) VALUES ({id}) THEN RETURN BIT_REVERSE(n, TRUE) >= 900000");
+            let mut session = both.user.session();
+            let is_restarted = result_text(&mut session, &sql).await;
+            inserts.push((session.last_commit().expect(&is_restarted).timestamp, is_restarted));
+        };
+        let restart = "ALTER TABLE t ALTER COLUMN n ALTER IDENTITY RESTART COUNTER WITH 900000";
+        let reported = both.during(restart, insert).await.expect("it restarts");
+        for (at, is_restarted) in inserts {
+            assert_eq!(is_restarted, (at >= reported).to_string(), "at {at}");
+        }
+        let insert = async |id| {
+            assert_eq!(both.write(&format!("INSERT t (id) VALUES (-{id})")).await, Ok(()))
+        };
+        both.during("ALTER TABLE t DROP COLUMN n", insert).await.expect("it is dropped");
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn a_copy_has_the_objects_of_its_timestamp() {
+    let setup = "CREATE TABLE t (id INT64, n INT64 AUTO_INCREMENT) PRIMARY KEY (id)";
+    let batch = "START BATCH DDL; ALTER TABLE t DROP COLUMN n; CREATE CHANGE STREAM s; RUN BATCH";
+    with_processes(setup, async |both| {
+        let reported = both.during(batch, async |_| {}).await.expect("it runs");
+        let databases = both.user.databases();
+        let announced = reported.minus(LEASE / 2);
+        for (name, at, streams, columns) in
+            [("before", announced, "0", 2), ("after", reported, "1", 1)]
+        {
+            databases.copy("main", at, &[name.to_owned()], &|_| {}).await.expect("it is copied");
+            let mut session = databases.open(name).await.expect("it opens").session();
+            assert_eq!(result_text(&mut session, STREAMS).await, streams);
+            let inserted = session.execute("INSERT t (id) VALUES (1) THEN RETURN *").await;
+            assert_eq!(inserted.expect(name).columns.len(), columns);
+        }
     })
     .await;
 }

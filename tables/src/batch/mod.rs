@@ -27,7 +27,8 @@ use futures::future::BoxFuture;
 use std::sync::Arc;
 use truetime::Timestamp;
 
-/// Runs statements with their jobs, and returns the last change.
+/// Runs statements with their jobs, and returns the last change. Its `from` is not earlier than the
+/// timestamp at which the last statement took effect.
 ///
 /// With a watcher, the work after the first change runs in the background. When the watcher returns
 /// `Break`, this function returns, and the batch continues.
@@ -43,12 +44,18 @@ pub fn run<'a>(
     Box::pin(async move {
         let mut runner = Runner::new(schema, None, statements);
         let first = runner.step().await?;
-        let Some(watcher) = watcher.filter(|_| !runner.is_finished()) else {
-            return Ok(runner.finish().await?.unwrap_or(first));
+        let watched =
+            watcher.filter(|_| !runner.is_finished()).map(|watcher| (watcher, runner.watched()));
+        let rest = Box::pin(async move { Ok((runner.finish().await?, runner.effective_at())) });
+        let (last, effective_at) = match watched {
+            Some((watcher, current)) => {
+                schema.watch(rest, &current, watcher).await?.unwrap_or_default()
+            }
+            None => rest.await?,
         };
-        let current = runner.watched();
-        let rest = Box::pin(async move { runner.finish().await });
-        Ok(schema.watch(rest, &current, watcher).await?.flatten().unwrap_or(first))
+        let made = last.unwrap_or(first);
+        let later = effective_at.filter(|at| *at > made.receipt.timestamp);
+        Ok(Made { from: made.from.max(later), ..made })
     })
 }
 

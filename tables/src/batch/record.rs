@@ -35,8 +35,8 @@ pub(crate) struct Record {
     pub statements: Vec<Change>,
     /// The number of statements that are in the catalog. The last may still wait for `jobs`.
     pub applied: usize,
-    /// The commit timestamps of these statements. A stored record lacks those of its own
-    /// transaction, which are the timestamp of its row.
+    /// The timestamps at which these statements took effect. A stored record lacks those that equal
+    /// the timestamp of its row.
     pub commits: Vec<Timestamp>,
     /// The jobs that must end before the next change.
     pub jobs: Vec<AwaitedJob>,
@@ -118,6 +118,15 @@ impl Record {
 
     pub fn is_finished(&self) -> bool {
         self.is_exhausted() && self.jobs.is_empty()
+    }
+
+    /// Records that `jobs` have succeeded in the change that takes effect at `at`. Their statement
+    /// takes effect then, unless they only prepare it, or delete what it has dropped.
+    pub fn prove(&mut self, at: Timestamp) {
+        let decides = !self.is_preparing && self.jobs.iter().any(|job| job.kind != Kind::Clear);
+        if let Some(last) = self.commits.last_mut().filter(|_| decides) {
+            *last = at;
+        }
     }
 
     /// The index of the statement that waits for `jobs`.

@@ -7,7 +7,7 @@ use crate::catalog::store::Locked;
 use crate::change::{Change, Draft, named};
 use crate::error::{Error, Result};
 use crate::jobs::{self, Current, Job, Kind, is_violation, persist};
-use crate::lease::{Made, Schema, dropped};
+use crate::lease::{Made, Schema, dropped, start_of};
 use crate::plant::{Fault, planted};
 use parking_lot::Mutex;
 use proto::Key;
@@ -74,6 +74,11 @@ impl Runner {
         record.commits[..if is_settled { record.applied } else { record.waiting() }].to_vec()
     }
 
+    /// The timestamp at which the last statement of a successful batch took effect.
+    pub fn effective_at(&self) -> Option<Timestamp> {
+        self.record.commits.last().copied()
+    }
+
     /// Returns the place in which the runner reports its jobs from now on.
     pub fn watched(&mut self) -> Arc<Mutex<Current>> {
         self.current.insert(Arc::default()).clone()
@@ -94,6 +99,7 @@ impl Runner {
         while !self.is_finished() {
             self.run_jobs().await?;
             if !self.is_stored && self.record.failure.is_none() {
+                self.record.prove(self.schema.last().since);
                 return self.violation.take().map_or(Ok(made), Err);
             }
             made = Some(self.step().await?);
@@ -163,6 +169,10 @@ impl Runner {
             let refusal = self.refusal.as_ref();
             let step = Step { catalog, formulas: self.schema.formulas(), violation, refusal };
             step.take(&mut record, &mut draft)?;
+            let start = start_of(&draft, from);
+            if start != Timestamp::MIN {
+                record.commits.resize(record.applied, start);
+            }
             let has_rest = record.statements.len() > 1 && !record.is_finished();
             let is_stored =
                 found.is_some() || self.is_named || (has_rest && !planted(Fault::RestUnstored));

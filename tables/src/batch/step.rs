@@ -30,6 +30,9 @@ impl Step<'_> {
             return Ok(());
         }
         let has_failed = !record.jobs.iter().all(|job| job.has_succeeded(self.catalog));
+        if !has_failed {
+            record.prove(self.catalog.since);
+        }
         if has_failed && !planted(Fault::FailureIgnored) {
             self.stop_after_jobs(record, draft);
         } else if let Some(refusal) = self.refusal.filter(|_| !record.is_exhausted()) {

@@ -45,6 +45,11 @@ impl Changes {
         Changes { records, objects, continued, time_zone, next_id, dropped, notes }
     }
 
+    /// Whether the counter of a changed sequence is reset or deleted.
+    pub(super) fn resets_counter(&self, id: u32) -> bool {
+        self.objects.get(&id).is_some_and(|new| new.is_none() || !self.continued.contains(&id))
+    }
+
     /// Lets the new change streams begin at a timestamp.
     pub(crate) fn begin_streams(&mut self, since: Timestamp) {
         for object in self.objects.values_mut().flatten() {

@@ -15,6 +15,7 @@ mod definition;
 pub(crate) mod descriptors;
 pub(crate) mod extension;
 pub(crate) mod extra;
+pub(crate) mod former;
 mod index;
 pub(crate) mod indexes;
 mod names;
@@ -188,8 +189,9 @@ impl Catalog {
     }
 
     /// Whether a transaction that relies on an earlier catalog can commit under this catalog. There
-    /// are two conditions. Each table in the earlier catalog must still require the same writes. No
-    /// new table may be interleaved in such a table, or have a foreign key to it.
+    /// are three conditions. Each table in the earlier catalog must still require the same writes. No
+    /// new table may be interleaved in such a table, or have a foreign key to it. The objects and
+    /// the time zone must keep their meaning.
     pub fn extends(&self, earlier: &Catalog) -> bool {
         let kept = |(id, table): (&u32, &Arc<Table>)| {
             self.tables.by_id.get(id).is_some_and(|here| {
@@ -202,6 +204,8 @@ impl Catalog {
             is_known(table.id()) || !table.definition().related().any(is_known)
         };
         self.is_dropped == earlier.is_dropped
+            && self.time_zone == earlier.time_zone
+            && self.objects.extend(&earlier.objects)
             && earlier.tables.by_id.iter().all(kept)
             && self.tables.by_id.values().all(fits)
     }

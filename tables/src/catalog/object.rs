@@ -1,12 +1,11 @@
 //! The parts of a catalog that have no rows: views, sequences, named schemas, roles and the proto
 //! bundle.
 //!
-//! Objects have no phases or timestamps of their own. A change to an object takes effect as soon as
-//! it commits, because a client that has not seen the change yet can do no harm. Roles are an
-//! exception: `GRANT` and `REVOKE` return only after every client has seen the change.
+//! Objects have no phases. They change at the same timestamp as the tables of their change (J13).
 
 use super::bundle::Bundle;
 use super::definition::Unknown;
+use super::extension::Extension;
 use super::record::{LEVEL_3, LEVEL_4, Needs, unreadable};
 use super::role::Role;
 use crate::error::{Error, Result};
@@ -124,6 +123,12 @@ impl Object {
         }
     }
 
+    /// Whether no query and no write depends on the object.
+    pub(crate) fn has_no_effect(&self) -> bool {
+        use Extension::{DatabaseOptions, DroppedStream, LocalityGroup};
+        matches!(self.extension(), Some(DatabaseOptions(_) | DroppedStream | LocalityGroup(_)))
+    }
+
     pub(super) fn encode(&self) -> Vec<u8> {
         serde_json::to_vec(self).expect("a record has text keys only")
     }
@@ -186,10 +191,12 @@ impl Objects {
         Some((object, object.role()?))
     }
 
-    /// Whether each role in `earlier` exists unchanged among these objects.
-    pub(crate) fn keep_roles(&self, earlier: &Objects) -> bool {
-        let mut roles = earlier.0.roles.values();
-        roles.all(|id| self.by_id(*id) == earlier.by_id(*id))
+    /// Whether each statement that is valid with the `earlier` objects means the same with these.
+    pub(super) fn extend(&self, earlier: &Objects) -> bool {
+        let is_kept = |old: &Object| self.by_id(old.id) == Some(old) || old.has_no_effect();
+        // A new function can hide a built-in one.
+        let hides = |new: &Object| earlier.by_id(new.id).is_none() && new.function().is_some();
+        earlier.iter().all(is_kept) && !self.iter().any(hides)
     }
 
     /// Returns an object by id.

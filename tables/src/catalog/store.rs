@@ -14,6 +14,7 @@
 
 use super::Switch;
 use super::changes::Changes;
+use super::former::Former;
 use super::object::{Object, Objects};
 use super::record::{LEVEL_4, LEVEL_5, Needs, Record, unreadable};
 use super::repair;
@@ -58,10 +59,10 @@ pub struct Head {
 
 /// The levels required by a head that sets `default_time_zone`. An older program would ignore the
 /// option, and evaluate expressions in the wrong time zone.
-const ZONED: Needs = Needs { read: LEVEL_4, write: LEVEL_4 };
+pub(super) const ZONED: Needs = Needs { read: LEVEL_4, write: LEVEL_4 };
 
 /// The levels required by a head in which a [`Switch`] is on. An older program would ignore it.
-const SWITCHED: Needs = Needs { read: LEVEL_5, write: LEVEL_5 };
+pub(super) const SWITCHED: Needs = Needs { read: LEVEL_5, write: LEVEL_5 };
 
 impl Default for Head {
     fn default() -> Head {
@@ -95,7 +96,7 @@ impl Head {
 
     /// Sets or removes an option, and the levels that it needs.
     #[must_use]
-    fn switched(mut self, switch: Switch, is_on: bool) -> Head {
+    pub(super) fn switched(mut self, switch: Switch, is_on: bool) -> Head {
         if is_on {
             self.unknown.insert(switch.name().to_owned(), true.into());
             self.needs = Some(self.needs.map_or(SWITCHED, |needs| needs.and(SWITCHED)));
@@ -194,11 +195,11 @@ impl Stored {
         let mut records: Vec<Record> = self.records.values().cloned().collect();
         let repairs = repair::mend_records(&mut records);
         let zone = self.head.time_zone.as_deref();
-        let mut timeline = Timeline::in_zone(prefix, newest(rows), &records, &self.objects, zone)?;
+        let former = self.head.former();
+        let mut timeline =
+            Timeline::announced(prefix, newest(rows), &records, &self.objects, zone, former)?;
         timeline.repairs = repairs;
-        for switch in Switch::ALL.into_iter().filter(|switch| self.head.has(*switch)) {
-            timeline.turn_on(switch);
-        }
+        timeline.set_switches(&self.head);
         let timeline = timeline.of(&self.head.name);
         // If the head is missing, the database was dropped and its rows have been deleted.
         let is_gone = prefix != Prefix::MAIN && !rows.iter().any(|row| row.key == head_key(prefix));
@@ -328,17 +329,28 @@ impl Locked {
 
     /// Writes the changed records and [objects](Objects), and the head.
     pub fn write(&self, txn: &ReadWrite, changes: &Changes) {
+        self.write_from(txn, changes, Timestamp::MIN);
+    }
+
+    /// Like [`write`](Self::write), for objects that take effect at `from`. Also completes the
+    /// previous change, which must be in effect.
+    pub(crate) fn write_from(&self, txn: &ReadWrite, changes: &Changes, from: Timestamp) {
         let mut head = self.stored.head.clone();
+        for id in head.take_former().into_iter().flat_map(|former| former.counters) {
+            sequence::restart(txn, self.prefix, id, self.stored.objects.by_id(id));
+        }
         if let Some((switch, is_on)) = self.switch.get() {
             head = head.switched(*switch, *is_on);
         }
-        write(txn, self.prefix, head, changes);
+        let former =
+            Former::new(&self.stored, &head, changes, from).filter(|_| from != Timestamp::MIN);
+        write(txn, self.prefix, head, changes, former);
     }
 }
 
 /// Writes the catalog of a new database.
 pub fn create(txn: &ReadWrite, prefix: Prefix, name: &str, changes: &Changes) {
-    write(txn, prefix, Head { name: name.to_owned(), ..Head::default() }, changes);
+    write(txn, prefix, Head { name: name.to_owned(), ..Head::default() }, changes, None);
 }
 
 /// Returns the timeline of a database that was created at `at`. Unlike the timeline that [`load`]
@@ -353,7 +365,7 @@ pub fn created(prefix: Prefix, changes: Changes, at: Timestamp) -> Result<Timeli
     Timeline::in_zone(prefix, at, &records, &objects, zone.as_deref())
 }
 
-fn write(txn: &ReadWrite, prefix: Prefix, head: Head, changes: &Changes) {
+fn write(txn: &ReadWrite, prefix: Prefix, head: Head, changes: &Changes, former: Option<Former>) {
     for (id, record) in &changes.records {
         let key = record_key(prefix, *id);
         match record {
@@ -367,7 +379,8 @@ fn write(txn: &ReadWrite, prefix: Prefix, head: Head, changes: &Changes) {
             Some(object) => txn.put(key, object.encode().into()),
             None => txn.delete(key),
         }
-        if object.is_none() || !changes.continued.contains(id) {
+        let is_in_use = former.as_ref().is_some_and(|former| former.counters.contains(id));
+        if changes.resets_counter(*id) && !is_in_use {
             sequence::restart(txn, prefix, *id, object.as_ref());
         }
     }
@@ -381,6 +394,9 @@ fn write(txn: &ReadWrite, prefix: Prefix, head: Head, changes: &Changes) {
     let mut head = Head { next_id: changes.next_id, dropped, ..head };
     if let Some(zone) = &changes.time_zone {
         head = head.in_zone(zone.clone());
+    }
+    if let Some(former) = former {
+        head.set_former(former);
     }
     txn.put(head_key(prefix), head.encode(prefix).into());
 }

@@ -15,9 +15,11 @@
 //!    remaining entries begin at the later timestamps named in the rows, in ascending order.
 //! 2. The rows do not describe timestamps before the first entry. Older versions of the rows do.
 
+use super::former::Former;
 use super::object::Objects;
 use super::repair::Repair;
-use super::{Catalog, Record, Table};
+use super::store::Head;
+use super::{Catalog, Record, Switch, Table};
 use crate::encoding::Prefix;
 use crate::{Result, SqlError};
 use std::collections::BTreeSet;
@@ -32,6 +34,8 @@ pub struct Timeline {
     database: String,
     /// The parts of the stored records that the entries lack.
     pub(crate) repairs: Vec<Repair>,
+    /// What the last change has replaced, until the next commit removes that from the head.
+    pub(crate) former: Option<Former>,
     /// Why the rows describe no catalog. The entries are then empty.
     pub(super) damage: Option<SqlError>,
 }
@@ -69,22 +73,40 @@ impl Timeline {
         objects: &Objects,
         time_zone: Option<&str>,
     ) -> Result<Timeline> {
-        let time_zone: Option<Arc<str>> = time_zone.map(Arc::from);
+        Timeline::announced(prefix, since, records, objects, time_zone, None)
+    }
+
+    /// Like [`in_zone`](Self::in_zone). The objects and the zone may replace `former` ones later.
+    pub(super) fn announced(
+        prefix: Prefix,
+        since: Timestamp,
+        records: &[Record],
+        objects: &Objects,
+        time_zone: Option<&str>,
+        former: Option<Former>,
+    ) -> Result<Timeline> {
         let turns = records.iter().map(|record| record.from);
+        let turns = turns.chain(former.as_ref().map(|former| former.until));
         let turns: BTreeSet<Timestamp> = turns.filter(|turn| *turn > since).collect();
         let starts = [since].into_iter().chain(turns);
         let catalog = |start| {
-            let catalog = Catalog::in_zone(prefix, start, records, time_zone.clone())?;
-            Ok(Arc::new(Catalog { objects: objects.clone(), ..catalog }))
+            let (objects, zone) = match former.as_ref().filter(|former| start < former.until) {
+                Some(former) => (former.objects(objects), former.time_zone.as_deref()),
+                None => (objects.clone(), time_zone),
+            };
+            let catalog = Catalog::in_zone(prefix, start, records, zone.map(Arc::from))?;
+            Ok(Arc::new(Catalog { objects, ..catalog }))
         };
         let entries = starts.map(catalog).collect::<Result<_>>()?;
-        Ok(Timeline { entries, database: String::new(), repairs: Vec::new(), damage: None })
+        Ok(Timeline { entries, database: String::new(), repairs: Vec::new(), former, damage: None })
     }
 
-    /// Turns an option on in all entries.
-    pub(super) fn turn_on(&mut self, switch: super::Switch) {
+    /// Gives the entries the switches of a head, or the former ones.
+    pub(super) fn set_switches(&mut self, head: &Head) {
         for entry in &mut self.entries {
-            Arc::make_mut(entry).switches[switch as usize] = true;
+            let former = self.former.as_ref().filter(|former| entry.since < former.until);
+            let is_on = |switch| former.map_or(head.has(switch), |former| former.has(switch));
+            Arc::make_mut(entry).switches = Switch::ALL.map(is_on);
         }
     }
 

@@ -1,7 +1,7 @@
 //! Transfers a catalog from a backup to another universe, or from a database to its copy.
 //!
 //! The timestamps in a record are meaningful only in its original universe and database. So each
-//! table is written as it was at the timestamp of the backup or copy:
+//! table and object is written as it was at the timestamp of the backup or copy:
 //!
 //! | at the timestamp | afterwards |
 //! |---|---|
@@ -46,7 +46,7 @@ pub fn adopt(there: &[Row], restored: &[Row], at: Timestamp) -> Result<Vec<Write
     // `reserve` has written the head.
     let now = there.iter().map(|row| row.written).max().unwrap_or(at);
     let there = Stored::decode(Prefix::MAIN, there)?;
-    let restored = Stored::decode(Prefix::MAIN, restored)?;
+    let restored = Stored::decode(Prefix::MAIN, restored)?.with_objects_at(at);
     let next_id = there.head.next_id.max(restored.head.next_id);
     let mut writes = vec![main_head(Head { next_id, ..restored.head })];
     for (id, record) in restored.records {
@@ -116,7 +116,9 @@ pub(crate) fn settle(
     rows: &[Row],
     at: Timestamp,
 ) -> Result<(Option<String>, Vec<Write>)> {
-    let Stored { head, records, objects } = Stored::decode(prefix, rows)?;
+    let stored = Stored::decode(prefix, rows)?;
+    let written = stored.objects.clone();
+    let Stored { head, records, objects } = stored.with_objects_at(at);
     let settled = |(id, record): (u32, Record)| Write {
         key: record_key(prefix, id),
         value: adopted(record, at).map(|record| record.encode().1.into()),
@@ -124,7 +126,10 @@ pub(crate) fn settle(
     let mut writes: Vec<Write> = records.into_iter().map(settled).collect();
     let now = rows.iter().map(|row| row.written).max().unwrap_or(at);
     let objects = objects.with_gap(at, now);
-    writes.extend(objects.streams().map(|(of, _)| write(object_key(prefix, of.id), of.encode())));
+    let changed = objects.iter().filter(|object| written.by_id(object.id) != Some(object));
+    writes.extend(changed.map(|object| write(object_key(prefix, object.id), object.encode())));
+    let later = written.iter().filter(|object| objects.by_id(object.id).is_none());
+    writes.extend(later.map(|object| Write { key: object_key(prefix, object.id), value: None }));
     let is_dropped = is_dropped(&head, at);
     let name = (!is_dropped).then(|| head.name.clone());
     let dropped = is_dropped.then_some(Timestamp::MIN);

@@ -8,7 +8,7 @@ use crate::catalog::changes::Changes;
 use crate::catalog::extra;
 use crate::catalog::spelling::Spellings;
 use crate::catalog::store::Stored;
-use crate::catalog::{Catalog, Definition, Index, Object, Record, unknown_table};
+use crate::catalog::{Catalog, Definition, Index, Object, ObjectKind, Record, unknown_table};
 use crate::error::{Code, Error, Result};
 use proto::keys::Write;
 use std::collections::{BTreeMap, BTreeSet};
@@ -270,14 +270,21 @@ impl<'c> Draft<'c> {
 
     /// Whether the change can take effect as soon as it commits. This is possible if every
     /// transaction that relies on the old definitions can also commit under the new ones (see
-    /// [`Catalog::extends`]). It is never possible for a change to a role, because every client
-    /// must know the new privileges by the time `GRANT` or `REVOKE` returns.
+    /// [`Catalog::extends`]), and if a client that misses a new name reads the catalog again. It
+    /// does so for tables, views and sequences.
     pub fn counts_at_once(&self) -> bool {
-        let is_role = |(id, now): (&u32, &Option<Object>)| {
-            let object = now.as_ref().or(self.catalog.objects.by_id(*id));
-            object.is_some_and(|object| object.role().is_some())
-        };
-        if self.objects.iter().any(is_role) {
+        let is_harmless =
+            |(id, new): (&u32, &Option<Object>)| match (self.catalog.objects.by_id(*id), new) {
+                (Some(old), _) => old.has_no_effect(),
+                (None, Some(new)) => {
+                    matches!(new.kind, ObjectKind::View(_) | ObjectKind::Sequence(_))
+                        || new.is_schema()
+                        || new.has_no_effect()
+                }
+                (None, None) => true,
+            };
+        let keeps_zone = self.time_zone() == self.catalog.time_zone.as_deref();
+        if !keeps_zone || !self.objects.iter().all(is_harmless) {
             return false;
         }
         self.changed.iter().all(|(id, now)| match (self.catalog.by_id(*id), now) {

@@ -76,7 +76,7 @@ impl Draft<'_> {
         formulas: &dyn Formulas,
     ) -> Result<usize> {
         let mut count = 0;
-        while let Some(statement) = statements.get(count).filter(|s| !self.must_end_before(s)) {
+        while let Some(statement) = statements.get(count) {
             let applied = self.apply_checked(statement, formulas);
             if applied.is_ok() && (!self.needs_jobs() || planted(Fault::JobsShared)) {
                 count += 1;
@@ -94,17 +94,6 @@ impl Draft<'_> {
             self.try_check_formulas(formulas)?;
         }
         Ok(count)
-    }
-
-    /// Whether a statement must wait until the draft has taken effect. A view or a sequence changes
-    /// at the commit, while tables can keep their old definitions for another lease.
-    pub(super) fn must_end_before(&self, statement: &Change) -> bool {
-        let is_object = matches!(
-            statement.statement(),
-            Some(Statement::CreateObject(_) | Statement::DropObject { .. })
-        );
-        (is_object || matches!(statement, Change::CreateFunction { .. }))
-            && self.altered().next().is_some()
     }
 
     /// Whether the change leaves work on stored rows.

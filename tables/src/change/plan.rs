@@ -35,9 +35,6 @@ impl Plan {
     /// # Errors
     /// The statement is invalid after the earlier ones. The plan is then unchanged.
     pub fn add(&mut self, statement: &Change, formulas: &dyn Formulas) -> Result<()> {
-        if self.draft.must_end_before(statement) {
-            self.end_change()?;
-        }
         match self.draft.apply_checked(statement, formulas) {
             Ok(()) if self.draft.needs_jobs() => self.end_change(),
             Ok(()) => {

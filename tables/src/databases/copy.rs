@@ -93,7 +93,7 @@ impl Databases {
             let client = &self.client;
             let snapshot = client.snapshot(TimestampBound::ReadTimestamp(at))?;
             let rows = snapshot.scan_all(&store::rows_range(source.prefix)).await?;
-            let mut catalog = Stored::decode(source.prefix, &rows)?;
+            let mut catalog = Stored::decode(source.prefix, &rows)?.with_objects_at(at);
             catalog.objects = catalog.objects.with_empty_streams(Some(at));
             if !is_in_use(source, &rows, &catalog.head, at) {
                 let at = timestamp_text(at);

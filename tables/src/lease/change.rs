@@ -18,6 +18,7 @@ use crate::catalog::Switch;
 use crate::catalog::record::LEVEL_5;
 use crate::catalog::repair::Repair;
 use crate::catalog::store::{self, Locked};
+use crate::catalog::timeline::Timeline;
 use crate::change::{Changes, Draft};
 use crate::error::{Error, Result};
 use futures::FutureExt;
@@ -76,6 +77,17 @@ pub struct Made {
     pub receipt: Receipt,
 }
 
+impl Made {
+    /// Returns the receipt for a statement, with the timestamp at which the change took effect.
+    #[doc(hidden)]
+    pub fn effective_receipt(&self) -> Receipt {
+        match self.from.filter(|from| *from > self.receipt.timestamp) {
+            Some(from) => Receipt::plain(from, self.receipt.group),
+            None => self.receipt.clone(),
+        }
+    }
+}
+
 /// The result of one attempt.
 enum Step {
     /// The change has committed, and takes effect at this timestamp. [`Timestamp::MIN`] means as
@@ -130,8 +142,7 @@ impl Schema {
         }
         draft.check_writable()?;
         draft.objects_changed().for_each(|id| self.blocks.forget(id));
-        let is_early = has_fault(Fault::StreamEarly) && draft.changes_streams();
-        let from = from(draft.counts_at_once() || is_early);
+        let from = start_of(&draft, from);
         let mut changes = draft.finish(from);
         // A change that counts at once has no writer between now and its commit.
         changes.begin_streams(from.max(self.client.now()?.earliest()));
@@ -167,16 +178,13 @@ impl Schema {
         if is_on {
             self.raise(LEVEL_5).await?;
         }
-        let set = |locked: &Locked, _: &dyn Fn(bool) -> Timestamp| {
+        let set = |locked: &Locked, from: &dyn Fn(bool) -> Timestamp| {
             let head = &locked.stored.head;
             let is_new = head.has(switch) != locked.switch.get_or_init(|| (switch, is_on)).1;
+            from(!is_new);
             Ok(is_new.then(|| Changes::of(BTreeMap::new(), head.next_id)))
         };
-        let Made { from, receipt } = self.write(None, &set).await?;
-        if let (Some(_), Some(lease)) = (from, self.settings.lease) {
-            self.client.passed(plus(receipt.timestamp, lease)).await?;
-        }
-        Ok(receipt)
+        Ok(self.write(None, &set).await?.effective_receipt())
     }
 
     /// Deletes a dropped table's record from the catalog, once the table's rows are gone.
@@ -216,8 +224,39 @@ impl Schema {
                 changes.iter().try_for_each(|changes| locked.check(changes))?;
                 Ok(changes)
             };
-            self.write_unchecked(note, &checked).await
+            let made = self.write_unchecked(note, &checked).await?;
+            if let Some(from) = made.from {
+                // The change is in effect. After an error, the next writer completes it.
+                let _ = self.complete_change(from).await;
+            }
+            Ok(made)
         })
+    }
+
+    /// If a change of objects is in effect at `at`, resets the counters of its sequences, and
+    /// removes the [former objects](crate::catalog::former) from the head, which all clients poll.
+    async fn complete_change(&self, at: Timestamp) -> Result<()> {
+        let is_due =
+            |timeline: &Timeline| timeline.former.as_ref().is_some_and(|former| former.until <= at);
+        if !is_due(&self.known.load().timeline) {
+            return Ok(());
+        }
+        let complete = |locked: &Locked, _: &dyn Fn(bool) -> Timestamp| {
+            locked.timeline.check_valid()?;
+            let rewrite_head = || Changes::of(BTreeMap::new(), locked.stored.head.next_id);
+            Ok(is_due(&locked.timeline).then(rewrite_head))
+        };
+        Box::pin(self.write_unchecked(None, &complete)).await.map(drop)
+    }
+
+    /// Ensures that a sequence's counter is reset, if a restart is in effect at `at`.
+    pub(crate) async fn complete_restart(&self, sequence: u32, at: Timestamp) -> Result<()> {
+        let known = self.known.load_full();
+        if known.timeline.former.as_ref().is_some_and(|former| former.counters.contains(&sequence))
+        {
+            self.complete_change(at).await?;
+        }
+        Ok(())
     }
 
     /// Like [`write`](Self::write), whether or not the catalog is valid.
@@ -296,7 +335,8 @@ impl Schema {
             }
             let begins = Mutex::new(Timestamp::MIN);
             let from = |at_once: bool| {
-                if let (Some(lease), false) = (self.settings.lease, at_once) {
+                let is_decided = at_once || *begins.lock() != Timestamp::MIN;
+                if let (Some(lease), false) = (self.settings.lease, is_decided) {
                     // Checking many statements takes time, which must not count for the commit.
                     let now = self.client.now().unwrap_or(now);
                     let before = commit_before(now, lease, tries.fetch_add(1, Ordering::Relaxed));
@@ -310,11 +350,18 @@ impl Schema {
             if level > self.level.load(Ordering::Relaxed) {
                 return Ok(Step::Raise(level));
             }
-            locked.write(&txn, &changes);
-            Ok::<_, Error>(Step::Made(begins.into_inner()))
+            let begins = begins.into_inner();
+            locked.write_from(&txn, &changes, begins);
+            Ok::<_, Error>(Step::Made(begins))
         };
         self.client.run(change).await
     }
+}
+
+/// Returns the timestamp at which a draft takes effect. `from` is the callback of [`Work`].
+pub(crate) fn start_of(draft: &Draft<'_>, from: &dyn Fn(bool) -> Timestamp) -> Timestamp {
+    let is_early = has_fault(Fault::StreamEarly) && draft.changes_streams();
+    from(draft.counts_at_once() || is_early)
 }
 
 /// Returns the commit deadline for an attempt that starts at `now`, after `tried` earlier attempts.

@@ -33,8 +33,8 @@ mod gate;
 mod pin;
 mod snapshot;
 
-pub(crate) use change::remembered;
 pub use change::{Made, Raise};
+pub(crate) use change::{remembered, start_of};
 pub use pin::SchemaPin;
 pub use snapshot::SnapshotSchema;
 
@@ -87,13 +87,12 @@ impl Mark {
 /// can continue with any catalog from its era. This struct tracks how long these catalogs may be
 /// used.
 ///
-/// Invariants: `before` never decreases, and never exceeds the start of the next era, unless a role
-/// change started that era. If a transaction relies on a catalog from this era and commits earlier
-/// than `before`, the catalog in force at its commit extends that catalog.
+/// Invariants: `before` never decreases, and never exceeds the start of the next era. If a
+/// transaction relies on a catalog from this era and commits earlier than `before`, the catalog in
+/// force at its commit extends that catalog.
 ///
-/// A role change starts a new era, so that open transactions cannot keep revoked privileges. Until
-/// `REVOKE` returns, transactions may still commit with the old privileges, so the old era's
-/// `before` can exceed the start of the new era.
+/// An older program changes objects without announcing it. Then `before` can exceed the start of
+/// the next era by a lease.
 #[derive(Debug, Default)]
 struct Era {
     /// The era's catalogs may be used only before this timestamp. It is [`Timestamp::MAX`] if only
@@ -123,8 +122,7 @@ impl Known {
                     (&self.timeline.entries()[then], self.eras[then].clone())
                 }
             };
-            let continues = entry.extends(earlier) && entry.objects.keep_roles(&earlier.objects);
-            eras.push(if continues { era } else { Arc::default() });
+            eras.push(if entry.extends(earlier) { era } else { Arc::default() });
         }
         Known { timeline, eras, read_at: Mark::default() }
     }
@@ -535,7 +533,7 @@ pub(crate) fn dropped() -> SqlError {
     SqlError::schema("the database was dropped").with_hint("SHOW DATABASES lists the databases")
 }
 
-fn changed() -> SqlError {
+pub(crate) fn changed() -> SqlError {
     SqlError::new(ErrorKind::Aborted, "the schema has changed since the transaction began")
         .with_hint("nothing was written; run the whole transaction again")
 }

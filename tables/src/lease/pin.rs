@@ -3,7 +3,7 @@
 use super::{Era, READS_MAX, Schema, changed, plus, too_slow};
 use crate::SqlError;
 use crate::catalog::{Catalog, Rights, store};
-use crate::error::{Error, ErrorKind, Result};
+use crate::error::{Code, Error, ErrorKind, Result};
 use crate::streams::{self, Author};
 use proto::plant::{Plant, planted};
 use std::sync::Arc;
@@ -225,11 +225,12 @@ impl SchemaPin {
     }
 }
 
-/// Whether a newer catalog may cure an error. A new table and a filled index count at once, so a
-/// catalog can lack them while its lease still runs.
+/// Whether a newer catalog may cure an error. A new table, view or sequence and a filled index count
+/// at once, so a catalog can lack them while its lease still runs.
 pub(super) fn may_be_outdated(catalog: &Catalog, error: &Error) -> bool {
     match error.kind() {
         ErrorKind::UnknownTable => true,
+        _ if error.code() == Code::UnknownObject => true,
         ErrorKind::Schema => {
             catalog.tables().flat_map(|table| table.indexes()).any(|index| !index.is_public())
         }

@@ -10,8 +10,6 @@
 use super::batch::ChangeBatch;
 use super::chunk::Chunk;
 use super::lanes::{Keys, State, stamp_of};
-use crate::catalog::Object;
-use crate::catalog::store::object_key;
 use crate::catalog::stream::Stream;
 use crate::error::{Error, ErrorKind, Result};
 use crate::lease::Schema;
@@ -182,18 +180,17 @@ impl Reader {
     /// Reads the definition and the state at a snapshot, never from a cache (F11). Checks that the
     /// reader may go on.
     async fn look_up(&self, snapshot: &Snapshot) -> Result<(Stream, State)> {
-        let keys = [object_key(self.keys.prefix, self.keys.stream), self.keys.state()];
-        let rows = snapshot.get_many(&keys).await?;
-        let object = rows[0].as_ref().map(|row| Object::decode(row)).transpose()?;
+        let state = snapshot.get(&self.keys.state()).await?;
+        let pin = self.schema.enter().await?.for_role(self.role.as_ref())?;
+        let object = pin.catalog().objects.by_id(self.keys.stream);
         let dropped = || {
             let error = Error::unknown_object("change stream", &self.name);
             error.with_message(format!("change stream `{}` was dropped", self.name))
         };
         let object = object.ok_or_else(dropped)?;
         let stream = object.stream().ok_or_else(dropped)?;
-        let pin = self.schema.enter().await?.for_role(self.role.as_ref())?;
-        pin.catalog().rights.iter().try_for_each(|rights| rights.check_extension(&object))?;
-        let state = State::decode(rows[1].as_ref())?;
+        pin.catalog().rights.iter().try_for_each(|rights| rights.check_extension(object))?;
+        let state = State::decode(state.as_ref())?;
         self.check_not_before(state.trimmed)?;
         Ok((stream, state))
     }
