@@ -4,7 +4,8 @@
 //! compiles it. `sql` provides the implementation for real databases, and the schema change
 //! simulation uses [`NoFormulas`].
 
-use crate::catalog::Column;
+use crate::catalog::uses::Uses;
+use crate::catalog::{Catalog, Column, Object};
 use crate::value::{Row, Type};
 use crate::{Error, Result, SqlError};
 use std::sync::Arc;
@@ -46,6 +47,15 @@ pub trait Formulas: Send + Sync {
             Some(zone) => self.compile_in(zone, columns, texts)?,
             None => self.compile(columns, texts)?,
         })
+    }
+
+    /// Binds a view or a function of a catalog, and returns what it uses.
+    ///
+    /// # Errors
+    /// The text is invalid in this catalog, or `Unsupported` if it may be valid.
+    #[doc(hidden)]
+    fn resolve(&self, _catalog: &Catalog, _object: &Object) -> Result<Uses, Error> {
+        Err(Error::unsupported("this program cannot bind views and functions"))
     }
 
     /// The full names of the protocol buffer fields that an expression reads, and of the types that
@@ -110,6 +120,12 @@ pub trait Compiled: Send + Sync {
     #[doc(hidden)]
     fn try_evaluate(&self, rows: &[Row]) -> Result<Vec<Row>, Error> {
         Ok(self.evaluate(rows)?)
+    }
+
+    /// The positions of the columns that the expressions read, if the compiler reports them.
+    #[doc(hidden)]
+    fn used(&self) -> Option<&[usize]> {
+        None
     }
 }
 

@@ -68,6 +68,7 @@ pub mod internal {
     pub use crate::catalog::rules::NEXT_NUMBER;
     pub use crate::catalog::spelling::{SEQUENCE_CLAUSES, SEQUENCE_START, Spellings, loose};
     pub use crate::catalog::stream::{Capture, SWITCHES as STREAM_SWITCHES, Stream};
+    pub use crate::catalog::uses::Uses;
     pub use crate::change::extended::{
         Change, Clauses, Element, NewOptions, NewSearchIndex, Watched,
     };

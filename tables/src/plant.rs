@@ -19,6 +19,8 @@ pub enum Fault {
     FailureIgnored,
     /// The rest of a batch exists only in the memory of its process (breaks J10).
     RestUnstored,
+    /// A statement can remove what a view or a function uses (breaks J14).
+    DependentsIgnored,
 }
 
 #[cfg(feature = "plants")]

@@ -29,24 +29,19 @@ use crate::parser::{Ast, Name, TransactionKind, Variable};
 use crate::parser::{DatabaseCommand, PlacementCommand, SchemaCommand, SessionCommand};
 use crate::query::parsed::Parsed;
 use crate::query::result::{ResultSet, Tag};
-use crate::query::{NO_PARAMS, Params, stack};
+use crate::query::{NO_PARAMS, Params};
 use batch::Batch;
 use engine::Settings;
 use futures::future::BoxFuture;
-use language::bind;
 use language::parse::Characteristics;
 pub use progress::{JobProgress, JobWatcher};
 use proto::request::Receipt;
 use savepoints::Savepoint;
 use std::sync::Arc;
 use std::time::Duration;
-use tables::catalog::Catalog;
-use tables::catalog::quoted_name;
 use tables::change;
-use tables::internal::{Change, Element, Parameter};
-use tables::internal::{Plan, Result};
-use tables::{Code, Error, ErrorKind};
-use tables::{Value, timestamp_text};
+use tables::internal::{Change, Element, Plan, Result};
+use tables::{Error, ErrorKind, Value, timestamp_text};
 use tokio::task::AbortHandle;
 use truetime::Timestamp;
 use txn::client::{MovedRange, ReadWrite, Retryable, SessionToken, TimestampBound};
@@ -533,12 +528,7 @@ impl Session {
         }
         let change = parsed.schema_change();
         let change = change.ok_or_else(|| Error::internal("not a schema change"))?;
-        if let Some(query) = view_query(&change) {
-            self.check_view(query, None).await?;
-        }
-        if let Change::CreateFunction { .. } = change {
-            self.check_function(&change, Plan::new(self.database.schema.newest().await)).await?;
-        }
+        self.check_supported(&change).await?;
         let schema = &self.database.schema;
         if self.database.is_strict() {
             strict::check_change(parsed, &Plan::new(schema.newest().await), schema.formulas())?;
@@ -558,48 +548,15 @@ impl Session {
         Ok(receipt)
     }
 
-    /// Plans a call of a new function, which follows the statements of `plan`.
-    async fn check_function(&self, change: &Change, mut plan: Plan) -> Result<()> {
-        let Change::CreateFunction { name, function, .. } = change else { return Ok(()) };
-        plan.add(change, self.database.schema.formulas())?;
-        let argument = |of: &Parameter| {
-            if of.default.is_some() {
-                String::new()
-            } else {
-                format!("{} => NULL", quoted_name(&of.name))
-            }
-        };
-        let arguments: Vec<String> =
-            function.parameters.iter().map(argument).filter(|text| !text.is_empty()).collect();
-        let call = format!("SELECT {}({}) IS NULL", quoted_name(name), arguments.join(", "));
-        self.check_view(&call, Some(plan.catalog()?)).await
-    }
-
-    /// Plans a new view's query, so that errors in it are caught when the view is created. It
-    /// uses the `planned` catalog of a batch, or else the current one.
-    async fn check_view(&self, query: &str, planned: Option<Catalog>) -> Result<()> {
-        let transaction = self.database.begin_read_only(TimestampBound::Strong).await?;
-        let catalog = match planned {
-            Some(planned) => Arc::new(planned),
-            None => transaction.schema.fresh().await?,
-        };
-        // Strict mode examines the statement as it was written.
-        let catalog = Catalog::clone(&catalog).with_strict(false);
-        // A position would refer to the view's stored query text rather than to the statement.
-        let unplaced = |error: Error| match error.code() {
-            Code::UnknownTable => error.with_code(Code::UnknownTableInView).without_position(),
-            Code::UnknownColumn | Code::AmbiguousColumn => {
-                error.with_code(Code::UnknownColumnInDefinition).without_position()
-            }
-            _ => error.without_position(),
-        };
-        // The statement is not kept, because a planned catalog has no timestamp of its own.
-        let parsed = Parsed::new(query).map_err(unplaced)?;
-        let Ast::Query(query) = parsed.statement() else {
-            return Err(Error::internal("a view has a query"));
-        };
-        stack::parsing(|| bind::refuse_sequences(query))?;
-        parsed.query_program(&catalog, &NO_PARAMS, false).map(drop).map_err(unplaced)
+    /// Refuses a new view or function that Meridian cannot run. Only a batch accepts one.
+    async fn check_supported(&self, change: &Change) -> Result<()> {
+        let Some(name) = change.declared_text() else { return Ok(()) };
+        let schema = &self.database.schema;
+        let mut plan = Plan::new(schema.newest().await);
+        plan.add(change, schema.formulas())?;
+        let catalog = plan.catalog()?;
+        let declared = catalog.objects.find(name);
+        declared.map_or(Ok(()), |object| schema.formulas().resolve(&catalog, object).map(drop))
     }
 
     /// Runs a database-level statement.
@@ -715,13 +672,6 @@ impl Session {
         }
         Ok(result)
     }
-}
-
-/// Returns the query of a `CREATE VIEW`.
-fn view_query(change: &Change) -> Option<&str> {
-    let change::Statement::CreateObject(object) = change.statement()? else { return None };
-    let change::NewObject::View { query, .. } = &object.kind else { return None };
-    Some(query)
 }
 
 /// [`Tag`] is frozen, so the newer kinds of objects report `ALTER`.

@@ -8,6 +8,7 @@
 //!   └─ result    hands its rows to the caller; `profile` and `explain` show its plan
 //! statistics  samples of the tables, and the plans that use them
 //! stored      the expressions of a schema, and constants in commands
+//! uses        what the views and functions of a schema depend on
 //! ```
 
 mod ambient;
@@ -28,6 +29,7 @@ pub mod scan;
 pub(crate) mod stack;
 mod statistics;
 pub(crate) mod stored;
+pub(crate) mod uses;
 
 use std::collections::BTreeMap;
 use tables::Value;

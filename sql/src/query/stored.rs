@@ -15,10 +15,12 @@ use sqlparser::ast::visit_expressions_mut;
 use sqlparser::ast::{Expr, SelectItem, SetExpr};
 use std::ops::ControlFlow;
 use std::sync::{Arc, OnceLock};
+use tables::catalog::Object;
 use tables::catalog::{Catalog, Column};
 use tables::formula::{Compiled, Formulas, Text};
 use tables::internal::NEXT_NUMBER;
 use tables::internal::Result;
+use tables::internal::Uses;
 use tables::{Code, Error, ErrorKind, Row, SqlError, Type, Value};
 use txn::client::Client;
 
@@ -49,6 +51,10 @@ impl SharedEngine {
 }
 
 impl Formulas for SharedEngine {
+    fn resolve(&self, catalog: &Catalog, object: &Object) -> Result<Uses> {
+        super::uses::resolve(catalog, object)
+    }
+
     fn compile(
         &self,
         columns: &[Column],
@@ -137,6 +143,10 @@ impl Stored {
 impl Compiled for Stored {
     fn types(&self) -> &[Option<Type>] {
         &self.types
+    }
+
+    fn used(&self) -> Option<&[usize]> {
+        Some(&self.program.used)
     }
 
     fn is_volatile(&self) -> bool {

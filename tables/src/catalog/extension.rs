@@ -120,24 +120,6 @@ impl Object {
         if let Extension::Function(function) = self.extension()? { Some(function) } else { None }
     }
 
-    /// Whether the object is a view or function that calls the other one.
-    pub(crate) fn calls(&self, called: &Object) -> bool {
-        if self.id == called.id || called.function().is_none() {
-            return false;
-        }
-        let text =
-            self.view().map(|view| view.query.clone()).or_else(|| Some(self.function()?.body));
-        let text = text.unwrap_or_default().to_lowercase().replace('`', "");
-        let is_whole =
-            |at: usize| !text[..at].ends_with(|c: char| c.is_alphanumeric() || "_.".contains(c));
-        // A body is stored as written, so spaces or a comment may precede the arguments.
-        let is_call = |end: usize| {
-            ["(", "/*", "--", "#"].iter().any(|next| text[end..].trim_start().starts_with(next))
-        };
-        text.match_indices(&called.name.to_lowercase())
-            .any(|(at, name)| is_whole(at) && is_call(at + name.len()))
-    }
-
     /// Returns the vector index, if the object is one.
     pub fn vector_index(&self) -> Option<VectorIndex> {
         if let Extension::VectorIndex(index) = self.extension()? { Some(index) } else { None }

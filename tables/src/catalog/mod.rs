@@ -34,6 +34,7 @@ mod switch;
 mod table;
 pub mod timeline;
 pub mod transfer;
+pub(crate) mod uses;
 pub mod v1;
 
 pub use bundle::{Bundle, ProtoKind};

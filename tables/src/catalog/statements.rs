@@ -113,16 +113,15 @@ impl<'c> Statements<'c> {
         let mut rest: Vec<&Object> =
             self.catalog.objects.iter().filter(|of| follows_tables(of)).collect();
         rest.extend(self.views());
-        let uses = |user: &Object, other: &Object| {
-            let tables = user.function().map(|function| function.tables).unwrap_or_default();
-            user.calls(other)
-                || user.view().is_some_and(|view| view.uses.contains(&other.id))
-                || tables.iter().any(|name| name.eq_ignore_ascii_case(&other.name))
-        };
+        let mut missing: BTreeSet<u32> = rest.iter().map(|object| object.id).collect();
+        let mut rest =
+            Vec::from_iter(rest.into_iter().map(|user| (user, self.catalog.sources(user))));
         let mut sorted = Vec::new();
         while !rest.is_empty() {
-            let free = rest.iter().position(|user| !rest.iter().any(|other| uses(user, other)));
-            sorted.push(rest.remove(free.unwrap_or(0)));
+            let free = rest.iter().position(|(_, sources)| sources.is_disjoint(&missing));
+            let (next, _) = rest.remove(free.unwrap_or(0));
+            missing.remove(&next.id);
+            sorted.push(next);
         }
         sorted
     }

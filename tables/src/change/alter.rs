@@ -48,7 +48,7 @@ impl Draft<'_> {
                 let is_new = self.is_new(table.id);
                 let expected = &self.resolved(expected)?;
                 let position = column(&table, &expected.name)?;
-                self.check_fields_stay(&table, position, expected.proto.as_deref())?;
+                self.check_type_stays(&table, &table.columns[position], expected)?;
                 let is_shared = self.is_shared_key(&table, position);
                 alter_column(&mut table, expected, is_new, is_shared)?;
                 set_proto(&mut table, expected)?;
@@ -135,22 +135,21 @@ impl Draft<'_> {
         match synonym {
             Some(synonym) if synonym.eq_ignore_ascii_case(&old) => table.synonyms.push(old),
             Some(synonym) => self.add_synonym(table, synonym)?,
-            None => {
-                if let Some(user) = self.user_of(table.id) {
-                    let message = format!("cannot rename table `{old}`: {user} uses it");
-                    let hint = format!("add a synonym: RENAME TO {to}, ADD SYNONYM {old}");
-                    return Err(Error::schema(message).with_hint(hint));
-                }
-            }
+            None => {}
         }
         Ok(())
     }
 
-    /// Checks that a column can be dropped or renamed. Fails if it is used by an expression, a
-    /// constraint, a view or the row deletion policy.
+    /// Checks that a column can be dropped or renamed.
     fn check_unused(&self, table: &Definition, name: &str) -> Result<()> {
-        let index = column(table, name)?;
-        let id = table.columns[index].id;
+        let id = table.columns[column(table, name)?].id;
+        let Some(user) = self.user_of_column(table, id) else { return Ok(()) };
+        let message = format!("cannot drop or rename column `{name}`: {user} uses it");
+        Err(Error::schema(message).with_column(name))
+    }
+
+    /// Describes a generated column, a constraint or a row deletion policy that uses a column.
+    fn user_of_column(&self, table: &Definition, id: u32) -> Option<String> {
         let in_formula = |formula: &Option<crate::catalog::Formula>| {
             formula.as_ref().is_some_and(|formula| formula.uses.contains(&id))
         };
@@ -162,47 +161,35 @@ impl Draft<'_> {
             (from.id == table.id && key.columns.contains(&id))
                 || (key.table == table.id && key.referenced.contains(&id))
         });
-        let mut views = self.all_objects().filter_map(|object| Some((object, object.view()?)));
-        let lower = name.to_lowercase();
-        let view =
-            views.find(|(_, view)| view.uses.contains(&table.id) && view.names.contains(&lower));
-        let user = generated
+        generated
             .map(|column| format!("generated column `{}`", column.name))
             .or_else(|| check.map(|check| format!("constraint `{}`", check.name)))
             .or_else(|| key.map(|(_, key)| format!("foreign key `{}`", key.name)))
-            .or_else(|| view.map(|(view, _)| format!("view `{}`", view.name)))
-            .or_else(|| self.function_using(table.id, Some(name)))
             .or_else(|| {
                 let policy = table.deletion.filter(|policy| policy.column == id);
                 policy.map(|_| "the row deletion policy".to_owned())
-            });
-        match user {
-            Some(user) => {
-                let message = format!("cannot drop or rename column `{name}`: {user} uses it");
-                Err(Error::schema(message).with_column(name))
-            }
-            None => Ok(()),
-        }
+            })
     }
 
-    /// Checks that a column keeps its protocol buffer type if the schema reads its fields.
-    fn check_fields_stay(
+    /// Checks that a column keeps its type if stored values or proven constraints depend on it.
+    fn check_type_stays(
         &self,
         table: &Definition,
-        position: usize,
-        proto: Option<&str>,
+        old: &Column,
+        new: &ColumnDefinition,
     ) -> Result<()> {
-        let column = &table.columns[position];
-        let is_changed = column.proto.as_deref().is_some_and(|own| Some(own) != proto);
-        match is_changed.then(|| self.reader_of_fields(table, column)).flatten() {
-            Some(user) => {
-                let name = &column.name;
-                let message =
-                    format!("cannot change the type of column `{name}`: {user} reads its fields");
-                Err(Error::schema(message).with_column(name))
-            }
-            None => Ok(()),
+        if !is_recoded(old.data_type, new.data_type) && old.proto == new.proto {
+            return Ok(());
         }
+        let reason = match self.user_of_column(table, old.id) {
+            Some(_) if old.fields().is_some() => {
+                "an expression of the table reads its fields".to_owned()
+            }
+            Some(user) => format!("{user} uses it"),
+            None => return Ok(()),
+        };
+        let message = format!("cannot change the type of column `{}`: {reason}", old.name);
+        Err(Error::schema(message).with_column(&old.name))
     }
 
     fn rename_column(&self, table: &mut Definition, name: &str, to: &str) -> Result<()> {
@@ -398,6 +385,10 @@ fn index_with(table: &Definition, column: u32, stored: bool) -> Option<&str> {
     written.find(contains).map(|index| &index.name[..])
 }
 
+fn is_recoded(old: Type, new: Type) -> bool {
+    matches!((old, new), (Type::String(_), Type::Bytes(_)) | (Type::Bytes(_), Type::String(_)))
+}
+
 /// Changes the type and `NOT NULL`. `is_shared`: interleaved tables have the column in their keys.
 fn alter_column(
     table: &mut Definition,
@@ -412,10 +403,7 @@ fn alter_column(
     if column.data_type == expected.data_type && column.not_null == expected.not_null {
         return Ok(());
     }
-    let is_recoded = matches!(
-        (column.data_type, expected.data_type),
-        (Type::String(_), Type::Bytes(_)) | (Type::Bytes(_), Type::String(_))
-    );
+    let is_recoded = is_recoded(column.data_type, expected.data_type);
     if is_recoded && let Some(index) = index_with(table, column.id, true) {
         let message =
             format!("cannot change the type of column `{name}`: index `{index}` contains it");

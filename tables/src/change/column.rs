@@ -31,7 +31,7 @@ impl Draft<'_> {
             declared.default.as_ref().map(|text| constant(table, name, text)).transpose()?;
         let on_update =
             declared.on_update.as_ref().map(|text| constant(table, name, text)).transpose()?;
-        let generated = declared.generated.as_ref().map(|text| formula(table, text)).transpose()?;
+        let generated = declared.generated.as_ref().map(|text| formula(table, text));
         let sequence = match (&declared.sequence, &declared.identity) {
             (Some(sequence), _) => Some(self.named_sequence(sequence)?),
             (None, Some(identity)) => Some(self.identity(table.id, identity)),
@@ -109,7 +109,7 @@ pub(super) fn constant(table: &Definition, name: &str, text: &Expression) -> Res
             .with_column(name)
             .with_hint("use a generated column: AS (…) STORED"));
     }
-    formula(table, text)
+    Ok(formula(table, text))
 }
 
 pub(super) fn check_commit_timestamp(name: &str, of: &Type, is_allowed: bool) -> Result<()> {

@@ -30,7 +30,7 @@ impl Draft<'_> {
             format!("CK_{}_{id}", table.name).replace('.', "_")
         })?;
         let phase = if self.is_new(table.id) { Phase::Public } else { Phase::Building };
-        let formula = formula(table, &new.condition)?;
+        let formula = formula(table, &new.condition);
         table.checks.push(Check { id, name, phase, formula });
         Ok(())
     }
@@ -331,12 +331,9 @@ fn has_index(table: &Definition, need: &Need<'_>) -> bool {
             .any(|index| index.serves_foreign_key(need.is_unique) && fits(&index.key, index.unique))
 }
 
-/// Converts a declared expression to a catalog formula, which refers to columns by id rather than
-/// by name.
-///
-/// # Errors
-/// `UnknownColumn`.
-pub(super) fn formula(table: &Definition, expression: &Expression) -> Result<Formula> {
+/// Converts a declared expression to a catalog formula. It has the columns that the declaration
+/// lists, until the binder has said which it reads (J14).
+pub(super) fn formula(table: &Definition, expression: &Expression) -> Formula {
     let is_document = |name: &str| {
         table.column_named(name).is_some_and(|of| of.data_type == Type::Json || of.proto.is_some())
     };
@@ -345,11 +342,11 @@ pub(super) fn formula(table: &Definition, expression: &Expression) -> Result<For
         Some((_, column)) => column.to_owned(),
         None => name.clone(),
     };
-    let names: Vec<String> = expression.columns.iter().map(column).collect();
-    let mut uses = ids(table, &names).map_err(super::table::in_definition)?;
+    let names = expression.columns.iter().map(column);
+    let mut uses: Vec<u32> = names.filter_map(|name| Some(table.column_named(&name)?.id)).collect();
     uses.sort_unstable();
     uses.dedup();
-    Ok(Formula { text: expression.text.clone(), uses })
+    Formula { text: expression.text.clone(), uses }
 }
 
 fn ids(table: &Definition, names: &[String]) -> Result<Vec<u32>> {

@@ -10,6 +10,7 @@ use crate::catalog::spelling::Spellings;
 use crate::catalog::store::Stored;
 use crate::catalog::{Catalog, Definition, Index, Object, ObjectKind, Record, unknown_table};
 use crate::error::{Code, Error, Result};
+use crate::formula::NoFormulas;
 use proto::keys::Write;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -84,7 +85,7 @@ impl<'c> Draft<'c> {
     /// The statement violates a schema rule. The message says which one.
     #[doc(hidden)]
     pub fn try_apply(&mut self, statement: &Statement) -> Result<()> {
-        self.apply_change(&statement.clone().into())
+        self.apply_guarded(&statement.clone().into(), &NoFormulas)
     }
 
     pub(super) fn apply_change(&mut self, statement: &Change) -> Result<()> {

@@ -8,8 +8,8 @@
 
 use super::draft::Draft;
 use super::table::in_definition;
-use crate::catalog::{Column, Definition, Rules, repair};
-use crate::error::{Error, Result};
+use crate::catalog::{Column, Definition, Rules, repair, unknown_column};
+use crate::error::{Code, Error, Result};
 use crate::formula::{Formulas, InZone, Text};
 use crate::value::Value;
 
@@ -35,6 +35,7 @@ impl Draft<'_> {
         formulas: &dyn Formulas,
     ) -> Result<()> {
         self.pin_fields(id, before, formulas);
+        self.resolve_formulas(id, before, formulas)?;
         let Some(table) = self.by_id(id).filter(|table| table.has_formulas()) else {
             return Ok(());
         };
@@ -55,6 +56,38 @@ impl Draft<'_> {
             }
         }
         self.set(table);
+        Ok(())
+    }
+
+    /// Stores which columns the new generated columns and checks of a table read (J14).
+    fn resolve_formulas(
+        &mut self,
+        id: u32,
+        before: Option<&Definition>,
+        formulas: &dyn Formulas,
+    ) -> Result<()> {
+        let Some(table) = self.by_id(id).filter(|table| table.has_formulas()) else {
+            return Ok(());
+        };
+        let mut resolved = table.clone();
+        let columns = resolved.columns.iter_mut();
+        let columns = columns.filter(|new| before.is_none_or(|old| old.column(new.id).is_none()));
+        let generated =
+            columns.filter_map(|new| Some((Some(new.data_type), new.generated.as_mut()?)));
+        let is_new =
+            |id: u32| before.is_none_or(|old| old.checks.iter().all(|check| check.id != id));
+        let checks = resolved.checks.iter_mut().filter(|check| is_new(check.id));
+        for (column, formula) in generated.chain(checks.map(|check| (None, &mut check.formula))) {
+            let text = Text { text: &formula.text, column };
+            let compiled = formulas.try_compile(self.time_zone(), &table.columns, &[text]);
+            if let Some(used) = compiled.map_err(|error| in_table(error, table))?.used() {
+                formula.uses = used.iter().map(|position| table.columns[*position].id).collect();
+                formula.uses.sort_unstable();
+            }
+        }
+        if resolved != *table {
+            self.set(resolved);
+        }
         Ok(())
     }
 
@@ -162,6 +195,15 @@ fn explained(error: Error, formulas: &dyn Formulas, table: &Definition) -> Error
     };
     let error = table.columns.iter().find_map(failure).unwrap_or(error);
     in_definition(error).without_position()
+}
+
+/// The compiler sees only columns, so its error for an unknown one lacks the table.
+fn in_table(error: Error, table: &Definition) -> Error {
+    let names = table.columns.iter().map(|column| &column.name[..]);
+    in_definition(match error.column().filter(|_| error.code() == Code::UnknownColumn) {
+        Some(name) => unknown_column(&table.name, name, names),
+        None => error,
+    })
 }
 
 fn in_default(column: &Column, error: Error) -> Error {

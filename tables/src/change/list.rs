@@ -5,7 +5,7 @@ use super::draft::Draft;
 use super::statement::{NewObject, Statement};
 use crate::catalog::Catalog;
 use crate::error::{Error, Result};
-use crate::formula::Formulas;
+use crate::formula::{Formulas, NoFormulas};
 use crate::jobs::{Kind, pending};
 use crate::plant::{Fault, planted};
 use std::ops::Deref;
@@ -38,7 +38,8 @@ impl Draft<'_> {
     #[doc(hidden)]
     pub fn try_apply_all(&mut self, statements: &[Change]) -> Result<()> {
         let apply = |(index, statement)| {
-            self.apply_change(statement).map_err(|error| named(error, statements, index))
+            self.apply_guarded(statement, &NoFormulas)
+                .map_err(|error| named(error, statements, index))
         };
         statements.iter().enumerate().try_for_each(apply)
     }
@@ -54,13 +55,13 @@ impl Draft<'_> {
         formulas: &dyn Formulas,
     ) -> Result<()> {
         self.replaced.clear();
-        self.apply_change(statement)?;
+        self.apply_guarded(statement, formulas)?;
         for (id, before) in std::mem::take(&mut self.replaced) {
             let before = before.or_else(|| Some(self.catalog.by_id(id)?.definition().clone()));
+            self.check_formulas_of(id, before.as_ref(), formulas)?;
             if let Some(before) = &before {
                 self.check_computed(before)?;
             }
-            self.check_formulas_of(id, before.as_ref(), formulas)?;
         }
         self.check_prerequisites()
     }

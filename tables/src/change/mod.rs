@@ -15,6 +15,7 @@ mod bundle;
 mod column;
 mod constraint;
 mod defaults;
+mod dependents;
 mod draft;
 pub(crate) mod extended;
 mod fields;

@@ -26,6 +26,10 @@ impl Draft<'_> {
         objects.find(|object| object.name.eq_ignore_ascii_case(name))
     }
 
+    pub(super) fn object_by_id(&self, id: u32) -> Option<&Object> {
+        self.objects.get(&id).map_or_else(|| self.catalog.objects.by_id(id), Option::as_ref)
+    }
+
     pub(super) fn create_object(
         &mut self,
         statement: &CreateObject,
@@ -69,7 +73,7 @@ impl Draft<'_> {
     }
 
     /// Returns the id of a table or view that a query reads.
-    pub(super) fn id_of_source(&self, name: &str) -> Result<u32> {
+    fn id_of_source(&self, name: &str) -> Result<u32> {
         let view = || self.object(name).filter(|object| object.view().is_some());
         let id = self.find(name).map(|table| table.id).or_else(|| Some(view()?.id));
         let names = self.tables().map(|table| &table.name[..]);
@@ -122,7 +126,7 @@ impl Draft<'_> {
         };
         let id = object.id;
         let is_schema = object.is_schema();
-        if let Some(user) = self.user_of(id).or_else(|| self.caller_of(id)) {
+        if let Some(user) = self.numbered_by(id) {
             let message = format!("cannot drop {message} `{name}`: {user} uses it");
             return Err(Error::schema(message));
         }
@@ -140,16 +144,8 @@ impl Draft<'_> {
         Ok(())
     }
 
-    /// Describes a view or a column that uses the table, view or sequence `id`. Returns `None` if
-    /// nothing uses it.
-    pub(super) fn user_of(&self, id: u32) -> Option<String> {
-        let uses = |object: &&Object| object.view().is_some_and(|view| view.uses.contains(&id));
-        if let Some(view) = self.all_objects().find(uses) {
-            return Some(format!("view `{}`", view.name));
-        }
-        if let Some(function) = self.function_using(id, None) {
-            return Some(function);
-        }
+    /// Describes a column that takes numbers from the sequence `id`, if there is one.
+    fn numbered_by(&self, id: u32) -> Option<String> {
         let takes_numbers = |column: &&Column| {
             let former = column.former_defaults().and_then(|former| former.sequence);
             column.sequence == Some(id) || former == Some(id)

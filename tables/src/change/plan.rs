@@ -3,11 +3,10 @@
 use super::Change;
 use super::draft::Draft;
 use super::list::Base;
-use crate::catalog::{Catalog, Record};
+use crate::catalog::{Catalog, Definition};
 use crate::error::Result;
 use crate::formula::Formulas;
 use std::sync::Arc;
-use truetime::Timestamp;
 
 /// The schema that a list of statements leaves if no stored row breaks a rule. It is never written.
 #[derive(Clone)]
@@ -43,7 +42,9 @@ impl Plan {
             }
             Err(error) => {
                 self.draft = self.empty.clone();
-                self.draft.try_apply_all(&self.shared)?;
+                for earlier in &self.shared {
+                    self.draft.apply_checked(earlier, formulas)?;
+                }
                 Err(error)
             }
         }
@@ -54,19 +55,7 @@ impl Plan {
     /// # Errors
     /// `Internal` if the statements leave an invalid catalog.
     pub fn catalog(&self) -> Result<Catalog> {
-        let draft = &self.draft;
-        let records = draft.tables().map(|table| {
-            let mut table = table.clone();
-            let id = table.id;
-            let needed = draft.first.iter().filter(|(owner, _)| *owner == id);
-            table.indexes.extend(needed.map(|(_, index)| index.clone()));
-            Record::new(None, Timestamp::MIN, Some(table.at_rest()))
-        });
-        let records: Vec<Record> = records.collect();
-        let zone = draft.time_zone().map(Arc::from);
-        let mut catalog = Catalog::in_zone(draft.catalog.prefix, Timestamp::MIN, &records, zone)?;
-        catalog.objects = draft.all_objects().cloned().collect();
-        Ok(catalog)
+        self.draft.catalog_after(Definition::at_rest)
     }
 
     /// Continues as if the change had committed, and its jobs had succeeded.

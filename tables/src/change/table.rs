@@ -97,10 +97,6 @@ impl Draft<'_> {
             let why = "other tables have foreign keys to it";
             return refuse(why, &referring, "drop those foreign keys first");
         }
-        if let Some(user) = self.user_of(table.id) {
-            let message = format!("cannot drop table `{}`: {user} uses it", table.name);
-            return Err(Error::schema(message));
-        }
         if let Some(user) = self.extension_using(table, None) {
             return Err(Error::schema(format!(
                 "cannot drop table `{}`: {user} uses it",

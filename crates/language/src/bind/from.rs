@@ -160,8 +160,10 @@ impl Binder<'_> {
         if let Some(relation) = self.with_query(written)? {
             return Ok(self.source_of(relation, Some(alias)));
         }
-        if let Some(view) = catalog.objects.view(written) {
-            let relation = self.view(written, view)?;
+        if let Some(object) = catalog.objects.find(written)
+            && let Some(view) = object.view()
+        {
+            let relation = self.expanding(object, |binder| binder.view(written, view))?;
             return Ok(self.source_of(relation, Some(alias)));
         }
         if let Some((schema, name)) = name.split_once('.').filter(|(of, _)| is_system_schema(of)) {
@@ -196,6 +198,7 @@ impl Binder<'_> {
             scan.forced = Some(index.to_owned());
             scan.is_forced_loosely = is_loose;
         }
+        self.note_scan(&scan);
         Ok(Source { rel: Rel::Scan(scan), names })
     }
 
@@ -257,7 +260,7 @@ impl Binder<'_> {
     }
 
     /// Binds the query of a view, which sees no name of the statement.
-    fn view(&mut self, name: &str, view: &View) -> Result<Relation> {
+    pub(super) fn view(&mut self, name: &str, view: &View) -> Result<Relation> {
         let depth = self.view.as_ref().map_or(0, |outer| outer.depth) + 1;
         if depth > VIEW_DEPTH_MAX {
             let message = format!("views are nested more than {VIEW_DEPTH_MAX} deep");

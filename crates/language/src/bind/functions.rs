@@ -16,9 +16,10 @@ impl Binder<'_> {
     /// Returns `None` if the schema has no function of this name.
     pub(super) fn declared_call(&mut self, call: &ast::Function) -> Result<Option<Operand>> {
         let name = name_of(&call.name);
-        let function =
-            self.environment.catalog.objects.find(&name).and_then(|object| object.function());
-        let Some(Function { parameters, returns, body, .. }) = function else { return Ok(None) };
+        let Some(object) = self.environment.catalog.objects.find(&name) else { return Ok(None) };
+        let Some(Function { parameters, returns, body, .. }) = object.function() else {
+            return Ok(None);
+        };
         self.count_layer()?;
         if !self.has_all_rights() {
             self.privileges.add_view(&name);
@@ -28,7 +29,9 @@ impl Binder<'_> {
             let what = format!("parameter `{}` of function `{name}`", parameter.name);
             let operand = match (given, &parameter.default) {
                 (Some(value), _) => self.expr(value)?,
-                (None, Some(default)) => self.closed(default, Vec::new())?,
+                (None, Some(default)) => {
+                    self.expanding(object, |binder| binder.closed(default, Vec::new()))?
+                }
                 (None, None) => return Err(Error::type_error(format!("{what} has no value"))),
             };
             let value = self.typed(operand, &parameter.of, &what)?;
@@ -36,7 +39,7 @@ impl Binder<'_> {
             names.push(Named::new("", &parameter.name, Expr::column(column, value.of.clone())));
             values.push((column, value));
         }
-        let result = self.closed(&body, names)?;
+        let result = self.expanding(object, |binder| binder.closed(&body, names))?;
         let result = match returns {
             Some(of) => self.typed(result, &of, &format!("the result of function `{name}`"))?,
             None => result.expr,

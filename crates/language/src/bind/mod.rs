@@ -12,6 +12,7 @@
 //! | `change` | the rows of a change, and expressions over given rows (B10) |
 //! | `precision` | parameters that meet a column with microseconds |
 //! | `nested` | statements that change an array |
+//! | `uses` | what a view or a function of the schema depends on |
 //! | `parameters`, `privileges` | what a bound statement needs from each run |
 //!
 //! The binder takes every field of a syntax node apart, and refuses what it does not implement
@@ -41,6 +42,7 @@ mod select;
 mod sequences;
 mod sets;
 mod strict;
+mod uses;
 mod window;
 mod with;
 
@@ -51,6 +53,7 @@ pub use operand::{Form, Operand};
 pub use parameters::{Declared, Parameters, Params, parameter_name, parameter_uses};
 pub use privileges::Privileges;
 pub use sequences::refuse_sequences;
+pub use uses::declared;
 
 use crate::parse::hints::StatementHints;
 use engine::tree::{Col, Expr, ExprKind, Rel, Tree};
@@ -142,6 +145,10 @@ pub(crate) struct Binder<'b> {
     with: Vec<with::WithQuery>,
     /// The view that is being bound, if any.
     view: Option<from::ViewContext>,
+    /// The ids of the views and functions whose texts enclose the current one, the innermost last.
+    expanded: Vec<u32>,
+    /// Set while a view or a function is bound by itself.
+    recorder: Option<Box<uses::Recorder>>,
     /// The locks for the tables of the current `FROM` clause.
     lock: LockMode,
     is_for_update: bool,
@@ -249,6 +256,8 @@ impl<'b> Binder<'b> {
             levels: Vec::new(),
             with: Vec::new(),
             view: None,
+            expanded: Vec::new(),
+            recorder: None,
             lock: LockMode::Shared,
             is_for_update: false,
             privileges: Privileges::default(),

@@ -10,6 +10,7 @@ use tables::internal::Result;
 impl Binder<'_> {
     pub(super) fn path(&mut self, path: &[Ident]) -> Result<Operand> {
         let (value, count) = self.find(path)?.ok_or_else(|| self.unknown_column(path))?;
+        self.note_value(&value);
         path[count..].iter().try_fold(value, |value, name| self.member(value, name))
     }
 
@@ -31,6 +32,7 @@ impl Binder<'_> {
         });
         let path: Vec<Ident> = [first].into_iter().chain(more).cloned().collect();
         let (value, count) = self.find(&path)?.ok_or_else(|| self.unknown_column(&path))?;
+        self.note_value(&value);
         Ok((value, steps.split_off(count - 1)))
     }
 

@@ -43,7 +43,7 @@ fn misplaced(name: &str) -> Error {
 
 impl Binder<'_> {
     /// Binds a call of the function `name`, from [`function_of`].
-    pub(super) fn sequence_call(&self, name: &str, call: &ast::Expr) -> Result<Expr> {
+    pub(super) fn sequence_call(&mut self, name: &str, call: &ast::Expr) -> Result<Expr> {
         let catalog = self.environment.catalog;
         let id = match (argument_of(call, name), column_of(call)) {
             _ if self.view.is_some() => return Err(misplaced(name)),
@@ -56,6 +56,8 @@ impl Binder<'_> {
             }
             _ => return Err(misplaced(name)),
         };
+        let table = catalog.objects.by_id(id).and_then(|object| object.sequence()?.identity_of);
+        table.into_iter().chain([id]).for_each(|id| self.note_id(id));
         let function =
             if name == NEXT_VALUE { &sequences::NEXT_VALUE } else { &sequences::COUNTER };
         Ok(Expr::call(function, vec![Expr::literal(i64::from(id), Type::Int64)], Type::Int64))

@@ -211,10 +211,9 @@ impl Case<'_> {
     }
 
     /// Sends the batch as a session does or, for odd seeds, as the API of Cloud Spanner does. Only
-    /// the API counts the statements in effect. Only a session checks the queries of views.
+    /// the API counts the statements in effect.
     async fn submit(&self, database: &Arc<Database>) -> (Option<usize>, Option<SqlError>) {
-        let has_view = self.batch.iter().any(|statement| statement.contains(" VIEW v "));
-        if self.seed % 2 == 1 && !(has_view && self.invalid.is_some()) {
+        if self.seed % 2 == 1 {
             let batch =
                 match self.batch.iter().map(|sql| Ddl::parse(sql)).collect::<Result<Vec<Ddl>, _>>()
                 {

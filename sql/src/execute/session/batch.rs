@@ -4,12 +4,11 @@
 //! statements in the batch produce. `RUN BATCH` has the effect of the statements run one after
 //! another (J8).
 
-use super::{Session, state_error, view_query};
+use super::{Session, state_error};
 use crate::execute::strict;
 use crate::parser::{Ast, BatchCommand, SchemaCommand};
 use crate::query::parsed::Parsed;
 use crate::query::result::{ResultSet, Tag};
-use tables::ErrorKind;
 use tables::internal::Change;
 use tables::internal::Plan;
 use tables::internal::Result;
@@ -47,19 +46,6 @@ impl Session {
                 "a batch consists of CREATE, ALTER and DROP statements for tables and indexes";
             return Err(state_error(message).with_hint(END));
         };
-        if let (Some(query), Some(batch)) = (view_query(&change), &self.batch) {
-            // A schema from Cloud Spanner must load even if a view uses a feature that Meridian
-            // does not support.
-            let checked = self.check_view(query, Some(batch.plan.catalog()?)).await;
-            if let Err(error) = checked
-                && error.kind() != ErrorKind::Unsupported
-            {
-                return Err(error);
-            }
-        }
-        if let (Change::CreateFunction { .. }, Some(batch)) = (&change, &self.batch) {
-            self.check_function(&change, batch.plan.clone()).await?;
-        }
         if let Some(batch) = &mut self.batch {
             let formulas = self.database.schema.formulas();
             if self.database.is_strict() {

@@ -1,0 +1,98 @@
+//! Binds a view or a function of the schema by itself, and reports what its names mean (J14).
+
+use super::{Binder, Bound, Environment, Operand, Output, Relation};
+use crate::parse::stored;
+use engine::tree::{Col, Rel, Scan};
+use std::collections::BTreeMap;
+use tables::Error;
+use tables::catalog::{Object, quoted_name};
+use tables::internal::{Result, Uses};
+
+/// What the binder has found so far.
+#[derive(Default)]
+pub(super) struct Recorder {
+    uses: Uses,
+    /// For each column of a scan, the ids of its table and of itself.
+    origins: BTreeMap<Col, (u32, u32)>,
+}
+
+/// Binds the query of a view, or a call of a function.
+///
+/// # Errors
+/// The text is invalid in the environment's catalog.
+pub fn declared(environment: Environment<'_>, object: &Object) -> Result<(Bound, Uses)> {
+    let mut binder = Binder::new(environment);
+    binder.recorder = Some(Box::default());
+    let relation = match object.view() {
+        Some(view) => binder.expanding(object, |binder| binder.view(&object.name, view))?,
+        None => binder.example_call(object)?,
+    };
+    let uses = binder.recorder.take().unwrap_or_default().uses;
+    let bound = binder.finish(relation);
+    let results = bound.columns.iter().map(|column| column.field.clone()).collect();
+    Ok((bound, Uses { results, ..uses }))
+}
+
+impl Binder<'_> {
+    /// Binds a call with NULL for each parameter that has no default.
+    fn example_call(&mut self, object: &Object) -> Result<Relation> {
+        let parameters = object.function().into_iter().flat_map(|function| function.parameters);
+        let required = parameters.filter(|parameter| parameter.default.is_none());
+        let arguments: Vec<String> =
+            required.map(|parameter| format!("{} => NULL", quoted_name(&parameter.name))).collect();
+        let call = stored(&format!("{}({})", quoted_name(&object.name), arguments.join(", ")))?;
+        let value = self.expr(&call)?.expr;
+        let output = Output::named(&object.name, self.new_column("value"), value.of.clone());
+        let rel = Rel::unit().map(vec![(output.column, value)]);
+        Ok(Relation { rel, outputs: vec![output], is_value: false })
+    }
+
+    /// Runs `bind` for a text of a view or a function.
+    pub(super) fn expanding<T>(
+        &mut self,
+        object: &Object,
+        bind: impl FnOnce(&mut Self) -> Result<T>,
+    ) -> Result<T> {
+        if self.expanded.contains(&object.id) {
+            let verb = if object.view().is_some() { "read" } else { "call" };
+            return Err(Error::schema(format!(
+                "{} `{}` would {verb} itself",
+                object.what(),
+                object.name
+            )));
+        }
+        self.note_id(object.id);
+        self.expanded.push(object.id);
+        let result = bind(self);
+        self.expanded.pop();
+        result
+    }
+
+    /// The recorder, while the binder is in the outermost text.
+    fn recording(&mut self) -> Option<&mut Recorder> {
+        self.recorder.as_deref_mut().filter(|_| self.expanded.len() == 1)
+    }
+
+    pub(super) fn note_id(&mut self, id: u32) {
+        if let Some(recorder) = self.recording() {
+            recorder.uses.ids.insert(id);
+        }
+    }
+
+    pub(super) fn note_scan(&mut self, Scan { table, columns, forced, .. }: &Scan) {
+        self.note_id(table.id());
+        let Some(recorder) = &mut self.recorder else { return };
+        let origin = |position: usize| (table.id(), table.columns()[position].id);
+        recorder.origins.extend(columns.iter().map(|read| (read.column, origin(read.position))));
+        let index = forced.as_ref().and_then(|name| table.index(name));
+        recorder.uses.indexes.extend(index.map(|index| index.definition().id));
+    }
+
+    /// Notes the value that a name stands for.
+    pub(super) fn note_value(&mut self, value: &Operand) {
+        if let Some(Recorder { uses, origins }) = self.recording() {
+            uses.columns
+                .push(value.expr.as_column().and_then(|column| origins.get(&column).copied()));
+        }
+    }
+}

@@ -1,0 +1,42 @@
+//! Plans a view or a function of the schema, to learn what it uses (J14).
+
+use super::failures::{from_panic, with_signatures};
+use super::program::Program;
+use super::{NO_PARAMS, stack};
+use crate::parser::hints::StatementHints;
+use crate::system;
+use engine::Settings;
+use language::bind::{self, Environment, Parameters};
+use scalar::Zone;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use tables::catalog::{Catalog, Object};
+use tables::internal::{Result, Uses};
+use tables::{Code, Error};
+
+/// See [`Formulas::resolve`](tables::formula::Formulas::resolve). The result depends neither on a
+/// session's rights nor on strict mode.
+pub(crate) fn resolve(catalog: &Catalog, object: &Object) -> Result<Uses> {
+    let mut catalog = catalog.clone().with_strict(false);
+    catalog.rights = None;
+    let zone = Zone::of(&catalog)?;
+    let plan = AssertUnwindSafe(|| {
+        let environment = Environment {
+            catalog: &catalog,
+            zone: zone.as_ref(),
+            parameters: &Parameters::of(&NO_PARAMS),
+            hints: &StatementHints::default(),
+            system: system::columns,
+        };
+        let (bound, uses) = bind::declared(environment, object)?;
+        if bound.is_for_update {
+            let message = format!("a {} cannot have FOR UPDATE", object.what());
+            return Err(Error::new(Code::NotAllowed, message));
+        }
+        // Only the planner knows whether a forced index can serve the query.
+        Program::new(bound, Vec::new(), Settings::default()).map(|_| uses)
+    });
+    let planned =
+        stack::parsing(|| catch_unwind(plan)).unwrap_or_else(|panic| Err(from_panic(&*panic)));
+    // A position would refer to the stored text, and not to the statement.
+    planned.map_err(|error| with_signatures(error).without_position())
+}

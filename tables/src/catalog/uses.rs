@@ -1,0 +1,75 @@
+//! What views and functions use. Only the binder can tell (J14), and each keeps the ids that it has
+//! resolved. An older program ignores them, and drops them with a replaced text. So they need no
+//! level.
+
+use super::{Catalog, Object, extra};
+use crate::value::Field;
+use std::collections::BTreeSet;
+
+const FIELD: &str = "resolved";
+
+/// What the binder has found for the names in the text of one view or function.
+#[derive(Clone, Debug, Default)]
+#[doc(hidden)]
+pub struct Uses {
+    /// The ids of the tables, views, functions and sequences.
+    pub ids: BTreeSet<u32>,
+    /// For each name of a value, the ids of its table and column, unless the value is computed.
+    pub columns: Vec<Option<(u32, u32)>>,
+    /// The ids of the indexes that hints force.
+    pub indexes: BTreeSet<u32>,
+    /// The columns of the view, or the result of the function.
+    pub results: Vec<Field>,
+}
+
+impl Object {
+    /// Whether the object is a view or a function.
+    pub(crate) fn has_text(&self) -> bool {
+        self.view().is_some() || self.function().is_some()
+    }
+
+    /// Returns [`Uses::ids`]. `None` if an older program has written the text, or if the binder
+    /// does not support it.
+    pub(crate) fn resolved(&self) -> Option<BTreeSet<u32>> {
+        extra::get(&self.unknown, FIELD)
+    }
+
+    pub(crate) fn set_resolved(&mut self, uses: &Uses) {
+        extra::set(&mut self.unknown, FIELD, Some(&uses.ids));
+    }
+
+    /// The kind and the name, for messages.
+    pub(crate) fn described(&self) -> String {
+        format!("{} `{}`", self.what(), self.name)
+    }
+}
+
+impl Catalog {
+    /// Returns the ids that the binder has resolved in a view or function. Without these, returns
+    /// those of the tables and views in its `FROM` clauses.
+    pub(crate) fn sources(&self, user: &Object) -> BTreeSet<u32> {
+        user.resolved().unwrap_or_else(|| {
+            let names = user.function().into_iter().flat_map(|function| function.tables);
+            let ids = user.view().into_iter().flat_map(|view| view.uses.clone());
+            ids.chain(names.filter_map(|name| self.id_of(&name))).collect()
+        })
+    }
+
+    /// The id of the table or object with this name.
+    pub(crate) fn id_of(&self, name: &str) -> Option<u32> {
+        self.find(name).map(|table| table.id()).or_else(|| Some(self.objects.find(name)?.id))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_stored_view_has_its_resolved_ids() {
+        let row = include_str!("../../../tests/levels/resolved/view.txt").trim_end().as_bytes();
+        let view = Object::decode(row).expect("it is whole");
+        assert_eq!(view.resolved(), Some([1, 2].into()));
+        assert_eq!(view.encode(), row);
+    }
+}

@@ -1,0 +1,259 @@
+//! Keeps views and functions valid (J14).
+//!
+//! A new text is bound once. After a statement that changes what it uses, it is bound again, and
+//! must mean the same. A text that was invalid before the statement forbids nothing.
+
+use super::draft::Draft;
+use super::statement::{CreateObject, NewObject};
+use super::{Change, Statement, TableChange};
+use crate::catalog::uses::Uses;
+use crate::catalog::{Catalog, Definition, Object};
+use crate::error::{Code, Error, ErrorKind, Result};
+use crate::formula::Formulas;
+use crate::jobs::pending;
+use crate::plant::{Fault, planted};
+use crate::value::Field;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// Turns a definition into the one that its jobs leave.
+type Outcome = fn(Definition) -> Definition;
+
+impl Draft<'_> {
+    /// Applies a statement, unless it would break a view or a function.
+    pub(super) fn apply_guarded(&mut self, change: &Change, binder: &dyn Formulas) -> Result<()> {
+        let refusal = self.refusal(change).filter(|_| self.all_objects().any(Object::has_text));
+        let before = refusal
+            .filter(|_| !planted(Fault::DependentsIgnored))
+            .map(|refusal| (refusal, self.clone()));
+        let former = change.declared_text().and_then(|name| self.object(name).cloned());
+        self.apply_change(change)?;
+        let declared = change.declared_text().and_then(|name| self.object(name).cloned());
+        if let Some(declared) = declared.filter(|declared| Some(declared) != former.as_ref()) {
+            self.resolve_new(declared, binder)?;
+        }
+        let Some((refusal, before)) = before else { return Ok(()) };
+        let Some((user, reason)) = self.first_broken(&before, former.is_some(), binder)? else {
+            return Ok(());
+        };
+        *self = before;
+        let message = format!("{}: {user} uses it", refusal.message());
+        let hint = refusal.hint().map(str::to_owned).or(reason);
+        Err(hint.into_iter().fold(refusal.with_message(message), Error::with_hint))
+    }
+
+    /// Binds a new view or function, and stores what it uses. A schema from Cloud Spanner must load
+    /// even if a text has a feature that Meridian does not support.
+    fn resolve_new(&mut self, mut object: Object, binder: &dyn Formulas) -> Result<()> {
+        for outcome in self.outcomes() {
+            match binder.resolve(&self.catalog_after(outcome)?, &object) {
+                Ok(uses) => object.set_resolved(&uses),
+                Err(error) if error.kind() == ErrorKind::Unsupported => {}
+                Err(error) => return Err(in_text(error)),
+            }
+        }
+        self.objects.insert(object.id, Some(object));
+        Ok(())
+    }
+
+    /// Describes a view or function that was valid `before` and is not now, perhaps with a reason.
+    /// `is_replacement`: the statement gives another one a new text, with other columns behind it.
+    fn first_broken(
+        &self,
+        before: &Draft<'_>,
+        is_replacement: bool,
+        binder: &dyn Formulas,
+    ) -> Result<Option<(String, Option<String>)>> {
+        let users = self.affected(before);
+        for outcome in before.outcomes().filter(|_| !users.is_empty()) {
+            let (old, new) = (before.catalog_after(outcome)?, self.catalog_after(outcome)?);
+            for user in &users {
+                let reason = match (binder.resolve(&old, user), binder.resolve(&new, user)) {
+                    (Ok(was), Ok(is)) => match difference(&was, &is, is_replacement) {
+                        None => continue,
+                        reason => reason,
+                    },
+                    (Err(was), _) if was.kind() != ErrorKind::Unsupported => continue,
+                    (Err(_), Ok(_)) => continue,
+                    (Err(_), Err(is)) if is.kind() == ErrorKind::Unsupported => {
+                        if keeps_sources(user, &old, &new) {
+                            continue;
+                        }
+                        None
+                    }
+                    (_, Err(is)) if !is_replacement && misses_name(&is) => None,
+                    (_, Err(is)) => Some(format!("it would fail: {}", is.message())),
+                };
+                return Ok(Some((user.described(), reason)));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Returns the unchanged views, and then functions, that may use what has changed since `before`.
+    fn affected(&self, before: &Draft<'_>) -> Vec<&Object> {
+        let is_changed = |id: &u32| {
+            self.by_id(*id) != before.by_id(*id)
+                || self.object_by_id(*id) != before.object_by_id(*id)
+        };
+        let touched = self.touched().into_iter().chain(self.objects_changed());
+        let mut changed: BTreeSet<u32> = touched.filter(is_changed).collect();
+        // A text has no id for a type of the bundle, for a vector index, or for a built-in function
+        // that a new one hides.
+        let affects_all = changed.iter().any(|id| match before.object_by_id(*id) {
+            Some(old) => old.bundle().is_some() || old.vector_index().is_some(),
+            None => self.object_by_id(*id).is_some_and(|new| new.function().is_some()),
+        });
+        let users =
+            self.all_objects().filter(|user| user.has_text() && !changed.contains(&user.id));
+        let mut rest = Vec::from_iter(users.map(|user| (user, user.resolved())));
+        let mut affected: Vec<&Object> = Vec::new();
+        loop {
+            let count = affected.len();
+            let found = rest.extract_if(.., |(_, ids)| {
+                affects_all || ids.as_ref().is_none_or(|ids| !ids.is_disjoint(&changed))
+            });
+            affected.extend(found.map(|(user, _)| user));
+            if affected.len() == count {
+                return affected;
+            }
+            affected[count..].sort_by_key(|user| (user.view().is_none(), user.id));
+            changed.extend(affected[count..].iter().map(|user| user.id));
+        }
+    }
+
+    /// A text must be valid whether the jobs of earlier statements fail or succeed.
+    fn outcomes(&self) -> impl Iterator<Item = Outcome> + use<> {
+        let has_jobs = self.tables().any(|table| !pending(table).is_empty());
+        let unfinished: Outcome = |table| table;
+        has_jobs.then_some(unfinished).into_iter().chain([Definition::at_rest as Outcome])
+    }
+
+    /// Returns the catalog that the draft leaves.
+    pub(super) fn catalog_after(&self, outcome: Outcome) -> Result<Catalog> {
+        let tables = self.tables().map(|table| {
+            let needed = self.first.iter().filter(|(owner, _)| *owner == table.id);
+            let mut table = table.clone();
+            table.indexes.extend(needed.map(|(_, index)| index.clone()));
+            outcome(table)
+        });
+        let mut catalog = Catalog::default();
+        catalog.prefix = self.catalog.prefix;
+        catalog.time_zone = self.time_zone().map(Arc::from);
+        catalog.objects = self.all_objects().cloned().collect();
+        catalog.with_tables(tables)
+    }
+
+    /// Returns the start of the error for a statement that can break a view or a function.
+    fn refusal(&self, change: &Change) -> Option<Error> {
+        let action = match (change, change.statement()) {
+            (Change::RenameTables(_), _) => "rename a table".to_owned(),
+            (Change::CreateFunction { name, .. }, _) => match self.object(name) {
+                Some(_) => format!("replace function `{name}`"),
+                None => format!("hide the built-in function `{name}`"),
+            },
+            (_, statement) => match statement? {
+                Statement::AlterTable { name, change } => return refusal_for_table(name, change),
+                Statement::DropTable { name, .. } => format!("drop table `{name}`"),
+                Statement::DropIndex { name, .. } => format!("drop index `{name}`"),
+                Statement::DropObject { what, name, .. } => format!("drop {what} `{name}`"),
+                Statement::CreateObject(new) => {
+                    format!("replace {}", self.object(&new.name)?.described())
+                }
+                Statement::AlterBundle(_) | Statement::DropBundle => {
+                    "change the proto bundle".to_owned()
+                }
+                _ => return None,
+            },
+        };
+        Some(cannot(&action))
+    }
+}
+
+impl Change {
+    /// The name of the view or function that the statement creates or replaces.
+    pub fn declared_text(&self) -> Option<&str> {
+        match (self, self.statement()) {
+            (Change::CreateFunction { name, .. }, _)
+            | (
+                _,
+                Some(Statement::CreateObject(CreateObject {
+                    name,
+                    kind: NewObject::View { .. },
+                    ..
+                })),
+            ) => Some(name),
+            _ => None,
+        }
+    }
+}
+
+fn refusal_for_table(table: &str, change: &TableChange) -> Option<Error> {
+    Some(match change {
+        TableChange::IfExists(change) => return refusal_for_table(table, change),
+        TableChange::AddCheck(_) | TableChange::AddForeignKey(_) => return None,
+        TableChange::DropColumn { name } | TableChange::RenameColumn { name, .. } => {
+            cannot(&format!("drop or rename column `{name}`")).with_column(name)
+        }
+        TableChange::AlterColumn(column) => cannot(&format!("change column `{}`", column.name)),
+        TableChange::DropSynonym(name) => cannot(&format!("drop synonym `{name}`")),
+        TableChange::Rename { to, .. } => cannot(&format!("rename table `{table}`"))
+            .with_hint(format!("add a synonym: RENAME TO {to}, ADD SYNONYM {table}")),
+        _ => cannot(&format!("change table `{table}` in this way")),
+    })
+}
+
+fn cannot(action: &str) -> Error {
+    Error::schema(format!("cannot {action}"))
+}
+
+fn misses_name(error: &Error) -> bool {
+    use Code::{UnknownColumn, UnknownFunction, UnknownIndex, UnknownObject, UnknownTable};
+    [UnknownColumn, UnknownFunction, UnknownIndex, UnknownObject, UnknownTable]
+        .contains(&error.code())
+}
+
+/// Says how the meaning of a text has changed. The columns of a `*` may come and go.
+fn difference(was: &Uses, is: &Uses, is_replacement: bool) -> Option<String> {
+    if was.ids != is.ids || (!is_replacement && was.columns != is.columns) {
+        return Some("one of its names would get another meaning".to_owned());
+    }
+    let changes_type = |old: &&Field| {
+        let mut namesakes = is.results.iter().filter(|new| new.name == old.name).peekable();
+        namesakes.peek().is_some()
+            && !namesakes
+                .any(|new| new.data_type.same_kind(&old.data_type) && new.proto == old.proto)
+    };
+    was.results
+        .iter()
+        .find(changes_type)
+        .map(|old| format!("`{}` would get another type", old.name))
+}
+
+/// For a text that cannot be bound: whether its tables and views keep their names, and the columns
+/// that it may name.
+fn keeps_sources(user: &Object, old: &Catalog, new: &Catalog) -> bool {
+    let names = user.view().map(|view| view.names.clone()).or_else(|| Some(user.function()?.names));
+    old.sources(user).into_iter().all(|id| match (old.by_id(id), new.by_id(id)) {
+        (Some(was), Some(is)) => {
+            let mut own_names = was.definition().synonyms.iter().chain([&was.definition().name]);
+            let is_lost =
+                |name: &String| was.try_column(name).is_ok() && is.try_column(name).is_err();
+            own_names.all(|name| new.id_of(name) == Some(id))
+                && !names.iter().flatten().any(is_lost)
+        }
+        (Some(_), None) => false,
+        (None, _) => old.objects.by_id(id).is_none() || new.objects.by_id(id).is_some(),
+    })
+}
+
+/// Gives an error of the binder the code that it has in a declaration.
+fn in_text(error: Error) -> Error {
+    match error.code() {
+        Code::UnknownTable => error.with_code(Code::UnknownTableInView),
+        Code::UnknownColumn | Code::AmbiguousColumn => {
+            error.with_code(Code::UnknownColumnInDefinition)
+        }
+        _ => error,
+    }
+}
