@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 /// The newest level that this program reads.
-pub const NEWEST: u32 = 5;
+pub const NEWEST: u32 = 6;
 
 /// A message that other programs read.
 pub trait Word: Serialize {

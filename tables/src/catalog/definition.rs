@@ -3,8 +3,8 @@
 //! Definitions refer to columns by id, because positions change when a column is dropped.
 //! [`Table`](super::Table) uses positions.
 
-use super::record::LEVEL_5;
 use super::record::{LEVEL_3, LEVEL_4};
+use super::record::{LEVEL_5, LEVEL_6};
 use crate::value::{Type, type_text};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -394,7 +394,9 @@ impl Definition {
     /// any JSON record.
     pub fn level(&self) -> u32 {
         let is_in_own_table = |index: &Index| index.interleaved_in == Some(self.id);
-        if self.needs_level_5() {
+        if self.columns.iter().any(Column::keeps_whole_types) {
+            LEVEL_6
+        } else if self.needs_level_5() {
             LEVEL_5
         } else if self.columns.iter().any(Column::needs_level_4)
             || self.indexes.iter().any(is_in_own_table)

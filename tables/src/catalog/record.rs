@@ -31,6 +31,8 @@ pub const LEVEL_4: u32 = 4;
 /// The encoding level that introduced [switches](super::Switch), and the contents of `extra`
 /// and `extension`.
 pub(crate) const LEVEL_5: u32 = 5;
+/// The encoding level at which stored expressions can use the names of protocol buffer types.
+pub(crate) const LEVEL_6: u32 = 6;
 
 /// The levels that a program must support.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

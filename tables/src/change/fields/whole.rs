@@ -69,6 +69,13 @@ fn kept_names(column: &Column) -> Vec<String> {
     files_of(column).filter_map(|file| file.name).collect()
 }
 
+impl Column {
+    /// Whether an older program would compute other values from the column.
+    pub(crate) fn keeps_whole_types(&self) -> bool {
+        files_of(self).any(|file| file.name.is_some())
+    }
+}
+
 /// Replaces the whole types of a column, and keeps its extracts.
 pub(super) fn set_files(column: &mut Column, whole: Vec<FileDescriptorProto>) {
     let file = files_of(column).filter(|file| file.name.is_none()).chain(whole).collect();
@@ -113,7 +120,7 @@ mod tests {
     use crate::value::Type;
 
     /// The enum `p.Tone`, as a column keeps it.
-    const FIXTURE: &str = include_str!("../../../../tests/levels/5/whole_types.txt");
+    const FIXTURE: &str = include_str!("../../../../tests/levels/6/whole_types.txt");
 
     #[test]
     fn only_a_new_expression_brings_the_names_of_a_type() {
@@ -129,6 +136,7 @@ mod tests {
         };
         let new = pinned(&table, None);
         assert_eq!(new.columns[0].fields(), Some(FIXTURE.trim()));
+        assert_eq!((table.level(), new.level()), (4, 6));
         assert_eq!(pinned(&new, Some(&new)), new);
         assert_eq!(pinned(&table, Some(&table)), table);
     }
