@@ -75,6 +75,7 @@ pub mod internal {
     pub use crate::system::statements::{Recent, Totals};
     pub use language::parse::user::holds_secret;
     pub use language::strict;
+    pub use tables::internal::{Broken, Dump};
     pub use tables::write::NewRows;
 }
 

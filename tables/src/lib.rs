@@ -59,6 +59,7 @@ pub mod write;
 #[doc(hidden)]
 pub mod internal {
     pub use crate::batch::{RESULT_KEPT, is_idle, run, run_once};
+    pub use crate::catalog::dump::{Broken, Dump};
     pub use crate::catalog::extension::{
         Extension, Function, GROUP_PREFIX, Parameter, VectorIndex,
     };

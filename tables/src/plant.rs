@@ -19,6 +19,8 @@ pub enum Fault {
     FailureIgnored,
     /// The rest of a batch exists only in the memory of its process (breaks J10).
     RestUnstored,
+    /// A dump has the rules that a job is still checking (breaks J12).
+    UnprovenDumped,
     /// A statement can remove what a view or a function uses (breaks J14).
     DependentsIgnored,
 }

@@ -1,16 +1,11 @@
 //! `meridian dump`: writes a database's schema and rows as SQL statements or CSV files.
 //!
-//! The default time zone, schemas, sequences, roles and tables come first, with each table ahead of
-//! the tables interleaved in it. Then come the rows. The indexes follow the rows, because it is
-//! faster to build an index from all rows than to update it for each row. Foreign keys, views and
-//! role privileges come last, because they can refer to anything. Row deletion policies follow the
-//! foreign keys, so that a policy cannot delete a row that other rows refer to. Everything is read
-//! at one timestamp, and written page by page.
+//! Everything is read at one timestamp, and written page by page. [`Dump`] orders the statements.
 
 mod snapshot;
 
 use clap::Args;
-use client::SqlError;
+use client::{Database, SqlError};
 use indicatif::HumanCount;
 use meridian_command::exit::Exit;
 use meridian_command::interrupt;
@@ -19,12 +14,12 @@ use meridian_command::output::{Heading, Printer, RowFormat, Style};
 use meridian_command::private_files;
 use meridian_command::target::{DatabaseChoice, Opened, Target};
 use snapshot::KeptSnapshot;
-use sql::catalog::{Catalog, Column, Table};
+use sql::catalog::{Column, Table};
+use sql::internal::{Broken, Dump};
 use sql::timestamp_text;
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, BufWriter, IsTerminal, Write};
-use std::iter;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -80,17 +75,24 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
 async fn dump(opened: &Opened, arguments: &Arguments) -> Result<(), Exit> {
     let database = arguments.choice.open(opened).await?;
     let mut snapshot = KeptSnapshot::begin(&database).await?;
-    let written = interrupt::or_stopped(write(&mut snapshot, arguments)).await;
+    let written = interrupt::or_stopped(write(&database, &mut snapshot, arguments)).await;
     snapshot.release().await;
     written
 }
 
-async fn write(snapshot: &mut KeptSnapshot, arguments: &Arguments) -> Result<(), Exit> {
-    let catalog = snapshot.reads.current_catalog().await.map_err(failed)?;
-    let tables = chosen(&catalog, &arguments.table)?;
-    let statements = snapshot.reads.statements(&catalog).await.map_err(failed)?;
+async fn write(
+    database: &Database,
+    snapshot: &mut KeptSnapshot,
+    arguments: &Arguments,
+) -> Result<(), Exit> {
+    let mut dump = database.dump(&snapshot.reads).await.map_err(failed)?;
+    let tables = chosen(&dump, &arguments.table)?;
     let has_schema = !arguments.data_only;
-    let is_whole = arguments.table.is_empty();
+    let (broken, [before_rows, after_rows]) = match (has_schema, arguments.table.is_empty()) {
+        (true, true) => (dump.take_broken(), dump.of_database()),
+        (true, false) => (Vec::new(), dump.of_tables(&tables)),
+        (false, _) => Default::default(),
+    };
     let mut out: BufWriter<Box<dyn Write + Send>> = BufWriter::new(match &arguments.csv {
         None => Box::new(io::stdout()),
         Some(folder) => {
@@ -102,61 +104,28 @@ async fn write(snapshot: &mut KeptSnapshot, arguments: &Arguments) -> Result<(),
             }
         }
     });
-    if has_schema {
-        // The default time zone can only be set before any table exists.
-        if let Some(text) = statements.time_zone().filter(|_| is_whole) {
-            writeln!(out, "{text};")?;
-        }
-        let readers: BTreeSet<u32> = statements.readers().iter().map(|object| object.id).collect();
-        let objects =
-            catalog.objects.iter().filter(|object| is_whole && !readers.contains(&object.id));
-        for text in objects.filter_map(|object| statements.object(object)) {
-            writeln!(out, "{text};")?;
-        }
-        for table in &tables {
-            writeln!(out, "{};", statements.table_to_load(table))?;
-        }
-    }
+    before_rows.iter().try_for_each(|statement| writeln!(out, "{statement};"))?;
     if !arguments.schema_only {
         let rows = write_rows(snapshot, &tables, &mut out, arguments.csv.as_deref()).await?;
         let rows = HumanCount(rows);
         let at = timestamp_text(snapshot.reads.timestamp());
         eprintln!("{rows} rows of {} tables, as of {at}", tables.len());
     }
-    if has_schema {
-        for table in &tables {
-            for index in table.declared_indexes().filter(|index| !index.definition().is_managed) {
-                writeln!(out, "{};", statements.index(table, index))?;
-            }
-        }
-        for text in tables.iter().flat_map(|table| statements.references(table)) {
-            writeln!(out, "{text};")?;
-        }
-        for text in tables.iter().filter_map(|table| statements.add_deletion(table)) {
-            writeln!(out, "{text};")?;
-        }
-        let views = statements.readers().into_iter().filter(|_| is_whole);
-        for text in views.filter_map(|object| statements.object(object)) {
-            writeln!(out, "{text};")?;
-        }
-        for text in statements.grants().into_iter().filter(|_| is_whole) {
-            writeln!(out, "{text};")?;
-        }
-        // These options come last, because the objects above may be older than `strict`.
-        for switch in catalog.switches().filter(|_| is_whole) {
-            writeln!(out, "ALTER DATABASE SET OPTIONS ({} = true);", switch.name())?;
-        }
+    after_rows.iter().try_for_each(|statement| writeln!(out, "{statement};"))?;
+    for Broken { problem, statement } in broken {
+        eprintln!("warning: {problem}; the dump has it as a comment");
+        let text = format!("{problem}\n{statement};");
+        text.split(['\n', '\r']).try_for_each(|line| writeln!(out, "-- {line}"))?;
     }
     Ok(out.flush()?)
 }
 
 /// Returns the tables to write, with parents before their interleaved children. If `names` is
 /// empty, returns all tables.
-fn chosen(catalog: &Catalog, names: &[String]) -> Result<Vec<Arc<Table>>, Exit> {
-    let ids = names.iter().map(|name| catalog.table(name).map(|table| table.id()));
+fn chosen(dump: &Dump, names: &[String]) -> Result<Vec<Arc<Table>>, Exit> {
+    let ids = names.iter().map(|name| dump.catalog.table(name).map(|table| table.id()));
     let ids = ids.collect::<Result<BTreeSet<u32>, SqlError>>().map_err(failed)?;
-    let roots = catalog.tables().filter(|table| table.interleave().is_none());
-    let all = roots.flat_map(|root| iter::once(root.clone()).chain(catalog.descendants(root.id())));
+    let all = dump.tables().into_iter();
     Ok(all.filter(|table| ids.is_empty() || ids.contains(&table.id())).collect())
 }
 
@@ -201,9 +170,9 @@ async fn write_rows(
 }
 
 /// The positions of the columns to write. Generated columns are left out, because their values are
-/// computed from other columns. Columns that a job is still filling are left out too.
+/// computed from other columns.
 fn written(table: &Table) -> Vec<usize> {
-    let is_written = |column: &Column| column.generated.is_none() && !column.filling;
+    let is_written = |column: &Column| column.generated.is_none();
     (0..table.columns().len()).filter(|index| is_written(&table.columns()[*index])).collect()
 }
 

@@ -159,7 +159,7 @@ impl DatabaseAdmin for Gateway {
         let database = self.of_call(&request).open_as(&name, Some(Level::Reader)).await?;
         let transaction =
             database.read_only(TimestampBound::Strong).await.map_err(schema_status)?;
-        let catalog = transaction.current_catalog().await.map_err(schema_status)?;
+        let catalog = database.dump(&transaction).await.map_err(schema_status)?.catalog;
         let default = sql::parse::placement::retention_text(database.client().founding_retention());
         let whole = self.registry.open(&name).await?;
         let retention =

@@ -14,6 +14,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tables::catalog::Catalog;
 use tables::databases::{MAIN, Named};
+use tables::internal::Dump;
 use tables::lease::{Schema, SchemaPin, SnapshotSchema};
 use tables::read::Reader;
 use tables::verify::{Verified, verify};
@@ -291,6 +292,17 @@ impl Database {
     /// A read or a write failed.
     pub async fn expire(&self) -> Result<u64> {
         self.schema.expire().await
+    }
+
+    /// Prepares the statements that recreate the schema of a snapshot, with its sequences' counters.
+    ///
+    /// # Errors
+    /// The catalog or the counters cannot be read.
+    #[doc(hidden)]
+    pub async fn dump(&self, snapshot: &ReadOnlyTransaction) -> Result<Dump> {
+        let mut dump = Dump::new(&*snapshot.current_catalog().await?, self.schema.formulas())?;
+        dump.counters = snapshot.statements(&dump.catalog).await?.counters;
+        Ok(dump)
     }
 
     async fn verify_at(

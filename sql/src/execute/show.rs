@@ -51,13 +51,15 @@ pub(crate) fn describe(table: &Table) -> ResultSet {
     ResultSet::texts(Tag::Show, &["column", "type", "nullable", "key"], rows)
 }
 
-pub(crate) fn create_statement(table: &Table, catalog: &Catalog) -> ResultSet {
-    let statements = Statements::new(catalog);
+pub(crate) fn create_statement(table: &Table, catalog: &Catalog) -> Result<ResultSet> {
+    let catalog = catalog.proven()?;
+    let table = catalog.try_table(table.name())?;
+    let statements = Statements::new(&catalog);
     let mut texts = vec![statements.table(table)];
     let declared = table.declared_indexes().filter(|index| !index.definition().is_managed);
     texts.extend(declared.map(|index| statements.index(table, index)));
     let rows = texts.into_iter().map(|text| vec![Value::from(text)]).collect();
-    ResultSet::texts(Tag::Show, &["statement"], rows)
+    Ok(ResultSet::texts(Tag::Show, &["statement"], rows))
 }
 
 /// Runs `SHOW INDEXES` for one table or for all tables.

@@ -638,7 +638,7 @@ async fn read_statement(
         }
         Ast::Show(Show::Columns(name)) => table(name).map(|table| show::describe(table)),
         Ast::Show(Show::CreateTable(name)) => {
-            table(name).map(|table| show::create_statement(table, catalog))
+            table(name).and_then(|table| show::create_statement(table, catalog))
         }
         _ => return None,
     })

@@ -95,12 +95,14 @@ async fn the_checker_of_batches_catches_each_planted_fault() {
     use tables::internal::{Fault, plant};
     // Each fault with a text that shows its symptom, and the seed at which the search begins.
     let symptoms = [
-        (Fault::PrerequisitesShared, "would damage the catalog", 107),
-        (Fault::JobsShared, "still lacks an index", 26),
-        (Fault::LastDefaultWins, "found: rows of", 22),
-        (Fault::RestUnchecked, "expected: 0 statements", 5),
-        (Fault::FailureIgnored, "sent one by one", 0),
-        (Fault::RestUnstored, "after a kill", 4),
+        (Fault::PrerequisitesShared, "would damage the catalog", 116),
+        (Fault::JobsShared, "still lacks an index", 177),
+        (Fault::LastDefaultWins, "found: rows of", 108),
+        (Fault::RestUnchecked, "expected: 0 statements", 15),
+        (Fault::FailureIgnored, "sent one by one", 4),
+        (Fault::RestUnstored, "after a kill", 8),
+        (Fault::UnprovenDumped, "the dump does not load", 4),
+        (Fault::DependentsIgnored, "is invalid", 10),
     ];
     let mut missed = Vec::new();
     for (fault, symptom, seed) in symptoms {

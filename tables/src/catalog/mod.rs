@@ -13,6 +13,7 @@ mod claims;
 pub mod create;
 mod definition;
 pub(crate) mod descriptors;
+pub(crate) mod dump;
 pub(crate) mod extension;
 pub(crate) mod extra;
 pub(crate) mod former;

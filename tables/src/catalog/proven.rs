@@ -5,6 +5,7 @@
 
 use super::{Catalog, Column, Defaults, Definition, Phase, Record, Rule};
 use crate::error::Result;
+use crate::plant::{Fault, planted};
 use crate::value::{Element, Type, Value, unbounded};
 use truetime::Timestamp;
 
@@ -19,6 +20,9 @@ impl Catalog {
             self.tables().map(|table| table.definition().clone().proven()).collect();
         // An older program may have added indexes or constraints that use an unfilled column.
         super::repair::mend(tables.iter_mut().collect());
+        if planted(Fault::UnprovenDumped) {
+            return Ok(self.clone());
+        }
         self.with_tables(tables)
     }
 

@@ -122,7 +122,8 @@ pub const SCHEMAS: &str = "\
 Each seed fills three small tables in a temporary universe, and draws a batch of two to eight schema
 statements. The batch must end as its statements do one by one: with the same error, schema and
 rows, and with indexes that match their tables. This must also hold if its process is killed after a
-commit. A batch with an invalid statement must change nothing.
+commit. A batch with an invalid statement must change nothing. A dump must load after each batch, and
+at the moment of each kill. The schemas have views, functions, change streams and search indexes.
 
 `agreed` counts the runs of batches, with and without a kill. `refused` counts the batches that
 have failed, as they should. A failure prints its seed, the statements, and the lines that differ.

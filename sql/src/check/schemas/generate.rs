@@ -15,12 +15,15 @@ const TABLES: [&str; 3] = [
      INTERLEAVE IN PARENT t",
 ];
 /// Elements that the tables may already have. All rows satisfy them.
-const EXTRAS: [&str; 5] = [
+const EXTRAS: [&str; 8] = [
     "CREATE INDEX i ON t (s)",
     "CREATE INDEX j ON t (b) STORING (a)",
     "ALTER TABLE t ADD CONSTRAINT f FOREIGN KEY (a) REFERENCES p (id)",
     "ALTER TABLE t ADD CONSTRAINT g CHECK (b < 9)",
     "CREATE SEQUENCE numbers BIT_REVERSED_POSITIVE",
+    "CREATE VIEW v SQL SECURITY INVOKER AS SELECT b AS e FROM t JOIN p USING (a)",
+    "CREATE FUNCTION h(x INT64) AS (x + (SELECT MAX(a) FROM p))",
+    "ALTER TABLE p ADD COLUMN words TOKENLIST AS (TOKENIZE_FULLTEXT(s)) HIDDEN",
 ];
 
 /// Statements with their weights. `$t` is a table, `$c` and `$d` are columns, `$i` is an index, `$k`
@@ -75,7 +78,31 @@ const STEPS: &[(usize, &str)] = &[
     (2, "DROP TABLE $u"),
     (1, "ALTER TABLE $t RENAME TO $u"),
     (1, "ALTER TABLE k SET ON DELETE CASCADE"),
-    (2, "CREATE OR REPLACE VIEW v SQL SECURITY INVOKER AS SELECT x.$c FROM $t AS x"),
+    (2, "CREATE OR REPLACE VIEW v SQL SECURITY INVOKER AS SELECT x.$c AS e FROM $t AS x"),
+    (1, "CREATE OR REPLACE VIEW v AS SELECT $c FROM $t@{FORCE_INDEX=$i}"),
+    (1, "CREATE OR REPLACE VIEW v AS SELECT h(id) AS e, '$d' AS note FROM other"),
+    (1, "CREATE OR REPLACE VIEW v AS SELECT id AS e FROM w"),
+    (1, "CREATE OR REPLACE VIEW w AS SELECT * FROM $t"),
+    (2, "CREATE OR REPLACE VIEW w AS SELECT h(e) AS id FROM v"),
+    (
+        1,
+        "CREATE OR REPLACE VIEW w AS SELECT id FROM p@{FORCE_INDEX=found} WHERE SEARCH(words, 'aa')",
+    ),
+    (1, "DROP VIEW w"),
+    (1, "CREATE OR REPLACE FUNCTION h(x INT64) AS ((SELECT COUNT($c) + x FROM $t))"),
+    (1, "CREATE OR REPLACE FUNCTION h(x INT64) AS ((SELECT MIN(e) FROM v))"),
+    (2, "DROP FUNCTION h"),
+    (1, "ALTER TABLE $t ADD SYNONYM other"),
+    (2, "ALTER TABLE $t DROP SYNONYM other"),
+    (1, "CREATE CHANGE STREAM changes FOR $t($c)"),
+    (1, "CREATE CHANGE STREAM changes FOR ALL"),
+    (2, "ALTER CHANGE STREAM changes SET FOR $u"),
+    (2, "DROP CHANGE STREAM changes"),
+    (1, "ALTER TABLE $t ADD COLUMN words TOKENLIST AS (TOKENIZE_FULLTEXT(s)) HIDDEN"),
+    (1, "ALTER TABLE $u DROP COLUMN words"),
+    (2, "CREATE SEARCH INDEX found ON p (words)"),
+    (2, "CREATE SEARCH INDEX found ON $u (words) STORING ($c)"),
+    (2, "DROP SEARCH INDEX found"),
     (2, "DROP VIEW v"),
     (1, "CREATE SEQUENCE numbers BIT_REVERSED_POSITIVE"),
     (1, "DROP SEQUENCE numbers"),

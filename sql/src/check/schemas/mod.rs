@@ -9,11 +9,13 @@
 //! | with rows | the chosen statements, one by one, until one fails | the right result |
 //! | with rows | the batch | the result of the batch |
 //! | with rows | the batch, until a kill after some commit; a new process opens it | the same |
+//! | empty | a dump from after the batch, or from the moment of a kill | that each dump loads |
 //!
 //! If one of the chosen statements is invalid, the right result is an unchanged database.
 
 mod generate;
 mod process;
+mod reload;
 mod state;
 
 pub use process::{Connect, Wrap};
@@ -24,7 +26,8 @@ use crate::execute::ddl::Ddl;
 use crate::execute::{Database, Databases};
 use generate::Generator;
 use process::Process;
-use state::describe;
+use reload::reload;
+use state::{declared, describe};
 use std::fmt;
 use std::sync::Arc;
 use tables::catalog::store;
@@ -187,6 +190,14 @@ impl Case<'_> {
         let mut found = describe(&database).await?;
         let kind = error.as_ref().map(|error| error.kind);
         found.push(outcome(in_effect.unwrap_or(expected.in_effect), kind));
+        match self.reloaded(&database, TimestampBound::Strong).await? {
+            Ok(copy) => {
+                let in_dump = |line: String| format!("in the dump: {line}");
+                wanted.extend(declared(&database).await?.into_iter().map(in_dump));
+                found.extend(copy.into_iter().map(in_dump));
+            }
+            Err(problem) => found.push(problem),
+        }
         remove(&database).await?;
         let failure = self.compare("sent one by one", wanted, found);
         Ok(failure.map_or(Ok(commits), |failure| Err(Box::new(Failure { error, ..failure }))))
@@ -203,11 +214,30 @@ impl Case<'_> {
         let created = written().await?;
         process.until(commit, self.submit(&database)).await;
         let has_begun = written().await? != created;
+        let killed_at = client.snapshot(TimestampBound::Strong)?.timestamp();
         let database = successor.databases.open(database.name()).await?;
-        let found = describe(&database).await?;
+        let mut found = describe(&database).await?;
+        found.extend(
+            self.reloaded(&database, TimestampBound::ReadTimestamp(killed_at)).await?.err(),
+        );
         remove(&database).await?;
         let wanted = if has_begun { &expected.after } else { &expected.before };
         Ok(self.compare(&format!("after a kill at commit {commit}"), wanted.clone(), found))
+    }
+
+    /// Loads a dump into a new database. Returns what that declares, or why the dump does not load.
+    async fn reloaded(
+        &self,
+        source: &Arc<Database>,
+        at: TimestampBound,
+    ) -> Result<Result<Vec<String>, String>> {
+        let copy = source.databases().create(&format!("copy-{}", self.seed), &[]).await?;
+        let found = match Box::pin(reload(source, at, &copy)).await {
+            Ok(()) => Ok(declared(&copy).await?),
+            Err(error) => Err(format!("the dump does not load: {}", error.render(""))),
+        };
+        remove(&copy).await?;
+        Ok(found)
     }
 
     /// Sends the batch as a session does or, for odd seeds, as the API of Cloud Spanner does. Only

@@ -22,16 +22,23 @@ pub(super) async fn describe(database: &Arc<Database>) -> Result<Vec<String>> {
         looks += 1;
         database.client().pause(LOOK_EVERY).await;
     }
+    let mut lines = declared(database).await?;
+    lines.extend(database.catalog().await.tables().flat_map(|table| indexes(table)));
+    for (index, verified) in database.verify_indexes(&|_, _| {}).await? {
+        lines.extend(verified.told.iter().map(|difference| format!("{index}: {difference}")));
+    }
+    Ok(lines)
+}
+
+/// Describes the schema and the rows, in an order that does not depend on ids.
+pub(super) async fn declared(database: &Arc<Database>) -> Result<Vec<String>> {
     let catalog = database.catalog().await;
     let mut session = database.session();
     let mut lines = Statements::new(&catalog).all();
     for table in catalog.tables() {
-        lines.extend(indexes(table));
         lines.push(format!("rows of {}: {}", table.name(), rows(&mut session, table).await?));
     }
-    for (index, verified) in database.verify_indexes(&|_, _| {}).await? {
-        lines.extend(verified.told.iter().map(|difference| format!("{index}: {difference}")));
-    }
+    lines.sort_unstable();
     Ok(lines)
 }
 
@@ -51,10 +58,13 @@ fn indexes(table: &Table) -> Vec<String> {
 
 /// Returns the rows after an insert that uses all defaults, and the error of that insert, if any.
 async fn rows(session: &mut Session, table: &Table) -> Result<String> {
-    let shown = table.columns().iter().map(|column| match &column.name[..] {
-        NUMBERED => format!("{NUMBERED} IS NULL"),
-        name => name.to_owned(),
-    });
+    let shown =
+        table.columns().iter().filter(|column| !column.is_tokenlist()).map(|column| match &column
+            .name[..]
+        {
+            NUMBERED => format!("{NUMBERED} IS NULL"),
+            name => name.to_owned(),
+        });
     let shown = shown.collect::<Vec<String>>().join(", ");
     let name = table.name();
     let key = table.key().iter().map(|part| &table.columns()[part.column].name[..]);

@@ -1,0 +1,136 @@
+//! The schema of a dump, as statements in an order that loads.
+//!
+//! The default time zone, schemas, sequences, roles and tables come before the rows. The indexes
+//! follow the rows, because it is faster to build an index from all rows than to update it for each
+//! row. Foreign keys, views and privileges come last, because they can refer to anything. Row
+//! deletion policies follow the foreign keys, so that a policy cannot delete a row that other rows
+//! refer to.
+
+use super::{Catalog, Object, Statements, Table};
+use crate::error::{Error, ErrorKind, Result};
+use crate::formula::Formulas;
+use std::collections::{BTreeMap, BTreeSet};
+use std::iter;
+use std::sync::Arc;
+
+/// A catalog whose statements load, also with its rows.
+#[doc(hidden)]
+pub struct Dump {
+    /// The [proven](Catalog::proven) catalog. Its views and functions know what they use.
+    pub catalog: Catalog,
+    /// The next counter value of each sequence, by its id.
+    pub counters: BTreeMap<u32, u64>,
+    /// The ids of the views and functions that do not bind, each with its error.
+    unbound: BTreeMap<u32, Error>,
+}
+
+/// A view or a function that a change by an older program has broken.
+#[doc(hidden)]
+pub struct Broken {
+    /// What is wrong.
+    pub problem: String,
+    /// The statement that has created it.
+    pub statement: String,
+}
+
+impl Dump {
+    /// Prepares the dump of a catalog.
+    ///
+    /// # Errors
+    /// `Internal` if the catalog is damaged.
+    pub fn new(catalog: &Catalog, binder: &dyn Formulas) -> Result<Dump> {
+        let proven = catalog.proven()?;
+        let mut objects: Vec<Object> = proven.objects.iter().cloned().collect();
+        let (mut forced, mut unbound) = (BTreeSet::new(), BTreeMap::new());
+        for object in objects.iter_mut().filter(|object| object.has_text()) {
+            match binder.resolve(&proven, object) {
+                Ok(uses) => {
+                    object.set_resolved(&uses);
+                    forced.extend(uses.indexes);
+                }
+                Err(error) => drop(unbound.insert(object.id, error)),
+            }
+        }
+        // A foreign key would create its index under another name than the one that a hint has.
+        let tables = proven.tables().map(|table| {
+            let mut table = table.definition().clone();
+            table
+                .indexes
+                .iter_mut()
+                .for_each(|index| index.is_managed &= !forced.contains(&index.id));
+            table
+        });
+        let catalog =
+            Catalog { objects: objects.into_iter().collect(), ..proven.with_tables(tables)? };
+        Ok(Dump { catalog, counters: BTreeMap::new(), unbound })
+    }
+
+    /// Removes the views and functions that no statement could create, and returns them.
+    pub fn take_broken(&mut self) -> Vec<Broken> {
+        let invalid =
+            self.unbound.extract_if(.., |_, error| error.kind() != ErrorKind::Unsupported);
+        let errors: BTreeMap<u32, Error> = invalid.collect();
+        let describe = |object: &Object| {
+            let problem =
+                format!("{} is invalid: {}", object.described(), errors.get(&object.id)?.message());
+            Some(Broken { problem, statement: Statements::new(&self.catalog).object(object)? })
+        };
+        let broken = self.catalog.objects.iter().filter_map(describe).collect();
+        let valid = self.catalog.objects.iter().filter(|object| !errors.contains_key(&object.id));
+        self.catalog.objects = valid.cloned().collect();
+        broken
+    }
+
+    /// Returns all tables, each ahead of those that are interleaved in it.
+    pub fn tables(&self) -> Vec<Arc<Table>> {
+        let roots = self.catalog.tables().filter(|table| table.interleave().is_none());
+        let family =
+            |root: &Arc<Table>| iter::once(root.clone()).chain(self.catalog.descendants(root.id()));
+        roots.flat_map(family).collect()
+    }
+
+    /// Returns the statements of some tables that precede their rows, and those that follow.
+    pub fn of_tables(&self, tables: &[Arc<Table>]) -> [Vec<String>; 2] {
+        let statements = self.statements();
+        let mut after = Vec::new();
+        for table in tables {
+            let indexes = table.declared_indexes().filter(|index| !index.definition().is_managed);
+            after.extend(indexes.map(|index| statements.index(table, index)));
+        }
+        after.extend(tables.iter().flat_map(|table| statements.references(table)));
+        after.extend(tables.iter().filter_map(|table| statements.add_deletion(table)));
+        [tables.iter().map(|table| statements.table_to_load(table)).collect(), after]
+    }
+
+    /// Like [`of_tables`](Self::of_tables), for the whole database.
+    pub fn of_database(&self) -> [Vec<String>; 2] {
+        let statements = self.statements();
+        let readers = statements.readers();
+        let reader_ids: BTreeSet<u32> = readers.iter().map(|object| object.id).collect();
+        let others = self.catalog.objects.iter().filter(|object| !reader_ids.contains(&object.id));
+        let others = others.filter_map(|object| statements.object(object));
+        let [tables, mut after] = self.of_tables(&self.tables());
+        let before = statements.time_zone().into_iter().chain(others).chain(tables).collect();
+
+        let (unsupported, supported): (Vec<&Object>, _) =
+            readers.into_iter().partition(|object| self.unbound.contains_key(&object.id));
+        after.extend(supported.into_iter().filter_map(|object| statements.object(object)));
+        if !unsupported.is_empty() {
+            // Only a batch accepts these.
+            after.push("START BATCH DDL".to_owned());
+            after.extend(unsupported.into_iter().filter_map(|object| statements.object(object)));
+            after.push("RUN BATCH".to_owned());
+        }
+        after.extend(statements.grants());
+        // These options come last, because the objects above may be older than `strict`.
+        let switches = self.catalog.switches().map(|switch| switch.name());
+        after.extend(switches.map(|name| format!("ALTER DATABASE SET OPTIONS ({name} = true)")));
+        [before, after]
+    }
+
+    fn statements(&self) -> Statements<'_> {
+        let mut statements = Statements::new(&self.catalog);
+        statements.counters.clone_from(&self.counters);
+        statements
+    }
+}
