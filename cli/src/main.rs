@@ -18,6 +18,7 @@
 //! | `check certificates` | verifies recorded commit certificates |
 //! | `check backup` | verifies the checksums of a backup |
 //! | `check indexes` | compares indexes with their tables |
+//! | `check database` | compares rows, views and functions with the schema |
 //! | `check queries` | compares random queries with a naive evaluator |
 //! | `check statements` | runs mutated statements, and looks for panics |
 //! | `check values` | compares random values that took several routes through the database |

@@ -17,6 +17,7 @@
 //! streams    change streams: the records of changes, and their reader
 //! search     the stored form of tokens, and the terms of a search index
 //! verify     compares indexes with tables
+//! audit      compares rows and objects with the schema
 //! ```
 //!
 //! ## Concepts
@@ -34,6 +35,7 @@
 //! This crate uses no clocks, threads, sockets or files, so the simulator runs it unchanged.
 
 #![deny(clippy::disallowed_types, clippy::disallowed_methods)]
+mod audit;
 mod batch;
 pub mod catalog;
 pub mod change;
@@ -58,6 +60,7 @@ pub mod write;
 /// Items for the other crates of Meridian. They can change in any release.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::audit::{Audit, audit};
     pub use crate::batch::{RESULT_KEPT, is_idle, run, run_once};
     pub use crate::catalog::dump::{Broken, Dump};
     pub use crate::catalog::extension::{

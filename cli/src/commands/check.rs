@@ -8,7 +8,7 @@ mod help;
 use super::sim::parse_seeds;
 use clap::Args;
 use meridian_check::{
-    certificates, history, indexes, queries, replicas, schemas, statements, values,
+    certificates, database, history, indexes, queries, replicas, schemas, statements, values,
 };
 use meridian_command::exit::Exit;
 use meridian_command::target::{DatabaseChoice, Target};
@@ -32,7 +32,10 @@ pub enum Command {
     Backup(backup::Arguments),
     /// Compare the indexes with their tables, while the universe is in use.
     #[command(after_help = help::INDEXES)]
-    Indexes(IndexesArguments),
+    Indexes(DatabaseArguments),
+    /// Find rows that break the schema, and views or functions that are invalid.
+    #[command(after_help = help::DATABASE)]
+    Database(DatabaseArguments),
     /// Compare the results of random statements with those of a naive evaluator.
     #[command(after_help = help::QUERIES)]
     Queries(SeedsArguments),
@@ -91,9 +94,9 @@ pub struct CertificatesArguments {
     json: bool,
 }
 
-/// Arguments for `meridian check indexes`.
+/// Arguments for `meridian check indexes` and `meridian check database`.
 #[derive(Debug, Args)]
-pub struct IndexesArguments {
+pub struct DatabaseArguments {
     #[command(flatten)]
     target: Target,
     #[command(flatten)]
@@ -123,6 +126,7 @@ pub fn run(command: Command) -> Result<(), Exit> {
         }
         Command::Backup(arguments) => backup::run(&arguments),
         Command::Indexes(arguments) => indexes::run(&arguments.target, &arguments.choice),
+        Command::Database(arguments) => database::run(&arguments.target, &arguments.choice),
         Command::Queries(arguments) => queries::run(arguments.seeds),
         Command::Schemas(arguments) => schemas::run(arguments.seeds),
         Command::Statements(arguments) => statements::run(arguments.seeds),

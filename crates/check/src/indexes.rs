@@ -1,10 +1,11 @@
 //! `meridian check indexes`: compares indexes with their tables.
 
+use crate::database::in_database;
 use meridian_command::exit::Exit;
 use meridian_command::output::progress::ProgressDisplay;
 use meridian_command::output::{Format, Heading, Printer};
-use meridian_command::target::{DatabaseChoice, Opened, Target};
-use sql::{Type, Value};
+use meridian_command::target::{DatabaseChoice, Target};
+use sql::{Database, Type, Value};
 use std::io;
 
 /// Checks every index of the chosen database.
@@ -12,18 +13,10 @@ use std::io;
 /// # Errors
 /// The universe cannot be opened, or an index differs from its table.
 pub fn run(target: &Target, choice: &DatabaseChoice) -> Result<(), Exit> {
-    let runtime = tokio::runtime::Runtime::new()
-        .map_err(|error| Exit::failed(format!("cannot start the runtime: {error}")))?;
-    runtime.block_on(async {
-        let opened = target.open_existing().await?;
-        let checked = check(&opened, choice).await;
-        opened.close();
-        checked
-    })
+    in_database(target, choice, check)
 }
 
-async fn check(opened: &Opened, choice: &DatabaseChoice) -> Result<(), Exit> {
-    let database = choice.open(opened).await?;
+async fn check(database: &Database) -> Result<(), Exit> {
     let progress = ProgressDisplay::new(None);
     let on_progress =
         |index: &str, read| progress.update(read, || format!("{index}: {read} rows read"));

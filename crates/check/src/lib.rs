@@ -8,6 +8,7 @@
 //! | [`replicas`] | the folders of stopped servers | the other replicas of each group |
 //! | [`history`], [`certificates`] | files that a benchmark has recorded | the crate `history` |
 //! | [`indexes`] | a universe that is in use | the tables of the indexes |
+//! | [`database`] | the same | the schema |
 //! | [`queries`], [`schemas`], [`statements`], [`values`] | a range of seeds, in a temporary universe | `sql::check` |
 //!
 //! [`simulation`] is the exception: it is the scenario `sql` of `meridian sim`.
@@ -18,6 +19,7 @@
 extern crate meridian_command;
 
 pub mod certificates;
+pub mod database;
 pub mod history;
 pub mod indexes;
 pub mod queries;

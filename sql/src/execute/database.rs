@@ -14,7 +14,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tables::catalog::Catalog;
 use tables::databases::{MAIN, Named};
-use tables::internal::Dump;
+use tables::internal::{Audit, Dump, audit};
 use tables::lease::{Schema, SchemaPin, SnapshotSchema};
 use tables::read::Reader;
 use tables::verify::{Verified, verify};
@@ -303,6 +303,18 @@ impl Database {
         let mut dump = Dump::new(&*snapshot.current_catalog().await?, self.schema.formulas())?;
         dump.counters = snapshot.statements(&dump.catalog).await?.counters;
         Ok(dump)
+    }
+
+    /// Compares all rows, views and functions with the schema, at one timestamp.
+    ///
+    /// # Errors
+    /// A read failed.
+    #[doc(hidden)]
+    pub async fn audit(&self, on_progress: &(dyn Fn(u64) + Sync)) -> Result<Audit> {
+        let snapshot = self.client.snapshot(TimestampBound::Strong)?;
+        let catalog = self.schema.fresh_at(&snapshot).await?;
+        let audited = Box::pin(audit(&snapshot, &catalog, self.schema.formulas(), on_progress));
+        Ok(self.client.pinned_while(snapshot.timestamp(), audited).await??)
     }
 
     async fn verify_at(

@@ -37,6 +37,7 @@ pub use claim::Progress;
 pub use list::list;
 pub(crate) use place::place_new_indexes;
 pub(crate) use running::Running;
+pub(crate) use validate::check_parents;
 pub use wait::Watcher;
 pub(crate) use wait::{Current, is_temporary, persist};
 

@@ -42,7 +42,7 @@ pub(super) async fn run(schema: &Arc<Schema>, job: &Job, claim: &mut Claim) -> R
     Ok(())
 }
 
-async fn check_parents(
+pub(crate) async fn check_parents(
     snapshot: &Snapshot,
     catalog: &Catalog,
     table: &Table,

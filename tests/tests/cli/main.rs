@@ -15,6 +15,7 @@ mod crash;
 mod demo;
 mod dump;
 mod durations;
+mod harmed;
 mod history;
 mod import;
 mod kill;

@@ -91,6 +91,17 @@ Examples:
 
 The exit code is 1 when an index differs from its table.";
 
+pub const DATABASE: &str = "\
+Each row must fit its columns, satisfy its constraints, and have the values that its generated
+columns compute. Each view and function must be valid, and each change stream must record its
+tables. Everything is read at one timestamp, without locks. At most 100 rows of a table are listed.
+
+Examples:
+  meridian check database --connect db1:7100
+  meridian check database --data ./universe --database shop
+
+The exit code is 1 when a row or an object is wrong.";
+
 pub const QUERIES: &str = "\
 Each seed fills three small tables and runs about forty statements on them, in a temporary
 universe. Some use copies of the tables with dates, strings or floats. Six properties are checked:
