@@ -7,7 +7,8 @@
 //! A list can be split between two whole elements, which the client must not join. If the first of
 //! them is a string or a list, the second chunk begins with an extra, empty element of the same
 //! kind. The client merges this empty element into the first element, which leaves that element
-//! unchanged.
+//! unchanged. Node's client cannot merge an empty list, so such a list ends in an empty string, and
+//! no chunk ends after a list that does not end in a string.
 
 use prost_types::value::Kind;
 use prost_types::{ListValue, Value};
@@ -54,35 +55,42 @@ fn cut_list(values: Vec<Value>, bytes: usize) -> (Vec<Value>, Option<Vec<Value>>
             first.push(value);
             continue;
         }
-        let (head, tail) = cut(value, bytes - used);
-        let mut rest = Vec::with_capacity(values.len() + 2);
-        match tail {
-            Some(tail) => {
-                first.push(head);
-                rest.push(tail);
-            }
-            None if first.is_empty() => {
-                first.push(head);
-                rest.extend(border(&first[0]).filter(|_| values.len() > 0));
-            }
-            None => {
-                rest.extend(first.last().and_then(border));
-                rest.push(head);
-            }
-        }
+        let (head, tail) = cut(value, bytes.saturating_sub(used));
+        let mut rest = if let Some(tail) = tail {
+            first.push(head);
+            vec![tail]
+        } else if may_split(&first, &head) {
+            first.last().and_then(border).into_iter().chain([head]).collect()
+        } else {
+            used += needed;
+            first.push(head);
+            continue;
+        };
         rest.extend(values);
-        let has_rest = !rest.is_empty();
-        return (first, has_rest.then_some(rest));
+        return (first, Some(rest));
     }
     (first, None)
 }
 
+/// Whether every client can join a list that is split between `first` and `next`.
+fn may_split(first: &[Value], next: &Value) -> bool {
+    let Some(last) = first.last() else { return false };
+    match (&last.kind, border(last)) {
+        // A chunk with only a border would leave the rest as long as it was.
+        (_, Some(border)) => first.len() > 1 || border != *last,
+        (Some(Kind::ListValue(_)), None) => false,
+        // Python's client drops an empty string after a number.
+        (Some(Kind::NumberValue(_)), None) => *next != text(String::new()),
+        _ => true,
+    }
+}
+
 /// Returns the empty element with which the next chunk of a list must begin. `last` is the last
-/// element of the current chunk. Returns `None` if `last` is neither a string nor a list.
+/// element of the current chunk. Returns `None` unless `last` is a string, or ends in one.
 fn border(last: &Value) -> Option<Value> {
     match &last.kind {
         Some(Kind::StringValue(_)) => Some(text(String::new())),
-        Some(Kind::ListValue(_)) => Some(list(Vec::new())),
+        Some(Kind::ListValue(inner)) => Some(list(vec![border(inner.values.last()?)?])),
         _ => None,
     }
 }
@@ -121,6 +129,7 @@ fn merge(one: Value, other: Value) -> Value {
     match (one.kind, other.kind) {
         (Some(Kind::StringValue(one)), Some(Kind::StringValue(other))) => text(one + &other),
         (Some(Kind::ListValue(mut one)), Some(Kind::ListValue(other))) => {
+            assert!(!one.values.is_empty() && !other.values.is_empty(), "Node cannot join them");
             let mut values = other.values.into_iter();
             let is_joined = |one: &Value, other: &Value| match (&one.kind, &other.kind) {
                 (Some(Kind::StringValue(_)), Some(Kind::StringValue(_)))
@@ -162,6 +171,7 @@ mod tests {
             list((0..30).map(|n| number(f64::from(n))).collect()),
             list(vec![text("a".into()), null, text("b".repeat(40)), number(1.0), list(texts(9))]),
             list(vec![list(texts(5)), list(texts(5)), list(Vec::new()), list(texts(3))]),
+            list(vec![list(vec![list(vec![number(1.5)]), list(texts(2))]); 9]),
             list(Vec::new()),
         ];
         for value in values {
