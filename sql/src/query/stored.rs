@@ -253,9 +253,23 @@ fn parse(text: &str) -> Result<Expr> {
     if let Ast::Query(query) = parser::parse(&format!("SELECT {text}"))?
         && let SetExpr::Select(mut select) = *query.body
         && select.projection.len() == 1
-        && let Some(SelectItem::UnnamedExpr(expr)) = select.projection.pop()
+        && let Some(SelectItem::UnnamedExpr(mut expr)) = select.projection.pop()
     {
+        parser::expression::regroup_stored(&mut expr);
         return Ok(expr);
     }
     Err(Error::internal(format!("the expression `{text}` cannot be read")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_stored_complement_keeps_its_value() {
+        for (text, value) in [("~5 * 2", -11), ("3 * ~4 * 2 * 2", -51), ("(~5) * 2", -12)] {
+            let found = constant(&parse(text).expect("valid"), &Type::Int64, None, &NO_PARAMS);
+            assert_eq!(found.expect("a value"), Some(Value::Int64(value)), "{text}");
+        }
+    }
 }

@@ -5,9 +5,9 @@ use super::aggregates::is_aggregate;
 use super::variables::Visible;
 use super::{expected, from_parser, paths, position};
 use sqlparser::ast::{
-    AccessExpr, Expr, FunctionArg, FunctionArgExpr, FunctionArguments, Ident, ObjectName, Query,
-    TableFactor, UnaryOperator, Value as Literal, ValueWithSpan, Visit, VisitMut, Visitor,
-    VisitorMut, visit_expressions,
+    AccessExpr, BinaryOperator, Expr, FunctionArg, FunctionArgExpr, FunctionArguments, Ident,
+    ObjectName, Query, TableFactor, UnaryOperator, Value as Literal, ValueWithSpan, Visit,
+    VisitMut, Visitor, VisitorMut, visit_expressions, visit_expressions_mut,
 };
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
@@ -220,9 +220,58 @@ impl VisitorMut for Escapes {
             let inner = std::mem::replace(&mut **operand, Expr::Tuple(Vec::new()));
             **operand = Expr::Nested(Box::new(inner));
         }
+        // See `regroup_stored`.
+        if let Expr::BinaryOp { left, op, .. } = expr
+            && is_product(op)
+            && last_complemented(left).is_some()
+        {
+            **left = Expr::Nested(take(left));
+        }
         escape_members(expr);
         ControlFlow::Continue(())
     }
+}
+
+/// Reads a stored `~a * b` as `~(a * b)`, like the releases that wrote it, because keys may depend
+/// on it. Newer texts have parentheses there.
+pub fn regroup_stored(stored: &mut Expr) {
+    let _: ControlFlow<()> = visit_expressions_mut(stored, |expr| {
+        if let Expr::BinaryOp { left, op, right } = expr
+            && is_product(op)
+            && let Some(operand) = last_complemented(left)
+        {
+            *operand = Expr::BinaryOp { left: take(operand), op: op.clone(), right: take(right) };
+            *expr = *take(left);
+        }
+        ControlFlow::Continue(())
+    });
+}
+
+fn is_product(operator: &BinaryOperator) -> bool {
+    use BinaryOperator::{Divide, Modulo, Multiply, StringConcat};
+    matches!(operator, Multiply | Divide | Modulo | StringConcat)
+}
+
+/// The operand of the last `~` that reaches to the end of an expression.
+fn last_complemented(expr: &mut Expr) -> Option<&mut Expr> {
+    let (last, is_complement) = match expr {
+        Expr::UnaryOp { op, expr } => (&mut **expr, *op == UnaryOperator::BitwiseNot),
+        Expr::BinaryOp { right, .. } => (&mut **right, false),
+        _ => return None,
+    };
+    if is_complement && !ends_in_complement(last) { Some(last) } else { last_complemented(last) }
+}
+
+fn ends_in_complement(expr: &Expr) -> bool {
+    match expr {
+        Expr::UnaryOp { op: UnaryOperator::BitwiseNot, .. } => true,
+        Expr::UnaryOp { expr, .. } | Expr::BinaryOp { right: expr, .. } => ends_in_complement(expr),
+        _ => false,
+    }
+}
+
+fn take(expr: &mut Expr) -> Box<Expr> {
+    Box::new(std::mem::replace(expr, Expr::Tuple(Vec::new())))
 }
 
 /// The name of a JSON member can contain a backslash too.
