@@ -11,8 +11,9 @@ pub fn check_all(matches: &ArgMatches) -> Result<(), String> {
 }
 
 /// Checks one path. The message has only the scheme, because a URL can contain a password.
+/// One slash is enough, because libraries for paths drop the second.
 pub fn check(path: &Path) -> Result<(), String> {
-    match path.to_string_lossy().split_once("://") {
+    match path.to_string_lossy().split_once(":/") {
         Some((scheme, _)) if !scheme.contains('/') => Err(format!(
             "unknown scheme {scheme}://; only local files and folders are supported\n\
              Hint: mount the store, or copy the files with its own tool"

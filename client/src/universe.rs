@@ -224,6 +224,11 @@ impl Universe {
             return Err(OpenError::Replicas { folder: path.to_owned(), existing, asked });
         }
         let description = existing.clone().unwrap_or(requested);
+        let has_database = folder.node(1).join("CURRENT").exists();
+        if existing.is_some() && description.replicas == 1 && !has_database {
+            let what = "n1/CURRENT is missing; put the lost files back, or restore a backup".into();
+            return Err(OpenError::Damaged { folder: path.to_owned(), what });
+        }
         let clocks =
             Clocks::open(&builder.clocks, description.replicas, builder.clock_faults_allowed)?;
         let limit = builder.clock_wait.unwrap_or(CLOCK_WAIT_DEFAULT);

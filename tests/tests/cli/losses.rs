@@ -49,6 +49,7 @@ fn a_url_never_becomes_a_folder() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     for line in [
         "backup --data u --to store://a/b",
+        "backup --data u --to store:/a/b",
         "backup --data u --to b --since store://a/b",
         "restore --data u --from store://a/b",
         "check backup store://a/b",
@@ -88,4 +89,13 @@ fn drop_protection_binds_sql() {
     sql("DROP DATABASE spare").ok();
     protect(false);
     sql("DROP DATABASE vault").ok();
+}
+
+#[test]
+fn an_emptied_folder_is_refused_and_stays_empty() {
+    let universe = Universe::with(1, ROWS);
+    let database = universe.data().join("n1");
+    fs::remove_dir_all(&database).and_then(|()| fs::create_dir(&database)).expect("it is emptied");
+    assert!(universe.sql("SELECT 1").stderr.contains("CURRENT is missing"));
+    assert_eq!(database.read_dir().expect("a folder").count(), 0);
 }
