@@ -425,6 +425,8 @@ fn a_new_table_gets_names_and_a_key() {
         ("", "id;v;w\n1;1,250;0,5\n", "file, line 2, column v"),
         ("--decimal ,", "id;v\n1;1,250\n", "id INT64 NOT NULL, v FLOAT64"),
         ("", "name,,\nAda,Oslo,NO\nBo,Lyon,FR\n", "the header can be line 1 or line 2"),
+        ("", "name,,\n\nAda,x,NA\nBo,y,3\nCy,z,6\n", "the header can be line 1 or line 3"),
+        ("", ",,Q1,Q2\nland,town,in,out\na,b,1,2\n", "the header can be line 1 or line 2"),
         ("", "// note\n[{\"id\":1}]", "has JSON"),
         ("", "1,Ada\n2,Sam\n", "line 1 can be a header or a row"),
         ("", "id,day\n1,2/1/2024\n", "file, line 2, column day"),

@@ -28,9 +28,13 @@ pub fn find(records: &[Record]) -> Result<usize, String> {
             is_row && has_names && width == line.cells.spans.len()
         }
     };
+    let is_as_wide = |record: &Record| {
+        record.cells.filled() > 0 && record.cells.spans.len() == line.cells.spans.len()
+    };
+    let follows_gap = above.last().is_none_or(|record| record.cells.filled() == 0);
     match above.iter().position(is_header) {
         Some(header) => Ok(header),
-        None if above.last().is_none_or(|record| record.cells.filled() == 0) => Ok(found),
+        None if follows_gap && !(is_row && above.iter().any(is_as_wide)) => Ok(found),
         None => Err(format!(
             "the header can be line {} or line {}\nHint: use --header, with --skip-lines {} for \
              the second; --quote, --delimiter and --no-header describe other files",
@@ -61,7 +65,17 @@ fn first_wide(records: &[Record]) -> Option<usize> {
         records.get(at + 1).is_some_and(|next| next.cells.filled() == 0)
             && records[at].cells.filled() < usual
     };
-    (0..records.len()).find(|at| is_wide(&records[*at]) && !is_above_gap(*at))
+    (0..records.len())
+        .find(|at| is_wide(&records[*at]) && !is_above_gap(*at) && !names_groups(&records[*at..]))
+}
+
+/// Whether the first record lacks several names, and the second looks like the header too.
+fn names_groups(records: &[Record]) -> bool {
+    let [first, second, below @ ..] = records else { return false };
+    first.cells.filled() + 1 < second.cells.filled()
+        && !second.cells.iter().any(is_data)
+        && below.iter().any(|row| row.cells.iter().any(is_data))
+        && !resembles_rows(second, below)
 }
 
 /// Whether a record has only names, and they reach the last cell of `line`. A title is shorter.
