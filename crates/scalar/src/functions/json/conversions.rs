@@ -139,7 +139,9 @@ fn roughly(part: Part<'_>, to: &Type) -> Option<Datum> {
         (_, "boolean") => None,
         (Type::Int64, "string") => match cast(&Type::Float64)? {
             // A NUMERIC has all digits before the point, and a FLOAT64 more of those after it.
-            Datum::Float64(float) if float.abs() < 1e6 => cast(&Type::Numeric).and(by_float()),
+            Datum::Float64(float) if float.abs() < 1e15 && float.fract().abs() != 0.5 => {
+                cast(&Type::Numeric).and(by_float())
+            }
             _ => casts::cast(&cast(&Type::Numeric)?, to, None).ok(),
         },
         (Type::Int64, _) => text.parse().ok().map(Datum::Int64).or_else(by_float),
