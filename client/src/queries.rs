@@ -280,6 +280,7 @@ async fn collect(mut result: ResultSet, rows_max: usize) -> Result<Vec<Record>, 
 /// Names the values of a row. Hidden columns come last, so that a tuple reads it like `SELECT *`.
 fn named(table: &Table, row: Row) -> Record {
     let mut cells: Vec<_> = table.columns().iter().zip(row).collect();
+    cells.retain(|(column, _)| !column.filling);
     cells.sort_by_key(|(column, _)| column.hidden);
     let (names, values): (Vec<&String>, Row) =
         cells.into_iter().map(|(column, value)| (&column.name, value)).unzip();
