@@ -6,8 +6,9 @@
 use super::draft::Draft;
 use super::statement::{CreateObject, NewObject};
 use super::{Change, Statement, TableChange};
+use crate::catalog::extension::{Extension, Function};
 use crate::catalog::uses::Uses;
-use crate::catalog::{Catalog, Definition, Object};
+use crate::catalog::{Catalog, Definition, Object, quoted_name};
 use crate::error::{Code, Error, ErrorKind, Result};
 use crate::formula::Formulas;
 use crate::jobs::pending;
@@ -64,7 +65,7 @@ impl Draft<'_> {
         is_replacement: bool,
         binder: &dyn Formulas,
     ) -> Result<Option<(String, Option<String>)>> {
-        let users = self.affected(before);
+        let users = self.affected(before, binder);
         for outcome in before.outcomes().filter(|_| !users.is_empty()) {
             let (old, new) = (before.catalog_after(outcome)?, self.catalog_after(outcome)?);
             for user in &users {
@@ -91,7 +92,7 @@ impl Draft<'_> {
     }
 
     /// Returns the unchanged views, and then functions, that may use what has changed since `before`.
-    fn affected(&self, before: &Draft<'_>) -> Vec<&Object> {
+    fn affected(&self, before: &Draft<'_>, binder: &dyn Formulas) -> Vec<&Object> {
         let is_changed = |id: &u32| {
             self.by_id(*id) != before.by_id(*id)
                 || self.object_by_id(*id) != before.object_by_id(*id)
@@ -102,11 +103,11 @@ impl Draft<'_> {
         // that a new one hides.
         let affects_all = changed.iter().any(|id| match before.object_by_id(*id) {
             Some(old) => old.bundle().is_some() || old.vector_index().is_some(),
-            None => self.object_by_id(*id).is_some_and(|new| new.function().is_some()),
+            None => self.object_by_id(*id).is_some_and(|new| hides_built_in(new, binder)),
         });
         let users =
             self.all_objects().filter(|user| user.has_text() && !changed.contains(&user.id));
-        let mut rest = Vec::from_iter(users.map(|user| (user, user.resolved())));
+        let mut rest = Vec::from_iter(users.map(|user| (user, self.ids_in(user, binder))));
         let mut affected: Vec<&Object> = Vec::new();
         loop {
             let count = affected.len();
@@ -120,6 +121,22 @@ impl Draft<'_> {
             affected[count..].sort_by_key(|user| (user.view().is_none(), user.id));
             changed.extend(affected[count..].iter().map(|user| user.id));
         }
+    }
+
+    /// Returns the ids that a text uses, or `None` if it cannot be bound.
+    fn ids_in(&self, user: &Object, binder: &dyn Formulas) -> Option<BTreeSet<u32>> {
+        let stored = user.resolved();
+        if stored.is_some() || self.objects.contains_key(&user.id) {
+            return stored;
+        }
+        let resolve_all = || {
+            let texts = self.catalog.objects.iter().filter(|object| object.has_text());
+            let older = texts.filter(|text| text.resolved().is_none());
+            older
+                .filter_map(|text| Some((text.id, binder.resolve(&self.catalog, text).ok()?.ids)))
+                .collect()
+        };
+        self.older_uses.get_or_init(resolve_all).get(&user.id).cloned()
     }
 
     /// A text must be valid whether the jobs of earlier statements fail or succeed.
@@ -205,6 +222,17 @@ fn refusal_for_table(table: &str, change: &TableChange) -> Option<Error> {
 
 fn cannot(action: &str) -> Error {
     Error::schema(format!("cannot {action}"))
+}
+
+/// Whether an object is a function whose name the binder also knows in an empty database.
+fn hides_built_in(object: &Object, binder: &dyn Formulas) -> bool {
+    let Some(function) = object.function() else { return false };
+    let body = format!("{}(NULL)", quoted_name(&object.name));
+    let caller = Function { parameters: Vec::new(), returns: None, body, ..function };
+    let caller = Object::extended(object.id, "caller", Extension::Function(caller));
+    let mut catalog = Catalog::default();
+    catalog.objects = [caller.clone()].into_iter().collect();
+    !binder.resolve(&catalog, &caller).is_err_and(|error| error.code() == Code::UnknownFunction)
 }
 
 fn misses_name(error: &Error) -> bool {

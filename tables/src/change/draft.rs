@@ -13,7 +13,7 @@ use crate::error::{Code, Error, Result};
 use crate::formula::NoFormulas;
 use proto::keys::Write;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use truetime::Timestamp;
 
 /// The first id that a [plan](Draft::plan) assigns to new tables and indexes. No real catalog
@@ -38,6 +38,8 @@ pub struct Draft<'c> {
     /// The tables that the last statement has changed, each with the draft's previous definition.
     /// `None` means that the draft had none.
     pub(super) replaced: BTreeMap<u32, Option<Definition>>,
+    /// The ids that each text of an older program uses. They are resolved once for all statements.
+    pub(super) older_uses: Arc<OnceLock<BTreeMap<u32, BTreeSet<u32>>>>,
     first_id: u32,
     pub(super) next_id: u32,
     notes: Vec<Write>,
@@ -63,6 +65,7 @@ impl<'c> Draft<'c> {
             time_zone: None,
             first: Vec::new(),
             replaced: BTreeMap::new(),
+            older_uses: Arc::default(),
             first_id: next_id,
             next_id,
             notes: Vec::new(),
