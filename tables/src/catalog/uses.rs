@@ -16,6 +16,8 @@ pub struct Uses {
     pub ids: BTreeSet<u32>,
     /// For each name of a value, the ids of its table and column, unless the value is computed.
     pub columns: Vec<Option<(u32, u32)>>,
+    /// For each name of a value, its line and column, and the depth of the scope that has it.
+    pub scopes: BTreeSet<(u64, u64, usize)>,
     /// The ids of the indexes that hints force.
     pub indexes: BTreeSet<u32>,
     /// The columns of the view, or the result of the function.

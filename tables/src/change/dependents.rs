@@ -243,7 +243,8 @@ fn misses_name(error: &Error) -> bool {
 
 /// Says how the meaning of a text has changed. The columns of a `*` may come and go.
 fn difference(was: &Uses, is: &Uses, is_replacement: bool) -> Option<String> {
-    if was.ids != is.ids || (!is_replacement && was.columns != is.columns) {
+    let has_other_columns = !is_replacement && was.columns != is.columns;
+    if was.ids != is.ids || was.scopes != is.scopes || has_other_columns {
         return Some("one of its names would get another meaning".to_owned());
     }
     let changes_type = |old: &&Field| {

@@ -10,7 +10,7 @@ use tables::internal::Result;
 impl Binder<'_> {
     pub(super) fn path(&mut self, path: &[Ident]) -> Result<Operand> {
         let (value, count) = self.find(path)?.ok_or_else(|| self.unknown_column(path))?;
-        self.note_value(&value);
+        self.note_value(path, &value);
         path[count..].iter().try_fold(value, |value, name| self.member(value, name))
     }
 
@@ -32,7 +32,7 @@ impl Binder<'_> {
         });
         let path: Vec<Ident> = [first].into_iter().chain(more).cloned().collect();
         let (value, count) = self.find(&path)?.ok_or_else(|| self.unknown_column(&path))?;
-        self.note_value(&value);
+        self.note_value(&path, &value);
         Ok((value, steps.split_off(count - 1)))
     }
 

@@ -250,6 +250,11 @@ impl Binder<'_> {
         }))
     }
 
+    /// The number of levels around the one that has the start of a path.
+    pub(super) fn depth_of(&self, path: &[Ident]) -> Option<usize> {
+        self.levels.iter().rposition(|level| matches!(level.find(path, self), Ok(Some(_))))
+    }
+
     /// Whether a path begins with a schema and one of its tables. `public` is the default schema.
     pub(super) fn is_schema_of(&self, path: &[Ident]) -> bool {
         let [schema, table, ..] = path else { return false };

@@ -3,6 +3,7 @@
 use super::{Binder, Bound, Environment, Operand, Output, Relation};
 use crate::parse::stored;
 use engine::tree::{Col, Rel, Scan};
+use sqlparser::ast::Ident;
 use std::collections::BTreeMap;
 use tables::Error;
 use tables::catalog::{Object, quoted_name};
@@ -89,8 +90,11 @@ impl Binder<'_> {
     }
 
     /// Notes the value that a name stands for.
-    pub(super) fn note_value(&mut self, value: &Operand) {
+    pub(super) fn note_value(&mut self, path: &[Ident], value: &Operand) {
+        let depth = self.recorder.as_ref().and_then(|_| self.depth_of(path));
         if let Some(Recorder { uses, origins }) = self.recording() {
+            let at = path[0].span.start;
+            uses.scopes.extend(depth.map(|depth| (at.line, at.column, depth)));
             uses.columns
                 .push(value.expr.as_column().and_then(|column| origins.get(&column).copied()));
         }
