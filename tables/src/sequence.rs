@@ -7,6 +7,7 @@
 //! A crash leaves a gap, but no value is handed out twice (C4). Values are bit-reversed, so that
 //! consecutive values land in different parts of the key range. All numbers are positive.
 
+use crate::catalog::store::{Head, head_key};
 use crate::catalog::{Catalog, Object, Sequence};
 use crate::encoding::Prefix;
 use crate::lease::{Schema, changed};
@@ -61,9 +62,17 @@ pub async fn counters(snapshot: &Snapshot, catalog: &Catalog) -> Result<BTreeMap
     if ids.is_empty() {
         return Ok(BTreeMap::new());
     }
-    let keys: Vec<Key> = ids.iter().map(|id| counter_key(catalog.prefix, *id)).collect();
-    let found = snapshot.get_many(&keys).await?;
+    let mut keys: Vec<Key> = ids.iter().map(|id| counter_key(catalog.prefix, *id)).collect();
+    keys.push(head_key(catalog.prefix));
+    let mut found = snapshot.get_many(&keys).await?;
+    // A restart is in effect before the commit that resets its counter.
+    let head = found.pop().flatten().map(|row| Head::decode(&row)).transpose()?;
+    let former = head.and_then(|head| head.former());
+    let due = former.filter(|former| former.until <= snapshot.timestamp());
     let counter = |(id, row): (u32, Option<proto::Value>)| {
+        if due.as_ref().is_some_and(|due| due.counters.contains(&id)) {
+            return Some(Ok((id, catalog.objects.by_id(id)?.sequence()?.start.max(1))));
+        }
         let decoded = codec::decode::<u64>(&row?);
         Some(decoded.map(|next| (id, next)).map_err(|_| damaged()))
     };

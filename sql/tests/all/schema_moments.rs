@@ -270,3 +270,18 @@ async fn a_copy_has_the_objects_of_its_timestamp() {
     })
     .await;
 }
+
+#[tokio::test]
+async fn a_dump_has_the_restart_of_a_sequence_from_its_timestamp_on() {
+    with_processes("CREATE SEQUENCE s BIT_REVERSED_POSITIVE", async |both| {
+        let restart = "ALTER SEQUENCE s RESTART COUNTER WITH 500000";
+        let reported = both.during(restart, async |_| {}).await.expect("it restarts");
+        for (at, next) in [(reported.minus(Duration::from_micros(1)), 1), (reported, 500_000)] {
+            let bound = TimestampBound::ReadTimestamp(at);
+            let snapshot = both.user.read_only(bound).await.expect("it begins");
+            let dump = both.user.dump(&snapshot).await.expect("it is read");
+            assert_eq!(Vec::from_iter(dump.counters.into_values()), [next]);
+        }
+    })
+    .await;
+}
