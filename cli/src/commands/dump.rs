@@ -14,7 +14,7 @@ use meridian_command::output::{Heading, Printer, RowFormat, Style};
 use meridian_command::private_files;
 use meridian_command::target::{DatabaseChoice, Opened, Target};
 use snapshot::KeptSnapshot;
-use sql::catalog::{Column, Table};
+use sql::catalog::{Column, Table, quoted_name};
 use sql::internal::{Broken, Dump};
 use sql::timestamp_text;
 use std::collections::BTreeSet;
@@ -148,6 +148,18 @@ async fn write_rows(
             Some(file) => (RowFormat::Csv, file),
             None => (RowFormat::Insert, out),
         };
+        if let (None, [], [first, ..]) = (csv, &written(table)[..], table.columns()) {
+            // All columns are generated, but an INSERT must name one.
+            let (name, column) = (quoted_name(table.name()), quoted_name(&first.name));
+            let mut rows = snapshot.reads.rows(table).map_err(failed)?;
+            while let Some(page) = rows.next_page().await.map_err(failed)? {
+                for _ in page {
+                    count += 1;
+                    writeln!(out, "INSERT INTO {name} ({column}) VALUES (DEFAULT);")?;
+                }
+            }
+            continue;
+        }
         let style = Style { table: table.name().into(), ..format.into() };
         let mut printer = Printer::new(out, style, headings(table))?;
         let column_indexes = written(table);

@@ -6,6 +6,7 @@
 //! deletion policies follow the foreign keys, so that a policy cannot delete a row that other rows
 //! refer to.
 
+use super::uses::Uses;
 use super::{Catalog, Object, Statements, Table};
 use crate::error::{Error, ErrorKind, Result};
 use crate::formula::Formulas;
@@ -51,6 +52,9 @@ impl Dump {
                 Err(error) => drop(unbound.insert(object.id, error)),
             }
         }
+        let mut texts =
+            Vec::from_iter(objects.iter_mut().filter(|text| unbound.contains_key(&text.id)));
+        find_calls(&mut texts, &proven, binder);
         // A foreign key would create its index under another name than the one that a hint has.
         let tables = proven.tables().map(|table| {
             let mut table = table.definition().clone();
@@ -67,9 +71,18 @@ impl Dump {
 
     /// Removes the views and functions that no statement could create, and returns them.
     pub fn take_broken(&mut self) -> Vec<Broken> {
-        let invalid =
-            self.unbound.extract_if(.., |_, error| error.kind() != ErrorKind::Unsupported);
-        let errors: BTreeMap<u32, Error> = invalid.collect();
+        let invalid = self.unbound.extract_if(.., |_, error| is_invalid(error));
+        let mut errors: BTreeMap<u32, Error> = invalid.collect();
+        // The binder may stop at an unsupported feature before it reaches an invalid view.
+        let inherited = |id: &u32, errors: &BTreeMap<u32, Error>| {
+            let sources = self.catalog.sources(self.catalog.objects.by_id(*id)?);
+            let cause = sources.iter().find_map(|source| errors.get(source))?;
+            Some((*id, Error::schema(cause.message().to_owned())))
+        };
+        while let Some((id, error)) = self.unbound.keys().find_map(|id| inherited(id, &errors)) {
+            self.unbound.remove(&id);
+            errors.insert(id, error);
+        }
         let describe = |object: &Object| {
             let problem =
                 format!("{} is invalid: {}", object.described(), errors.get(&object.id)?.message());
@@ -133,4 +146,23 @@ impl Dump {
         statements.counters.clone_from(&self.counters);
         statements
     }
+}
+
+/// Orders texts that cannot be bound. Each calls those functions without which it is invalid.
+fn find_calls(texts: &mut [&mut Object], catalog: &Catalog, binder: &dyn Formulas) {
+    let functions = texts.iter().filter(|text| text.function().is_some());
+    for function in Vec::from_iter(functions.map(|function| function.id)) {
+        let others = catalog.objects.iter().filter(|other| other.id != function);
+        let without = Catalog { objects: others.cloned().collect(), ..catalog.clone() };
+        for user in texts.iter_mut().filter(|user| user.id != function) {
+            if binder.resolve(&without, user).is_err_and(|error| is_invalid(&error)) {
+                let ids = catalog.sources(user).into_iter().chain([function]).collect();
+                user.set_resolved(&Uses { ids, ..Uses::default() });
+            }
+        }
+    }
+}
+
+fn is_invalid(error: &Error) -> bool {
+    error.kind() != ErrorKind::Unsupported
 }

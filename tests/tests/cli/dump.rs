@@ -268,3 +268,22 @@ fn expressions_are_shown_and_dumped_as_they_were_written() {
     }
     assert!(shown.ends_with("seven\n7\n"), "{shown}");
 }
+
+#[test]
+fn a_dump_loads_with_vector_hints_unsupported_texts_and_only_generated_columns() {
+    let schema = "
+        CREATE TABLE t (id INT64, e ARRAY<FLOAT32>(vector_length=>2) NOT NULL) PRIMARY KEY (id);
+        CREATE FUNCTION f() AS (1);
+        CREATE VECTOR INDEX near ON t (e) OPTIONS (distance_type = 'COSINE');
+        CREATE OR REPLACE FUNCTION f() AS ((SELECT MAX(id) FROM t@{FORCE_INDEX=near}));
+        CREATE TABLE one (n INT64 AS (1) STORED) PRIMARY KEY ();
+        INSERT INTO one (n) VALUES (DEFAULT);
+        START BATCH DDL;
+        CREATE VIEW v AS SELECT id FROM t TABLESAMPLE SYSTEM (1 PERCENT);
+        CREATE FUNCTION g() AS ((SELECT MAX(id) FROM v));
+        CREATE FUNCTION h() AS (g());
+        RUN BATCH;";
+    let universe = Universe::with(1, schema);
+    let copy = Universe::with(1, &run(&mut universe.command("dump")).ok());
+    assert_eq!(copy.sql("SELECT n FROM one;").ok(), "n\n1\n");
+}

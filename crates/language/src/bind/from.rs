@@ -180,18 +180,18 @@ impl Binder<'_> {
             self.privileges.add_table(table, positions(&scan), true);
         }
         // A vector index has no entries, so the scan reads the table.
-        let is_vector = |name: &str| {
+        let vector_id = |name: &str| {
             let schema = table
                 .name()
                 .rsplit_once('.')
                 .map_or(String::new(), |(schema, _)| format!("{schema}."));
-            let index =
-                catalog.objects.find(&(schema + name)).and_then(|object| object.vector_index());
-            index.is_some_and(|index| index.table == table.id())
+            let object = catalog.objects.find(&(schema + name))?;
+            (object.vector_index()?.table == table.id()).then_some(object.id)
         };
-        if let Some((index, is_loose)) =
-            index.map(hints::forced).filter(|(name, _)| !is_vector(name))
-        {
+        let forced = index.map(hints::forced);
+        if let Some(id) = forced.as_ref().and_then(|(name, _)| vector_id(name)) {
+            self.note_id(id);
+        } else if let Some((index, is_loose)) = forced {
             if !self.has_all_rights() {
                 self.privileges.add_index(table, index);
             }
