@@ -165,6 +165,7 @@ impl Draft<'_> {
     fn refusal(&self, change: &Change) -> Option<Error> {
         let action = match (change, change.statement()) {
             (Change::RenameTables(_), _) => "rename a table".to_owned(),
+            (Change::SetNumberedDefault { column, .. }, _) => format!("change column `{column}`"),
             (Change::CreateFunction { name, .. }, _) => match self.object(name) {
                 Some(_) => format!("replace function `{name}`"),
                 None => format!("hide the built-in function `{name}`"),
