@@ -552,10 +552,12 @@ impl Session {
     async fn check_supported(&self, change: &Change) -> Result<()> {
         let Some(name) = change.declared_text() else { return Ok(()) };
         let schema = &self.database.schema;
-        let mut plan = Plan::new(schema.newest().await);
+        let before = schema.newest().await;
+        let mut plan = Plan::new(before.clone());
         plan.add(change, schema.formulas())?;
         let catalog = plan.catalog()?;
-        let declared = catalog.objects.find(name);
+        let former = before.objects.find(name);
+        let declared = catalog.objects.find(name).filter(|new| Some(*new) != former);
         declared.map_or(Ok(()), |object| schema.formulas().resolve(&catalog, object).map(drop))
     }
 

@@ -53,6 +53,7 @@ fn a_dump_loads_without_the_invalid_views() {
 #[test]
 fn only_the_valid_views_of_an_older_release_forbid_changes() {
     let universe = harmed();
+    universe.sql("CREATE VIEW IF NOT EXISTS sizes AS SELECT 1 AS n;").ok();
     universe.sql("DROP FUNCTION half;").fails(&["view `halves` uses it"]);
     universe.sql("ALTER TABLE towns DROP COLUMN size;").ok();
 }
