@@ -18,7 +18,7 @@ Then run this in the current checkout:
 
 The items that need DataFusion go into scan.rs. The program leaves out:
 
-- the modules `internal`, and the crates in crates/ except for the items that `sql` exports;
+- the modules `internal`, and the packages meridian-* except for what `sql` exports;
 - hidden items. Those of 03f5a21d are API, so its program was made with `--document-hidden-items`;
 - items behind the feature `plants`, which the workspace does not enable;
 - traits that stable Rust cannot name (UNSTABLE_TRAITS);

@@ -376,7 +376,7 @@ def compare_queries(speeds, postgres):
 
 
 def statement(database, name):
-    text = pathlib.Path(f"crates/bench/src/queries/{database}.sql").read_text()
+    text = pathlib.Path(f"cli/bench/src/queries/{database}.sql").read_text()
     return re.search(rf"^-- {name}: .*?\n(.*?);$", text, re.M | re.S)[1]
 
 

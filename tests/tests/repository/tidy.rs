@@ -52,8 +52,8 @@ const PURE: &[(&str, &[&str])] = &[
     ("txn", &[]),
     ("placement", &[]),
     ("tables", &[]),
-    ("crates/scalar", &[]),
-    ("crates/engine", &[]),
+    ("sql/scalar", &[]),
+    ("sql/engine", &[]),
     ("spanserver", &["runtime", "storage"]),
 ];
 
@@ -129,10 +129,8 @@ fn crates_open_with_a_chapter() -> Result<()> {
 #[test]
 fn files_are_short() -> Result<()> {
     let mut findings = Vec::new();
-    for name in members()? {
-        for path in sources(&name)?.iter().filter(|path| !path.starts_with(GENERATED_IN)) {
-            findings.extend(check_length(path, &read(path)?));
-        }
+    for path in sources("")?.iter().filter(|path| !path.starts_with(GENERATED_IN)) {
+        findings.extend(check_length(path, &read(path)?));
     }
     report(findings)
 }

@@ -12,13 +12,13 @@ use super::{code_of, is_test_module, members, read, report, sources, without_tes
 /// The files and folders that may read messages, each with the reason.
 const READERS: &[(&str, &str)] = &[
     ("tables/src/frozen/error.rs", "the released `SqlError` has no fields for a table or a column"),
-    ("crates/language/src/parse/mod.rs", "translates the errors of sqlparser, which are text"),
+    ("sql/language/src/parse/mod.rs", "translates the errors of sqlparser, which are text"),
     ("spanserver/src/storage/rocks.rs", "translates the errors of RocksDB, which are text"),
     ("sql/src/check/trial.rs", "checks that messages report no panic"),
     ("sim/src/run.rs", "finds the rule that a panic names; a panic is text"),
     ("gateway/src/faults/file.rs", "rewords a message of the TOML parser for people"),
-    ("crates/import/src/file/json.rs", "removes the position from a message of the JSON parser"),
-    ("crates/import/src/values/parser.rs", "shows people a cell as their file spells it"),
+    ("cli/import/src/file/json.rs", "removes the position from a message of the JSON parser"),
+    ("cli/import/src/values/parser.rs", "shows people a cell as their file spells it"),
 ];
 
 /// The beginnings of the names of methods that search a text.

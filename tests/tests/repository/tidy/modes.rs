@@ -21,8 +21,8 @@ const DEFAULT_MODE: &[(&str, &str)] = &[
     ("cli/src/commands/demo/plan.rs", "the addresses of the demo's servers"),
     ("cli/src/commands/lab/", "reports of experiments"),
     ("cli/src/commands/pages.rs", "man pages and completions"),
-    ("crates/bench/src/", "generated rows, measurements, and the transactions of a benchmark"),
-    ("crates/check/src/", "generated statements"),
+    ("cli/bench/src/", "generated rows, measurements, and the transactions of a benchmark"),
+    ("cli/check/src/", "generated statements"),
     ("sim/src/lab/", "reports of experiments"),
 ];
 

@@ -6,14 +6,14 @@
 //!
 //! The rule takes every `pub` type for a public one, so it need not follow re-exports. A type that
 //! stays in its crate is `pub(crate)`, which the compiler refuses to export. A type that is only
-//! offered through `internal` has `#[doc(hidden)]`. The crates in `crates/` offer no API, so a
+//! offered through `internal` has `#[doc(hidden)]`. The crates in subfolders offer no API, so a
 //! library must not export their items. The exception is [`PARSER`].
 
 use anyhow::Result;
 
 use super::{code_of, is_test_module, members, read, report, root, sources, without_tests};
 
-/// The workspace members outside `crates/` that have no public API.
+/// The workspace members in the root that have no public API.
 const WITHOUT_API: &[&str] = &["cli", "tests"];
 
 /// The parser files that define types which `sql::parse` exports. They count as files of `sql`.
@@ -24,7 +24,7 @@ const PARSER: &[&str] =
 fn new_public_types_are_open() -> Result<()> {
     let mut findings = Vec::new();
     for name in members()? {
-        if name.starts_with("crates/") || WITHOUT_API.contains(&name.as_str()) {
+        if name.contains('/') || WITHOUT_API.contains(&name.as_str()) {
             continue;
         }
         // Later releases have added no closed type.
@@ -34,7 +34,7 @@ fn new_public_types_are_open() -> Result<()> {
         let frozen = files.map(|path| read(&path)).collect::<Result<String>>()?;
         let mut released = released_types(&frozen);
         let parser = PARSER.iter().filter(|_| name == "sql");
-        let parser = parser.map(|file| format!("crates/language/src/parse/{file}.rs"));
+        let parser = parser.map(|file| format!("sql/language/src/parse/{file}.rs"));
         for path in sources(&format!("{name}/src"))?.into_iter().chain(parser) {
             if !is_test_module(&path) {
                 findings.extend(check_types(&path, &read(&path)?, &mut released));
@@ -57,7 +57,7 @@ fn check_types(path: &str, text: &str, released: &mut Vec<&str>) -> Vec<String> 
     for (index, line) in lines.iter().enumerate() {
         let place = format!("{path}:{}", index + 1);
         if line.trim_start().starts_with("pub use meridian_") {
-            findings.push(format!("{place}: exports an item of crates/, which offers no API"));
+            findings.push(format!("{place}: exports an item of a crate that offers no API"));
         }
         let Some(name) = public_type(line) else { continue };
         let is_struct = name.starts_with("struct");

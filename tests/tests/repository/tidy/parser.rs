@@ -4,7 +4,7 @@ use anyhow::Result;
 
 use super::{code_of, is_test_module, read, report, sources, without_tests};
 
-const FOLDER: &str = "crates/language/src/parse";
+const FOLDER: &str = "sql/language/src/parse";
 
 #[test]
 fn the_parser_stands_alone() -> Result<()> {

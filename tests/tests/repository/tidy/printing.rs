@@ -12,7 +12,7 @@ const REPLACES_MACROS: &[&str] =
 #[test]
 fn commands_print_safely() -> Result<()> {
     let mut findings = Vec::new();
-    for folder in members()?.iter().filter(|name| *name == "cli" || name.starts_with("crates/")) {
+    for folder in members()?.iter().filter(|name| *name == "cli" || name.contains('/')) {
         let mut text = String::new();
         for path in sources(&format!("{folder}/src"))?.iter().filter(|path| !is_test_module(path)) {
             text += without_tests(&read(path)?);

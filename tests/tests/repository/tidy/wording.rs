@@ -14,7 +14,7 @@ const PEOPLE: &[&str] =
 
 /// Exceptions to the message rules. Each lists a file, the words allowed in it, and the reason.
 const KEPT: &[(&str, &str, &str)] = &[
-    ("crates/check/src/history.rs", "X7/X8", "a verdict names the broken promise"),
+    ("cli/check/src/history.rs", "X7/X8", "a verdict names the broken promise"),
     ("paxos/src/configuration.rs", "nobody", "golden scripts contain it"),
     ("truetime/src/key.rs", "everybody", "the public key is part of the protocol"),
 ];

@@ -10,12 +10,16 @@ use super::{code_of, is_test_module, read, report, sources, without_tests};
 /// The folders whose code can access table rows.
 const FOLDERS: &[&str] = &[
     "tables/src",
-    "sql/src",
+    "sql",
     "client/src",
     "backup/src",
     "gateway/src",
-    "cli/src",
-    "crates",
+    "cli",
+    "cluster/access",
+    "cluster/console",
+    "cluster/node",
+    "cluster/status",
+    "sim/lab",
     "sim/src/schema",
 ];
 
@@ -39,9 +43,9 @@ const WRITERS: &[(&str, &str)] = &[
     ("tables/src/streams/", "the records and the states of change streams"),
     ("backup/src/restore.rs", "rows with their entries, into a universe that is not in use"),
     ("backup/src/source.rs", "the mark of a backup"),
-    ("crates/access/src/apply.rs", "users, their grants and the record of their changes"),
-    ("crates/bench/src/overhead.rs", "rows of its own table, to measure the cost of the writer"),
-    ("crates/lab/src/run/session.rs", "the keys of a named workload, which has no tables"),
+    ("cluster/access/src/apply.rs", "users, their grants and the record of their changes"),
+    ("cli/bench/src/overhead.rs", "rows of its own table, to measure the cost of the writer"),
+    ("sim/lab/src/run/session.rs", "the keys of a named workload, which has no tables"),
 ];
 
 /// The `ReadWrite` methods that write.
