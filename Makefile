@@ -48,7 +48,7 @@ controls: ## planted faults, which checkers must catch
 installs: ## `cargo install --git`, a project with a Git dependency, and a DataFusion program
 	@$(ENV) && cargo test $(LEAN_FLAGS) --workspace --test installs
 	@$(ENV) && cargo test $(CARGO_FLAGS) -p sql --lib --test all scan
-	@$(ENV) && cargo run $(CARGO_FLAGS) -p tests --example datafusion
+	@$(ENV) && cargo run $(CARGO_FLAGS) -p meridian-released --features datafusion --example datafusion
 
 setup: ## install what is missing (libclang) and compile RocksDB once
 	@scripts/setup.sh $(CARGO_FLAGS)

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Writes a program that compiles only while the public Rust API of a commit is intact.
 
-Each folder of tests/api/frozen/ has the program of one release. To add one, run this with Rust 1.95
+Each folder of tests/released/src/frozen/ has the program of one release. To add one, run this with Rust 1.95
 in a checkout of that commit:
 
     cat > rustdoc-json <<'END'
@@ -14,7 +14,7 @@ in a checkout of that commit:
 
 Then run this in the current checkout:
 
-    scripts/freeze_api.py COMMIT CHECKOUT/target/doc tests/api/frozen/COMMIT
+    scripts/freeze_api.py COMMIT CHECKOUT/target/doc tests/released/src/frozen/COMMIT
 
 The items that need DataFusion go into scan.rs. The program leaves out:
 

@@ -77,7 +77,7 @@ const DATAFUSION_IN: &str = "sql/src/query/scan/";
 
 const LINES_PER_FILE_MAX: usize = 1_000;
 /// The folder with generated files.
-const GENERATED_IN: &str = "tests/api/frozen/";
+const GENERATED_IN: &str = "tests/released/src/frozen/";
 
 const LINES_OF_CHAPTER_MIN: usize = 5;
 

@@ -1,7 +1,7 @@
 //! The rule that new public types can grow.
 //!
 //! A type is *closed* if a program can list all its parts: an enum without `#[non_exhaustive]`, or
-//! such a struct whose fields are all public. Only the released types in `tests/api/frozen/` may be
+//! such a struct whose fields are all public. Only the released types in `tests/released/src/frozen/` may be
 //! closed.
 //!
 //! The rule takes every `pub` type for a public one, so it need not follow re-exports. A type that
@@ -29,7 +29,7 @@ fn new_public_types_are_open() -> Result<()> {
         }
         // Later releases have added no closed type.
         let files = [&name[..]].into_iter().chain((name == "sql").then_some("scan"));
-        let files = files.map(|file| format!("tests/api/frozen/03f5a21d/{file}.rs"));
+        let files = files.map(|file| format!("tests/released/src/frozen/03f5a21d/{file}.rs"));
         let files = files.filter(|path| root().join(path).exists());
         let frozen = files.map(|path| read(&path)).collect::<Result<String>>()?;
         let mut released = released_types(&frozen);
