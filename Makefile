@@ -11,7 +11,7 @@ CARGO_FLAGS = --profile $(PROFILE) --locked
 LEAN_FLAGS = $(CARGO_FLAGS) --no-default-features
 # All controls use one set of packages, so that each crate is compiled only once with its faults.
 PLANTS_FLAGS = $(LEAN_FLAGS) --features plants \
-	-p sim -p txn -p paxos -p sql -p meridian-language -p meridian-check -p meridian-node
+	-p sim -p txn -p paxos -p meridian-session -p meridian-language -p meridian-check -p meridian-node
 ENV = scripts/setup.sh $(CARGO_FLAGS) && . scripts/env.sh
 # Property tests draw the same examples each time; with another seed they look elsewhere.
 export PROPTEST_RNG_SEED ?= 1
@@ -47,7 +47,7 @@ controls: ## planted faults, which checkers must catch
 
 installs: ## `cargo install --git`, a project with a Git dependency, and a DataFusion program
 	@$(ENV) && cargo test $(LEAN_FLAGS) --workspace --test installs
-	@$(ENV) && cargo test $(CARGO_FLAGS) -p sql --lib --test all scan
+	@$(ENV) && cargo test $(CARGO_FLAGS) -p sql --lib --test scan
 	@$(ENV) && cargo run $(CARGO_FLAGS) -p meridian-released --features datafusion --example datafusion
 
 setup: ## install what is missing (libclang) and compile RocksDB once

@@ -106,5 +106,5 @@ JOBS=$(((CORES + 1) / 2)) scripts/build-rocksdb.sh >/dev/null &
 rocksdb=$!
 # These crates and their dependencies are two thirds of the build.
 [ $# -gt 0 ] || set -- --profile quick --locked
-cargo build "$@" --no-default-features -p sql -p rpc -p history || { kill "$rocksdb"; wait "$rocksdb"; exit 1; }
+cargo build "$@" --no-default-features -p meridian-session -p rpc -p history || { kill "$rocksdb"; wait "$rocksdb"; exit 1; }
 wait "$rocksdb" || say "going on without it: cargo will compile RocksDB, which takes half an hour more"

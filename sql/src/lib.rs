@@ -1,103 +1,21 @@
 //! # SQL
 //!
-//! Sessions and transactions that run statements in the transaction layer ([`txn::client`]). The
-//! crates `language` and `engine` bind, plan and run a statement, so that it reads and locks only
-//! the rows that it needs. The `tables` crate provides the schema, the encodings and the row writer.
+//! The paths under which programs know sessions, transactions and their checkers. [`meridian_session`]
+//! explains the concepts. Most programs need only the crate `client`.
 //!
-//! ```text
-//! text ─ parse ─> Ast ─ execute ─┬─ query ─ bind, plan, run ─┬─> txn::client
-//!                                └─ dml ─── tables::write ───┘
-//! ```
-//!
-//! ## Concepts
-//! - A [`Database`] wraps a transaction-layer client. A [`Session`] runs statements in order, with
-//!   `BEGIN` and `COMMIT`. [`Database::run`] runs a closure as a transaction, and retries it if it
-//!   is aborted. [`Database::read_only`] reads at one timestamp. [`Database::apply`] writes rows
-//!   without SQL.
-//! - A [`catalog::Table`] must have a primary key. Each key in an *interleaved* table begins with
-//!   the parent row's key, so a root row and all its descendants are adjacent. They form a
-//!   *directory*, which placement keeps together (S2). [`keys`] defines the encoding, and
-//!   [`keys::directory_of`] finds a key's directory without needing a schema.
-//! - A row is one versioned value ([`row`]). Catalog rows are versioned too, so a read at an old
-//!   timestamp uses the schema as of that timestamp (R6).
-//! - A [`ResultSet`] streams its rows in bounded memory. [`Database::prepare`] checks a statement
-//!   and describes it. An [`Error`] has a code, a subject, a position in the statement and a hint;
-//!   an [`SqlError`] is its released form, without code and subject.
-//!
-//! ## Semantics
-//! - A read-only query reads at one timestamp. A query in a read-write transaction reads under its
-//!   locks, and a scan locks its range, so there are no phantoms (X1).
-//! - A statement is atomic: if it fails, its writes are undone and the transaction continues. Only
-//!   `Aborted` ends the transaction, in which case the caller must retry the *whole* transaction
-//!   (X11).
-//! - INSERT, UPDATE and DELETE complete their reads before the first write, so a statement never
-//!   sees its own writes.
-//! - The dialect is GoogleSQL: INT64 overflow and division by zero are errors, `/` returns FLOAT64
-//!   for two INT64 values, and NULLs sort first. Times without a zone are in the database's default
-//!   time zone, which is UTC unless an option changes it.
-//! - If other clients must learn of a schema change first, the change takes effect at a timestamp
-//!   after its commit (S1); see `docs/internals/decisions/0010-schema-leases.md`.
-//!
-//! ## Boxed futures
-//! Functions that run a statement either return a [`BoxFuture`](futures::future::BoxFuture) or just
-//! call a function that does. If they were all `async` functions, every binary and test would
-//! recompile the planner, because Rust compiles the body of an `async fn` in the crate that awaits
-//! it.
-//!
-//! ## Features
 //! The default feature `datafusion` adds the module `scan`, which gives the tables to a DataFusion
-//! program. No statement needs it, and the other crates of Meridian turn it off.
-//!
-//! ## Not in this crate
-//! This crate uses no sockets or files. The transaction-layer client sends the requests, and a
-//! query that exceeds its memory limit fails instead of spilling to disk.
+//! program. No statement needs it, and no other part of Meridian depends on this package.
 
-pub mod check;
-pub mod execute;
-mod frozen;
-pub mod functions;
-pub mod query;
-pub(crate) mod system;
-
-use language::parse as parser;
-
-/// Items for the other crates of Meridian. They can change in any release.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::execute::databases::protection::{REGISTRY, RESOURCES};
-    pub use crate::execute::databases::{finish_batch, run_batch_once};
-    pub use crate::execute::ddl::Ddl;
-    pub use crate::execute::prepared::example_value;
-    pub use crate::execute::users::UserService;
-    pub use crate::query::lines::CONTINUATION;
-    pub use crate::query::memory::{Memory, Share};
-    pub use crate::query::parsed::Parsed;
-    pub use crate::system::statements::{Recent, Totals};
-    pub use language::parse::user::holds_secret;
-    pub use language::strict;
-    pub use tables::internal::{Broken, Dump};
-    pub use tables::write::NewRows;
-}
-
-pub use execute::watch::{Watch, WatchBuilder};
-pub use execute::{
-    COMMIT_DELAY_MAX, Database, Databases, JobProgress, JobWatcher, MoveWatcher, Mutation,
-    MutationKind, Options, Params, Prepared, ReadOnlyTransaction, ResultColumn, ResultSet,
-    SCHEMA_LEASE, Session, StatementKind, Tag, Transaction, TransactionBuilder, index_of, kind_of,
-    params,
-};
-pub use frozen::{parse, selected_parameters};
-pub use parse::{Literal, Part, PartKind, Scanner, StatementText, parts, quoted, split};
-pub use query::profile::{Profile, ProfileStep};
 #[cfg(feature = "datafusion")]
-pub use query::scan;
-pub use tables::databases::{CopyProgress, MAIN, SavedDatabase};
-pub use tables::encoding::key::{CATALOG_PREFIX, directory_of};
-pub use tables::encoding::{key as keys, row};
-pub use tables::jobs::Kind as JobKind;
-pub use tables::lease::Raise;
-pub use tables::{ChangeBatch, ChangeKind, RowChange};
-pub use tables::{
-    Code, Element, Error, ErrorKind, Field, Position, Prefix, Result, Row, SqlError, Struct, Type,
-    Value, catalog, json, kind_name, numeric, timestamp_text,
-};
+pub mod scan;
+
+#[doc(inline)]
+pub use fuzz as check;
+pub use meridian_session::*;
+
+/// The parameters and results of queries.
+pub mod query {
+    #[cfg(feature = "datafusion")]
+    pub use crate::scan;
+    pub use meridian_session::query::*;
+}

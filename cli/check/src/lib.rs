@@ -9,7 +9,7 @@
 //! | [`history`], [`certificates`] | files that a benchmark has recorded | the crate `history` |
 //! | [`indexes`] | a universe that is in use | the tables of the indexes |
 //! | [`database`] | the same | the schema |
-//! | [`queries`], [`schemas`], [`statements`], [`values`] | a range of seeds, in a temporary universe | `sql::check` |
+//! | [`queries`], [`schemas`], [`statements`], [`values`] | a range of seeds, in a temporary universe | `fuzz` |
 //!
 //! [`simulation`] is the exception: it is the scenario `sql` of `meridian sim`.
 //!

@@ -2,9 +2,9 @@
 //! and with other forms of the same statements.
 
 use super::seeds;
+use fuzz::{Summary, forms};
 use meridian_command::exit::Exit;
 use sql::Session;
-use sql::check::{self, Summary, forms};
 use std::ops::Range;
 
 /// Runs the check for each seed.
@@ -14,8 +14,8 @@ use std::ops::Range;
 pub fn run(seeds: Range<u64>) -> Result<(), Exit> {
     seeds::in_universe(async |universe, _| {
         let mut session = universe.database().session();
-        check::create(&mut session).await.map_err(Exit::failed)?;
-        check::create_indexes(&mut session).await.map_err(Exit::failed)?;
+        fuzz::create(&mut session).await.map_err(Exit::failed)?;
+        fuzz::create_indexes(&mut session).await.map_err(Exit::failed)?;
         forms::create(&mut session).await.map_err(Exit::failed)?;
         let check = async |seed| run_seed(&mut session, seed).await;
         seeds::run(seeds, "agreed", "wrong answer", check).await
@@ -23,7 +23,7 @@ pub fn run(seeds: Range<u64>) -> Result<(), Exit> {
 }
 
 async fn run_seed(session: &mut Session, seed: u64) -> sql::Result<Result<Summary, String>> {
-    let summary = match check::run(session, seed).await? {
+    let summary = match fuzz::run(session, seed).await? {
         Ok(summary) => summary,
         Err(failure) => return Ok(Err(failure.to_string())),
     };

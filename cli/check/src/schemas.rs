@@ -2,9 +2,9 @@
 //! sent one by one.
 
 use super::seeds;
+use fuzz::schemas::{self, Wrap};
 use meridian_command::exit::Exit;
 use proto::level::NEWEST;
-use sql::check::schemas::{self, Wrap};
 use std::ops::Range;
 
 /// Runs the check for each seed.

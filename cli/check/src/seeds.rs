@@ -1,12 +1,12 @@
 //! Runs a check for each seed in a range, in a temporary universe.
 
 use client::Universe;
+use fuzz::Summary;
 use indicatif::{ProgressBar, ProgressStyle};
 use meridian_command::data::refused;
 use meridian_command::exit::Exit;
 use meridian_command::interrupt::ctrl_c;
 use meridian_command::temporary::TemporaryFolder;
-use sql::check::Summary;
 use std::fmt::Display;
 use std::io::{self, IsTerminal, Write};
 use std::ops::Range;

@@ -2,9 +2,9 @@
 //! database.
 
 use super::seeds;
+use fuzz::texts::{self, Sandbox};
+use fuzz::trial::watch_panics;
 use meridian_command::exit::Exit;
-use sql::check::texts::{self, Sandbox};
-use sql::check::trial::watch_panics;
 use std::fs;
 use std::ops::Range;
 use std::path::Path;

@@ -3,9 +3,9 @@
 
 use super::seeds;
 use super::statements::writer;
+use fuzz::routes::Routes;
+use fuzz::trial::watch_panics;
 use meridian_command::exit::Exit;
-use sql::check::routes::Routes;
-use sql::check::trial::watch_panics;
 use std::ops::Range;
 
 /// Runs the check for each seed.

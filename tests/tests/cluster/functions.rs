@@ -3,9 +3,9 @@
 
 use crate::nodes::{Cluster, Plan};
 use client::{Cluster as Connection, ConnectOptions, Universe};
-use sql::check::functions::{self, Calls};
-use sql::check::random::Random;
-use sql::check::templates::{Template, expression};
+use fuzz::functions::{self, Calls};
+use fuzz::random::Random;
+use fuzz::templates::{Template, expression};
 use sql::functions::FUNCTIONS;
 use sql::{Row, Session, Value};
 use std::collections::BTreeSet;

@@ -73,7 +73,7 @@ const IMPURE: &[(&str, &str)] = &[
 ];
 
 /// The only folder whose files may use DataFusion.
-const DATAFUSION_IN: &str = "sql/src/query/scan/";
+const DATAFUSION_IN: &str = "sql/src/scan/";
 
 const LINES_PER_FILE_MAX: usize = 1_000;
 /// The folder with generated files.
@@ -432,7 +432,7 @@ fn purity_rule_fires() {
 #[test]
 fn datafusion_rule_fires() {
     let found = check_datafusion("f.rs", "// datafusion\nuse datafusion::common::Result;");
-    assert_eq!(found, ["f.rs:2: use it in sql/src/query/scan/"]);
+    assert_eq!(found, ["f.rs:2: use it in sql/src/scan/"]);
 }
 
 #[test]

@@ -26,9 +26,6 @@ const CORES: &[&str] = &[
 ];
 const HEAVY: &[&str] = &["tokio", "rocksdb", "datafusion", "sqlparser", "crossbeam"];
 
-/// Outside crates whose name, after `meridian-`, is also the name of one of ours.
-const NAMESAKES: &[&str] = &["console"];
-
 /// The rows of the table, by package name.
 type Layers<'p> = BTreeMap<&'p str, Allowed<'p>>;
 
@@ -85,14 +82,14 @@ fn check_manifest(layers: &Layers<'_>, manifest: &toml::Table) -> Result<Vec<Str
     let name = package_name(manifest)?;
     let allowed =
         layers.get(name).with_context(|| format!("{name} has no row in ARCHITECTURE.md"))?;
+    let workspace: toml::Table = read("Cargo.toml")?.parse()?;
     let mut findings = Vec::new();
     for section in ["dependencies", "build-dependencies", "dev-dependencies"] {
         let in_tests = section == "dev-dependencies";
-        for key in dependencies(manifest, section) {
-            // The crates of the query engine are imported without the prefix of their packages.
-            let package = format!("meridian-{key}");
-            let is_short = layers.contains_key(&package[..]) && !NAMESAKES.contains(&key);
-            let dependency = if is_short { &package[..] } else { key };
+        for (key, entry) in dependencies(manifest, section) {
+            let inherited = workspace["workspace"]["dependencies"].get(key);
+            let entry = inherited.filter(|_| entry.get("workspace").is_some()).unwrap_or(entry);
+            let dependency = entry.get("package").and_then(toml::Value::as_str).unwrap_or(key);
             let is_allowed = allowed.always.contains(&dependency)
                 || in_tests && (dependency == name || allowed.in_tests.contains(&dependency));
             if layers.contains_key(dependency) && !is_allowed {
@@ -112,11 +109,14 @@ fn package_name(manifest: &toml::Table) -> Result<&str> {
 }
 
 /// The dependencies in one section of a manifest, including those for single platforms.
-fn dependencies<'m>(manifest: &'m toml::Table, section: &str) -> Vec<&'m str> {
+fn dependencies<'m>(
+    manifest: &'m toml::Table,
+    section: &str,
+) -> Vec<(&'m String, &'m toml::Value)> {
     let platforms = manifest.get("target").and_then(toml::Value::as_table);
     let of_platforms = platforms.into_iter().flatten().map(|(_, platform)| platform.get(section));
     let tables = of_platforms.chain([manifest.get(section)]).filter_map(|table| table?.as_table());
-    tables.flat_map(|table| table.keys().map(String::as_str)).collect()
+    tables.flatten().collect()
 }
 
 #[test]
@@ -135,7 +135,7 @@ fn manifest_rule_fires() -> Result<()> {
     assert_eq!(count("sql", "[target.'cfg(unix)'.dependencies]\npaxos.workspace = true")?, 1);
     assert_eq!(count("sql", "[dependencies]\ntxn.workspace = true\ntokio = '1'")?, 0);
     assert_eq!(count("sql", "[dependencies]\nmeridian-shell.workspace = true")?, 1);
-    assert_eq!(count("sql", "[dependencies]\nshell.workspace = true")?, 1);
+    assert_eq!(count("sql", "[dependencies]\nshell.package = 'meridian-shell'")?, 1);
     assert_eq!(count("sql", "[dev-dependencies]\nmeridian-shell.workspace = true")?, 0);
     assert_eq!(count("meridian-shell", "[dependencies]\npaxos.workspace = true")?, 0);
     assert!(count("unheard", "").is_err(), "a new crate needs a row");

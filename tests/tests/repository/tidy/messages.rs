@@ -14,7 +14,7 @@ const READERS: &[(&str, &str)] = &[
     ("tables/src/frozen/error.rs", "the released `SqlError` has no fields for a table or a column"),
     ("sql/language/src/parse/mod.rs", "translates the errors of sqlparser, which are text"),
     ("spanserver/src/storage/rocks.rs", "translates the errors of RocksDB, which are text"),
-    ("sql/src/check/trial.rs", "checks that messages report no panic"),
+    ("sql/fuzz/src/trial.rs", "checks that messages report no panic"),
     ("sim/src/run.rs", "finds the rule that a panic names; a panic is text"),
     ("gateway/src/faults/file.rs", "rewords a message of the TOML parser for people"),
     ("cli/import/src/file/json.rs", "removes the position from a message of the JSON parser"),

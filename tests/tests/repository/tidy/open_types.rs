@@ -6,8 +6,8 @@
 //!
 //! The rule takes every `pub` type for a public one, so it need not follow re-exports. A type that
 //! stays in its crate is `pub(crate)`, which the compiler refuses to export. A type that is only
-//! offered through `internal` has `#[doc(hidden)]`. The crates in subfolders offer no API, so a
-//! library must not export their items. The exception is [`PARSER`].
+//! offered through `internal` has `#[doc(hidden)]`. A crate in a subfolder counts only where
+//! [`EXPORTED`] lists it.
 
 use anyhow::Result;
 
@@ -16,9 +16,20 @@ use super::{code_of, is_test_module, members, read, report, root, sources, witho
 /// The workspace members in the root that have no public API.
 const WITHOUT_API: &[&str] = &["cli", "tests"];
 
-/// The parser files that define types which `sql::parse` exports. They count as files of `sql`.
-const PARSER: &[&str] =
-    &["database", "ddl", "dml", "literal", "placement", "schema", "session", "split"];
+/// The files and folders of inner crates whose types a released package exports. The first folder of
+/// each path is that package.
+const EXPORTED: &[&str] = &[
+    "sql/session/src/",
+    "sql/fuzz/src/",
+    "sql/language/src/parse/database.rs",
+    "sql/language/src/parse/ddl.rs",
+    "sql/language/src/parse/dml.rs",
+    "sql/language/src/parse/literal.rs",
+    "sql/language/src/parse/placement.rs",
+    "sql/language/src/parse/schema.rs",
+    "sql/language/src/parse/session.rs",
+    "sql/language/src/parse/split.rs",
+];
 
 #[test]
 fn new_public_types_are_open() -> Result<()> {
@@ -33,10 +44,11 @@ fn new_public_types_are_open() -> Result<()> {
         let files = files.filter(|path| root().join(path).exists());
         let frozen = files.map(|path| read(&path)).collect::<Result<String>>()?;
         let mut released = released_types(&frozen);
-        let parser = PARSER.iter().filter(|_| name == "sql");
-        let parser = parser.map(|file| format!("sql/language/src/parse/{file}.rs"));
-        for path in sources(&format!("{name}/src"))?.into_iter().chain(parser) {
-            if !is_test_module(&path) {
+        let own = format!("{name}/src/");
+        let is_exported =
+            |path: &str| EXPORTED.iter().chain([&&own[..]]).any(|start| path.starts_with(start));
+        for path in sources(&name)? {
+            if is_exported(&path) && !is_test_module(&path) {
                 findings.extend(check_types(&path, &read(&path)?, &mut released));
             }
         }
@@ -56,7 +68,14 @@ fn check_types(path: &str, text: &str, released: &mut Vec<&str>) -> Vec<String> 
     let mut findings = Vec::new();
     for (index, line) in lines.iter().enumerate() {
         let place = format!("{path}:{}", index + 1);
-        if line.trim_start().starts_with("pub use meridian_") {
+        let inner = line
+            .trim_start()
+            .strip_prefix("pub use meridian_")
+            .and_then(|rest| rest.split(':').next());
+        let package = path.split('/').next().unwrap_or_default();
+        let is_listed =
+            |inner| EXPORTED.iter().any(|start| start.starts_with(&format!("{package}/{inner}/")));
+        if !inner.is_none_or(is_listed) {
             findings.push(format!("{place}: exports an item of a crate that offers no API"));
         }
         let Some(name) = public_type(line) else { continue };

@@ -1,0 +1,372 @@
+//! A database, which combines a schema, the query engine and a transaction-layer client.
+
+use super::databases::Databases;
+use super::session::Session;
+use super::transaction::{Pins, ReadOnlyTransaction, Transaction};
+use crate::query::NO_PARAMS;
+use crate::query::engine::Engine;
+use crate::query::program::Occasion;
+use crate::system::activity::Work;
+use access::Account;
+use futures::future::BoxFuture;
+use proto::request::Receipt;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+use tables::catalog::Catalog;
+use tables::databases::{MAIN, Named};
+use tables::internal::{Audit, Dump, audit};
+use tables::lease::{Schema, SchemaPin, SnapshotSchema};
+use tables::read::Reader;
+use tables::verify::{Verified, verify};
+use tables::write::Mutation;
+use tables::{Error, Prefix, Result};
+use txn::client::{Client, ReadWrite, Snapshot, TimestampBound, TransactionOptions};
+
+/// The schema lease for universes that are shared by several processes. All processes must use the
+/// same lease.
+pub const SCHEMA_LEASE: Duration = Duration::from_millis(600);
+
+/// Database options.
+#[derive(Clone, Debug)]
+pub struct Options {
+    /// Has no effect, because schema changes do not wait for open transactions. Those transactions
+    /// are aborted and retried instead.
+    pub schema_wait: Duration,
+    /// How long a catalog may be used after it was read, if other processes can change the schema
+    /// (S1). Schema changes take a little longer than this, except for creating root tables. An
+    /// active database reads one small catalog row three times per lease. All processes must use
+    /// the same value; see [`shared`](Self::shared). `None` means that no other process uses the
+    /// universe.
+    pub schema_lease: Option<Duration>,
+}
+
+impl Options {
+    /// Returns the options for a universe that is shared by several processes.
+    pub fn shared() -> Options {
+        Options { schema_lease: Some(SCHEMA_LEASE), ..Options::default() }
+    }
+}
+
+impl Default for Options {
+    fn default() -> Options {
+        Options { schema_wait: Duration::from_secs(10), schema_lease: None }
+    }
+}
+
+/// A database, shared by all its sessions and transactions.
+pub struct Database {
+    pub(crate) client: Client,
+    pub(crate) engine: Arc<Engine>,
+    #[doc(hidden)]
+    pub schema: Arc<Schema>,
+    pub(crate) named: Named,
+    pub(crate) databases: Arc<Databases>,
+    /// The role for all sessions and transactions started from this `Database`. They have only that
+    /// role's privileges. For a user, this is a list of roles (U12).
+    pub(crate) role: Option<Arc<str>>,
+    /// The user for whom a server runs the statements.
+    pub(crate) user: Option<Arc<Account>>,
+}
+
+impl Database {
+    /// Opens the `main` database in the client's universe. Reads the catalog, and resumes
+    /// unfinished schema change jobs in the background, such as deleting the rows of dropped
+    /// tables.
+    ///
+    /// # Errors
+    /// The catalog cannot be read.
+    pub async fn open(client: Client) -> Result<Arc<Database>> {
+        Database::open_with(client, Options::default()).await
+    }
+
+    /// Like [`open`](Self::open), with options. In a [shared](Options::shared) universe, unfinished
+    /// jobs are left to [`Databases::work`], which each server runs.
+    ///
+    /// # Errors
+    /// The catalog cannot be read.
+    pub fn open_with(
+        client: Client,
+        options: Options,
+    ) -> BoxFuture<'static, Result<Arc<Database>>> {
+        Box::pin(async move { Databases::new(client, options, None).open(MAIN).await })
+    }
+
+    /// The database name.
+    pub fn name(&self) -> &str {
+        &self.named.name
+    }
+
+    /// The database's key prefix. It is the same in all processes, and no two databases in a
+    /// universe have the same prefix at the same time.
+    pub fn prefix(&self) -> Prefix {
+        self.named.prefix
+    }
+
+    /// Returns a handle to this database whose sessions and transactions run with the given role.
+    /// They have only the privileges that are granted to the role. [`Transaction::inner`] has no
+    /// such limits.
+    ///
+    /// # Errors
+    /// `PermissionDenied`: the role does not exist.
+    pub fn as_role<'a>(&'a self, role: &'a str) -> BoxFuture<'a, Result<Arc<Database>>> {
+        Box::pin(async move { Ok(self.narrowed(role).await?) })
+    }
+
+    /// Returns a handle to this database whose sessions and transactions run with `role`, or
+    /// without a role if it is `None`.
+    pub(super) fn with_role(&self, role: Option<&str>) -> Arc<Database> {
+        Arc::new(Database {
+            client: self.client.clone(),
+            engine: self.engine.clone(),
+            schema: self.schema.clone(),
+            named: self.named.clone(),
+            databases: self.databases.clone(),
+            role: role.map(Arc::from),
+            user: self.user.clone(),
+        })
+    }
+
+    /// Whether `self` and `other` are handles to the same database, possibly with different roles.
+    pub fn is_same(&self, other: &Database) -> bool {
+        Arc::ptr_eq(&self.schema, &other.schema)
+    }
+
+    /// All databases of the universe.
+    pub fn databases(&self) -> &Arc<Databases> {
+        &self.databases
+    }
+
+    /// Starts a session.
+    pub fn session(self: &Arc<Self>) -> Session {
+        Session::new(self.clone())
+    }
+
+    /// Like [`session`](Self::session), for a borrowed database.
+    #[doc(hidden)]
+    pub fn new_session(&self) -> Session {
+        self.with_role(self.role.as_deref()).session()
+    }
+
+    /// The transaction-layer client.
+    pub fn client(&self) -> &Client {
+        &self.client
+    }
+
+    /// Limits the total memory of running statements and of their uncommitted writes, in bytes.
+    /// The limit is shared by all [`databases`](Self::databases), and defaults to 1 GiB.
+    ///
+    /// A query that would exceed the limit fails with `Limit`. To keep a large query from making
+    /// small ones fail, small queries get extra headroom: a query that uses at most a sixteenth of
+    /// the limit may bring the total to 125% of the limit.
+    pub fn set_query_memory_limit(&self, bytes: usize) {
+        self.engine.memory.set_limit(bytes);
+    }
+
+    /// The number of bytes that currently count towards [the limit](Self::set_query_memory_limit).
+    pub fn query_memory_used(&self) -> usize {
+        self.engine.memory.used()
+    }
+
+    /// The number of table rows that queries in this process have read. The shell uses it to show
+    /// query progress.
+    pub fn rows_read(&self) -> u64 {
+        self.engine.rows_read()
+    }
+
+    /// The number of rows that statements in this process have changed, also without a commit.
+    #[doc(hidden)]
+    pub fn rows_changed(&self) -> u64 {
+        self.engine.rows_changed.load(std::sync::atomic::Ordering::Relaxed)
+    }
+
+    /// Returns the current schema, or the last known one if it cannot be read.
+    pub async fn catalog(&self) -> Arc<Catalog> {
+        self.schema.newest().await
+    }
+
+    /// Like [`apply`](Self::apply), but an error has its code and its subject.
+    pub async fn try_apply(&self, mutations: Vec<Mutation>) -> Result<Receipt, Error> {
+        let mutations = &mutations;
+        let applied = self.run(|txn| async move {
+            txn.inner().assume_new_keys();
+            txn.try_buffer_all(mutations).await
+        });
+        let applied = applied.await;
+        applied.map(|((), receipt)| receipt)
+    }
+
+    /// Applies each group of mutations in its own transaction, one group after another. Returns the
+    /// result of [`apply`](Self::apply) for each group, in order. A failed group does not stop
+    /// later groups.
+    pub async fn batch_write(&self, groups: Vec<Vec<Mutation>>) -> Vec<Result<Receipt>> {
+        let mut results = Vec::with_capacity(groups.len());
+        for group in groups {
+            results.push(self.apply(group).await);
+        }
+        results
+    }
+
+    /// Begins a read-only transaction with a fixed timestamp.
+    ///
+    /// # Errors
+    /// `FutureTimestamp` or `SnapshotTooOld`, or `Unavailable` if a group does not respond.
+    pub async fn read_only(&self, bound: TimestampBound) -> Result<ReadOnlyTransaction> {
+        let transaction = self.begin_read_only(bound).await?;
+        transaction.settle().await?;
+        Ok(transaction)
+    }
+
+    /// Begins a read-only transaction. If the bound allows several timestamps, the transaction's
+    /// first read chooses one. If that read specifies a full primary key, it needs only one
+    /// request. In contrast, [`read_only`](Self::read_only) sends a request to every group.
+    ///
+    /// # Errors
+    /// `FutureTimestamp`, `SnapshotTooOld`.
+    pub fn begin_read_only(
+        &self,
+        bound: TimestampBound,
+    ) -> BoxFuture<'_, Result<ReadOnlyTransaction>> {
+        self.begin_read_only_with(bound, TransactionOptions::default())
+    }
+
+    pub(super) fn begin_read_only_with(
+        &self,
+        bound: TimestampBound,
+        options: TransactionOptions,
+    ) -> BoxFuture<'_, Result<ReadOnlyTransaction>> {
+        Box::pin(async move {
+            let snapshot = self.client.snapshot_with(bound, &options)?;
+            let schema = self.schema.clone();
+            let role = self.role.as_deref();
+            let schema = SnapshotSchema::choose(schema, snapshot.clone(), role).await?;
+            let engine = self.engine.clone();
+            let request_tag = None;
+            Ok(ReadOnlyTransaction { snapshot, schema, engine, request_tag })
+        })
+    }
+
+    /// Samples all tables (O20).
+    pub(crate) async fn analyze(&self) -> Result<(), Error> {
+        let catalog = self.catalog().await;
+        self.engine.samples.analyze(&self.for_sampling(&catalog)?).await
+    }
+
+    /// A new strong snapshot from which tables are sampled.
+    pub(super) fn for_sampling<'a>(
+        &'a self,
+        catalog: &'a Arc<Catalog>,
+    ) -> Result<Occasion<'a>, Error> {
+        Ok(Occasion {
+            engine: &self.engine,
+            catalog,
+            schema: None,
+            reader: Reader::Snapshot(self.client.snapshot(TimestampBound::Strong)?),
+            params: &NO_PARAMS,
+            is_measured: false,
+            is_exact: false,
+        })
+    }
+
+    /// Compares all indexes with their tables at a single timestamp, skipping indexes that are
+    /// being built or dropped. The snapshot stays pinned during the comparison. After each page,
+    /// `on_progress` receives the index name, as `table.index`, and the number of rows and entries read so
+    /// far.
+    ///
+    /// # Errors
+    /// A read failed, or a row is damaged.
+    pub fn verify_indexes<'a>(
+        &'a self,
+        on_progress: &'a (dyn Fn(&str, u64) + Sync),
+    ) -> BoxFuture<'a, Result<Vec<(String, Verified)>>> {
+        Box::pin(async move {
+            let snapshot = self.client.snapshot(TimestampBound::Strong)?;
+            let verified = self.verify_at(&snapshot, on_progress);
+            self.client.pinned_while(snapshot.timestamp(), verified).await?
+        })
+    }
+
+    /// Deletes rows that have expired under their table's row deletion policy, and returns how many
+    /// were deleted. A row is kept if it has child rows that must be kept, or if a foreign key
+    /// refers to it. Servers and embedded universes do this once an hour.
+    ///
+    /// # Errors
+    /// A read or a write failed.
+    pub async fn expire(&self) -> Result<u64> {
+        self.schema.expire().await
+    }
+
+    /// Prepares the statements that recreate the schema of a snapshot, with its sequences' counters.
+    ///
+    /// # Errors
+    /// The catalog or the counters cannot be read.
+    #[doc(hidden)]
+    pub async fn dump(&self, snapshot: &ReadOnlyTransaction) -> Result<Dump> {
+        let mut dump = Dump::new(&*snapshot.current_catalog().await?, self.schema.formulas())?;
+        dump.counters = snapshot.statements(&dump.catalog).await?.counters;
+        Ok(dump)
+    }
+
+    /// Compares all rows, views and functions with the schema, at one timestamp.
+    ///
+    /// # Errors
+    /// A read failed.
+    #[doc(hidden)]
+    pub async fn audit(&self, on_progress: &(dyn Fn(u64) + Sync)) -> Result<Audit> {
+        let snapshot = self.client.snapshot(TimestampBound::Strong)?;
+        let catalog = self.schema.fresh_at(&snapshot).await?;
+        let audited = Box::pin(audit(&snapshot, &catalog, self.schema.formulas(), on_progress));
+        Ok(self.client.pinned_while(snapshot.timestamp(), audited).await??)
+    }
+
+    async fn verify_at(
+        &self,
+        snapshot: &Snapshot,
+        on_progress: &(dyn Fn(&str, u64) + Sync),
+    ) -> Result<Vec<(String, Verified)>> {
+        let catalog = self.schema.fresh_at(snapshot).await?;
+        let mut all = Vec::new();
+        for table in catalog.tables() {
+            for index in table.indexes().iter().filter(|index| index.is_public()) {
+                let name = format!("{}.{}", table.name(), index.name());
+                let on_progress = |read| on_progress(&name, read);
+                let verified = verify(snapshot, table, index, &on_progress).await?;
+                all.push((name, verified));
+            }
+        }
+        Ok(all)
+    }
+
+    /// Returns the current schema, along with the role's privileges if a role is set.
+    pub(crate) async fn enter(&self) -> Result<SchemaPin> {
+        self.schema.enter().await?.for_role(self.role.as_ref())
+    }
+
+    /// Begins a read-write transaction that the caller must end.
+    pub(crate) async fn begin(&self) -> Result<Transaction> {
+        let pin = self.enter().await?;
+        let txn = self.client.begin()?;
+        Ok(self.wrap(txn, pin))
+    }
+
+    /// Wraps a transaction-layer attempt in a [`Transaction`], and lists it in `SPANNER_SYS`.
+    pub(super) fn wrap(&self, txn: ReadWrite, pin: SchemaPin) -> Transaction {
+        let engine = self.engine.clone();
+        let database = self.schema.prefix();
+        engine.activity.attempt(database, txn.age().first != txn.id());
+        let active = engine.activity.begin(database, Work::Transaction(txn.id()), None);
+        let pins = Arc::new(Pins { begun: pin, used: OnceLock::new() });
+        let active = Arc::new(active);
+        let written = Arc::new(engine.memory.share());
+        let mutations = Arc::default();
+        Transaction {
+            txn,
+            pins,
+            engine,
+            active,
+            written,
+            mutations,
+            aborted: Arc::default(),
+            request_tag: None,
+        }
+    }
+}

@@ -1,0 +1,229 @@
+//! `CREATE TABLE … AS`. Its rows can need many commits, so it fills a table with another name, and
+//! renames that when it is complete.
+//!
+//! A change stream must not get rows of a query that fails later. So the first pass leaves no
+//! records. If a stream watches the table, a second pass records its rows under the final name.
+
+use super::Session;
+use crate::execute::database::Database;
+use crate::execute::transaction::Transaction;
+use crate::parser::{Ast, CreateTableAs};
+use crate::query::Params;
+use crate::query::parsed::Parsed;
+use crate::query::result::{ResultSet, Tag};
+use language::strict;
+use std::sync::Arc;
+use tables::catalog::{Sequence, Table};
+use tables::change::{ColumnDefinition, CreateTable, Statement, TableChange};
+use tables::internal::{Author, Change};
+use tables::internal::{Plan, Result};
+use tables::write::{Mutation, MutationKind};
+use tables::{Code, Element, Error, Row, Type, Value};
+use txn::client::TimestampBound;
+
+/// The most rows that one transaction copies.
+const COPY_ROWS: usize = 4_096;
+
+impl Session {
+    pub(super) async fn create_table_as(
+        &mut self,
+        statement: &CreateTableAs,
+        parsed: &Parsed,
+        params: &Params,
+    ) -> Result<ResultSet> {
+        self.check_idle()?;
+        if self.database.is_strict() {
+            let hint = "write CREATE TABLE, then INSERT … SELECT";
+            return Err(strict::refusal("CREATE TABLE … AS", hint));
+        }
+        let CreateTable { name, if_not_exists, .. } = &statement.table;
+        let catalog = self.database.catalog().await;
+        if *if_not_exists && catalog.find(name).is_some() {
+            return Ok(ResultSet::done(Tag::CreateTable));
+        }
+        let query = parsed.part(&Ast::Query(statement.query.clone())).exact();
+        let reads = self.database.begin_read_only(self.bound()).await?;
+        let rows = reads.run_any(&query, params).await?;
+        let mut table = definition(&statement.table, &rows)?;
+        // Errors of the definition come before the copy, and name the final table.
+        let formulas = self.database.schema.formulas();
+        Plan::new(catalog).add(&creation(&table)?, formulas)?;
+        table.name = format!("unfinished_{}", self.database.client.now()?.latest().micros());
+        self.apply_changes(&[creation(&table)?]).await?;
+        let mut unfinished =
+            Unfinished { database: self.database.clone(), table: Some(table.name.clone()) };
+        let result = self.fill(&table, rows, name).await;
+        if let Some(table) = unfinished.table.take().filter(|_| result.is_err()) {
+            drop_table(self.database.clone(), table).await;
+        }
+        result
+    }
+
+    /// Copies the rows, and gives the table its name.
+    async fn fill(
+        &mut self,
+        table: &CreateTable,
+        mut rows: ResultSet,
+        name: &str,
+    ) -> Result<ResultSet> {
+        let reads = self.database.begin_read_only(TimestampBound::Strong).await?;
+        let target = reads.try_table(&table.name).await?;
+        let first = Pass { database: self.database.clone(), table: target, recorded_as: None };
+        let mut count: i64 = 0;
+        while let Some(mut batch) = rows.try_next_batch().await? {
+            for row in &mut batch {
+                count += 1;
+                row.resize(table.columns.len(), Value::Int64(count));
+            }
+            let written = first.clone().write(batch).await;
+            written.map_err(|error| match error.code() {
+                Code::AlreadyExists => {
+                    let message =
+                        format!("two rows of the query have the same key of table `{name}`");
+                    Error::new(Code::AlreadyExists, message).with_table(name)
+                }
+                _ => error,
+            })?;
+        }
+        self.record_rows(&table.name, name).await?;
+        let change = TableChange::Rename { to: name.to_owned(), synonym: None };
+        let receipt = self
+            .apply_changes(&[Statement::AlterTable { name: table.name.clone(), change }.into()])
+            .await?;
+        Ok(ResultSet::changed(Tag::CreateTable, count.unsigned_abs()).committed(receipt))
+    }
+
+    /// Gives change streams the rows of a complete table, as inserts into the table `name`.
+    async fn record_rows(&self, unfinished: &str, name: &str) -> Result<()> {
+        let reads = self.database.begin_read_only(TimestampBound::Strong).await?;
+        let table = reads.try_table(unfinished).await?;
+        if !table.is_watched() {
+            return Ok(());
+        }
+        if reads.current_catalog().await?.find(name).is_some() {
+            return Err(Error::duplicate_name("table", name));
+        }
+        let mut rows = reads.rows(&table)?.with_nanos();
+        let second =
+            Pass { database: self.database.clone(), table, recorded_as: Some(name.into()) };
+        while let Some(page) = rows.next_page().await? {
+            second.clone().write(page).await?;
+        }
+        Ok(())
+    }
+}
+
+fn creation(table: &CreateTable) -> Result<Change> {
+    let change = Ast::from(Change::from(Statement::CreateTable(table.clone()))).schema_change();
+    change.ok_or_else(|| Error::internal("not a schema change"))
+}
+
+/// One pass over the rows of an unfinished table.
+#[derive(Clone)]
+struct Pass {
+    database: Arc<Database>,
+    table: Arc<Table>,
+    /// In the second pass, the final name of the table.
+    recorded_as: Option<String>,
+}
+
+impl Pass {
+    /// Writes rows in as many commits as they need.
+    async fn write(self, rows: Vec<Row>) -> Result<()> {
+        // A schema change waits long for an abandoned commit, so a task sees each one through.
+        let task = tokio::spawn(async move {
+            let mut parts: Vec<&[Row]> = rows.chunks(COPY_ROWS).rev().collect();
+            while let Some(part) = parts.pop() {
+                match self.database.run(|txn| self.buffer(txn, part)).await {
+                    Err(error) if error.code() == Code::Limit && part.len() > 1 => {
+                        parts.extend(part.chunks(part.len().div_ceil(2)).rev());
+                    }
+                    applied => drop(applied?),
+                }
+            }
+            Ok(())
+        });
+        task.await.map_err(|error| Error::internal(error.to_string()))?
+    }
+
+    async fn buffer(&self, txn: Transaction, rows: &[Row]) -> Result<()> {
+        let Pass { table, recorded_as, .. } = self;
+        let mut author = Author::default();
+        let mut mutations = Vec::new();
+        if recorded_as.is_some() {
+            author.table.clone_from(recorded_as);
+            // A deletion and an insert give the record of an insert (F4).
+            mutations
+                .extend(rows.iter().map(|row| Mutation::deletion(table, table.key_values(row))));
+        } else {
+            author.is_provisional = true;
+            txn.inner().assume_new_keys();
+        }
+        txn.active.set_author(author);
+        let columns: Vec<&str> = table.columns().iter().map(|column| &column.name[..]).collect();
+        let insert =
+            |row: &Row| Mutation::new(MutationKind::Insert, table.name(), &columns, row.clone());
+        mutations.extend(rows.iter().map(insert));
+        txn.try_buffer_all(&mutations).await
+    }
+}
+
+/// Completes a table with the columns of a result. Without a key, it gets one that numbers the rows.
+fn definition(declared: &CreateTable, rows: &ResultSet) -> Result<CreateTable> {
+    let mut table = CreateTable { if_not_exists: false, ..declared.clone() };
+    for (index, column) in rows.columns.iter().enumerate() {
+        if !rows.is_named(index) {
+            return Err(Error::new(
+                Code::InvalidDefinition,
+                format!("`{}` has no name", column.name),
+            )
+            .with_hint("name each column with AS"));
+        }
+        if matches!(column.data_type, Type::Struct | Type::Array(Element::Struct)) {
+            return Err(Error::unsupported(format!(
+                "column `{}` cannot store a STRUCT",
+                column.name
+            ))
+            .with_hint("convert it with TO_JSON"));
+        }
+        table.columns.push(ColumnDefinition::new(&column.name, column.data_type, false));
+    }
+    if table.primary_key.is_none() {
+        let mut name = "rowid".to_owned();
+        while table.columns.iter().any(|column| column.name.eq_ignore_ascii_case(&name)) {
+            name.push('_');
+        }
+        let identity = Some(Sequence { start: 1, ..Sequence::default() });
+        let key = ColumnDefinition::new(&name, Type::Int64, true);
+        table.columns.push(ColumnDefinition { identity, hidden: true, ..key });
+        table.primary_key = Some(vec![(name, false)]);
+    }
+    Ok(table)
+}
+
+/// Drops an unfinished table. If that fails, the table stays, and its name says what it is.
+async fn drop_table(database: Arc<Database>, name: String) {
+    let change = Statement::DropTable { name: name.clone(), if_exists: true };
+    if let Err(error) = database.session().apply_changes(&[change.into()]).await {
+        tracing::warn!(
+            target: "sql::execute::session::create_as",
+            %error, table = name, "cannot drop an unfinished table"
+        );
+    }
+}
+
+/// Drops a table whose statement is cancelled before all rows are copied.
+struct Unfinished {
+    database: Arc<Database>,
+    table: Option<String>,
+}
+
+impl Drop for Unfinished {
+    fn drop(&mut self) {
+        if let (Some(name), Ok(runtime)) =
+            (self.table.take(), tokio::runtime::Handle::try_current())
+        {
+            runtime.spawn(drop_table(self.database.clone(), name));
+        }
+    }
+}

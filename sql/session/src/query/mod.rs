@@ -1,0 +1,45 @@
+//! Runs statements on the crates `language`, `engine` and `scalar`.
+//!
+//! ```text
+//! engine      what all statements of a universe share: parsed texts, memory, time and randomness
+//! parsed      a statement, with a program for each schema and each set of parameter types (Q2)
+//! program     a bound and planned statement, and its runs
+//!   ├─ host      gives a run its transaction
+//!   └─ result    hands its rows to the caller; `profile` and `explain` show its plan
+//! statistics  samples of the tables, and the plans that use them
+//! stored      the expressions of a schema, and constants in commands
+//! uses        what the views and functions of a schema depend on
+//! ```
+
+mod ambient;
+pub(crate) mod cache;
+pub(crate) mod engine;
+pub(crate) mod explain;
+pub(crate) mod failures;
+pub(crate) mod host;
+pub(crate) mod lines;
+pub(crate) mod memory;
+pub(crate) mod parsed;
+pub(crate) mod profile;
+pub(crate) mod program;
+pub mod result;
+pub mod rules;
+pub(crate) mod stack;
+mod statistics;
+pub(crate) mod stored;
+pub(crate) mod uses;
+
+use std::collections::BTreeMap;
+use tables::Value;
+
+/// Query parameter values. The key for `@name` is `name`, in lower case.
+pub type Params = BTreeMap<String, Value>;
+
+/// No parameters.
+#[doc(hidden)]
+pub static NO_PARAMS: Params = BTreeMap::new();
+
+/// Builds parameters from name-value pairs: `params(&[("id", 1.into())])`.
+pub fn params(pairs: &[(&str, Value)]) -> Params {
+    pairs.iter().map(|(name, value)| (name.to_lowercase(), value.clone())).collect()
+}

@@ -1,0 +1,275 @@
+//! Expressions without a transaction: those that a schema stores, and constants in commands.
+
+use super::ambient::Ambient;
+use super::program::Program;
+use crate::parser::hints::StatementHints;
+use crate::parser::{self, Ast};
+use crate::query::engine::Engine;
+use crate::query::failures::with_signatures;
+use crate::query::memory::Memory;
+use crate::query::{NO_PARAMS, Params, stack};
+use engine::{Inputs, Settings};
+use language::bind::{self, Bound, Environment, Given, Parameters};
+use scalar::{Datum, Zone};
+use sqlparser::ast::visit_expressions_mut;
+use sqlparser::ast::{Expr, SelectItem, SetExpr};
+use std::ops::ControlFlow;
+use std::sync::{Arc, OnceLock};
+use tables::catalog::Object;
+use tables::catalog::{Catalog, Column};
+use tables::formula::{Compiled, Formulas, Text};
+use tables::internal::NEXT_NUMBER;
+use tables::internal::Result;
+use tables::internal::Uses;
+use tables::{Code, Error, ErrorKind, Row, SqlError, Type, Value};
+use txn::client::Client;
+
+/// The query engine that all databases of a universe share. It is created on first use.
+#[derive(Default)]
+pub(crate) struct SharedEngine {
+    engine: OnceLock<Arc<Engine>>,
+    /// See [`Engine::new`].
+    simulated: Option<Client>,
+    pub(crate) memory: Arc<Memory>,
+}
+
+impl SharedEngine {
+    /// The engine of a simulated universe.
+    pub(crate) fn simulated(client: Client) -> SharedEngine {
+        SharedEngine { simulated: Some(client), ..SharedEngine::default() }
+    }
+
+    pub(crate) fn get(&self) -> Result<Arc<Engine>> {
+        match self.engine.get() {
+            Some(engine) => Ok(engine.clone()),
+            None => {
+                let engine = Arc::new(Engine::new(self.simulated.clone(), self.memory.clone())?);
+                Ok(self.engine.get_or_init(|| engine).clone())
+            }
+        }
+    }
+}
+
+impl Formulas for SharedEngine {
+    fn resolve(&self, catalog: &Catalog, object: &Object) -> Result<Uses> {
+        super::uses::resolve(catalog, object)
+    }
+
+    fn compile(
+        &self,
+        columns: &[Column],
+        texts: &[Text<'_>],
+    ) -> Result<Arc<dyn Compiled>, SqlError> {
+        Ok(self.try_compile(None, columns, texts)?)
+    }
+
+    fn compile_in(
+        &self,
+        zone: &str,
+        columns: &[Column],
+        texts: &[Text<'_>],
+    ) -> Result<Arc<dyn Compiled>, SqlError> {
+        Ok(self.try_compile(Some(zone), columns, texts)?)
+    }
+
+    fn try_compile(
+        &self,
+        zone: Option<&str>,
+        columns: &[Column],
+        texts: &[Text<'_>],
+    ) -> Result<Arc<dyn Compiled>> {
+        let zone = zone.map_or(Ok(None), Zone::find)?;
+        let ambient = self.get()?.ambient.clone();
+        stack::parsing(|| Ok(Arc::new(Stored::new(ambient, zone, columns, texts)?) as _))
+    }
+
+    fn proto_names(&self, columns: &[Column], text: &str) -> Vec<String> {
+        let given = Given { name: None, columns, table: None, needs_name: false };
+        stack::parsing(|| {
+            // Compiling the text reports its errors.
+            let Ok(expr) = parse(text) else { return Vec::new() };
+            without_tables(None, &NO_PARAMS, |environment| {
+                bind::proto_names(environment, &given, &expr)
+            })
+        })
+    }
+}
+
+/// Defaults, generated columns or checks of one table.
+struct Stored {
+    program: Program,
+    ambient: Arc<Ambient>,
+    types: Vec<Option<Type>>,
+    is_volatile: bool,
+    zone: Option<Zone>,
+    /// The type of the column that receives each value, or `None` for a `CHECK` condition.
+    targets: Vec<Option<Type>>,
+}
+
+impl Stored {
+    fn new(
+        ambient: Arc<Ambient>,
+        zone: Option<Zone>,
+        columns: &[Column],
+        texts: &[Text<'_>],
+    ) -> Result<Stored> {
+        let mut exprs = texts.iter().map(|text| parse(text.text)).collect::<Result<Vec<Expr>>>()?;
+        if matches!(columns, [only] if only.name == NEXT_NUMBER) {
+            let _: ControlFlow<()> = visit_expressions_mut(&mut exprs, |part| {
+                if parser::sequence::sequence_of(part).is_some() {
+                    *part = Expr::Identifier(NEXT_NUMBER.into());
+                }
+                ControlFlow::Continue(())
+            });
+        }
+        bind::refuse_sequences(&exprs)?;
+        let targets: Vec<Option<Type>> = texts.iter().map(|text| text.column).collect();
+        let types = targets.iter().map(|target| bind::Receiver::of(&target.unwrap_or(Type::Bool)));
+        let values: Vec<_> = exprs.iter().zip(types).collect();
+        let given = [Given { name: None, columns, table: None, needs_name: false }];
+        let bound = without_tables(zone.as_ref(), &NO_PARAMS, |of| {
+            bind::over_rows(of, &given, &[], &values)
+        });
+        // A position would refer to the stored text, and not to the statement.
+        let (bound, used) = bound.map_err(|error| with_signatures(error).without_position())?;
+        let mut is_volatile = false;
+        bound.tree.rel.each_expr(&mut |expr| is_volatile |= expr.is_volatile());
+        let types = bound.columns.iter().map(|column| Some(column.field.data_type)).collect();
+        let program = Program::new(bound, used, Settings::default())?;
+        Ok(Stored { program, ambient, types, is_volatile, zone, targets })
+    }
+}
+
+impl Compiled for Stored {
+    fn types(&self) -> &[Option<Type>] {
+        &self.types
+    }
+
+    fn used(&self) -> Option<&[usize]> {
+        Some(&self.program.used)
+    }
+
+    fn is_volatile(&self) -> bool {
+        self.is_volatile
+    }
+
+    fn evaluate(&self, rows: &[Row]) -> Result<Vec<Row>, SqlError> {
+        Ok(self.try_evaluate(rows)?)
+    }
+
+    fn try_evaluate(&self, rows: &[Row]) -> Result<Vec<Row>> {
+        let inputs = Inputs {
+            given: given(&self.program, rows)?,
+            is_exact: true,
+            ..self.ambient.inputs(&NO_PARAMS)
+        };
+        let mut found = self.program.plan.evaluate(inputs)?;
+        let Some(zone) = &self.zone else { return Ok(found) };
+        for (value, target) in found.iter_mut().flat_map(|row| row.iter_mut().zip(&self.targets)) {
+            if let Some(target) = target {
+                *value = zone.fit(std::mem::replace(value, Value::Null), target)?;
+            }
+        }
+        Ok(found)
+    }
+}
+
+/// Returns the values that a program uses of each row.
+///
+/// # Errors
+/// One of them is the pending commit timestamp.
+pub(crate) fn given(program: &Program, rows: &[Row]) -> Result<Vec<Vec<Datum>>> {
+    let value = |value: &Value| refuse_pending(value).map(|()| value.into());
+    rows.iter()
+        .map(|row| program.used.iter().map(|position| value(&row[*position])).collect())
+        .collect()
+}
+
+/// Refuses to read the commit timestamp that this transaction has written, and does not know yet.
+pub fn refuse_pending(value: &Value) -> Result<()> {
+    if *value != Value::PENDING_COMMIT_TIMESTAMP {
+        return Ok(());
+    }
+    let message = "the commit timestamp of this transaction cannot be read before the commit";
+    Err(Error::new(Code::NotAllowed, message))
+}
+
+/// Computes a value for a column of the type `of`. Returns `None` unless the expression is
+/// constant.
+pub(crate) fn constant(
+    expr: &Expr,
+    of: &Type,
+    zone: Option<&Zone>,
+    params: &Params,
+) -> Result<Option<Value>> {
+    let rows = [vec![expr.clone()]];
+    let bound: Bound = match without_tables(zone, params, |environment| {
+        bind::values(environment, &rows, &[bind::Receiver::of(of)])
+    }) {
+        Err(error)
+            if matches!(error.kind(), ErrorKind::UnknownColumn | ErrorKind::UnknownTable) =>
+        {
+            return Ok(None);
+        }
+        bound => bound?,
+    };
+    let mut is_constant = true;
+    bound
+        .tree
+        .rel
+        .each_expr(&mut |expr| is_constant &= expr.volatility() == scalar::Volatility::Immutable);
+    if !is_constant {
+        return Ok(None);
+    }
+    let inputs = Inputs {
+        parameters: params.values().map(Into::into).collect(),
+        is_exact: true,
+        ..Inputs::default()
+    };
+    let value =
+        Program::new(bound, Vec::new(), Settings::default())?.plan.evaluate(inputs)?.concat().pop();
+    match (value, zone) {
+        (Some(value), Some(zone)) => zone.fit(value, of).map(Some),
+        (value, _) => Ok(value),
+    }
+}
+
+fn without_tables<T>(
+    zone: Option<&Zone>,
+    params: &Params,
+    bind: impl FnOnce(Environment<'_>) -> T,
+) -> T {
+    let parameters = &Parameters::of(params);
+    bind(Environment {
+        catalog: &Catalog::default(),
+        zone,
+        parameters,
+        hints: &StatementHints::default(),
+        system: bind::no_system_tables,
+    })
+}
+
+fn parse(text: &str) -> Result<Expr> {
+    if let Ast::Query(query) = parser::parse(&format!("SELECT {text}"))?
+        && let SetExpr::Select(mut select) = *query.body
+        && select.projection.len() == 1
+        && let Some(SelectItem::UnnamedExpr(mut expr)) = select.projection.pop()
+    {
+        parser::expression::regroup_stored(&mut expr);
+        return Ok(expr);
+    }
+    Err(Error::internal(format!("the expression `{text}` cannot be read")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_stored_complement_keeps_its_value() {
+        for (text, value) in [("~5 * 2", -11), ("3 * ~4 * 2 * 2", -51), ("(~5) * 2", -12)] {
+            let found = constant(&parse(text).expect("valid"), &Type::Int64, None, &NO_PARAMS);
+            assert_eq!(found.expect("a value"), Some(Value::Int64(value)), "{text}");
+        }
+    }
+}

@@ -1,0 +1,116 @@
+//! Shows that the checkers of this crate detect planted faults.
+
+use crate::access_paths;
+use crate::ddl_batches::first_difference;
+use crate::fake_groups::{database, result_text, run_script};
+use crate::random_queries::first_disagreement;
+use tables::read::plant_null_filter_ignored;
+
+/// How many seeds may pass before a checker detects a fault.
+const SEEDS_MAX: u64 = 400;
+
+/// Returns the first of the seeds whose random queries have a wrong result. Each call has its own
+/// database, because a database keeps its plans.
+async fn first_wrong(seeds: impl Iterator<Item = u64>) -> Option<u64> {
+    let mut session = database().await.1.session();
+    fuzz::create(&mut session).await.expect("creates");
+    fuzz::create_indexes(&mut session).await.expect("creates");
+    for seed in seeds {
+        if fuzz::first_difference(&mut session, seed).await.expect("fills").is_some() {
+            return Some(seed);
+        }
+    }
+    None
+}
+
+#[tokio::test]
+async fn random_queries_catch_wrong_rules_of_the_planner() {
+    use engine::{Fault, plant};
+    for fault in [Fault::InnerJoin, Fault::Hash] {
+        plant(Some(fault));
+        let seed = first_wrong(0..SEEDS_MAX).await;
+        plant(None);
+        let seed = seed.unwrap_or_else(|| panic!("no seed detects {fault:?}"));
+        println!("{fault:?}: seed {seed}");
+        assert_eq!(first_wrong(seed..=seed).await, None, "without {fault:?}");
+    }
+}
+
+#[tokio::test]
+async fn the_forms_of_a_query_catch_faults_of_windows_and_of_with() {
+    use engine::{Fault, plant};
+    use fuzz::forms::{Failure, Symptom};
+    for (fault, symptom, text) in [
+        (Fault::HintFixes, Symptom::Error, "a plan wrongly claims that a column has one value"),
+        (Fault::HintFixesUnverified, Symptom::Answer, "PARTITION BY"),
+        (Fault::WithIsOuter, Symptom::Answer, "a WITH query"),
+        (Fault::WithIsOuter, Symptom::RowsRead, "a WITH query"),
+    ] {
+        let is_wanted =
+            |found: &Failure| found.symptom == symptom && found.to_string().contains(text);
+        plant(Some(fault));
+        let failure = first_disagreement(0..SEEDS_MAX, is_wanted).await;
+        plant(None);
+        let seed = failure.unwrap_or_else(|| panic!("no seed detects {fault:?}, {symptom:?}")).seed;
+        println!("{fault:?}, {symptom:?}: seed {seed}");
+        let without = first_disagreement(seed..seed + 1, |_| true).await;
+        assert!(without.is_none(), "without {fault:?}: {without:?}");
+    }
+}
+
+/// A run fails on a false order, although `COUNT` hides it from the answer.
+#[tokio::test]
+async fn a_run_catches_a_false_order() {
+    let mut session = database().await.1.session();
+    let script = "CREATE TABLE t (id INT64) PRIMARY KEY (id); INSERT INTO t VALUES (NULL), (1)";
+    run_script(&mut session, script).await;
+    engine::plant(Some(engine::Fault::ScanRunsForward));
+    let answer =
+        result_text(&mut session, "SELECT COUNT(id) FROM (SELECT id FROM t ORDER BY id DESC)")
+            .await;
+    engine::plant(None);
+    assert!(answer.contains("a plan wrongly claims that rows are sorted"), "{answer}");
+}
+
+/// Comparing all access paths detects the planted fault `null-filter-ignored`.
+#[tokio::test]
+async fn an_ignored_null_filter_is_caught() {
+    let mut compared = access_paths::Compared::default();
+    for seed in 0..access_paths::SEEDS {
+        plant_null_filter_ignored(true);
+        let difference = access_paths::first_difference(seed, &mut compared).await;
+        plant_null_filter_ignored(false);
+        if difference.is_some() {
+            let without = access_paths::first_difference(seed, &mut compared).await;
+            assert_eq!(without, None, "seed {seed} without the fault");
+            return;
+        }
+    }
+    panic!("no seed detects the fault");
+}
+
+#[tokio::test]
+async fn the_checker_of_batches_catches_each_planted_fault() {
+    use tables::internal::{Fault, plant};
+    // Each fault with a text that shows its symptom, and the seed at which the search begins.
+    let symptoms = [
+        (Fault::PrerequisitesShared, "would damage the catalog", 116),
+        (Fault::JobsShared, "still lacks an index", 177),
+        (Fault::LastDefaultWins, "found: rows of", 108),
+        (Fault::RestUnchecked, "expected: 0 statements", 15),
+        (Fault::FailureIgnored, "sent one by one", 4),
+        (Fault::RestUnstored, "after a kill", 8),
+        (Fault::UnprovenDumped, "the dump does not load", 4),
+        (Fault::DependentsIgnored, "is invalid", 10),
+    ];
+    let mut missed = Vec::new();
+    for (fault, symptom, seed) in symptoms {
+        plant(Some(fault));
+        match first_difference(seed..seed + SEEDS_MAX, symptom).await {
+            Some(failure) => println!("{fault:?}, {symptom}: {failure}"),
+            None => missed.push((fault, symptom)),
+        }
+    }
+    plant(None);
+    assert_eq!(missed, []);
+}
