@@ -11,7 +11,7 @@ CARGO_FLAGS = --profile $(PROFILE) --locked
 LEAN_FLAGS = $(CARGO_FLAGS) --no-default-features
 # All controls use one set of packages, so that each crate is compiled only once with its faults.
 PLANTS_FLAGS = $(LEAN_FLAGS) --features plants \
-	-p sim -p txn -p paxos -p meridian-session -p meridian-language -p meridian-check -p meridian-node
+	-p meridian-world -p txn -p paxos -p meridian-session -p meridian-language -p meridian-sim-sql -p meridian-node
 ENV = scripts/setup.sh $(CARGO_FLAGS) && . scripts/env.sh
 # Property tests draw the same examples each time; with another seed they look elsewhere.
 export PROPTEST_RNG_SEED ?= 1

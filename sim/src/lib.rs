@@ -1,106 +1,21 @@
-//! # The simulated world
+//! # Simulation
 //!
-//! The world has one thread, one event queue ordered by (time, sequence), and one seed. The servers
-//! ([`spanserver::Server`]) and clients ([`txn::client::Client`]) are unmodified production code.
-//! Their environment is simulated: the network ([`network`]), the disk
-//! ([`spanserver::storage::Memory`], which loses unsynced data), the clocks, and the scheduler that
-//! polls clients ([`executor`]). A clock is either [`truetime::providers::Simulated`] or the
-//! production time daemon with simulated masters ([`timekeeping`]).
+//! The paths under which programs know the simulator and the clock laboratory. [`meridian_world`]
+//! and [`meridian_lab`] explain them. No other part of Meridian depends on this package.
 //!
-//! The world knows absolute time, but a node sees only the interval that its clock reports. Each
-//! part of the world has its own random stream, so adding a draw to one stream does not affect the
-//! other streams. The seed also determines which kinds of faults a run has and how often they occur
-//! ([`options`], swarm testing). Two runs with the same seed have the same trace hash.
-//!
-//! ```text
-//!   seed ─► options ─► world ─► safety phase: faults, clients at work
-//!                        │      liveness phase: faults end, all clients must finish ─► checkers
-//!                        └─ after every event: visibility, leases, agreement, clock bounds
-//! ```
-//!
-//! - [`scenario`]: the named scenarios, and how one is run. `terms`: those for reads with terms.
-//! - [`world`]: the queue, nodes and events. Its parts are in `node`, `effects` and `state`.
-//! - [`faults`], `ambush`, `shutdowns`: the injected faults. [`options`]: fault rates. [`network`]:
-//!   links. [`lines`]: link bandwidth.
-//! - [`workloads`]: client workloads, one file each. [`schema`]: clients that use tables.
-//!   [`upgrade`]: replaces programs with newer versions. [`operator`]: changes leaders and members.
-//!   `driver`: executes the production planner's plans while nodes join, leave and die.
-//! - [`crash_points`]: the points in a commit at which leaders are disturbed (`disturbances`).
-//! - [`history`]: the recorded client operations, and the checker that verifies their order.
-//!   [`checkers`]: one file per checked property. `step_checks` runs some of the checkers after
-//!   every step. [`plants`]: which checker must detect each planted fault.
-//! - [`lab`]: the clock laboratory, which runs experiments on simulated worlds and reports on them.
-//!   [`controls`]: how an experiment controls a world. [`verdicts`]: violations, which either end a
-//!   run or are collected.
-//! - `surroundings`: the seam for a laboratory's own network and clocks. `recording`: messages and
-//!   clock readings for pictures. `subjects`: the transactions that a message is about.
-//! - [`timekeeping`]: clocks that time daemons synchronize with masters, which may lie.
-//! - [`program`]: a world that a program uses through the `client` crate.
-//! - [`run`]: runs many seeds in parallel. [`tally`]: counters. [`trace`]: the trace notation.
-//!
-//! ## What is absent, on purpose
-//! The world does not simulate full disks, or network cuts between clients and servers. This crate
-//! runs no SQL: the scenario `sql` is a [`program`] in the crate `meridian-check`.
-//! Clock errors exceed their bound only in the laboratory and for programs, never
-//! in scenarios.
+//! A program that only runs its own code in a simulation needs the feature `simulated` of `client`.
 
-pub use ::history;
+pub use meridian_world::*;
 
-mod ambush;
-pub mod checkers;
-#[cfg(test)]
-mod compare_tests;
-pub mod controls;
-pub mod crash_points;
-mod disturbances;
-mod driver;
-mod effects;
-pub mod executor;
-pub mod faults;
-#[cfg(test)]
-mod horizon_tests;
-pub mod lab;
-#[cfg(test)]
-mod leader_tests;
-pub mod lines;
-#[cfg(test)]
-mod loss_tests;
-pub mod network;
-mod node;
-pub mod operator;
-pub mod options;
-pub mod plants;
-pub mod program;
-mod recording;
-pub mod run;
-pub mod scenario;
-pub mod schema;
-mod shutdowns;
-mod state;
-mod step_checks;
-mod subjects;
-mod surroundings;
-pub mod tally;
-#[doc(hidden)]
-pub mod terms;
-pub mod timekeeping;
-pub mod trace;
-pub mod upgrade;
-pub mod verdicts;
-pub mod workloads;
-pub mod world;
+/// Experiments with clocks, and their reports.
+pub mod lab {
+    pub use meridian_lab::{
+        Experiment, LabError, Parameter, Progress, Report, Setup, SetupError, Silent, experiments,
+        find, nearest, report, run,
+    };
 
-/// What other crates of the workspace need. It is not part of the API.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::lab::picture::{Picture, Subject};
-    pub use crate::lab::report::csv::write as csv;
-    pub use crate::lab::report::files::{write_file, write_study};
-    pub use crate::lab::report::html::{chart_html, picture_html, style_sheet, table_html};
-    pub use crate::lab::statistics::{deviation, highest, percentile};
-    pub use crate::lab::study::{Figure, GROWTH_OF_EPSILON, Study, study};
-    pub use crate::program::notebook::Notebook;
-    pub use crate::recording::{Hop, Recording};
-    pub use crate::surroundings::{Party, Replicas, Surroundings};
-    pub use crate::trace::only_transaction;
+    /// The experiments that need neither regions nor SQL, in reading order.
+    pub fn experiments() -> &'static [&'static dyn Experiment] {
+        &experiments::ALL[..9]
+    }
 }

@@ -11,8 +11,6 @@
 //! | [`database`] | the same | the schema |
 //! | [`queries`], [`schemas`], [`statements`], [`values`] | a range of seeds, in a temporary universe | `fuzz` |
 //!
-//! [`simulation`] is the exception: it is the scenario `sql` of `meridian sim`.
-//!
 //! This crate is a part of the `meridian` command, and offers no API to programs.
 
 #[macro_use]
@@ -26,6 +24,5 @@ pub mod queries;
 pub mod replicas;
 pub mod schemas;
 mod seeds;
-pub mod simulation;
 pub mod statements;
 pub mod values;

@@ -1,10 +1,10 @@
 //! What `meridian lab run` is asked: an experiment by name, or a scenario file.
 
-use crate::report;
+use crate::report::scenario as report;
 use crate::run::{Halt, play};
 use crate::scenario::{Scenario, quantity};
-use sim::internal::{Study, study};
-use sim::lab::{Experiment, Progress, Setup};
+use crate::study::{Study, study};
+use crate::{Experiment, Progress, Setup};
 
 /// The key and the value of a `--set`.
 pub type Choice = (String, String);

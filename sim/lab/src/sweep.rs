@@ -1,12 +1,14 @@
 //! One question with every combination of several values, and with many seeds.
 
-use crate::report::{blank, cell};
+use crate::Progress;
+use crate::experiments::support::{mean, sweep::sweep};
+use crate::report::csv;
+use crate::report::scenario::{blank, cell};
+use crate::report::{Axis, Chart, Style, Table};
+use crate::statistics::deviation;
+use crate::study::Study;
 use crate::{Choice, Failure, Question};
 use serde_json::{Map, Value, json};
-use sim::internal::{Study, csv, deviation};
-use sim::lab::Progress;
-use sim::lab::experiments::support::{mean, sweep::sweep};
-use sim::lab::report::{Axis, Chart, Style, Table};
 use std::ops::RangeInclusive;
 
 const RUNS_MAX: u64 = 10_000;
@@ -337,7 +339,7 @@ impl<'q> Sweep<'q> {
     fn estimates_csv(&self, estimates: &[Estimate<'_>]) -> String {
         let header =
             [&self.keys()[..], &["figure", "unit", "seeds", "mean", "low", "high"]].concat();
-        csv(
+        csv::write(
             &header,
             estimates.iter().map(|it| self.line(it, it.seeds.len() as u64, &it.interval())),
         )
@@ -347,7 +349,7 @@ impl<'q> Sweep<'q> {
         let lines = estimates.iter().flat_map(|it| {
             it.seeds.iter().zip(&it.values).map(|(seed, value)| self.line(it, *seed, &[*value]))
         });
-        csv(&[&self.keys()[..], &["figure", "unit", "seed", "value"]].concat(), lines)
+        csv::write(&[&self.keys()[..], &["figure", "unit", "seed", "value"]].concat(), lines)
     }
 
     fn json(&self, estimates: &[Estimate<'_>]) -> Value {
@@ -396,7 +398,7 @@ fn estimates<'r>(by_point: &[&'r [Study]]) -> Vec<Estimate<'r>> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sim::lab::Silent;
+    use crate::Silent;
 
     fn question() -> Question {
         Question::File { path: "my file.toml".into(), text: "duration = '1s'".into() }

@@ -2,8 +2,9 @@
 
 use meridian_command::exit::Exit;
 use meridian_command::input::decode;
+use meridian_lab::report::files::{write_file, write_study};
+use meridian_lab::study::Study;
 use meridian_lab::{FILE_BYTES_MAX, Sweep, TEMPLATE};
-use sim::internal::{Study, write_file, write_study};
 use std::fs::{self, File};
 use std::io::{self, Cursor, ErrorKind, Read, Write};
 use std::path::{Path, PathBuf};

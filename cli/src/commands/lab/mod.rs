@@ -8,11 +8,11 @@ use bars::{Bar, Bars};
 use clap::Args;
 use meridian_command::exit::Exit;
 use meridian_command::interrupt;
+use meridian_lab::report::files::write_index;
+use meridian_lab::study::{Figure, Study};
+use meridian_lab::{self as lab, Experiment, Report};
 use meridian_lab::{Failure, Question, Sweep, experiments};
 use serde_json::{Value, json};
-use sim::internal::{Figure, Study};
-use sim::lab::report::files::write_index;
-use sim::lab::{self, Experiment, Report};
 use std::io::{self, Write};
 use std::net::{Ipv4Addr, TcpListener};
 use std::ops::Range;
@@ -221,7 +221,7 @@ struct Ended {
 fn all(arguments: &RunAllArguments) -> Result<(), Exit> {
     let bars = Bars::new();
     let folder = make_folder(&arguments.out)?;
-    let experiments = meridian_lab::short_experiments();
+    let experiments = experiments::SHORT;
     let threads = arguments.threads.map_or_else(
         || std::thread::available_parallelism().map_or(1, |cores| cores.get()),
         usize::from,
@@ -323,8 +323,8 @@ fn make_folder(folder: &Path) -> Result<PathBuf, Exit> {
 }
 
 fn find_experiment(name: &str) -> Result<&'static dyn Experiment, Exit> {
-    experiments().into_iter().find(|known| known.name() == name).ok_or_else(|| {
-        let names: Vec<&str> = experiments().iter().map(|known| known.name()).collect();
+    experiments::ALL.iter().copied().find(|known| known.name() == name).ok_or_else(|| {
+        let names: Vec<&str> = experiments::ALL.iter().map(|known| known.name()).collect();
         let nearest =
             lab::nearest(name, &names).map(|nearest| format!(" (did you mean '{nearest}'?)"));
         Exit::Usage(format!(
@@ -359,7 +359,7 @@ mod tests {
 
     #[test]
     fn a_failed_finding_fails_the_command() {
-        let experiment = lab::experiments()[0];
+        let experiment = experiments::ALL[0];
         let setup = lab::Setup::new(experiment.parameters(), 0, &[]).unwrap();
         let mut report = Report::new(experiment, "title", &setup);
         report.summarize("All is well.");

@@ -4,8 +4,8 @@ use super::Ended;
 use meridian_command::exit::Exit;
 use meridian_command::output::{Format, Heading, Printer};
 use meridian_lab::experiments;
-use sim::lab::report::Table;
-use sim::lab::{self, Experiment, Parameter, Report};
+use meridian_lab::report::Table;
+use meridian_lab::{self as lab, Experiment, Parameter, Report};
 use sql::{Type, Value};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
@@ -25,7 +25,7 @@ type Out<'o> = &'o mut (dyn Write + Send);
 /// Prints all experiments, with their parameters if `verbose`.
 pub fn list(out: Out<'_>, verbose: bool) -> Result<(), Exit> {
     if verbose {
-        for (index, known) in experiments().iter().enumerate() {
+        for (index, known) in experiments::ALL.iter().enumerate() {
             if index > 0 {
                 writeln!(out)?;
             }
@@ -35,7 +35,7 @@ pub fn list(out: Out<'_>, verbose: bool) -> Result<(), Exit> {
     }
     let row =
         |known: &&dyn Experiment| vec![known.name().to_string(), known.question().to_string()];
-    table(out, &["experiment", "question"], experiments().iter().map(row))?;
+    table(out, &["experiment", "question"], experiments::ALL.iter().map(row))?;
     Ok(())
 }
 
@@ -219,7 +219,7 @@ mod tests {
             let mut out = Vec::new();
             list(&mut out, verbose).unwrap();
             let text = String::from_utf8(out).unwrap();
-            for known in lab::experiments() {
+            for known in experiments::ALL {
                 assert!(text.contains(known.name()) && text.contains(known.question()));
                 for parameter in known.parameters().iter().filter(|_| verbose) {
                     assert!(text.contains(parameter.name) && text.contains(parameter.what));

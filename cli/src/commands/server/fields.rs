@@ -319,5 +319,5 @@ pub fn find(name: &str) -> Option<&'static Field> {
 
 /// Returns `did you mean …` if a known name is similar to the given one.
 pub fn suggestion(written: &str, names: &[&str]) -> Option<String> {
-    sim::lab::nearest(written, names).map(|near| format!("did you mean {near}?"))
+    meridian_lab::nearest(written, names).map(|near| format!("did you mean {near}?"))
 }

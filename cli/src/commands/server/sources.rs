@@ -132,7 +132,7 @@ pub fn unknown_variables(environment: &Environment) -> Vec<String> {
     unknown
         .filter(|name| !names.contains(name) && **name != config)
         .filter_map(|name| {
-            let near = sim::lab::nearest(name, &names)?;
+            let near = meridian_lab::nearest(name, &names)?;
             Some(format!("unknown variable {PREFIX}{name}; did you mean {PREFIX}{near}?"))
         })
         .collect()

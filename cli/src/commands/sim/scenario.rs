@@ -1,6 +1,6 @@
 //! The scenarios that `meridian sim` can run.
 
-use meridian_check::simulation::{self, Setup};
+use meridian_sim_sql::{self as simulation, Setup};
 use sim::history::Violation;
 use sim::scenario::{Report, Scenario};
 

@@ -1,15 +1,16 @@
 //! Figure 6 of the paper: percentiles of ε over a fleet of time daemons.
 
-use super::Prepared;
+use super::prepared::Prepared;
+use crate::experiments::support::sweep::{seed_of, sweep};
+use crate::experiments::support::{as_ms, ms_ns};
 use crate::poller::{Environment, Poller};
-use crate::report::cell;
+use crate::report::scenario::cell;
+use crate::report::{Axis, Chart, Style, Table, number};
+use crate::statistics::percentile;
+use crate::study::Study;
+use crate::{LabError, Parameter, Progress, Setup};
 use rand::Rng;
 use rand::rngs::SmallRng;
-use sim::internal::{Study, percentile};
-use sim::lab::experiments::support::sweep::{seed_of, sweep};
-use sim::lab::experiments::support::{as_ms, ms_ns};
-use sim::lab::report::{Axis, Chart, Style, Table, number};
-use sim::lab::{LabError, Parameter, Progress, Setup};
 use sim::world::stream;
 use std::ops::Range;
 use truetime::daemon::DaemonConfig;

@@ -1,10 +1,11 @@
 //! Table 6 of the paper: the latencies that F1 saw, with replicas on two coasts.
 
-use super::{Prepared, ms, play_all, scenario};
-use crate::report::{average, cell};
-use sim::internal::{Study, deviation, percentile};
-use sim::lab::report::{Axis, Chart, Style, Table};
-use sim::lab::{LabError, Parameter, Progress, Setup};
+use super::prepared::{Prepared, ms, play_all, scenario};
+use crate::report::scenario::{average, cell};
+use crate::report::{Axis, Chart, Style, Table};
+use crate::statistics::{deviation, percentile};
+use crate::study::Study;
+use crate::{LabError, Parameter, Progress, Setup};
 
 pub const EXPERIMENT: Prepared = Prepared {
     name: "f1",
@@ -115,7 +116,7 @@ fn run(study: &mut Study, setup: &Setup, progress: &dyn Progress) -> Result<(), 
         let predicted = 2.0 * LOCAL_MS
             + (2.0 * setup.get(delay) + setup.get("sync")).max(2.0 * setup.get("epsilon"));
         let fastest = percentile(&outcome.latencies_ms("write"), 0.0);
-        super::find_near(
+        super::prepared::find_near(
             study,
             &format!("the fastest commit with a quorum on {quorum}"),
             fastest,

@@ -1,12 +1,13 @@
 //! Table 3 of the paper: operations with one, three and five replicas.
 
-use super::{Prepared, find_near, ms, play_all, scenario};
-use crate::report::{average, cell};
+use super::prepared::{Prepared, find_near, ms, play_all, scenario};
+use crate::report::scenario::{average, cell};
+use crate::report::{Axis, Chart, Style, Table};
 use crate::run::Outcome;
 use crate::scenario::Scenario;
-use sim::internal::{Party, Study};
-use sim::lab::report::{Axis, Chart, Style, Table};
-use sim::lab::{LabError, Parameter, Progress, Setup};
+use crate::study::Study;
+use crate::{LabError, Parameter, Progress, Setup};
+use sim::internal::Party;
 
 pub const EXPERIMENT: Prepared = Prepared {
     name: "replicas",

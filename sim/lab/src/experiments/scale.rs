@@ -1,13 +1,15 @@
 //! Throughput with 3, 9, 27 and 81 servers, and the part that stops growing first.
 
-use super::{Prepared, play_all, scenario};
-use crate::report::cell;
+use super::prepared::{Prepared, play_all, scenario};
+use crate::report::scenario::cell;
+use crate::report::{Axis, Chart, Style, Table};
 use crate::run::Outcome;
 use crate::scenario::Scenario;
+use crate::statistics::highest;
+use crate::study::Study;
+use crate::{LabError, Parameter, Progress, Setup};
 use proto::{GroupId, NodeId};
-use sim::internal::{Party, Study, highest};
-use sim::lab::report::{Axis, Chart, Style, Table};
-use sim::lab::{LabError, Parameter, Progress, Setup};
+use sim::internal::Party;
 
 pub const EXPERIMENT: Prepared = Prepared {
     name: "scale",

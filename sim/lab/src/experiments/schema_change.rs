@@ -1,11 +1,11 @@
 //! Schema changes by a client whose clock is wrong.
 
-use super::{Prepared, ms, play_all, scenario};
-use crate::report::cell;
+use super::prepared::{Prepared, ms, play_all, scenario};
+use crate::report::scenario::cell;
+use crate::report::{Axis, Chart, Style, Table};
 use crate::run::Outcome;
-use sim::internal::Study;
-use sim::lab::report::{Axis, Chart, Style, Table};
-use sim::lab::{LabError, Parameter, Progress, Setup};
+use crate::study::Study;
+use crate::{LabError, Parameter, Progress, Setup};
 
 pub const EXPERIMENT: Prepared = Prepared {
     name: "schema-change",

@@ -1,13 +1,14 @@
 //! Four orderings on the same servers and workload, against clock error and distance.
 
-use super::{Prepared, is_near, ms, play_all, scenario};
-use crate::report::{anomalies, average, cell, explanation, promise};
+use super::prepared::{Prepared, is_near, ms, play_all, scenario};
+use crate::report::scenario::{anomalies, average, cell, explanation, promise};
+use crate::report::{Axis, Chart, Style, Table};
 use crate::run::Outcome;
 use crate::scenario::{Ordering, Scenario};
+use crate::statistics::highest;
+use crate::study::Study;
+use crate::{LabError, Parameter, Progress, Setup};
 use history::Anomaly;
-use sim::internal::{Study, highest};
-use sim::lab::report::{Axis, Chart, Style, Table};
-use sim::lab::{LabError, Parameter, Progress, Setup};
 
 pub const EXPERIMENT: Prepared = Prepared {
     name: "who-pays",

@@ -15,6 +15,7 @@ mod tests;
 
 pub use outcome::{ClockCourse, Outcome};
 
+use crate::Progress;
 use crate::scenario::{Happening, Invalid, MS, Mix, Ordering, Role, SECOND, Scenario};
 use clock::{GLIDE, Timeline};
 use futures::channel::oneshot;
@@ -28,7 +29,6 @@ use rand::Rng;
 use rand::rngs::SmallRng;
 use sim::executor::ClientPort;
 use sim::internal::{Notebook, Party, Replicas};
-use sim::lab::Progress;
 use sim::options::Options;
 use sim::run::guarded;
 use sim::world::{World, stream};

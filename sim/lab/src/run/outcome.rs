@@ -2,11 +2,12 @@
 
 use super::Run;
 use super::clock::Claim;
+use crate::picture::{Picture, Subject};
 use crate::scenario::{MS, Mix, Ordering, SECOND};
 use history::{Anomaly, Checker, Cycle, Ending, Kind, Operation, Story};
 use proto::GroupId;
 use sim::checkers::snapshot;
-use sim::internal::{Party, Picture, Recording, Subject};
+use sim::internal::{Party, Recording};
 use sim::program::NamedCatalog;
 use std::collections::BTreeMap;
 
@@ -231,8 +232,9 @@ impl Run<'_> {
             }
         };
         let mut courses: Vec<ClockCourse> = journal.claims.iter().map(course).collect();
-        let error =
-            |course: &ClockCourse| sim::internal::highest(course.error.iter().map(|point| point.1));
+        let error = |course: &ClockCourse| {
+            crate::statistics::highest(course.error.iter().map(|point| point.1))
+        };
         courses.sort_by(|a, b| b.miss_ms.total_cmp(&a.miss_ms).then(error(b).total_cmp(&error(a))));
         courses
     }

@@ -1,7 +1,7 @@
 use super::*;
+use crate::Silent;
 use crate::scenario::{Named, TEMPLATE};
 use history::Anomaly;
-use sim::lab::Silent;
 
 const SEED: u64 = 1;
 
@@ -17,7 +17,7 @@ fn longest_gap_s(outcome: &Outcome) -> f64 {
     let samples = outcome.journal.timings.values().flat_map(|timing| &timing.samples);
     let mut ends: Vec<f64> = samples.map(|sample| sample.ended_s).collect();
     ends.sort_by(f64::total_cmp);
-    sim::internal::highest(ends.windows(2).map(|pair| pair[1] - pair[0]))
+    crate::statistics::highest(ends.windows(2).map(|pair| pair[1] - pair[0]))
 }
 
 #[test]
@@ -105,7 +105,7 @@ fn a_probe_that_fails_with_honest_clocks_is_the_headline() {
     let event = "[[events]]\nat = '0.1s'\nschema_change = 'ALTER TABLE t ADD COLUMN m INT64'\n";
     let text = format!("{SQL}{event}probe = 'SELECT typo FROM t'");
     let scenario = Scenario::read(&text, &[]).unwrap();
-    let study = crate::report::study(&scenario, &outcome(&text), SEED, String::new());
+    let study = crate::report::scenario::study(&scenario, &outcome(&text), SEED, String::new());
     assert!(!study.holds(), "{:#?}", study.findings);
     assert!(study.summary.ends_with("Failed probes of a schema change: 3."), "{}", study.summary);
 }

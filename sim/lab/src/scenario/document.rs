@@ -1,6 +1,6 @@
 //! A TOML file and its `--set` flags as one tree. Each value knows where it was written.
 
-use sim::lab::nearest;
+use crate::nearest;
 use std::fmt;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};

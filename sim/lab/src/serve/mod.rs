@@ -3,6 +3,8 @@
 //! The server draws with the code of the reports, and the page's script only swaps the result in.
 //! A request chooses four values, so its work is bounded.
 
+use crate::Silent;
+use crate::report::html::{chart_html, picture_html, style_sheet, table_html};
 use crate::{Choice, Failure, Question};
 use axum::Router;
 use axum::extract::{DefaultBodyLimit, Request};
@@ -15,8 +17,6 @@ use axum::middleware::{Next, from_fn};
 use axum::response::{Html, IntoResponse, Response};
 use axum::routing::{get, post};
 use serde_json::json;
-use sim::internal::{chart_html, picture_html, style_sheet, table_html};
-use sim::lab::Silent;
 use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, TcpListener};

@@ -15,7 +15,7 @@ const READERS: &[(&str, &str)] = &[
     ("sql/language/src/parse/mod.rs", "translates the errors of sqlparser, which are text"),
     ("spanserver/src/storage/rocks.rs", "translates the errors of RocksDB, which are text"),
     ("sql/fuzz/src/trial.rs", "checks that messages report no panic"),
-    ("sim/src/run.rs", "finds the rule that a panic names; a panic is text"),
+    ("sim/world/src/run.rs", "finds the rule that a panic names; a panic is text"),
     ("gateway/src/faults/file.rs", "rewords a message of the TOML parser for people"),
     ("cli/import/src/file/json.rs", "removes the position from a message of the JSON parser"),
     ("cli/import/src/values/parser.rs", "shows people a cell as their file spells it"),

@@ -23,7 +23,7 @@ const DEFAULT_MODE: &[(&str, &str)] = &[
     ("cli/src/commands/pages.rs", "man pages and completions"),
     ("cli/bench/src/", "generated rows, measurements, and the transactions of a benchmark"),
     ("cli/check/src/", "generated statements"),
-    ("sim/src/lab/", "reports of experiments"),
+    ("sim/lab/src/", "reports of experiments"),
 ];
 
 #[test]

@@ -29,6 +29,11 @@ const EXPORTED: &[&str] = &[
     "sql/language/src/parse/schema.rs",
     "sql/language/src/parse/session.rs",
     "sql/language/src/parse/split.rs",
+    "sim/world/src/",
+    "sim/lab/src/lib.rs",
+    "sim/lab/src/parameters.rs",
+    "sim/lab/src/experiments/",
+    "sim/lab/src/report/",
 ];
 
 #[test]

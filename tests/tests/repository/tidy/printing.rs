@@ -9,6 +9,9 @@ use super::{code_of, is_test_module, members, names, read, report, sources, with
 const REPLACES_MACROS: &[&str] =
     &["#[macro_use]\nextern crate meridian_command;", "macro_rules! println"];
 
+/// These print only the traces of simulations, which have no text of users.
+const SIMULATORS: &[&str] = &["sim/world", "sim/sql"];
+
 #[test]
 fn commands_print_safely() -> Result<()> {
     let mut findings = Vec::new();
@@ -17,7 +20,7 @@ fn commands_print_safely() -> Result<()> {
         for path in sources(&format!("{folder}/src"))?.iter().filter(|path| !is_test_module(path)) {
             text += without_tests(&read(path)?);
         }
-        if uses_standard_macros(&text) {
+        if uses_standard_macros(&text) && !SIMULATORS.contains(&&folder[..]) {
             findings.push(format!("{folder} prints, but lacks {:?}", REPLACES_MACROS[0]));
         }
     }

@@ -19,8 +19,9 @@ const FOLDERS: &[&str] = &[
     "cluster/console",
     "cluster/node",
     "cluster/status",
-    "sim/lab",
-    "sim/src/schema",
+    "sim/lab/src/run",
+    "sim/sql",
+    "sim/world/src/schema",
 ];
 
 /// The files and folders that may write keys, each with what it writes.

@@ -1,0 +1,293 @@
+//! A few transactions on the axis of true time.
+//!
+//! Each client and server has a lane. The lane's line is true time, and its band is the interval
+//! that the process read from its clock. A band that leaves its line is a clock that breaks T1.
+//! This module selects what is shown from a [`Recording`], and `svg` draws it.
+
+mod svg;
+
+use proto::TxnId;
+use sim::history::{Actor, Kind, Operation};
+use sim::internal::Party;
+use sim::internal::{Hop, Recording, Sample};
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use truetime::Timestamp;
+
+/// A history may date an event this much later than the world, to order simultaneous events.
+const HISTORY_LAG_NS: u64 = 2_000;
+/// A shorter commit wait is only the next tick of a clock.
+const WAIT_NS_MIN: u64 = 10_000;
+/// The most messages that are drawn for one transaction.
+const HOPS_MAX: usize = 200;
+
+/// A transaction in a picture.
+#[doc(hidden)]
+#[derive(Clone, Debug)]
+pub struct Subject {
+    /// The short name, such as `T1`.
+    pub name: String,
+    pub client: u32,
+    /// `None` for a read without locks.
+    pub txn: Option<TxnId>,
+    pub began_ns: u64,
+    /// `None` if the client never learned the outcome.
+    pub ended_ns: Option<u64>,
+    pub at: Option<Timestamp>,
+}
+
+impl Subject {
+    /// The subject for an operation of a history.
+    pub fn new(name: &str, operation: &Operation) -> Subject {
+        Subject {
+            name: name.into(),
+            client: operation.client,
+            txn: Some(operation.txn).filter(|_| operation.kind == Kind::ReadWrite),
+            began_ns: operation.began_ns,
+            ended_ns: Some(operation.ended_ns).filter(|ns| *ns != u64::MAX),
+            at: operation.at(),
+        }
+    }
+
+    /// Whether a message belongs to the transaction, and left before its client knew the outcome.
+    fn has(&self, hop: &Hop) -> bool {
+        let lifetime = self.began_ns..self.ended_ns.unwrap_or(u64::MAX);
+        let is_own = match hop.txn {
+            Some(_) => hop.txn == self.txn,
+            None => {
+                self.ended_ns.is_some() && [hop.from, hop.to].contains(&Party::Client(self.client))
+            }
+        };
+        is_own && lifetime.contains(&(hop.during.start + HISTORY_LAG_NS))
+    }
+}
+
+impl From<&Actor> for Subject {
+    fn from(actor: &Actor) -> Subject {
+        let Actor { client, txn, began_ns, ended_ns, at, .. } = *actor;
+        Subject { name: actor.name.clone(), client, txn, began_ns, ended_ns, at }
+    }
+}
+
+/// A transaction with its messages.
+#[derive(Clone, Debug)]
+struct Thread {
+    subject: Subject,
+    hops: Vec<Hop>,
+    /// The coordinator, and its commit wait.
+    wait: Option<(Party, Range<u64>)>,
+}
+
+impl Thread {
+    fn new(subject: &Subject, recording: &Recording) -> Thread {
+        let hops = recording.hops.iter().filter(|hop| subject.has(hop));
+        let hops: Vec<Hop> = hops.take(HOPS_MAX).cloned().collect();
+        let wait = subject.txn.and_then(|txn| recording.waits.get(&txn));
+        let wait = wait.map(|(node, during)| (Party::Server(*node), during.clone()));
+        Thread { subject: subject.clone(), hops, wait }
+    }
+
+    fn end_ns(&self) -> u64 {
+        let last = self.hops.last().map(|hop| hop.during.end);
+        self.subject.ended_ns.or(last).unwrap_or(self.subject.began_ns)
+    }
+
+    fn timestamp_ns(&self) -> Option<u64> {
+        self.subject.at.map(|at| at.micros() * 1_000)
+    }
+
+    fn parties(&self) -> impl Iterator<Item = Party> {
+        let ends = self.hops.iter().flat_map(|hop| [hop.from, hop.to]);
+        ends.chain([Party::Client(self.subject.client)])
+            .chain(self.wait.as_ref().map(|wait| wait.0))
+    }
+
+    fn commit_wait(&self) -> Option<&(Party, Range<u64>)> {
+        self.wait.as_ref().filter(|(_, during)| during.end - during.start >= WAIT_NS_MIN)
+    }
+}
+
+/// A client or server, with the readings of its clock.
+#[derive(Clone, Debug)]
+struct Lane {
+    party: Party,
+    samples: Vec<Sample>,
+}
+
+/// One event of a transaction, in words.
+pub(crate) struct Step<'p> {
+    pub subject: &'p str,
+    pub at_ns: u64,
+    pub text: String,
+}
+
+/// A picture of a few transactions.
+#[derive(Clone, Debug)]
+pub struct Picture {
+    /// The heading, such as the name of the anomaly.
+    pub title: String,
+    /// What the picture shows.
+    pub caption: String,
+    /// The region of each lane, if the world has regions.
+    pub regions: BTreeMap<Party, String>,
+    /// Whether the clocks claim to contain true time. If not, no miss is marked.
+    pub has_bounds: bool,
+    threads: Vec<Thread>,
+    lanes: Vec<Lane>,
+    /// When the first transaction began.
+    zero_ns: u64,
+    window: Range<u64>,
+}
+
+impl Picture {
+    /// Selects the messages of `subjects`, and the clock readings of their senders and receivers.
+    pub fn new(title: &str, caption: &str, subjects: &[Subject], recording: &Recording) -> Picture {
+        let threads: Vec<Thread> = subjects.iter().map(|one| Thread::new(one, recording)).collect();
+        let zero_ns = subjects.iter().map(|one| one.began_ns).min().unwrap_or(0);
+        let window = window(zero_ns, &threads);
+        let parties: BTreeSet<Party> = threads.iter().flat_map(Thread::parties).collect();
+        let lane = |party| {
+            let samples = recording.samples.get(&party).into_iter().flatten();
+            let from_ns = window.start.saturating_sub(1_000_000);
+            let shown = samples.filter(|sample| (from_ns..window.end).contains(&sample.at_ns));
+            Lane { party, samples: shown.copied().collect() }
+        };
+        Picture {
+            title: title.into(),
+            caption: caption.into(),
+            regions: BTreeMap::new(),
+            has_bounds: true,
+            lanes: parties.into_iter().map(lane).collect(),
+            threads,
+            zero_ns,
+            window,
+        }
+    }
+
+    /// The name of the picture's file.
+    pub(crate) fn file_name(&self) -> String {
+        format!("picture-{}.svg", self.title.to_lowercase().replace(' ', "-"))
+    }
+
+    /// Milliseconds since the first transaction began.
+    pub(crate) fn ms(&self, at_ns: u64) -> f64 {
+        at_ns.wrapping_sub(self.zero_ns).cast_signed() as f64 / 1e6
+    }
+
+    /// All events, in the order of true time.
+    pub(crate) fn steps(&self) -> Vec<Step<'_>> {
+        let mut steps = Vec::new();
+        for thread in &self.threads {
+            let Subject { name, client, began_ns, ended_ns, .. } = &thread.subject;
+            let client = Party::Client(*client);
+            let mut add = |at_ns, party, event: String| {
+                let text = format!("{party} {event}.{}", self.clock(party, at_ns));
+                steps.push(Step { subject: name, at_ns, text });
+            };
+            add(*began_ns, client, format!("begins {name}"));
+            for hop in thread.hops.iter().filter(|hop| hop.during.end <= thread.end_ns()) {
+                add(hop.during.end, hop.to, format!("receives “{}” from {}", hop.label, hop.from));
+            }
+            let at = thread.timestamp_ns().map(|ns| format!("{:.2} ms", self.ms(ns)));
+            if let (Some((node, during)), Some(at)) = (&thread.wait, &at) {
+                add(during.start, *node, format!("gives {name} the timestamp {at}"));
+            }
+            if let Some((node, during)) = thread.commit_wait() {
+                add(during.end, *node, "ends commit wait".into());
+            }
+            if let Some(ended_ns) = ended_ns {
+                let at = at.map(|at| format!(" with the timestamp {at}")).unwrap_or_default();
+                add(*ended_ns, client, format!("ends {name}{at}"));
+            }
+        }
+        steps.sort_by_key(|step| step.at_ns);
+        steps
+    }
+
+    /// A sentence on the reading of a clock that is nearest to `at_ns`.
+    fn clock(&self, party: Party, at_ns: u64) -> String {
+        let samples = self.lanes.iter().filter(|lane| lane.party == party).flat_map(|l| &l.samples);
+        let Some(sample) = samples.min_by_key(|sample| sample.at_ns.abs_diff(at_ns)) else {
+            return String::new();
+        };
+        let earliest = self.ms(at_ns.saturating_add_signed(sample.earliest_ns));
+        let latest = self.ms(at_ns.saturating_add_signed(sample.latest_ns));
+        if !self.has_bounds {
+            return format!(" Its clock says {latest:.2} ms.");
+        }
+        let verdict = if sample.miss_ns() == 0 { "" } else { ", which misses true time" };
+        format!(" Its clock says {earliest:.2} to {latest:.2} ms{verdict}.")
+    }
+}
+
+/// The time shown: the transactions, and those of their timestamps that are near.
+fn window(start_ns: u64, threads: &[Thread]) -> Range<u64> {
+    let end_ns = threads.iter().map(Thread::end_ns).fold(start_ns + WAIT_NS_MIN, u64::max);
+    let reach_ns = end_ns - start_ns;
+    let near = start_ns.saturating_sub(reach_ns)..end_ns + reach_ns;
+    let stamps = threads.iter().filter_map(Thread::timestamp_ns).filter(|ns| near.contains(ns));
+    let margin_ns = reach_ns / 30;
+    stamps.clone().fold(start_ns, u64::min).saturating_sub(margin_ns)
+        ..stamps.fold(end_ns, u64::max) + margin_ns
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::report::html::check;
+    use proto::NodeId;
+    use truetime::Interval;
+
+    const MS: u64 = 1_000_000;
+
+    /// One commit at a server whose clock claims ±1 ms and is `ahead_ms` ahead.
+    fn commit(ahead_ms: u64) -> Picture {
+        let txn = TxnId { client: 1, seq: 1 };
+        let client = Party::Client(1);
+        let server = Party::Server(NodeId(1));
+        let hop =
+            |from, to, ms, label, txn| Hop { from, to, during: ms * MS..(ms + 1) * MS, label, txn };
+        let mut recording = Recording::default();
+        recording.hops = vec![
+            hop(client, server, 100, "commit", Some(txn)),
+            hop(Party::Client(2), server, 101, "read", None),
+            hop(server, client, 103, "committed", Some(txn)),
+        ];
+        recording.waits.insert(txn, (NodeId(1), 101 * MS..103 * MS));
+        recording.reading(server, 101 * MS, Interval::around_ns((101 + ahead_ms) * MS, MS));
+        let subject = Subject {
+            name: "T1".into(),
+            client: 1,
+            txn: Some(txn),
+            began_ns: 100 * MS,
+            ended_ns: Some(104 * MS),
+            at: Some(Timestamp::from_micros((102 + ahead_ms) * 1_000)),
+        };
+        let mut picture = Picture::new("A commit", "<b>", &[subject], &recording);
+        picture.regions.insert(server, "<script>".into());
+        picture
+    }
+
+    #[test]
+    fn steps_tell_only_the_own_messages() {
+        let steps: Vec<String> = commit(0).steps().into_iter().map(|step| step.text).collect();
+        let expected = [
+            "c1 begins T1.",
+            "n1 receives “commit” from c1. Its clock says 0.00 to 2.00 ms.",
+            "n1 gives T1 the timestamp 2.00 ms. Its clock says 0.00 to 2.00 ms.",
+            "n1 ends commit wait. Its clock says 2.00 to 4.00 ms.",
+            "c1 receives “committed” from n1.",
+            "c1 ends T1 with the timestamp 2.00 ms.",
+        ];
+        assert_eq!(steps, expected);
+    }
+
+    #[test]
+    fn only_a_wrong_clock_is_marked() {
+        assert!(!commit(1).svg().contains("misses true time by"));
+        let svg = commit(900).svg();
+        assert!(svg.contains("misses true time by 899.00 ms") && svg.contains("902.000 ms →"));
+        check::well_formed(&svg).unwrap();
+        check::no_reference(&svg).unwrap();
+    }
+}

@@ -1,0 +1,405 @@
+//! The report of a scenario. Every part is derived from one [`Outcome`].
+
+use crate::Report;
+use crate::experiments::support::mean;
+use crate::report::{Axis, Chart, Style, Table, number};
+use crate::run::{ClockCourse, Outcome};
+use crate::scenario::{Happening, MS, Ordering, Role, SECOND, Scenario};
+use crate::statistics::{highest, percentile};
+use crate::study::{GROWTH_OF_EPSILON, Study};
+use history::Anomaly;
+
+pub const NAME: &str = "scenario";
+pub const QUESTION: &str = "What do clients see, and what do they pay, with these clocks?";
+
+/// The number of clocks in the chart, and of events that are marked.
+const CLOCKS_DRAWN: usize = 3;
+const MARKS_MAX: usize = 8;
+
+/// Formats a measured value, or a dash if there is none.
+pub fn cell(value: f64, decimals: usize) -> String {
+    if value.is_finite() { number(value, decimals) } else { "–".into() }
+}
+
+/// The mean, or NaN if there are no values.
+pub fn average(values: &[f64]) -> f64 {
+    if values.is_empty() { f64::NAN } else { mean(values) }
+}
+
+/// A study without any results.
+pub fn blank(
+    name: &'static str,
+    question: &'static str,
+    title: &str,
+    seed: u64,
+    command: String,
+) -> Study {
+    Study::from(Report {
+        name,
+        title: title.into(),
+        question,
+        summary: String::new(),
+        seed,
+        parameters: Vec::new(),
+        findings: Vec::new(),
+        charts: Vec::new(),
+        tables: Vec::new(),
+        notes: Vec::new(),
+        history: None,
+        command,
+    })
+}
+
+pub fn study(scenario: &Scenario, outcome: &Outcome, seed: u64, command: String) -> Study {
+    let mut study = blank(NAME, QUESTION, &scenario.title, seed, command);
+    study.figure("anomalies", "", outcome.all_anomalies() as f64);
+    study.figure("stale reads", "", outcome.count(Anomaly::StaleRead) as f64);
+    study.figure("causal reverses", "", outcome.count(Anomaly::CausalReverse) as f64);
+    study.summarize(headline(scenario, outcome));
+    findings(&mut study, scenario, outcome);
+    clocks(&mut study, scenario, outcome);
+    transactions(&mut study, scenario, outcome);
+    schema_changes(&mut study, scenario, outcome);
+    groups(&mut study, scenario);
+    study.pictures.clone_from(&outcome.pictures);
+    if let Some((story, cycle)) = outcome.stories.first() {
+        study.tell(
+            "One of the anomalies",
+            format!("{}: {}\n{cycle}", story.anomaly, story.why)
+                .lines()
+                .map(String::from)
+                .collect(),
+        );
+    }
+    study.notes.extend(scenario.remarks.iter().cloned());
+    if wrong_clock(scenario, outcome).is_some() && outcome.all_anomalies() == 0 {
+        study.note(
+            "A clock beyond its bound allows anomalies, but need not cause one. Its excess must be \
+             more than the time between two transactions, plus the part of ε that the other \
+             clock does not use.",
+        );
+    }
+    if scenario.machines.iter().any(|machine| machine.clock.epsilon_ns.is_none()) {
+        study.note(GROWTH_OF_EPSILON);
+    }
+    study.note(explanation(scenario.ordering));
+    study
+}
+
+/// What an ordering promises.
+pub fn promise(ordering: Ordering) -> &'static str {
+    match ordering {
+        Ordering::TrueTime | Ordering::Oracle => "no anomaly",
+        Ordering::Hybrid => "consistent snapshots, no stale read",
+        Ordering::Plain => "consistent snapshots",
+    }
+}
+
+/// How an ordering works here, and how it differs from the database that is known for it.
+pub fn explanation(ordering: Ordering) -> &'static str {
+    match ordering {
+        Ordering::TrueTime => {
+            "TrueTime is the production code. A commit takes the latest time of its leader's \
+             interval, and is answered when that time has passed. A read from a fast clock makes \
+             the next write of its group wait longer."
+        }
+        Ordering::Hybrid => {
+            "With hybrid logical clocks, every message carries its sender's time, and no commit \
+             waits. A read that finds a version up to 2ε above its timestamp begins again there. \
+             Unlike in CockroachDB, transactions that write lock what they read, and so never \
+             restart for uncertainty. A reader repeats its reads instead of refreshing them, the \
+             logical counter shares the microsecond, and a node with a wrong clock does not stop."
+        }
+        Ordering::Oracle => {
+            "With a timestamp oracle, every transaction first asks one service for the time, and \
+             its leader commits above that. Unlike in TiDB, a writer asks once and not twice, and \
+             locks what it reads. The oracle has no batches, no limit and no failures, and leases \
+             run on exact timers."
+        }
+        Ordering::Plain => {
+            "With plain clocks, every machine trusts its own time, and there is no commit wait. A \
+             server still delays a read or a commit from a faster clock until its own clock has \
+             caught up, which keeps snapshots consistent."
+        }
+    }
+}
+
+/// The worst clock, if it left its bound and the ordering relies on it.
+fn wrong_clock<'o>(scenario: &Scenario, outcome: &'o Outcome) -> Option<&'o ClockCourse> {
+    outcome
+        .clocks
+        .first()
+        .filter(|clock| clock.miss_ms > 0.0 && scenario.ordering != Ordering::Oracle)
+}
+
+/// The anomalies by name, such as `stale read: 2, causal reverse: 1`.
+pub fn anomalies(outcome: &Outcome) -> String {
+    let counts =
+        outcome.anomalies.iter().map(|(anomaly, cases)| format!("{anomaly}: {}", cases.len()));
+    if outcome.anomalies.is_empty() { "none".into() } else { counts.collect::<Vec<_>>().join(", ") }
+}
+
+fn headline(scenario: &Scenario, outcome: &Outcome) -> String {
+    let mut sentences =
+        Vec::from_iter(outcome.breakdown.iter().map(|why| format!("The run ended early: {why}.")));
+    if outcome.clocks.is_empty() {
+        return sentences.concat();
+    }
+    let done = number(outcome.done() as f64, 0);
+    let ordering = scenario.ordering.title();
+    sentences.push(match outcome.all_anomalies() {
+        0 => format!("No anomaly in {done} transactions with {ordering}."),
+        some => format!(
+            "Anomalies in {} of {done} transactions with {ordering} ({}).",
+            number(some as f64, 0),
+            anomalies(outcome)
+        ),
+    });
+    let wrong = outcome.clocks.iter().filter(|clock| clock.miss_ms > 0.0).count();
+    sentences.push(match wrong_clock(scenario, outcome) {
+        Some(clock) if wrong > 1 => format!(
+            "{wrong} of {} clocks exceeded their bound, by up to {} ms.",
+            outcome.clocks.len(),
+            cell(clock.miss_ms, 3)
+        ),
+        Some(clock) => format!(
+            "The clock of {} exceeded its bound by up to {} ms.",
+            clock.party,
+            cell(clock.miss_ms, 3)
+        ),
+        None if scenario.ordering == Ordering::Oracle => {
+            "The machines' clocks play no part.".into()
+        }
+        None => "No server or client exceeded its bound.".into(),
+    });
+    sentences.extend(wrong_masters(scenario));
+    let unbounded = outcome.clocks.iter().filter(|clock| unbounded_percent(clock) > 0.0).count();
+    if unbounded > 0 {
+        sentences.push(format!("For a time, {unbounded} of the clocks had no bound."));
+    }
+    if outcome.failed() > 0 {
+        sentences.push(format!("Failed transactions: {}.", number(outcome.failed() as f64, 0)));
+    }
+    if failed_probes(outcome) > 0 {
+        sentences.push(format!("Failed probes of a schema change: {}.", failed_probes(outcome)));
+    }
+    sentences.join(" ")
+}
+
+fn failed_probes(outcome: &Outcome) -> usize {
+    outcome.journal.schema_changes.iter().map(|change| change.failed_probes).sum()
+}
+
+/// A sentence on the time masters that left their bound, if a clock asks them.
+fn wrong_masters(scenario: &Scenario) -> Option<String> {
+    scenario.machines.iter().find_map(|machine| machine.clock.poll_ns)?;
+    let misses_ms = scenario.all(Role::Master).map(|(_, master)| {
+        let clock = &master.clock;
+        let errors = (0..=1_000)
+            .map(|step| clock.offset_ns + clock.gained_ns(scenario.duration_ns * step / 1_000));
+        highest(errors.map(|ns| (ns.abs() - clock.epsilon_ns.unwrap_or(0)) as f64 / MS as f64))
+    });
+    let misses_ms: Vec<f64> = misses_ms.collect();
+    let wrong = misses_ms.iter().filter(|ms| **ms > 0.0).count();
+    let all = misses_ms.len();
+    (wrong > 0).then(|| {
+        format!(
+            "{wrong} of {all} time masters missed true time, by up to {} ms.",
+            cell(highest(misses_ms), 3)
+        )
+    })
+}
+
+fn findings(study: &mut Study, scenario: &Scenario, outcome: &Outcome) {
+    let is_wrong = wrong_clock(scenario, outcome).is_some();
+    let expected = |promised| if is_wrong { "any: a clock exceeded its bound" } else { promised };
+    study.find(
+        "anomalies",
+        anomalies(outcome),
+        expected(promise(scenario.ordering)),
+        is_wrong || outcome.keeps_promise(),
+    );
+    let all_work = outcome.journal.timings.values().all(|timing| !timing.samples.is_empty());
+    study.find(
+        "transactions that succeeded",
+        number(outcome.done() as f64, 0),
+        "some of each kind",
+        outcome.done() > 0 && all_work,
+    );
+    if outcome.has_torn_read {
+        study.find(
+            "reads that differ from the state at their timestamp",
+            "some",
+            expected("none"),
+            is_wrong,
+        );
+    }
+    match &outcome.journal.index_differences {
+        Some(Ok(count)) => {
+            study.find(
+                "index entries that differ from their table",
+                count.to_string(),
+                expected("none"),
+                is_wrong || *count == 0,
+            );
+        }
+        Some(Err(error)) => {
+            study.note(format!("The indexes could not be checked at the end: {error}."))
+        }
+        None => {}
+    }
+    if outcome.breakdown.is_some() {
+        study.find("the run", "ended early", "reaches its end", false);
+    }
+}
+
+fn over_time(title: &str, y: &str, scenario: &Scenario) -> Chart {
+    let chart = Chart::new(title, Axis::new("time", "s"), Axis::new(y, "ms"));
+    let marks = scenario.events.iter().flat_map(|event| {
+        let name = match &event.what {
+            Happening::Crash(all) if all.len() == 1 => {
+                all.iter().map(|server| format!("{} down", scenario.machines[*server])).collect()
+            }
+            other => other.name().to_owned(),
+        };
+        let end = (event.during.end, format!("{name}: end"));
+        [(event.during.start, name), end]
+    });
+    let marks = marks.filter(|(at_ns, _)| *at_ns <= scenario.duration_ns).take(MARKS_MAX);
+    marks.fold(chart, |chart, (at_ns, label)| chart.mark(at_ns as f64 / SECOND as f64, label))
+}
+
+fn unbounded_percent(clock: &ClockCourse) -> f64 {
+    100.0 * clock.error.iter().filter(|point| point.1.is_nan()).count() as f64
+        / clock.error.len() as f64
+}
+
+fn clocks(study: &mut Study, scenario: &Scenario, outcome: &Outcome) {
+    let Some(worst) = outcome.clocks.first() else { return };
+    study.figure("error beyond the bound", "ms", worst.miss_ms);
+    let mut chart = over_time("The worst clocks", "distance from true time", scenario)
+        .caption("A clock is honest while its error stays below its ε. In a gap it has no bound.")
+        .series(format!("ε of {}", worst.party), Style::Dashed, worst.epsilon.clone());
+    for clock in outcome.clocks.iter().take(CLOCKS_DRAWN) {
+        chart = chart.series(format!("error of {}", clock.party), Style::Line, clock.error.clone());
+    }
+    if !outcome.anomalies.is_empty() {
+        let cases = outcome.anomalies.values().flatten().map(|at_s| (*at_s, 0.0));
+        chart = chart.series("an anomaly", Style::Points, cases.collect());
+    }
+    study.draw(chart);
+    let columns = [
+        "machine",
+        "region",
+        "largest ε (ms)",
+        "largest error (ms)",
+        "beyond ε (ms)",
+        "no bound (%)",
+    ];
+    let mut table = Table::new("Clocks", &columns);
+    for clock in &outcome.clocks {
+        let [epsilon, error] =
+            [&clock.epsilon, &clock.error].map(|line| cell(highest(line.iter().map(|it| it.1)), 3));
+        table.row(vec![
+            clock.party.to_string(),
+            clock.region.clone(),
+            epsilon,
+            error,
+            cell(clock.miss_ms, 3),
+            cell(unbounded_percent(clock), 1),
+        ]);
+    }
+    study.tabulate(table);
+}
+
+fn transactions(study: &mut Study, scenario: &Scenario, outcome: &Outcome) {
+    if outcome.journal.timings.is_empty() {
+        return;
+    }
+    let mut chart = over_time("Latency", "latency", scenario)
+        .caption("One point for each transaction, at its end.");
+    let columns = [
+        "transaction",
+        "done",
+        "failed",
+        "mean (ms)",
+        "median (ms)",
+        "99th percentile (ms)",
+        "longest (ms)",
+    ];
+    let mut table = Table::new("Transactions", &columns);
+    for (name, timing) in &outcome.journal.timings {
+        chart = chart.series(
+            name,
+            Style::Points,
+            timing.samples.iter().map(|it| (it.ended_s, it.latency_ms)).collect(),
+        );
+        let latencies = timing.latencies_ms();
+        let mean_ms = study.figure(format!("mean latency of {name}"), "ms", average(&latencies));
+        let mut row = vec![
+            name.clone(),
+            latencies.len().to_string(),
+            timing.failures.to_string(),
+            cell(mean_ms, 2),
+        ];
+        row.extend([50.0, 99.0, 100.0].map(|percent| cell(percentile(&latencies, percent), 2)));
+        table.row(row);
+        if let Some(error) = &timing.first_error {
+            study.note(format!("The first failure of “{name}”: {error}"));
+        }
+    }
+    study.draw(chart);
+    study.tabulate(table);
+    let totals = [
+        ("transactions", outcome.done() as f64, 0),
+        ("changes of leaders", outcome.leader_changes as f64, 0),
+        ("failed transactions", outcome.failed() as f64, 0),
+        ("retries after an abort", outcome.journal.retries as f64, 0),
+        ("uncertainty restarts", outcome.journal.restarts as f64, 0),
+        ("messages per transaction", outcome.messages_per_transaction(), 1),
+    ];
+    let mut table = Table::new("Totals", &totals.map(|(name, ..)| name));
+    table.row(
+        totals.map(|(name, value, decimals)| cell(study.figure(name, "", value), decimals)).into(),
+    );
+    study.tabulate(table);
+}
+
+fn schema_changes(study: &mut Study, scenario: &Scenario, outcome: &Outcome) {
+    let mut table =
+        Table::new("Schema changes", &["at (s)", "took (ms)", "done", "failed probes", "error"]);
+    for change in &outcome.journal.schema_changes {
+        table.row(vec![
+            cell(change.at_ns as f64 / SECOND as f64, 3),
+            cell(change.took_ms, 0),
+            if change.is_done { "yes" } else { "no" }.into(),
+            change.failed_probes.to_string(),
+            change.error.clone().unwrap_or("–".into()),
+        ]);
+    }
+    if !table.rows.is_empty() {
+        let failed = outcome.journal.schema_changes.iter().filter(|change| !change.is_done).count();
+        study.find("schema changes that failed", failed.to_string(), "none", failed == 0);
+        let excuse = if wrong_clock(scenario, outcome).is_some() {
+            Some("any: a clock exceeded its bound")
+        } else {
+            let has_faults = scenario.events.len() > outcome.journal.schema_changes.len();
+            has_faults.then_some("any: the scenario has faults")
+        };
+        let probes = failed_probes(outcome);
+        let holds = probes == 0 || excuse.is_some();
+        study.find("probes that failed", probes.to_string(), excuse.unwrap_or("none"), holds);
+        study.tabulate(table);
+    }
+}
+
+fn groups(study: &mut Study, scenario: &Scenario) {
+    let mut table = Table::new("Groups at the start", &["group", "leader", "followers"]);
+    for (number, group) in (1..).zip(&scenario.groups) {
+        let servers = group.iter().map(|server| &scenario.machines[*server]);
+        let names: Vec<String> =
+            servers.map(|it| format!("{it} ({})", scenario.network.regions[it.region])).collect();
+        table.row(vec![format!("g{number}"), names[0].clone(), names[1..].join(", ")]);
+    }
+    study.tabulate(table);
+}

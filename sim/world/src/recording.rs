@@ -1,0 +1,143 @@
+//! Records the messages of transactions and the readings of clocks, in absolute time. The
+//! laboratory draws its pictures from them. Recording does not change a run.
+
+use crate::subjects::Subjects;
+use crate::surroundings::Party;
+use proto::peer::PeerBody;
+use proto::request::{Body, Reply, ReplyBody};
+use proto::{Error, GroupId, NodeId, TxnId};
+use spanserver::Message;
+use std::collections::BTreeMap;
+use std::ops::Range;
+use truetime::Interval;
+
+/// A clock whose error has not changed is recorded at most once in this time.
+const SAMPLE_EVERY_NS: u64 = 1_000_000;
+/// Intervals are rounded to microseconds, so a smaller change is none.
+const ROUNDING_NS: u64 = 2_000;
+
+/// A message that was delivered.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Hop {
+    pub from: Party,
+    pub to: Party,
+    /// From when it left until it arrived.
+    pub during: Range<u64>,
+    /// Its kind, in one or two words.
+    pub label: &'static str,
+    pub txn: Option<TxnId>,
+}
+
+/// A clock's interval at one instant, relative to absolute time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(hidden)]
+pub struct Sample {
+    pub at_ns: u64,
+    pub earliest_ns: i64,
+    pub latest_ns: i64,
+}
+
+impl Sample {
+    /// How far the interval is from absolute time: ahead if positive, 0 if it contains it.
+    pub fn miss_ns(&self) -> i64 {
+        self.earliest_ns.max(0) + self.latest_ns.min(0)
+    }
+}
+
+/// What a world has recorded.
+#[derive(Debug, Default)]
+pub struct Recording {
+    /// The messages of clients and transactions, without heartbeats.
+    pub hops: Vec<Hop>,
+    /// The number of requests that clients have sent to each group.
+    pub requests: BTreeMap<GroupId, u64>,
+    /// The readings of each clock.
+    pub samples: BTreeMap<Party, Vec<Sample>>,
+    /// The coordinator of each commit, and the time from its decision until commit wait ended.
+    pub waits: BTreeMap<TxnId, (NodeId, Range<u64>)>,
+    subjects: Subjects,
+}
+
+impl Recording {
+    /// Records what a clock shows at an absolute time.
+    pub fn reading(&mut self, party: Party, at_ns: u64, now: Interval) {
+        let relative = |micros: u64| (micros * 1_000).wrapping_sub(at_ns).cast_signed();
+        let earliest_ns = relative(now.earliest().micros());
+        let latest_ns = relative(now.latest().micros());
+        let samples = self.samples.entry(party).or_default();
+        let is_known = samples.last().is_some_and(|last| {
+            at_ns - last.at_ns < SAMPLE_EVERY_NS
+                && last.earliest_ns.abs_diff(earliest_ns) < ROUNDING_NS
+                && last.latest_ns.abs_diff(latest_ns) < ROUNDING_NS
+        });
+        if !is_known {
+            samples.push(Sample { at_ns, earliest_ns, latest_ns });
+        }
+    }
+
+    pub(crate) fn message(
+        &mut self,
+        from: NodeId,
+        to: NodeId,
+        message: &Message,
+        during: Range<u64>,
+    ) {
+        let label = match message {
+            Message::Txn(message) => match message.body {
+                PeerBody::Prepared(_) | PeerBody::Validated { .. } => "prepared",
+                PeerBody::Refused => "refused",
+                PeerBody::Decided(_) => "outcome",
+                PeerBody::Wound => "wound",
+                PeerBody::Acknowledged => "applied",
+            },
+            Message::Paxos { message: paxos::Message::Accept(_), .. } => "log entry",
+            _ => "stored",
+        };
+        for txn in self.subjects.of_message(from, to, message) {
+            let from = Party::Server(from);
+            let to = Party::Server(to);
+            self.hops.push(Hop { from, to, during: during.clone(), label, txn: Some(txn) });
+        }
+    }
+
+    /// Records the commit wait that an answer certifies. The request was at `node` `during` this
+    /// time.
+    pub(crate) fn commit(
+        &mut self,
+        node: NodeId,
+        answer: &Result<Reply, Error>,
+        during: Range<u64>,
+    ) {
+        let Ok(Reply { body: ReplyBody::Committed(receipt), .. }) = answer else { return };
+        let Some(certificate) = &receipt.certificate else { return };
+        let timing = certificate.timing;
+        let start = during.end.min(during.start + 1_000 * (timing.locks_us + timing.prepare_us));
+        let end = during.end.min(start + 1_000 * timing.wait_us);
+        self.waits.insert(certificate.txn, (node, start..end));
+    }
+}
+
+pub(crate) fn request_label(body: &Body) -> &'static str {
+    match body {
+        Body::Read { .. } => "lock and read",
+        Body::Snapshot { .. } => "read",
+        Body::Prepare { .. } | Body::PrepareStamped { .. } | Body::PrepareIfAbsent { .. } => {
+            "prepare"
+        }
+        Body::Commit { .. } | Body::CommitStamped { .. } | Body::CommitIfAbsent { .. } => "commit",
+        Body::Rollback { .. } => "roll back",
+        _ => "request",
+    }
+}
+
+pub(crate) fn answer_label(answer: &Result<Reply, Error>) -> &'static str {
+    match answer.as_ref().map(|reply| &reply.body) {
+        Ok(ReplyBody::Read { .. } | ReplyBody::Snapshot { .. }) => "rows",
+        Ok(ReplyBody::Committed(_)) => "committed",
+        Ok(_) => "done",
+        Err(Error::NotLeader { .. } | Error::StaleBallot { .. }) => "current leader",
+        Err(Error::Aborted { .. }) => "aborted",
+        Err(_) => "refused",
+    }
+}
