@@ -3,7 +3,7 @@
 //!
 //! Run it with `cargo bench -p history --bench check`; add `-- NAME` to select benchmarks.
 
-#[path = "../tests/support/mod.rs"]
+#[path = "../tests/all/support/mod.rs"]
 mod support;
 
 use criterion::{Criterion, Throughput};

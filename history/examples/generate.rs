@@ -7,7 +7,7 @@
 //!
 //! The optional second argument is the seed.
 
-#[path = "../tests/support/mod.rs"]
+#[path = "../tests/all/support/mod.rs"]
 mod support;
 
 use history::file::{Header, write_header, write_operation};

@@ -3,6 +3,7 @@
 //! then finds the scenario in figure 8 of the Raft paper. A planted fault affects the whole
 //! process, so this test runs in its own process.
 
+#[path = "all/cluster/mod.rs"]
 mod cluster;
 
 use cluster::model::{World, search};

@@ -2,6 +2,7 @@
 //! applied, which breaks P9. This test needs its own process, because a planted fault affects the
 //! whole process.
 
+#[path = "all/cluster/mod.rs"]
 mod cluster;
 
 use proto::plant::{Plant, plant};

@@ -2,7 +2,7 @@
 //!
 //! The servers run in this process, so that `plants` can put faults into them.
 
-#[path = "../../../../rpc/tests/support/certificates.rs"]
+#[path = "../../../../rpc/tests/all/support/certificates.rs"]
 #[allow(dead_code, reason = "the tests of `rpc` use the rest")]
 mod certificates;
 mod console;

@@ -1,7 +1,6 @@
 //! Tests between programs that support different levels, over loopback (E2).
 
-mod support;
-
+use crate::support::{Node, Plan, linked, request, until};
 use proto::control::{ControlReply, ControlRequest};
 use proto::request::{Body, Request};
 use proto::terms::{self, Call, Term};
@@ -11,7 +10,6 @@ use rpc::wire::meridian_client::MeridianClient;
 use rpc::{CallError, Connections, Faults, Security, Target, Versions};
 use std::sync::Arc;
 use std::time::Duration;
-use support::{Node, Plan, linked, request, until};
 use tonic::transport::Channel;
 
 const LONG: Duration = Duration::from_secs(30);

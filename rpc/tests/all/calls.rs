@@ -1,7 +1,7 @@
 //! Calls to real servers on loopback.
 
-mod support;
-
+use crate::support::relay::Relay;
+use crate::support::{HANGS, Node, Plan, SLOW, STALE, request, until};
 use proto::control::{ControlReply, ControlRequest, LinkFault};
 use proto::request::{Body, ReadAt, ReadSet, ReplyBody, Request};
 use proto::{Error, GroupId, NodeId};
@@ -11,8 +11,6 @@ use rpc::{CallError, Connections, Faults, MESSAGE_BYTES_MAX, Security, Target};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
-use support::relay::Relay;
-use support::{HANGS, Node, Plan, SLOW, STALE, request, until};
 use tokio::net::{TcpListener, TcpStream};
 use tonic::Code;
 use tonic::transport::Channel;

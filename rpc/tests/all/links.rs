@@ -1,7 +1,6 @@
 //! Links between real servers on loopback.
 
-mod support;
-
+use crate::support::{Node, Plan, hello, linked, log, number, numbered, until};
 use bytes::Bytes;
 use proto::NodeId;
 use proto::control::LinkFault;
@@ -11,7 +10,6 @@ use rpc::wire::{self, Frame};
 use rpc::{Hello, Versions};
 use std::collections::BTreeMap;
 use std::time::Duration;
-use support::{Node, Plan, hello, linked, log, number, numbered, until};
 use tokio::io::copy_bidirectional;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{mpsc, watch};

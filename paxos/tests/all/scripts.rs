@@ -1,12 +1,10 @@
-//! Runs the golden scripts. `UPDATE_GOLDENFILES=1 cargo test -p paxos --test scripts` rewrites
+//! Runs the golden scripts. `UPDATE_GOLDENFILES=1 cargo test -p paxos --test all scripts` rewrites
 //! them.
-
-mod cluster;
 
 macro_rules! scripts {
     ($($name:ident)*) => {
         const NAMES: &[&str] = &[$(stringify!($name)),*];
-        $(#[test] fn $name() { cluster::script::run(stringify!($name)); })*
+        $(#[test] fn $name() { crate::cluster::script::run(stringify!($name)); })*
     };
 }
 

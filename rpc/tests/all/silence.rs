@@ -1,10 +1,8 @@
 //! Connections that send nothing. This test runs in its own process because it searches the log for
 //! a connection's address, and the system may soon reuse that address in another test.
 
-mod support;
-
-use support::certificates::Authority;
-use support::{Node, Plan, log, until};
+use crate::support::certificates::Authority;
+use crate::support::{Node, Plan, log, until};
 use tokio::io::AsyncReadExt;
 use tokio::net::TcpStream;
 use tracing::Level;

@@ -1,9 +1,7 @@
 //! Leaders do not change while a server writes a large entry to disk, even though that server
 //! answers no heartbeats until the write finishes (P1).
 
-mod cluster;
-
-use cluster::{Cluster, GROUPS};
+use crate::cluster::{Cluster, GROUPS};
 use proto::{GroupId, NodeId};
 
 const GROUP: GroupId = GroupId(3);

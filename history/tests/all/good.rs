@@ -1,9 +1,7 @@
 //! The checker finds no anomaly in correct histories.
 
-mod support;
-
+use crate::support::{SMALL, Shape, good, large};
 use history::Checker;
-use support::{SMALL, Shape, good, large};
 
 fn assert_good(seed: u64, shape: Shape) {
     let ops = good(seed, shape);

@@ -1,9 +1,7 @@
 //! Tests that a membership change waits for a new voter that needs a large snapshot, as long as the
 //! transfer makes progress (P9).
 
-mod cluster;
-
-use cluster::{Cluster, Settings};
+use crate::cluster::{Cluster, Settings};
 use paxos::{Configuration, Limits, Message, SnapshotId, Wanted};
 use proto::NodeId;
 

@@ -1,9 +1,7 @@
 //! Idle groups cause no ticks, and no messages except one heartbeat for each pair of servers (P5).
 //! They serve requests immediately, and elect a new leader when theirs fails.
 
-mod cluster;
-
-use cluster::{Cluster, GROUPS};
+use crate::cluster::{Cluster, GROUPS};
 use proto::command::Retention;
 use proto::request::Body;
 use proto::{Ballot, GroupId, NodeId};

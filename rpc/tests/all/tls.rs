@@ -1,7 +1,7 @@
 //! TLS: which peers are admitted, and how refusals are logged.
 
-mod support;
-
+use crate::support::certificates::{Authority, Valid};
+use crate::support::{Node, Plan, linked, log, numbered, request, until};
 use proto::control::{ControlReply, ControlRequest, Heartbeat};
 use proto::{Error, GroupId, NodeId};
 use rpc::security::{SecurityError, Tls, TlsFiles, node_name};
@@ -16,8 +16,6 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
-use support::certificates::{Authority, Valid};
-use support::{Node, Plan, linked, log, numbered, request, until};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio_rustls::TlsConnector;

@@ -2,15 +2,13 @@
 //! find and name each history's anomaly, both on its own and when hidden among 100,000 correct
 //! transactions.
 
-mod support;
-
+use crate::support::{good, large};
 use history::file::Lines;
 use history::{Anomaly, Checker, Ending, Judgement, Operation};
 use proto::TxnId;
 use std::fs;
 use std::io::BufReader;
 use std::path::PathBuf;
-use support::{good, large};
 use truetime::Timestamp;
 
 type Expected = (&'static str, Anomaly, &'static [&'static str], &'static [&'static str]);

@@ -4,11 +4,9 @@
 //! group must recover without losing anything.
 //!
 //! A failing seed is rerun with tracing. Use `SCHEDULES=100000 cargo test -p paxos --test
-//! schedules` to run more schedules, or `SEED=7` to run just one.
+//! all schedules` to run more schedules, or `SEED=7` to run just one.
 
-mod cluster;
-
-use cluster::{Cluster, InFlight, Settings};
+use crate::cluster::{Cluster, InFlight, Settings};
 use paxos::{Configuration, Limits, Payload, Wanted};
 use proto::{NodeId, Seat, Slot};
 use rand::rngs::SmallRng;

@@ -1,8 +1,12 @@
 //! Tests for framed calls: format, limits, errors, and gRPC-only servers. The other call tests use
 //! frames too.
 
-mod support;
-
+use crate::support::certificates::Authority;
+use crate::support::frames::{
+    ASK, CANCEL, CONTROL, Client, FOR_CALLS, PART, REFUSAL, REPLY, STOP, frame,
+};
+use crate::support::relay::Relay;
+use crate::support::{HANGS, Node, Plan, SLOW, log, request, until};
 use futures::StreamExt;
 use futures::stream::Empty;
 use prost::Message;
@@ -15,10 +19,6 @@ use rpc::{CallError, Connections, Faults, Security, Target, async_trait};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
-use support::certificates::Authority;
-use support::frames::{ASK, CANCEL, CONTROL, Client, FOR_CALLS, PART, REFUSAL, REPLY, STOP, frame};
-use support::relay::Relay;
-use support::{HANGS, Node, Plan, SLOW, log, request, until};
 use tokio::io::{AsyncWriteExt, copy_bidirectional};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;

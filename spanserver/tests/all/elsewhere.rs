@@ -1,9 +1,7 @@
 //! Groups hosted on different servers. Two-phase commit works between them (X6, X10), and a server
 //! rejects requests for a group that it does not host (X12).
 
-mod cluster;
-
-use cluster::Cluster;
+use crate::cluster::Cluster;
 use proto::keys::Write;
 use proto::request::{Age, Body, Members, Reply, ReplyBody};
 use proto::{Error, GroupId, Key, NodeId, TxnId};

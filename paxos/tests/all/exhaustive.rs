@@ -1,9 +1,7 @@
 //! Runs a breadth-first search over every schedule of the small model in `cluster/model.rs`.
 //! `tests/plant_own_ballot.rs` shows that the search finds a planted fault.
 
-mod cluster;
-
-use cluster::model::{World, search};
+use crate::cluster::model::{World, search};
 use stateright::Checker;
 
 fn number(name: &str, or: u64) -> u64 {

@@ -1,9 +1,7 @@
 //! Values that contain the commit timestamp (C3). They require universe level 3, and every replica
 //! stores the same value, even after restarts and snapshots.
 
-mod cluster;
-
-use cluster::Cluster;
+use crate::cluster::Cluster;
 use proto::keys::Write;
 use proto::peer::{PeerBody, PeerMessage};
 use proto::request::{Age, Body, Outcome, ReplyBody};

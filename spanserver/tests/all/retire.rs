@@ -1,9 +1,7 @@
 //! On a graceful shutdown, each leader releases the votes that it holds (P10). After a restart, the
 //! servers elect leaders immediately, without waiting for old leases to expire.
 
-mod cluster;
-
-use cluster::{Cluster, GROUPS};
+use crate::cluster::{Cluster, GROUPS};
 use proto::{Ballot, Error, GroupId};
 use spanserver::{Event, Message};
 use std::collections::BTreeMap;

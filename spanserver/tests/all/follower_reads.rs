@@ -1,8 +1,6 @@
 //! Follower reads (R1, R2): their results, and how many messages they cost.
 
-mod cluster;
-
-use cluster::{Cluster, GROUPS};
+use crate::cluster::{Cluster, GROUPS};
 use proto::request::ReadAt;
 use proto::{Error, GroupId};
 use spanserver::Settings;

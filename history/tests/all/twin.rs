@@ -1,13 +1,11 @@
 //! Compares the checker with a naive second implementation on small histories with one to three
 //! planted faults. Both implementations must find the same faulty transactions.
 
-mod support;
-
+use crate::support::{SMALL, Shape, good};
 use history::{Cell, CellValue, Checker, Ending, Kind, Operation};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use std::collections::{BTreeMap, BTreeSet};
-use support::{SMALL, Shape, good};
 use truetime::Timestamp;
 
 /// Finds the faulty transactions by applying the rules directly, in quadratic time or worse.

@@ -1,7 +1,8 @@
 //! Tests for a link's two streams, using handcrafted frames and gRPC-only nodes.
 
-mod support;
-
+use crate::support::frames::{ASK, BATCH, Client, FOR_LINK, PART, REFUSAL};
+use crate::support::relay::Relay;
+use crate::support::{Node, Plan, hello, numbered, until};
 use bytes::Bytes;
 use crc32fast::Hasher;
 use futures::StreamExt;
@@ -16,9 +17,6 @@ use rpc::wire::{self, Envelope, Frame};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use support::frames::{ASK, BATCH, Client, FOR_LINK, PART, REFUSAL};
-use support::relay::Relay;
-use support::{Node, Plan, hello, numbered, until};
 use tokio::net::TcpListener;
 use tokio::runtime::Runtime;
 use tokio_stream::wrappers::TcpListenerStream;
