@@ -12,7 +12,7 @@ LEAN_FLAGS = $(CARGO_FLAGS) --no-default-features
 # All controls use one set of packages, so that each crate is compiled only once with its faults.
 PLANTS_FLAGS = $(LEAN_FLAGS) --features plants \
 	-p meridian-world -p txn -p paxos -p meridian-session -p meridian-language -p meridian-sim-sql -p meridian-node
-ENV = scripts/setup.sh $(CARGO_FLAGS) && . scripts/env.sh
+ENV = scripts/setup.sh && . scripts/env.sh
 # Property tests draw the same examples each time; with another seed they look elsewhere.
 export PROPTEST_RNG_SEED ?= 1
 export BOLERO_RANDOM_SEED ?= 1
@@ -50,8 +50,8 @@ installs: ## `cargo install --git`, a project with a Git dependency, and a DataF
 	@$(ENV) && cargo test $(CARGO_FLAGS) -p sql --lib --test scan
 	@$(ENV) && cargo run $(CARGO_FLAGS) -p meridian-released --features datafusion --example datafusion
 
-setup: ## install what is missing (libclang) and compile RocksDB once
-	@scripts/setup.sh $(CARGO_FLAGS)
+setup: ## install what is missing (libclang, RocksDB)
+	@scripts/setup.sh
 
 release: PROFILE := release
 release: export ROCKSDB_LEVEL := release

@@ -2,7 +2,7 @@
 # commands too:
 #   . scripts/env.sh
 #
-# It selects the prebuilt static library for librocksdb-sys and a libclang for bindgen. Without it,
+# It selects the prebuilt library for librocksdb-sys and a libclang for bindgen. Without it,
 # `cargo build` works wherever libclang is installed, but compiles RocksDB itself, which takes a
 # quarter of an hour on two cores.
 #
@@ -18,7 +18,11 @@ case ":$PATH:" in
     *) [ -d "${CARGO_HOME:-$HOME/.cargo}/bin" ] && export PATH="${CARGO_HOME:-$HOME/.cargo}/bin:$PATH" ;;
 esac
 
-if _meridian_lib=$("$_meridian_root/scripts/build-rocksdb.sh" --path 2>/dev/null); then
+# ROCKSDB_LEVEL asks for the static library of build-rocksdb.sh, as packages need it.
+if [ -z "${ROCKSDB_LEVEL:-}" ] && _meridian_lib=$("$_meridian_root/scripts/find-rocksdb.sh" --path); then
+    export ROCKSDB_LIB_DIR=$_meridian_lib
+    unset ROCKSDB_STATIC
+elif _meridian_lib=$("$_meridian_root/scripts/build-rocksdb.sh" --path 2>/dev/null); then
     export ROCKSDB_LIB_DIR=$_meridian_lib ROCKSDB_STATIC=1
 fi
 

@@ -1,9 +1,6 @@
 #!/usr/bin/env bash
 # Installs missing build tools. Needs Rust (rustup), a C and C++ compiler, make, and a network
 # connection for the first run.
-#
-# The arguments are flags for cargo (default: `--profile quick --locked`). During the first run, the
-# crates that do not need RocksDB are compiled with them at the same time as RocksDB.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 . scripts/env.sh
@@ -75,36 +72,8 @@ if ! find_libclang; then
 fi
 
 scripts/build-rocksdb.sh --path >/dev/null && exit
-
-# The core-minutes of the first `make demo`, and the part of them that uses one core only, on a
-# machine that compiles the program below in one second.
-FIRST_BUILD=(17 3)
-
-# Estimates the minutes of the first build on this machine.
-estimate() {
-    local started tenths
-    probe # reads the compiler and its headers from the disk
-    started=${EPOCHREALTIME/[.,]/}
-    probe
-    tenths=$(((${EPOCHREALTIME/[.,]/} - started) / 100000 + 1))
-    echo $(((FIRST_BUILD[1] + (FIRST_BUILD[0] - FIRST_BUILD[1]) / CORES) * tenths / 10 + 1))
-}
-
-probe() {
-    c++ -std=c++20 -O1 -x c++ -c - -o /dev/null <<'PROGRAM'
-#include <map>
-#include <regex>
-#include <string>
-std::map<std::string, std::regex> patterns;
-bool matches(const std::string &name, const std::string &text) { return std::regex_match(text, patterns[name]); }
-PROGRAM
-}
-
-CORES=$(nproc 2>/dev/null || echo 2)
-say "first build: RocksDB and 500 crates, about $(estimate) minutes on this machine; later builds take seconds"
-JOBS=$(((CORES + 1) / 2)) scripts/build-rocksdb.sh >/dev/null &
-rocksdb=$!
-# These crates and their dependencies are two thirds of the build.
-[ $# -gt 0 ] || set -- --profile quick --locked
-cargo build "$@" --no-default-features -p meridian-session -p rpc -p history || { kill "$rocksdb"; wait "$rocksdb"; exit 1; }
-wait "$rocksdb" || say "going on without it: cargo will compile RocksDB, which takes half an hour more"
+if [ -z "${ROCKSDB_LEVEL:-}" ]; then
+    scripts/find-rocksdb.sh >/dev/null && exit
+    say "found no matching RocksDB; with micromamba, mamba or conda, this script would download one"
+fi
+scripts/build-rocksdb.sh >/dev/null

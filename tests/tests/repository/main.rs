@@ -7,4 +7,5 @@ mod documents;
 mod examples;
 mod gate;
 mod package;
+mod rocksdb;
 mod tidy;

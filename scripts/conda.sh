@@ -1,0 +1,19 @@
+#!/usr/bin/env bash
+# Installs a package of conda-forge into the cache, and prints its folder: conda.sh NAME=VERSION
+#
+# Fails if there is no micromamba, mamba or conda, or if the package cannot be had.
+set -euo pipefail
+
+cache=${MERIDIAN_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/meridian}
+folder=$cache/conda/${1/=/-}
+
+exec 9<"${BASH_SOURCE[0]}"
+flock 9
+if [ ! -e "$folder/.done" ]; then
+    installer=$(type -P micromamba || type -P mamba || type -P conda)
+    echo "conda: installing $1 from conda-forge" >&2
+    rm -rf "$folder"
+    "$installer" create --quiet --yes --prefix "$folder" --override-channels --channel conda-forge "$1" >&2
+    touch "$folder/.done"
+fi
+echo "$folder"
