@@ -25,6 +25,8 @@ CLIENTS = pathlib.Path(__file__).resolve().parent.parent / "tests/clients"
 PROJECT, INSTANCE, DATABASE = "suites", "suites", "compliance"
 URL = f"spanner+spanner:///projects/{PROJECT}/instances/{INSTANCE}/databases/{DATABASE}"
 OUTCOMES = ["passed", "failed", "skipped"]
+# The numbers of tests that Meridian must pass. docs/reference/differences.md explains the others.
+PASSED_MIN = {"system": 183, "system-without-intervals": 183, "sqlalchemy": 271}
 
 
 def say(text):
@@ -179,6 +181,10 @@ def main():
             finally:
                 servers.stop()
     show(results)
+    for (suite, server), tests in results.items():
+        passed = sum(outcome == "passed" for outcome, _ in tests.values())
+        if server == "Meridian" and not options.tests and passed < PASSED_MIN[suite]:
+            sys.exit(f"suites: {passed} tests of {suite} pass, fewer than {PASSED_MIN[suite]}")
 
 
 if __name__ == "__main__":
