@@ -7,48 +7,93 @@ MAKEFLAGS += --no-print-directory
 
 PROFILE ?= quick
 CARGO_FLAGS = --profile $(PROFILE) --locked
-# Only `sql::scan` needs DataFusion. `clippy` and `doc` check it, and `installs` runs it.
-LEAN_FLAGS = $(CARGO_FLAGS) --no-default-features
-# All controls use one set of packages, so that each crate is compiled only once with its faults.
-PLANTS_FLAGS = $(LEAN_FLAGS) --features plants \
-	-p meridian-world -p txn -p paxos -p meridian-session -p meridian-language -p meridian-sim-sql -p meridian-node
+# The package `sql` would bring DataFusion. `test-api` checks these two without it.
+EVERYTHING = --workspace --exclude sql --exclude meridian-released
+# Cargo builds the program for `timemaster`, the integration test of its package.
+SQL_CASES = --test sql_cases --test timemaster
+CARGO = scripts/cargo.sh
 ENV = scripts/setup.sh && . scripts/env.sh
 # Property tests draw the same examples each time; with another seed they look elsewhere.
 export PROPTEST_RNG_SEED ?= 1
 export BOLERO_RANDOM_SEED ?= 1
 TARGET := $(or $(CARGO_TARGET_DIR),target)
 
-.PHONY: help demo lab test sql ci controls installs setup build release package fmt fmt-check clippy lint-scripts doc bench peers images clean-demo
+PROGRAM = $(TARGET)/$(PROFILE)/meridian
+
+.PHONY: $(shell sed -nE 's/^([a-z-]+):.*/\1/p' Makefile)
 
 help: ## this list
 	@sed -nE 's/^([a-z-]+):[^#]*## (.*)/  make \1\t\2/p' Makefile | expand -t 20
 
-demo: ## a three-replica universe with two weeks of flights, and a prompt
-	@$(ENV) && cargo build $(CARGO_FLAGS) -p cli && \
-		scripts/demo.sh "$(TARGET)/$(PROFILE)/meridian"
+demo: build ## a three-replica universe with two weeks of flights, and a prompt
+	@scripts/demo.sh "$(PROGRAM)"
 
-lab: ## all experiments with clocks, and their pages opened in a browser
-	@$(ENV) && cargo build $(CARGO_FLAGS) -p cli && \
-		"$(TARGET)/$(PROFILE)/meridian" lab run-all --out lab-out && scripts/check-reports.sh lab-out
+lab: build ## all experiments with clocks, and their pages opened in a browser
+	@"$(PROGRAM)" lab run-all --out lab-out && scripts/check-reports.sh lab-out
 
-test: ## every test of the workspace, also after one has failed
-	@$(ENV) && cargo test $(LEAN_FLAGS) --workspace --no-fail-fast
+build: ## the program, as the demo and the tests use it
+	@$(CARGO) build --bin meridian
+
+check: ## before a commit: format, lints, the SQL cases, and the tests of changed packages
+	@scripts/steps.sh fmt-check clippy test-changed
+
+test: ## every test that needs only this repository, with the frozen API and the planted faults
+	@scripts/steps.sh test-build test-run test-docs test-api
+
+ci: ## what a change must pass: `test`, the linters and the documentation
+	@scripts/steps.sh setup fmt-check clippy lint-scripts features doc test
+
+full: ## `ci`, DataFusion, installs, the package, images, outside suites and long searches
+	@scripts/steps.sh ci searches suites alone datafusion installs package images
+
+# BASE is the commit to compare with.
+test-changed:
+	@changed=$$(scripts/changed-tests.sh "$(or $(BASE),HEAD)") && \
+		if [[ $$changed == *=repository* ]]; then $(CARGO) build -p client --examples; fi && \
+		scripts/test.sh $(SQL_CASES) $$changed
+
+test-build:
+	@$(CARGO) build $(EVERYTHING) --lib --bins --examples --tests --keep-going
+
+test-run:
+	@scripts/test.sh $(EVERYTHING) --tests
+
+test-docs:
+	@$(CARGO) test $(EVERYTHING) --doc --no-fail-fast
+
+# Checks the program and the frozen API as users build them: without the features that tests add.
+test-api:
+	@$(ENV) && cargo check $(CARGO_FLAGS) -p cli -p meridian-released --lib --bins
 
 sql: ## the SQL cases in tests/sql; FILES=text selects the files with this text in their path
-	@$(ENV) && SQL_FILES=$(FILES) cargo test $(LEAN_FLAGS) --workspace --test sql_cases -- --nocapture
+	@SQL_FILES=$(FILES) $(CARGO) test $(SQL_CASES) -- --nocapture cases_have
 
-ci: setup fmt-check clippy lint-scripts doc test controls ## what a change must pass: format, lints, documentation, tests
+controls: ## only the planted faults, which checkers must catch
+	@scripts/test.sh $(EVERYTHING) --test 'plant*'
+	@scripts/test.sh $(EVERYTHING) --test all --test rules --test access plants::
 
-controls: ## planted faults, which checkers must catch
-	@$(ENV) && cargo test $(PLANTS_FLAGS) --test plants --test plant_single_step --test plant_own_ballot
-	@$(ENV) && cargo test $(PLANTS_FLAGS) --test all plants
-	@$(ENV) && cargo test $(PLANTS_FLAGS) --test rules plants
-	@$(ENV) && cargo test $(PLANTS_FLAGS) --test access plants
+features:
+	@scripts/check-features.sh
+	@$(ENV) && cargo clippy $(CARGO_FLAGS) -p client --no-default-features -- -D warnings
 
-installs: ## `cargo install --git`, a project with a Git dependency, and a DataFusion program
-	@$(ENV) && cargo test $(LEAN_FLAGS) --workspace --test installs
-	@$(ENV) && cargo test $(CARGO_FLAGS) -p sql --lib --test scan
-	@$(ENV) && cargo run $(CARGO_FLAGS) -p meridian-released --features datafusion --example datafusion
+searches: build ## the random checkers, with new seeds
+	@scripts/searches.sh "$(PROGRAM)"
+
+suites: build ## the test suites of Google's Python packages
+	@scripts/suites.sh "$(PROGRAM)" --server Meridian
+
+alone: ## each released library by itself, because other packages can hide a missing feature
+	@$(ENV) && for package in $(filter-out cli sql tests,$(subst /Cargo.toml,,$(wildcard */Cargo.toml))); do \
+		cargo check $(CARGO_FLAGS) -p $$package || exit; done
+
+SCAN = $(CARGO_FLAGS) -p sql -p meridian-released --features datafusion
+datafusion: ## `sql::scan`: its tests, frozen API, example, lints and documentation
+	@$(ENV) && cargo test $(SCAN) && "$(TARGET)/$(PROFILE)/examples/datafusion"
+	@$(ENV) && cargo clippy $(SCAN) --all-targets -- -D warnings
+	@$(ENV) && RUSTDOCFLAGS="-D warnings" cargo doc $(SCAN) --no-deps
+
+installs: build ## `cargo install`, packing, and projects with a Git or a path dependency
+	@$(CARGO) test --test installs
 
 setup: ## install what is missing (libclang, RocksDB)
 	@scripts/setup.sh
@@ -58,11 +103,10 @@ release: export ROCKSDB_LEVEL := release
 release: ## the binary as it is published: slower to build, faster to run
 	@$(ENV) && cargo build $(CARGO_FLAGS) -p cli
 
-package: release ## a tarball and a .deb of the published binary, in dist/
-	@scripts/package.sh "$(TARGET)/release/meridian" dist
-
-build: ## the whole workspace
-	@$(ENV) && cargo build $(LEAN_FLAGS) --workspace
+# MERIDIAN names another binary to pack.
+package: ## a tarball and a .deb of the published binary, in dist/
+	@[ -n "$(MERIDIAN)" ] || $(MAKE) release
+	@scripts/package.sh "$(or $(MERIDIAN),$(TARGET)/release/meridian)" dist
 
 fmt: ## format the sources
 	@cargo fmt --all
@@ -71,18 +115,18 @@ fmt-check:
 	@cargo fmt --all --check
 
 clippy: ## lints, warnings are errors
-	@$(ENV) && cargo clippy $(CARGO_FLAGS) --workspace --all-targets -- -D warnings
+	@$(CARGO) clippy $(EVERYTHING) --all-targets -- -D warnings
 
 lint-scripts: ## shellcheck, ruff, mypy and deno on the scripts
 	@scripts/lint-scripts.sh
 
 doc: ## the API documentation, warnings are errors
-	@$(ENV) && export RUSTDOCFLAGS="-D warnings" && cargo doc $(CARGO_FLAGS) --no-deps --workspace
+	@RUSTDOCFLAGS="-D warnings" $(CARGO) doc $(EVERYTHING) --no-deps
 
 bench: PROFILE := release
 bench: export ROCKSDB_LEVEL := release
 bench: ## benchmarks, with the release profile
-	@$(ENV) && cargo bench --locked --workspace
+	@$(ENV) && cargo bench --locked
 
 # MERIDIAN names another binary to measure.
 peers: ## Meridian beside etcd and PostgreSQL; writes a table into docs/internals/performance.md

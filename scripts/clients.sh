@@ -14,6 +14,9 @@ cache=${MERIDIAN_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/meridian}
 wanted=$(printf '%s\n' "${PYTHON[@]}" "${NODE[@]}" | cksum | cut -d ' ' -f 1)
 folder=$cache/clients-$wanted
 
+# Tests run this script side by side, and only one may install.
+exec 9<"${BASH_SOURCE[0]}"
+flock 9
 missing=()
 python3 -m pip --version >/dev/null 2>&1 || missing+=(python3-pip)
 command -v npm >/dev/null || missing+=(nodejs npm)
@@ -23,7 +26,7 @@ if [ ${#missing[@]} -gt 0 ]; then
     [ "$(id -u)" -eq 0 ] || sudo="sudo -n"
     echo "clients: installing ${missing[*]} with apt-get" >&2
     $sudo apt-get update -qq >&2
-    $sudo env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends \
+    $sudo env DEBIAN_FRONTEND=noninteractive apt-get -o DPkg::Lock::Timeout=300 install -y -qq --no-install-recommends \
         "${missing[@]}" >&2
 fi
 

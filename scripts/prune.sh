@@ -2,7 +2,7 @@
 # Keeps a folder of build products below a size: prune.sh target/quick MEGABYTES
 #
 # Cargo never deletes a file. Each change of features or dependencies leaves another copy of every
-# program, 400 MB each, and of the compiler's incremental data. This script removes the oldest
+# program, 200 MB each, and of the compiler's incremental data. This script removes the oldest
 # copies. Cargo builds them again if it needs them. Compiled dependencies stay, because they take
 # longest to build.
 set -euo pipefail
@@ -14,7 +14,7 @@ size_kb() { du -sk "$1" | cut -f1; }
 used_kb=$(size_kb .)
 
 shopt -s nullglob
-products=(incremental/* deps/libsql-*.rlib)
+products=(incremental/* deps/libmeridian_*.rlib)
 for file in deps/* examples/*; do
     [[ ${file##*/} == *.* ]] || products+=("$file")
 done

@@ -66,7 +66,8 @@ fn version() -> &'static str {
         let version = env!("CARGO_PKG_VERSION");
         let commit = env!("MERIDIAN_COMMIT");
         let reads = format!("reads universes, backups and messages up to level {NEWEST}");
-        format!("{version} (commit {commit})\n{reads}")
+        let plants = if proto::plant::AVAILABLE { "\nfeatures: plants" } else { "" };
+        format!("{version} (commit {commit})\n{reads}{plants}")
     })
 }
 

@@ -172,7 +172,7 @@ fn wrong_command_lines_end_with_2() {
     let mut two = meridian();
     two.args(["sql", "--replicas", "2", "--data"]).arg(universe.data());
     let mut plant = meridian();
-    plant.args(["sim", "bank", "--seed", "1", "--plant", "commit-wait-off"]);
+    plant.args(["sim", "bank", "--seed", "1", "--plant", "no-such-fault"]);
     let mut unknown = meridian();
     unknown.arg("sqll");
     let mut seeds = meridian();

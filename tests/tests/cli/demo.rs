@@ -1,17 +1,18 @@
 //! Tests that the `meridian demo` cluster serves clients and operators. No matter how the demo
 //! exits, it leaves no processes behind. After Ctrl-C, it leaves no temporary files either.
 
-use crate::support::{Process, meridian, run};
+use crate::support::{Process, binary, meridian, run};
+use std::fs::File;
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 /// Allows only one demo at a time, because each demo looks for free ports.
-fn alone_here() -> MutexGuard<'static, ()> {
-    static ONE: Mutex<()> = Mutex::new(());
-    ONE.lock().unwrap_or_else(PoisonError::into_inner)
+fn alone_here() -> File {
+    let lock = File::open(binary()).expect("the binary exists");
+    lock.lock().expect("it can be locked");
+    lock
 }
 
 const PATIENCE: Duration = Duration::from_secs(60);

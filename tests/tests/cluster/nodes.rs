@@ -76,7 +76,6 @@ impl Cluster {
     pub fn of(plan: Plan) -> Cluster {
         let is_measured = std::env::var_os("MERIDIAN_FAULT_TABLE").is_some();
         let one = is_measured.then(|| ONE.lock().unwrap_or_else(PoisonError::into_inner));
-        binary(); // build the binary before any time limit begins
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(1)
             .enable_all()

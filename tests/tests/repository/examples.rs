@@ -1,21 +1,14 @@
-//! Runs the Rust API examples in `client/examples/`, and compiles `client` without RocksDB.
+//! Runs the Rust API examples in `client/examples/`.
 
 use crate::support::servers::Servers;
-use crate::support::{Process, cargo, folder_of_builds, run};
+use crate::support::{Process, folder_of_builds, run};
 use std::io::{Read, Write};
 use std::net::TcpStream;
-use std::path::PathBuf;
 use std::process::Command;
-use std::sync::OnceLock;
 
-/// A command that runs an example. All examples are built once.
+/// A command that runs an example. `make test` builds them.
 fn example(name: &str) -> Command {
-    static FOLDER: OnceLock<PathBuf> = OnceLock::new();
-    let folder = FOLDER.get_or_init(|| {
-        run(&mut cargo(&["build", "-p", "client", "--examples"])).ok();
-        folder_of_builds().join("examples")
-    });
-    Command::new(folder.join(name))
+    Command::new(folder_of_builds().join("examples").join(name))
 }
 
 #[test]
@@ -35,14 +28,6 @@ fn a_program_reads_the_past() {
     let prices: Vec<&str> = printed.lines().filter_map(|line| line.rsplit(' ').next()).collect();
     assert_eq!(prices[..3], ["100", "120", "90"], "{printed}");
     assert_eq!(prices.last(), Some(&"90"), "{printed}");
-}
-
-/// `client` also compiles without the `embedded` feature. The examples cannot show this, because
-/// Cargo compiles them with all features.
-#[test]
-fn a_program_can_connect_without_the_embedded_half() {
-    let mut client = cargo(&["rustc", "-p", "client", "--lib", "--no-default-features"]);
-    run(client.args(["--", "--deny", "warnings"])).ok();
 }
 
 /// Sends a request without a body, and returns the last line of the response.

@@ -28,6 +28,8 @@ fn skipped_and_ignored_tests_are_counted() {
         format!("{MODE}=1 '{}' --test-threads=2 --exact {name}", program.display()),
         "echo 'test slow ... ignored, takes a day'".to_owned(),
         "echo 'test result: ok. 3 passed; 0 failed; 1 ignored; 0 measured'".to_owned(),
+        "echo '    SKIP [   ] paxos long'".to_owned(),
+        "echo 'step doc: 2 s'; echo 'slow test 9.0 s'".to_owned(),
         "exit $(STATUS)".to_owned(),
     ];
     write(folder.path(), "Makefile", &format!("ci:\n\t@{}\n", steps.join("\n\t@")));
@@ -38,12 +40,49 @@ fn skipped_and_ignored_tests_are_counted() {
         let ended = run(gate.env("MERIDIAN_CACHE", folder.path().join("cache")));
         assert_eq!(ended.code == Some(0), status == "0", "{ended:?}");
         let lines: Vec<&str> = ended.stdout.lines().collect();
-        let [.., skipped, ignored, last] = lines[..] else { panic!("{ended:?}") };
+        let [.., slow, step, skipped, ignored, by_nextest, last] = lines[..] else {
+            panic!("{ended:?}")
+        };
         assert!(skipped.starts_with(&format!("ci: skipped test {name} (")), "{skipped}");
         assert!(skipped.ends_with("): the tool is missing"), "{skipped}");
         assert_eq!(ignored, "ci: test slow ... ignored, takes a day");
-        assert!(last.starts_with(result) && last.ends_with("; tests skipped: 2"), "{last}");
+        assert!(by_nextest.ends_with("paxos long"), "{by_nextest}");
+        assert_eq!([slow, step], ["ci: slow test 9.0 s", "ci: step doc: 2 s"]);
+        assert!(last.starts_with(result) && last.ends_with("; tests skipped: 3"), "{last}");
     }
+}
+
+#[test]
+fn every_step_runs_and_a_failed_one_fails_the_whole() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    write(folder.path(), "Makefile", "bad:\n\t@false\ngood:\n\t@echo made\n");
+    let steps = |goals: &[&str]| {
+        let mut steps = Command::new(repository().join("scripts/steps.sh"));
+        run(steps.args(goals).current_dir(folder.path()).env_remove("MAKEFLAGS"))
+    };
+    assert_eq!(steps(&["good"]).ok(), "made\n");
+    steps(&["bad", "good"]).fails(&["step good: ", "step bad: FAILED"]);
+}
+
+#[test]
+fn a_change_selects_the_tests_of_its_innermost_package() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = folder.path();
+    let git = |words: &[&str]| run(Command::new("git").args(words).current_dir(folder)).ok();
+    write(folder, "a/Cargo.toml", "name = \"outer\"\n");
+    write(folder, "a/b/Cargo.toml", "name = \"inner\"\n[[test]]\nname = \"one\"\n");
+    for file in ["src/lib.rs", "tests/one.rs", "tests/all/main.rs", "tests/support/mod.rs"] {
+        write(&folder.join("a/b"), file, "");
+    }
+    git(&["init", "--quiet"]);
+    git(&["add", "."]);
+    let base = git(&["write-tree"]);
+    let script = repository().join("scripts/changed-tests.sh");
+    let selected = || run(Command::new(&script).arg(base.trim()).current_dir(folder)).ok();
+    write(folder, "README.md", "");
+    assert_eq!(selected(), "");
+    write(folder, "a/b/src/new.rs", "");
+    assert_eq!(selected(), "--lib\n--package=inner\n--test=all\n--test=one\n");
 }
 
 #[test]

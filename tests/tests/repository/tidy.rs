@@ -11,9 +11,6 @@
 //! | [`links_lead_somewhere`] | documents must keep up with the code |
 //! | [`no_path_of_a_machine`] | the text must be valid on every machine |
 //! | [`every_dependency_has_a_reason`] | a crate is easier to add than to remove |
-//! | [`features::one_feature_set`] | otherwise dependencies are compiled once per selection of crates |
-//! | [`features::programs_need_no_datafusion`] | only `sql::scan` is worth its build time |
-//! | [`features::only_embedded_universes_need_rocksdb`] | RocksDB accounts for most of the build time |
 //! | [`messages::no_code_reads_a_message`] | messages contain values of users, and their wording changes |
 //! | [`parser::the_parser_stands_alone`] | syntax must not depend on planning or execution |
 //! | [`modes::new_files_are_private`] | other users of a machine must not read rows |
@@ -28,7 +25,6 @@
 //! The scanning functions take text and return findings, so each rule can also be tested with a
 //! violation.
 
-mod features;
 mod layers;
 mod messages;
 mod modes;

@@ -1,8 +1,7 @@
 //! Runs the real binary on temporary folders.
 //!
-//! The binary is built once per test process, using the same profile as the tests, so it is never
-//! older than the sources. Folders are removed and processes are killed when the values that own
-//! them are dropped.
+//! The `make` goals build the binary beside the tests. Folders are removed and processes are killed
+//! when the values that own them are dropped.
 #![allow(dead_code, reason = "each test binary uses a part of it")]
 
 pub mod node;
@@ -287,7 +286,7 @@ pub fn meridian() -> Command {
     Command::new(binary())
 }
 
-/// The path to the binary, which is built once. The `MERIDIAN_BINARY` environment variable can
+/// The path to the binary. The `MERIDIAN_BINARY` environment variable can
 /// point to a different binary.
 pub fn binary() -> &'static Path {
     static BINARY: OnceLock<PathBuf> = OnceLock::new();
@@ -295,9 +294,9 @@ pub fn binary() -> &'static Path {
         if let Some(given) = env::var_os("MERIDIAN_BINARY") {
             return given.into();
         }
-        let status = cargo(&["build", "-p", "cli"]).status().expect("cargo runs");
-        assert!(status.success(), "the binary does not build");
-        folder_of_builds().join("meridian")
+        let built = folder_of_builds().join("meridian");
+        assert!(built.exists(), "{} is missing: run `make build`", built.display());
+        built
     })
 }
 
@@ -306,27 +305,4 @@ pub fn folder_of_builds() -> PathBuf {
     // The test's path is `target/PROFILE/deps/this-test`.
     let test = env::current_exe().expect("a test has a path");
     test.ancestors().nth(2).expect("tests are in target/PROFILE/deps").to_owned()
-}
-
-/// A cargo command that runs in the repository, with this test's profile and target folder.
-pub fn cargo(command: &[&str]) -> Command {
-    let folder = folder_of_builds();
-    let profile = match folder.file_name().and_then(|name| name.to_str()) {
-        Some("debug") => "dev",
-        Some(name) => name,
-        None => panic!("{} names no profile", folder.display()),
-    };
-    let mut cargo = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-    // Remove the variables that `cargo test` sets for this package. Otherwise other crates' build
-    // scripts would see a changed environment and rerun, both in this build and in the next.
-    for (name, _) in env::vars_os() {
-        let name = name.to_string_lossy();
-        if name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_") {
-            cargo.env_remove(&*name);
-        }
-    }
-    cargo.current_dir(repository()).args(command).args(["--quiet", "--locked"]);
-    cargo.args(["--profile", profile, "--target-dir"]);
-    cargo.arg(folder.parent().expect("a profile's folder is in the target folder"));
-    cargo
 }

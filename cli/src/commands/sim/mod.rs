@@ -221,7 +221,6 @@ fn list_plants() {
 
 #[cfg(feature = "plants")]
 fn plant_fault(fault: Plant) -> Result<(), Exit> {
-    debug_assert!(plant::AVAILABLE);
     plant::plant(Some(fault));
     Ok(())
 }

@@ -4,10 +4,23 @@
 use crate::universe::Universe;
 use crate::{keys, lifetimes, matrix};
 use proto::plant::{Fault, plant_fault};
+use std::env;
+use std::process::Command;
 use std::time::Duration;
+
+const NAME: &str = "plants::the_tests_catch_every_planted_fault";
+/// Set in the process that runs only this test.
+const ALONE: &str = "MERIDIAN_TEST_ALONE";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_tests_catch_every_planted_fault() {
+    // The faults must not reach the other tests of this binary.
+    if env::var_os(ALONE).is_none() {
+        let mut alone = Command::new(env::current_exe().expect("it runs"));
+        let ended = alone.env(ALONE, "1").args(["--exact", NAME]).output().expect("it starts");
+        let printed = String::from_utf8_lossy(&ended.stdout);
+        return assert!(ended.status.success() && printed.contains(NAME), "{printed}");
+    }
     let universe = Universe::with_shop().await;
     let has = |wrong: Vec<String>, words| wrong.iter().any(|line| line == words);
     for fault in Fault::OF_ACCESS {

@@ -1,0 +1,14 @@
+#!/usr/bin/env bash
+# Runs cargo as all daily builds do, so that none compiles a crate again: cargo.sh COMMAND [ARGUMENT…]
+#
+# Cargo unites the features of the selected packages, and `cli` and `tests` together have all of them.
+# Add other packages with `-p`, and choose what to build with `--bin`, `--lib` or `--test`.
+set -euo pipefail
+cd "$(dirname "${BASH_SOURCE[0]}")/.."
+scripts/setup.sh
+. scripts/env.sh
+
+read -ra command <<<"${1:?usage: cargo.sh COMMAND [ARGUMENT…]}"
+profile=--profile
+[ "${command[0]}" != nextest ] || profile=--cargo-profile
+exec cargo "${command[@]}" "$profile" "${PROFILE:-quick}" --locked -p cli -p tests --features cli/plants "${@:2}"

@@ -1,0 +1,24 @@
+#!/usr/bin/env bash
+# Runs the random checkers with seeds that the tests do not use: searches.sh PATH/TO/meridian
+#
+#   SEED   the first seed (default: a random one)
+#   SCALE  multiplies the numbers of seeds (default: 1)
+set -euo pipefail
+
+meridian=${1:?usage: searches.sh PATH/TO/meridian}
+first=${SEED:-$((1000 * (RANDOM + 1)))}
+status=0
+
+# search COUNT COMMAND…
+search() {
+    local seeds=$first..$((first + $1 * ${SCALE:-1}))
+    echo "searches: meridian ${*:2} --seeds $seeds"
+    "$meridian" "${@:2}" --seeds "$seeds" || status=1
+}
+
+search 100 sim all
+search 50 check queries
+search 200 check schemas
+search 50 check statements
+search 50 check values
+exit "$status"
