@@ -174,12 +174,12 @@ mod tests {
     fn equal_seeds_have_equal_traces() {
         for scenario in Scenario::ALL {
             let run = |seed| one(scenario, seed, false).unwrap();
-            for seed in [3, 4] {
-                let a = run(seed);
-                let b = run(seed);
+            let [first, second] = [3, 4].map(|seed| {
+                let (a, b) = (run(seed), run(seed));
                 assert_eq!((a.trace_hash, a.tally.events), (b.trace_hash, b.tally.events));
-            }
-            assert_ne!(run(3).trace_hash, run(5).trace_hash);
+                a.trace_hash
+            });
+            assert_ne!(first, second);
         }
     }
 }

@@ -1,0 +1,31 @@
+//! The order in which tests search for a planted fault. Tests of other crates include this file.
+
+/// The faults that only late seeds show, each with such a seed. When the protocol changes, a search
+/// still tries all seeds, and prints the new one.
+const KNOWN: &[(&str, u64)] = &[
+    ("range-unlocked", 9),
+    ("log-unsynced", 25),
+    ("own-ballot-off", 21),
+    ("lease-vote-unsynced", 10),
+    ("lease-at-start-only", 55),
+    ("abdicate-early", 8),
+    ("old-snapshot-wins", 57),
+    ("config-without-own-ballot", 15),
+    ("prepare-unlogged", 20),
+    ("early-release-without-wait", 45),
+    ("retire-early", 61),
+    ("retire-drops-votes", 9),
+    ("foreign-entry-deleted", 26),
+    ("undo-loses-columns", 56),
+    ("timestamp-split", 17),
+];
+
+/// Returns a seed below `count` that shows a fault.
+#[track_caller]
+pub fn search(fault: &str, count: u64, shows: impl Fn(u64) -> bool) -> u64 {
+    let first = KNOWN.iter().find(|(name, _)| *name == fault).map_or(0, |(_, seed)| *seed);
+    let found = (first..count).chain(0..first).find(|seed| shows(*seed));
+    let seed = found.unwrap_or_else(|| panic!("none of {count} seeds shows {fault}"));
+    println!("seed {seed} shows {fault}");
+    seed
+}
