@@ -90,7 +90,12 @@ fn clocks_are_shown_and_made_wrong_at_the_prompt() {
     let lines: Vec<&str> = shown.lines().filter(|line| line.contains("simulated")).collect();
     assert_eq!(lines.len(), 7, "{shown}");
     for (line, name) in lines.iter().zip(["n1", "n2", "n3", "client", "n2", "n2", "client"]) {
-        assert!(line.starts_with(name) && line.contains("synchronized"), "{line}");
+        assert!(line.starts_with(name), "{line}");
+    }
+    for (at, line) in lines.iter().enumerate() {
+        // A new offset is a jump, which n2 takes for drift if it has polled since.
+        let has_noticed = (4..=5).contains(&at) && line.contains("it drifts at");
+        assert!(line.contains(if has_noticed { "broken" } else { "synchronized" }), "{line}");
     }
     assert!(lines[4].contains("ahead by 1 ms, drifts +150 µs/s, lies by 2 ms, hasty"), "{shown}");
     assert!(lines[5].ends_with("not off"), "{shown}");
