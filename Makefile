@@ -84,7 +84,7 @@ suites: build ## the test suites of Google's Python packages
 
 alone: ## each released library by itself, because other packages can hide a missing feature
 	@$(ENV) && for package in $(filter-out cli sql tests,$(subst /Cargo.toml,,$(wildcard */Cargo.toml))); do \
-		cargo check $(CARGO_FLAGS) -p $$package || exit; done
+		cargo check $(CARGO_FLAGS) -p $$package || failed=1; done; [ -z "$$failed" ]
 
 SCAN = $(CARGO_FLAGS) -p sql -p meridian-released --features datafusion
 datafusion: ## `sql::scan`: its tests, frozen API, example, lints and documentation
