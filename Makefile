@@ -103,6 +103,11 @@ release: export ROCKSDB_LEVEL := release
 release: ## the binary as it is published: slower to build, faster to run
 	@$(ENV) && cargo build $(CARGO_FLAGS) -p cli
 
+measure: PROFILE := measure
+measure: export ROCKSDB_LEVEL := release
+measure: ## a binary for measurements, which is quick to build again after a change
+	@$(ENV) && cargo build $(CARGO_FLAGS) -p cli
+
 # MERIDIAN names another binary to pack.
 package: ## a tarball and a .deb of the published binary, in dist/
 	@[ -n "$(MERIDIAN)" ] || $(MAKE) release
