@@ -26,7 +26,7 @@ PROJECT, INSTANCE, DATABASE = "suites", "suites", "compliance"
 URL = f"spanner+spanner:///projects/{PROJECT}/instances/{INSTANCE}/databases/{DATABASE}"
 OUTCOMES = ["passed", "failed", "skipped"]
 # The numbers of tests that Meridian must pass. docs/reference/differences.md explains the others.
-PASSED_MIN = {"system": 183, "system-without-intervals": 183, "sqlalchemy": 271}
+PASSED_MIN = {"system": 188, "system-without-intervals": 187, "sqlalchemy": 271}
 
 
 def say(text):
