@@ -7,7 +7,8 @@ set -euo pipefail
 cache=${MERIDIAN_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/meridian}
 folder=$cache/conda/${1/=/-}
 
-exec 9<"${BASH_SOURCE[0]}"
+mkdir -p "$cache"
+exec 9>"$cache/conda.lock"
 flock 9
 if [ ! -e "$folder/.done" ]; then
     installer=$(type -P micromamba || type -P mamba || type -P conda)
