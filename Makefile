@@ -5,7 +5,7 @@ SHELL := bash
 .DEFAULT_GOAL := help
 MAKEFLAGS += --no-print-directory
 
-PROFILE ?= quick
+PROFILE = quick
 CARGO_FLAGS = --profile $(PROFILE) --locked
 # The package `sql` would bring DataFusion. `test-api` checks these two without it.
 EVERYTHING = --workspace --exclude sql --exclude meridian-released
