@@ -122,7 +122,7 @@ Examples:
   meridian sim --list-plants                 list the faults that can be planted
   meridian sim bank --seeds 0..200 --plant commit-wait-off
                                              plant a fault, which a checker must find (needs a build
-                                             with --features plants)
+                                             from `make build`)
 
 The exit code is 1 when a guarantee was violated. The output names the checker, its rule and the
 seed.";
@@ -229,8 +229,7 @@ fn plant_fault(fault: Plant) -> Result<(), Exit> {
 fn plant_fault(fault: Plant) -> Result<(), Exit> {
     debug_assert!(!plant::planted(fault));
     Err(Exit::Usage(format!(
-        "this build cannot plant {}\nHint: build the program with \
-         `cargo build --profile quick -p cli --features plants`",
+        "this build cannot plant {}\nHint: build the program with `make build`",
         fault.name()
     )))
 }
