@@ -63,7 +63,7 @@ pub(crate) struct Acceptor {
     pub durable: Slot,
     /// Whether the last installed snapshot, or the last new seat, is on disk.
     pub settled: bool,
-    lease_us: u64,
+    pub lease_us: u64,
 }
 
 impl Acceptor {
@@ -104,9 +104,14 @@ impl Acceptor {
         out.writes.push(Write::HardState(self.hard));
     }
 
+    /// Whether the promised ballot has released its votes. It then gets no more.
+    pub fn is_released(&self) -> bool {
+        self.hard.promised <= self.vote.released
+    }
+
     /// Grants the timed vote to the promised ballot until `now().latest + lease` (L1).
     pub fn grant(&mut self, now: Interval, out: &mut Output) {
-        if self.hard.promised <= self.vote.released {
+        if self.is_released() {
             return; // the leader has released the vote, so this is an old message
         }
         let until = now.latest().plus_micros(self.lease_us);
@@ -142,7 +147,7 @@ impl Acceptor {
 
     /// Extends the vote to `until`. The server has already persisted this time (L1).
     pub fn extend(&mut self, until: Timestamp) {
-        if self.hard.promised > self.vote.released && self.hard.vote == self.hard.promised {
+        if !self.is_released() && self.hard.vote == self.hard.promised {
             self.vote.granted = self.vote.granted.max(until);
             self.hard.vote_until = self.hard.vote_until.max(until);
         }

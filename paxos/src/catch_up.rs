@@ -38,12 +38,11 @@ pub(crate) struct Receiving {
 
 impl Replica {
     pub(crate) fn on_gap(&mut self, now: Interval, from: NodeId, gap: Gap, out: &mut Output) {
-        let Gap { ballot, prev, hint, sent } = gap;
+        let Gap { ballot, prev, hint, .. } = gap;
         let Role::Leader(leading) = &mut self.role else { return };
         if leading.ballot != ballot {
             return;
         }
-        leading.lease.count(from, sent);
         let Some(peer) = leading.peers.get_mut(&from) else { return };
         peer.hear(now);
         // A reply is stale if the member has since accepted more entries, or if a newer probe is in

@@ -27,7 +27,7 @@ pub(crate) struct Candidacy {
     /// ignored, because it may be addressed to an earlier replica on this node that used the same
     /// ballot.
     sent: Timestamp,
-    /// For each voter that promised, a lower bound on when the request was sent (L2).
+    /// For each voter that promised, a time before which its vote does not expire (L2).
     promised: BTreeMap<NodeId, Timestamp>,
 }
 
@@ -151,13 +151,15 @@ impl Replica {
         from: NodeId,
         ballot: Ballot,
         sent: Timestamp,
+        vote_ms: u64,
         out: &mut Output,
     ) {
+        let until = self.end_of_vote(sent, vote_ms);
         let Role::Candidate(candidacy) = &mut self.role else { return };
         if candidacy.ballot != ballot || candidacy.sent != sent {
             return;
         }
-        candidacy.promised.insert(from, sent);
+        candidacy.promised.insert(from, until);
         let promised = &candidacy.promised;
         // This replica's own promise is required too. Like any promise, it arrives only after the
         // disk write (P1), so the ballot is persisted before the replica becomes leader.
@@ -183,7 +185,7 @@ impl Replica {
         self.leader = Some(self.config.node);
         self.acceptor.held = self.acceptor.log.last_slot();
         // L2: the lease starts once the quorum has replied.
-        let lease = Lease::new(now.latest(), promised, self.config.lease_ms * 1_000);
+        let lease = Lease::new(now.latest(), promised);
         let opening = self.acceptor.held.next();
         let truncate = self.acceptor.log.base().slot;
         let own_disk = OwnDisk::new(self.config.heartbeat_ms * 500, self.config.lease_ms * 1_000);

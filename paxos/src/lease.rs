@@ -11,10 +11,15 @@
 //! The leader measures its lease from an instant *before* its request, while the voter measures its
 //! vote from an instant *after* the request. Each uses the conservative end of its clock interval.
 //! So by the time a quorum may promise another ballot, the lease has expired on every clock (L3).
+//!
+//! Voters may grant votes of different lengths, and may change them at any time. So each reply
+//! comes with the length of its vote, and the leader counts only that (L8).
 
+use crate::config::Config;
 use crate::configuration::Configuration;
 use crate::message::Output;
-use crate::replica::Replica;
+use crate::replica::{Replica, Role};
+use proto::plant::{Fault, has_fault};
 use proto::{Ballot, NodeId};
 use std::collections::BTreeMap;
 use truetime::{Interval, Timestamp};
@@ -24,40 +29,36 @@ use truetime::{Interval, Timestamp};
 pub(crate) struct Lease {
     /// When the quorum had replied. Every timestamp that this leader assigns is later (L2, L4).
     pub start: Timestamp,
-    /// For each voter, a lower bound on when its most recently acknowledged request was sent (L2).
-    counted: BTreeMap<NodeId, Timestamp>,
-    length_us: u64,
+    /// For each voter, a time before which its vote does not expire (L2).
+    votes: BTreeMap<NodeId, Timestamp>,
 }
 
 impl Lease {
-    pub fn new(start: Timestamp, counted: BTreeMap<NodeId, Timestamp>, length_us: u64) -> Lease {
-        Lease { start, counted, length_us }
+    pub fn new(start: Timestamp, votes: BTreeMap<NodeId, Timestamp>) -> Lease {
+        Lease { start, votes }
     }
 
-    /// Counts a voter's reply towards the lease. `sent` is a lower bound on when the request was
-    /// sent.
-    pub fn count(&mut self, voter: NodeId, sent: Timestamp) {
-        let counted = self.counted.entry(voter).or_default();
-        *counted = sent.max(*counted);
+    /// Counts a vote that does not expire before `until`.
+    pub fn count(&mut self, voter: NodeId, until: Timestamp) {
+        let counted = self.votes.entry(voter).or_default();
+        *counted = until.max(*counted);
     }
 
-    /// Returns when the lease ends, which is one lease period after the latest request that a
-    /// quorum acknowledged. The lease is valid while `before(end)` holds (L2). `Timestamp::MIN`
-    /// means that there is no lease.
+    fn vote_of(&self, voter: NodeId) -> Timestamp {
+        self.votes.get(&voter).copied().unwrap_or_default()
+    }
+
+    /// Returns when the lease ends, which is when the votes stop being a quorum. The lease is valid
+    /// while `before(end)` holds (L2). `Timestamp::MIN` means that there is no lease.
     pub fn end(&self, configuration: &Configuration) -> Timestamp {
-        let counted = |voter| self.counted.get(&voter).copied().unwrap_or_default();
-        match configuration.reached(counted) {
-            Timestamp::MIN => Timestamp::MIN,
-            instant => instant.plus_micros(self.length_us),
-        }
+        configuration.reached(|voter| self.vote_of(voter))
     }
 
-    /// Returns the time after which the leader must step down. This is two lease periods after the
-    /// last request that both a quorum and the leader's own disk acknowledged. If the leader stayed
-    /// on, its heartbeats would only keep another leader from being elected (P8).
-    pub fn step_down_after(&self, me: NodeId, configuration: &Configuration) -> Timestamp {
-        let own = self.counted.get(&me).copied().unwrap_or_default().plus_micros(self.length_us);
-        self.end(configuration).min(own).plus_micros(self.length_us)
+    /// Returns the time after which the leader must step down. This is one lease period after the
+    /// lease, or the vote on the leader's own disk, has expired. If the leader stayed on, its
+    /// heartbeats would only keep another leader from being elected (P8).
+    pub fn step_down_after(&self, config: &Config, configuration: &Configuration) -> Timestamp {
+        self.end(configuration).min(self.vote_of(config.node)).plus_micros(config.lease_ms * 1_000)
     }
 }
 
@@ -85,6 +86,35 @@ impl TimedVote {
 }
 
 impl Replica {
+    /// Sets the length of the votes that this replica grants from now on. Its leaders must learn
+    /// that length through [`step_with_vote`](Self::step_with_vote) (L8).
+    #[doc(hidden)]
+    pub fn set_lease(&mut self, lease_ms: u64) {
+        self.config.lease_ms = lease_ms;
+        self.acceptor.lease_us = lease_ms * 1_000;
+    }
+
+    /// Counts a vote of `member` that is on its disk, and does not expire before `until` (L2).
+    #[doc(hidden)]
+    pub fn count_vote(&mut self, member: NodeId, until: Timestamp) {
+        if let Role::Leader(leading) = &mut self.role {
+            leading.lease.count(member, until);
+        }
+    }
+
+    /// Returns a time before which a vote does not expire, if its request left after `sent`.
+    pub(crate) fn end_of_vote(&self, sent: Timestamp, vote_ms: u64) -> Timestamp {
+        let ms = if has_fault(Fault::LeaseLongerThanVote) { self.config.lease_ms } else { vote_ms };
+        if sent == Timestamp::MIN { sent } else { sent.plus_micros(ms * 1_000) }
+    }
+
+    /// Counts the vote in a reply to the leader of `ballot`.
+    pub(crate) fn count_reply(&mut self, from: NodeId, ballot: Ballot, until: Timestamp) {
+        if self.leading() == Some(ballot) {
+            self.count_vote(from, until);
+        }
+    }
+
     /// Gives up the lease and renews the vote. The clock was wrong until `now` (T5), so its earlier
     /// readings cannot be trusted, and the lease may have expired unnoticed. Conversely, the vote
     /// may still be binding even if it appears to have expired, so it is granted again for a full

@@ -292,6 +292,7 @@ impl Replica {
         if !self.follow_ballot(now, from, ballot, out) {
             return;
         }
+        let sent = if self.acceptor.is_released() { Timestamp::MIN } else { sent }; // L8
         let wrote = !entries.is_empty();
         match self.acceptor.accept(prev, entries, self.chosen, out) {
             Err(hint) => {
@@ -303,7 +304,7 @@ impl Replica {
                 self.truncate(truncate, out);
                 let upto = self.acceptor.held;
                 let applied = self.applied;
-                let asleep = sleep && self.fall_asleep();
+                let asleep = sleep && !self.acceptor.is_released() && self.fall_asleep();
                 let accepted = Accepted { ballot, upto, applied, asleep, sent };
                 out.send_after.push((from, Message::Accepted(accepted)));
                 if wrote {
@@ -344,7 +345,7 @@ impl Replica {
         accepted: Accepted,
         out: &mut Output,
     ) {
-        let Accepted { ballot, upto, applied, asleep, sent } = accepted;
+        let Accepted { ballot, upto, applied, asleep, .. } = accepted;
         let held = self.acceptor.held;
         let me = self.config.node;
         let Role::Leader(leading) = &mut self.role else { return };
@@ -352,7 +353,6 @@ impl Replica {
             return;
         }
         assert!(upto <= held, "P2: {from} accepted {upto} beyond what was proposed, {held}");
-        leading.lease.count(from, sent);
         if from == me {
             leading.own_accepted = upto.max(leading.own_accepted);
         } else if let Some(peer) = leading.peers.get_mut(&from) {

@@ -162,10 +162,22 @@ impl Replica {
         message: Message,
         out: &mut Output,
     ) {
+        self.step_with_vote(now, from.into(), message, self.config.lease_ms, out);
+    }
+
+    /// Like [`step`](Self::step). If the message grants a vote, that lasts `vote_ms` or longer (L8).
+    #[doc(hidden)]
+    pub fn step_with_vote(
+        &mut self,
+        now: Interval,
+        sender: ReplicaId,
+        message: Message,
+        vote_ms: u64,
+        out: &mut Output,
+    ) {
         if !message.is_sane() {
             return;
         }
-        let sender = from.into();
         let ReplicaId { node: from, seat } = sender;
         let own = from == self.config.node;
         let counts = own || self.acceptor.log.configuration().has(from, seat);
@@ -187,10 +199,16 @@ impl Replica {
                 self.on_pre_vote_reply(now, from, ballot, free, promised, out);
             }
             Message::Promise { ballot, sent } if counts => {
-                self.on_promise(now, from, ballot, sent, out);
+                self.on_promise(now, from, ballot, sent, vote_ms, out);
             }
-            Message::Accepted(accepted) if counts => self.on_accepted(now, from, accepted, out),
-            Message::Gap(gap) if counts => self.on_gap(now, from, gap, out),
+            Message::Accepted(accepted) if counts => {
+                self.count_reply(from, accepted.ballot, self.end_of_vote(accepted.sent, vote_ms));
+                self.on_accepted(now, from, accepted, out);
+            }
+            Message::Gap(gap) if counts => {
+                self.count_reply(from, gap.ballot, self.end_of_vote(gap.sent, vote_ms));
+                self.on_gap(now, from, gap, out);
+            }
             Message::ChunkTaken { ballot, id, next } if counts => {
                 self.on_chunk_taken(now, from, ballot, id, next, out);
             }
@@ -212,7 +230,7 @@ impl Replica {
         }
         if let Role::Leader(leading) = &self.role {
             let configuration = self.acceptor.log.configuration();
-            let step_down = leading.lease.step_down_after(self.config.node, configuration);
+            let step_down = leading.lease.step_down_after(&self.config, configuration);
             if now.after(step_down) && now.after(self.patient_until) {
                 return self.follow(now, None, out);
             }

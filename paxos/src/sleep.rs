@@ -60,9 +60,7 @@ impl Replica {
     /// sent after `sent`, while the group was asleep on both nodes. If `member` is the leader
     /// itself, the call means that the leader's own vote is on disk.
     pub fn vouched(&mut self, member: NodeId, sent: Timestamp) {
-        if let Role::Leader(leading) = &mut self.role {
-            leading.lease.count(member, sent);
-        }
+        self.count_vote(member, self.end_of_vote(sent, self.config.lease_ms));
     }
 
     /// Extends the timed vote to `until`. The server has already granted this time to the leader's

@@ -276,6 +276,8 @@ pub enum Fault {
     GapIgnored = 30,
     /// The transactions of one timestamp become several batches (breaks F18).
     TimestampSplit = 31,
+    /// A leader counts each vote with its own length of a lease (breaks L8).
+    LeaseLongerThanVote = 32,
 }
 
 impl Fault {
@@ -361,6 +363,7 @@ impl Fault {
             Fault::TrimUnannounced => "trim-unannounced",
             Fault::GapIgnored => "gap-ignored",
             Fault::TimestampSplit => "timestamp-split",
+            Fault::LeaseLongerThanVote => "lease-longer-than-vote",
         }
     }
 }
