@@ -6,7 +6,8 @@
 //!      └───────────────────────────┴────────────────────────────────┴──────────────────────┘
 //!        a newer ballot or a message of another leader; for a leader also: no quorum in time
 //! ```
-//! A replica that is not elected in time starts over with the pre-vote.
+//! A replica that is not elected in time starts over with the pre-vote. A pre-vote binds no voter,
+//! so it begins a round trip before the votes expire.
 
 use crate::ballot::Position;
 use crate::lease::Lease;
@@ -26,28 +27,73 @@ pub(crate) struct Candidacy {
     /// When the candidate sent its requests. A promise that does not echo this timestamp is
     /// ignored, because it may be addressed to an earlier replica on this node that used the same
     /// ballot.
-    sent: Timestamp,
+    pub sent: Timestamp,
     /// For each voter that promised, a time before which its vote does not expire (L2).
-    promised: BTreeMap<NodeId, Timestamp>,
+    pub promised: BTreeMap<NodeId, Timestamp>,
 }
 
 impl Replica {
+    /// Sets the time in which the other members answer. Elections wait accordingly (P13).
+    #[doc(hidden)]
+    pub fn set_round_trip(&mut self, round_trip_us: u64) {
+        self.round_trip_us = round_trip_us;
+    }
+
+    /// How long before a vote expires the pre-vote may begin. A live leader renews it earlier.
+    pub(crate) fn head_start_us(&self) -> u64 {
+        self.round_trip_us.min(self.config.lease_ms * 500)
+    }
+
+    /// The time after which [`tick_election`](Self::tick_election) has work to do.
+    pub(crate) fn election_due(&self) -> Timestamp {
+        match self.role {
+            Role::Candidate(_) => self.election_at,
+            _ => {
+                self.election_at.max(self.acceptor.vote.granted.minus_micros(self.head_start_us()))
+            }
+        }
+    }
+
+    pub(crate) fn tick_election(&mut self, now: Interval, out: &mut Output) {
+        if now.after(self.election_due()) && self.has_won_pre_vote() {
+            self.campaign(now, None, out);
+        }
+        if now.after(self.election_due()) {
+            self.pre_vote(now, out);
+        }
+    }
+
+    /// Whether this voter will be free to promise when the candidate's request arrives.
+    fn would_promise(&self, now: Interval, ballot: Ballot, last: Position) -> bool {
+        let later = |bound: Timestamp| bound.plus_micros(self.head_start_us());
+        let then = Interval::new(later(now.earliest()), later(now.latest()));
+        self.acceptor.may_promise(then, ballot, last, None)
+    }
+
+    /// A quorum must include this replica, because a campaign needs its own promise too.
+    fn has_won_pre_vote(&self) -> bool {
+        let Role::PreVoting(_, yes) = &self.role else { return false };
+        yes.contains(&self.config.node)
+            && self.acceptor.log.configuration().is_quorum(|node| yes.contains(&node))
+    }
+
     /// Asks all voters whether a campaign could succeed (P8). A retiring replica becomes a follower
     /// instead.
     pub(crate) fn pre_vote(&mut self, now: Interval, out: &mut Output) {
         if self.retiring {
             return self.follow(now, None, out);
         }
+        self.abandon(now, out);
         let ballot = self.next_ballot();
         let last = self.acceptor.log.last();
         self.role = Role::PreVoting(ballot, BTreeSet::new());
-        self.leader = None; // this replica's vote for the last known leader has expired
-        self.reset_election_timer(now);
+        self.leader = None; // this replica's vote for the last known leader is expiring
+        self.campaign_after(now.latest().plus_micros(self.round_trip_us * 5 / 4));
         for peer in self.voting_peers() {
             out.send.push((peer, Message::PreVote { ballot, last }));
         }
         let promised = self.acceptor.hard.promised;
-        let free = self.acceptor.may_promise(now, ballot, last, None);
+        let free = self.would_promise(now, ballot, last);
         self.on_pre_vote_reply(now, self.config.node, ballot, free, promised, out);
     }
 
@@ -65,7 +111,10 @@ impl Replica {
         out: &mut Output,
     ) {
         self.tell_removed(from, out);
-        let free = self.acceptor.may_promise(now, ballot, last, None);
+        let free = self.would_promise(now, ballot, last);
+        if free {
+            self.give_way(now, ballot, last);
+        }
         let promised = self.acceptor.hard.promised;
         out.send.push((from.node, Message::PreVoteReply { ballot, free, promised }));
     }
@@ -85,10 +134,15 @@ impl Replica {
             return;
         }
         yes.insert(from);
-        // A quorum must include this replica, because a campaign needs its own promise too.
-        let own = yes.contains(&self.config.node);
-        if own && self.acceptor.log.configuration().is_quorum(|node| yes.contains(&node)) {
+        if !self.has_won_pre_vote() {
+            return;
+        }
+        if now.after(self.acceptor.vote.granted) {
             self.campaign(now, None, out);
+        } else {
+            // The vote of a neighbour may end a little later than this one (L1).
+            let margin_us = self.config.election_jitter_ms * 1_000 / 10;
+            self.election_at = self.acceptor.vote.granted.plus_micros(margin_us);
         }
     }
 
@@ -111,7 +165,7 @@ impl Replica {
         }
         let me = ReplicaId { node: self.config.node, seat: self.seat };
         self.on_prepare(now, me, prepare, out);
-        self.reset_election_timer(now);
+        self.campaign_after(now.latest().max(self.acceptor.vote.granted));
     }
 
     pub(crate) fn on_prepare(
@@ -124,6 +178,7 @@ impl Replica {
         let Prepare { ballot, last, sent, released } = prepare;
         self.tell_removed(from, out);
         let from = from.node;
+        self.concede(now, &prepare, out);
         if !self.acceptor.may_promise(now, ballot, last, released) {
             let promised = self.acceptor.hard.promised;
             out.send.push((from, Message::Reject { ballot, promised }));
@@ -154,6 +209,7 @@ impl Replica {
         vote_ms: u64,
         out: &mut Output,
     ) {
+        self.release_late(from, ballot, sent, out);
         let until = self.end_of_vote(sent, vote_ms);
         let Role::Candidate(candidacy) = &mut self.role else { return };
         if candidacy.ballot != ballot || candidacy.sent != sent {

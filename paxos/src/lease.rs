@@ -19,6 +19,7 @@ use crate::config::Config;
 use crate::configuration::Configuration;
 use crate::message::Output;
 use crate::replica::{Replica, Role};
+use crate::rivals::Rivalry;
 use proto::plant::{Fault, has_fault};
 use proto::{Ballot, NodeId};
 use std::collections::BTreeMap;
@@ -121,6 +122,10 @@ impl Replica {
     /// lease period. By the end of that period, every lease that relied on the old vote has expired
     /// (L1).
     pub fn clock_mended(&mut self, now: Interval, out: &mut Output) {
+        self.rivalry = Rivalry::default();
+        if let Role::Candidate(_) = self.role {
+            self.role = Role::Follower; // a released vote could not be granted again
+        }
         self.follow(now, None, out);
         if self.acceptor.hard.promised > Ballot::default() {
             self.acceptor.grant(now, out);

@@ -38,7 +38,7 @@
 //!
 //! *Pre-vote* (`election`, P8). Before raising its ballot, a replica sends `PreVote` to find out
 //! whether a quorum would promise. If not, nothing changes, so a partitioned replica does not
-//! disrupt the group when it rejoins.
+//! disrupt the group when it rejoins. `rivals` keeps several candidates from splitting the votes.
 //!
 //! ## Leases (`lease`, L1–L7)
 //! A voter that promises a ballot or accepts entries also grants the sender a timed vote: it will
@@ -118,6 +118,7 @@ mod progress;
 mod proposer;
 pub mod quorum;
 mod replica;
+mod rivals;
 mod sleep;
 mod transfer;
 

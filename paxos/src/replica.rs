@@ -9,6 +9,7 @@ use crate::election::Candidacy;
 use crate::log::{Configured, Log};
 use crate::message::{Base, Entry, Invitation, Message, Output, Payload, ReplicaId, Write};
 use crate::proposer::Leading;
+use crate::rivals::Rivalry;
 use proto::{Ballot, NodeId, Seat, Slot};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
@@ -98,6 +99,9 @@ pub struct Replica {
     pub(crate) patient_until: Timestamp,
     pub(crate) receiving: Option<Receiving>,
     pub(crate) election_at: Timestamp,
+    /// See [`set_round_trip`](Self::set_round_trip).
+    pub(crate) round_trip_us: u64,
+    pub(crate) rivalry: Rivalry,
     rng: SmallRng,
 }
 
@@ -141,6 +145,8 @@ impl Replica {
             patient_until: Timestamp::MIN,
             receiving: None,
             election_at: Timestamp::MIN,
+            round_trip_us: 0,
+            rivalry: Rivalry::default(),
             config,
             rng,
         };
@@ -189,6 +195,8 @@ impl Replica {
             Message::Reject { ballot, promised } if counts => {
                 self.on_reject(now, ballot, promised, out);
             }
+            // A later replica on that node may lead under the ballot that the sender has given up.
+            Message::Release { .. } if !counts && self.configuration().1.is_voter(from) => {}
             Message::Release { ballot } => self.on_release(now, ballot, out),
             Message::TimeoutNow { ballot } => self.on_timeout_now(now, ballot, out),
             Message::Greet { invitation } => self.on_greet(now, from, invitation, out),
@@ -252,11 +260,7 @@ impl Replica {
         if !self.may_campaign() {
             return self.ask_after_silence(now, out);
         }
-        // Campaign only after this replica's timed vote has expired. Until then it cannot promise a
-        // new ballot, not even its own (L1).
-        if now.after(self.election_at) && now.after(self.acceptor.vote.granted) {
-            self.pre_vote(now, out);
-        }
+        self.tick_election(now, out);
     }
 
     /// Returns the time after which [`tick`](Self::tick) must be called.
@@ -267,7 +271,7 @@ impl Replica {
         match &self.role {
             Role::Leader(leading) => leading.heartbeat_at.min(self.chunks_at()),
             _ if self.leaving => Timestamp::MIN,
-            _ if self.may_campaign() => self.election_at.max(self.acceptor.vote.granted),
+            _ if self.may_campaign() => self.election_due(),
             _ => self.asks_at(),
         }
     }
@@ -469,13 +473,15 @@ impl Replica {
 
     fn on_reject(&mut self, now: Interval, ballot: Ballot, promised: Ballot, out: &mut Output) {
         self.highest_round = self.highest_round.max(promised.round);
-        let current = match &self.role {
-            Role::Leader(leading) => leading.ballot == ballot,
-            Role::Candidate(candidacy) => candidacy.ballot == ballot,
-            Role::Follower | Role::PreVoting(..) => false,
-        };
-        if current && promised > ballot {
-            self.follow(now, None, out);
+        match &self.role {
+            Role::Leader(leading) if leading.ballot == ballot && promised > ballot => {
+                self.outbid(now, out);
+            }
+            Role::Candidate(own) if own.ballot == ballot && promised > ballot => {
+                self.follow(now, None, out);
+            }
+            Role::Candidate(own) if own.ballot == ballot => self.expect_defeat(now),
+            _ => {}
         }
     }
 
@@ -488,6 +494,7 @@ impl Replica {
                 self.bury(out);
             }
         }
+        self.abandon(now, out);
         self.role = Role::Follower;
         self.leader = leader;
         self.asleep = false;
@@ -505,6 +512,12 @@ impl Replica {
     }
 
     pub(crate) fn reset_election_timer(&mut self, now: Interval) {
+        let expiring = self.acceptor.vote.granted.minus_micros(self.head_start_us());
+        self.campaign_after(now.latest().max(expiring));
+    }
+
+    /// Plans the next pre-vote for a random time shortly after `earliest`.
+    pub(crate) fn campaign_after(&mut self, earliest: Timestamp) {
         let configuration = self.acceptor.log.configuration();
         let alone = configuration.voters.len() == 1 && !configuration.is_joint();
         let mut jitter_us = 0;
@@ -514,13 +527,14 @@ impl Replica {
         if self.is_witness() || self.stands_still {
             // If this replica won, it would have to hand over immediately. Wait longer, to give a
             // head start to replicas that could remain leader.
-            jitter_us += 2 * self.config.election_jitter_ms * 1_000;
+            jitter_us += 2 * self.config.election_jitter_ms * 1_000 + self.round_trip_us;
         }
-        self.election_at = now.latest().max(self.acceptor.vote.granted).plus_micros(jitter_us);
+        self.election_at = earliest.plus_micros(jitter_us);
     }
 
     /// Deletes all state and takes a new seat (P9).
     pub(crate) fn rebirth(&mut self, now: Interval, out: &mut Output) {
+        self.abandon(now, out);
         let cuts = self.acceptor.cuts + 1;
         let lease_us = self.config.lease_ms * 1_000;
         let log = Log::empty(Base::default());

@@ -18,11 +18,11 @@
 use crate::log::Configured;
 use crate::message::{Message, Output};
 use crate::replica::{Replica, Role};
-use proto::plant::{Plant, planted};
+use proto::plant::{Fault, Plant, has_fault, planted};
 use proto::{Ballot, NodeId};
 use truetime::{Interval, Timestamp};
 
-/// A leadership transfer to another node.
+/// A leadership transfer to another node, or to a higher ballot of this one.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Transfer {
     pub to: NodeId,
@@ -65,6 +65,22 @@ impl Replica {
         leading.transfer = Some(Transfer { to, hurried: false, give_up_after });
         self.wake(now);
         Ok(())
+    }
+
+    /// Handles a member that has promised a higher ballot than this leader's. While the lease
+    /// lasts, that ballot cannot have won. The leader then hands over to itself, because stepping
+    /// down would leave its voters bound (P14).
+    pub(crate) fn outbid(&mut self, now: Interval, out: &mut Output) {
+        let end = self.lease_end().unwrap_or_default();
+        if !now.before(end) || !self.may_campaign() || has_fault(Fault::SplitVote) {
+            return self.follow(now, None, out);
+        }
+        if let Role::Leader(leading) = &mut self.role
+            && !self.retiring
+        {
+            let to = self.config.node;
+            leading.transfer = Some(Transfer { to, hurried: true, give_up_after: end });
+        }
     }
 
     /// Prepares for a graceful shutdown. After this call, the replica starts no elections, and a
@@ -110,7 +126,8 @@ impl Replica {
         let Role::Leader(leading) = &self.role else { return false };
         let Some(transfer) = &leading.transfer else { return self.retiring };
         let last = self.acceptor.log.last_slot();
-        let level = leading.peers.get(&transfer.to).is_some_and(|peer| peer.accepted == last);
+        let level = transfer.to == self.config.node
+            || leading.peers.get(&transfer.to).is_some_and(|peer| peer.accepted == last);
         level && (self.applied == last || transfer.hurried || self.stands_still)
     }
 
@@ -133,6 +150,9 @@ impl Replica {
         }
         self.follow(now, None, out);
         self.acceptor.release(now, ballot, out);
+        if to == Some(self.config.node) {
+            return self.campaign(now, Some(ballot), out);
+        }
         // Do not campaign for one lease period, so that the target can win.
         self.election_at = now.latest().plus_micros(self.config.lease_ms * 1_000);
     }
@@ -178,11 +198,10 @@ impl Replica {
     pub(crate) fn on_release(&mut self, now: Interval, ballot: Ballot, out: &mut Output) {
         self.acceptor.release(now, ballot, out);
         if ballot == self.acceptor.hard.promised && matches!(self.role, Role::Follower) {
-            // Delay this replica's own campaign by two heartbeats, so that the successor can win
-            // first.
+            // Delay this replica's own campaign, so that the successor can win first.
             self.asleep = false;
             self.reset_election_timer(now);
-            let start_us = 2 * self.config.heartbeat_ms * 1_000;
+            let start_us = 2 * self.config.heartbeat_ms * 1_000 + self.round_trip_us;
             self.election_at = self.election_at.plus_micros(start_us);
         }
     }

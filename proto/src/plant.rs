@@ -278,6 +278,8 @@ pub enum Fault {
     TimestampSplit = 31,
     /// A leader counts each vote with its own length of a lease (breaks L8).
     LeaseLongerThanVote = 32,
+    /// Candidates neither give way to each other nor release their votes (breaks P13, P14).
+    SplitVote = 33,
 }
 
 impl Fault {
@@ -364,6 +366,7 @@ impl Fault {
             Fault::GapIgnored => "gap-ignored",
             Fault::TimestampSplit => "timestamp-split",
             Fault::LeaseLongerThanVote => "lease-longer-than-vote",
+            Fault::SplitVote => "split-vote",
         }
     }
 }

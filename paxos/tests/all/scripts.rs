@@ -13,6 +13,8 @@ scripts! {
     chosen_survives_its_leader
     clock_mended
     election_contested
+    election_gives_way
+    election_outbid
     election_simple
     figure_7
     figure_8_own_ballot

@@ -144,6 +144,7 @@ fn a_replica_with_a_hole_elects_no_leader_that_lacks_commits() -> Result<(), Vio
             txn.commit().await.expect("it commits");
         };
         stage.world.spawn(commit.boxed());
+        stage.world.run_for(10)?; // the second entry must not overtake the first
     }
     // n3 must not learn that the entries are chosen, because it would apply them.
     run_until(&mut stage.world, |world| replica(world, N3).slots().last > hole)?;
