@@ -10,12 +10,12 @@ use proto::control::{ControlReply, ControlRequest};
 use proto::request::{Body, Reply, Request};
 use proto::terms::Call;
 use proto::universe::{NodeState, UniverseMap};
-use proto::{Error, GroupId, NodeId, codec};
+use proto::{Error, GroupId, NodeId};
 use rpc::Hello;
 use rpc::links::Links;
 use rpc::security::Caller;
 use rpc::server::{Asked, Handler};
-use spanserver::{Message, Server};
+use spanserver::{Envelope, Server};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -149,16 +149,16 @@ impl Handler for Service {
     async fn deliver(&self, from: NodeId, messages: Vec<Bytes>) {
         for bytes in messages {
             let decoded = if bytes.len() < LONG_BYTES {
-                codec::decode::<Message>(&bytes)
+                Envelope::decode(&bytes)
             } else {
                 // Decoding a large message takes time, and it must not delay heartbeats from other
                 // nodes.
-                let decode = tokio::task::spawn_blocking(move || codec::decode::<Message>(&bytes));
+                let decode = tokio::task::spawn_blocking(move || Envelope::decode(&bytes));
                 let Ok(decoded) = decode.await else { return }; // the process is stopping
                 decoded
             };
             match decoded {
-                Ok(message) => self.inner.node.deliver(from, message),
+                Ok(envelope) => self.inner.node.receive(from, envelope),
                 Err(error) => {
                     // Treat the message as lost. Its frame had a correct checksum, so the fault is
                     // in the sender's encoding, not in the network.

@@ -55,6 +55,8 @@ pub mod plant;
 pub mod ranges;
 pub mod request;
 pub mod root_rows;
+#[doc(hidden)]
+pub mod round_trip;
 pub mod seal;
 pub mod stamp;
 #[doc(hidden)]

@@ -201,13 +201,24 @@ impl<T: DeserializeOwned, X: DeserializeOwned> Extended<T, X> {
     }
 }
 
+impl<T: Serialize, X: Serialize> Extended<T, X> {
+    /// Encodes a message. Without extras, these are the bytes of the frozen message.
+    pub fn encode(&self) -> Vec<u8> {
+        if self.extras.is_empty() {
+            codec::encode(&self.base)
+        } else {
+            codec::encode_as(VERSION, self)
+        }
+    }
+}
+
 impl Word for Call {
     fn level(&self) -> u32 {
         self.extras.iter().map(Term::level).fold(self.base.level(), u32::max)
     }
 
     fn encoded(&self) -> Vec<u8> {
-        if self.extras.is_empty() { self.base.encoded() } else { codec::encode_as(VERSION, self) }
+        self.encode()
     }
 }
 

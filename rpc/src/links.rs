@@ -221,15 +221,19 @@ impl Links {
         }
     }
 
+    /// The newest level that a node reads. Without a link this is the oldest level, because a link
+    /// to an older program may open at any time.
+    #[doc(hidden)]
+    pub fn level(&self, to: NodeId) -> u32 {
+        let link = self.inner.peers.read().all.get(&to).and_then(|peer| peer.link());
+        link.map_or(self.inner.me.versions.min, |link| link.level.load(Ordering::Relaxed))
+    }
+
     /// Encodes a message at a level that the other node can read, and sends it. Uses
     /// [`send_ahead`](Self::send_ahead) if `overtakes` is set, and otherwise [`send`](Self::send).
     /// A message that the other node cannot read is dropped (E2).
     pub fn tell<W: Word>(&self, to: NodeId, word: &W, overtakes: bool) -> bool {
-        let link = self.inner.peers.read().all.get(&to).and_then(|peer| peer.link());
-        // If there is no link, encode for the oldest level. `push` then usually drops and counts
-        // the message, but a link to an older program may open in the meantime.
-        let level =
-            link.map_or(self.inner.me.versions.min, |link| link.level.load(Ordering::Relaxed));
+        let level = self.level(to);
         match encode_for(word, level) {
             Ok(bytes) => self.transmit(Message { to, bytes: bytes.into(), overtakes }),
             Err(why) => {

@@ -29,7 +29,7 @@ use crate::server::{Beat, BeatTaken, Message};
 use crate::settings::Settings;
 use crate::storage::WriteOp;
 use paxos::Asleep;
-use proto::plant::{Plant, planted};
+use proto::plant::{Fault, Plant, has_fault, planted};
 use proto::{Ballot, GroupId, NodeId, Slot};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use truetime::{Interval, Timestamp};
@@ -82,6 +82,8 @@ struct SharedGroups {
     /// The send time of the latest beat that the other server accepted. Leases are measured from
     /// this time (L2).
     counted: Timestamp,
+    /// The votes for that beat do not expire before this time (L8).
+    counted_until: Timestamp,
     /// When the other server last accepted a beat, or when beats started.
     heard: Timestamp,
     /// The groups in `listed` wake up if no further beat arrives before this time.
@@ -165,6 +167,13 @@ impl Beats {
         }
     }
 
+    /// Sets the length of the votes that this server grants from now on.
+    pub fn set_lease(&mut self, lease_ms: u64) {
+        if std::mem::replace(&mut self.lease_us, lease_ms * 1_000) > self.lease_us {
+            self.late_after = None;
+        }
+    }
+
     /// Brings a sleeping group up to date: passes it the votes and promises from the beats, and
     /// extends its lease. Call this before the group processes an event.
     pub fn refresh(&self, id: GroupId, group: &mut Group) {
@@ -187,7 +196,7 @@ impl Beats {
             // A beat that was sent before the group fell asleep does not extend its lease.
             let since = between.led.get(&id).map_or(Timestamp::MAX, |group| group.since);
             if between.counted > since {
-                group.vouched(*member, between.counted);
+                group.count_vote(*member, between.counted_until);
             }
         }
         if self.promises > *promises {
@@ -291,17 +300,15 @@ impl Beats {
 
     /// Returns the timestamp that can be promised for all sleeping groups that this server leads.
     /// This is `now().earliest` if all their leases are valid, and `None` otherwise. The leases are
-    /// assumed to start at the earliest `SharedGroups::counted` of any server that hosts these
-    /// groups.
+    /// assumed to end with the first vote of any server that hosts these groups.
     fn may_promise(&self, now: Interval) -> Option<Timestamp> {
-        let mut counted = Timestamp::MAX;
+        let mut lease_end = Timestamp::MAX;
         for between in self.between.values().filter(|between| !between.led.is_empty()) {
             if between.counted <= between.led_since {
                 return None; // a group fell asleep after the accepted beat, so its lease is unknown
             }
-            counted = between.counted.min(counted);
+            lease_end = between.counted_until.min(lease_end);
         }
-        let lease_end = counted.plus_micros(self.lease_us);
         now.before(lease_end).then(|| now.earliest())
     }
 
@@ -377,12 +384,24 @@ impl Beats {
 
     /// Processes the reply to a beat. The reply comes from another server, or from this server
     /// after its own vote is on disk.
-    pub fn on_taken(&mut self, now: Interval, from: NodeId, taken: &BeatTaken, out: &mut Outcome) {
+    pub fn on_taken(
+        &mut self,
+        now: Interval,
+        from: NodeId,
+        taken: &BeatTaken,
+        vote_ms: u64,
+        out: &mut Outcome,
+    ) {
         let BeatTaken { digest, sent, agrees, ref awake, .. } = *taken;
         let between = self.between.entry(from).or_default();
         between.agreed = agrees.then_some(digest);
         if agrees && self.sent.contains(&sent) {
-            between.counted = between.counted.max(sent);
+            if sent > between.counted {
+                let is_own = has_fault(Fault::LeaseLongerThanVote);
+                between.counted = sent;
+                between.counted_until =
+                    sent.plus_micros(if is_own { self.lease_us } else { vote_ms * 1_000 });
+            }
             between.heard = now.latest();
         }
         out.wake.extend(awake.iter().filter(|id| between.led.contains_key(id)));

@@ -13,6 +13,7 @@ pub use collect::collect_request;
 
 use crate::levels::Levels;
 use crate::meta;
+use crate::pacer::Pacer;
 use crate::server::{Answer, LONG_BYTES, Message, Output};
 use crate::settings::Settings;
 use crate::snapshot::IncomingSnapshot;
@@ -168,12 +169,21 @@ impl Group {
         &self.manager
     }
 
-    /// Processes a Paxos message.
+    /// Takes the server's length of votes, and its round trip.
+    pub(crate) fn keep_pace(&mut self, pacer: &Pacer) {
+        let round_trip_us = pacer.round_trip_ms * 1_000;
+        self.replica.set_lease(pacer.lease_ms);
+        self.replica.set_round_trip(round_trip_us);
+        self.manager.set_round_trip(round_trip_us);
+    }
+
+    /// Processes a Paxos message. If it grants a vote, that lasts `vote_ms`.
     pub(crate) fn paxos(
         &mut self,
         now: Interval,
         from: ReplicaId,
         message: paxos::Message,
+        vote_ms: u64,
         out: &mut Output,
         mine: &mut GroupOutput,
     ) {
@@ -183,7 +193,7 @@ impl Group {
             return; // the checksum is valid, but the data is not a snapshot part
         }
         let mut px = paxos::Output::default();
-        self.replica.step(now, from, message, &mut px);
+        self.replica.step_with_vote(now, from, message, vote_ms, &mut px);
         self.follow_role(now, out, mine);
         self.take(px, mine);
         self.settle(now, out, mine);
@@ -310,9 +320,9 @@ impl Group {
         self.carry_out(fx, out, mine);
     }
 
-    /// Extends the leader's lease; see [`Replica::vouched`].
-    pub(crate) fn vouched(&mut self, member: NodeId, sent: Timestamp) {
-        self.replica.vouched(member, sent);
+    /// Extends the leader's lease; see [`Replica::count_vote`].
+    pub(crate) fn count_vote(&mut self, member: NodeId, until: Timestamp) {
+        self.replica.count_vote(member, until);
         if let Some(end) = self.replica.lease_end() {
             self.manager.lease(end);
         }
@@ -324,8 +334,16 @@ impl Group {
     }
 
     /// Discards all clock-dependent state after a clock fault; see [`Replica::clock_mended`].
-    pub(crate) fn clock_mended(&mut self, now: Interval, out: &mut Output, mine: &mut GroupOutput) {
+    /// `longest_ms` is the length of the longest vote that the server has granted.
+    pub(crate) fn clock_mended(
+        &mut self,
+        now: Interval,
+        longest_ms: u64,
+        out: &mut Output,
+        mine: &mut GroupOutput,
+    ) {
         let mut px = paxos::Output::default();
+        self.replica.set_lease(longest_ms);
         self.replica.clock_mended(now, &mut px);
         self.tick_at = Timestamp::MIN;
         self.forget_questions();

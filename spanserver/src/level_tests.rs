@@ -4,8 +4,8 @@
 #[path = "../../tests/levels/samples.rs"]
 mod samples;
 
-use crate::Message;
 use crate::meta::{Applied, Identity};
+use crate::{Envelope, Message, Pace};
 use paxos::{Base, Configuration, Entry, HardState, Position};
 use proto::command::{Command, PrepareRecord, Retention};
 use proto::control::{ControlReply, ControlRequest};
@@ -78,4 +78,15 @@ fn a_call_with_terms_keeps_its_bytes() {
     let ranges = vec![KeyRange::prefix(b"a"), KeyRange::prefix(b"x")];
     let read = RangeRead { is_backward: true, locks_page: true, ..RangeRead::new(ranges, 9) };
     assert_eq!(RangeRead::from_request(&request.body, terms), Ok(Some(read)));
+}
+
+#[test]
+fn an_envelope_keeps_its_bytes_and_an_older_program_gets_only_the_message() {
+    let bytes = hex::decode(include_str!("../../tests/levels/6/envelope.txt").trim()).unwrap();
+    let message = Message::AskMinNext { group: GroupId(3), at: Timestamp::from_micros(7) };
+    let envelope = Envelope::new(message.clone(), Pace { vote_ms: 900, round_trip_ms: 400 });
+    assert_eq!(Envelope::decode(&bytes).as_ref(), Ok(&envelope));
+    assert_eq!((envelope.encoded(), envelope.level()), (bytes, 6));
+    assert_eq!(envelope.for_level(5).encoded(), message.encoded());
+    assert_eq!(Envelope::decode(&message.encoded()), Ok(message.into()));
 }

@@ -18,6 +18,7 @@
 //! - [`server`]: routes events to groups, and holds messages back until the disk has synced (P1,
 //!   P5).
 //! - `beats`: one heartbeat per pair of servers, on behalf of all sleeping groups.
+//! - `pacer`: the length of votes, which follows the distances. `envelope` tells it to leaders.
 //! - `levels`: which commands a server reads and writes during an upgrade.
 //! - [`meta`]: the keys of on-disk records; [`found`] prepares a founding member's disk.
 //! - [`snapshot`]: snapshot contents, for replicas that need truncated log entries (P7).
@@ -32,11 +33,13 @@
 #![deny(clippy::disallowed_types, clippy::disallowed_methods)]
 
 mod beats;
+mod envelope;
 pub mod group;
 #[cfg(test)]
 mod level_tests;
 mod levels;
 pub mod meta;
+mod pacer;
 // Only `runtime` and `storage` may use threads, clocks and files.
 #[allow(clippy::disallowed_types, clippy::disallowed_methods)]
 pub mod runtime;
@@ -47,6 +50,8 @@ pub mod snapshot;
 pub mod storage;
 mod timers;
 
+#[doc(hidden)]
+pub use envelope::{Envelope, Pace};
 #[doc(hidden)]
 pub use group::collect_request;
 pub use levels::Levels;

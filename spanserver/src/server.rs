@@ -11,9 +11,11 @@ pub use answer::Answer;
 pub use horizon::Horizons;
 
 use crate::beats::{Beats, Outcome};
+use crate::envelope::{Envelope, Pace};
 use crate::group::{Group, GroupOutput};
 use crate::levels::Levels;
 use crate::meta;
+use crate::pacer::Pacer;
 use crate::settings::Settings;
 use crate::storage::{Engine, StorageError, WriteOp};
 use crate::timers::Wakes;
@@ -219,6 +221,8 @@ pub enum Event {
 pub enum Input {
     /// An event.
     Event(Event),
+    /// A message from a server, which may be this one.
+    Envelope(NodeId, Envelope),
     /// A client's request with its terms (X14), and an id that is echoed in the reply.
     Call(RequestId, Call),
     /// The client with this id has lost its connection (X25).
@@ -235,6 +239,8 @@ pub struct Actions {
     /// Scans to execute together with [`Output::read`]. Return each result as an
     /// [`Event::ReadDone`].
     pub scans: Vec<(GroupId, Scan)>,
+    /// The pace to send with each message of [`Output::send`].
+    pub pace: Pace,
 }
 
 /// A batch for the log. Write the batch atomically, sync it, then send [`Event::Persisted`].
@@ -274,6 +280,15 @@ pub type Places = BTreeMap<GroupId, Vec<NodeId>>;
 /// A message to send once the disk has synced, and its recipient.
 type Waiting = (NodeId, Message);
 
+/// The messages that wait for one batch.
+#[derive(Debug)]
+struct Held {
+    batch: u64,
+    messages: Vec<Waiting>,
+    /// The length of the shortest vote among them.
+    vote_ms: u64,
+}
+
 /// All groups of one server or shard; see the [module documentation](self).
 #[derive(Debug)]
 pub struct Server {
@@ -282,7 +297,10 @@ pub struct Server {
     /// The groups' timers.
     wakes: Wakes,
     /// Messages waiting for a batch to be synced, oldest first (P1).
-    held: VecDeque<(u64, Vec<Waiting>)>,
+    held: VecDeque<Held>,
+    pacer: Pacer,
+    /// The pace of the messages that leave in this step.
+    pace: Pace,
     beats: Beats,
     /// The messages, writes and wake-ups that `beats` has requested in this step.
     beaten: Outcome,
@@ -338,6 +356,8 @@ impl Server {
             groups,
             wakes,
             held: VecDeque::new(),
+            pacer: Pacer::new(settings),
+            pace: Pace::default(),
             beats: Beats::new(node, shard, settings, granted),
             beaten: Outcome::default(),
             clock_mended: false,
@@ -394,6 +414,26 @@ impl Server {
         self.places = places;
     }
 
+    /// Sets the length of leases that the universe asks for (L9).
+    #[doc(hidden)]
+    pub fn set_lease(&mut self, lease_ms: u64) {
+        self.pacer.wanted_ms = lease_ms;
+    }
+
+    /// The length of the votes that this server grants.
+    #[doc(hidden)]
+    pub fn lease_ms(&self) -> u64 {
+        self.pacer.lease_ms
+    }
+
+    /// Fixes the length of votes for one step. Votes of earlier steps may leave in it too (L8).
+    fn set_pace(&mut self, now: Interval) {
+        self.pacer.update(now);
+        self.beats.set_lease(self.pacer.lease_ms);
+        let waiting = self.held.iter().map(|held| held.vote_ms);
+        self.pace = self.pacer.pace(waiting.fold(self.pacer.lease_ms, u64::min));
+    }
+
     /// The levels of the program, its folder and the universe.
     pub fn levels(&self) -> Levels {
         self.levels
@@ -424,7 +464,7 @@ impl Server {
 
     /// Processes a batch of events at one instant.
     pub fn step(&mut self, now: Interval, events: impl IntoIterator<Item = Event>) -> Output {
-        let Actions { output, scans } = self.advance(now, events.into_iter().map(Input::Event));
+        let Actions { output, scans, .. } = self.advance(now, events.into_iter().map(Input::Event));
         assert!(scans.is_empty(), "X16: only calls with terms cause scans");
         output
     }
@@ -436,10 +476,12 @@ impl Server {
         let mut out = Output::default();
         let mut scans = Vec::new();
         let mut touched: BTreeMap<GroupId, GroupOutput> = BTreeMap::new();
+        self.set_pace(now);
         if std::mem::take(&mut self.clock_mended) {
             self.beats.clock_mended();
+            let longest_ms = self.pacer.longest_ms;
             self.each_awake(|id, group| {
-                group.clock_mended(now, &mut out, touched.entry(id).or_default());
+                group.clock_mended(now, longest_ms, &mut out, touched.entry(id).or_default());
             });
         }
         for id in self.wakes.due(now) {
@@ -450,6 +492,7 @@ impl Server {
         for input in inputs {
             match input {
                 Input::Event(event) => self.event(now, event, &mut out, &mut touched),
+                Input::Envelope(from, one) => self.message(now, from, one, &mut out, &mut touched),
                 Input::Call(id, call) => self.call(now, id, call, &mut out, &mut touched),
                 Input::ClientLeft(client) => self.each_awake(|id, group| {
                     if group.manager().lock_holders() > 0 {
@@ -510,16 +553,18 @@ impl Server {
             }
         }
         out.wake_after = self.beats.wake_after().min(self.wakes.first());
-        Actions { output: out, scans }
+        Actions { output: out, scans, pace: self.pace }
     }
 
     /// Takes the messages to other nodes that wait for a batch (P11). The caller sends them when
     /// that batch is synced, which saves them the way through [`Event::Persisted`].
     #[doc(hidden)]
-    pub fn take_held(&mut self, batch: u64) -> Vec<(NodeId, Message)> {
-        let held = self.held.iter_mut().rev().find(|(waits_for, _)| *waits_for == batch);
-        let Some((_, messages)) = held else { return Vec::new() };
-        messages.extract_if(.., |(to, _)| *to != self.node).collect()
+    pub fn take_held(&mut self, batch: u64) -> Vec<(NodeId, Envelope)> {
+        let held = self.held.iter_mut().rev().find(|held| held.batch == batch);
+        let Some(held) = held else { return Vec::new() };
+        let pace = self.pacer.pace(held.vote_ms);
+        let leaving = held.messages.extract_if(.., |(to, _)| *to != self.node);
+        leaving.map(|(to, message)| (to, Envelope::new(message, pace))).collect()
     }
 
     /// X13: seals a certificate and adds the clock's provider and status, which the group does not
@@ -557,6 +602,7 @@ impl Server {
     /// the votes and promises that `beats` has kept for it.
     fn awake(&mut self, id: GroupId) -> Option<&mut Group> {
         let group = self.groups.get_mut(&id)?;
+        group.keep_pace(&self.pacer);
         self.beats.refresh(id, group);
         Some(group)
     }
@@ -565,6 +611,7 @@ impl Server {
     /// `beats` has kept for them.
     fn each_awake(&mut self, mut act: impl FnMut(GroupId, &mut Group)) {
         for (id, group) in &mut self.groups {
+            group.keep_pace(&self.pacer);
             self.beats.refresh(*id, group);
             act(*id, group);
         }
@@ -579,11 +626,13 @@ impl Server {
     ) {
         match event {
             Event::Request { id, request } => self.call(now, id, request.into(), out, touched),
-            Event::Message { from, message } => self.message(now, from, message, out, touched),
+            Event::Message { from, message } => {
+                self.message(now, from, message.into(), out, touched)
+            }
             Event::Persisted { batch } => {
-                while self.held.front().is_some_and(|(waits_for, _)| *waits_for <= batch) {
-                    let Some((_, messages)) = self.held.pop_front() else { break };
-                    self.release(now, messages, out, touched);
+                while self.held.front().is_some_and(|held| held.batch <= batch) {
+                    let Some(held) = self.held.pop_front() else { break };
+                    self.release(now, held.messages, out, touched);
                 }
             }
             Event::ChunkRead { group: id, id: snapshot, index, base, data, last } => {
@@ -626,13 +675,17 @@ impl Server {
         &mut self,
         now: Interval,
         from: NodeId,
-        message: Message,
+        envelope: Envelope,
         out: &mut Output,
         touched: &mut BTreeMap<GroupId, GroupOutput>,
     ) {
-        let id = message.group();
+        let id = envelope.message.group();
         let me = self.node;
-        let message = match message {
+        if from != me {
+            self.pacer.hear(now, from, &envelope);
+        }
+        let vote_ms = self.pacer.vote_ms(envelope.pace);
+        let message = match envelope.message {
             Message::Beat(beat) => {
                 // Before the beat is answered, `beats` must know which groups woke up in this step,
                 // because they may have voted for another node (L1).
@@ -643,7 +696,7 @@ impl Server {
                 return self.beats.on_beat(now, from, beat, &mut self.beaten);
             }
             Message::BeatTaken(taken) => {
-                return self.beats.on_taken(now, from, &taken, &mut self.beaten);
+                return self.beats.on_taken(now, from, &taken, vote_ms, &mut self.beaten);
             }
             message => message,
         };
@@ -658,7 +711,7 @@ impl Server {
             Message::Beat(_) | Message::BeatTaken(_) => {}
             Message::Paxos { seat, message, .. } => {
                 let from = ReplicaId { node: from, seat };
-                group.paxos(now, from, message, out, touched.entry(id).or_default());
+                group.paxos(now, from, message, vote_ms, out, touched.entry(id).or_default());
             }
             Message::AskMinNext { at, .. } => {
                 touched.entry(id).or_default();
@@ -711,7 +764,7 @@ impl Server {
     ) {
         for (to, message) in messages {
             if to == self.node {
-                self.message(now, to, message, out, touched);
+                self.message(now, to, Envelope::new(message, self.pace), out, touched);
             } else {
                 out.send.push((to, message));
             }
@@ -725,9 +778,10 @@ impl Server {
             let batch = self.next_batch;
             self.next_batch += 1;
             out.persist = Some(Persist { batch, ops });
-            self.held.push_back((batch, after));
-        } else if let Some((_, waiting)) = self.held.back_mut() {
-            waiting.extend(after);
+            self.held.push_back(Held { batch, messages: after, vote_ms: self.pacer.lease_ms });
+        } else if let Some(last) = self.held.back_mut() {
+            last.messages.extend(after);
+            last.vote_ms = last.vote_ms.min(self.pacer.lease_ms);
         } else {
             // No batch is pending, so send the messages now. They all come from `beats`, because in
             // this case `step` has already sent the groups' own messages.

@@ -7,7 +7,7 @@ use truetime::key::Key;
 /// Settings for all groups of a server.
 #[derive(Clone, Debug)]
 pub struct Settings {
-    /// Lease duration, as in [`paxos::Config`].
+    /// The shortest lease, as in [`paxos::Config`]. Distant servers grant longer ones (L9).
     pub lease_ms: u64,
     /// Leader heartbeat interval, as in [`paxos::Config`].
     pub heartbeat_ms: u64,

@@ -29,7 +29,7 @@ use rpc::links::{Links, LinksConfig};
 use rpc::{ConnectionLimit, Connections, Faults, Hello, Versions};
 use spanserver::runtime::{Node, NodeConfig, Outbound, TokioClock, readers_for_all_cores};
 use spanserver::storage::{Engine, Rocks};
-use spanserver::{Message, Settings};
+use spanserver::{Envelope, Message, Settings};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicU64};
@@ -439,6 +439,11 @@ struct LinkOutbound(Links);
 
 impl Outbound for LinkOutbound {
     fn send(&self, to: NodeId, message: Message) {
-        self.0.tell(to, &message, message.overtakes());
+        self.post(to, message.into());
+    }
+
+    fn post(&self, to: NodeId, envelope: Envelope) {
+        let envelope = envelope.for_level(self.0.level(to));
+        self.0.tell(to, &envelope, envelope.message.overtakes());
     }
 }

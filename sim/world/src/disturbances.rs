@@ -14,7 +14,7 @@ use proto::peer::{PeerBody, PeerMessage};
 use proto::request::{Body, Outcome, Reply, ReplyBody};
 use proto::{Command, GroupId, NodeId, Slot, TxnId, codec};
 use rand::Rng;
-use spanserver::Message;
+use spanserver::{Envelope, Message};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// The maximum number of leader disturbances in one run. The limit lets the run make progress.
@@ -99,7 +99,9 @@ fn commit_message(action: &Action) -> Option<(NodeId, GroupId, CommitMessage)> {
             };
             Some((*to, request.group, commit_message))
         }
-        Action::Deliver { to, message: Message::Txn(message), .. } => {
+        Action::Deliver {
+            to, envelope: Envelope { message: Message::Txn(message), .. }, ..
+        } => {
             let PeerMessage { from, to: group, txn, body } = message;
             let commit_message = match body {
                 PeerBody::Prepared(_) | PeerBody::Validated { .. } => {
@@ -269,7 +271,9 @@ impl World {
     ) -> Option<usize> {
         let several = |txn: &TxnId| self.disturbances.commits.contains_key(txn);
         let sends = |effect: &Effect, kind: fn(&PeerBody) -> bool| match effect {
-            Effect::Send(_, Message::Txn(message)) => kind(&message.body) && several(&message.txn),
+            Effect::Send(_, Envelope { message: Message::Txn(message), .. }) => {
+                kind(&message.body) && several(&message.txn)
+            }
             _ => false,
         };
         let tells = |effect: &Effect| {
@@ -343,7 +347,9 @@ impl World {
         if self.faults.rng.random_bool(0.5) {
             return self.faults.rng.random_range(0..=effects.len().min(3));
         }
-        let to_others = |effect: &Effect| matches!(effect, Effect::Send(_, Message::Txn(_)));
+        let to_others = |effect: &Effect| {
+            matches!(effect, Effect::Send(_, Envelope { message: Message::Txn(_), .. }))
+        };
         let (told, rest): (VecDeque<_>, VecDeque<_>) =
             std::mem::take(effects).into_iter().partition(to_others);
         let place = told.len();

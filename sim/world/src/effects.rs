@@ -13,7 +13,7 @@ use proto::request::{Found, Reply, ReplyBody};
 use proto::{Error, GroupId, NodeId, Seat};
 use rand::Rng;
 use spanserver::storage::{Step, WriteOp};
-use spanserver::{Actions, Answer, Event, Input, Message, Output, Persist};
+use spanserver::{Actions, Answer, Envelope, Event, Input, Message, Output, Persist};
 use std::collections::VecDeque;
 use truetime::{ClockError, Status};
 use txn::server::{Purpose, ReadJob, ReadTag, Scan};
@@ -31,7 +31,7 @@ const PART_BYTES: u64 = 64;
 pub(crate) enum Effect {
     Apply(Step),
     Persist(Persist),
-    Send(NodeId, Message),
+    Send(NodeId, Envelope),
     Forget(GroupId, SnapshotId),
     Chunk(GroupId, ChunkWanted),
     Read(GroupId, ReadJob),
@@ -42,7 +42,7 @@ pub(crate) enum Effect {
 /// The effects in a server's output, in the order in which they must be carried out. With
 /// `loads`, versions are loaded in small parts.
 pub(crate) fn in_order(actions: Actions, loads: bool) -> VecDeque<Effect> {
-    let Actions { output, scans, .. } = actions;
+    let Actions { output, scans, pace, .. } = actions;
     let Output { apply, persist, send, forget, chunks, read, reply, wake_after: _ } = output;
     let mut effects = VecDeque::new();
     if !apply.is_empty() {
@@ -50,7 +50,9 @@ pub(crate) fn in_order(actions: Actions, loads: bool) -> VecDeque<Effect> {
         effects.extend(Step::all(apply, load_bytes, PART_BYTES).into_iter().map(Effect::Apply));
     }
     effects.extend(persist.map(Effect::Persist));
-    effects.extend(send.into_iter().map(|(to, message)| Effect::Send(to, message)));
+    effects.extend(
+        send.into_iter().map(|(to, message)| Effect::Send(to, Envelope::new(message, pace))),
+    );
     effects.extend(forget.into_iter().map(|(group, id)| Effect::Forget(group, id)));
     effects.extend(chunks.into_iter().map(|(group, wanted)| Effect::Chunk(group, wanted)));
     effects.extend(read.into_iter().map(|(group, job)| Effect::Read(group, job)));
@@ -114,17 +116,20 @@ impl World {
                 }
                 Ok(())
             }
-            Effect::Send(to, message) => {
-                self.record_promises(node, &message)?;
+            Effect::Send(to, envelope) => {
+                let reads = |node| self.nodes[&node].levels.program;
+                let envelope = envelope.for_level(reads(node).min(reads(to)));
+                let message = &envelope.message;
+                self.record_promises(node, message)?;
                 let lines = self.network.lines.as_mut().filter(|_| to != node);
-                let leaves = lines.map_or(0, |lines| lines.take(now_ns, node, &message));
+                let leaves = lines.map_or(0, |lines| lines.take(now_ns, node, message));
                 for delay in self.delays(Party::Server(node), Party::Server(to)) {
                     if node != to {
                         let during = now_ns..now_ns + leaves + delay;
-                        self.record(|recording| recording.message(node, to, &message, during));
+                        self.record(|recording| recording.message(node, to, message, during));
                     }
-                    let message = message.clone();
-                    self.schedule(leaves + delay, Action::Deliver { to, from: node, message });
+                    let envelope = envelope.clone();
+                    self.schedule(leaves + delay, Action::Deliver { to, from: node, envelope });
                 }
                 Ok(())
             }
@@ -232,7 +237,7 @@ impl World {
     pub(crate) fn refuse(&mut self, node: NodeId, inputs: Vec<Input>, error: &ClockError) {
         for input in inputs {
             match input {
-                Input::Event(Event::Message { .. }) => {}
+                Input::Envelope(..) => {}
                 Input::Call(id, _) => self.answer(node, id, Err(unavailable(error))),
                 other => self.node(node).deferred.push(other),
             }

@@ -9,7 +9,7 @@ use proto::request::Reply;
 use proto::terms::Call;
 use proto::{Error, GroupId, NodeId};
 use spanserver::storage::{Durability, Engine, Memory, WriteOp};
-use spanserver::{Event, Input, Levels, Message, Pins, Server};
+use spanserver::{Envelope, Event, Input, Levels, Pins, Server};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use truetime::daemon::{Ask, MasterKind};
@@ -25,7 +25,7 @@ pub(crate) enum Action {
     Deliver {
         to: NodeId,
         from: NodeId,
-        message: Message,
+        envelope: Envelope,
     },
     Request {
         to: NodeId,
@@ -168,7 +168,7 @@ pub(crate) struct SimNode {
     /// Batches that are not on disk yet, oldest first.
     pub writing: VecDeque<(u64, Vec<WriteOp>)>,
     /// The messages that the log writer sends after each batch (P11).
-    pub held: BTreeMap<u64, Vec<(NodeId, Message)>>,
+    pub held: BTreeMap<u64, Vec<(NodeId, Envelope)>>,
     /// The sync schedule.
     pub syncs: Syncs,
     /// The time until which syncs are slow.

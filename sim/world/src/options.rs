@@ -7,7 +7,7 @@ use paxos::Limits;
 use proto::level::NEWEST;
 use rand::Rng;
 use rand::rngs::SmallRng;
-use spanserver::Levels;
+use spanserver::{Levels, Settings};
 use std::fmt;
 
 /// The start of simulated time, in nanoseconds. The value is far above zero, so that clocks can be
@@ -563,7 +563,7 @@ impl Options {
 
     /// The maximum random delay before an election.
     pub fn election_jitter_ms(&self) -> u64 {
-        self.lease_ms * 3 / 10
+        (self.lease_ms * 3 / 10).min(Settings::default().election_jitter_ms)
     }
 }
 

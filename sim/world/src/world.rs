@@ -28,7 +28,7 @@ use rand::{Rng, SeedableRng};
 use spanserver::group::Group;
 use spanserver::runtime::{execute, execute_scan};
 use spanserver::storage::{Engine, Memory};
-use spanserver::{Event, Input, Message, Places, Server, Settings};
+use spanserver::{Envelope, Event, Input, Message, Places, Server, Settings};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -404,13 +404,14 @@ impl World {
         }
         let Some(action) = self.disturb_on_arrival(action) else { return Ok(()) };
         match action {
-            Action::Deliver { to, from, message } if self.up(to) => {
+            Action::Deliver { to, from, envelope } if self.up(to) => {
+                let message = &envelope.message;
                 let filter = self.filter.as_mut();
-                let subjects = filter.map(|filter| filter.subjects.of_message(from, to, &message));
+                let subjects = filter.map(|filter| filter.subjects.of_message(from, to, message));
                 self.note_about(&subjects.unwrap_or_default(), || {
-                    format!("{from} -> {to} {}", trace::message(&message))
+                    format!("{from} -> {to} {}", trace::message(message))
                 });
-                self.step(to, vec![Event::Message { from, message }])
+                self.advance(to, vec![Input::Envelope(from, envelope)])
             }
             Action::Request { to, id, call } if self.up(to) => {
                 let Some(call) = self.admit(to, id, call) else { return Ok(()) };
@@ -581,7 +582,7 @@ impl World {
             server.clock_mended();
         }
         let heard = admitted.iter().find_map(|input| match input {
-            Input::Event(Event::Message { message: Message::Txn(message), .. }) => {
+            Input::Envelope(_, Envelope { message: Message::Txn(message), .. }) => {
                 Some(message.txn)
             }
             _ => None,

@@ -36,7 +36,7 @@ fn taken_by(beats: &mut Beats, nodes: &[NodeId], ms: u64) {
     let sent = now(ms).earliest();
     let taken = BeatTaken { anchor, digest: 0, sent, agrees: true, awake: Vec::new() };
     for node in nodes {
-        beats.on_taken(now(ms), *node, &taken, &mut Outcome::default());
+        beats.on_taken(now(ms), *node, &taken, 500, &mut Outcome::default());
     }
 }
 

@@ -7,7 +7,7 @@ use super::node::Shared;
 use super::shard::ShardEvent;
 use super::{fatal, spawn};
 use crate::storage::{Durability, Engine, WriteOp, mark_syncs};
-use crate::{Event, Message, Persist};
+use crate::{Envelope, Event, Persist};
 use crossbeam::channel::Receiver;
 use proto::NodeId;
 use std::sync::Arc;
@@ -23,7 +23,7 @@ pub(super) enum Job {
         shard: usize,
         persist: Persist,
         /// The messages to send after the sync.
-        held: Vec<(NodeId, Message)>,
+        held: Vec<(NodeId, Envelope)>,
         /// Whether this write is counted in [`Shared::long_writes`].
         is_long: bool,
     },

@@ -4,6 +4,7 @@
 //! thread, this work would delay heartbeats.
 
 use super::{Outbound, spawn};
+use crate::envelope::Envelope;
 use crate::server::Message;
 use proto::NodeId;
 use std::sync::Arc;
@@ -16,7 +17,7 @@ pub(super) struct LongMessages {
     direct: Arc<dyn Outbound>,
     /// The queue for the thread that sends long messages. The thread exits when this sender is
     /// dropped.
-    queue: Sender<(NodeId, Message)>,
+    queue: Sender<(NodeId, Envelope)>,
     /// The number of messages in `queue` that the thread has not sent yet.
     waiting: Arc<AtomicUsize>,
 }
@@ -24,13 +25,13 @@ pub(super) struct LongMessages {
 impl LongMessages {
     /// Starts the thread that sends a node's long messages.
     pub fn new(node: NodeId, direct: Arc<dyn Outbound>) -> LongMessages {
-        let (queue, messages) = channel::<(NodeId, Message)>();
+        let (queue, messages) = channel::<(NodeId, Envelope)>();
         let waiting = Arc::new(AtomicUsize::new(0));
         let outbound = direct.clone();
         let left = waiting.clone();
         spawn(format!("{node}-messages"), move || {
             for (to, message) in messages {
-                outbound.send(to, message);
+                outbound.post(to, message);
                 left.fetch_sub(1, Ordering::Release);
             }
         });
@@ -40,14 +41,19 @@ impl LongMessages {
 
 impl Outbound for LongMessages {
     fn send(&self, to: NodeId, message: Message) {
+        self.post(to, message.into());
+    }
+
+    fn post(&self, to: NodeId, envelope: Envelope) {
+        let message = &envelope.message;
         // Log entries must stay in order, so short entries also go through the queue while it has a
         // backlog.
         let at_once = || !message.is_long() && self.waiting.load(Ordering::Acquire) == 0;
         if message.overtakes() || at_once() {
-            return self.direct.send(to, message);
+            return self.direct.post(to, envelope);
         }
         self.waiting.fetch_add(1, Ordering::Relaxed);
-        let _ = self.queue.send((to, message)); // the thread lives as long as this sender
+        let _ = self.queue.send((to, envelope)); // the thread lives as long as this sender
     }
 }
 

@@ -38,6 +38,7 @@ pub use node::{Node, NodeConfig, NodeStats};
 pub use reader::execute_scan;
 pub use reader::{PAGE_BYTES_MAX, execute};
 
+use crate::envelope::Envelope;
 use crate::server::Message;
 use crate::storage::StorageError;
 use proto::request::Reply;
@@ -66,6 +67,12 @@ pub trait Outbound: Send + Sync {
     /// Sends a message without blocking. The message is lost if it cannot be sent now, or if the
     /// node is not running.
     fn send(&self, to: NodeId, message: Message);
+
+    /// Like [`send`](Self::send), with the sender's pace. Without that, leases keep their length.
+    #[doc(hidden)]
+    fn post(&self, to: NodeId, envelope: Envelope) {
+        self.send(to, envelope.message);
+    }
 }
 
 /// The channel through which the server returns the reply to a request.

@@ -8,7 +8,7 @@ use super::{
 };
 use crate::server::{Message, Server};
 use crate::storage::{Engine, StorageError};
-use crate::{Event, Places, Settings};
+use crate::{Envelope, Places, Settings};
 use crossbeam::channel::{self, Receiver, Sender};
 use parking_lot::{Mutex, RwLock};
 use proto::request::{GroupStatus, Reply, Request};
@@ -80,8 +80,12 @@ struct Neighbours {
 
 impl Outbound for Neighbours {
     fn send(&self, to: NodeId, message: Message) {
+        self.post(to, message.into());
+    }
+
+    fn post(&self, to: NodeId, envelope: Envelope) {
         if let Some(peer) = self.others.get(&to).and_then(Weak::upgrade) {
-            peer.deliver(self.from, message);
+            peer.deliver(self.from, envelope);
         }
     }
 }
@@ -92,26 +96,26 @@ impl Shared {
     }
 
     /// Sends a message to a node. The message is lost if the node is not running.
-    pub fn send(&self, to: NodeId, message: Message) {
+    pub fn send(&self, to: NodeId, envelope: Envelope) {
         if to == self.node {
-            self.event(message.group(), Event::Message { from: to, message });
+            self.enqueue(to, envelope);
         } else if let Some(outbound) = self.outbound.read().as_ref() {
-            outbound.send(to, message);
+            outbound.post(to, envelope);
         }
     }
 
-    fn event(&self, group: GroupId, event: Event) {
-        let _ = self.inbox(group).send(ShardEvent::Core(event)); // fails during shutdown
+    fn enqueue(&self, from: NodeId, envelope: Envelope) {
+        let inbox = self.inbox(envelope.message.group());
+        let _ = inbox.send(ShardEvent::Envelope(from, envelope)); // fails during shutdown
     }
 
     /// Receives a message from another node. It is dropped if the shard's queue is full.
-    pub fn deliver(&self, from: NodeId, message: Message) {
-        let group = message.group();
-        if self.inbox(group).len() >= INBOX_MAX {
+    pub fn deliver(&self, from: NodeId, envelope: Envelope) {
+        if self.inbox(envelope.message.group()).len() >= INBOX_MAX {
             self.overrun.fetch_add(1, Ordering::Relaxed);
             return;
         }
-        self.event(group, Event::Message { from, message });
+        self.enqueue(from, envelope);
     }
 
     pub fn request(&self, call: Call, responder: Responder) {
@@ -256,7 +260,21 @@ impl Node {
     /// Receives a message from another node, whose identity the caller has verified. The message
     /// may be dropped under load.
     pub fn deliver(&self, from: NodeId, message: Message) {
-        self.shared.deliver(from, message);
+        self.receive(from, message.into());
+    }
+
+    /// Like [`deliver`](Self::deliver), with the sender's pace.
+    #[doc(hidden)]
+    pub fn receive(&self, from: NodeId, envelope: Envelope) {
+        self.shared.deliver(from, envelope);
+    }
+
+    /// Sets the length of leases that the universe asks for (L9).
+    #[doc(hidden)]
+    pub fn set_lease(&self, lease_ms: u64) {
+        for inbox in &self.shared.inboxes {
+            let _ = inbox.send(ShardEvent::Lease(lease_ms)); // fails during shutdown
+        }
     }
 
     /// Sends a client's request. The returned receiver gets the reply, or an error if the node

@@ -6,7 +6,7 @@ use super::polling::Polling;
 use super::{GROUPS_MAX, Responder, fatal, log_writer, reader, spawn, version_writer};
 use crate::server::{Actions, Answer, Horizons, Input, LONG_BYTES, Output};
 use crate::storage::{Durability, Engine, PointReads, WriteOp};
-use crate::{Event, Pins, Places, Server, Settings};
+use crate::{Envelope, Event, Message, Pins, Places, Server, Settings};
 use crossbeam::channel::{Receiver, RecvTimeoutError, Sender};
 use proto::request::ReadSet;
 use proto::terms::Call;
@@ -35,6 +35,9 @@ const READS_REST_US: u64 = 1_000_000;
 
 pub(super) enum ShardEvent {
     Core(Event),
+    Envelope(NodeId, Envelope),
+    /// The length of leases that the universe asks for, in milliseconds.
+    Lease(u64),
     Request {
         id: RequestId,
         call: Call,
@@ -215,11 +218,13 @@ impl Shard<'_> {
         let mut admitted = std::mem::take(&mut self.deferred);
         for event in events {
             match event {
-                ShardEvent::Core(Event::Message { .. }) if now.is_err() => {}
-                ShardEvent::Core(event) => {
-                    self.open_if_invited(&event);
-                    admitted.push(Input::Event(event));
+                ShardEvent::Envelope(..) if now.is_err() => {}
+                ShardEvent::Envelope(from, envelope) => {
+                    self.open_if_invited(&envelope.message);
+                    admitted.push(Input::Envelope(from, envelope));
                 }
+                ShardEvent::Core(event) => admitted.push(Input::Event(event)),
+                ShardEvent::Lease(lease_ms) => self.server.set_lease(lease_ms),
                 ShardEvent::ClientLeft(client) => admitted.push(Input::ClientLeft(client)),
                 ShardEvent::Places(places) => self.server.set_places(places),
                 ShardEvent::FolderNames(level) => self.server.folder_names(level),
@@ -278,8 +283,7 @@ impl Shard<'_> {
 
     /// Creates a replica with a new seat when this node is invited to a group that it does not host
     /// (P9).
-    fn open_if_invited(&mut self, event: &Event) {
-        let Event::Message { message, .. } = event else { return };
+    fn open_if_invited(&mut self, message: &Message) {
         let id = message.group();
         if message.is_invitation()
             && !self.server.hosts(id)
@@ -310,7 +314,7 @@ impl Shard<'_> {
         let persist =
             out.persist.take_if(|persist| in_turn && persist.ops.iter().all(WriteOp::is_record));
         let output = Output { persist, send, reply, ..Output::default() };
-        let done = self.execute(Actions { output, scans: Vec::new() });
+        let done = self.execute(Actions { output, scans: Vec::new(), pace: actions.pace });
         if self.late.is_empty() {
             self.write_versions(out);
         }
@@ -350,7 +354,7 @@ impl Shard<'_> {
     /// Executes the parts of an output in the field order of [`Output`]. Returns the events for
     /// another step: snapshot parts and short-read results.
     fn execute(&mut self, actions: Actions) -> Vec<Input> {
-        let Actions { output: out, scans } = actions;
+        let Actions { output: out, scans, pace } = actions;
         if !out.apply.is_empty()
             && let Err(error) = self.engine.write(&out.apply, Durability::Buffered)
         {
@@ -366,7 +370,7 @@ impl Shard<'_> {
             let _ = self.inbox.log.send(job);
         }
         for (to, message) in out.send {
-            self.shared.send(to, message);
+            self.shared.send(to, Envelope::new(message, pace));
         }
         let mut done = Vec::new();
         for (group, id) in out.forget {

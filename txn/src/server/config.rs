@@ -13,7 +13,7 @@ pub struct Config {
     /// How long a coordinator waits for the commit request once a participant has prepared. The
     /// client sends the prepare requests and the commit request at the same time. If the commit
     /// request does not arrive in time, the coordinator aborts the transaction. This time is short,
-    /// because prepared transactions block readers.
+    /// because prepared transactions block readers. Four round trips are added to it.
     pub commit_grace_ms: u64,
     /// The maximum time for which a read-only participant promises to keep its read locks. The
     /// participant renews the promise until the transaction times out. A transaction aborts if its

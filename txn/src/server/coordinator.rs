@@ -392,7 +392,10 @@ impl Manager {
             self.count_abort(txn, Cause::SchemaChange);
             return self.abort_deciding(now, txn, TOO_LATE, out);
         }
-        if until.is_some_and(|until| leading.s_max.next().max(at_least) > until) {
+        if let Some(until) = until.filter(|until| leading.s_max.next().max(at_least) > *until) {
+            if now.before(until.plus_micros(self.round_trip_us)) {
+                return; // a longer promise may be on its way
+            }
             let why = "the read locks in another group expire before the commit timestamp";
             self.count_abort(txn, Cause::Participant);
             return self.abort_deciding(now, txn, why, out);
@@ -425,7 +428,9 @@ impl Manager {
     }
 
     pub(super) fn expire_deciding(&mut self, now: Interval, silent: Timestamp, out: &mut Effects) {
-        let grace = now.earliest().minus_micros(self.config.commit_grace_ms * 1_000);
+        // The client may have to ask several replicas before it finds this leader.
+        let grace_us = self.config.commit_grace_ms * 1_000 + 4 * self.round_trip_us;
+        let grace = now.earliest().minus_micros(grace_us);
         let late = |d: &Deciding| d.since < silent || (d.commit.is_none() && d.since < grace);
         let Some(leading) = &self.leading else { return };
         let expired: Vec<TxnId> = leading

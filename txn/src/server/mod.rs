@@ -202,6 +202,8 @@ pub struct Manager {
     tally: Tally,
     /// The keys that the group holds until a range moves into or out of it.
     at_first: Holdings,
+    /// The time in which another group answers.
+    round_trip_us: u64,
 }
 
 impl Manager {
@@ -211,7 +213,23 @@ impl Manager {
         let usage = Usage::default();
         let at_first = config.origin.holdings(group);
         let tally = Tally::default();
-        Manager { group, config, replicated, leading: None, reads, usage, tally, at_first }
+        Manager {
+            group,
+            config,
+            replicated,
+            leading: None,
+            reads,
+            usage,
+            tally,
+            at_first,
+            round_trip_us: 0,
+        }
+    }
+
+    /// Sets the time in which another group answers. Two-phase commit waits accordingly.
+    #[doc(hidden)]
+    pub fn set_round_trip(&mut self, round_trip_us: u64) {
+        self.round_trip_us = round_trip_us;
     }
 
     /// The later of two timestamps: the last one that this leader has assigned, and the one up to

@@ -1,0 +1,77 @@
+//! A message between servers, with what the frozen [`Message`] has no field for.
+
+use crate::server::Message;
+use proto::codec::CodecError;
+use proto::level::Word;
+use proto::terms::Extended;
+use serde::{Deserialize, Serialize};
+
+/// What a server says about its timing with each message.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Pace {
+    /// A vote that the message grants lasts at least this long (L8).
+    pub vote_ms: u32,
+    /// The longest round trip that the sender has measured itself. Only leaders can measure.
+    pub round_trip_ms: u32,
+}
+
+impl Pace {
+    /// The level that a server needs to read a pace.
+    pub const LEVEL: u32 = 6;
+}
+
+/// An addition to a message, as it is sent.
+#[derive(Serialize, Deserialize)]
+enum Extra {
+    Pace(Pace),
+}
+
+/// A message and the pace of its sender.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct Envelope {
+    /// The message.
+    pub message: Message,
+    /// `None` from or to an older program. Its votes last [`lease_ms`](crate::Settings::lease_ms),
+    /// and no vote is shorter. So it is always safe to leave the pace out.
+    pub pace: Option<Pace>,
+}
+
+impl Envelope {
+    /// Puts a message into an envelope.
+    pub fn new(message: Message, pace: Pace) -> Envelope {
+        Envelope { message, pace: Some(pace) }
+    }
+
+    /// Removes what a program of this level cannot read (E2).
+    #[must_use]
+    pub fn for_level(self, level: u32) -> Envelope {
+        Envelope { pace: self.pace.filter(|_| level >= Pace::LEVEL), ..self }
+    }
+
+    /// Decodes a message with or without a pace.
+    ///
+    /// # Errors
+    /// The bytes are damaged, or from a newer program.
+    pub fn decode(bytes: &[u8]) -> Result<Envelope, CodecError> {
+        let (message, mut extras) = Extended::decode(bytes)?.into_parts();
+        Ok(Envelope { message, pace: extras.pop().map(|Extra::Pace(pace)| pace) })
+    }
+}
+
+impl From<Message> for Envelope {
+    fn from(message: Message) -> Envelope {
+        Envelope { message, pace: None }
+    }
+}
+
+impl Word for Envelope {
+    fn level(&self) -> u32 {
+        self.pace.map_or(self.message.level(), |_| Pace::LEVEL)
+    }
+
+    fn encoded(&self) -> Vec<u8> {
+        Extended::new(&self.message, Vec::from_iter(self.pace.map(Extra::Pace))).encode()
+    }
+}
