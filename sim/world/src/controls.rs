@@ -15,6 +15,12 @@ use truetime::{Timestamp, TrueTime};
 const TURN_NS_MAX: u64 = 1_000_000_000;
 
 impl World {
+    /// Tells a running node the length of leases that the universe asks for (L9).
+    #[doc(hidden)]
+    pub fn set_lease(&mut self, node: NodeId, lease_ms: u64) {
+        self.node(node).server.iter_mut().for_each(|server| server.set_lease(lease_ms));
+    }
+
     /// Handles the clients' requests and then the next event. Use this method if the clients are
     /// polled by an external executor.
     #[doc(hidden)]

@@ -291,12 +291,15 @@ impl Piece<'_> {
         if !planted(Plant::SplitDropsLocks) {
             // Lock the whole range, even if this client's layout assigns parts of it to other
             // groups.
-            match txn.lock_range(self.from, &range, LOCK_WITHIN).await {
+            // The transactions that have locks in the range need round trips to end.
+            let within = LOCK_WITHIN + 6 * self.client.inner.router.longest_round_trip();
+            match txn.lock_range(self.from, &range, within).await {
                 Err(Error::DeadlineExceeded(_)) => return Err(StepError::Busy),
                 locked => locked?,
             }
         }
-        let patience = self.client.inner.clock.sleep(LOCKED_MAX);
+        let round_trip = self.client.inner.router.longest_round_trip();
+        let patience = self.client.inner.clock.sleep(LOCKED_MAX + 8 * round_trip);
         let copied = match future::select(pin!(self.copy_last(txn)), patience).await {
             Either::Left((copied, _)) => copied?,
             Either::Right(_) => return Err(StepError::Busy),

@@ -5,13 +5,17 @@
 //! requests in a transaction carry its id, so servers can recognise duplicates (X9, X12).
 
 mod distance;
+mod lookout;
 mod nearest;
+mod round_trips;
 mod routes;
 
 use super::options::{Limits, micros, too_late};
 use super::{ClientClock, ClientConfig, Placement, Transport};
 use distance::Distances;
+use futures::FutureExt;
 use futures::future::{self, Either};
+use lookout::{Lookout, Sightings};
 use parking_lot::Mutex;
 use proto::level::Word;
 use proto::plant::{Fault, has_fault};
@@ -21,6 +25,7 @@ use proto::universe::Descriptor;
 use proto::{Ballot, Error, Fragment, GroupId, NodeId};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
+use round_trips::RoundTrips;
 use routes::Routes;
 use std::collections::BTreeMap;
 use std::pin::pin;
@@ -41,6 +46,7 @@ const FULL_PAUSE_MS_MAX: u64 = 320;
 pub(crate) type Served = Result<Option<Reply>, Error>;
 
 /// The state of the search for a leader.
+#[derive(Default)]
 struct Search {
     /// The cursor in the list of replicas: the node most recently taken from that list.
     turn: NodeId,
@@ -76,6 +82,8 @@ pub struct Router {
     leaders: Mutex<BTreeMap<GroupId, Leader>>,
     routes: Mutex<Routes>,
     distances: Mutex<Distances>,
+    round_trips: Mutex<RoundTrips>,
+    sightings: Mutex<BTreeMap<GroupId, Sightings>>,
     /// The random number generator for pause jitter.
     rng: Mutex<SmallRng>,
     attempt: Duration,
@@ -98,6 +106,8 @@ impl Router {
             leaders: Mutex::new(BTreeMap::new()),
             routes: Mutex::default(),
             distances: Mutex::default(),
+            round_trips: Mutex::default(),
+            sightings: Mutex::default(),
             // Use a separate random number generator, so that the router's pauses do not change the
             // client's other random numbers.
             rng: Mutex::new(SmallRng::seed_from_u64(config.seed.wrapping_add(1))),
@@ -165,15 +175,8 @@ impl Router {
         let mut now = self.clock.now()?;
         let give_up = limits.give_up_at(now)?;
         let mut target = self.leader(group);
-        let mut search = Search {
-            turn: target.node,
-            hinted: false,
-            rounds: 0,
-            strays: false,
-            timeless: BTreeMap::new(),
-            full: 0,
-            silent: 0,
-        };
+        let mut search = Search { turn: target.node, ..Search::default() };
+        let mut lookout = Lookout::new(self, group);
         loop {
             let request = Request {
                 group,
@@ -184,12 +187,22 @@ impl Router {
             };
             let patience = self.patience(search.silent) + limits.transfer;
             let patience = patience.min(give_up.since(now.latest()));
-            let answer = self.attempt(target.node, request, terms, patience).await;
+            // The box keeps the futures of all callers within the compiler's limit on nesting.
+            let attempt = self.attempt(target.node, request, terms, patience).boxed();
+            let successor = pin!(lookout.successor(target.node, now.latest()));
+            let answer = match future::select(attempt, successor).await {
+                Either::Left((answer, _)) => answer,
+                Either::Right((leader, _)) => {
+                    search.hinted = false;
+                    Some(Err(Error::NotLeader { hint: Some(leader) }))
+                }
+            };
             search.timeless.remove(&target.node);
             let full = matches!(answer, Some(Err(Error::ResourceExhausted(_))));
             search.full = if full { search.full + 1 } else { 0 };
             match answer {
                 Some(Ok(Some(reply))) => {
+                    self.measure(target.node, now.latest(), &reply);
                     self.remember(group, Leader { node: target.node, ballot: Some(reply.ballot) });
                     return Ok(Some(reply));
                 }
@@ -266,9 +279,11 @@ impl Router {
         self.no_leader(group, search)
     }
 
-    /// How long to wait for an answer after `silent` requests have gone unanswered.
+    /// How long to wait for an answer after `silent` requests have gone unanswered. A commit over
+    /// several groups takes up to four round trips.
     fn patience(&self, silent: u32) -> Duration {
-        (self.attempt * (1 << silent.min(8))).min(self.attempt.max(self.attempt_max))
+        let set = (self.attempt * (1 << silent.min(8))).min(self.attempt.max(self.attempt_max));
+        set.max(5 * self.longest_round_trip())
     }
 
     /// The delay before the next attempt. It is short while searching for a leader, and grows, with
@@ -308,7 +323,7 @@ impl Router {
             let generation = self.generation(group);
             let body = body.clone();
             let request = Request { group, generation, ballot: None, deadline, body };
-            return match self.attempt(node, request, &[], self.attempt).await {
+            return match self.attempt(node, request, &[], self.patience(0)).await {
                 Some(Err(Error::StaleRoute { descriptor: Some(descriptor) })) => {
                     self.reroute((*descriptor).clone());
                     if self.generation(group) > generation {
@@ -427,7 +442,10 @@ impl Router {
     }
 
     fn remember(&self, group: GroupId, leader: Leader) {
-        self.leaders.lock().insert(group, leader);
+        let before = self.leaders.lock().insert(group, leader);
+        if let Some(before) = before.filter(|before| before.node != leader.node) {
+            self.forget_round_trips(before.node);
+        }
     }
 
     fn forget(&self, group: GroupId) {

@@ -306,7 +306,9 @@ impl Groups {
                 let at = self.commit(txn, writes, &participants, before).await?;
                 ReplyBody::Committed(Receipt::plain(at, group))
             }
-            Body::Rollback { .. } | Body::KeepAlive { .. } | Body::Retain(_) => ReplyBody::Done,
+            Body::Rollback { .. } | Body::KeepAlive { .. } | Body::Retain(_) | Body::Status => {
+                ReplyBody::Done
+            }
             other => unreachable!("not asked by these tests: {other:?}"),
         })
     }

@@ -162,7 +162,7 @@ impl<'a> HedgedRead<'a> {
                 Some(Ok(Some(reply))) => {
                     // Ignore a clock error while recording the round trip, because the reply is
                     // valid anyway.
-                    let _ = self.learn(node);
+                    let _ = self.learn(node, &reply);
                     self.router.heard(self.group, reply.ballot);
                     return Ok(Ok(reply));
                 }
@@ -208,7 +208,7 @@ impl<'a> HedgedRead<'a> {
             self.rest.clear();
             return Ok(());
         }
-        let deadline = self.give_up.min(since.plus_micros(super::micros(router.attempt)));
+        let deadline = self.give_up.min(since.plus_micros(super::micros(router.patience(0))));
         let generation = router.generation(self.group);
         let body = self.body.clone();
         let request = Request { group: self.group, generation, ballot: None, deadline, body };
@@ -220,11 +220,12 @@ impl<'a> HedgedRead<'a> {
 
     /// Records the round trip of the node that answered. For the other nodes that were asked,
     /// records the time waited so far as a lower bound.
-    fn learn(&self, answered: NodeId) -> Result<(), Error> {
+    fn learn(&self, answered: NodeId, reply: &Reply) -> Result<(), Error> {
         let now = self.router.clock.now()?.latest();
         let mut distances = self.router.distances.lock();
         for Asked { node, since } in &self.asked {
             if *node == answered {
+                self.router.measure(*node, *since, reply);
                 distances.answered(self.group, *node, now.since(*since), now);
             } else {
                 distances.slow(*node, now.since(*since), now);

@@ -362,10 +362,10 @@ impl Groups {
                 self.commit(now_us, id, request, node, answer)
             }
             Body::Resolve { txn } => self.resolve(now_us, id, txn, node, answer),
+            Body::Status => to(Ok(self.reply(id, ReplyBody::Done)), 0),
             Body::Copy(_)
             | Body::Copied(_)
             | Body::Retain(_)
-            | Body::Status
             | Body::Members(_)
             | Body::Transfer { .. }
             | Body::Locks(_)

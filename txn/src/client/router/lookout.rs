@@ -1,0 +1,102 @@
+//! Looks for a new leader while a request is unanswered (X31).
+//!
+//! A silent leader may be lost, or the request may wait for a lock. A time-out cannot tell which.
+//! So the request stays where it is, and the client asks the replicas for their status. Once
+//! another one has a lease, the request goes there.
+
+use super::Router;
+use futures::FutureExt;
+use futures::future::{BoxFuture, poll_fn};
+use proto::request::{Body, GroupStatus, ReplyBody, Request};
+use proto::{GroupId, NodeId};
+use std::task::Poll;
+use std::time::Duration;
+use truetime::Timestamp;
+
+/// How long a request may take beyond a round trip before the lookout begins.
+const BEGINS_AFTER: Duration = Duration::from_millis(250);
+/// How often a client asks the replicas of a group, however many of its requests wait.
+const ASK_EVERY: Duration = Duration::from_millis(100);
+
+/// What all lookouts for one group share.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Sightings {
+    asked_at: Timestamp,
+    /// The replica that has last reported a lease, and when its answer arrived.
+    last: Option<(NodeId, Timestamp)>,
+}
+
+/// The lookout for one request. Its questions stay in flight from one attempt to the next.
+pub(super) struct Lookout<'r> {
+    router: &'r Router,
+    group: GroupId,
+    timer: Option<BoxFuture<'static, ()>>,
+    questions: Vec<BoxFuture<'r, ()>>,
+}
+
+impl<'r> Lookout<'r> {
+    pub fn new(router: &'r Router, group: GroupId) -> Lookout<'r> {
+        Lookout { router, group, timer: None, questions: Vec::new() }
+    }
+
+    /// Waits until another node than `asked` reports a lease after `since`.
+    pub async fn successor(&mut self, asked: NodeId, since: Timestamp) -> NodeId {
+        let router = self.router;
+        poll_fn(|context| {
+            let first = || router.clock.sleep(BEGINS_AFTER + router.round_trip_to(asked));
+            if self.timer.get_or_insert_with(first).poll_unpin(context).is_ready() {
+                self.timer = Some(router.clock.sleep(ASK_EVERY));
+                self.ask_replicas();
+                context.waker().wake_by_ref(); // the new timer must be polled too
+            }
+            self.questions.retain_mut(|question| question.poll_unpin(context).is_pending());
+            match router.sightings.lock().get(&self.group).and_then(|seen| seen.last) {
+                Some((leader, at)) if at > since && leader != asked => Poll::Ready(leader),
+                _ => Poll::Pending,
+            }
+        })
+        .await
+    }
+
+    fn ask_replicas(&mut self) {
+        let Lookout { router, group, .. } = *self;
+        let Ok(now) = router.clock.now() else { return };
+        {
+            let mut sightings = router.sightings.lock();
+            let seen = sightings.entry(group).or_default();
+            if now.latest().since(seen.asked_at) < ASK_EVERY * 9 / 10 {
+                return;
+            }
+            seen.asked_at = now.latest();
+        }
+        let question = |node| async move {
+            if let Some((status, arrived)) = router.status(node, group).await
+                && status.lease_end.is_some_and(|end| now.before(end))
+            {
+                router.sightings.lock().entry(group).or_default().last = Some((node, arrived));
+            }
+        };
+        self.questions
+            .extend(router.replicas(group).into_iter().map(|node| question(node).boxed()));
+    }
+}
+
+impl Router {
+    /// Returns the status of a replica, and when it arrived. Also measures the node's distance.
+    pub(super) async fn status(
+        &self,
+        node: NodeId,
+        group: GroupId,
+    ) -> Option<(GroupStatus, Timestamp)> {
+        let sent = self.clock.now().ok()?.latest();
+        let deadline = sent.plus_micros(super::micros(self.patience(0)));
+        let generation = self.generation(group);
+        let request = Request { group, generation, ballot: None, deadline, body: Body::Status };
+        let reply = self.attempt(node, request, &[], deadline.since(sent)).await?.ok()??;
+        self.measure(node, sent, &reply);
+        match reply.body {
+            ReplyBody::Status(status) => Some((status, self.clock.now().ok()?.latest())),
+            _ => None,
+        }
+    }
+}

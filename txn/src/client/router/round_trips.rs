@@ -1,0 +1,66 @@
+//! The distances between a client and the nodes, and between leaders and their quorums.
+//!
+//! Unlike the averages of `distance`, these leave out the time that a request waits at its server.
+
+use super::Router;
+use proto::request::{Reply, ReplyBody};
+use proto::round_trip::RoundTrip;
+use proto::{GroupId, NodeId};
+use std::collections::BTreeMap;
+use std::time::Duration;
+use truetime::Timestamp;
+
+/// The round trips that a client has seen.
+#[derive(Debug, Default)]
+pub(super) struct RoundTrips {
+    nodes: BTreeMap<NodeId, RoundTrip>,
+    /// From each leader to its quorums, as its certificates state.
+    quorums: BTreeMap<NodeId, RoundTrip>,
+}
+
+impl Router {
+    /// Learns from the reply to a request that was sent at `sent`.
+    pub(super) fn measure(&self, node: NodeId, sent: Timestamp, reply: &Reply) {
+        let Ok(now) = self.clock.now().map(|now| now.latest()) else { return };
+        let mut trips = self.round_trips.lock();
+        let at_server = match &reply.body {
+            ReplyBody::Committed(receipt) => {
+                let Some(certificate) = &receipt.certificate else { return };
+                let replication = Duration::from_micros(certificate.timing.replicate_us);
+                trips.quorums.entry(node).or_default().record(replication, now);
+                certificate.waited.latest().since(certificate.arrived.latest())
+            }
+            // A follower may have had to ask its leader.
+            ReplyBody::Snapshot { .. } if reply.ballot.node == node => Duration::ZERO,
+            ReplyBody::Read { .. } | ReplyBody::Status(_) => Duration::ZERO,
+            _ => return,
+        };
+        trips.nodes.entry(node).or_default().record(now.since(sent).saturating_sub(at_server), now);
+    }
+
+    /// The round trip to a node, or zero if it is unknown.
+    pub(super) fn round_trip_to(&self, node: NodeId) -> Duration {
+        self.round_trips.lock().nodes.get(&node).map(RoundTrip::get).unwrap_or_default()
+    }
+
+    /// The round trip to the leader of a group, or zero if it is unknown.
+    #[doc(hidden)]
+    pub fn round_trip(&self, group: GroupId) -> Duration {
+        self.round_trip_to(self.leader(group).node)
+    }
+
+    /// Drops the figures of a former leader. It may have been slow, and is no longer measured.
+    pub(super) fn forget_round_trips(&self, node: NodeId) {
+        let mut trips = self.round_trips.lock();
+        trips.nodes.retain(|known, trip| *known != node || trip.get() < proto::round_trip::FAR);
+        trips.quorums.remove(&node);
+    }
+
+    /// The longest known round trip to a node or a quorum.
+    #[doc(hidden)]
+    pub fn longest_round_trip(&self) -> Duration {
+        let trips = self.round_trips.lock();
+        let all = trips.nodes.values().chain(trips.quorums.values());
+        all.map(RoundTrip::get).max().unwrap_or_default()
+    }
+}
