@@ -280,6 +280,8 @@ pub enum Fault {
     LeaseLongerThanVote = 32,
     /// Candidates neither give way to each other nor release their votes (breaks P13, P14).
     SplitVote = 33,
+    /// A distant commit has neither the bound of the schema lease nor the catalog's lock (breaks S1).
+    FarCommitUnlocked = 34,
 }
 
 impl Fault {
@@ -367,6 +369,7 @@ impl Fault {
             Fault::TimestampSplit => "timestamp-split",
             Fault::LeaseLongerThanVote => "lease-longer-than-vote",
             Fault::SplitVote => "split-vote",
+            Fault::FarCommitUnlocked => "far-commit-unlocked",
         }
     }
 }

@@ -6,9 +6,10 @@
 mod seeds;
 
 use meridian_world::history::Violation;
+use meridian_world::options::Options;
 use meridian_world::plants::{CONTROLS, SEEDS};
 use meridian_world::scenario::{Report, Scenario};
-use meridian_world::{run, terms};
+use meridian_world::{run, schema, terms};
 use proto::plant::{Fault, plant, plant_fault};
 
 /// Finds a seed with which the checker notices the planted fault. Then removes the fault, and
@@ -21,6 +22,24 @@ fn catch(fault: &str, checker: &str, run: impl Fn(u64) -> Result<Report, Violati
     assert_eq!(run(seed).map(drop), Ok(()), "seed {seed} without {fault}");
 }
 
+/// Runs the scenario `schema` without faults, and with 125 ms between any two machines.
+fn far_apart(seed: u64) -> Result<Report, Violation> {
+    let options = Options {
+        scenario: Scenario::Schema,
+        latency_us: (124_000, 125_000),
+        client_latency_us: (124_000, 125_000),
+        straggler: 0.0,
+        move_every_us: 1_000_000,
+        clients: 6,
+        operations: 20,
+        keys: 12,
+        think_us: 2_000_000,
+        safety_us: 120_000_000,
+        ..Options::program(3, 2)
+    };
+    schema::run_with(options, seed)
+}
+
 #[test]
 fn every_planted_fault_is_caught() {
     for (fault, scenario, checker) in terms::CONTROLS {
@@ -31,6 +50,8 @@ fn every_planted_fault_is_caught() {
         plant_fault(Some(*fault));
         catch(fault.name(), "index_equals_table", |seed| run::one(Scenario::Schema, seed, false));
     }
+    plant_fault(Some(Fault::FarCommitUnlocked));
+    catch(Fault::FarCommitUnlocked.name(), "one_schema", far_apart);
     for control in CONTROLS {
         plant(Some(control.plant));
         catch(control.plant.name(), control.checker, |seed| {

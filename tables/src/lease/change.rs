@@ -28,7 +28,7 @@ use proto::keys::key_after;
 use proto::plant::{Fault, has_fault};
 use proto::plant::{Plant, planted};
 use proto::request::{LockMode, Receipt};
-use proto::{Key, KeyRange};
+use proto::{GroupId, Key, KeyRange};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -340,6 +340,7 @@ impl Schema {
                     // Checking many statements takes time, which must not count for the commit.
                     let now = self.client.now().unwrap_or(now);
                     let before = commit_before(now, lease, tries.fetch_add(1, Ordering::Relaxed));
+                    let before = plus(before, self.client.router().round_trip(GroupId::ROOT));
                     txn.commit_before(before);
                     *begins.lock() = plus(before, lease);
                 }

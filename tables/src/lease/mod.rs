@@ -15,7 +15,7 @@
 //! - Each commit has an upper bound on its timestamp, which its coordinator enforces. Clocks
 //!   therefore matter only for the reply to a schema change, which is delayed until f has certainly
 //!   passed.
-//! - A large commit might never finish within a lease. Its transaction therefore locks the row that
+//! - A large or distant commit might never finish within a lease. Its transaction locks the row that
 //!   every schema change writes, so the schema cannot change until the transaction ends.
 //! - A read at a timestamp earlier than v uses the catalog as of that timestamp (R6).
 //! - A transaction relies on an `Era`, which is a series of catalogs whose differences cannot harm
@@ -31,6 +31,7 @@
 mod change;
 mod gate;
 mod pin;
+mod renewal;
 mod snapshot;
 
 pub use change::{Made, Raise};
@@ -52,6 +53,7 @@ use gate::Gate;
 use parking_lot::Mutex;
 use proto::Key;
 use proto::plant::{Plant, planted};
+use renewal::Renewal;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
@@ -59,8 +61,6 @@ use std::time::Duration;
 use truetime::Timestamp;
 use txn::client::{Client, Snapshot, TimestampBound};
 
-/// The catalog is refreshed in the background after 1 / `RENEWED_AFTER` of the lease.
-const RENEWED_AFTER: u32 = 3;
 /// The maximum number of past catalogs to keep for reads at old timestamps.
 const PAST_MAX: usize = 64;
 /// Maximum number of consecutive catalog reads if each read takes longer than the lease.
@@ -190,8 +190,7 @@ pub struct Schema {
     known: ArcSwap<Known>,
     /// Held while `known` is replaced.
     turn: Mutex<()>,
-    /// Whether a background read is in progress.
-    renewing: AtomicBool,
+    renewal: Renewal,
     /// Whether `known` may be missing a change that this process has committed.
     is_doubtful: AtomicBool,
     /// Past catalogs, keyed by read timestamp.
@@ -235,7 +234,7 @@ impl Schema {
             settings,
             known: ArcSwap::from_pointee(known),
             turn: Mutex::new(()),
-            renewing: AtomicBool::new(false),
+            renewal: Renewal::default(),
             is_doubtful: AtomicBool::new(false),
             past: Mutex::new(BTreeMap::new()),
             gate: Arc::default(),
@@ -330,6 +329,9 @@ impl Schema {
     /// the lease has expired, rereading the catalog can also fail.
     pub async fn enter(self: &Arc<Self>) -> Result<SchemaPin> {
         let (catalog, era) = self.current().await?;
+        if self.is_shared() {
+            self.renew_soon(&self.known.load(), self.client.now()?.latest());
+        }
         Ok(SchemaPin::new(catalog, era, self.clone()))
     }
 
@@ -380,7 +382,6 @@ impl Schema {
                 self.client.passed(since).await?;
                 continue;
             }
-            self.renew_soon(&known, now.latest());
             return known.current(index);
         }
         Err(too_slow())
@@ -419,7 +420,9 @@ impl Schema {
         let at = snapshot.timestamp();
         let known = self.known.load_full();
         if at >= self.before(known.read_at.get()) {
-            return Box::pin(self.fresh_at(snapshot)).await;
+            let catalog = Box::pin(self.fresh_at(snapshot)).await?;
+            self.renew_soon(&self.known.load(), at);
+            return Ok(catalog);
         }
         self.renew_soon(&known, at);
         self.exactly_at(&known, snapshot).await
@@ -467,23 +470,6 @@ impl Schema {
         self.learn(&self.client.snapshot(TimestampBound::Strong)?).await?;
         self.is_doubtful.store(false, Ordering::Release);
         Ok(())
-    }
-
-    /// Refreshes the catalog in the background if enough of the lease has passed.
-    fn renew_soon(self: &Arc<Self>, known: &Known, now: Timestamp) {
-        let Some(lease) = self.settings.lease else { return };
-        if now < plus(known.read_at.get(), lease / RENEWED_AFTER)
-            || self.renewing.swap(true, Ordering::AcqRel)
-        {
-            return;
-        }
-        let schema = self.clone();
-        (self.settings.spawn)(Box::pin(async move {
-            // Ignore errors. Once the lease has expired, the next statement rereads the catalog and
-            // reports any error.
-            let _ = schema.renew().await;
-            schema.renewing.store(false, Ordering::Release);
-        }));
     }
 
     /// Returns `timeline` if it belongs to this database. If another database has taken the prefix

@@ -5,7 +5,7 @@ use crate::SqlError;
 use crate::catalog::{Catalog, Rights, store};
 use crate::error::{Code, Error, ErrorKind, Result};
 use crate::streams::{self, Author};
-use proto::plant::{Plant, planted};
+use proto::plant::{Fault, Plant, has_fault, planted};
 use std::sync::Arc;
 use std::time::Duration;
 use truetime::Timestamp;
@@ -110,15 +110,29 @@ impl SchemaPin {
                     .map_err(SqlError::from);
             }
             Some(_) if is_long => Box::pin(self.lock(txn)).await?,
-            Some(lease) => {
-                self.hold(lease / COMMIT_NEEDS).await?;
-                self.era.before.get()
-            }
+            Some(lease) => self.bound(txn, lease).await?,
         };
         if !planted(Plant::SchemaBoundIgnored) {
             txn.commit_before(before);
         }
         Ok(())
+    }
+
+    /// Returns the end of the lease, if the commit is likely to get its timestamp before that.
+    /// Otherwise takes the [lock](Self::lock), because a renewal from afar would not leave more.
+    async fn bound(&self, txn: &ReadWrite, lease: Duration) -> Result<Timestamp> {
+        let Some(likely) = txn.time_to_decide(lease / COMMIT_NEEDS) else {
+            self.hold(lease / COMMIT_NEEDS).await?;
+            return Ok(self.era.before.get());
+        };
+        let before = self.era.before.get();
+        if plus(self.schema.client.now()?.latest(), likely) < before {
+            return Ok(before);
+        }
+        if has_fault(Fault::FarCommitUnlocked) {
+            return Ok(Timestamp::MAX);
+        }
+        Box::pin(self.lock(txn)).await
     }
 
     /// Registers a commit as in flight, so that schema changes in this process wait for it. The

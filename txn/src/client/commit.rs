@@ -209,6 +209,34 @@ impl ReadWrite {
         Ok(receipt)
     }
 
+    /// Estimates how far from now the timestamp of a commit would be. Returns `None` if that is at
+    /// most `enough`.
+    ///
+    /// One group decides when the request arrives. With several, a participant first replicates its
+    /// prepare record and reports it, which makes two round trips. Both figures have a margin.
+    #[doc(hidden)]
+    pub fn time_to_decide(&self, enough: Duration) -> Option<Duration> {
+        let Inner { router, placement, .. } = &*self.shared.inner;
+        let of_several = router.longest_round_trip() * 5 / 2;
+        if of_several <= enough {
+            return None;
+        }
+        let state = self.shared.state.lock();
+        let written = state.writes.keys().map(|key| placement.group_of(key));
+        let mut groups = state.locked.keys().copied().chain(written);
+        let first = groups.next()?;
+        let is_single = groups.all(|group| group == first);
+        let to_leader = Some(router.round_trip(first)).filter(|known| !known.is_zero());
+        let likely = if is_single {
+            to_leader.unwrap_or_else(|| router.longest_round_trip()) * 3 / 5
+        } else {
+            of_several
+        };
+        // With snapshot isolation, the written keys may not be locked yet.
+        let locking = state.isolated.as_ref().map(|_| 2 * router.longest_round_trip());
+        Some(likely + locking.unwrap_or_default()).filter(|likely| *likely > enough)
+    }
+
     /// Waits until the commit timestamp has passed, unless a group has done so. Otherwise a
     /// transaction that begins later could get a lower timestamp from another clock (X8).
     async fn commit_wait(&self, timestamp: Timestamp) -> Result<(), Error> {
@@ -285,6 +313,11 @@ impl ReadWrite {
             }
             Err(error) => resolve(inner, self.shared.limits, txn, coordinator, &[], error).await,
         };
+        if let (Err(Error::Aborted { .. }), Some(before)) = (&answer, before)
+            && let Some(ended) = inner.clock.now().ok().filter(|ended| !ended.before(before))
+        {
+            inner.router.measure_late(group, now.latest(), ended.latest());
+        }
         undecided.known = !matches!(answer, Err(Error::OutcomeUnknown { .. }));
         if request.lost.load(Ordering::Relaxed) {
             // The keys have moved to an unknown group. Refresh the layout, or the next attempt

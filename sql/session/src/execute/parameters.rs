@@ -17,14 +17,14 @@ use tables::internal::Result;
 use tables::{Field, Type, Value};
 
 /// Returns all parameters of a query or a change, each with its type if the statement determines
-/// it. An invalid statement determines none.
+/// it, and whether the statement is valid. An invalid statement determines no type.
 pub(super) fn infer(
     parsed: &Parsed,
     catalog: &Arc<Catalog>,
     declared: &[Field],
-) -> BTreeMap<String, Option<Type>> {
+) -> (BTreeMap<String, Option<Type>>, bool) {
     if !matches!(parsed.statement(), Ast::Query(_) | Ast::Explain { .. } | Ast::Dml(..)) {
-        return BTreeMap::new();
+        return (BTreeMap::new(), true);
     }
     let params: Params =
         parser::parameter_names(parsed.text()).map(|name| (name, Value::Null)).collect();
@@ -32,7 +32,9 @@ pub(super) fn infer(
         let parsed = parsed.declaring(Declared { types: declared.to_vec(), other_nulls });
         types_of_uses(Statement { parsed: &parsed, catalog, params: &params })
     };
-    let first = uses(scalar::Type::Int64).unwrap_or_default();
+    let first = uses(scalar::Type::Int64);
+    let is_valid = first.is_ok();
+    let first = first.unwrap_or_default();
     let second = uses(scalar::Type::Float64).unwrap_or_else(|_| first.clone());
     let asserted = parsed.asserted().and_then(name_of);
     let typed = |(index, name): (usize, &String)| {
@@ -40,7 +42,7 @@ pub(super) fn infer(
         let demanded = own.find(|of| second[index].contains(of)).map(scalar::Type::stored);
         (name.clone(), demanded.or((asserted.as_ref() == Some(name)).then_some(Type::Int64)))
     };
-    params.keys().enumerate().map(typed).collect()
+    (params.keys().enumerate().map(typed).collect(), is_valid)
 }
 
 /// Returns for each parameter the types that its uses have.

@@ -119,7 +119,15 @@ impl Database {
         parsed: &'a Parsed,
         declared: &'a [Field],
     ) -> BoxFuture<'a, BTreeMap<String, Option<Type>>> {
-        Box::pin(async move { parameters::infer(parsed, &self.schema.newest().await, declared) })
+        Box::pin(async move {
+            if let Ok(leased) = self.schema.enter().await
+                && let (types, true) = parameters::infer(parsed, leased.catalog(), declared)
+            {
+                return types;
+            }
+            // The leased catalog may lack a table that another client has just created.
+            parameters::infer(parsed, &self.schema.newest().await, declared).0
+        })
     }
 
     /// Returns the result columns of a query or DML statement for these values.

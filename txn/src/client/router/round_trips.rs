@@ -56,6 +56,13 @@ impl Router {
         trips.quorums.remove(&node);
     }
 
+    /// Learns from a commit that has missed its bound, and so has no certificate. Preparing it and
+    /// logging its abort have each taken a round trip.
+    pub(crate) fn measure_late(&self, group: GroupId, sent: Timestamp, now: Timestamp) {
+        let node = self.leader(group).node;
+        self.round_trips.lock().quorums.entry(node).or_default().record(now.since(sent) / 2, now);
+    }
+
     /// The longest known round trip to a node or a quorum.
     #[doc(hidden)]
     pub fn longest_round_trip(&self) -> Duration {
