@@ -135,3 +135,37 @@ fn clients_draw_different_uuids_and_groups_need_not_share_a_server() {
     let outcome = outcome(&format!("cluster.servers = 9\n{text}"));
     assert!(outcome.done() > 50 && outcome.failed() == 0);
 }
+
+#[test]
+fn distant_transfers_do_not_abort_and_a_strong_join_asks_the_leader_once() {
+    for (round_trip_ms, region) in [(150, "b"), (300, "a"), (400, "c")] {
+        let journal = outcome(&format!(
+            "duration = '60s'
+             network.distance = '{}ms'
+             cluster.leaders = ['a', 'b']
+             [workload]
+             clients = ['{region}']
+             pause = '1s'
+             setup = '''
+             CREATE TABLE t (id INT64, n INT64) PRIMARY KEY (id);
+             INSERT INTO t (id, n) VALUES (1, 0), (2, 0), (3, 4), (4, 5), (5, 3);
+             MOVE DIRECTORY t (2) TO GROUP 2'''
+             [[workload.transactions]]
+             name = 'transfer'
+             sql = 'UPDATE t SET n = n + 1 WHERE id IN (1, 2)'
+             [[workload.transactions]]
+             name = 'join'
+             sql = 'SELECT c.n FROM t a JOIN t b ON b.id = a.n JOIN t c ON c.id = b.n WHERE a.id = 3'",
+            round_trip_ms / 2
+        ))
+        .journal;
+        let transfers = &journal.timings["transfer"];
+        assert!(
+            transfers.samples.len() > 5 && transfers.failures + journal.retries == 0,
+            "{transfers:?}"
+        );
+        let joins = journal.timings["join"].latencies_ms();
+        let slow = joins.iter().filter(|ms| **ms > 1.5 * f64::from(round_trip_ms));
+        assert!(joins.len() > 3 && slow.count() <= 1, "{joins:?}");
+    }
+}

@@ -11,6 +11,9 @@
 //! it could reply (R2). Every reply contains the leader's ballot, which identifies the leader's
 //! node. A stale ballot is harmless (X12), because any replica replies correctly and an
 //! unresponsive leader is no longer tried first.
+//!
+//! If the leader is far, a near replica comes first instead. It asks the leader once, and then
+//! serves all further reads of the snapshot.
 
 use super::{Leader, Limits, Router, Served};
 use futures::FutureExt;
@@ -19,6 +22,7 @@ use proto::request::{Body, Reply, Request};
 use proto::terms::{self, Term};
 use proto::{Ballot, Error, GroupId, NodeId};
 use std::collections::VecDeque;
+use std::pin::pin;
 use std::time::Duration;
 use truetime::Timestamp;
 
@@ -95,14 +99,14 @@ impl Router {
         let now = self.clock.now()?;
         let give_up = limits.give_up_at(now)?;
         let nodes = self.replicas(group);
-        let leader = strong_at
-            .filter(|at| now.latest().since(*at) < TOLD_EVERY)
-            .and_then(|_| self.leaders.lock().get(&group)?.ballot)
-            .map(|ballot| ballot.node);
+        let leader = self.leaders.lock().get(&group).and_then(|known| Some(known.ballot?.node));
+        let is_recent = strong_at.is_some_and(|at| now.latest().since(at) < TOLD_EVERY);
+        let near = leader.and_then(|leader| self.much_nearer(leader, &nodes));
+        let first = near.or(leader.filter(|_| is_recent));
         let rest = {
             let mut distances = self.distances.lock();
             distances.earn();
-            distances.order(group, nodes, leader, self.transport.local(), now.latest())
+            distances.order(group, nodes, first, self.transport.local(), now.latest())
         };
         let read = HedgedRead {
             router: self,
@@ -115,7 +119,12 @@ impl Router {
             calls: Vec::new(),
             hedges: 0,
         };
-        match read.run().await? {
+        let found =
+            match future::select(pin!(self.survey(group, now.latest())), pin!(read.run())).await {
+                Either::Left(((), read)) => read.await,
+                Either::Right((found, _)) => found,
+            };
+        match found? {
             Ok(reply) => Ok(Some(reply)),
             Err(body) => self.call_within(group, body, terms, None, limits).await,
         }

@@ -3,12 +3,17 @@
 //! Unlike the averages of `distance`, these leave out the time that a request waits at its server.
 
 use super::Router;
+use futures::FutureExt;
+use futures::future::join_all;
 use proto::request::{Reply, ReplyBody};
-use proto::round_trip::RoundTrip;
+use proto::round_trip::{FAR, RoundTrip};
 use proto::{GroupId, NodeId};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use truetime::Timestamp;
+
+/// How often a client with a distant leader measures the other replicas.
+const SURVEY_EVERY: Duration = Duration::from_secs(10);
 
 /// The round trips that a client has seen.
 #[derive(Debug, Default)]
@@ -16,6 +21,7 @@ pub(super) struct RoundTrips {
     nodes: BTreeMap<NodeId, RoundTrip>,
     /// From each leader to its quorums, as its certificates state.
     quorums: BTreeMap<NodeId, RoundTrip>,
+    surveyed_at: BTreeMap<NodeId, Timestamp>,
 }
 
 impl Router {
@@ -38,6 +44,32 @@ impl Router {
         trips.nodes.entry(node).or_default().record(now.since(sent).saturating_sub(at_server), now);
     }
 
+    /// If the leader is far, returns a replica whose own distance hardly adds to that.
+    pub(super) fn much_nearer(&self, leader: NodeId, replicas: &[NodeId]) -> Option<NodeId> {
+        let far = Some(self.round_trip_to(leader)).filter(|far| *far >= FAR)?;
+        let trips = self.round_trips.lock();
+        let known = replicas.iter().filter_map(|node| Some((trips.nodes.get(node)?.get(), *node)));
+        known.min().filter(|(near, _)| *near < far / 8).map(|(_, node)| node)
+    }
+
+    /// If the leader is far, measures the replicas that are due. This runs beside a read, and ends
+    /// with it: a replica that has not answered by then is not near.
+    pub(super) async fn survey(&self, group: GroupId, now: Timestamp) {
+        if self.round_trip(group) < FAR {
+            return;
+        }
+        let mut due = self.replicas(group);
+        due.retain(|node| {
+            let mut trips = self.round_trips.lock();
+            let at = trips.surveyed_at.entry(*node).or_default();
+            let is_due = now.since(*at) >= SURVEY_EVERY;
+            *at = if is_due { now } else { *at };
+            is_due
+        });
+        let asked = join_all(due.into_iter().map(|node| self.status(node, group))).boxed();
+        asked.await;
+    }
+
     /// The round trip to a node, or zero if it is unknown.
     pub(super) fn round_trip_to(&self, node: NodeId) -> Duration {
         self.round_trips.lock().nodes.get(&node).map(RoundTrip::get).unwrap_or_default()
@@ -52,7 +84,7 @@ impl Router {
     /// Drops the figures of a former leader. It may have been slow, and is no longer measured.
     pub(super) fn forget_round_trips(&self, node: NodeId) {
         let mut trips = self.round_trips.lock();
-        trips.nodes.retain(|known, trip| *known != node || trip.get() < proto::round_trip::FAR);
+        trips.nodes.retain(|known, trip| *known != node || trip.get() < FAR);
         trips.quorums.remove(&node);
     }
 
