@@ -12,6 +12,7 @@
 //! still hold at commit time. A statement's reads are batched into one message per group. A table
 //! without indexes needs no additional reads (W3).
 
+mod ahead;
 mod children;
 mod entries;
 mod mutation;
@@ -19,6 +20,8 @@ mod references;
 mod stamped;
 mod writer;
 
+#[doc(hidden)]
+pub use ahead::Ahead;
 pub(crate) use entries::put_filled;
 #[doc(hidden)]
 pub use mutation::NewRows;

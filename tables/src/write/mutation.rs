@@ -1,5 +1,6 @@
 //! Mutations, which change rows in batches without SQL.
 
+use super::ahead::ROWS_MAX;
 use super::writer::{InsertKind, Writer};
 use crate::catalog::{OnDelete, Table};
 use crate::error::{Code, Error, ErrorKind, Result};
@@ -80,6 +81,27 @@ impl Writer<'_> {
         Ok(())
     }
 
+    /// Reads the keys of mutations that would otherwise wait for each other's round trips.
+    async fn read_ahead(&self, mutations: &[Mutation]) -> Result<()> {
+        let Some(mut ahead) = self.ahead() else { return Ok(()) };
+        for Mutation { kind, table, columns, values } in mutations {
+            let Ok(table) = self.catalog().try_table(table) else { break };
+            let Ok(columns) = &places(table, columns) else { break };
+            let added = match kind {
+                MutationKind::Insert => ahead.insert(table, columns, values, InsertKind::Insert),
+                MutationKind::InsertOrUpdate => {
+                    ahead.insert(table, columns, values, InsertKind::OrUpdate)
+                }
+                MutationKind::Update => ahead.update(table, columns, values),
+                MutationKind::Delete => ahead.delete(table, columns, values),
+            };
+            if added.is_none() {
+                break;
+            }
+        }
+        ahead.read().await
+    }
+
     /// Applies the mutations in order. For speed, adjacent mutations with the same kind, table and
     /// columns are checked together. `CHECK` constraints fail only in [`finish`](Self::finish).
     ///
@@ -91,7 +113,13 @@ impl Writer<'_> {
         let same = |a: &Mutation, b: &Mutation| {
             a.kind == b.kind && a.table == b.table && a.columns == b.columns
         };
+        let (mut done, mut read) = (0, 0);
         for run in mutations.chunk_by(same) {
+            if done >= read && run.len() < ROWS_MAX.min(mutations.len() - done) {
+                read = mutations.len().min(done + ROWS_MAX);
+                Box::pin(self.read_ahead(&mutations[done..read])).await?;
+            }
+            done += run.len();
             let first = &run[0];
             let table = self.catalog().try_table(&first.table)?;
             let columns = places(table, &first.columns)?;

@@ -268,7 +268,7 @@ fn target<'c>(catalog: &'c Catalog, constraint: &ForeignKey) -> Result<&'c Arc<T
     })
 }
 
-fn values_of(table: &Table, ids: &[u32], row: &[Value]) -> Row {
+pub(super) fn values_of(table: &Table, ids: &[u32], row: &[Value]) -> Row {
     let place = |id: &u32| table.columns().iter().position(|column| column.id == *id);
     ids.iter().map(|id| place(id).map_or(Value::Null, |place| row[place].clone())).collect()
 }
@@ -290,7 +290,11 @@ fn begins_with(table: &Table, path: &Path, ids: &[u32]) -> bool {
 
 /// Returns a key that exists if and only if the referenced row exists. This is either the row's own
 /// key, or the key of its entry in a UNIQUE index. The id of its path comes first.
-fn referenced_key(table: &Table, constraint: &ForeignKey, values: &[Value]) -> Result<(u32, Key)> {
+pub(super) fn referenced_key(
+    table: &Table,
+    constraint: &ForeignKey,
+    values: &[Value],
+) -> Result<(u32, Key)> {
     let ids = &constraint.referenced;
     let is_whole = |path: &Path| path.parts().len() == ids.len() && begins_with(table, path, ids);
     let unique = table.indexes().iter().filter(|index| index.definition().serves_foreign_key(true));

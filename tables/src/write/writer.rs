@@ -5,6 +5,7 @@ mod conflicts;
 mod keys;
 mod sorted;
 
+use super::ahead::{self, Ahead};
 use super::children::{Below, below};
 use super::entries::Entries;
 use super::references::{References, referring};
@@ -118,6 +119,10 @@ impl<'t> Writer<'t> {
             Some(schema) => table.try_rules(schema.formulas()),
             None => table.try_rules(&NoFormulas),
         }
+    }
+
+    pub(super) fn ahead(&self) -> Option<Ahead<'t>> {
+        Ahead::new(self.txn, self.catalog)
     }
 
     pub(super) fn catalog(&self) -> &'t Catalog {
@@ -275,6 +280,13 @@ impl<'t> Writer<'t> {
 
     async fn insert_new(&mut self, table: &Arc<Table>, rows: Vec<Keyed>) -> Result<u64> {
         check_distinct(table, &rows)?;
+        if rows.len() <= ahead::ROWS_MAX
+            && ahead::has_further_checks(self.catalog, table)
+            && let Some(mut ahead) = self.ahead()
+        {
+            rows.iter().for_each(|(key, row)| ahead.new_row(table, key, row, &|_| true));
+            Box::pin(ahead.read()).await?;
+        }
         let keys = keys_of(&rows);
         let mut found = stamped::read_new(self.txn, table, &keys).await?;
         if found.iter().any(Option::is_some) && self.has_cascades() {
@@ -641,7 +653,7 @@ impl<'t> Writer<'t> {
 }
 
 /// Whether the table has an index or a change stream.
-fn needs_old_rows(table: &Table) -> bool {
+pub(super) fn needs_old_rows(table: &Table) -> bool {
     !table.watches.is_empty() || table.indexes().iter().any(|index| index.definition().is_written())
 }
 

@@ -44,6 +44,12 @@ impl ReadWrite {
         }
     }
 
+    /// Whether [`assume_new_keys`](Self::assume_new_keys) has had an effect.
+    #[doc(hidden)]
+    pub fn assumes_new_keys(&self) -> bool {
+        self.shared.state.lock().assumes
+    }
+
     /// Whether this attempt has assumed that a key has no row. If such an attempt fails with a
     /// known outcome, run the transaction [`again`](Self::again).
     /// [`Client::run`](super::Client::run) does so.

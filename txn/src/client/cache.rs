@@ -43,6 +43,11 @@ impl Cache {
         self.rows.get(key).and_then(|(held, _)| held.union(&claim)).unwrap_or(claim)
     }
 
+    /// Whether many more rows fit.
+    pub fn has_room(&self) -> bool {
+        self.bytes < BYTES_MAX * 3 / 4
+    }
+
     pub fn put(&mut self, key: Key, claim: Claim, value: Option<Value>) {
         let bytes = self.bytes + ENTRY_BYTES + key.len() + value.as_ref().map_or(0, Value::len);
         if bytes <= BYTES_MAX {

@@ -420,12 +420,10 @@ impl ReadWrite {
         mode: LockMode,
         keys: Vec<Key>,
     ) -> Result<Values, Error> {
-        let Need { claim, is_change } = self.need(mode);
-        // The rows of a change are about to be among the transaction's own writes.
+        let claim = self.need(mode).claim;
         let cached: Vec<(Key, Claim)> = {
             let cache = &self.shared.state.lock().cache;
-            let keys = keys.iter().filter(|_| !is_change);
-            keys.map(|key| (key.clone(), cache.claim_after(key, claim))).collect()
+            keys.iter().map(|key| (key.clone(), cache.claim_after(key, claim))).collect()
         };
         let values = match self.read(group, mode, ReadSet::Keys(keys)).await? {
             ReplyBody::Read { found: Found::Values(values), .. } => values,
@@ -436,6 +434,13 @@ impl ReadWrite {
             cache.put(key, claim, found.as_ref().map(|(_, value)| value.clone()));
         }
         Ok(values)
+    }
+
+    /// Whether a second read of a key needs no request (X28).
+    #[doc(hidden)]
+    pub fn keeps_rows(&self) -> bool {
+        let state = self.shared.state.lock();
+        state.isolated.is_none() && state.cache.has_room()
     }
 
     /// Splits a range by group.

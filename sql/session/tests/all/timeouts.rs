@@ -7,7 +7,8 @@ use std::sync::Arc;
 use tokio::task::yield_now;
 use txn::client::TimestampBound;
 
-const INSERT: &str = "INSERT t VALUES (3, 30)";
+/// It reads its key, buffers its row, and only then reads the unique index.
+const INSERT: &str = "INSERT OR IGNORE t VALUES (3, 30)";
 const INSERTED: &str = "SELECT n FROM t WHERE id = 3";
 
 async fn limited() -> (Arc<Groups>, Session) {

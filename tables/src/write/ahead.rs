@@ -1,0 +1,203 @@
+//! Reads all keys at once that follow from the values of a change (W10).
+//!
+//! The writer checks a row, its parent, its unique entries and its references one after another.
+//! At a distant leader, each check would cost a round trip. So these keys are first locked and read
+//! together, and the checks then find them in the transaction's cache (X28).
+//!
+//! Reading ahead decides nothing. It leaves out what it cannot tell, and takes only locks that the
+//! change takes if it succeeds.
+
+use super::references::{referenced_key, values_of};
+use super::stamped;
+use super::writer::{InsertKind, needs_old_rows};
+use crate::catalog::{Access, Catalog, Path, Table};
+use crate::error::Result;
+use crate::value::{Row, Value};
+use futures::future::try_join_all;
+use proto::Key;
+use proto::claim::{Claim, Columns, Need};
+use proto::plant::{Plant, planted};
+use std::collections::BTreeMap;
+use txn::client::ReadWrite;
+
+/// The most rows to read ahead for. A larger change spreads its round trips over enough rows.
+pub(super) const ROWS_MAX: usize = 1_000;
+/// These many keys show whether the rows are too large for the cache, or for one reply.
+const FIRST_KEYS: usize = 120;
+
+/// The keys that changes are going to read.
+#[doc(hidden)]
+pub struct Ahead<'t> {
+    txn: &'t ReadWrite,
+    catalog: &'t Catalog,
+    /// The lock for each key, or `None` if the changes write the key without reading it.
+    keys: BTreeMap<Key, Option<Need>>,
+}
+
+impl<'t> Ahead<'t> {
+    /// Begins a list of keys. Returns `None` if the transaction would not keep their rows.
+    pub fn new(txn: &'t ReadWrite, catalog: &'t Catalog) -> Option<Ahead<'t>> {
+        txn.keeps_rows().then(|| Ahead { txn, catalog, keys: BTreeMap::new() })
+    }
+
+    /// Adds the keys for an insert with values for `columns`. Returns `None` if it is going to fail.
+    pub fn insert(
+        &mut self,
+        table: &Table,
+        columns: &[usize],
+        values: &[Value],
+        kind: InsertKind,
+    ) -> Option<()> {
+        self.catalog.try_check(table, Access::Insert(columns)).ok()?;
+        if kind == InsertKind::OrUpdate {
+            self.may_update(table, columns)?;
+        }
+        let (Some(key), row) = located(table, columns, values)? else { return Some(()) };
+        let is_given = |index: usize| columns.contains(&index);
+        let is_settled =
+            |index: usize| is_given(index) || table.columns()[index].generated.is_some();
+        match kind {
+            InsertKind::Insert => self.new_row(table, &key, &row, &is_given),
+            InsertKind::OrIgnore => self.row(table, key, Some(Columns::NONE)),
+            InsertKind::OrUpdate if (0..row.len()).all(is_settled) && !needs_old_rows(table) => {
+                self.parent(table, &key);
+                self.row(table, key, None);
+            }
+            InsertKind::OrUpdate => self.update(table, columns, values)?,
+        }
+        Some(())
+    }
+
+    /// Like [`insert`](Self::insert), for an update.
+    pub(super) fn update(
+        &mut self,
+        table: &Table,
+        columns: &[usize],
+        values: &[Value],
+    ) -> Option<()> {
+        self.may_update(table, columns)?;
+        let (Some(key), _) = located(table, columns, values)? else { return Some(()) };
+        self.parent(table, &key);
+        self.row(table, key, Some(table.columns_at(columns.iter().copied())));
+        Some(())
+    }
+
+    fn may_update(&self, table: &Table, columns: &[usize]) -> Option<()> {
+        let set = columns.iter().copied().filter(|index| table.key_places()[*index].is_none());
+        self.catalog.try_check(table, Access::Update(&Vec::from_iter(set))).ok()
+    }
+
+    /// Like [`insert`](Self::insert), for a deletion.
+    pub(super) fn delete(
+        &mut self,
+        table: &Table,
+        columns: &[usize],
+        values: &[Value],
+    ) -> Option<()> {
+        self.catalog.try_check(table, Access::Delete).ok()?;
+        self.row(table, located(table, columns, values)?.0?, Some(Columns::ALL));
+        Some(())
+    }
+
+    /// Adds the keys for a row that must not exist yet. Its unknown columns are NULL.
+    pub(super) fn new_row(
+        &mut self,
+        table: &Table,
+        key: &Key,
+        row: &Row,
+        is_known: &dyn Fn(usize) -> bool,
+    ) {
+        let is_read = !self.txn.assumes_new_keys();
+        self.parent(table, key);
+        self.row(table, key.clone(), is_read.then_some(Columns::ALL));
+        for index in table.indexes().iter().filter(|of| of.definition().unique && of.is_public()) {
+            if index.path().parts().iter().copied().all(is_known) {
+                let entries = index.entries(table.columns(), &table.as_stored(row));
+                for (key, _) in entries.into_iter().flatten() {
+                    self.written(
+                        table,
+                        index.path(),
+                        key,
+                        is_read.then(|| Claim::EXCLUSIVE.into()),
+                    );
+                }
+            }
+        }
+        for constraint in table.definition().foreign_keys.iter().filter(|key| key.is_enforced()) {
+            let values = values_of(table, &constraint.columns, row);
+            if !values.iter().any(Value::is_null)
+                && !planted(Plant::ReferenceUnlocked)
+                && let Some(to) = self.catalog.by_id(constraint.table)
+                && let Ok((path, key)) = referenced_key(to, constraint, &values)
+            {
+                self.existing(path, key);
+            }
+        }
+    }
+
+    fn row(&mut self, table: &Table, key: Key, changed: Option<Columns>) {
+        let need = changed.map(|columns| Need::change(table.path().id(), columns));
+        self.written(table, table.path(), key, need);
+    }
+
+    fn written(&mut self, table: &Table, path: &Path, key: Key, need: Option<Need>) {
+        let need = need.filter(|_| !stamped::is_pending(table, path, &key));
+        let known = self.keys.entry(key).or_insert(need);
+        if known.is_some_and(|known| known.claim.writes() == Columns::NONE) && need.is_some() {
+            *known = need;
+        }
+    }
+
+    fn parent(&mut self, table: &Table, key: &Key) {
+        if let Some(parent) = self.catalog.parent(table).filter(|_| !table.definition().is_loose())
+            && let Some(above) = table.layout().parent_key(key)
+        {
+            self.existing(parent.path().id(), Key::copy_from_slice(above));
+        }
+    }
+
+    fn existing(&mut self, path: u32, key: Key) {
+        self.keys.entry(key).or_insert(Some(Claim::reader(path, Columns::NONE).into()));
+    }
+
+    /// Locks and reads the keys, with all requests in flight together.
+    ///
+    /// # Errors
+    /// A read fails.
+    pub async fn read(self) -> Result<()> {
+        let keys = Vec::from_iter(self.keys.iter().filter_map(|(key, need)| Some((key, (*need)?))));
+        let (first, rest) = keys.split_at(keys.len().min(FIRST_KEYS));
+        self.read_together(first).await?;
+        if self.txn.keeps_rows() { self.read_together(rest).await } else { Ok(()) }
+    }
+
+    async fn read_together(&self, keys: &[(&Key, Need)]) -> Result<()> {
+        let mut by_need: BTreeMap<(Claim, bool), Vec<Key>> = BTreeMap::new();
+        for &(key, Need { claim, is_change }) in keys {
+            by_need.entry((claim, is_change)).or_default().push(key.clone());
+        }
+        let mut reads = Vec::new();
+        for ((claim, is_change), keys) in by_need {
+            let reader = self.txn.claiming(Need { claim, is_change });
+            reads.push(async move { reader.get_many(&keys, claim.mode()).await });
+        }
+        try_join_all(reads).await?;
+        Ok(())
+    }
+}
+
+/// Whether a new row needs more reads than that of its own key.
+pub(super) fn has_further_checks(catalog: &Catalog, table: &Table) -> bool {
+    catalog.parent(table).is_some()
+        || !table.definition().foreign_keys.is_empty()
+        || table.indexes().iter().any(|index| index.definition().unique)
+}
+
+/// Returns a row with these values if they are valid, and its key if they include all of that.
+fn located(table: &Table, columns: &[usize], values: &[Value]) -> Option<(Option<Key>, Row)> {
+    let mut row = vec![Value::Null; table.columns().len()];
+    columns.iter().zip(values).for_each(|(index, value)| row[*index] = value.clone());
+    table.try_check_some(&mut row, &|index| columns.contains(&index)).ok()?;
+    let has_key = table.key().iter().all(|part| columns.contains(&part.column));
+    Some((table.try_encode_key(&row).ok().filter(|_| has_key), row))
+}
