@@ -24,7 +24,7 @@ use prost::Message;
 use prost_types::Struct;
 use sql::internal::{Parsed, Share, example_value};
 use sql::{Error, Field, Params, Row, StatementKind, Tag};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 use std::time::Instant;
@@ -33,6 +33,9 @@ use tonic::{Code, Status};
 /// How many bytes a query in a read-write transaction reads ahead before sending any rows. This
 /// lets the client run its next statement while it is still receiving those rows.
 const BYTES_AT_ONCE: usize = 16 << 20;
+
+/// How many statements of a batch share a round trip for their keys.
+const STATEMENTS_AT_ONCE: usize = 256;
 
 /// A statement, ready to run.
 struct Statement {
@@ -597,17 +600,13 @@ async fn changes(
     let before = transaction.savepoint();
     let mut response = ExecuteBatchDmlResponse::default();
     let mut failed = None;
-    for (index, statement) in statements.iter().enumerate() {
+    let mut ready = VecDeque::new();
+    for index in 0..statements.len() {
         let done = async {
-            let statement = Statement::prepare(
-                session,
-                &statement.sql,
-                statement.params.as_ref(),
-                &statement.param_types,
-                false,
-                caller.clone(),
-            );
-            let statement = statement.await?;
+            if ready.is_empty() {
+                ready = prepare_ahead(session, guard, &statements[index..], caller).await?;
+            }
+            let statement = ready.pop_front().expect("the first statement is prepared or fails");
             let one = change(guard, &statement, tags, None, true).await?;
             results::whole(one.head.clone(), &mut one.pages()).await
         };
@@ -631,6 +630,31 @@ async fn changes(
     }
     response.status = Some(failed.as_ref().map(failure::message).unwrap_or_default());
     Ok(response)
+}
+
+/// Prepares the next statements of a batch, up to an invalid one, and reads their keys together.
+async fn prepare_ahead(
+    session: &Session,
+    guard: &TransactionGuard,
+    statements: &[execute_batch_dml_request::Statement],
+    caller: &Caller,
+) -> Result<VecDeque<Statement>, Status> {
+    let mut ready = VecDeque::new();
+    for one in statements.iter().take(STATEMENTS_AT_ONCE) {
+        let values = one.params.as_ref();
+        match Statement::prepare(session, &one.sql, values, &one.param_types, false, caller.clone())
+            .await
+        {
+            Ok(statement) => ready.push_back(statement),
+            Err(status) if ready.is_empty() => return Err(status),
+            Err(_) => break,
+        }
+    }
+    if ready.len() > 1 {
+        let all: Vec<_> = ready.iter().map(|one| (&*one.parsed, &one.params)).collect();
+        caller.wait_for(guard.transaction()?.read_ahead(&all)).await?;
+    }
+    Ok(ready)
 }
 
 /// Runs a statement that must be DML. `reply` describes the transaction if the request has begun

@@ -156,6 +156,11 @@ impl Plan {
     pub fn reads_single_key(&self) -> bool {
         self.root.reads_single_key()
     }
+
+    /// Whether the plan reads at most one key, which no row decides, and a run has no other effect.
+    pub fn can_run_ahead(&self) -> bool {
+        !self.is_volatile && (self.tables.is_empty() || self.reads_single_key())
+    }
 }
 
 struct Planner {

@@ -1,6 +1,7 @@
 //! Runs `INSERT`, `UPDATE` and `DELETE`. A search returns the rows to change and their new values.
 //! It ends before the first write, so a statement never sees its own writes (B10).
 
+mod ahead;
 pub(super) mod columns;
 mod conflict;
 pub(super) mod search;

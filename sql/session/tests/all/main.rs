@@ -45,6 +45,7 @@ mod proto_bundles;
 mod random_queries;
 mod restored;
 mod roles;
+mod round_trips;
 mod scans;
 mod schema_expressions;
 mod schema_leases;
