@@ -146,6 +146,7 @@ async fn commit_open(
     if let Some(committed) = guard.settled().await? {
         return Ok(committed);
     }
+    let unchecked = guard.take_unchecked();
     guard.transaction()?.inner().assume_new_keys();
     loop {
         let transaction = tags.apply(guard.transaction()?);
@@ -163,10 +164,16 @@ async fn commit_open(
             }
         };
         // An attempt that has assumed its inserted keys to be new may have the wrong error. It had
-        // read nothing before, so the mutations are all there is to repeat.
+        // read nothing before, so its statement and its mutations are all there is to repeat.
         let may_repeat = committed.is_err() && transaction.inner().has_assumed();
         if !may_repeat || !guard.begin_again().await? {
             return committed;
+        }
+        if let Some(statement) = &unchecked {
+            let transaction = tags.apply(guard.transaction()?);
+            if let Err(error) = transaction.run_parsed(&statement.parsed, &statement.params).await {
+                return Err(guard.give_up(error).await);
+            }
         }
     }
 }

@@ -13,7 +13,7 @@ use crate::data::results::{self, Head, Pages, Resume, Sender, changed, row_type,
 use crate::gateway::{Gateway, Session};
 use crate::session::answers::{Answer, Change, Changed};
 use crate::session::tags::Tags;
-use crate::session::transactions::{OpenTransaction, TransactionGuard};
+use crate::session::transactions::{OpenTransaction, TransactionGuard, Unchecked};
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::execute_sql_request::QueryMode;
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::result_set_stats::RowCount;
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::{
@@ -48,6 +48,8 @@ struct Statement {
     change: Change,
     tags: Tags,
     caller: Caller,
+    /// Whether the client has said that only the commit follows.
+    is_last: bool,
 }
 
 /// The destination of a result: a stream of messages, or a single message.
@@ -193,7 +195,13 @@ impl Statement {
             statement.parsed = Arc::new(statement.parsed.measured());
         }
         let tags = Tags::of(request.request_options.as_ref());
-        Ok(Statement { mode, change: Change::new(number, digest, call), tags, ..statement })
+        Ok(Statement {
+            mode,
+            change: Change::new(number, digest, call),
+            tags,
+            is_last: request.last_statement,
+            ..statement
+        })
     }
 
     /// Prepares a statement, and parses its parameters. If `is_plan` is true, the statement is only
@@ -241,7 +249,17 @@ impl Statement {
         let mode = QueryMode::Normal;
         let change = Change::default();
         let tags = Tags::default();
-        Ok(Statement { parsed, params, undeclared, protos, mode, change, tags, caller })
+        Ok(Statement {
+            parsed,
+            params,
+            undeclared,
+            protos,
+            mode,
+            change,
+            tags,
+            caller,
+            is_last: false,
+        })
     }
 
     fn head(&self, result: &sql::ResultSet, transaction: Option<Transaction>) -> Head {
@@ -424,8 +442,6 @@ async fn in_transaction(
     output: Output<'_>,
 ) -> Result<(), Status> {
     let mut guard = open.lock().await;
-    guard.transaction()?;
-
     let reply = is_new.then(|| Transaction { id: open.id.clone(), ..Transaction::default() });
     if statement.parsed.kind() == StatementKind::Query {
         return query(open, guard, reply, statement, output).await;
@@ -435,11 +451,10 @@ async fn in_transaction(
         Some(answer) => answer,
         None => {
             let started = Instant::now();
-            let tags = &statement.tags;
             let is_whole = matches!(output, Output::Whole(_));
             let answer = loop {
                 let reply = reply.clone();
-                match change(&mut guard, statement, tags, reply, is_whole).await {
+                match single_change(&mut guard, statement, reply, is_whole).await {
                     Ok(changed) => break Answer::One(Arc::new(changed)),
                     Err(_) if is_new && guard.repeat_first(started.elapsed()).await? => {}
                     Err(status) => break Answer::Failed(status),
@@ -457,6 +472,36 @@ async fn in_transaction(
         }
         Answer::Failed(status) => Err(status),
         Answer::Batch(_) => Err(other_call()),
+    }
+}
+
+/// Like [`change`]. If a plain insert is the first and the last statement, the commit checks its
+/// keys, which saves a round trip (decision 0023).
+async fn single_change(
+    guard: &mut TransactionGuard,
+    statement: &Statement,
+    reply: Option<Transaction>,
+    is_whole: bool,
+) -> Result<Changed, Status> {
+    let Statement { parsed, params, tags, .. } = statement;
+    let txn = guard.transaction()?.inner().clone();
+    if statement.is_last && parsed.is_plain_insert() {
+        txn.assume_new_keys();
+    }
+    let changed = change(guard, statement, tags, reply.clone(), is_whole).await;
+    if !txn.assumes_new_keys() {
+        return changed;
+    }
+    if changed.is_ok() {
+        guard.leave_unchecked(Unchecked { parsed: parsed.clone(), params: params.clone() });
+        return changed;
+    }
+    // An attempt that reads its keys may find another error first.
+    txn.rollback().await;
+    if guard.begin_again().await? {
+        change(guard, statement, tags, reply, is_whole).await
+    } else {
+        changed
     }
 }
 

@@ -88,7 +88,7 @@ impl FaultService {
         let database = self.0.database_of(request.resource).await?;
         let open = self.0.transactions.find(database, id).ok()?;
         let mut guard = open.lock().await;
-        if guard.transaction().is_err() {
+        if guard.active().is_err() {
             return None;
         }
         let error = SqlError::new(ErrorKind::Aborted, reason);

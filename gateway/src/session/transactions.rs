@@ -24,7 +24,8 @@ use bytes::Bytes;
 use futures::future::join;
 use parking_lot::Mutex;
 use proto::request::{Age, Outcome};
-use sql::{Database, Error, ErrorKind, SqlError, Transaction};
+use sql::internal::Parsed;
+use sql::{Database, Error, ErrorKind, Params, SqlError, Transaction};
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
@@ -108,6 +109,14 @@ pub(crate) struct OpenTransaction {
 pub(crate) struct Turn {
     state: State,
     answers: Answers,
+    unchecked: Option<Unchecked>,
+}
+
+/// A transaction's only statement, which has assumed that its keys are new. If the commit fails,
+/// the next attempt must repeat it.
+pub(crate) struct Unchecked {
+    pub parsed: Arc<Parsed>,
+    pub params: Params,
 }
 
 enum State {
@@ -191,7 +200,11 @@ impl Transactions {
     ) -> Arc<OpenTransaction> {
         let age = transaction.age();
         let alive = Mutex::new(Some(transaction.inner().clone()));
-        let turn = Turn { state: State::Active(transaction.clone()), answers: Answers::default() };
+        let turn = Turn {
+            state: State::Active(transaction.clone()),
+            answers: Answers::default(),
+            unchecked: None,
+        };
         let open = Arc::new(OpenTransaction {
             id: self.id(number),
             database: database.clone(),
@@ -469,8 +482,29 @@ impl TransactionGuard {
     /// Returns the transaction to run a statement in.
     ///
     /// # Errors
-    /// `ABORTED`, or `FAILED_PRECONDITION` if the transaction has ended.
+    /// `ABORTED`, or `FAILED_PRECONDITION` if the transaction has ended or can only commit.
     pub fn transaction(&self) -> Result<&Transaction, Status> {
+        let transaction = self.active()?;
+        if self.turn.unchecked.is_some() {
+            return Err(Status::failed_precondition(
+                "After a request with last_statement, a transaction can only commit or roll back",
+            ));
+        }
+        Ok(transaction)
+    }
+
+    /// Keeps a statement for [`take_unchecked`](Self::take_unchecked), and refuses further ones.
+    pub fn leave_unchecked(&mut self, statement: Unchecked) {
+        self.turn.unchecked = Some(statement);
+    }
+
+    /// Takes the statement whose keys the commit must check.
+    pub fn take_unchecked(&mut self) -> Option<Unchecked> {
+        self.turn.unchecked.take()
+    }
+
+    /// Like [`transaction`](Self::transaction), also if only the commit may follow.
+    pub fn active(&self) -> Result<&Transaction, Status> {
         let ended = || Status::failed_precondition("Cannot use a transaction that has ended");
         match &self.turn.state {
             State::Active(_) if self.open.alive.lock().is_none() => Err(ended()),
@@ -525,7 +559,7 @@ impl TransactionGuard {
         change: &Change,
         is_resumed: bool,
     ) -> Result<Option<Answer>, Status> {
-        self.transaction()?;
+        self.active()?;
         match self.turn.answers.find(change, is_resumed) {
             Err(status) if status.code() == Code::Aborted => {
                 let error = SqlError::new(ErrorKind::Aborted, status.message());
@@ -540,7 +574,7 @@ impl TransactionGuard {
     pub fn remember(&mut self, change: Change, answer: Answer) {
         let may_run_again = matches!(&answer, Answer::Failed(status)
             if status.code() == Code::Unavailable || has_left(status) || change.number == 0);
-        if !may_run_again && self.transaction().is_ok() {
+        if !may_run_again && self.active().is_ok() {
             self.turn.answers.add(change, answer);
         }
     }
@@ -553,7 +587,7 @@ impl TransactionGuard {
     /// determined.
     pub async fn settled(&mut self) -> Result<Option<Committed>, Status> {
         match self.outcome().await? {
-            None => self.transaction().map(|_| None),
+            None => self.active().map(|_| None),
             committed => Ok(committed),
         }
     }

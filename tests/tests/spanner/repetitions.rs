@@ -116,3 +116,30 @@ async fn the_commit_of_an_overtaken_transaction_is_aborted() {
         assert_eq!(answer["error"]["status"], "ABORTED", "{level}: {answer}");
     }
 }
+
+#[tokio::test]
+async fn the_commit_checks_a_last_insert_and_repeats_it() {
+    let server = TwoDatabases::start();
+    let client = &mut connect(server.port).await;
+    let session = &session(client, SHOP).await;
+    let status = |call: &str, body: Json| {
+        let (path, body) = (format!("{session}:{call}"), body.to_string());
+        let (_, answer) = rest(server.rest_port, "POST", &path, body.as_bytes()).expect("answers");
+        answer["error"]["status"].as_str().unwrap_or("OK").to_owned()
+    };
+    let last = |key: u32| {
+        let sql = format!("INSERT t (a) VALUES ({key})");
+        let body = json!({ "sql": sql, "lastStatement": true, "seqno": 1, "transaction": { "begin": { "readWrite": {} } } });
+        call(&server, "POST", &format!("{session}:executeSql"), &body)["metadata"]["transaction"]["id"].take()
+    };
+    assert_eq!(status("commit", json!({ "transactionId": last(1) })), "OK");
+    assert_eq!(status("commit", json!({ "transactionId": last(1) })), "ALREADY_EXISTS");
+
+    let id = last(2);
+    let more = json!({ "sql": "INSERT t (a) VALUES (3)", "seqno": 2, "transaction": { "id": id } });
+    assert_eq!(status("executeSql", more), "FAILED_PRECONDITION");
+    // This aborts the first attempt.
+    change_schema(&server, &["ALTER TABLE t ADD COLUMN later INT64"]);
+    assert_eq!(status("commit", json!({ "transactionId": id })), "OK");
+    assert_eq!(rows(client, session).await, 2);
+}

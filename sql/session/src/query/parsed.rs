@@ -10,8 +10,8 @@ use crate::parser::conflict::OnConflict;
 use crate::parser::hints::StatementHints;
 use crate::parser::user::{UserCommand, holds_secret};
 use crate::parser::{
-    self, Ast, DatabaseCommand, Delete, Dml, Name, PlacementCommand, SchemaCommand, SessionCommand,
-    Update, pending,
+    self, Ast, DatabaseCommand, Delete, Dml, InsertSource, Name, PlacementCommand, SchemaCommand,
+    SessionCommand, Update, pending,
 };
 use crate::system;
 use engine::Settings;
@@ -26,6 +26,7 @@ use std::sync::Arc;
 use tables::catalog::Catalog;
 use tables::internal::Change;
 use tables::internal::Result;
+use tables::write::InsertKind;
 use tables::{Code, Error, ErrorKind, Field};
 
 /// A statement's syntax tree. The compiler checks that the values of each future can move between
@@ -69,6 +70,14 @@ pub enum StatementKind {
 }
 
 impl Parsed {
+    /// Whether this is an `INSERT … VALUES` whose result says nothing about the stored rows.
+    pub fn is_plain_insert(&self) -> bool {
+        let Ast::Dml(Dml::Insert(insert), _) = self.statement() else { return false };
+        let has_values = matches!(insert.source, InsertSource::Values(_));
+        let writes_all = insert.kind == InsertKind::Insert && self.conflict().is_none();
+        has_values && writes_all && insert.returning.is_none()
+    }
+
     pub(crate) fn new(sql: &str) -> Result<Parsed> {
         Parsed::with_index_check(sql, true)
     }
