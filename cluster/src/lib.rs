@@ -70,6 +70,7 @@ mod map_cache;
 pub mod metrics;
 mod operation_state;
 mod operations;
+mod pace;
 mod program;
 mod root;
 mod rows;
@@ -82,6 +83,7 @@ mod users;
 #[doc(hidden)]
 pub mod internal {
     pub use crate::embedded::Embedded;
+    pub use crate::pace::PaceReport;
     pub use crate::program::{Extras, Handle, Program};
 }
 

@@ -111,6 +111,9 @@ impl Inner {
             account.check_rank(question.rank()).map(|()| account)
         });
         let account = decided.await.map_err(refused)?;
+        if let Question::SetLease(_) = question {
+            self.guard.log().allowed(visit, &action);
+        }
         let Question::Users(request) = &question else { return self.answer_here(&question).await };
         let name = peer.identity.to_string();
         match self.manage_users(&account, &name, request).await {
@@ -144,6 +147,8 @@ impl Inner {
             Question::Measurements(topic) => {
                 self.program.get().ok_or_else(starting)?.measure(topic).await
             }
+            Question::Pace(nodes) => json!(self.pace(nodes).await),
+            Question::SetLease(lease_ms) => self.set_lease(*lease_ms).await?.into(),
             Question::Users(_) => {
                 return Err(Error::Invalid("this question needs a caller".into()));
             }

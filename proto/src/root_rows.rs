@@ -16,6 +16,7 @@
 //! | `az` time:u64 id:u64 | a change of users (level 5) | `access` |
 //! | `b` | progress of a restore | `backup` |
 //! | `d` mark:u64 | a backup is complete | `backup` |
+//! | `e` | the length of leaders' leases (level 6) | `cluster` |
 //! | `l` | the universe's [level](crate::level) | `cluster` |
 //! | `uf` | options that the universe was created with | `cluster` |
 //! | `ug` group:u32 | location of a group | `cluster` |
@@ -48,6 +49,9 @@ pub const RESTORING: &[u8] = b"b";
 pub const BACKED_UP: &[u8] = b"d";
 /// The kind tag for the row that holds the universe's level.
 pub const LEVEL: &[u8] = b"l";
+/// The kind tag for the row that holds the length of leaders' leases.
+#[doc(hidden)]
+pub const LEASE: &[u8] = b"e";
 /// The kind tag for rows that name a database.
 pub const DATABASE: &[u8] = b"h";
 /// The kind tag for rows that track job progress or name a dropped database.

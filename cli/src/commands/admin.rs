@@ -6,6 +6,7 @@ mod compact;
 mod connection;
 mod data_placement;
 mod groups;
+mod lease;
 mod nodes;
 mod replicas;
 #[cfg(test)]
@@ -15,9 +16,11 @@ mod users;
 
 pub use connection::Connection;
 
+use access::Question;
 use clap::{ArgGroup, Args};
 use client::Universe;
 use connection::{Connect, ConnectOr};
+use futures::FutureExt;
 use meridian_command::clock::Clocks;
 use meridian_command::data::{check_exists, refused};
 use meridian_command::exit::Exit;
@@ -70,6 +73,9 @@ pub enum Command {
     /// Return the disk space of deleted rows and old versions now.
     #[command(after_help = compact::AFTER_HELP)]
     Compact(compact::Arguments),
+    /// Set the length of the leaders' leases.
+    #[command(after_help = lease::AFTER_HELP)]
+    Lease(lease::Arguments),
     /// Show clock readings: interval, ε, status and time masters.
     #[command(after_help = clock::AFTER_HELP)]
     Clock(clock::Arguments),
@@ -293,6 +299,7 @@ pub async fn run(command: Command) -> Result<(), Exit> {
             data_placement::move_directory(&target, &directory, to).await
         }
         Command::Compact(arguments) => compact::run(arguments).await,
+        Command::Lease(arguments) => lease::run(arguments).await,
         Command::Clock(arguments) => clock::run(arguments).await,
     }
 }
@@ -305,7 +312,12 @@ async fn connect(cluster: &Connect) -> Result<(Connection, ClusterState), Exit> 
 
 async fn show_status(arguments: StatusArguments) -> Result<(), Exit> {
     let (connection, mut cluster) = connect(&arguments.cluster).await?;
-    gather::add_doors(&mut cluster, |node| connection.doors(node)).await;
+    gather::add_doors(&mut cluster, |node| {
+        connection.question(node, Question::Doors).map(Result::ok)
+    })
+    .await;
+    let pace = |node, others| connection.question(node, Question::Pace(others)).map(Result::ok);
+    gather::add_pace(&mut cluster, pace).await;
     let mut out = io::stdout();
     if arguments.json {
         writeln!(out, "{}", status::object(&cluster))?;

@@ -2,6 +2,7 @@
 
 use crate::account::Rank;
 use crate::request::Request;
+use proto::NodeId;
 use serde::{Deserialize, Serialize};
 
 /// A question to a server. The answer is the JSON of a `Result<T, Error>`.
@@ -17,6 +18,10 @@ pub enum Question {
     Doors,
     /// What the server has measured about a topic of the console. `T` is any JSON.
     Measurements(String),
+    /// The length of the server's votes, and its round trips to these nodes. `T` is a `PaceReport`.
+    Pace(Vec<NodeId>),
+    /// Sets the universe's length of leases, in milliseconds (L9). `T` is `()`.
+    SetLease(u64),
 }
 
 impl Question {
@@ -25,10 +30,11 @@ impl Question {
         match self {
             // `apply` decides.
             Question::Users(_) => Rank::Member,
-            Question::Doors => Rank::Monitor,
-            Question::ExpectUsers | Question::ExpectsUsers | Question::Measurements(_) => {
-                Rank::Admin
-            }
+            Question::Doors | Question::Pace(_) => Rank::Monitor,
+            Question::ExpectUsers
+            | Question::ExpectsUsers
+            | Question::Measurements(_)
+            | Question::SetLease(_) => Rank::Admin,
         }
     }
 }

@@ -25,10 +25,19 @@ pub(crate) async fn status(page: Page<'_>) -> Result<Value, Failure> {
         serde_json::from_value(universe.ask(node, Question::Doors).await?).ok()
     };
     gather::add_doors(&mut state, doors).await;
+    let pace = |node, others| async move {
+        serde_json::from_value(universe.ask(node, Question::Pace(others)).await?).ok()
+    };
+    gather::add_pace(&mut state, pace).await;
+    let round_trips = state
+        .round_trips
+        .iter()
+        .map(|(zones, time)| json!({ "zones": zones, "us": time.as_micros() }));
     let warning = |warning: warnings::Warning| json!({ "severity": warning.severity.name(), "message": warning.message, "hint": warning.hint });
     Ok(json!({
         "cluster": state.map.founding.cluster,
         "replicas_wanted": state.map.founding.replicas,
+        "round_trips": Value::from_iter(round_trips),
         "warnings": Value::from_iter(warnings::of(&state).into_iter().map(warning)),
         "nodes": Value::from_iter(state.present().map(|info| node(&state, info))),
         "groups": Value::from_iter(state.groups().iter().map(|one| group(&state, one))),

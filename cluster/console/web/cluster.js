@@ -30,7 +30,15 @@ import { Source } from "./api.js";
  * @property {"healthy" | "asleep" | "changing" | "degraded" | "unavailable"} state
  */
 /** @typedef {{severity: "critical" | "warning" | "note", message: string, hint: string | null}} Warning */
-/** @typedef {{cluster: string, replicas_wanted: number, warnings: Warning[], nodes: Server[], groups: Group[]}} Status */
+/**
+ * @typedef {object} Status
+ * @property {string} cluster
+ * @property {number} replicas_wanted
+ * @property {{zones: string[], us: number}[]} round_trips
+ * @property {Warning[]} warnings
+ * @property {Server[]} nodes
+ * @property {Group[]} groups
+ */
 /** @typedef {{at_ms: number} & Record<string, number | null>} Point */
 /** @typedef {{step_ms: number, missing: string[], points: Point[]}} History */
 

@@ -5,7 +5,7 @@ import { history, status } from "./cluster.js";
 import { h } from "./dom.js";
 import { bytes, duration, number, plural } from "./format.js";
 import { replicaMap } from "./replica-map.js";
-import { figures, loaded, sign, withCommands } from "./widgets.js";
+import { card, figures, loaded, sign, table, withCommands } from "./widgets.js";
 
 /** @typedef {import("./cluster.js").Status} Status */
 
@@ -16,7 +16,7 @@ export const overview = {
   title: "Overview",
   purpose: "The health of the cluster, and where its replicas are.",
   sources: () => [status, history],
-  view: () => loaded(status, (data) => [health(data), keyFigures(data), replicaMap(data)]),
+  view: () => loaded(status, (data) => [health(data), keyFigures(data), replicaMap(data), roundTrips(data)]),
 };
 
 /**
@@ -64,4 +64,11 @@ function keyFigures({ nodes, groups, replicas_wanted }) {
     ["Clock bound ε", duration(epsilons.length > 0 ? Math.max(...epsilons) : null), "largest of all servers"],
     ["On disk", bytes(sizes.length > 0 ? sizes.reduce((a, b) => a + b) : null), "with all replicas"],
   ]);
+}
+
+/** @param {Status} data */
+function roundTrips({ round_trips }) {
+  const rows = round_trips.map(({ zones, us }) => ({ cells: [...zones, duration(us)] }));
+  return rows.length > 0 && card("Distances", null,
+    table("Round trips between zones", ["Zone", "Other zone", { number: "Round trip" }], rows));
 }

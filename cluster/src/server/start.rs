@@ -16,6 +16,7 @@ use crate::http;
 use crate::join;
 use crate::level::keep_level;
 use crate::map_cache::MapCache;
+use crate::pace::follow_lease;
 use crate::program::Extras;
 use crate::root::Root;
 use crate::transport::NodeTransport;
@@ -382,6 +383,7 @@ impl Start {
             tokio::spawn(follow_voters(inner.clone())),
             tokio::spawn(drain_while_marked(inner.clone(), links)),
             tokio::spawn(keep_level(inner.root.clone())),
+            tokio::spawn(follow_lease(inner.root.clone())),
             tokio::spawn(inner.guard.clone().follow()),
         ];
         let heartbeat = HeartbeatSender {

@@ -23,6 +23,10 @@ pub struct ClusterState {
     pub answers: BTreeMap<NodeId, Result<Answer, String>>,
     /// The nodes' warnings about their doors, each a message and a hint (U2, U6).
     pub doors: Vec<(String, String)>,
+    /// The longest votes that a node reports (L9). `None` if all run an earlier release.
+    pub lease: Option<Duration>,
+    /// The round trip between each two zones.
+    pub round_trips: BTreeMap<[String; 2], Duration>,
 }
 
 /// The responses from one node.

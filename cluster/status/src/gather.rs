@@ -1,6 +1,7 @@
 //! Collects the cluster state by querying every node.
 
 use crate::cluster_state::{Answer, ClusterState, Group};
+use cluster::internal::PaceReport;
 use futures::future::join_all;
 use proto::control::{ControlReply, ControlRequest};
 use proto::request::{Body, ReadSet, Reply, ReplyBody, Request};
@@ -75,7 +76,13 @@ pub async fn collect(control: &impl Nodes) -> Result<ClusterState, String> {
         return Err(first.reason.clone());
     }
     let answers = answers.into_iter().map(|answer| answer.map_err(|missing| missing.reason));
-    Ok(ClusterState { map, answers: nodes.into_iter().zip(answers).collect(), doors: Vec::new() })
+    Ok(ClusterState {
+        map,
+        answers: nodes.into_iter().zip(answers).collect(),
+        doors: Vec::new(),
+        lease: None,
+        round_trips: Default::default(),
+    })
 }
 
 /// Adds the warnings about doors. `ask` gets them from a node. A node that cannot be asked has none:
@@ -89,6 +96,25 @@ where
     for warning in answers.into_iter().flatten().flatten() {
         if !cluster.doors.contains(&warning) {
             cluster.doors.push(warning);
+        }
+    }
+}
+
+/// Adds the lease and the round trips. `ask` lets one node of each zone measure other nodes.
+pub async fn add_pace<F>(cluster: &mut ClusterState, ask: impl Fn(NodeId, Vec<NodeId>) -> F)
+where
+    F: Future<Output = Option<PaceReport>>,
+{
+    let answering = cluster.present().filter(|info| cluster.answer(info.node).is_some());
+    let of_zones = BTreeMap::from_iter(answering.map(|info| (&info.zone, info.node)));
+    let nodes = Vec::from_iter(of_zones.into_values());
+    let asked = Vec::from_iter((0..nodes.len()).map(|at| ask(nodes[at], nodes[at + 1..].to_vec())));
+    for (from, report) in nodes.into_iter().zip(join_all(asked).await) {
+        let Some(PaceReport { lease_ms, round_trips }) = report else { continue };
+        cluster.lease = cluster.lease.max(Some(Duration::from_millis(lease_ms)));
+        for (to, round_trip) in round_trips {
+            let zones = [from, to].map(|node| cluster.zone(node).to_owned());
+            cluster.round_trips.insert(zones, round_trip);
         }
     }
 }

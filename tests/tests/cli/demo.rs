@@ -247,3 +247,21 @@ fn a_node_that_does_not_start_is_named_and_the_others_end() {
     let ended = run(command.args(["demo", "--nodes", "1", "--base-port", &port]));
     ended.fails(&[&format!("port {port} is in use")]);
 }
+
+#[test]
+fn the_lease_changes_while_the_cluster_runs_and_the_status_shows_distances() {
+    let _alone = alone_here();
+    let demo = Demo::start(&[]);
+    let status = || demo.json(0, &["admin", "status"]).remove(0);
+    until("three round trips", || {
+        status()["round_trips"][2]["zones"] == serde_json::json!(["b", "c"])
+    });
+    for (length, ms) in [("3s", 3_000), ("500ms", 500)] {
+        demo.ask(1, &["admin", "lease", length]);
+        until("the new lease", || status()["lease_ms"] == ms);
+        until("a healthy cluster", || demo.says(2, &["admin", "status", "--check"]));
+    }
+    for length in ["499ms", "31s", "soon"] {
+        assert!(!demo.says(0, &["admin", "lease", length]), "{length}");
+    }
+}

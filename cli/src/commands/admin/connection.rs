@@ -1,6 +1,7 @@
 //! A connection for operators. Unlike a client's connection, it needs neither a clock nor the
 //! catalog, so it works even if the cluster cannot serve requests.
 
+use access::Question;
 use clap::Args;
 use client::ConnectError;
 use futures::stream::{FuturesUnordered, StreamExt};
@@ -12,6 +13,7 @@ use proto::request::{Reply, Request};
 use proto::universe::{NodeInfo, NodeState, UniverseMap};
 use proto::{Error, GroupId, NodeId};
 use rpc::{CallError, Connections, Faults, Security, Target};
+use serde::de::DeserializeOwned;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::{Instant, timeout_at};
@@ -97,13 +99,26 @@ impl Connection {
         }
     }
 
-    /// Asks a node for the warnings about its doors.
-    pub async fn doors(&self, node: NodeId) -> Option<Vec<(String, String)>> {
-        let (to, map) = (self.target(node).ok()?, self.cached_map());
-        let question = serde_json::to_string(&access::Question::Doors).ok()?;
+    /// Asks a node a question beside the published requests.
+    ///
+    /// # Errors
+    /// The node refuses, does not answer, or runs an earlier release.
+    pub async fn question<T: DeserializeOwned>(
+        &self,
+        node: NodeId,
+        question: Question,
+    ) -> Result<T, Exit> {
+        let (to, map) = (self.target(node).map_err(Exit::failed)?, self.cached_map());
+        // A change may have to raise the level, which takes a dozen round trips.
+        let within = REPLY_TIMEOUT * if matches!(question, Question::SetLease(_)) { 6 } else { 1 };
+        let question = serde_json::to_string(&question).expect("keys are text");
         let asked =
-            rpc::question::ask(&to, &self.security, &map.founding.cluster, question, REPLY_TIMEOUT);
-        serde_json::from_str::<Result<_, access::Error>>(&asked.await.ok()??).ok()?.ok()
+            rpc::question::ask(&to, &self.security, &map.founding.cluster, question, within);
+        let answer = asked.await.map_err(Exit::failed)?;
+        let answer =
+            answer.ok_or_else(|| Exit::failed(format!("{node} runs an earlier release")))?;
+        let answer = serde_json::from_str::<Result<T, access::Error>>(&answer);
+        answer.map_err(Exit::failed)?.map_err(Exit::failed)
     }
 
     /// Asks all known servers for the map, because any one node's copy may be stale.

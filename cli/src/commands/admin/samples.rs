@@ -34,7 +34,7 @@ pub fn healthy() -> ClusterState {
         ..UniverseMap::default()
     };
     let answers = (1..=3).map(|node| (NodeId(node), Ok(answer(node)))).collect();
-    ClusterState { map, answers, doors: Vec::new() }
+    ClusterState { map, answers, doors: Vec::new(), lease: None, round_trips: Default::default() }
 }
 
 fn all() -> Members {

@@ -16,6 +16,8 @@ one line per node (see `meridian admin nodes --help`).
   groups   number of groups, with those that lack a leader or replicas, or change their members
   lag      replica with the most entries left to apply, and the age of its newest write, which
            limits how recent the reads are that it serves on its own
+  lease    how long a group waits for a lost leader
+  zones    round trip between each two zones
 
 With --check, the exit code is 1 unless the cluster is healthy: it serves all groups, and would
 still do so after the failure of one more node. So every voter must have caught up with its leader,
@@ -97,6 +99,13 @@ pub fn print(out: &mut (dyn Write + Send), cluster: &ClusterState) -> io::Result
     let root = groups.first().and_then(|group| group.leader);
     writeln!(out, "root     {}", root.map_or("no leader".into(), |node| format!("led by {node}")))?;
     writeln!(out, "lag      {}", lag_text(worst_lag(&groups)))?;
+    if let Some(lease) = cluster.lease {
+        writeln!(out, "lease    {}", units::time(lease))?;
+    }
+    for (index, ([one, other], round_trip)) in cluster.round_trips.iter().enumerate() {
+        let label = if index == 0 { "zones" } else { "" };
+        writeln!(out, "{label:8} {one} to {other} and back: {}", units::time(*round_trip))?;
+    }
     writeln!(out)?;
     nodes::print(out, cluster)
 }
@@ -163,12 +172,18 @@ pub fn object(cluster: &ClusterState) -> serde_json::Value {
     let objects = warnings.iter().map(
         |Warning { severity, message, hint }| json!({ "severity": severity.name(), "what": message, "hint": hint }),
     );
+    let round_trips = cluster
+        .round_trips
+        .iter()
+        .map(|(zones, time)| json!({ "zones": zones, "us": time.as_micros() }));
     let has = |severity| warnings.iter().any(|warning| warning.severity == severity);
     json!({
         "cluster": cluster.map.founding.cluster,
         "healthy": warnings::is_healthy(&warnings),
         "serving": !has(Severity::Critical),
         "map_version_us": cluster.map.version.micros(),
+        "lease_ms": cluster.lease.map(|lease| lease.as_millis()),
+        "round_trips": Vec::from_iter(round_trips),
         "replicas_wanted": cluster.map.founding.replicas,
         "warnings": objects.collect::<Vec<_>>(),
         "root_leader": groups.first().and_then(|group| group.leader).map(|node| node.0),

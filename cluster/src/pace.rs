@@ -1,0 +1,127 @@
+//! The universe's setting for the length of leases (L9), and a node's report of its distances.
+//!
+//! Each server reads the setting for itself. They need not agree, because a leader counts each vote
+//! with the length that its voter states (L8).
+
+use crate::level::Levels;
+use crate::root::Root;
+use crate::rows;
+use crate::server::Inner;
+use futures::future::join_all;
+use proto::control::ControlRequest;
+use proto::round_trip::ROUND_TRIP_MAX;
+use proto::{Error, Key, NodeId, root_rows};
+use serde::{Deserialize, Serialize};
+use spanserver::{Pace, Server};
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use txn::client::{ReadWrite, TimestampBound};
+
+/// The lengths that a universe may choose. Older programs count on the shortest.
+const LEASE_MS: RangeInclusive<u64> = 500..=30_000;
+/// How often a server reads the setting.
+const READ_EVERY: Duration = Duration::from_secs(1);
+/// The most nodes that one report measures.
+const MEASURED_MAX: usize = 64;
+
+/// The value of the root group's row `e`.
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
+struct Setting {
+    lease_ms: u64,
+}
+
+/// The answer to [`access::Question::Pace`].
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[doc(hidden)]
+pub struct PaceReport {
+    /// The length of the votes that the node grants.
+    pub lease_ms: u64,
+    /// The round trip to each node that has answered.
+    pub round_trips: Vec<(NodeId, Duration)>,
+}
+
+fn key() -> Key {
+    root_rows::key(root_rows::LEASE, b"")
+}
+
+/// Passes the setting to this node's groups, from the time that the universe can have one.
+pub(crate) async fn follow_lease(root: Arc<Root>) {
+    if root.level.subscribe().wait_for(|level| *level >= Pace::LEVEL).await.is_err() {
+        return;
+    }
+    let mut known = None;
+    loop {
+        let read = async { root.client.snapshot(TimestampBound::Strong)?.get(&key()).await };
+        // Without a leader of the root group, the last setting stays.
+        if let Ok(Some(row)) = read.await
+            && known.as_ref() != Some(&row)
+        {
+            match serde_json::from_slice(known.insert(row)) {
+                Ok(Setting { lease_ms }) => root.node.set_lease(lease_ms.min(*LEASE_MS.end())),
+                Err(error) => tracing::warn!(%error, "cannot read the length of leases"),
+            }
+        }
+        tokio::time::sleep(READ_EVERY).await;
+    }
+}
+
+impl Inner {
+    /// Stores the setting. Every server must read its level first.
+    pub async fn set_lease(&self, lease_ms: u64) -> Result<(), Error> {
+        if !LEASE_MS.contains(&lease_ms) {
+            let (shortest, longest) = (LEASE_MS.start(), LEASE_MS.end() / 1_000);
+            return Err(Error::InvalidArgument(format!(
+                "a lease must last from {shortest} ms to {longest} s"
+            )));
+        }
+        // This read also waits for an election in the root group.
+        let level = |txn: ReadWrite| async move { rows::read_level(&txn).await };
+        if self.root.client.run(level).await?.0 < Pace::LEVEL {
+            Levels(self.root.clone()).raise(Pace::LEVEL).await?;
+        }
+        let write = |txn: ReadWrite| async move {
+            txn.put(key(), serde_json::to_vec(&Setting { lease_ms }).expect("a number").into());
+            Ok::<(), Error>(())
+        };
+        self.root.client.run(write).await?;
+        tracing::info!(lease_ms, "changed the length of leases");
+        Ok(())
+    }
+
+    /// Measures the round trips to these nodes.
+    pub async fn pace(&self, nodes: &[NodeId]) -> PaceReport {
+        let measure = |node: NodeId| async move {
+            let mut shortest = Duration::MAX;
+            // The first request may have to open a connection.
+            for _ in 0..2 {
+                let sent = Instant::now();
+                self.root
+                    .transport
+                    .control(node, ControlRequest::Now, 2 * ROUND_TRIP_MAX)
+                    .await
+                    .ok()?;
+                shortest = shortest.min(sent.elapsed());
+            }
+            Some((node, shortest))
+        };
+        let measured = join_all(nodes.iter().copied().take(MEASURED_MAX).map(measure)).await;
+        PaceReport {
+            lease_ms: self.node.inspect(Server::lease_ms).await.into_iter().max().unwrap_or(0),
+            round_trips: measured.into_iter().flatten().collect(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_setting_keeps_its_bytes() {
+        let stored = include_str!("../../tests/levels/6/lease.json").trim();
+        let setting = Setting { lease_ms: 2_500 };
+        assert_eq!(serde_json::to_string(&setting).unwrap(), stored);
+        assert_eq!(serde_json::from_str::<Setting>(stored).unwrap(), setting);
+    }
+}
