@@ -130,14 +130,16 @@ fn voters_of(server: &Server, me: NodeId) -> Vec<Voter> {
 /// Returns the last chosen slot of each group whose leader answers in time.
 async fn ask_leaders(inner: &Inner, questions: Vec<(GroupId, NodeId)>) -> Vec<(GroupId, Slot)> {
     let Ok(now) = inner.node.clock().now() else { return Vec::new() };
-    let deadline = now.latest().plus_micros(ANSWER_WITHIN.as_micros() as u64);
+    let turns = questions.len().div_ceil(QUESTIONS_MAX) as u32;
+    let within = ANSWER_WITHIN + turns * inner.root.client.router().longest_round_trip();
+    let deadline = now.latest().plus_micros(within.as_micros() as u64);
     let transport = inner.root.transport.clone();
     let ask = move |(group, leader): (GroupId, NodeId)| {
         let request = Request { group, generation: 0, ballot: None, deadline, body: Body::Status };
         transport.attempt(leader, request)
     };
     let mut answers = stream::iter(questions).map(ask).buffer_unordered(QUESTIONS_MAX);
-    let until = tokio::time::Instant::now() + ANSWER_WITHIN;
+    let until = tokio::time::Instant::now() + within;
     let mut chosen = Vec::new();
     while let Ok(Some(answer)) = tokio::time::timeout_at(until, answers.next()).await {
         if let Some(Ok(reply)) = answer

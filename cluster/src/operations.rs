@@ -93,7 +93,9 @@ async fn has_rows(root: &Root, range: &KeyRange) -> bool {
     };
     // Placement must not wait for a group without a leader. If the group does not answer in time,
     // assume that the range has rows. The range is then not split ahead of the writes.
-    timeout(SCAN_TIMEOUT, scan).await.map_or(true, |found| found.unwrap_or(true))
+    timeout(SCAN_TIMEOUT + 2 * root.client.router().longest_round_trip(), scan)
+        .await
+        .map_or(true, |found| found.unwrap_or(true))
 }
 
 /// Starts moving a key range from one group to another.

@@ -54,8 +54,8 @@ use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 use tonic::{Code, Status};
 
-/// The timeout for one connection attempt.
-pub const DIAL_WITHIN: Duration = Duration::from_secs(1);
+/// The timeout for one connection attempt. TCP, TLS and the greeting each take a round trip.
+pub const DIAL_WITHIN: Duration = Duration::from_secs(2);
 /// The backoff after a failed connection attempt has a ceiling that grows from `PAUSE_MIN` to
 /// `PAUSE_MAX`. The actual delay is random, between half the ceiling and the ceiling.
 const PAUSE_MIN: Duration = Duration::from_millis(50);

@@ -3,13 +3,16 @@
 use super::map_cache::{MapCache, present};
 use super::wire::Wire;
 use crate::ConnectError;
+use futures::future::select_ok;
 use futures::future::{BoxFuture, FutureExt};
 use proto::Error;
 use proto::control::{ControlReply, ControlRequest};
+use proto::round_trip::{FAR, ROUND_TRIP_MAX};
 use rpc::{CallError, Target};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
+use tokio::time::Instant;
 use truetime::providers::Nodes;
 use truetime::{Interval, TrueTime};
 use txn::client::ClientClock;
@@ -19,8 +22,8 @@ const UPDATE_EVERY: Duration = Duration::from_secs(1);
 /// The number of update intervals between two time requests while the clock is idle. ε stays far
 /// below its maximum between the requests.
 const IDLE_TURNS: u32 = 10;
-/// The timeout for one request. A slower response would yield a wide bound.
-const REQUEST_TIMEOUT: Duration = Duration::from_millis(400);
+/// The timeout for one request. A slower response would yield too wide a bound.
+const REQUEST_TIMEOUT: Duration = ROUND_TRIP_MAX;
 /// The timeout for the first request, which may have to open a connection.
 const FIRST_TIMEOUT: Duration = Duration::from_secs(3);
 /// The number of requests sent before the first reading. The shortest round trip gives the
@@ -56,13 +59,15 @@ impl ClientClock for ClusterClock {
 }
 
 /// Fetches the time from the nodes, for clients without a clock of their own. Keeps using the same
-/// node for as long as it responds.
+/// node for as long as it responds quickly, because half of the round trip adds to ε.
 pub(super) struct ClockUpdater {
     wire: Arc<dyn Wire>,
     map: Arc<MapCache>,
     clock: Nodes,
     used: Arc<AtomicBool>,
     turn: usize,
+    /// Whether the last answer came from afar.
+    is_far: bool,
 }
 
 impl ClockUpdater {
@@ -73,7 +78,7 @@ impl ClockUpdater {
         clock: Nodes,
         used: Arc<AtomicBool>,
     ) -> ClockUpdater {
-        ClockUpdater { wire, map, clock, used, turn: 0 }
+        ClockUpdater { wire, map, clock, used, turn: 0, is_far: false }
     }
 
     /// Asks the nodes for the time, so that the clock gets its first bound.
@@ -104,21 +109,41 @@ impl ClockUpdater {
         }
     }
 
-    /// Asks the nodes in turn until one answers, each at most once.
+    /// Asks the nodes in turn until one answers, each at most once. After a distant answer, all
+    /// nodes are asked together first, to find the nearest.
     async fn update(&mut self, within: Duration) -> Result<(), Vec<(Target, CallError)>> {
         let map = self.map.get();
         let nodes: Vec<_> =
             present(&map).map(|info| Target::node(info.node, &info.address)).collect();
+        let began = Instant::now();
+        if self.is_far
+            && let Some(nearest) = self.update_from_nearest(&nodes, within).await
+        {
+            (self.turn, self.is_far) = (nearest, began.elapsed() >= FAR);
+            return Ok(());
+        }
         let mut failures = Vec::new();
         for _ in 0..nodes.len() {
             let to = nodes[self.turn % nodes.len()].clone();
             match self.update_from(&to, within).await {
-                Ok(()) => return Ok(()),
+                Ok(()) => {
+                    self.is_far = began.elapsed() >= FAR;
+                    return Ok(());
+                }
                 Err(error) => failures.push((to, error)),
             }
             self.turn = self.turn.wrapping_add(1);
         }
         Err(failures)
+    }
+
+    /// Returns the position of the node that has answered first.
+    async fn update_from_nearest(&self, nodes: &[Target], within: Duration) -> Option<usize> {
+        nodes.first()?;
+        let ask = |at: usize| {
+            async move { self.update_from(&nodes[at], within).await.map(|()| at) }.boxed()
+        };
+        select_ok((0..nodes.len()).map(ask)).await.ok().map(|(at, _)| at)
     }
 
     async fn update_from(&self, to: &Target, within: Duration) -> Result<(), CallError> {

@@ -138,7 +138,9 @@ impl Guard {
             State::Read(_, began) => *began >= now,
         };
         self.wanted.notify_one();
-        let _ = timeout(NEW_COPY_WITHIN, self.state.subscribe().wait_for(is_new)).await;
+        // A read that is under way must end first.
+        let within = NEW_COPY_WITHIN + 3 * self.client.router().round_trip(proto::GroupId::ROOT);
+        let _ = timeout(within, self.state.subscribe().wait_for(is_new)).await;
     }
 
     /// Sets the nodes whose certificates no longer count.

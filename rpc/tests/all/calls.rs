@@ -275,7 +275,7 @@ async fn a_dead_node_costs_one_attempt() {
     for call in calls {
         let answer = call.await.expect("no panic");
         assert!(
-            matches!(&answer, Err(CallError::Unreachable { reason, .. }) if reason.contains("1000 ms")),
+            matches!(&answer, Err(CallError::Unreachable { reason, .. }) if reason.contains("2000 ms")),
             "{answer:?}"
         );
     }
