@@ -41,9 +41,12 @@ mod paths;
 
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use meridian_command::exit::Exit;
+use proto::NodeId;
 use proto::level::NEWEST;
+use proto::round_trip::ROUND_TRIP_MAX;
 use std::process::ExitCode;
 use std::sync::OnceLock;
+use std::time::Duration;
 
 /// The global allocator. On Linux, RocksDB uses it too, because the `mimalloc` crate also defines
 /// `malloc` and `operator new`.
@@ -57,6 +60,18 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 struct Arguments {
     #[command(subcommand)]
     command: Option<Command>,
+    /// Act as if these nodes were far away, each by this time for one way; see `demo --regions`.
+    #[arg(long, value_name = "n2=40ms,…", value_delimiter = ',', value_parser = delay)]
+    delays: Vec<(NodeId, Duration)>,
+}
+
+fn delay(text: &str) -> Result<(NodeId, Duration), &'static str> {
+    let read = || {
+        let (node, delay) = text.strip_prefix('n')?.split_once('=')?;
+        Some((NodeId(node.parse().ok()?), truetime::spec::parse_duration(delay)?))
+    };
+    let read = read().filter(|(_, delay)| *delay <= ROUND_TRIP_MAX / 2);
+    read.ok_or("expected a node and at most 500ms, such as n2=40ms")
 }
 
 /// Returns the version, the source commit, and the newest data level that the program can read.
@@ -159,6 +174,7 @@ fn main() -> ExitCode {
     if !matches!(command, Command::Server(_)) {
         log_to_standard_error(matches!(command, Command::Sql(_)));
     }
+    rpc::delays::set(arguments.delays);
     let result = match command {
         Command::Sql(arguments) => block_on(commands::sql::run(arguments)),
         Command::Import(arguments) => block_on(commands::import::run(arguments)),

@@ -26,6 +26,7 @@
 //! its own timeouts, and retries requests where that is safe.
 
 use crate::calls::{Client, Procedure, fits};
+use crate::delays;
 use crate::dial::{Dialled, NotSent, Target, dial_for_calls};
 use crate::envelope::{MESSAGE_BYTES_MAX, SealError, open, seal, speaks};
 use crate::faults::Faults;
@@ -337,7 +338,10 @@ impl Connections {
                 None => std::future::pending().await,
             }
             envelope.version = self.level_for(&to, needs, until).await?;
-            self.deliver(procedure, &to, &envelope, until).await
+            delays::travel(to.node).await;
+            let answer = self.deliver(procedure, &to, &envelope, until).await;
+            delays::travel(to.node).await;
+            answer
         };
         let answer = timeout(within, call).await.unwrap_or_else(|_| {
             Err(CallError::Lost {

@@ -87,7 +87,12 @@ impl Faults {
     /// Decides whether, when and how many times the next message to a node is sent.
     pub(crate) fn message(&self, to: NodeId, now: Instant) -> Treatment {
         let sent = Treatment::Sent { copies: 1, due: None };
-        self.with(to, |rule| rule.message(now)).unwrap_or(sent)
+        let mut treatment = self.with(to, |rule| rule.message(now)).unwrap_or(sent);
+        if let (Treatment::Sent { due, .. }, Some(delay)) = (&mut treatment, crate::delays::to(to))
+        {
+            *due = Some(due.unwrap_or(now) + delay);
+        }
+        treatment
     }
 
     /// Decides what happens to the next call to a node. Returns the call's delay, or `None` if the

@@ -54,6 +54,8 @@
 mod accept;
 mod calls;
 pub mod connection;
+#[doc(hidden)]
+pub mod delays;
 mod dial;
 #[doc(hidden)]
 pub mod disk;

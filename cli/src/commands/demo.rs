@@ -6,6 +6,7 @@
 
 mod children;
 mod plan;
+mod regions;
 
 use super::admin::Connection;
 use children::Children;
@@ -17,6 +18,7 @@ use meridian_command::output::units;
 use meridian_status::cluster_state::ClusterState;
 use meridian_status::gather::collect;
 use plan::{Folder, Plan};
+use regions::Regions;
 use rpc::Security;
 use std::io::{self, Write};
 use std::path::PathBuf;
@@ -38,6 +40,7 @@ To try in another terminal:
 Examples:
   meridian demo
   meridian demo --nodes 5 --zones a,b,c,d,e
+  meridian demo --regions three-continents          delay the messages between the nodes
   meridian demo --data ./cluster                    keep the data for the next start";
 
 /// Arguments for `meridian demo`.
@@ -50,6 +53,9 @@ pub struct Arguments {
     /// Assign these zones to the nodes, round-robin [default: a,b,c,…].
     #[arg(long, value_name = "NAMES", value_delimiter = ',')]
     zones: Vec<String>,
+    /// Spread the nodes over these regions, and delay their messages accordingly.
+    #[arg(long, value_name = "NAME", conflicts_with = "zones")]
+    regions: Option<Regions>,
     /// Keep the data in this folder [default: a temporary folder].
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
@@ -73,7 +79,8 @@ const WATCH_EVERY: Duration = Duration::from_millis(200);
 ///
 /// # Errors
 /// A node fails to start, or all nodes have exited.
-pub async fn run(arguments: Arguments) -> Result<(), Exit> {
+pub async fn run(mut arguments: Arguments) -> Result<(), Exit> {
+    arguments.zones.extend(arguments.regions.into_iter().flat_map(Regions::zones));
     let began = Instant::now();
     interrupt::install_handler();
     let mut signals = StopSignals::listen()?;
@@ -187,6 +194,16 @@ fn show(
     )?;
     let address = plan.nodes[0].address();
     writeln!(out, "\n  meridian sql --connect {address}")?;
+    for node in plan.nodes.iter().take(plan.regions.map_or(0, |regions| regions.zones().len())) {
+        if let Some(flag) = plan.delays(node) {
+            writeln!(
+                out,
+                "  meridian {flag} sql --connect {}  # from {}",
+                node.address(),
+                node.zone
+            )?;
+        }
+    }
     writeln!(out, "  meridian admin status --connect {address}\n")?;
     writeln!(
         out,

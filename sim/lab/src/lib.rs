@@ -65,7 +65,7 @@ mod sweep;
 pub use parameters::{Parameter, Setup, SetupError, nearest};
 pub use question::{Choice, Failure, Question};
 pub use report::Report;
-pub use scenario::{FILE_BYTES_MAX, TEMPLATE};
+pub use scenario::{FILE_BYTES_MAX, TEMPLATE, THREE_CONTINENTS};
 pub use sweep::{Sweep, SweepResult};
 
 use std::panic::{self, AssertUnwindSafe};

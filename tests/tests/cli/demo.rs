@@ -265,3 +265,25 @@ fn the_lease_changes_while_the_cluster_runs_and_the_status_shows_distances() {
         assert!(!demo.says(0, &["admin", "lease", length]), "{length}");
     }
 }
+
+#[test]
+fn three_continents_serve_transfers_and_outlive_a_region() {
+    let _alone = alone_here();
+    let demo = Demo::start(&["--regions", "three-continents", "--groups", "2"]);
+    let status = demo.json(0, &["admin", "status"]).remove(0);
+    let widest = &status["round_trips"][0];
+    assert_eq!(widest["zones"], serde_json::json!(["asia", "eu"]));
+    assert!(widest["us"].as_u64() >= Some(220_000), "{status}");
+    let from_europe =
+        |sql| demo.ask(1, &["--delays=n1=40ms,n3=110ms", "sql", "--format", "csv", "-e", sql]);
+    from_europe(
+        "CREATE TABLE t (id INT64, n INT64) PRIMARY KEY (id); INSERT t (id, n) VALUES (1, 9), (2, 0);
+         MOVE DIRECTORY t (1) TO GROUP 1; MOVE DIRECTORY t (2) TO GROUP 2",
+    );
+    let transfer =
+        "UPDATE t SET n = n + IF(id = 1, -1, 1) WHERE id IN (1, 2); SELECT n FROM t ORDER BY id";
+    assert_eq!(from_europe(transfer), "n\n8\n1\n");
+    let pid = demo.nodes[0].process.file_name().expect("a process id");
+    run(Command::new("kill").arg("-9").arg(pid)).ok();
+    assert_eq!(from_europe(transfer), "n\n7\n2\n");
+}

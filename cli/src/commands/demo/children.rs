@@ -191,7 +191,7 @@ fn start(binary: &Path, plan: &Plan, node: &Node, folder: &Folder) -> io::Result
             command.env_remove(name);
         }
     }
-    command.args(flags(plan, node, folder));
+    command.args(plan.delays(node)).args(flags(plan, node, folder));
     command.stdin(Stdio::piped()).stderr(out).stdout(Stdio::piped()).process_group(0);
     let mut child = command.spawn()?;
     let console = Arc::new(OnceLock::new());

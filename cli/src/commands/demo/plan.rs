@@ -1,6 +1,6 @@
 //! The demo's nodes, with their ports and folders.
 
-use super::Arguments;
+use super::{Arguments, Regions};
 use meridian_command::exit::Exit;
 use serde::{Deserialize, Serialize};
 use spanserver::storage::folder::create_folder;
@@ -27,6 +27,9 @@ pub struct Plan {
     pub groups: u32,
     /// The nodes. The first one creates the cluster.
     pub nodes: Vec<Node>,
+    /// The distances between the zones in this run.
+    #[serde(skip)]
+    pub regions: Option<Regions>,
 }
 
 /// A node.
@@ -70,7 +73,12 @@ impl Plan {
             let text = toml::to_string(&plan).map_err(|error| failed(&error))?;
             fs::write(&path, text).map_err(|error| failed(&error))?;
         }
-        Ok(plan)
+        Ok(Plan { regions: arguments.regions, ..plan })
+    }
+
+    /// The flag that puts a process into the region of a node.
+    pub fn delays(&self, beside: &Node) -> Option<String> {
+        self.regions?.flag(self, beside)
     }
 
     fn new(arguments: &Arguments) -> Result<Plan, Exit> {
@@ -79,7 +87,7 @@ impl Plan {
         let node = |(number, port)| Node { number, port, zone: zone(&arguments.zones, number) };
         let nodes = (1..).zip(ports).map(node).collect();
         let replicas = if count < 3 { 1 } else { 3 };
-        Ok(Plan { replicas, groups: arguments.groups, nodes })
+        Ok(Plan { replicas, groups: arguments.groups, nodes, regions: None })
     }
 
     /// Returns the plan stored in an existing folder, unless the arguments contradict it.
@@ -101,7 +109,10 @@ impl Plan {
         let zones: Vec<&str> = known.nodes.iter().map(|node| node.zone.as_str()).collect();
         let differs = |node: &Node| node.zone != zone(&arguments.zones, node.number);
         if !arguments.zones.is_empty() && known.nodes.iter().any(differs) {
-            return refuse("--zones", format!("nodes in {}", zones.join(",")));
+            return refuse(
+                if arguments.regions.is_some() { "--regions" } else { "--zones" },
+                format!("nodes in {}", zones.join(",")),
+            );
         }
         Ok(known)
     }
@@ -240,7 +251,7 @@ mod tests {
 
     fn arguments(nodes: Option<u32>, zones: &[&str], base_port: Option<u16>) -> Arguments {
         let zones = zones.iter().map(|zone| (*zone).to_owned()).collect();
-        Arguments { nodes, zones, data: None, base_port, groups: 4 }
+        Arguments { nodes, zones, regions: None, data: None, base_port, groups: 4 }
     }
 
     fn zones(plan: &Plan) -> Vec<&str> {

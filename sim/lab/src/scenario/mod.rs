@@ -17,7 +17,7 @@ pub use clocks::ClockSettings;
 pub use cluster::{Group, Machine, Role};
 pub use document::{Invalid, Origin};
 pub use events::{Event, Happening};
-pub use network::Network;
+pub use network::{Network, THREE_CONTINENTS};
 pub use values::{MS, SECOND, quantity};
 pub use workload::{Draw, Mix, Named, Script, Transaction, Workload};
 

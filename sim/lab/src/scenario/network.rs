@@ -17,17 +17,16 @@ type Preset = &'static [(&'static str, &'static [i64])];
 
 const THREE_ZONES: Preset =
     &[("a", &[100, 500, 500]), ("b", &[500, 100, 500]), ("c", &[500, 500, 100])];
+/// Three regions, each with its one-way delays to all three in microseconds.
+pub const THREE_CONTINENTS: Preset = &[
+    ("us", &[100, 40_000, 75_000]),
+    ("eu", &[40_000, 100, 110_000]),
+    ("asia", &[75_000, 110_000, 100]),
+];
 const PRESETS: [(&str, Preset); 3] = [
     ("one-zone", &[("a", &[100])]),
     ("three-zones", THREE_ZONES),
-    (
-        "three-continents",
-        &[
-            ("us", &[100, 40_000, 75_000]),
-            ("eu", &[40_000, 100, 110_000]),
-            ("asia", &[75_000, 110_000, 100]),
-        ],
-    ),
+    ("three-continents", THREE_CONTINENTS),
 ];
 
 #[derive(Clone, Debug)]
