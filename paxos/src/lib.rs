@@ -108,6 +108,7 @@ mod ballot;
 mod catch_up;
 mod config;
 mod configuration;
+mod early;
 mod election;
 mod lease;
 mod log;

@@ -288,10 +288,11 @@ impl Replica {
         accept: Accept,
         out: &mut Output,
     ) {
-        let Accept { ballot, prev, entries, chosen, truncate, sleep, sent } = accept;
-        if !self.follow_ballot(now, from, ballot, out) {
+        if !self.follow_ballot(now, from, accept.ballot, out) {
             return;
         }
+        self.keep_if_early(&accept);
+        let Accept { ballot, prev, entries, chosen, truncate, sleep, sent } = accept;
         let sent = if self.acceptor.is_released() { Timestamp::MIN } else { sent }; // L8
         let wrote = !entries.is_empty();
         match self.acceptor.accept(prev, entries, self.chosen, out) {
@@ -300,6 +301,7 @@ impl Replica {
                 out.send_after.push((from, Message::Gap(Gap { ballot, prev, hint, sent })));
             }
             Ok(()) => {
+                let wrote = self.accept_early(out) || wrote;
                 self.chosen = self.chosen.max(chosen.min(self.acceptor.held));
                 self.truncate(truncate, out);
                 let upto = self.acceptor.held;

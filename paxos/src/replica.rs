@@ -7,13 +7,13 @@ use crate::config::Config;
 use crate::configuration::Configuration;
 use crate::election::Candidacy;
 use crate::log::{Configured, Log};
-use crate::message::{Base, Entry, Invitation, Message, Output, Payload, ReplicaId, Write};
+use crate::message::{Accept, Base, Entry, Invitation, Message, Output, Payload, ReplicaId, Write};
 use crate::proposer::Leading;
 use crate::rivals::Rivalry;
 use proto::{Ballot, NodeId, Seat, Slot};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use truetime::{Interval, Timestamp};
 
 /// The state that a replica loads from disk.
@@ -97,6 +97,8 @@ pub struct Replica {
     pub(crate) stands_still: bool,
     /// A slow disk is tolerated until this time; see [`be_patient`](Self::be_patient).
     pub(crate) patient_until: Timestamp,
+    /// Messages that wait for the entry at their key; see `early`.
+    pub(crate) early: BTreeMap<Slot, Accept>,
     pub(crate) receiving: Option<Receiving>,
     pub(crate) election_at: Timestamp,
     /// See [`set_round_trip`](Self::set_round_trip).
@@ -143,6 +145,7 @@ impl Replica {
             retiring: false,
             stands_still: false,
             patient_until: Timestamp::MIN,
+            early: BTreeMap::new(),
             receiving: None,
             election_at: Timestamp::MIN,
             round_trip_us: 0,
