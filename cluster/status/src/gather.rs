@@ -2,7 +2,7 @@
 
 use crate::cluster_state::{Answer, ClusterState, Group};
 use cluster::internal::PaceReport;
-use futures::future::join_all;
+use futures::future::{join_all, join3};
 use proto::control::{ControlReply, ControlRequest};
 use proto::request::{Body, ReadSet, Reply, ReplyBody, Request};
 use proto::universe::{NodeState, UniverseMap};
@@ -140,22 +140,27 @@ async fn node_within(control: &impl Nodes, node: NodeId) -> Result<Answer, Missi
     }
 }
 
-/// Returns one node's responses. The node's clock is read last, so a lease that is valid at that
-/// reading was also valid when the node reported it.
+/// Returns one node's responses. Its clock is read together with its groups, because a distant
+/// leader's lease lasts little longer than another round trip.
 async fn answers_of(control: &impl Nodes, node: NodeId) -> Result<Answer, CallError> {
-    let report = match control.node(node, ControlRequest::Node).await? {
+    let ask = |request| control.node(node, request);
+    let (report, groups, now) =
+        join3(ask(ControlRequest::Node), ask(ControlRequest::Groups), ask(ControlRequest::Now))
+            .await;
+    let report = match report? {
         ControlReply::Node(report) => *report,
         other => return Err(unexpected("Node", &other)),
     };
-    let mut groups = match control.node(node, ControlRequest::Groups).await? {
+    let mut groups = match groups? {
         ControlReply::Groups(groups) => groups,
         other => return Err(unexpected("Groups", &other)),
     };
     let behind = groups.iter_mut().filter(|group| group.applied < group.chosen);
-    for group in behind.take(CHECKED_MAX) {
-        // The status does not say whether a replica has stopped. However, a stopped replica rejects
-        // a request for its locks, and the error gives the reason.
-        let asked = control.node(node, ControlRequest::Locks(group.group)).await;
+    let behind = Vec::from_iter(behind.take(CHECKED_MAX));
+    // The status does not say whether a replica has stopped. However, a stopped replica rejects a
+    // request for its locks, and the error gives the reason.
+    let asked = Vec::from_iter(behind.iter().map(|group| ask(ControlRequest::Locks(group.group))));
+    for (group, asked) in behind.into_iter().zip(join_all(asked).await) {
         if let Err(CallError::Refused(Error::FailedPrecondition(reason))) = asked {
             group.stopped = Some(reason);
         }
@@ -166,7 +171,7 @@ async fn answers_of(control: &impl Nodes, node: NodeId) -> Result<Answer, CallEr
         Err(CallError::Refused(Error::StaleRoute { .. })) => Vec::new(),
         Err(error) => return Err(error),
     };
-    let now = match control.node(node, ControlRequest::Now).await {
+    let now = match now {
         Ok(ControlReply::Now(now)) => Some(now),
         Ok(other) => return Err(unexpected("Now", &other)),
         Err(CallError::Refused(Error::ClockUnavailable { .. })) => None,
