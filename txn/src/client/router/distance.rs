@@ -5,6 +5,7 @@
 //! the timestamp to become safe, so a nearby replica that always lags counts as far away.
 
 use crate::client::options::micros;
+use proto::round_trip::FAR;
 use proto::{GroupId, NodeId};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -99,6 +100,11 @@ impl Distances {
         let known = self.nodes.get(&node);
         let usual = known.map_or(PATIENCE_FIRST_US, |trip| trip.mean_us + slack(trip));
         Duration::from_micros(usual.clamp(*PATIENCE_US.start(), *PATIENCE_US.end()))
+    }
+
+    /// Whether the reads at one of these nodes have taken as long as a distant one's.
+    pub fn has_far(&self, nodes: &[NodeId]) -> bool {
+        nodes.iter().filter_map(|node| self.nodes.get(node)).any(|trip| trip.mean_us >= micros(FAR))
     }
 
     /// Records a reply from a node.

@@ -102,7 +102,7 @@ impl Router {
         let leader = self.leaders.lock().get(&group).and_then(|known| Some(known.ballot?.node));
         let is_recent = strong_at.is_some_and(|at| now.latest().since(at) < TOLD_EVERY);
         let near = leader.and_then(|leader| self.much_nearer(leader, &nodes));
-        let first = near.or(leader.filter(|_| is_recent));
+        let first = near.or_else(|| if is_recent { leader } else { self.neighbour(&nodes) });
         let rest = {
             let mut distances = self.distances.lock();
             distances.earn();

@@ -37,7 +37,9 @@ impl Router {
                 certificate.waited.latest().since(certificate.arrived.latest())
             }
             // A follower may have had to ask its leader.
-            ReplyBody::Snapshot { .. } if reply.ballot.node == node => Duration::ZERO,
+            ReplyBody::Snapshot { .. } if reply.ballot.node == node || now.since(sent) < FAR => {
+                Duration::ZERO
+            }
             ReplyBody::Read { .. } | ReplyBody::Status(_) => Duration::ZERO,
             _ => return,
         };
@@ -47,9 +49,18 @@ impl Router {
     /// If the leader is far, returns a replica whose own distance hardly adds to that.
     pub(super) fn much_nearer(&self, leader: NodeId, replicas: &[NodeId]) -> Option<NodeId> {
         let far = Some(self.round_trip_to(leader)).filter(|far| *far >= FAR)?;
+        self.nearest_within(far / 8, replicas)
+    }
+
+    /// Returns a near replica if others seem far. Trying those again would only delay a stale read.
+    pub(super) fn neighbour(&self, replicas: &[NodeId]) -> Option<NodeId> {
+        self.nearest_within(FAR, replicas).filter(|_| self.distances.lock().has_far(replicas))
+    }
+
+    fn nearest_within(&self, limit: Duration, replicas: &[NodeId]) -> Option<NodeId> {
         let trips = self.round_trips.lock();
         let known = replicas.iter().filter_map(|node| Some((trips.nodes.get(node)?.get(), *node)));
-        known.min().filter(|(near, _)| *near < far / 8).map(|(_, node)| node)
+        known.min().filter(|(near, _)| *near < limit).map(|(_, node)| node)
     }
 
     /// If the leader is far, measures the replicas that are due. This runs beside a read, and ends

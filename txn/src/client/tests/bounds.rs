@@ -244,6 +244,25 @@ fn reads_go_to_the_nearest_replica() {
     assert_eq!(asked(&world).first(), Some(&(3, 1, "at")));
 }
 
+#[test]
+fn stale_reads_beside_a_replica_never_return_to_the_far_ones() {
+    let world = World::new(0, 3, 1);
+    [(1, 75), (2, 110), (3, 0)].into_iter().for_each(|(node, ms)| far(&world, node, ms * MS));
+    let (client, key, inner) = (world.client(1), world.key(1, 0), world.clone());
+    let took_us = world.run(async move {
+        let mut took_us = Vec::new();
+        for _ in 0..20 {
+            let before_us = inner.now_us();
+            let stale = TimestampBound::ExactStaleness(100 * MS);
+            client.snapshot(stale).expect("a clock").get(&key).await.expect("reads");
+            took_us.push(inner.now_us() - before_us);
+            inner.sleep(2_000 * MS).await;
+        }
+        took_us
+    });
+    assert!(took_us[1..].iter().all(|us| *us < 10_000), "{took_us:?}");
+}
+
 /// If a replica becomes slow, another one is asked too, and the first answer is used.
 #[test]
 fn a_slow_replica_is_hedged_against() {
