@@ -10,6 +10,9 @@ use proto::{Ballot, Slot};
 use serde::{Deserialize, Serialize};
 use truetime::{Interval, Timestamp};
 
+/// The most by which the vote on disk outlasts the granted one. A restart waits that much longer.
+const AHEAD_US_MAX: u64 = 1_000_000;
+
 /// The state that a voter keeps on disk besides its log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct HardState {
@@ -125,7 +128,8 @@ impl Acceptor {
             self.hard.vote = self.hard.promised;
             // Persist a later expiry time than the one granted, so that the next heartbeats can
             // extend the vote without a disk write.
-            self.hard.vote_until = self.vote.granted.plus_micros(self.lease_us / 2);
+            self.hard.vote_until =
+                self.vote.granted.plus_micros((self.lease_us / 2).min(AHEAD_US_MAX));
             out.writes.push(Write::HardState(self.hard));
         }
         assert!(self.vote.granted <= self.hard.vote_until, "L1: a grant the disk does not cover");

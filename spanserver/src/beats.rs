@@ -124,6 +124,9 @@ pub(crate) struct Beats {
     late_after: Option<Timestamp>,
 }
 
+/// For how many beats the votes on disk are written ahead. A restart waits that much longer.
+const AHEAD_BEATS: u64 = 5;
+
 /// Replies are accepted only for the last `SENT_MAX` beats.
 const SENT_MAX: usize = 64;
 
@@ -331,7 +334,8 @@ impl Beats {
         between.patience = between.patience.max(until);
         if between.granted > between.granted_on_disk && !planted(Plant::LeaseVoteUnsynced) {
             // Record a later time than necessary, so that most beats need no sync.
-            between.granted_on_disk = between.granted.plus_micros(self.lease_us);
+            between.granted_on_disk =
+                between.granted.plus_micros(self.lease_us.min(AHEAD_BEATS * self.heartbeat_us));
             out.ops.push(meta::granted_op(self.shard, to, between.granted_on_disk));
         }
         let taken = BeatTaken { anchor, digest, sent, agrees: true, awake: Vec::new() };
