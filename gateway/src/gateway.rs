@@ -1,6 +1,7 @@
 //! The state that all services share.
 
 use crate::admin;
+use crate::ambient::Ambient;
 use crate::convert::failure;
 use crate::faults::Faults;
 use crate::names::DatabaseName;
@@ -15,11 +16,11 @@ use sql::{Database, Databases};
 use std::sync::Arc;
 use tables::encoding::Prefix;
 use tonic::Status;
-use truetime::Timestamp;
 
 /// Handles calls from Cloud Spanner clients. Clones share all state.
 #[derive(Clone)]
 pub struct Gateway {
+    pub(crate) ambient: Arc<Ambient>,
     pub(crate) registry: Arc<Registry>,
     pub(crate) sessions: Arc<Sessions>,
     pub(crate) transactions: Arc<Transactions>,
@@ -48,10 +49,12 @@ pub(crate) struct Session {
 impl Gateway {
     /// Serves the databases of a universe.
     pub fn new(databases: Arc<Databases>) -> Gateway {
+        let ambient = Arc::new(Ambient::new(databases.client().clone()));
         Gateway {
             registry: Arc::new(Registry::new(databases)),
             sessions: Arc::default(),
-            transactions: Arc::new(Transactions::new()),
+            transactions: Arc::new(Transactions::new(ambient.random())),
+            ambient,
             faults: None,
             cleaner: Arc::default(),
             stop: Arc::default(),
@@ -129,12 +132,5 @@ impl Gateway {
     /// Returns an empty share of the memory of queries, for the messages of a stream.
     pub(crate) fn memory(&self) -> Share {
         self.registry.databases().query_memory().share()
-    }
-
-    /// Returns the system time. Use it only for times that are displayed.
-    pub(crate) fn now(&self) -> Timestamp {
-        let since = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH);
-        let micros = since.map_or(0, |since| since.as_micros());
-        Timestamp::from_micros(u64::try_from(micros).unwrap_or(u64::MAX))
     }
 }

@@ -17,6 +17,7 @@
 //! - `convert/`: values, types and errors as the clients expect them.
 //! - `rest/`: the same services for clients that speak HTTP/1.1 and JSON.
 //! - `faults/`: errors and delays on demand, for testing applications.
+//! - `ambient`: the clock and the random numbers of all handlers.
 //! - `registry`: maps names in the API to databases of the universe.
 //! - `deadline`, `kinds`, `stop`: end late calls, and choose those that a stopping server finishes.
 //! - `users`: authenticates calls, and limits them to their user's rights.
@@ -27,6 +28,7 @@
 //! IAM policies are not stored. In a universe without users, any client may request any role.
 
 mod admin;
+mod ambient;
 mod convert;
 mod data;
 mod deadline;
@@ -50,3 +52,11 @@ pub use gateway::Gateway;
 #[doc(hidden)]
 pub use registry::is_internal;
 pub use web_pages::Origin;
+
+/// The services, for calls without sockets. They can change in any release.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::services::database_admin_server::DatabaseAdmin;
+    pub use crate::services::operations_server::Operations;
+    pub use crate::services::spanner_server::Spanner;
+}

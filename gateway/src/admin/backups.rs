@@ -23,7 +23,6 @@ use googleapis_tonic_google_spanner_admin_database_v1::google::spanner::admin::d
 use prost::Message;
 use std::convert::Infallible;
 use std::time::Duration;
-use tokio::time::sleep;
 use tonic::{Code, Response, Status};
 use truetime::Timestamp;
 
@@ -138,7 +137,7 @@ async fn begin(
     stored: Stored,
     describe: impl Fn(OperationProgress) -> prost_types::Any + Send + Sync + 'static,
 ) -> Reply<Operation> {
-    let target = format!("{BACKUP}{:016x}", rand::random::<u64>());
+    let target = format!("{BACKUP}{:016x}", gateway.ambient.random::<u64>());
     let row = Resource::new(&stored.backup.name, Some(&target), &stored);
     let complete = move |target: String, size: u64| {
         let size = i64::try_from(size).unwrap_or(i64::MAX);
@@ -467,7 +466,7 @@ impl Gateway {
         loop {
             // Ignore errors, because the next iteration tries again.
             let _ = self.clean_up_once().await;
-            sleep(CLEAN_EVERY).await;
+            self.ambient.sleep(CLEAN_EVERY).await;
         }
     }
 
@@ -493,7 +492,7 @@ impl Gateway {
         }
         let oldest = now.minus(OPERATIONS_KEPT);
         for row in others.iter().filter(|row| is_operation(&row.name)) {
-            let operation = operations::settled(row)?;
+            let operation = operations::settled(self, row)?;
             if operation.done
                 && let Some(began) = start_time(&operation)
                 && convert::read_timestamp(&began)? < oldest

@@ -23,7 +23,6 @@ use prost_types::Any;
 use sql::CopyProgress;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::sleep;
 use tonic::{Code, Status};
 use truetime::Timestamp;
 
@@ -60,12 +59,12 @@ pub(super) struct CopyPlan {
 /// # Errors
 /// `ALREADY_EXISTS` if the row already exists.
 pub(super) async fn run(gateway: &Gateway, plan: CopyPlan) -> Reply<Operation> {
-    let name = operations::name(&plan.row.name, "");
-    let start_time = Some(convert::write_timestamp(gateway.now()));
+    let name = operations::name(gateway, &plan.row.name, "");
+    let start_time = Some(convert::write_timestamp(gateway.ambient.now()));
     let progress = OperationProgress { progress_percent: 0, start_time, end_time: None };
     let metadata = Some((plan.describe)(progress));
     let started = Operation { name, metadata, ..Operation::default() };
-    let rows = [&plan.row, &operations::row(&started)];
+    let rows = [&plan.row, &operations::row(gateway, &started)];
     gateway.registry.insert(&rows).await.map_err(|error| match error.code() {
         Code::AlreadyExists => {
             let name = &plan.row.name;
@@ -93,6 +92,7 @@ async fn work(
         running.lock().metadata = Some(describe(OperationProgress { progress_percent, ..started }));
     };
     let copied = tokio::select! {
+        biased;
         copied = gateway.registry.databases().copy(&source, at, &targets, &on_progress) => {
             copied.map_err(schema_status)
         }
@@ -108,7 +108,7 @@ async fn work(
         let _ = gateway.registry.replace(&row, None).await;
     }
     let progress_percent = if done.is_ok() { 100 } else { started.progress_percent };
-    let end_time = Some(convert::write_timestamp(gateway.now()));
+    let end_time = Some(convert::write_timestamp(gateway.ambient.now()));
     let metadata = describe(OperationProgress { progress_percent, end_time, ..started });
     let result = match done {
         Ok(response) => Outcome::Response(response),
@@ -123,7 +123,7 @@ async fn work(
 /// the row is deleted that late, `finish` drops the new database.
 async fn deletion(gateway: &Gateway, row: &Resource, last: &Mutex<CopyProgress>) {
     loop {
-        sleep(CHECK_EVERY).await;
+        gateway.ambient.sleep(CHECK_EVERY).await;
         // Ignore errors, because the next iteration checks again.
         let found = gateway.registry.get(&row.name).await;
         let is_deleted = found.is_ok_and(|found| found.as_ref() != Some(row));
@@ -171,6 +171,6 @@ async fn store(gateway: &Gateway, row: &Resource, after: &Resource) -> Result<bo
             done => return done,
         }
         attempt += 1;
-        sleep(PAUSE).await;
+        gateway.ambient.sleep(PAUSE).await;
     }
 }

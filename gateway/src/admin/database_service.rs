@@ -83,7 +83,8 @@ impl DatabaseAdmin for Gateway {
             let metadata = CreateDatabaseMetadata { database: text.clone() };
             let kinds = kinds("CreateDatabaseMetadata", "Database");
             let kinds = [&kinds[0][..], &kinds[1]];
-            let operation = ended(operations::name(&text, ""), kinds, &metadata, &Ok(database));
+            let operation =
+                ended(operations::name(&gateway, &text, ""), kinds, &metadata, &Ok(database));
             let registry = &gateway.registry;
             registry.put(MutationKind::Insert, &operation.name, None, &operation).await?;
             Ok(operation)
@@ -128,7 +129,7 @@ impl DatabaseAdmin for Gateway {
         let metadata = UpdateDatabaseMetadata { request: Some(request), ..Default::default() };
         let kinds = kinds("UpdateDatabaseMetadata", "Database");
         let kinds = [&kinds[0][..], &kinds[1]];
-        let operation = ended(operations::name(&text, ""), kinds, &metadata, &Ok(known));
+        let operation = ended(operations::name(self, &text, ""), kinds, &metadata, &Ok(known));
         self.registry.put(MutationKind::Insert, &operation.name, None, &operation).await?;
         Ok(Response::new(operation))
     }

@@ -104,7 +104,7 @@ impl Gateway {
     ) -> Result<Database, Status> {
         let kept = open.client().retention().await;
         let kept_ms = kept.map_err(schema_status)?.period_ms;
-        let earliest = self.now().minus_micros(kept_ms.saturating_mul(1_000));
+        let earliest = self.ambient.now().minus_micros(kept_ms.saturating_mul(1_000));
         let created = stored.create_time.as_ref().map(convert::read_timestamp).transpose()?;
         let earliest = created.map_or(earliest, |created| earliest.max(created));
         Ok(Database {
@@ -139,7 +139,7 @@ pub(crate) async fn create_database(
                 ddl::run_alone(&database, option).await?;
             }
         }
-        let create_time = Some(convert::write_timestamp(gateway.now()));
+        let create_time = Some(convert::write_timestamp(gateway.ambient.now()));
         let record = Database { name: name.to_string(), create_time, ..Database::default() };
         registry.claim(&record.name, &target, &record).await
     };

@@ -73,7 +73,7 @@ pub(super) async fn update(
     };
     let started =
         Operation { name: operation, metadata: Some(packed(&metadata)), ..Operation::default() };
-    gateway.registry.insert(&[&operations::row(&started)]).await?;
+    gateway.registry.insert(&[&operations::row(gateway, &started)]).await?;
     follow(gateway, started, metadata, database, Some(statements)).await
 }
 
@@ -97,7 +97,7 @@ async fn find(
     call: Option<String>,
 ) -> Result<Found, Status> {
     let registry = &gateway.registry;
-    let name = operations::name(database, &request.operation_id);
+    let name = operations::name(gateway, database, &request.operation_id);
     if !request.operation_id.is_empty() {
         return match registry.get(&name).await? {
             Some(_) => Err(Status::already_exists(format!("Operation already exists: {name}"))),
@@ -109,18 +109,18 @@ async fn find(
     };
     let earlier = if let Some(call) = call {
         let id = call.replace(|c: char| !c.is_ascii_alphanumeric(), "_");
-        let of_call = operations::name(database, &format!("_auto_op_{id}"));
+        let of_call = operations::name(gateway, database, &format!("_auto_op_{id}"));
         let Some(row) = registry.get(&of_call).await? else { return Ok(Found::Free(of_call)) };
         Some(row).filter(is_same)
     } else {
         let rows = registry.list(&format!("{database}/operations/")).await?;
-        rows.into_iter().find(|row| is_resumable(row) && is_same(row))
+        rows.into_iter().find(|row| is_resumable(gateway, row) && is_same(row))
     };
     Ok(earlier.map_or(Found::Free(name), Found::Earlier))
 }
 
-fn is_resumable(row: &Resource) -> bool {
-    operations::silence(row).is_some_and(|silence| silence < RESUMED_WITHIN)
+fn is_resumable(gateway: &Gateway, row: &Resource) -> bool {
+    operations::silence(gateway, row).is_some_and(|silence| silence < RESUMED_WITHIN)
 }
 
 /// Decodes a registry row, if it is an operation of `UpdateDatabaseDdl`.
@@ -143,11 +143,11 @@ async fn join(
     database: Arc<sql::Database>,
     statements: Vec<Ddl>,
 ) -> Reply<Operation> {
-    match decode(row).filter(|_| is_resumable(row)) {
+    match decode(row).filter(|_| is_resumable(gateway, row)) {
         Some((operation, metadata)) => {
             follow(gateway, operation, metadata, database, Some(statements)).await
         }
-        None => operations::settled(row).map(Response::new),
+        None => operations::settled(gateway, row).map(Response::new),
     }
 }
 
@@ -157,15 +157,17 @@ pub(super) async fn take_over(
     gateway: &Gateway,
     row: &Resource,
 ) -> Result<Option<Operation>, Status> {
-    let is_silent = operations::silence(row).is_some_and(|silence| silence >= ABANDONED_AFTER);
-    let abandoned = Some(row).filter(|row| is_silent && is_resumable(row)).and_then(decode);
+    let is_silent =
+        operations::silence(gateway, row).is_some_and(|silence| silence >= ABANDONED_AFTER);
+    let abandoned =
+        Some(row).filter(|row| is_silent && is_resumable(gateway, row)).and_then(decode);
     let Some((operation, metadata)) = abandoned else { return Ok(None) };
     let database = match gateway.registry.open(&DatabaseName::parse(&metadata.database)?).await {
         Err(status) if status.code() == Code::NotFound => return Ok(None),
         database => database?,
     };
     // The new heartbeat keeps other servers from taking it over too.
-    if gateway.registry.replace(row, Some(&operations::row(&operation))).await? {
+    if gateway.registry.replace(row, Some(&operations::row(gateway, &operation))).await? {
         let gateway = gateway.clone();
         let running = operation.clone();
         tokio::spawn(async move { follow(&gateway, running, metadata, database, None).await });

@@ -150,7 +150,7 @@ impl InstanceAdmin for Gateway {
     async fn create_instance(&self, request: Request<CreateInstanceRequest>) -> Reply<Operation> {
         let CreateInstanceRequest { parent, instance_id, instance } = request.into_inner();
         let name = InstanceName::parse(&format!("{parent}/instances/{instance_id}"))?;
-        let now = Some(convert::write_timestamp(self.now()));
+        let now = Some(convert::write_timestamp(self.ambient.now()));
         let instance = sized(Instance {
             name: name.to_string(),
             state: State::Ready as i32,
@@ -197,7 +197,7 @@ impl InstanceAdmin for Gateway {
                 }
             }
         }
-        let now = Some(convert::write_timestamp(self.now()));
+        let now = Some(convert::write_timestamp(self.ambient.now()));
         let known = sized(Instance { update_time: now, ..known });
         self.registry.put(MutationKind::InsertOrUpdate, &known.name, None, &known).await?;
         let metadata = UpdateInstanceMetadata {
@@ -254,7 +254,7 @@ impl Gateway {
         metadata: &impl prost::Message,
         instance: Instance,
     ) -> Reply<Operation> {
-        let name = operation_name(&instance.name, "");
+        let name = operation_name(self, &instance.name, "");
         let kinds = [&format!("{KINDS}.{metadata_kind}")[..], &format!("{KINDS}.Instance")];
         let operation = ended(name, kinds, metadata, &Ok(instance));
         self.registry.put(MutationKind::Insert, &operation.name, None, &operation).await?;

@@ -3,6 +3,7 @@
 use super::{Reply, any, ddl};
 use crate::admin::filter::Filter;
 use crate::admin::pages::page;
+use crate::ambient::Ambient;
 use crate::convert::failure;
 use crate::gateway::Gateway;
 use crate::registry::Resource;
@@ -17,8 +18,7 @@ use prost::Message;
 use sql::MutationKind;
 use std::pin::pin;
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
-use tokio::time::{Instant, sleep};
+use std::time::Duration;
 use tonic::{Request, Response, Status};
 
 /// How long the initial call waits for its operation to finish. Without this wait, the client would
@@ -35,9 +35,9 @@ const SILENT_MAX: Duration = Duration::from_secs(60);
 
 /// Returns the name of a new operation on a resource. `id` is the id that the client chose; if it
 /// is empty, a random id is used.
-pub(super) fn name(resource: &str, id: &str) -> String {
+pub(super) fn name(gateway: &Gateway, resource: &str, id: &str) -> String {
     match id {
-        "" => format!("{resource}/operations/_auto_op_{:016x}", rand::random::<u64>()),
+        "" => format!("{resource}/operations/_auto_op_{:016x}", gateway.ambient.random::<u64>()),
         id => format!("{resource}/operations/{id}"),
     }
 }
@@ -60,8 +60,8 @@ pub(super) fn ended<M: Message, R: Message>(
 pub(super) type Running = Arc<Mutex<Operation>>;
 
 /// Returns a running operation's registry row, with the current time as its heartbeat.
-pub(super) fn row(running: &Operation) -> Resource {
-    Resource::new(&running.name, Some(&now().to_string()), running)
+pub(super) fn row(gateway: &Gateway, running: &Operation) -> Resource {
+    Resource::new(&running.name, Some(&seconds(&gateway.ambient).to_string()), running)
 }
 
 /// Runs an operation to completion, even if the client disconnects, and stores the result. Its
@@ -73,15 +73,17 @@ pub(super) async fn follow(
     work: impl Future<Output = Operation> + Send + 'static,
 ) -> Reply<Operation> {
     let registry = gateway.registry.clone();
+    let ambient = gateway.ambient.clone();
     let reported = running.clone();
     let mut ending = tokio::spawn(async move {
         let kind = MutationKind::InsertOrUpdate;
         let mut work = pin!(work);
         let ended = loop {
             tokio::select! {
+                biased;
                 ended = &mut work => break ended,
-                () = sleep(SIGN_EVERY) => {
-                    let (running, sign) = (reported.lock().clone(), now().to_string());
+                () = ambient.sleep(SIGN_EVERY) => {
+                    let (running, sign) = (reported.lock().clone(), seconds(&ambient).to_string());
                     // Ignore errors, because the next heartbeat follows after `SIGN_EVERY`.
                     let _ = registry.put(kind, &running.name, Some(&sign), &running).await;
                 }
@@ -94,21 +96,20 @@ pub(super) async fn follow(
             if registry.put(kind, &ended.name, None, &ended).await.is_ok() {
                 break;
             }
-            sleep(SIGN_EVERY).await;
+            ambient.sleep(SIGN_EVERY).await;
         }
         ended
     });
-    match tokio::time::timeout(FIRST_WAIT, &mut ending).await {
-        Ok(Ok(ended)) => Ok(Response::new(ended)),
-        Ok(Err(error)) => Err(Status::internal(format!("The operation failed: {error}"))),
-        Err(_) => Ok(Response::new(running.lock().clone())),
+    match gateway.ambient.within(FIRST_WAIT, &mut ending).await {
+        Some(Ok(ended)) => Ok(Response::new(ended)),
+        Some(Err(error)) => Err(Status::internal(format!("The operation failed: {error}"))),
+        None => Ok(Response::new(running.lock().clone())),
     }
 }
 
 /// Returns the current time in seconds since 1970.
-fn now() -> u64 {
-    let since = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH);
-    since.map_or(0, |since| since.as_secs())
+fn seconds(ambient: &Ambient) -> u64 {
+    ambient.now().micros() / 1_000_000
 }
 
 async fn get(gateway: &Gateway, name: &str) -> Result<Operation, Status> {
@@ -119,20 +120,20 @@ async fn get(gateway: &Gateway, name: &str) -> Result<Operation, Status> {
 
 /// Like [`settled`], but continues an abandoned schema change instead of reporting it as failed.
 async fn current(gateway: &Gateway, found: &Resource) -> Result<Operation, Status> {
-    ddl::take_over(gateway, found).await?.map_or_else(|| settled(found), Ok)
+    ddl::take_over(gateway, found).await?.map_or_else(|| settled(gateway, found), Ok)
 }
 
 /// Returns the time since an operation's last heartbeat, or `None` if it has ended.
-pub(super) fn silence(found: &Resource) -> Option<Duration> {
+pub(super) fn silence(gateway: &Gateway, found: &Resource) -> Option<Duration> {
     let sign = found.target.as_ref()?.parse().ok()?;
-    Some(Duration::from_secs(now().saturating_sub(sign)))
+    Some(Duration::from_secs(seconds(&gateway.ambient).saturating_sub(sign)))
 }
 
 /// Decodes an operation's registry row. An unfinished operation without a recent heartbeat is
 /// returned as failed.
-pub(super) fn settled(found: &Resource) -> Result<Operation, Status> {
+pub(super) fn settled(gateway: &Gateway, found: &Resource) -> Result<Operation, Status> {
     let operation: Operation = found.decode()?;
-    if operation.done || silence(found).is_none_or(|silence| silence < SILENT_MAX) {
+    if operation.done || silence(gateway, found).is_none_or(|silence| silence < SILENT_MAX) {
         return Ok(operation);
     }
     let what = "The server has stopped before the operation ended. If it has changed a schema, the \
@@ -193,13 +194,14 @@ impl Operations for Gateway {
         self.of_call(&request).check_operations(&request.get_ref().name).await?;
         let request = request.into_inner();
         let limit = request.timeout.and_then(|timeout| Duration::try_from(timeout).ok());
-        let end = Instant::now() + limit.unwrap_or(WAIT_MAX).min(WAIT_MAX);
+        let began = self.ambient.now();
+        let limit = limit.unwrap_or(WAIT_MAX).min(WAIT_MAX);
         loop {
             let operation = get(self, &request.name).await?;
-            if operation.done || Instant::now() >= end {
+            if operation.done || self.ambient.since(began) >= limit {
                 return Ok(Response::new(operation));
             }
-            sleep(LOOK_EVERY).await;
+            self.ambient.sleep(LOOK_EVERY).await;
         }
     }
 }

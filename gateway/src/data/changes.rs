@@ -104,8 +104,9 @@ pub(super) async fn read(
         None => output.send(records::child(start, &token), after, ALL).await?,
         Some(own) if own == token => {
             tokio::select! {
-                ended = output.follow(watch, resume) => ended?,
+                biased;
                 () = sender.closed() => return Ok(()),
+                ended = output.follow(watch, resume) => ended?,
             }
         }
         Some(_) => {

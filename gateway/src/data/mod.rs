@@ -59,6 +59,10 @@ impl Gateway {
         Ok(session)
     }
 
+    fn new_session(&self, database: &DatabaseName, template: Session) -> Session {
+        self.sessions.create(database, self.ambient.random(), template, self.ambient.now())
+    }
+
     /// Opens the database of a session that is ending something. Returns `None` if the session or
     /// the database no longer exists: their transactions have ended.
     async fn database_to_end(&self, session: &str) -> Result<Option<Arc<sql::Database>>, Status> {
@@ -81,7 +85,7 @@ impl Spanner for Gateway {
         let CreateSessionRequest { database, session } = request.into_inner();
         let name = DatabaseName::parse(&database)?;
         let template = gateway.template(&name, session).await?;
-        Ok(Response::new(self.sessions.create(&name, template, self.now())))
+        Ok(Response::new(self.new_session(&name, template)))
     }
 
     async fn batch_create_sessions(
@@ -98,7 +102,7 @@ impl Spanner for Gateway {
         if request.session_count < 1 {
             return Err(failure::invalid("session_count must be at least 1"));
         }
-        let create = |_| self.sessions.create(&name, template.clone(), self.now());
+        let create = |_| self.new_session(&name, template.clone());
         let session = (0..request.session_count.min(SESSIONS_MAX)).map(create).collect();
         Ok(Response::new(BatchCreateSessionsResponse { session }))
     }
@@ -148,7 +152,7 @@ impl Spanner for Gateway {
             let ended = query::stream(&gateway, request, call, &sender).await;
             ended.inspect_err(|status| gateway.log_if_refused(status.code(), status.message()))
         };
-        Ok(Response::new(results::spawn(work)))
+        Ok(Response::new(results::spawn(self.ambient.clone(), work)))
     }
 
     async fn execute_batch_dml(
@@ -173,7 +177,7 @@ impl Spanner for Gateway {
             let ended = read::stream(&gateway, request, &sender).await;
             ended.inspect_err(|status| gateway.log_if_refused(status.code(), status.message()))
         };
-        Ok(Response::new(results::spawn(work)))
+        Ok(Response::new(results::spawn(self.ambient.clone(), work)))
     }
 
     async fn begin_transaction(

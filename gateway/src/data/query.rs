@@ -450,13 +450,12 @@ async fn in_transaction(
     let answer = match earlier {
         Some(answer) => answer,
         None => {
-            let started = Instant::now();
             let is_whole = matches!(output, Output::Whole(_));
             let answer = loop {
                 let reply = reply.clone();
                 match single_change(&mut guard, statement, reply, is_whole).await {
                     Ok(changed) => break Answer::One(Arc::new(changed)),
-                    Err(_) if is_new && guard.repeat_first(started.elapsed()).await? => {}
+                    Err(_) if is_new && guard.repeat_first().await? => {}
                     Err(status) => break Answer::Failed(status),
                 }
             };
@@ -533,7 +532,7 @@ async fn query(
             },
             Err(error) => guard.failed_statement(error, statement.parsed.text()).await,
         };
-        if reply.is_none() || !guard.repeat_first(started.elapsed()).await? {
+        if reply.is_none() || !guard.repeat_first().await? {
             return Err(status);
         }
     };
@@ -595,7 +594,6 @@ pub(super) async fn batch(
         None => {}
     }
     let tags = Tags::of(request.request_options.as_ref());
-    let started = Instant::now();
     let mut response = loop {
         match changes(&session, &mut guard, &request.statements, &tags, caller).await {
             Ok(response) => break response,
@@ -605,7 +603,7 @@ pub(super) async fn batch(
                 return Err(status);
             }
             Err(status) => {
-                if !is_new || !guard.repeat_first(started.elapsed()).await? {
+                if !is_new || !guard.repeat_first().await? {
                     return Err(status);
                 }
             }

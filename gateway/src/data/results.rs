@@ -12,6 +12,7 @@
 //! unless its last value is chunked. So a message ends after a row, with a token. Only a row that is
 //! larger than a message is split, and then inside a value.
 
+use crate::ambient::Ambient;
 use crate::convert;
 use crate::convert::failure::{self, Request};
 use crate::data::chunks::{cut, size};
@@ -31,10 +32,10 @@ use std::collections::VecDeque;
 use std::future::Future;
 use std::hash::{DefaultHasher, Hasher};
 use std::panic::AssertUnwindSafe;
+use std::sync::Arc;
 use std::time::Duration;
 use tables::encoding::Prefix;
 use tokio::sync::mpsc;
-use tokio::time::sleep;
 use tonic::{Code, Status};
 use truetime::Timestamp;
 
@@ -146,7 +147,7 @@ impl Resume {
 ///
 /// An error is always sent inside the stream, even before the first message, because some clients
 /// retry automatically if a request fails before its stream starts.
-pub(crate) fn spawn<F, Fut>(work: F) -> Receiver
+pub(crate) fn spawn<F, Fut>(ambient: Arc<Ambient>, work: F) -> Receiver
 where
     F: FnOnce(Sender) -> Fut,
     Fut: Future<Output = Result<(), Status>> + Send + 'static,
@@ -159,7 +160,7 @@ where
         let panicked = |_| Err(Status::internal("The request failed"));
         if let Err(status) = AssertUnwindSafe(work).catch_unwind().await.unwrap_or_else(panicked) {
             if status.code() == Code::Unavailable {
-                sleep(PAUSE).await; // some clients retry immediately and would spin
+                ambient.sleep(PAUSE).await; // some clients retry immediately and would spin
             }
             let _ = sender.send(Err(status)).await; // fails if the client has disconnected
         }
@@ -192,8 +193,9 @@ pub(crate) async fn stream(
     let mut packer = Packer::new(head, resume, start);
     loop {
         let page = tokio::select! {
-            page = rows.next() => page?,
+            biased;
             () = sender.closed() => return Ok(()), // the client has disconnected
+            page = rows.next() => page?,
         };
         let Some(page) = page else { break };
         let page_weight: usize = page.iter().map(weight).sum();

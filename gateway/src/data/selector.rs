@@ -184,6 +184,7 @@ async fn begin_read_write(
         _ => Bytes::new(),
     };
     let begun = gateway.transactions.begin(
+        &gateway.ambient,
         &session.database,
         &previous,
         session.regular.as_deref(),

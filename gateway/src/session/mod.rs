@@ -52,9 +52,15 @@ pub(crate) struct Named {
 
 impl Sessions {
     /// Creates a session. `template` supplies its labels, role and kind.
-    pub fn create(&self, database: &DatabaseName, template: Session, now: Timestamp) -> Session {
+    pub fn create(
+        &self,
+        database: &DatabaseName,
+        id: u128,
+        template: Session,
+        now: Timestamp,
+    ) -> Session {
         let kind = if template.multiplexed { MULTIPLEXED } else { REGULAR };
-        let mut name = format!("{database}/sessions/{kind}{:0DIGITS$x}", rand::random::<u128>());
+        let mut name = format!("{database}/sessions/{kind}{id:0DIGITS$x}");
         if !template.creator_role.is_empty() {
             name = format!("{name}-{}", template.creator_role);
         }
@@ -149,15 +155,15 @@ mod tests {
         let multiplexed = Session { multiplexed: true, ..Session::default() };
         let labels = [("env".to_owned(), "test".to_owned())].into();
         let labelled = Session { labels, ..Session::default() };
-        let one = here.create(&database, multiplexed, Timestamp::MIN);
-        let other = here.create(&database, labelled, Timestamp::MIN);
+        let one = here.create(&database, 1, multiplexed, Timestamp::MIN);
+        let other = here.create(&database, 2, labelled, Timestamp::MIN);
         assert!(one.multiplexed && !other.multiplexed);
         let elsewhere = Sessions::default();
         assert!(elsewhere.find(&one.name).expect("known").regular.is_none());
         assert_eq!(elsewhere.find(&other.name).expect("known").database, database);
         assert_eq!(elsewhere.find(&other.name).expect("known").role, None);
         let limited = Session { creator_role: "reader_1".into(), ..Session::default() };
-        let limited = here.create(&database, limited, Timestamp::MIN).name;
+        let limited = here.create(&database, 3, limited, Timestamp::MIN).name;
         assert_eq!(elsewhere.find(&limited).expect("known").role.as_deref(), Some("reader_1"));
         assert_eq!(elsewhere.describe(&limited).expect("known").creator_role, "reader_1");
 

@@ -16,6 +16,7 @@
 
 pub(crate) mod outcomes;
 
+use crate::ambient::Ambient;
 use crate::convert::failure::{self, Request};
 use crate::data::caller::has_left;
 use crate::registry::Registry;
@@ -33,7 +34,6 @@ use std::time::Duration;
 use tables::encoding::Prefix;
 use tokio::sync::OwnedMutexGuard;
 use tokio::task::AbortHandle;
-use tokio::time::{Instant, sleep};
 use tonic::{Code, Status};
 use truetime::Timestamp;
 use txn::client::ReadWrite;
@@ -76,7 +76,7 @@ pub(crate) struct Transactions {
 }
 
 /// The results of recent commits and their databases, keyed by transaction number.
-type Commits = Mutex<BTreeMap<u64, (Instant, Prefix, Committed)>>;
+type Commits = Mutex<BTreeMap<u64, (Timestamp, Prefix, Committed)>>;
 
 /// A client's read-write transaction.
 pub(crate) struct OpenTransaction {
@@ -100,7 +100,9 @@ pub(crate) struct OpenTransaction {
     /// Whether it has ever been marked.
     was_idle: AtomicBool,
     turn: Arc<tokio::sync::Mutex<Turn>>,
-    last_use: Mutex<Instant>,
+    ambient: Arc<Ambient>,
+    began: Timestamp,
+    last_use: Mutex<Timestamp>,
     keep_alive: Mutex<Option<AbortHandle>>,
     commits: Arc<Commits>,
 }
@@ -124,7 +126,7 @@ enum State {
     Committed(Committed),
     /// The outcome of the commit is unknown, because the coordinator's answer was lost. Holds the
     /// mutation count and the time when that happened.
-    Unsettled(Transaction, i64, Instant),
+    Unsettled(Transaction, i64, Timestamp),
     Aborted(Age, String),
     Ended,
 }
@@ -138,9 +140,9 @@ pub(crate) struct Committed {
 }
 
 impl Transactions {
-    pub fn new() -> Transactions {
+    pub fn new(process: u64) -> Transactions {
         Transactions {
-            process: rand::random(),
+            process,
             next: AtomicU64::new(1),
             is_stopping: AtomicBool::new(false),
             known: Mutex::default(),
@@ -154,6 +156,7 @@ impl Transactions {
     /// time.
     pub async fn begin(
         &self,
+        ambient: &Arc<Ambient>,
         database: &Arc<Database>,
         previous: &Bytes,
         session: Option<&str>,
@@ -180,7 +183,7 @@ impl Transactions {
             earlier.rollback().await;
         }
         let transaction = begin_attempt(database, age, is_repeatable_read).await?;
-        let open = self.open(number, database, transaction, is_repeatable_read);
+        let open = self.open(ambient, number, database, transaction, is_repeatable_read);
         let mut known = self.known.lock();
         if known.len() >= KNOWN_MAX {
             let ended = known.iter().find(|(_, open)| open.alive.lock().is_none());
@@ -193,12 +196,14 @@ impl Transactions {
 
     fn open(
         &self,
+        ambient: &Arc<Ambient>,
         number: u64,
         database: &Arc<Database>,
         transaction: Transaction,
         is_repeatable_read: bool,
     ) -> Arc<OpenTransaction> {
         let age = transaction.age();
+        let began = ambient.now();
         let alive = Mutex::new(Some(transaction.inner().clone()));
         let turn = Turn {
             state: State::Active(transaction.clone()),
@@ -218,7 +223,9 @@ impl Transactions {
             is_marked: AtomicBool::new(false),
             was_idle: AtomicBool::new(false),
             turn: Arc::new(tokio::sync::Mutex::new(turn)),
-            last_use: Mutex::new(Instant::now()),
+            ambient: ambient.clone(),
+            began,
+            last_use: Mutex::new(began),
             keep_alive: Mutex::default(),
             commits: self.commits.clone(),
         });
@@ -344,7 +351,7 @@ impl OpenTransaction {
     /// Waits until no other request is using the transaction.
     pub async fn lock(self: &Arc<Self>) -> TransactionGuard {
         let turn = self.turn.clone().lock_owned().await;
-        *self.last_use.lock() = Instant::now();
+        *self.last_use.lock() = self.ambient.now();
         // The request may reach none of the groups, as `SELECT 1` does not.
         if self.is_marked.swap(false, Ordering::SeqCst)
             && let State::Active(transaction) = &turn.state
@@ -357,7 +364,8 @@ impl OpenTransaction {
     /// Starts the transaction's keep-alive task, and stops the previous one.
     fn start_keep_alive(self: &Arc<Self>, transaction: &Transaction) {
         let yielding = transaction.yield_to_schema_changes();
-        let task = tokio::spawn(join(keep_alive(Arc::downgrade(self)), yielding));
+        let task =
+            tokio::spawn(join(keep_alive(self.ambient.clone(), Arc::downgrade(self)), yielding));
         if let Some(earlier) = self.keep_alive.lock().replace(task.abort_handle()) {
             earlier.abort();
         }
@@ -408,7 +416,11 @@ impl OpenTransaction {
 
     /// How long no request has used the transaction.
     fn idle_for(&self) -> Duration {
-        if self.turn.try_lock().is_ok() { self.last_use.lock().elapsed() } else { Duration::ZERO }
+        if self.turn.try_lock().is_ok() {
+            self.ambient.since(*self.last_use.lock())
+        } else {
+            Duration::ZERO
+        }
     }
 }
 
@@ -434,10 +446,10 @@ async fn begin_attempt(
 }
 
 /// Sends keep-alives, marks the transaction while it is idle, and ends it after too long.
-async fn keep_alive(open: Weak<OpenTransaction>) {
+async fn keep_alive(ambient: Arc<Ambient>, open: Weak<OpenTransaction>) {
     let mut pause = KEEP_ALIVE;
     loop {
-        sleep(pause).await;
+        ambient.sleep(pause).await;
         let Some(open) = open.upgrade() else { return };
         let Some(transaction) = open.alive.lock().clone() else { return };
         let idle = open.idle_for();
@@ -463,7 +475,7 @@ pub(crate) struct TransactionGuard {
 
 impl Drop for TransactionGuard {
     fn drop(&mut self) {
-        *self.open.last_use.lock() = Instant::now();
+        *self.open.last_use.lock() = self.open.ambient.now();
         // A rollback cannot end a transaction that a request is using, so its writes still count.
         if matches!(self.turn.state, State::Active(_)) && self.open.alive.lock().is_none() {
             self.end(State::Ended);
@@ -612,7 +624,7 @@ impl TransactionGuard {
                 self.end(State::Aborted(transaction.age(), "The commit did not arrive".to_owned()));
                 Ok(None)
             }
-            Err(error) if since.elapsed() > OUTCOME_KNOWN_FOR => {
+            Err(error) if self.open.ambient.since(since) > OUTCOME_KNOWN_FOR => {
                 Err(Status::unknown(error.to_string()))
             }
             Err(error) => Err(failure::status(&error, Request::Rows)),
@@ -637,7 +649,7 @@ impl TransactionGuard {
                 Ok(committed)
             }
             Err(error) if error.kind == ErrorKind::OutcomeUnknown => {
-                self.end(State::Unsettled(transaction, mutations, Instant::now()));
+                self.end(State::Unsettled(transaction, mutations, self.open.ambient.now()));
                 Err(failure::status(&error, Request::Rows))
             }
             // The commit was not sent, so the client can safely run the transaction again.
@@ -672,9 +684,10 @@ impl TransactionGuard {
     /// transaction id yet, so a client-side retry would lose the transaction's age, and could be
     /// aborted again and again.
     ///
-    /// `elapsed` is how long the request has run. Returns `false` if the client must get the error:
-    /// the request was not aborted, or it has run for too long.
-    pub async fn repeat_first(&mut self, elapsed: Duration) -> Result<bool, Status> {
+    /// Returns `false` if the client must get the error: the request was not aborted, or it has
+    /// run for too long.
+    pub async fn repeat_first(&mut self) -> Result<bool, Status> {
+        let elapsed = self.open.ambient.since(self.open.began);
         let is_aborted = matches!(self.turn.state, State::Aborted(..));
         Ok(is_aborted && elapsed < FIRST_REPEATED_FOR && self.begin_again().await?)
     }
@@ -691,16 +704,17 @@ impl TransactionGuard {
 
     fn end(&mut self, state: State) {
         if let State::Committed(committed) = &state {
+            let now = self.open.ambient.now();
             let mut commits = self.open.commits.lock();
             let is_old =
-                |(since, ..): &(Instant, Prefix, Committed)| since.elapsed() > COMMITS_KEPT_FOR;
+                |(since, ..): &(Timestamp, Prefix, Committed)| now.since(*since) > COMMITS_KEPT_FOR;
             while commits.len() >= COMMITS_MAX
                 || commits.first_key_value().is_some_and(|(_, known)| is_old(known))
             {
                 commits.pop_first();
             }
             let database = self.open.database.prefix();
-            commits.insert(self.open.number, (Instant::now(), database, *committed));
+            commits.insert(self.open.number, (now, database, *committed));
         }
         *self.open.alive.lock() = None;
         self.turn.state = state;
@@ -714,8 +728,8 @@ mod tests {
 
     #[test]
     fn ids_of_other_processes_are_recognised() {
-        let here = Transactions::new();
-        let there = Transactions::new();
+        let here = Transactions::new(1);
+        let there = Transactions::new(2);
         assert!(here.is_foreign(&there.id(1)) && !here.is_foreign(&here.id(1)));
         assert!(!here.is_foreign(&Bytes::from_static(b"w1")));
         let code = |id: Bytes| here.find(Prefix::MAIN, &id).err().expect("not known").code();

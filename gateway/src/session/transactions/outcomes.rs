@@ -15,7 +15,6 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tables::encoding::Prefix;
-use tokio::time::timeout;
 use tonic::Status;
 use truetime::Timestamp;
 
@@ -121,8 +120,8 @@ impl Transactions {
 /// Ends a transaction. Returns its number if it is certain that it never commits.
 async fn end(open: &Arc<OpenTransaction>) -> Option<u64> {
     // A request that still uses the transaction may be a commit, so only the locks are released.
-    if timeout(END_WITHIN, open.lock()).await.is_err() {
-        let _ = timeout(END_WITHIN, open.rollback()).await;
+    if open.ambient.within(END_WITHIN, open.lock()).await.is_none() {
+        open.ambient.within(END_WITHIN, open.rollback()).await;
         return None;
     }
     let settled = async {
@@ -132,7 +131,7 @@ async fn end(open: &Arc<OpenTransaction>) -> Option<u64> {
         let _ = guard.settled().await;
         matches!(guard.turn.state, State::Aborted(..))
     };
-    timeout(END_WITHIN, settled).await.ok()?.then_some(open.number)
+    open.ambient.within(END_WITHIN, settled).await?.then_some(open.number)
 }
 
 /// Looks up the commit of a transaction that another process has begun. Returns `None` if the
