@@ -10,15 +10,17 @@
 //! Each backup is sorted by key, so the backups can be merged as they are read. If several backups
 //! contain the same key, the newest one wins. At most one part per backup is held in memory.
 
+use crate::disk::Disk;
 use crate::error::{BackupError, Result};
-use crate::folder::{check_size, manifest, read_part};
+use crate::folder::{check_sizes, manifest, read_part};
 use crate::manifest::{About, Manifest};
 use crate::part::Record;
+use crate::store::Store;
 use proto::keys::Row;
 use proto::{Key, KeyRange};
-use std::fs;
 use std::iter::Peekable;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::vec::IntoIter;
 
 /// One backup in its folder.
@@ -35,6 +37,7 @@ pub struct Link {
 pub struct Chain {
     /// The backups, starting with the newest and ending with the full backup. Never empty.
     links: Vec<Link>,
+    store: Arc<dyn Store>,
 }
 
 impl Chain {
@@ -44,11 +47,18 @@ impl Chain {
     /// # Errors
     /// If the folder has no backup, or if a base is missing or damaged.
     pub fn open(folder: &Path) -> Result<Chain> {
-        let mut links = vec![Link { folder: folder.to_owned(), manifest: manifest(folder)? }];
-        while let Some(base) = find_base(&links[links.len() - 1])? {
+        Chain::open_in(Arc::new(Disk), folder)
+    }
+
+    /// Like [`open`](Self::open), for a folder of any store.
+    #[doc(hidden)]
+    pub fn open_in(store: Arc<dyn Store>, folder: &Path) -> Result<Chain> {
+        let mut links =
+            vec![Link { folder: folder.to_owned(), manifest: manifest(&*store, folder)? }];
+        while let Some(base) = find_base(&*store, &links[links.len() - 1])? {
             links.push(base);
         }
-        Ok(Chain { links })
+        Ok(Chain { links, store })
     }
 
     /// Returns the backup's universe, timestamp and base.
@@ -79,7 +89,7 @@ impl Chain {
     /// Returns an error for the first missing or damaged file.
     pub fn glance(&self) -> Result<()> {
         for link in &self.links {
-            link.manifest.parts.iter().try_for_each(|part| check_size(&link.folder, part))?;
+            check_sizes(&*self.store, &link.folder, &link.manifest.parts)?;
         }
         Ok(())
     }
@@ -92,7 +102,7 @@ impl Chain {
     pub fn check(&self, mut on_progress: impl FnMut(u64)) -> Result<()> {
         for link in &self.links {
             for part in &link.manifest.parts {
-                read_part(&link.folder, part)?;
+                read_part(&*self.store, &link.folder, part)?;
                 on_progress(part.bytes);
             }
         }
@@ -111,7 +121,7 @@ impl Chain {
 
     /// Returns the rows as of the backup's timestamp, starting at `start`.
     pub fn rows_from(&self, start: &Key) -> Rows<'_> {
-        let cursor = |link| Cursor::new(link, start);
+        let cursor = |link| Cursor::new(&*self.store, link, start);
         Rows { cursors: self.links.iter().map(cursor).collect() }
     }
 
@@ -132,13 +142,13 @@ impl Chain {
     }
 }
 
-fn find_base(link: &Link) -> Result<Option<Link>> {
+fn find_base(store: &dyn Store, link: &Link) -> Result<Option<Link>> {
     let About { universe, timestamp, base, .. } = &link.manifest.about;
     let Some(base) = base else { return Ok(None) };
     let fits = |found: &Manifest| {
         (&found.about.universe, found.about.timestamp) == (universe, base.timestamp)
     };
-    let was = manifest(&base.folder);
+    let was = manifest(store, &base.folder);
     let was = match was {
         Ok(manifest) if fits(&manifest) => {
             return Ok(Some(Link { folder: base.folder.clone(), manifest }));
@@ -146,12 +156,12 @@ fn find_base(link: &Link) -> Result<Option<Link>> {
         was => was,
     };
     let mut damaged = was.err().filter(|error| matches!(error, BackupError::Damaged { .. }));
-    let here = fs::canonicalize(&link.folder).unwrap_or_else(|_| link.folder.clone());
-    let beside = here.parent().and_then(|parent| fs::read_dir(parent).ok());
-    for entry in beside.into_iter().flatten().flatten() {
-        match manifest(&entry.path()) {
+    let here = store.absolute(&link.folder);
+    let beside = here.parent().and_then(|parent| store.list(parent).ok());
+    for folder in beside.into_iter().flatten().map(|(name, _)| here.with_file_name(name)) {
+        match manifest(store, &folder) {
             Ok(manifest) if fits(&manifest) => {
-                return Ok(Some(Link { folder: entry.path(), manifest }));
+                return Ok(Some(Link { folder, manifest }));
             }
             Err(error @ BackupError::Damaged { .. }) => damaged = damaged.or(Some(error)),
             _ => {}
@@ -169,6 +179,7 @@ fn find_base(link: &Link) -> Result<Option<Link>> {
 
 /// Reads one backup's rows in key order, one part at a time.
 struct Cursor<'a> {
+    store: &'a dyn Store,
     link: &'a Link,
     next_part: usize,
     rows: Peekable<IntoIter<Record>>,
@@ -178,17 +189,17 @@ struct Cursor<'a> {
 }
 
 impl<'a> Cursor<'a> {
-    fn new(link: &'a Link, start: &Key) -> Cursor<'a> {
+    fn new(store: &'a dyn Store, link: &'a Link, start: &Key) -> Cursor<'a> {
         let next_part = link.manifest.parts.partition_point(|part| part.is_before(start));
         let seen = link.manifest.parts[..next_part].iter().map(|part| part.rows).sum();
         let rows = Vec::new().into_iter().peekable();
-        Cursor { link, next_part, rows, start: start.clone(), seen }
+        Cursor { store, link, next_part, rows, start: start.clone(), seen }
     }
 
     fn peek(&mut self) -> Result<Option<&Key>> {
         while self.rows.peek().is_none() {
             let Some(part) = self.link.manifest.parts.get(self.next_part) else { return Ok(None) };
-            let mut rows = read_part(&self.link.folder, part)?;
+            let mut rows = read_part(self.store, &self.link.folder, part)?;
             let before = rows.partition_point(|row| row.key < self.start);
             rows.drain(..before);
             self.seen += before as u64;
@@ -201,7 +212,7 @@ impl<'a> Cursor<'a> {
     /// Skips the rows below `key`. Parts that lie entirely below `key` are not read, and no part is
     /// read twice.
     fn skip_to(&mut self, key: &Key) {
-        let later = Cursor::new(self.link, key);
+        let later = Cursor::new(self.store, self.link, key);
         if later.next_part >= self.next_part {
             *self = later;
         }

@@ -1,53 +1,71 @@
-//! File writes, renames and removals, behind a trait so that tests can interrupt them.
+//! The local file system as a [`Store`].
 
-use std::fs::{self, DirBuilder, File, OpenOptions};
+use crate::error::{BackupError, Result, on};
+use crate::store::Store;
+use std::collections::BTreeMap;
+use std::ffi::OsString;
+use std::fs::{self, DirBuilder, File, OpenOptions, TryLockError};
 use std::io::{self, Write};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
-/// File operations. `append` and `rename` are durable when they return. A file created by `write`
-/// becomes durable once it is renamed. A removed file may reappear after a power failure.
-pub(crate) trait Disk: Send + Sync {
-    /// Writes a file, replacing any existing one.
-    fn write(&self, file: &Path, bytes: &[u8]) -> io::Result<()>;
-    /// Appends to a file.
-    fn append(&self, file: &Path, bytes: &[u8]) -> io::Result<()>;
-    /// Renames a file within its folder, replacing any existing one.
-    fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;
-    /// Removes a file.
-    fn remove(&self, file: &Path) -> io::Result<()>;
-}
+/// The extension of a file that is being written. The file is synced, and then renamed.
+pub(crate) const NEW: &str = "new";
 
-/// The real file system. Only their owner can open new files.
-pub(crate) struct Real;
+/// The local file system. Only their owner can open new files.
+#[derive(Debug)]
+pub(crate) struct Disk;
 
-impl Disk for Real {
-    fn write(&self, file: &Path, bytes: &[u8]) -> io::Result<()> {
+impl Store for Disk {
+    fn put(&self, path: &Path, bytes: &[u8]) -> io::Result<()> {
+        let new = path.with_added_extension(NEW);
         let mut file =
-            OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(file)?;
+            OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&new)?;
         file.write_all(bytes)?;
-        file.sync_all()
+        file.sync_all()?;
+        fs::rename(new, path)?;
+        path.parent().map_or(Ok(()), |folder| File::open(folder)?.sync_all())
     }
 
-    fn append(&self, file: &Path, bytes: &[u8]) -> io::Result<()> {
-        let mut file = OpenOptions::new().append(true).open(file)?;
-        file.write_all(bytes)?;
-        file.sync_all()
+    fn get(&self, file: &Path) -> io::Result<Vec<u8>> {
+        fs::read(file)
     }
 
-    fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
-        fs::rename(from, to)?;
-        to.parent().map_or(Ok(()), |folder| File::open(folder)?.sync_all())
+    fn list(&self, folder: &Path) -> io::Result<BTreeMap<OsString, u64>> {
+        let mut sizes = BTreeMap::new();
+        for entry in fs::read_dir(folder)? {
+            let entry = entry?;
+            // A link counts as its target, if that can be read.
+            match fs::metadata(entry.path()).or_else(|_| entry.metadata()) {
+                Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+                found => drop(sizes.insert(entry.file_name(), found?.len())),
+            }
+        }
+        Ok(sizes)
     }
 
-    fn remove(&self, file: &Path) -> io::Result<()> {
+    fn delete(&self, file: &Path) -> io::Result<()> {
         fs::remove_file(file)
+    }
+
+    fn claim(&self, folder: &Path) -> Result<Box<dyn Send + Sync>> {
+        on(folder, "made", create_folder(folder))?;
+        let lock = on(folder, "read", File::open(folder))?;
+        match lock.try_lock() {
+            Ok(()) => Ok(Box::new(lock)),
+            Err(TryLockError::WouldBlock) => Err(BackupError::InUse { folder: folder.to_owned() }),
+            Err(TryLockError::Error(error)) => on(folder, "locked", Err(error)),
+        }
+    }
+
+    fn absolute(&self, folder: &Path) -> PathBuf {
+        fs::canonicalize(folder).unwrap_or_else(|_| folder.to_owned())
     }
 }
 
 /// Creates a folder and its missing parents. Syncs the parent of each new folder, so that a power
 /// failure cannot lose a folder that holds a finished backup. Only the owner can open a new folder.
-pub(crate) fn create_folder(path: &Path) -> io::Result<()> {
+fn create_folder(path: &Path) -> io::Result<()> {
     if path.is_dir() {
         return Ok(());
     }

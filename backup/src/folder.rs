@@ -3,35 +3,35 @@
 //! ```text
 //! backup.json       the manifest; written last, so it marks a complete backup
 //! part-000001 …     rows, in the order of keys
-//! journal           only during the backup: its description, and a line for each finished part
+//! journal           only during the backup: its description, and a line for each earlier part
+//! part-000001.MARK  only during the backup: the line for a part that is younger than the journal
 //! *.new             a file that is being written
 //! ```
-//! Every file is written as `*.new`, synced and then renamed. If the file is a part, it is then
-//! recorded in the journal. A process can therefore be killed at any moment, and the next one
-//! resumes after the last recorded part. The journal is read up to the first line that is
-//! incomplete or damaged, or that refers to a part that is missing or has the wrong size.
+//! Each part is recorded after it is stored. A process can therefore be killed at any moment, and
+//! the next one resumes after the last recorded part. The lines are read up to the first that is
+//! damaged, or that refers to a part that is missing or has the wrong size.
 
-use crate::disk::{Disk, create_folder};
+use crate::disk::NEW;
 use crate::error::{BackupError, Result, on};
 use crate::manifest::{About, Manifest, Part};
 use crate::part::{Draft, Record, decode};
 use crate::seal;
+use crate::store::Store;
 use proto::Key;
-use std::fs::{self, File, TryLockError};
+use std::collections::BTreeSet;
+use std::ffi::OsStr;
 use std::io;
 use std::path::{Path, PathBuf};
 
 const MANIFEST: &str = "backup.json";
 const JOURNAL: &str = "journal";
 const PART: &str = "part-";
-const NEW: &str = ".new";
 
 /// The folder for a backup in progress, locked by this process.
 pub(crate) struct Folder<'a> {
     path: PathBuf,
-    disk: &'a dyn Disk,
-    /// A handle to the folder. The lock is held until the handle is closed.
-    _lock: File,
+    store: &'a dyn Store,
+    _claim: Box<dyn Send + Sync>,
 }
 
 /// The progress that an earlier process recorded in the journal.
@@ -47,30 +47,22 @@ impl<'a> Folder<'a> {
     /// # Errors
     /// If the folder contains a finished backup or other files, or if another process has locked
     /// it.
-    pub fn lock(path: &Path, disk: &'a dyn Disk) -> Result<Folder<'a>> {
-        on(path, "made", create_folder(path))?;
-        let lock = on(path, "read", File::open(path))?;
-        match lock.try_lock() {
-            Ok(()) => {}
-            Err(TryLockError::WouldBlock) => {
-                return Err(BackupError::InUse { folder: path.to_owned() });
-            }
-            Err(TryLockError::Error(error)) => return on(path, "locked", Err(error)),
-        }
+    pub fn lock(path: &Path, store: &'a dyn Store) -> Result<Folder<'a>> {
+        let claim = store.claim(path)?;
         let taken = |what: String| Err(BackupError::Taken { folder: path.to_owned(), what });
-        if path.join(MANIFEST).exists() {
+        let files = on(path, "read", store.list(path))?;
+        if files.contains_key(OsStr::new(MANIFEST)) {
             return taken("a finished backup already".into());
         }
-        for entry in on(path, "read", fs::read_dir(path))? {
-            let name = on(path, "read", entry)?.file_name().to_string_lossy().into_owned();
-            let plain = name.strip_suffix(NEW).unwrap_or(&name);
+        for name in files.keys().map(|name| name.to_string_lossy()) {
+            let plain = name.strip_suffix(&format!(".{NEW}")).unwrap_or(&name);
             let ours =
                 plain.starts_with(PART) || [MANIFEST, JOURNAL, "lost+found"].contains(&plain);
             if !ours {
                 return taken(format!("other files: {name}"));
             }
         }
-        Ok(Folder { path: path.to_owned(), disk, _lock: lock })
+        Ok(Folder { path: path.to_owned(), store, _claim: claim })
     }
 
     /// Reads the progress of an unfinished backup.
@@ -79,21 +71,27 @@ impl<'a> Folder<'a> {
     /// If the journal cannot be read, or its first line is damaged.
     pub fn unfinished(&self) -> Result<Option<UnfinishedBackup>> {
         let file = self.path.join(JOURNAL);
-        let text = match fs::read(&file) {
+        let text = match self.store.get(&file) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             text => on(&file, "read", text)?,
         };
         let mut lines = text.split_inclusive(|byte| *byte == b'\n');
         let about = seal::open(lines.next().unwrap_or_default());
         let about = about.map_err(|what| BackupError::Journal { file, what })?;
-        let mut unfinished = UnfinishedBackup { about, parts: Vec::new() };
-        let whole = lines.map_while(|line| line.ends_with(b"\n").then(|| seal::open(line).ok())?);
-        let follow = whole.take_while(|part: &Part| {
-            let length = fs::metadata(self.path.join(&part.file)).map(|found| found.len());
-            length.is_ok_and(|length| length == part.bytes)
-        });
-        unfinished.parts.extend(follow);
-        Ok(Some(unfinished))
+        let sizes = on(&self.path, "read", self.store.list(&self.path))?;
+        let mut parts: Vec<Part> = Vec::new();
+        loop {
+            let note = || self.store.get(&self.path.join(note_name(&about, parts.len() + 1))).ok();
+            let line = lines.next().map(<[u8]>::to_vec).or_else(note);
+            let follows = |part: &Part| {
+                sizes.get(OsStr::new(&part.file)) == Some(&part.bytes)
+                    && parts.last().is_none_or(|last| last.to == part.from)
+            };
+            match line.and_then(|line| seal::open(&line).ok()).filter(follows) {
+                Some(part) => parts.push(part),
+                None => return Ok(Some(UnfinishedBackup { about, parts })),
+            }
+        }
     }
 
     /// Starts a journal with the parts that are already finished.
@@ -103,8 +101,14 @@ impl<'a> Folder<'a> {
         self.write_whole(JOURNAL, lines.as_bytes())
     }
 
-    /// Writes a part and records it in the journal. Parts are numbered from 1.
-    pub fn add(&self, number: usize, range: (Key, Key), draft: &Draft) -> Result<Part> {
+    /// Writes a part and records it. Parts are numbered from 1.
+    pub fn add(
+        &self,
+        about: &About,
+        number: usize,
+        range: (Key, Key),
+        draft: &Draft,
+    ) -> Result<Part> {
         let part = Part {
             file: format!("{PART}{number:06}"),
             from: range.0,
@@ -114,17 +118,18 @@ impl<'a> Folder<'a> {
             sha256: seal::sha256(draft.bytes()),
         };
         self.write_whole(&part.file, draft.bytes())?;
-        let journal = self.path.join(JOURNAL);
-        on(&journal, "written", self.disk.append(&journal, seal::line(&part).as_bytes()))?;
+        self.write_whole(&note_name(about, number), seal::line(&part).as_bytes())?;
         Ok(part)
     }
 
     /// Completes the backup: writes the manifest, and removes the journal.
     pub fn finish(&self, manifest: &Manifest) -> Result<()> {
-        // Remove part files that an earlier process wrote and that the manifest does not list.
-        for entry in on(&self.path, "read", fs::read_dir(&self.path))? {
-            let name = on(&self.path, "read", entry)?.file_name().to_string_lossy().into_owned();
-            if name.starts_with(PART) && !manifest.parts.iter().any(|part| part.file == name) {
+        self.begin(&manifest.about, &manifest.parts)?;
+        // Remove the notes, and the parts of an earlier process that the manifest does not list.
+        let listed: BTreeSet<&str> = manifest.parts.iter().map(|part| &part.file[..]).collect();
+        let files = on(&self.path, "read", self.store.list(&self.path))?;
+        for name in files.keys().map(|name| name.to_string_lossy()) {
+            if name.starts_with(PART) && !listed.contains(&*name) {
                 self.remove(&name)?;
             }
         }
@@ -134,26 +139,30 @@ impl<'a> Folder<'a> {
 
     fn write_whole(&self, name: &str, bytes: &[u8]) -> Result<()> {
         let file = self.path.join(name);
-        let new = self.path.join(format!("{name}{NEW}"));
-        on(&new, "written", self.disk.write(&new, bytes))?;
-        on(&file, "written", self.disk.rename(&new, &file))
+        on(&file, "written", self.store.put(&file, bytes))
     }
 
     fn remove(&self, name: &str) -> Result<()> {
         let file = self.path.join(name);
-        on(&file, "removed", self.disk.remove(&file))
+        on(&file, "removed", self.store.delete(&file))
     }
+}
+
+/// The name of the file that records a part. The mark keeps it apart from those of a discarded
+/// backup. Older programs take it for a stray part, and remove it.
+fn note_name(about: &About, number: usize) -> String {
+    format!("{PART}{number:06}.{:016x}", about.mark)
 }
 
 /// Reads the manifest of the backup in a folder.
 ///
 /// # Errors
 /// If the manifest is missing or damaged.
-pub(crate) fn manifest(folder: &Path) -> Result<Manifest> {
+pub(crate) fn manifest(store: &dyn Store, folder: &Path) -> Result<Manifest> {
     let file = folder.join(MANIFEST);
-    let text = match fs::read(&file) {
+    let text = match store.get(&file) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
-            let unfinished = folder.join(JOURNAL).exists();
+            let unfinished = store.get(&folder.join(JOURNAL)).is_ok();
             return Err(BackupError::None { folder: folder.to_owned(), unfinished });
         }
         text => on(&file, "read", text)?,
@@ -163,16 +172,19 @@ pub(crate) fn manifest(folder: &Path) -> Result<Manifest> {
     checked.map_err(|what| BackupError::Damaged { file, what })
 }
 
-/// Checks that a part exists and has the right size.
+/// Checks that all parts exist and have the right size.
 ///
 /// # Errors
-/// If the part is missing or has the wrong size.
-pub(crate) fn check_size(folder: &Path, part: &Part) -> Result<()> {
-    let file = folder.join(&part.file);
-    match fs::metadata(&file) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Err(BackupError::Missing { file }),
-        found => has_length(&file, on(&file, "read", found)?.len(), part),
-    }
+/// If a part is missing or has the wrong size.
+pub(crate) fn check_sizes(store: &dyn Store, folder: &Path, parts: &[Part]) -> Result<()> {
+    let sizes = on(folder, "read", store.list(folder))?;
+    parts.iter().try_for_each(|part| {
+        let file = folder.join(&part.file);
+        match sizes.get(OsStr::new(&part.file)) {
+            Some(size) => has_length(&file, *size, part),
+            None => Err(BackupError::Missing { file }),
+        }
+    })
 }
 
 fn has_length(file: &Path, bytes: u64, part: &Part) -> Result<()> {
@@ -187,9 +199,9 @@ fn has_length(file: &Path, bytes: u64, part: &Part) -> Result<()> {
 ///
 /// # Errors
 /// If the part is missing or damaged.
-pub(crate) fn read_part(folder: &Path, part: &Part) -> Result<Vec<Record>> {
+pub(crate) fn read_part(store: &dyn Store, folder: &Path, part: &Part) -> Result<Vec<Record>> {
     let file = folder.join(&part.file);
-    let bytes = match fs::read(&file) {
+    let bytes = match store.get(&file) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
             return Err(BackupError::Missing { file });
         }

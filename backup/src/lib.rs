@@ -48,6 +48,7 @@ mod part;
 mod restore;
 mod seal;
 mod source;
+mod store;
 mod take;
 mod time;
 
@@ -59,6 +60,13 @@ pub use part::{PART_BYTES, Record};
 pub use restore::{Restored, restore};
 pub use take::{Progress, Wanted, back_up, back_up_database};
 pub use time::{from_text, text};
+
+/// Backups in other places than local folders. These items can change in any release.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::store::Store;
+    pub use crate::take::{Output, back_up_to};
+}
 
 #[cfg(test)]
 mod level_tests;

@@ -7,17 +7,18 @@ use crate::catalog::Catalog;
 use crate::chain::Chain;
 use crate::database;
 use crate::difference::Difference;
-use crate::disk::{Disk, Real};
+use crate::disk::Disk;
 use crate::error::{BackupError, Result};
 use crate::folder::{Folder, UnfinishedBackup};
 use crate::level;
 use crate::manifest::{About, Base, Manifest, Part};
 use crate::part::{Draft, PART_BYTES, Record};
 use crate::source::{self, PinnedSnapshot};
+use crate::store::Store;
 use crate::time::text;
 use proto::{Key, KeyRange};
-use std::fs;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use truetime::Timestamp;
 use txn::client::Client;
 
@@ -44,9 +45,10 @@ pub struct Progress {
     pub bytes: u64,
 }
 
-/// The disk that a backup is written to, and the part size.
-pub(crate) struct Output<'a> {
-    pub disk: &'a dyn Disk,
+/// How a backup is written.
+pub struct Output {
+    /// The store of the backup and its base.
+    pub store: Arc<dyn Store>,
     /// Size at which a part is closed, in bytes.
     pub part_bytes: usize,
 }
@@ -63,7 +65,7 @@ pub async fn back_up(
     folder: &Path,
     on_progress: &(dyn Fn(Progress) + Sync),
 ) -> Result<Manifest> {
-    let output = Output { disk: &Real, part_bytes: PART_BYTES };
+    let output = Output { store: Arc::new(Disk), part_bytes: PART_BYTES };
     back_up_to(&output, client, catalog, wanted, None, folder, on_progress).await
 }
 
@@ -80,14 +82,13 @@ pub async fn back_up_database(
     folder: &Path,
     on_progress: &(dyn Fn(Progress) + Sync),
 ) -> Result<Manifest> {
-    let output = Output { disk: &Real, part_bytes: PART_BYTES };
-    let wanted = Wanted { universe: database::identity(&wanted.universe, name), ..wanted.clone() };
-    back_up_to(&output, client, catalog, &wanted, Some(name), folder, on_progress).await
+    let output = Output { store: Arc::new(Disk), part_bytes: PART_BYTES };
+    back_up_to(&output, client, catalog, wanted, Some(name), folder, on_progress).await
 }
 
 /// Writes a backup to `output`. `name` is the database to back up; `None` means all databases.
-pub(crate) async fn back_up_to(
-    output: &Output<'_>,
+pub async fn back_up_to(
+    output: &Output,
     client: &Client,
     catalog: &Catalog,
     wanted: &Wanted,
@@ -95,11 +96,15 @@ pub(crate) async fn back_up_to(
     path: &Path,
     on_progress: &(dyn Fn(Progress) + Sync),
 ) -> Result<Manifest> {
-    let base = wanted.since.as_deref().map(Chain::open).transpose()?;
+    let universe =
+        name.map_or(wanted.universe.clone(), |name| database::identity(&wanted.universe, name));
+    let wanted = &Wanted { universe, ..wanted.clone() };
+    let open = |folder| Chain::open_in(output.store.clone(), folder);
+    let base = wanted.since.as_deref().map(open).transpose()?;
     if let Some(base) = &base {
         base.glance()?;
     }
-    let folder = Folder::lock(path, output.disk)?;
+    let folder = Folder::lock(path, &*output.store)?;
     let mut unfinished = folder.unfinished();
     if wanted.restart {
         if let Ok(Some(UnfinishedBackup { about, .. })) = unfinished {
@@ -112,7 +117,7 @@ pub(crate) async fn back_up_to(
     let UnfinishedBackup { about, parts } = match unfinished {
         Some(unfinished) => check_unfinished(unfinished, wanted, base.as_ref(), path)?,
         None => UnfinishedBackup {
-            about: begin(client, catalog, wanted, name, base.as_ref()).await?,
+            about: begin(&*output.store, client, catalog, wanted, name, base.as_ref()).await?,
             parts: Vec::new(),
         },
     };
@@ -121,7 +126,8 @@ pub(crate) async fn back_up_to(
     folder.begin(&about, &parts)?;
 
     let bytes = parts.iter().map(|part| part.bytes).sum();
-    let mut writer = Writer { folder: &folder, parts, bytes, draft: Draft::default(), output };
+    let mut writer =
+        Writer { folder: &folder, about: &about, parts, bytes, draft: Draft::default(), output };
     let mut progress = Progress::default();
     let mut next = writer.next();
     let mut difference = match &base {
@@ -149,7 +155,7 @@ pub(crate) async fn back_up_to(
         pinned.renew().await?;
     }
     source::write_mark(client, &about).await?;
-    let manifest = Manifest { about, parts: writer.parts };
+    let manifest = Manifest { parts: writer.parts, about };
     folder.finish(&manifest)?;
     pinned.release().await;
     Ok(manifest)
@@ -157,6 +163,7 @@ pub(crate) async fn back_up_to(
 
 /// Creates the identity of a new backup.
 async fn begin(
+    store: &dyn Store,
     client: &Client,
     catalog: &Catalog,
     wanted: &Wanted,
@@ -190,7 +197,7 @@ async fn begin(
     if name.is_some() && has_other_keys(base, &keys)? {
         return wrong("it has an earlier database with this name, which was dropped".into());
     }
-    let folder = fs::canonicalize(folder).unwrap_or_else(|_| folder.clone());
+    let folder = store.absolute(folder);
     // JSON needs valid Unicode, so invalid bytes in the path are replaced. The base can then still
     // be found if it is next to the backup.
     let folder = PathBuf::from(folder.to_string_lossy().into_owned());
@@ -230,11 +237,12 @@ fn check_unfinished(
 /// Writes rows to parts.
 struct Writer<'a> {
     folder: &'a Folder<'a>,
+    about: &'a About,
     parts: Vec<Part>,
     /// Size of all finished parts, in bytes.
     bytes: u64,
     draft: Draft,
-    output: &'a Output<'a>,
+    output: &'a Output,
 }
 
 impl Writer<'_> {
@@ -253,7 +261,7 @@ impl Writer<'_> {
         if closes || self.draft.len() >= self.output.part_bytes {
             let from = self.next().expect("a part after the last one");
             let draft = std::mem::take(&mut self.draft);
-            let part = self.folder.add(self.parts.len() + 1, (from, end), &draft)?;
+            let part = self.folder.add(self.about, self.parts.len() + 1, (from, end), &draft)?;
             self.bytes += part.bytes;
             self.parts.push(part);
         }

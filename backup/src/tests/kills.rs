@@ -2,11 +2,14 @@
 //! uninterrupted one.
 
 use super::{back_up, back_up_on, catalog, files, in_table, restore_into, value, wanted, world};
-use crate::disk::{Disk, Real};
-use crate::folder::manifest;
+use crate::disk::{Disk, NEW};
+use crate::folder::{Folder, manifest};
+use crate::store::Store;
 use crate::tests::memory::World;
 use crate::{BackupError, Chain, Manifest, Wanted, restore};
 use futures::executor::block_on;
+use std::collections::BTreeMap;
+use std::ffi::OsString;
 use std::io;
 use std::path::Path;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -16,6 +19,7 @@ use truetime::Timestamp;
 /// Simulates the disk as seen by a process that is killed during an operation. Earlier operations
 /// succeed. The interrupted operation takes effect fully, partly or not at all. Later operations
 /// fail.
+#[derive(Debug)]
 struct Killed {
     left: AtomicU32,
     /// Whether the interrupted operation takes full effect even though it returns an error.
@@ -23,41 +27,50 @@ struct Killed {
 }
 
 impl Killed {
-    fn step(&self, bytes: &[u8], work: impl Fn(&[u8]) -> io::Result<()>) -> io::Result<()> {
+    fn step(
+        &self,
+        work: impl Fn() -> io::Result<()>,
+        half: impl Fn() -> io::Result<()>,
+    ) -> io::Result<()> {
         let left = self.left.load(Ordering::SeqCst);
         self.left.store(left.saturating_sub(1), Ordering::SeqCst);
+        let killed = Err(io::Error::other("killed"));
         match left {
-            0 => Err(io::Error::other("killed")),
-            1 if self.whole => work(bytes).and(Err(io::Error::other("killed"))),
-            1 if bytes.is_empty() => Err(io::Error::other("killed")),
-            1 => work(&bytes[..bytes.len() / 2]).and(Err(io::Error::other("killed"))),
-            _ => work(bytes),
+            0 => killed,
+            1 if self.whole => work().and(killed),
+            1 => half().and(killed),
+            _ => work(),
         }
     }
 }
 
-impl Disk for Killed {
-    fn write(&self, file: &Path, bytes: &[u8]) -> io::Result<()> {
-        self.step(bytes, |bytes| Real.write(file, bytes))
+impl Store for Killed {
+    fn put(&self, file: &Path, bytes: &[u8]) -> io::Result<()> {
+        let half = || std::fs::write(file.with_added_extension(NEW), &bytes[..bytes.len() / 2]);
+        self.step(|| Disk.put(file, bytes), half)
     }
 
-    fn append(&self, file: &Path, bytes: &[u8]) -> io::Result<()> {
-        self.step(bytes, |bytes| Real.append(file, bytes))
+    fn get(&self, file: &Path) -> io::Result<Vec<u8>> {
+        Disk.get(file)
     }
 
-    fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
-        self.step(&[], |_| Real.rename(from, to))
+    fn list(&self, folder: &Path) -> io::Result<BTreeMap<OsString, u64>> {
+        Disk.list(folder)
     }
 
-    fn remove(&self, file: &Path) -> io::Result<()> {
-        self.step(&[], |_| Real.remove(file))
+    fn delete(&self, file: &Path) -> io::Result<()> {
+        self.step(|| Disk.delete(file), || Ok(()))
+    }
+
+    fn claim(&self, folder: &Path) -> Result<Box<dyn Send + Sync>, BackupError> {
+        Disk.claim(folder)
     }
 }
 
 /// Returns the manifest without its random `mark`, and the name and content of every other file.
 /// The journal is left out, because a finished backup does not use it.
 fn contents(folder: &Path) -> (Manifest, Vec<(String, Vec<u8>)>) {
-    let mut manifest = manifest(folder).expect("no manifest");
+    let mut manifest = manifest(&Disk, folder).expect("no manifest");
     manifest.about.mark = 0;
     let name = |path: &Path| {
         path.file_name().expect("a path without a name").to_string_lossy().into_owned()
@@ -84,7 +97,7 @@ fn a_backup_killed_at_any_write_can_be_continued() {
             let path = folder.path().join(format!("{case} {left}"));
             let disk = Killed { left: AtomicU32::new(left), whole };
             let pinned = world.pinned();
-            if back_up_on(&disk, &world, &path, &wanted).is_ok() {
+            if back_up_on(disk, &world, &path, &wanted).is_ok() {
                 assert!(left > 12, "{case}: killed only {left} times");
                 break;
             }
@@ -100,12 +113,36 @@ fn a_backup_killed_at_any_write_can_be_continued() {
 }
 
 #[test]
+fn finished_parts_are_found_in_their_notes_and_in_the_journal() {
+    let temporary = tempfile::tempdir().expect("no temporary folder");
+    let path = temporary.path();
+    let disk = Killed { left: AtomicU32::new(6), whole: true };
+    back_up_on(disk, &world(60), path, &wanted(None)).expect_err("the backup was not killed");
+    let folder = Folder::lock(path, &Disk).expect("it is free");
+    let found = || folder.unfinished().expect("it is readable").expect("it has a journal");
+    let noted = found();
+    assert_eq!(noted.parts.len(), 2);
+
+    // Older programs have appended the same lines to the journal.
+    let mut journal = Disk.get(&path.join("journal")).expect("it exists");
+    for part in ["part-000001", "part-000002"] {
+        let note = path.join(format!("{part}.{:016x}", noted.about.mark));
+        journal.extend(Disk.get(&note).expect("it exists"));
+        Disk.delete(&note).expect("it exists");
+    }
+    assert_eq!(found().parts, []);
+    journal.extend(b"{\"format\":1,");
+    Disk.put(&path.join("journal"), &journal).expect("cannot write");
+    assert_eq!(found(), noted);
+}
+
+#[test]
 fn an_unfinished_backup_is_not_continued_as_another() {
     let world = world(60);
     let folder = tempfile::tempdir().expect("no temporary folder");
     let path = folder.path().join("full");
-    let disk = Killed { left: AtomicU32::new(9), whole: false };
-    back_up_on(&disk, &world, &path, &wanted(None)).expect_err("the backup was not killed");
+    let disk = Killed { left: AtomicU32::new(6), whole: false };
+    back_up_on(disk, &world, &path, &wanted(None)).expect_err("the backup was not killed");
 
     let error = Chain::open(&path).expect_err("an unfinished backup was opened");
     assert!(error.to_string().contains("no finished backup"), "{error}");

@@ -5,8 +5,9 @@ mod histories;
 mod kills;
 mod memory;
 
-use crate::disk::{Disk, Real};
+use crate::disk::Disk;
 use crate::error::Result;
+use crate::store::Store;
 use crate::take::{Output, back_up_to};
 use crate::{Chain, Manifest, Restored, Wanted, restore};
 use futures::executor::block_on;
@@ -15,6 +16,7 @@ use proto::Key;
 use proto::keys::Value;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 use truetime::Timestamp;
 
@@ -59,11 +61,16 @@ fn wanted(since: Option<&Path>) -> Wanted {
 }
 
 fn back_up(world: &World, folder: &Path, wanted: &Wanted) -> Result<Manifest> {
-    back_up_on(&Real, world, folder, wanted)
+    back_up_on(Disk, world, folder, wanted)
 }
 
-fn back_up_on(disk: &dyn Disk, world: &World, folder: &Path, wanted: &Wanted) -> Result<Manifest> {
-    let output = Output { disk, part_bytes: PART_BYTES };
+fn back_up_on(
+    store: impl Store + 'static,
+    world: &World,
+    folder: &Path,
+    wanted: &Wanted,
+) -> Result<Manifest> {
+    let output = Output { store: Arc::new(store), part_bytes: PART_BYTES };
     let client = world.client(1, u64::MAX);
     block_on(back_up_to(&output, &client, &catalog(), wanted, None, folder, &|_| ()))
 }
