@@ -32,10 +32,10 @@ mod tests;
 mod values;
 mod write;
 
-use batches::RowReader;
+use batches::{Batch, FileRow, RowReader};
 use clap::Args;
 use client::Database;
-use columns::{Columns, identifier};
+use columns::{Columns, Matched, identifier};
 use file::document::Document;
 use file::rows::{Input, ReadError};
 use key_order::KeyOrder;
@@ -46,7 +46,7 @@ use pipeline::Pipeline;
 use rejects::Rejects;
 use report::Report;
 use sql::catalog::{Table, quoted_name};
-use sql::{SqlError, Type};
+use sql::{Row, SqlError, Type};
 use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -196,6 +196,27 @@ pub async fn import(
         print(format_args!("peak memory {}", peak_memory().unwrap_or_else(|| "unknown".into())));
     }
     Ok(())
+}
+
+/// Writes one batch of rows that need no conversion, as an import does. Each has values for the
+/// first columns of the table. `is_sorted` says that the batch comes from a sorted file.
+///
+/// # Errors
+/// The batch is rejected. A sorted batch is written up to its first rejected row instead.
+pub async fn write_converted(
+    database: &Arc<Database>,
+    table: &Table,
+    rows: Vec<Row>,
+    is_sorted: bool,
+) -> Result<(), sql::Error> {
+    let columns = Arc::new(Columns::of(table, &[]));
+    let file_row = |(line, values): (u64, Row)| {
+        let matched = Matched { written: (0..values.len()).collect(), ..Matched::default() };
+        FileRow::new(line, String::new(), Arc::new(matched), values, &columns)
+    };
+    let batch =
+        Batch { rows: (1..).zip(rows).map(file_row).collect(), is_sorted, refused: Vec::new() };
+    Writer::new(database.clone(), table, columns).write(batch, false).await.map(drop)
 }
 
 async fn is_empty(database: &Arc<Database>, table: &Table) -> Result<bool, Exit> {
