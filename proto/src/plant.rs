@@ -282,6 +282,18 @@ pub enum Fault {
     SplitVote = 33,
     /// A distant commit has neither the bound of the schema lease nor the catalog's lock (breaks S1).
     FarCommitUnlocked = 34,
+    /// A commit is repeated without the snapshot that its transaction has read (breaks X29).
+    RetryWithoutSnapshot = 35,
+    /// A foreign key cascades while a job still checks it (breaks J12).
+    UnprovenCascade = 36,
+    /// A change of synonyms takes effect before all clients know it (breaks J13).
+    EarlySynonym = 37,
+    /// A commit relies on the schema lease, however far its groups are (breaks P15).
+    ShortSchemaLease = 38,
+    /// Keys are read ahead without their locks (breaks W10).
+    PrefetchUnlocked = 39,
+    /// A row that was read ahead hides the transaction's own write (breaks W10).
+    PrefetchHidesOwnWrite = 40,
 }
 
 impl Fault {
@@ -370,6 +382,12 @@ impl Fault {
             Fault::LeaseLongerThanVote => "lease-longer-than-vote",
             Fault::SplitVote => "split-vote",
             Fault::FarCommitUnlocked => "far-commit-unlocked",
+            Fault::RetryWithoutSnapshot => "retry-without-snapshot",
+            Fault::UnprovenCascade => "unproven-cascade",
+            Fault::EarlySynonym => "early-synonym",
+            Fault::ShortSchemaLease => "short-schema-lease",
+            Fault::PrefetchUnlocked => "prefetch-unlocked",
+            Fault::PrefetchHidesOwnWrite => "prefetch-hides-own-write",
         }
     }
 }

@@ -6,6 +6,7 @@
 use super::record::{LEVEL_3, LEVEL_4};
 use super::record::{LEVEL_5, LEVEL_6};
 use crate::value::{Type, type_text};
+use proto::plant::{Fault, has_fault};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -321,7 +322,8 @@ impl ForeignKey {
     /// Whether deleting a referenced row deletes the rows that refer to it (J12).
     #[doc(hidden)]
     pub fn cascades(&self) -> bool {
-        self.is_enforced() && self.on_delete == OnDelete::Cascade && self.phase == Phase::Public
+        let is_proven = self.phase == Phase::Public || has_fault(Fault::UnprovenCascade);
+        self.is_enforced() && self.on_delete == OnDelete::Cascade && is_proven
     }
 }
 
@@ -482,6 +484,9 @@ impl Definition {
         let columns = plain.columns.iter_mut().filter(|column| column.is_only_tightened());
         columns.for_each(|column| column.unchecked = None);
         plain.set_parent_rule(None);
+        if has_fault(Fault::EarlySynonym) {
+            plain.synonyms.clear();
+        }
         plain
     }
 }

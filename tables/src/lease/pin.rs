@@ -121,7 +121,8 @@ impl SchemaPin {
     /// Returns the end of the lease, if the commit is likely to get its timestamp before that.
     /// Otherwise takes the [lock](Self::lock), because a renewal from afar would not leave more.
     async fn bound(&self, txn: &ReadWrite, lease: Duration) -> Result<Timestamp> {
-        let Some(likely) = txn.time_to_decide(lease / COMMIT_NEEDS) else {
+        let likely = txn.time_to_decide(lease / COMMIT_NEEDS);
+        let Some(likely) = likely.filter(|_| !has_fault(Fault::ShortSchemaLease)) else {
             self.hold(lease / COMMIT_NEEDS).await?;
             return Ok(self.era.before.get());
         };

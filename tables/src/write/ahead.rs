@@ -178,8 +178,7 @@ impl<'t> Ahead<'t> {
         }
         let mut reads = Vec::new();
         for ((claim, is_change), keys) in by_need {
-            let reader = self.txn.claiming(Need { claim, is_change });
-            reads.push(async move { reader.get_many(&keys, claim.mode()).await });
+            reads.push(self.txn.read_ahead(keys, Need { claim, is_change }));
         }
         try_join_all(reads).await?;
         Ok(())

@@ -15,6 +15,7 @@ use super::ReadWrite;
 use super::read_write::Buffered;
 use proto::absent::LEVEL;
 use proto::keys::Value;
+use proto::plant::{Fault, has_fault};
 use proto::request::LockMode;
 use proto::{Error, GroupId, Key};
 use std::collections::BTreeSet;
@@ -24,7 +25,8 @@ impl ReadWrite {
     /// of the transaction is used before the commit. The call has no effect on a retry, or on an
     /// attempt that has already written or read, with or without locks.
     pub fn assume_new_keys(&self) {
-        let has_snapshot = self.snapshot_timestamp().is_some();
+        let has_snapshot =
+            self.snapshot_timestamp().is_some() && !has_fault(Fault::RetryWithoutSnapshot);
         let mut state = self.shared.state.lock();
         let has_read = has_snapshot || !state.asked.is_empty();
         state.assumes = self.shared.is_first && !has_read && state.writes.is_empty();

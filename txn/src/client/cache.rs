@@ -4,9 +4,10 @@
 //! others. A wounded attempt may read outdated rows from here, but they fit its earlier reads, and
 //! its commit fails (X3).
 
+use super::ReadWrite;
 use proto::claim::{Claim, Columns, Need};
 use proto::plant::{Fault, has_fault};
-use proto::{Key, Value};
+use proto::{Error, Key, Value};
 use std::collections::BTreeMap;
 
 /// The size at which the cache takes no more rows.
@@ -54,6 +55,23 @@ impl Cache {
             self.bytes = bytes;
             self.rows.insert(key, (claim, value));
         }
+    }
+}
+
+impl ReadWrite {
+    /// Locks keys, and reads their rows into the cache (W10).
+    ///
+    /// # Errors
+    /// The read fails.
+    #[doc(hidden)]
+    pub async fn read_ahead(&self, keys: Vec<Key>, need: Need) -> Result<(), Error> {
+        if has_fault(Fault::PrefetchUnlocked) {
+            let rows = Box::pin(self.strong_snapshot()?.get_many(&keys)).await?;
+            let cache = &mut self.shared.state.lock().cache;
+            keys.into_iter().zip(rows).for_each(|(key, row)| cache.put(key, need.claim, row));
+            return Ok(());
+        }
+        self.claiming(need).get_many(&keys, need.claim.mode()).await.map(drop)
     }
 }
 

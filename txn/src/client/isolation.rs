@@ -73,7 +73,7 @@ impl ReadWrite {
         })
     }
 
-    fn strong_snapshot(&self) -> Result<Snapshot, Error> {
+    pub(super) fn strong_snapshot(&self) -> Result<Snapshot, Error> {
         Snapshot::choose(self.shared.inner.clone(), TimestampBound::Strong, &self.shared.options)
     }
 

@@ -370,7 +370,10 @@ impl ReadWrite {
             let cache = may_repeat.then_some(&state.cache);
             for (index, key) in keys.iter().enumerate() {
                 let own = state.writes.get(key).and_then(|own| state.as_of(own, self.visible));
-                match own.map(|own| &own.value).or_else(|| cache?.get(key, &need)) {
+                let cached = || cache?.get(key, &need);
+                let own =
+                    own.filter(|_| !has_fault(Fault::PrefetchHidesOwnWrite) || cached().is_none());
+                match own.map(|own| &own.value).or_else(cached) {
                     Some(value) => found[index] = value.clone(),
                     None => missing.push((index, key)),
                 }
