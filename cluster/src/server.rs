@@ -74,7 +74,7 @@ pub(crate) struct Inner {
 }
 
 /// A running server. [`stop`](Self::stop) shuts it down gracefully. Dropping this value stops the
-/// server immediately.
+/// server immediately, and waits until its files are closed.
 pub struct Server {
     pub(crate) inner: Arc<Inner>,
     service: Option<rpc::server::Server>,
@@ -212,9 +212,9 @@ impl Drop for Server {
     fn drop(&mut self) {
         self.end();
         // The parts of a node hold references to each other, so dropping the node would not stop
-        // its threads. `Node::stop` does, but it blocks, so it runs on a separate thread.
-        let node = self.inner.node.clone();
-        std::thread::spawn(move || node.stop());
+        // its threads. This must block: the folder is unlocked next, and RocksDB aborts a process
+        // that exits while it closes.
+        self.inner.node.stop();
     }
 }
 

@@ -26,8 +26,9 @@ use truetime::Timestamp;
 const TIMEOUT: Duration = Duration::from_secs(180);
 
 struct Universe {
-    folder: tempfile::TempDir,
+    /// These are dropped before their folder.
     servers: BTreeMap<u32, Server>,
+    folder: tempfile::TempDir,
     addresses: BTreeMap<u32, String>,
     connections: Connections,
 }
@@ -242,6 +243,13 @@ async fn founded_joined_restarted_drained_replaced() {
     for node in [1, 2] {
         universe.stop(node).await;
     }
+}
+
+#[tokio::test]
+async fn a_dropped_server_has_closed_its_database() {
+    let mut universe = Universe::founded(1).await;
+    universe.servers.clear();
+    Rocks::open(&universe.folder.path().join("n1/db")).expect("it is closed");
 }
 
 #[tokio::test(flavor = "multi_thread")]
