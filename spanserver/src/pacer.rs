@@ -23,9 +23,22 @@ const KEPT: Duration = Duration::from_secs(20);
 struct Peer {
     measured: RoundTrip,
     measured_at: Timestamp,
+    /// When its first answer arrived.
+    first_answer: Option<Timestamp>,
     /// The pace of its last message.
     pace: Option<Pace>,
     heard_at: Timestamp,
+}
+
+impl Peer {
+    fn measure(&mut self, sent: Timestamp, now: Timestamp) {
+        self.measured.record(now.since(sent), now);
+        // One pause delays all answers that are on their way. So only a second round trip
+        // tells a distance from a pause.
+        if sent >= *self.first_answer.get_or_insert(now) {
+            self.measured_at = now;
+        }
+    }
 }
 
 /// See the [module documentation](self). The figures change only in [`update`](Self::update).
@@ -67,8 +80,7 @@ impl Pacer {
         let peer = self.peers.entry(from).or_default();
         (peer.pace, peer.heard_at) = (envelope.pace, now);
         if let Some(sent) = echo(&envelope.message).filter(|sent| *sent > Timestamp::MIN) {
-            peer.measured.record(now.since(sent), now);
-            peer.measured_at = now;
+            peer.measure(sent, now);
         }
     }
 
@@ -129,6 +141,17 @@ mod tests {
         pacer.hear(Interval::new(at, at), NodeId(from), &Envelope { message, pace });
         pacer.update(Interval::new(at, at));
         pacer.lease_ms
+    }
+
+    #[test]
+    fn answers_that_one_pause_has_delayed_are_no_distance() {
+        let mut pacer = Pacer::new(&Settings::default());
+        let mut lease_after = |times_ms: [u64; 2]| {
+            let [sent, at] = times_ms.map(|ms| Timestamp::from_micros(1_000 * (100_000 + ms)));
+            pacer.peers.entry(NodeId(2)).or_default().measure(sent, at);
+            lease_ms(&mut pacer, 101, 2, Some(0))
+        };
+        assert_eq!([[0, 900], [100, 900], [900, 1_300]].map(&mut lease_after), [500, 500, 900]);
     }
 
     #[test]
