@@ -121,6 +121,10 @@ impl SchemaPin {
     /// Returns the end of the lease, if the commit is likely to get its timestamp before that.
     /// Otherwise takes the [lock](Self::lock), because a renewal from afar would not leave more.
     async fn bound(&self, txn: &ReadWrite, lease: Duration) -> Result<Timestamp> {
+        if txn.snapshot_timestamp().is_some() {
+            // Within the commit, these reads would use up the lease.
+            Box::pin(txn.verify_writes()).await?;
+        }
         let likely = txn.time_to_decide(lease / COMMIT_NEEDS);
         let Some(likely) = likely.filter(|_| !has_fault(Fault::ShortSchemaLease)) else {
             self.hold(lease / COMMIT_NEEDS).await?;

@@ -232,9 +232,7 @@ impl ReadWrite {
         } else {
             of_several
         };
-        // With snapshot isolation, the written keys may not be locked yet.
-        let locking = state.isolated.as_ref().map(|_| 2 * router.longest_round_trip());
-        Some(likely + locking.unwrap_or_default()).filter(|likely| *likely > enough)
+        Some(likely).filter(|likely| *likely > enough)
     }
 
     /// Waits until the commit timestamp has passed, unless a group has done so. Otherwise a

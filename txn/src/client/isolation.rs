@@ -135,11 +135,11 @@ impl ReadWrite {
     /// `Aborted` if one of them has changed since the snapshot.
     #[doc(hidden)]
     pub async fn verify_writes(&self) -> Result<(), Error> {
-        for (claim, keys) in self.unverified() {
+        let verify = |(claim, keys): (Claim, Vec<Key>)| async move {
             let stored = self.locking().as_of(0).claiming(Need { claim, is_change: true });
-            stored.get_many(&keys, LockMode::Exclusive).await?;
-        }
-        Ok(())
+            stored.get_many(&keys, LockMode::Exclusive).await
+        };
+        try_join_all(self.unverified().into_iter().map(verify)).await.map(drop)
     }
 
     /// The written keys that may have changed since the snapshot, by the claim that they need.
