@@ -36,6 +36,7 @@ macro_rules! eprintln {
     ($($text:tt)*) => {{ $crate::output::print_message(format_args!($($text)*)); }};
 }
 
+pub mod backups;
 pub mod clock;
 pub mod data;
 pub mod exit;

@@ -3,11 +3,10 @@
 
 pub mod served;
 
-use backup::{
-    BackupError, Catalog, Manifest, Progress, Wanted, back_up, back_up_database, from_text, text,
-};
+use backup::{BackupError, Manifest, Progress, Wanted, back_up, back_up_database, from_text, text};
 use clap::Args;
 use indicatif::{HumanBytes, HumanCount};
+use meridian_command::backups::catalog;
 use meridian_command::exit::Exit;
 use meridian_command::interrupt;
 use meridian_command::output::progress::ProgressDisplay;
@@ -163,19 +162,6 @@ pub fn line(manifest: &Manifest) -> String {
             let since = text(base.timestamp);
             format!("{of}{rows} changed rows and index entries, {bytes}, as of {at}, since {since}")
         }
-    }
-}
-
-/// The catalog functions that backups need.
-pub fn catalog() -> Catalog {
-    use sql::catalog::{store, transfer};
-    Catalog {
-        range: store::rows_range(sql::Prefix::MAIN),
-        tables: |rows| transfer::names(rows).map_err(|error| error.message),
-        reserve: |existing, rows| transfer::reserve(existing, rows).map_err(|error| error.message),
-        adopt: |existing, rows, at| {
-            transfer::adopt(existing, rows, at).map_err(|error| error.message)
-        },
     }
 }
 

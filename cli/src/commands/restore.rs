@@ -3,12 +3,13 @@
 
 mod database;
 
-use super::backup::{catalog, per_second, refused};
+use super::backup::{per_second, refused};
 use backup::{Chain, restore, text};
 use clap::Args;
 use client::Universe;
 use database::Chosen;
 use indicatif::{HumanBytes, HumanCount};
+use meridian_command::backups::catalog;
 use meridian_command::exit::Exit;
 use meridian_command::interrupt;
 use meridian_command::output::progress::ProgressDisplay;

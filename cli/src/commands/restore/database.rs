@@ -1,9 +1,10 @@
 //! `meridian restore --database`: restores a single database from a backup into a universe.
 
 use super::reporter;
-use crate::commands::backup::{catalog, per_second, refused};
+use crate::commands::backup::{per_second, refused};
 use backup::{Chain, text};
 use indicatif::HumanCount;
+use meridian_command::backups::catalog;
 use meridian_command::exit::Exit;
 use meridian_command::interrupt;
 use meridian_command::output::progress::ProgressDisplay;

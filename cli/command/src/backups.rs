@@ -1,0 +1,16 @@
+//! Connects backups, which know only bytes, with the catalog of tables.
+
+use backup::Catalog;
+use sql::catalog::{store, transfer};
+
+/// The catalog functions that backups need.
+pub fn catalog() -> Catalog {
+    Catalog {
+        range: store::rows_range(sql::Prefix::MAIN),
+        tables: |rows| transfer::names(rows).map_err(|error| error.message),
+        reserve: |existing, rows| transfer::reserve(existing, rows).map_err(|error| error.message),
+        adopt: |existing, rows, at| {
+            transfer::adopt(existing, rows, at).map_err(|error| error.message)
+        },
+    }
+}
