@@ -120,10 +120,15 @@ impl Record {
         self.is_exhausted() && self.jobs.is_empty()
     }
 
-    /// Records that `jobs` have succeeded in the change that takes effect at `at`. Their statement
-    /// takes effect then, unless they only prepare it, or delete what it has dropped.
+    /// Whether a statement takes effect when `jobs` succeed. It does not if they only prepare it,
+    /// or delete what it has dropped.
+    pub fn awaits_proof(&self) -> bool {
+        !self.is_preparing && self.jobs.iter().any(|job| job.kind != Kind::Clear)
+    }
+
+    /// Records that `jobs` have succeeded in the change that takes effect at `at`.
     pub fn prove(&mut self, at: Timestamp) {
-        let decides = !self.is_preparing && self.jobs.iter().any(|job| job.kind != Kind::Clear);
+        let decides = self.awaits_proof();
         if let Some(last) = self.commits.last_mut().filter(|_| decides) {
             *last = at;
         }

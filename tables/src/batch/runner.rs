@@ -1,11 +1,12 @@
 //! One process's work on a batch: it commits the changes, and runs their jobs in between.
 
-use super::record::{self, Record, Unfinished};
+use super::record::{self, AwaitedJob, Record, Unfinished};
 use super::step::{Step, counted};
+use crate::catalog::Catalog;
 use crate::catalog::record::LEVEL_5;
 use crate::catalog::store::Locked;
 use crate::change::{Change, Draft, named};
-use crate::error::{Error, Result};
+use crate::error::{Error, ErrorKind, Result};
 use crate::jobs::{self, Current, Job, Kind, is_violation, persist};
 use crate::lease::{Made, Schema, dropped, start_of};
 use crate::plant::{Fault, planted};
@@ -13,6 +14,7 @@ use parking_lot::Mutex;
 use proto::Key;
 use std::sync::Arc;
 use truetime::Timestamp;
+use txn::client::TimestampBound;
 
 /// Runs a batch.
 pub(crate) struct Runner {
@@ -26,6 +28,8 @@ pub(crate) struct Runner {
     /// See [`Step`].
     violation: Option<Error>,
     refusal: Option<Error>,
+    /// The jobs that this process has last seen succeed, and when they did.
+    proof: Option<(Vec<AwaitedJob>, Timestamp)>,
     /// The jobs that were needed before the batch began. It does not wait for them.
     foreign: Vec<Job>,
     /// The jobs that a watcher reports. `None` without a watcher.
@@ -57,6 +61,7 @@ impl Runner {
             is_stored: true,
             violation: None,
             refusal: None,
+            proof: None,
             foreign: Vec::new(),
             current: None,
         }
@@ -99,7 +104,7 @@ impl Runner {
         while !self.is_finished() {
             self.run_jobs().await?;
             if !self.is_stored && self.record.failure.is_none() {
-                self.record.prove(self.schema.last().since);
+                self.record.prove(self.proven_at(&self.record, &self.schema.last()));
                 return self.violation.take().map_or(Ok(made), Err);
             }
             made = Some(self.step().await?);
@@ -167,7 +172,9 @@ impl Runner {
             let mut draft = Draft::new(catalog, locked.stored.head.next_id);
             let violation = self.violation.as_ref();
             let refusal = self.refusal.as_ref();
-            let step = Step { catalog, formulas: self.schema.formulas(), violation, refusal };
+            let proven_at = self.proven_at(&record, catalog);
+            let step =
+                Step { catalog, formulas: self.schema.formulas(), violation, refusal, proven_at };
             step.take(&mut record, &mut draft)?;
             let start = start_of(&draft, from);
             if start != Timestamp::MIN {
@@ -230,7 +237,38 @@ impl Runner {
             None if self.record.failure.is_none() => self.violation = None,
             None => {}
         }
+        if self.violation.is_none() && self.record.awaits_proof() {
+            let at = persist(schema, &|| Box::pin(self.find_proof())).await?;
+            self.proof = Some((self.record.jobs.clone(), at));
+        }
         placed
+    }
+
+    /// Finds the change with which the record's jobs have ended (J13). Any process may have made
+    /// it, and others may have changed the catalog since.
+    async fn find_proof(&self) -> Result<Timestamp> {
+        let (schema, client) = (&self.schema, self.schema.client());
+        let mut since = schema.last().since;
+        client.passed(since).await?;
+        while self.record.commits.last().is_some_and(|began| *began < since) {
+            let before = TimestampBound::ReadTimestamp(since.minus_micros(1));
+            let earlier = match async { schema.fresh_at(&client.snapshot(before)?).await }.await {
+                // Nobody can read an older state any more.
+                Err(error) if error.kind == ErrorKind::SnapshotTooOld => break,
+                earlier => earlier?,
+            };
+            if self.record.jobs.iter().any(|job| job.is_undecided(&earlier)) {
+                break;
+            }
+            since = earlier.since;
+        }
+        Ok(since)
+    }
+
+    /// When a record's jobs have ended. For those of another process, that is at most `catalog`'s time.
+    fn proven_at(&self, record: &Record, catalog: &Catalog) -> Timestamp {
+        let proof = self.proof.as_ref().filter(|(jobs, _)| *jobs == record.jobs);
+        proof.map_or(catalog.since, |(_, at)| *at)
     }
 
     fn report(&self, jobs: &[Job]) {

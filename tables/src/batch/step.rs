@@ -8,6 +8,7 @@ use crate::formula::Formulas;
 use crate::jobs::Kind;
 use crate::plant::{Fault, planted};
 use std::sync::Arc;
+use truetime::Timestamp;
 
 /// The inputs of one change.
 pub(super) struct Step<'a> {
@@ -17,6 +18,8 @@ pub(super) struct Step<'a> {
     pub violation: Option<&'a Error>,
     /// The error of this process's last attempt to apply the next statement. It ends the batch.
     pub refusal: Option<&'a Error>,
+    /// When the record's jobs have succeeded, if they have.
+    pub proven_at: Timestamp,
 }
 
 impl Step<'_> {
@@ -31,7 +34,7 @@ impl Step<'_> {
         }
         let has_failed = !record.jobs.iter().all(|job| job.has_succeeded(self.catalog));
         if !has_failed {
-            record.prove(self.catalog.since);
+            record.prove(self.proven_at);
         }
         if has_failed && !planted(Fault::FailureIgnored) {
             self.stop_after_jobs(record, draft);

@@ -285,3 +285,22 @@ async fn a_dump_has_the_restart_of_a_sequence_from_its_timestamp_on() {
     })
     .await;
 }
+
+#[tokio::test]
+async fn an_index_reports_its_own_timestamp_among_other_changes() {
+    with_processes(HIVES, async |both| {
+        let create = async |n| {
+            assert_eq!(
+                both.write(&format!("CREATE TABLE t{n} (id INT64) PRIMARY KEY (id)")).await,
+                Ok(())
+            );
+        };
+        let at =
+            both.during("CREATE INDEX by_id ON bees (id)", create).await.expect("it is filled");
+        let count = "SELECT COUNT(*) FROM bees@{FORCE_INDEX=by_id}";
+        for (at, expected) in [(at.minus_micros(1), "refused"), (at, "100")] {
+            assert_eq!(both.read_at(TimestampBound::ReadTimestamp(at), count).await.1, expected);
+        }
+    })
+    .await;
+}
