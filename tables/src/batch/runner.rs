@@ -28,6 +28,7 @@ pub(crate) struct Runner {
     /// See [`Step`].
     violation: Option<Error>,
     refusal: Option<Error>,
+    preparations: u32,
     /// The jobs that this process has last seen succeed, and when they did.
     proof: Option<(Vec<AwaitedJob>, Timestamp)>,
     /// The jobs that were needed before the batch began. It does not wait for them.
@@ -61,6 +62,7 @@ impl Runner {
             is_stored: true,
             violation: None,
             refusal: None,
+            preparations: 0,
             proof: None,
             foreign: Vec::new(),
             current: None,
@@ -173,8 +175,8 @@ impl Runner {
             let violation = self.violation.as_ref();
             let refusal = self.refusal.as_ref();
             let proven_at = self.proven_at(&record, catalog);
-            let step =
-                Step { catalog, formulas: self.schema.formulas(), violation, refusal, proven_at };
+            let (formulas, preparations) = (self.schema.formulas(), self.preparations);
+            let step = Step { catalog, formulas, violation, refusal, proven_at, preparations };
             step.take(&mut record, &mut draft)?;
             let start = start_of(&draft, from);
             if start != Timestamp::MIN {
@@ -207,6 +209,7 @@ impl Runner {
 
     /// Runs the jobs of the last change, and notes whether stored rows break a new rule.
     async fn run_jobs(&mut self) -> Result<()> {
+        self.preparations = if self.record.is_preparing { self.preparations + 1 } else { 0 };
         if self.record.jobs.is_empty() {
             return Ok(());
         }

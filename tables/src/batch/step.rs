@@ -10,6 +10,9 @@ use crate::plant::{Fault, planted};
 use std::sync::Arc;
 use truetime::Timestamp;
 
+/// A statement needs a second preparation if another one drops an index during the first.
+const PREPARATIONS_MAX: u32 = 3;
+
 /// The inputs of one change.
 pub(super) struct Step<'a> {
     pub catalog: &'a Arc<Catalog>,
@@ -20,6 +23,8 @@ pub(super) struct Step<'a> {
     pub refusal: Option<&'a Error>,
     /// When the record's jobs have succeeded, if they have.
     pub proven_at: Timestamp,
+    /// How often this process has filled indexes for the next statement.
+    pub preparations: u32,
 }
 
 impl Step<'_> {
@@ -67,9 +72,8 @@ impl Step<'_> {
         if is_first && count < statements.len() && !planted(Fault::RestUnchecked) {
             self.check_all(statements)?;
         }
-        let was_preparing = record.is_preparing;
         record.is_preparing = draft.only_prerequisites();
-        if was_preparing && record.is_preparing {
+        if record.is_preparing && self.preparations >= PREPARATIONS_MAX {
             let message = "the statement still lacks an index after its indexes were filled";
             let error = Error::schema(message).with_hint("run the statement again");
             return Err(named(error, statements, next));

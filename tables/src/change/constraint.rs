@@ -3,7 +3,7 @@
 //! A foreign key needs two indexes: one to find the referenced row, and one to find the referring
 //! rows. Missing indexes are created automatically. A new table gets them together with the
 //! constraint. An existing table must get them before the constraint, so that writers can rely on
-//! them. In that case, the statements are applied twice (see [`Draft::only_prerequisites`]).
+//! them. In that case, the statements are applied again (see [`Draft::only_prerequisites`]).
 
 use super::draft::Draft;
 use super::statement::{Expression, NewCheck, NewForeignKey};
@@ -174,21 +174,25 @@ impl Draft<'_> {
         let is_named = |own: &str| own.eq_ignore_ascii_case(name);
         let count = table.checks.len() + table.foreign_keys.len();
         table.checks.retain(|check| !is_named(&check.name));
-        table.foreign_keys.retain(|key| !is_named(&key.name));
+        let gone = Vec::from_iter(table.foreign_keys.extract_if(.., |key| is_named(&key.name)));
         if table.checks.len() + table.foreign_keys.len() == count {
             let message = format!("table `{}` has no constraint `{name}`", table.name);
             return Err(Error::new(Code::UnknownObject, message)
                 .with_table(&table.name)
                 .with_constraint(name));
         }
-        self.release_indexes(table);
+        self.release_indexes(table, &may_serve(table.id, &gone));
         Ok(())
     }
 
     /// Drops the indexes that were created for constraints but are no longer needed by any, or
-    /// repeat an older one.
+    /// repeat an older one. `is_candidate` chooses among the former, by table id and index.
     /// `changed` is a table's new definition, which is not in the draft yet.
-    pub(super) fn release_indexes(&mut self, changed: &mut Definition) {
+    pub(super) fn release_indexes(
+        &mut self,
+        changed: &mut Definition,
+        is_candidate: &dyn Fn(u32, &Index) -> bool,
+    ) {
         let others = self.tables().filter(|table| table.id != changed.id).cloned();
         let mut all: Vec<Definition> = others.chain([changed.clone()]).collect();
         let keys: Vec<(u32, ForeignKey)> = all
@@ -222,7 +226,9 @@ impl Draft<'_> {
                 .indexes
                 .iter()
                 .filter(|index| index.is_managed && index.is_written())
-                .filter(|index| !is_needed(index) || is_twin(index))
+                .filter(|index| {
+                    !is_needed(index) && is_candidate(table.id, index) || is_twin(index)
+                })
                 .map(|index| index.id)
                 .collect();
             if !release(table, &unneeded, &keys) {
@@ -245,7 +251,7 @@ impl Draft<'_> {
             return;
         }
         let Some(mut table) = self.tables().next().cloned() else { return };
-        self.release_indexes(&mut table);
+        self.release_indexes(&mut table, &|_, _| true);
         if self.by_id(table.id) != Some(&table) {
             self.set(table);
         }
@@ -273,11 +279,29 @@ impl Draft<'_> {
         *phase = Phase::Public;
         if !is_kept {
             table.checks.retain(|check| check.id != constraint);
-            table.foreign_keys.retain(|key| key.id != constraint);
-            self.release_indexes(&mut table);
+            let gone =
+                Vec::from_iter(table.foreign_keys.extract_if(.., |key| key.id == constraint));
+            let is_candidate = may_serve(table.id, &gone);
+            self.release_indexes(&mut table, &is_candidate);
         }
         self.set(table);
         true
+    }
+}
+
+/// Tells whether an index of a table may have served one of these foreign keys of the table `from`.
+/// Any other unused index may be waiting for the key that a concurrent statement adds.
+pub(super) fn may_serve(from: u32, keys: &[ForeignKey]) -> impl Fn(u32, &Index) -> bool {
+    move |table, index| {
+        let begins_with = |columns: &[u32]| {
+            let first = index.key.get(..columns.len());
+            first.is_some_and(|first| first.iter().all(|part| columns.contains(&part.column)))
+        };
+        let fits = |key: &ForeignKey| {
+            table == from && begins_with(&key.columns)
+                || table == key.table && begins_with(&key.referenced)
+        };
+        index.phase == Phase::Public && keys.iter().any(fits)
     }
 }
 

@@ -1,5 +1,6 @@
 //! The rules for `CREATE TABLE` and `DROP TABLE`.
 
+use super::constraint::may_serve;
 use super::draft::{Draft, check_reserved};
 use super::statement::{ColumnDefinition, CreateTable};
 use crate::catalog::unknown_column;
@@ -108,9 +109,9 @@ impl Draft<'_> {
         let referenced = table.foreign_keys.clone();
         self.remove(id);
         self.drop_identities(id, None);
-        for key in referenced {
+        for key in &referenced {
             if let Some(mut other) = self.by_id(key.table).cloned() {
-                self.release_indexes(&mut other);
+                self.release_indexes(&mut other, &may_serve(id, &referenced));
                 if self.by_id(other.id) != Some(&other) {
                     self.set(other);
                 }

@@ -95,7 +95,7 @@ async fn the_checker_of_batches_catches_each_planted_fault() {
     // Each fault with a text that shows its symptom, and the seed at which the search begins.
     let symptoms = [
         (Fault::PrerequisitesShared, "would damage the catalog", 116),
-        (Fault::JobsShared, "still lacks an index", 177),
+        (Fault::JobsShared, "still lacks an index", 224),
         (Fault::LastDefaultWins, "found: rows of", 108),
         (Fault::RestUnchecked, "expected: 0 statements", 15),
         (Fault::FailureIgnored, "sent one by one", 4),

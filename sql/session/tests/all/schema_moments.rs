@@ -287,6 +287,54 @@ async fn a_dump_has_the_restart_of_a_sequence_from_its_timestamp_on() {
 }
 
 #[tokio::test]
+async fn a_foreign_key_keeps_its_new_index_while_other_constraints_are_dropped() {
+    let checks: String = (1..=9).map(|n| format!(", CONSTRAINT c{n} CHECK (id != {n})")).collect();
+    let setup = format!(
+        "{HIVES}; CREATE TABLE queens (id INT64, hive INT64) PRIMARY KEY (id);
+         CREATE TABLE flowers (id INT64{checks}) PRIMARY KEY (id)"
+    );
+    with_processes(&setup, async |both| {
+        let drop_check = async |n| {
+            assert_eq!(
+                both.write(&format!("ALTER TABLE flowers DROP CONSTRAINT IF EXISTS c{n}")).await,
+                Ok(())
+            );
+        };
+        let add = "ALTER TABLE queens ADD FOREIGN KEY (hive) REFERENCES hives (id)";
+        both.during(add, drop_check).await.expect("there is no queen");
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn a_foreign_key_gets_its_indexes_although_a_similar_key_is_dropped() {
+    let setup = "CREATE TABLE hives (id INT64, code INT64) PRIMARY KEY (id);
+        CREATE TABLE combs (code INT64, side INT64) PRIMARY KEY (code, side);
+        CREATE TABLE bees (id INT64, code INT64, side INT64) PRIMARY KEY (id);
+        CREATE TABLE queens (id INT64, code INT64) PRIMARY KEY (id);
+        ALTER TABLE bees ADD CONSTRAINT old FOREIGN KEY (code) REFERENCES hives (code)";
+    for add in [
+        "ALTER TABLE queens ADD FOREIGN KEY (code) REFERENCES hives (code)",
+        "ALTER TABLE bees ADD FOREIGN KEY (code, side) REFERENCES combs (code, side)",
+    ] {
+        with_processes(setup, async |both| {
+            let drop_old = async |_| {
+                let filling = "SELECT COUNT(*) FROM information_schema.indexes
+                    WHERE spanner_is_managed AND index_state != 'READ_WRITE'";
+                if both.read(filling).await != "0" {
+                    let dropped = both.write("ALTER TABLE bees DROP CONSTRAINT IF EXISTS old");
+                    assert_eq!(dropped.await, Ok(()));
+                }
+            };
+            both.during(add, drop_old).await.expect("there are no rows");
+            let keys = "SELECT COUNT(*) FROM information_schema.referential_constraints";
+            assert_eq!(both.read(keys).await, "1", "the old key is gone");
+        })
+        .await;
+    }
+}
+
+#[tokio::test]
 async fn an_index_reports_its_own_timestamp_among_other_changes() {
     with_processes(HIVES, async |both| {
         let create = async |n| {
