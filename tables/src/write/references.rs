@@ -32,6 +32,15 @@ pub(super) struct References {
     /// The referenced keys that the batch may have removed, indexed by constraint id and referenced
     /// key.
     released: BTreeMap<(u32, Key), Released>,
+    /// Like `released`, for the keys whose referring rows must be deleted too.
+    cascading: BTreeMap<(u32, Key), Released>,
+    /// The rows that were written while a cascade waited, each with the number of its write.
+    written: BTreeMap<Key, u64>,
+    writes: u64,
+    /// While a cascade runs, its [`Released::after_write`].
+    cascade_after: Option<u64>,
+    /// The number of the last write that the running cascade has deleted, or 0.
+    last_deleted: u64,
 }
 
 /// A referenced key that must exist at the end of the batch.
@@ -56,6 +65,8 @@ pub(super) struct Released {
     values: Row,
     /// Whether the row with this key was deleted. Otherwise, its referenced values were changed.
     is_deleted: bool,
+    /// The number of the last write before the change that has caused this one.
+    after_write: u64,
 }
 
 impl Released {
@@ -64,7 +75,7 @@ impl Released {
     }
 
     /// Whether the rows that refer to the key are deleted too.
-    pub fn cascades(&self) -> bool {
+    fn cascades(&self) -> bool {
         self.is_deleted && self.foreign_key().cascades()
     }
 }
@@ -80,6 +91,12 @@ impl References {
         old: Option<&[Value]>,
         new: Option<&[Value]>,
     ) -> Result<()> {
+        if new.is_none() {
+            self.forget_write(row);
+        } else if self.has_cascades() {
+            self.writes += 1;
+            self.written.insert(row.clone(), self.writes);
+        }
         for (index, constraint) in table.definition().foreign_keys.iter().enumerate() {
             if constraint.is_enforced() {
                 self.refer(catalog, table, index, row, old, new)?;
@@ -104,11 +121,23 @@ impl References {
                     constraint: index,
                     values,
                     is_deleted: new.is_none(),
+                    after_write: self.cascade_after.unwrap_or(self.writes),
                 };
-                self.released.insert((constraint.id, key), released);
+                self.release((constraint.id, key), released);
             }
         }
         Ok(())
+    }
+
+    fn release(&mut self, id: (u32, Key), gone: Released) {
+        self.released.remove(&id);
+        self.cascading.remove(&id);
+        if gone.cascades() { &mut self.cascading } else { &mut self.released }.insert(id, gone);
+    }
+
+    /// Records that a row is deleted, with its parent or by itself.
+    pub fn forget_write(&mut self, row: &Key) {
+        self.last_deleted = self.last_deleted.max(self.written.remove(row).unwrap_or(0));
     }
 
     /// Records that the key referenced by a new or changed row must exist at the end of the batch.
@@ -136,19 +165,33 @@ impl References {
         Ok(())
     }
 
-    /// Takes the referenced keys that the batch may have removed.
+    /// Takes the referenced keys that the batch may have removed. All cascades must have ended.
     pub fn take_released(&mut self) -> Vec<Released> {
         std::mem::take(&mut self.released).into_values().collect()
     }
 
     /// Whether the batch has deleted a key whose referring rows must be deleted too.
     pub fn has_cascades(&self) -> bool {
-        self.released.values().any(Released::cascades)
+        !self.cascading.is_empty()
     }
 
     /// Takes the deleted keys whose referring rows must be deleted too.
     pub fn take_cascades(&mut self) -> Vec<Released> {
-        self.released.extract_if(.., |_, gone| gone.cascades()).map(|(_, gone)| gone).collect()
+        std::mem::take(&mut self.cascading).into_values().collect()
+    }
+
+    /// Notes that the next deletions follow from `gone`, until [`end_cascade`](Self::end_cascade).
+    pub fn begin_cascade(&mut self, gone: &Released) {
+        (self.cascade_after, self.last_deleted) = (Some(gone.after_write), 0);
+    }
+
+    /// Ends the cascade of `gone`.
+    ///
+    /// # Errors
+    /// `ForeignKey` if it has deleted a row that was written after `gone` was deleted.
+    pub fn end_cascade(&mut self, gone: &Released) -> Result<()> {
+        self.cascade_after = None;
+        if self.last_deleted > gone.after_write { Err(drops_a_write(gone)) } else { Ok(()) }
     }
 
     /// Checks that all needed keys exist.
@@ -350,4 +393,13 @@ fn in_use(gone: &Released, row: &[Value]) -> Error {
         return error.with_hint("the foreign key cascades once the stored rows are checked");
     }
     error
+}
+
+fn drops_a_write(gone: &Released) -> Error {
+    let (from, constraint) = (gone.from.name(), &gone.foreign_key().name);
+    let key = gone.from.key_text(&gone.values);
+    let message = format!(
+        "the row with key {key} cannot be deleted: foreign key `{constraint}` of table `{from}` would cascade to a row that a later mutation writes"
+    );
+    Error::new(ErrorKind::ForeignKey, message).with_table(from).with_constraint(constraint)
 }

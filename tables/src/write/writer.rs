@@ -176,7 +176,9 @@ impl<'t> Writer<'t> {
             }
             for gone in cascading {
                 let rows = Box::pin(referring(self.txn, &gone)).await?;
+                self.references.begin_cascade(&gone);
                 Box::pin(self.remove(&gone.from, rows)).await?;
+                self.references.end_cascade(&gone)?;
             }
         }
     }
@@ -613,7 +615,10 @@ impl<'t> Writer<'t> {
                         self.entries.change(&child, &key, Some(&row), None)?;
                         self.references.change(self.catalog, &child, &key, Some(&row), None)?;
                     }
-                    keys.into_iter().for_each(|key| self.txn.delete(key));
+                    for key in keys {
+                        self.references.forget_write(&key);
+                        self.txn.delete(key);
+                    }
                 }
             }
         }

@@ -229,3 +229,62 @@ async fn a_cascade_ends_in_a_cycle() {
     assert_answers(&mut s, &expected).await;
     assert_eq!(before - groups.rows(), 2 * 9, "nine rows, each with its entry");
 }
+
+#[tokio::test]
+async fn no_cascade_drops_a_later_mutation() {
+    use sql::MutationKind::{Delete, Insert, InsertOrUpdate, Update};
+    let database = Database::open(groups().1).await.expect("opens");
+    let script = "CREATE TABLE hives (id INT64) PRIMARY KEY (id);
+        CREATE TABLE bees (id INT64, hive INT64,
+          FOREIGN KEY (hive) REFERENCES hives (id) ON DELETE CASCADE) PRIMARY KEY (id);
+        CREATE TABLE mites (id INT64, bee INT64,
+          FOREIGN KEY (bee) REFERENCES bees (id) ON DELETE CASCADE) PRIMARY KEY (id);
+        CREATE TABLE wings (id INT64, side INT64) PRIMARY KEY (id, side),
+          INTERLEAVE IN PARENT bees ON DELETE CASCADE;
+        INSERT INTO hives VALUES (1), (2);
+        INSERT INTO bees VALUES (1, 1), (2, 2)";
+    run_script(&mut database.session(), script).await;
+    let hive = |kind| sql::Mutation::new(kind, "hives", &["id"], vec![1_i64.into()]);
+    let row = |kind, table, column, values: [i64; 2]| {
+        sql::Mutation::new(kind, table, &["id", column], values.map(Into::into).into())
+    };
+    for later in [
+        row(Insert, "bees", "hive", [3, 1]),
+        row(Update, "bees", "hive", [2, 1]),
+        row(InsertOrUpdate, "bees", "hive", [1, 1]),
+        row(Insert, "mites", "bee", [1, 1]),
+        row(Insert, "wings", "side", [1, 0]),
+    ] {
+        let refused = database.apply(vec![hive(Delete), later.clone()]).await.expect_err("no hive");
+        assert_eq!(refused.kind, sql::ErrorKind::ForeignKey, "{later:?}");
+        database.apply(vec![hive(Delete), later, hive(Insert)]).await.expect("the hive is back");
+    }
+    let moved = [row(Update, "bees", "hive", [2, 1]), row(InsertOrUpdate, "bees", "hive", [2, 2])];
+    let earlier = [row(Insert, "mites", "bee", [2, 1]), hive(Delete)];
+    database.apply([earlier, moved].concat()).await.expect("no later write is dropped");
+    assert_eq!(result_text(&mut database.session(), "SELECT * FROM bees").await, "2|2");
+}
+
+#[tokio::test]
+async fn a_cascade_counts_only_the_interleaved_rows_that_it_deletes() {
+    use sql::MutationKind::{Delete, Insert};
+    let database = Database::open(groups().1).await.expect("opens");
+    let script = "CREATE TABLE hives (id INT64) PRIMARY KEY (id);
+        CREATE TABLE bees (id INT64, hive INT64,
+          FOREIGN KEY (hive) REFERENCES hives (id) ON DELETE CASCADE) PRIMARY KEY (id);
+        CREATE TABLE trips (id INT64, day INT64, hive INT64,
+          FOREIGN KEY (hive) REFERENCES hives (id) ON DELETE CASCADE) PRIMARY KEY (id, day),
+          INTERLEAVE IN bees;
+        INSERT INTO hives VALUES (1), (2);
+        INSERT INTO bees VALUES (1, 1), (2, 2)";
+    run_script(&mut database.session(), script).await;
+    let delete = |table, id: i64| sql::Mutation::new(Delete, table, &["id"], vec![id.into()]);
+    let trip = |values: [i64; 3]| {
+        sql::Mutation::new(Insert, "trips", &["id", "day", "hive"], values.map(Into::into).into())
+    };
+    let outlives_its_bee = vec![delete("hives", 1), trip([2, 5, 1]), delete("bees", 2)];
+    let refused = database.apply(outlives_its_bee).await.expect_err("its hive is gone");
+    assert_eq!(refused.kind, sql::ErrorKind::ForeignKey);
+    database.apply(vec![delete("hives", 1), trip([1, 5, 2])]).await.expect("only the bee goes");
+    assert_eq!(result_text(&mut database.session(), "SELECT * FROM trips").await, "1|5|2");
+}
