@@ -14,6 +14,7 @@
 //! The runtime has no timers and no sockets of its own, because they would depend on real time.
 
 use crate::clocks::check_nodes;
+use crate::connect::open_main;
 use crate::error::OpenError;
 use crate::faults::{Faults, Faulty};
 use crate::universe::{Builder, Universe};
@@ -22,7 +23,7 @@ use futures::future::{Either, select};
 use parking_lot::Mutex;
 use sim::options::Options;
 use sim::program::ProgramWorld;
-use sql::{Database, Databases, MAIN, SqlError};
+use sql::{Database, Databases, SqlError};
 use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
@@ -349,6 +350,6 @@ impl Processes {
         let clock = Arc::new(port.clone());
         let transport = Arc::new(Faulty::new(port, clock.clone(), self.faults.clone()));
         let client = Client::new(transport, clock, Arc::new(SharedLayout::default()), config);
-        Databases::simulated(client).open(MAIN).await
+        open_main(&Databases::simulated(client)).await
     }
 }

@@ -150,7 +150,7 @@ impl Cluster {
         // Use schema leases (S1), because other clients may change the schema.
         let raise = Some(control.clone().raise());
         let databases = Databases::new(client.clone(), Options::shared(), raise);
-        let database = databases.open(MAIN).await.map_err(ConnectError::NotServing)?;
+        let database = open_main(&databases).await.map_err(ConnectError::NotServing)?;
         Ok(Cluster { control, client, clock, database, tasks, _host: host })
     }
 
@@ -373,6 +373,14 @@ async fn own_clock(
             Err(_) => tokio::time::sleep(CLOCK_POLL_EVERY).await,
         }
     }
+}
+
+/// Opens `main` in a universe of other processes. Meanwhile the client learns where the keys are,
+/// because a commit that goes to their former group is aborted.
+pub(crate) async fn open_main(databases: &Arc<Databases>) -> Result<Arc<Database>, SqlError> {
+    let layout = Box::pin(databases.client().look_up_layout());
+    // Without the layout, the client still learns each move from such an abort.
+    futures::future::join(databases.open(MAIN), layout).await.0
 }
 
 fn make_client(remote: Remote, clock: ClusterClock, map: &UniverseMap) -> Client {
