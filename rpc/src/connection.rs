@@ -6,6 +6,9 @@
 //! calls wait for the same attempt. After a failure, calls fail immediately until the next attempt
 //! is due.
 //!
+//! Control requests measure the round trip to their target. If it is distant, they and its
+//! connection attempts get three round trips beyond their time limits.
+//!
 //! ## Levels
 //! Every reply announces the newest level that the server reads (E2). If a request or its reply
 //! needs more than the open connection has announced, the call first asks the server for the time.
@@ -41,6 +44,7 @@ use proto::Error;
 use proto::control::{ControlReply, ControlRequest};
 use proto::level::{TooNew, Word};
 use proto::request::{Reply, Request};
+use proto::round_trip::{FAR, RoundTrip};
 use proto::terms::Call;
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
@@ -54,6 +58,7 @@ use tokio::runtime::Handle;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 use tonic::{Code, Status};
+use truetime::Timestamp;
 
 /// The timeout for one connection attempt. TCP, TLS and the greeting each take a round trip.
 pub const DIAL_WITHIN: Duration = Duration::from_secs(2);
@@ -123,6 +128,8 @@ struct Inner {
     large: Targets,
     /// Adds jitter to the backoff, so that processes do not all reconnect at the same time.
     rng: Mutex<SmallRng>,
+    /// The origin of the times in [`Entry::round_trip`].
+    created: Instant,
 }
 
 /// The levels that a call needs.
@@ -142,6 +149,8 @@ struct Entry {
     /// Whether the connection is for requests that are too large for a frame.
     is_for_large: bool,
     state: Mutex<State>,
+    /// This outlasts a connection.
+    round_trip: Mutex<RoundTrip>,
 }
 
 #[derive(Default)]
@@ -199,6 +208,7 @@ impl Connections {
             targets,
             large,
             rng,
+            created: Instant::now(),
         };
         Connections { inner: Arc::new(inner) }
     }
@@ -306,7 +316,8 @@ impl Connections {
     /// Sends a control request.
     ///
     /// # Errors
-    /// See [`CallError`]. Returns [`CallError::Lost`] if `within` elapses.
+    /// See [`CallError`]. Returns [`CallError::Lost`] if `within` elapses, and for a distant target
+    /// three round trips.
     pub fn control(
         &self,
         to: &Target,
@@ -316,9 +327,17 @@ impl Connections {
         // A server answers at the level of the request, and `JoinedAt` needs level 2.
         let reply = if matches!(request, ControlRequest::Join(_)) { 2 } else { 1 };
         let needs = Needs { request: request.level(), reply };
-        self.clone()
-            .call(Procedure::Control, to.clone(), self.inner.seal(request), needs, within)
-            .boxed()
+        let (inner, entry) = (self.inner.clone(), self.inner.entry(to, false));
+        let (sealed, within) = (inner.seal(request), within.saturating_add(entry.extra_time()));
+        let call = self.clone().call(Procedure::Control, to.clone(), sealed, needs, within);
+        async move {
+            let sent = Instant::now();
+            let reply = call.await?;
+            let now_us = u64::try_from(inner.created.elapsed().as_micros()).unwrap_or(u64::MAX);
+            entry.round_trip.lock().record(sent.elapsed(), Timestamp::from_micros(now_us));
+            Ok(reply)
+        }
+        .boxed()
     }
 
     async fn call<T: DeserializeOwned>(
@@ -526,8 +545,8 @@ impl Inner {
         let inner = self.clone();
         let runtime = self.runtime.get().cloned().unwrap_or_else(Handle::current);
         runtime.spawn(async move {
-            let is_for_large = entry.is_for_large;
-            let dialled = dial_for_calls(&to, &inner.security, is_for_large, DIAL_WITHIN).await;
+            let within = DIAL_WITHIN + inner.entry(&to, false).extra_time();
+            let dialled = dial_for_calls(&to, &inner.security, entry.is_for_large, within).await;
             inner.finish(&entry, &dialled);
             done.send_replace(Some(dialled));
         });
@@ -553,6 +572,12 @@ impl Inner {
 }
 
 impl Entry {
+    /// The time that a new connection takes if the target is distant.
+    fn extra_time(&self) -> Duration {
+        let round_trip = self.round_trip.lock().get();
+        if round_trip < FAR { Duration::ZERO } else { 3 * round_trip }
+    }
+
     /// Removes a broken connection, unless a new one has already replaced it.
     fn remove(&self, dialled: &Dialled<Client>) {
         let mut state = self.state.lock();

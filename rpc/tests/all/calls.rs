@@ -323,6 +323,20 @@ async fn other_versions_and_unknown_messages_are_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_time_limit_of_a_control_request_grows_with_the_round_trip() {
+    let node = Node::start(Plan::new(1)).await;
+    let (connections, faults) = connections();
+    let to = Target::node(NodeId(1), node.address());
+    faults.set(vec![LinkFault { to: NodeId(1), delay_ms: 1_000, ..LinkFault::default() }]);
+    let ask = |within| connections.control(&to, &ControlRequest::Now, within);
+    let short = Duration::from_millis(900);
+    assert!(matches!(ask(short).await, Err(CallError::Lost { .. })), "nothing is measured yet");
+    ask(LONG).await.expect("an answer");
+    ask(short).await.expect("it waits three round trips more");
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn injected_faults_apply_to_calls() {
     let node = Node::start(Plan::new(1)).await;
     let (connections, faults) = connections();
