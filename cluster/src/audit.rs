@@ -13,8 +13,9 @@
 //! Such nodes may return pages of different lengths.
 
 use crate::driver::{has_all_heartbeats, start};
-use crate::root::{ALIVE_FOR, Root};
+use crate::root::Root;
 use placement::{Action, Step};
+use proto::control::Heartbeat;
 use proto::request::Members;
 use proto::{Fragment, GroupId, Key, KeyRange, NodeId};
 use std::sync::Arc;
@@ -131,8 +132,8 @@ async fn compare_next(root: &Arc<Root>, round: &mut Round) -> bool {
 /// progress.
 fn steady_members(root: &Root, group: GroupId) -> Option<Members> {
     let state = root.state.lock();
-    let mut beats = state.heartbeats.values().filter(|(at, _)| at.elapsed() < ALIVE_FOR);
-    let changes = beats.any(|(_, beat)| beat.changing.iter().any(|(of, _)| *of == group));
+    let changes_it = |beat: &Heartbeat| beat.changing.iter().any(|(of, _)| *of == group);
+    let changes = state.recent_heartbeats().any(changes_it);
     if changes || state.pending.contains_key(&group) {
         return None;
     }

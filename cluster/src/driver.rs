@@ -9,6 +9,7 @@ use proto::control::ControlReply;
 use proto::request::{Body, Members};
 use proto::universe::{NodeInfo, NodeState, UniverseMap};
 use proto::{Error, GroupId, Key, NodeId, Slot};
+use spanserver::Server;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -73,6 +74,8 @@ pub(crate) async fn run(root: Arc<Root>) {
             read = Some((written, Instant::now()));
             create_replicas(&root).await;
         }
+        let round_trips = root.node.inspect(Server::round_trip).await;
+        root.state.lock().round_trip = round_trips.into_iter().max().unwrap_or_default();
         root.state.lock().leads_since.get_or_insert_with(Instant::now);
         if !has_all_heartbeats(&root) {
             continue;
@@ -105,8 +108,10 @@ pub(crate) async fn why(root: &Root, group: GroupId) -> Result<ControlReply, Err
 /// Whether this node has been the root group leader long enough to have received a heartbeat from
 /// every live node. Also `true` while the plan needs no heartbeats ([`is_founding`]).
 pub(crate) fn has_all_heartbeats(root: &Root) -> bool {
-    let since = root.state.lock().leads_since;
-    since.is_some_and(|since| since.elapsed() >= COLLECT_FOR) || is_founding(&root.map_cache.get())
+    let is_founding = is_founding(&root.map_cache.get());
+    let state = root.state.lock();
+    let has_collected = |since: Instant| since.elapsed() >= state.at_a_distance(COLLECT_FOR);
+    is_founding || state.leads_since.is_some_and(has_collected)
 }
 
 /// For each new group without a known leader, asks the group's first members to create their
@@ -144,11 +149,12 @@ async fn situation(root: &Root) -> Situation {
     let nodes = map.nodes.values().map(|info| (info.node, node(info))).collect();
     let mut state = root.state.lock();
     let now = Instant::now();
+    let alive_for = state.at_a_distance(ALIVE_FOR);
     let LeaderState { pending, attempts, heartbeats, .. } = &mut *state;
     let mut leaders: BTreeMap<GroupId, NodeId> = BTreeMap::new();
     let mut changing: BTreeMap<GroupId, &Members> = BTreeMap::new();
     for (at, beat) in heartbeats.values() {
-        if at.elapsed() < ALIVE_FOR {
+        if at.elapsed() < alive_for {
             leaders.extend(beat.leads.iter().map(|group| (*group, beat.node)));
             changing.extend(beat.changing.iter().map(|(group, desired)| (*group, desired)));
         }
@@ -239,7 +245,8 @@ pub(crate) fn start(root: &Arc<Root>, step: Step) {
         if desired.is_some() {
             *state.attempts.entry(group).or_default() += 1;
         }
-        state.pending.insert(group, (Instant::now() + within, desired));
+        let until = Instant::now() + state.at_a_distance(within);
+        state.pending.insert(group, (until, desired));
     }
     let root = root.clone();
     tokio::spawn(async move {

@@ -5,14 +5,15 @@ use proto::request::{Body, GroupStatus, Request};
 use proto::universe::NodeState;
 use proto::{GroupId, NodeId};
 use rpc::links::Links;
+use spanserver::Server;
 use spanserver::runtime::Node;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 /// How often to check which groups this node still leads.
 const POLL_EVERY: Duration = Duration::from_millis(50);
-/// How long to wait before retrying a transfer that has not succeeded.
-const RETRY_AFTER: Duration = Duration::from_millis(1_500);
+/// A group gives up a transfer after about one lease. The next attempt follows this much later.
+const RETRY_AFTER: Duration = Duration::from_secs(1);
 /// The time limit for a group to begin a leadership transfer.
 const BEGIN_TIMEOUT_US: u64 = 5_000_000;
 
@@ -69,9 +70,11 @@ impl<'a> HandOver<'a> {
         });
         let led: Vec<GroupStatus> = led.collect();
         let connected = self.links.report();
+        let lease_ms = self.node.inspect(Server::lease_ms).await.into_iter().max().unwrap_or(0);
+        let retry_after = Duration::from_millis(lease_ms) + RETRY_AFTER;
         for (turn, status) in led.iter().enumerate() {
             let tried = self.transfers.get(&status.group).copied();
-            if tried.is_some_and(|(at, _)| at.elapsed() < RETRY_AFTER) {
+            if tried.is_some_and(|(at, _)| at.elapsed() < retry_after) {
                 continue;
             }
             // Each attempt picks a different target.

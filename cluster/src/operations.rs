@@ -2,7 +2,7 @@
 //! groups. An operation that fails is planned again and resumes where it stopped.
 
 use crate::operation_state::KeyMove;
-use crate::root::{ALIVE_FOR, Root};
+use crate::root::Root;
 use crate::rows;
 use futures::future::join_all;
 use placement::{Cause, Fragment, Sample};
@@ -30,8 +30,7 @@ pub(crate) async fn fragments(root: &Root, limits: &placement::Limits) -> Vec<Fr
     let (layout, placement_options) = (root.layout.get(), root.placement_options.lock().clone());
     let usage: Vec<RangeUsage> = {
         let state = root.state.lock();
-        let beats = state.heartbeats.values().filter(|(at, _)| at.elapsed() < ALIVE_FOR);
-        beats.flat_map(|(_, beat)| beat.usage.iter().cloned()).collect()
+        state.recent_heartbeats().flat_map(|beat| beat.usage.iter().cloned()).collect()
     };
     let mut all = Vec::new();
     {

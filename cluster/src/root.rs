@@ -30,8 +30,8 @@ use std::sync::atomic::AtomicU64;
 use std::time::{Duration, Instant};
 use txn::client::{Client, Placements, SharedLayout};
 
-/// A node counts as dead if it has sent no heartbeat for this long. Placement, status output and
-/// operator commands use this limit. Data replication does not.
+/// A near node counts as dead if it has sent no heartbeat for this long. Placement, status output
+/// and operator commands use this limit. Data replication does not.
 pub(crate) const ALIVE_FOR: Duration = Duration::from_secs(4);
 
 /// The state that the root group leader keeps only in memory.
@@ -49,6 +49,25 @@ pub(crate) struct LeaderState {
     pub attempts: BTreeMap<GroupId, u32>,
     /// The nodes that hand back the leaderships that placement has assigned to them.
     pub leader_backoff: LeaderBackoff,
+    /// The longest round trip between the servers.
+    pub round_trip: Duration,
+}
+
+impl LeaderState {
+    /// Extends a wait by the time in which a distant node connects and gets an answer.
+    pub fn at_a_distance(&self, wait: Duration) -> Duration {
+        wait + 4 * self.round_trip
+    }
+
+    /// Whether a node that has sent a heartbeat at this time counts as alive.
+    pub fn is_recent(&self, at: Instant) -> bool {
+        at.elapsed() < self.at_a_distance(ALIVE_FOR)
+    }
+
+    /// The heartbeats of the nodes that count as alive.
+    pub fn recent_heartbeats(&self) -> impl Iterator<Item = &Heartbeat> {
+        self.heartbeats.values().filter(|(at, _)| self.is_recent(*at)).map(|(_, beat)| beat)
+    }
 }
 
 /// The duties of the root group leader; see the [module documentation](self).
@@ -239,8 +258,8 @@ impl Root {
     pub async fn hot(&self, with_keys: bool) -> Result<ControlReply, Error> {
         self.check_leader().await?;
         let state = self.state.lock();
-        let beats = state.heartbeats.values().filter(|(at, _)| at.elapsed() < ALIVE_FOR);
-        let mut all: Vec<_> = beats.flat_map(|(_, beat)| beat.usage.iter().cloned()).collect();
+        let beats = state.recent_heartbeats();
+        let mut all: Vec<_> = beats.flat_map(|beat| beat.usage.iter().cloned()).collect();
         all.sort_by_key(|usage| std::cmp::Reverse((usage.rate, usage.bytes)));
         for usage in all.iter_mut().filter(|_| !with_keys) {
             (usage.middle, usage.writes, usage.reads) = Default::default();
@@ -256,16 +275,17 @@ impl Root {
         if !map.nodes.contains_key(&lost) {
             return Err(unknown(&map, lost));
         }
-        let (leads_since, heard) = {
+        let (is_new_leader, is_heard) = {
             let state = self.state.lock();
-            (state.leads_since, state.heartbeats.get(&lost).map(|(at, _)| *at))
+            let is_heard = state.recent_heartbeats().any(|beat| beat.node == lost);
+            (state.leads_since.is_none_or(|since| state.is_recent(since)), is_heard)
         };
-        if leads_since.is_none_or(|since| since.elapsed() < ALIVE_FOR) {
+        if is_new_leader {
             return refused(
                 "the state of the nodes is not known yet; try again in a few seconds".into(),
             );
         }
-        if heard.is_some_and(|at| at.elapsed() < ALIVE_FOR) {
+        if is_heard {
             return refused(format!("{lost} is alive; drain and stop it first"));
         }
         if let Some(by) = by {
@@ -290,7 +310,7 @@ impl Root {
     pub fn is_alive(&self, node: NodeId) -> bool {
         let state = self.state.lock();
         let beat = state.heartbeats.get(&node);
-        beat.is_some_and(|(at, beat)| at.elapsed() < ALIVE_FOR && beat.has_time && !beat.stopping)
+        beat.is_some_and(|(at, beat)| state.is_recent(*at) && beat.has_time && !beat.stopping)
     }
 }
 
