@@ -40,6 +40,11 @@ impl Ambient {
         self.now().since(earlier)
     }
 
+    /// Extends a time limit by so many of the client's longest round trips.
+    pub fn with_round_trips(&self, limit: Duration, count: u32) -> Duration {
+        limit + count * self.client.router().longest_round_trip()
+    }
+
     pub async fn sleep(&self, duration: Duration) {
         self.client.pause(duration).await;
     }

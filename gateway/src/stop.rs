@@ -35,9 +35,9 @@ use tonic::Status;
 
 /// How often a stopping server looks for open transactions.
 const LOOK_EVERY: Duration = Duration::from_millis(10);
-/// The least time that commits in progress get.
+/// The least time that commits in progress get, besides five round trips.
 const COMMITS_WAIT_MIN: Duration = Duration::from_secs(1);
-/// How long storing the outcomes may take.
+/// How long storing the outcomes may take, besides ten round trips.
 const STORE_WITHIN: Duration = Duration::from_secs(3);
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -69,7 +69,7 @@ impl Gateway {
     /// `grace` to end. Commits that are then in progress get the same time again.
     #[doc(hidden)]
     pub async fn stop(&self, grace: Duration) {
-        let Gateway { stop, transactions, registry, .. } = self;
+        let Gateway { stop, transactions, registry, ambient, .. } = self;
         stop.phase.send_replace(Phase::Finishing);
         transactions.refuse_new();
         let finished = async {
@@ -87,11 +87,13 @@ impl Gateway {
             transactions.abort_unused().await;
             stop.commits.closed().await;
         };
-        if timeout(grace.max(COMMITS_WAIT_MIN), committed).await.is_err() {
+        let commits_wait = grace.max(ambient.with_round_trips(COMMITS_WAIT_MIN, 5));
+        if timeout(commits_wait, committed).await.is_err() {
             tracing::warn!("some commits have not ended; their clients may not learn the outcome");
         }
         let late = |_| Err(Status::deadline_exceeded("no answer in time"));
-        let stored = timeout(STORE_WITHIN, transactions.store_outcomes(registry)).await;
+        let store_within = ambient.with_round_trips(STORE_WITHIN, 10);
+        let stored = timeout(store_within, transactions.store_outcomes(registry)).await;
         if let Err(status) = stored.unwrap_or_else(late) {
             tracing::warn!("cannot store the outcomes of transactions: {}", status.message());
         }

@@ -24,7 +24,7 @@ const ROWS: &str = "stopped/";
 const KEPT_FOR: Duration = Duration::from_secs(3_600);
 /// Maximum number of commits in a row.
 const COMMITS_MAX: usize = 10_000;
-/// How long each step of ending a transaction may take.
+/// How long each step of ending a transaction may take, besides two round trips.
 const END_WITHIN: Duration = Duration::from_millis(500);
 const REASON: &str = "The server that began the transaction has stopped";
 
@@ -119,9 +119,10 @@ impl Transactions {
 
 /// Ends a transaction. Returns its number if it is certain that it never commits.
 async fn end(open: &Arc<OpenTransaction>) -> Option<u64> {
+    let limit = open.ambient.with_round_trips(END_WITHIN, 2);
     // A request that still uses the transaction may be a commit, so only the locks are released.
-    if open.ambient.within(END_WITHIN, open.lock()).await.is_none() {
-        open.ambient.within(END_WITHIN, open.rollback()).await;
+    if open.ambient.within(limit, open.lock()).await.is_none() {
+        open.ambient.within(limit, open.rollback()).await;
         return None;
     }
     let settled = async {
@@ -131,7 +132,7 @@ async fn end(open: &Arc<OpenTransaction>) -> Option<u64> {
         let _ = guard.settled().await;
         matches!(guard.turn.state, State::Aborted(..))
     };
-    open.ambient.within(END_WITHIN, settled).await?.then_some(open.number)
+    open.ambient.within(limit, settled).await?.then_some(open.number)
 }
 
 /// Looks up the commit of a transaction that another process has begun. Returns `None` if the
