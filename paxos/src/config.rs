@@ -29,7 +29,7 @@ pub struct Limits {
     /// The maximum number of entries per message.
     pub message_slots: usize,
     /// The maximum number of unacknowledged entries per member. The last message may exceed the
-    /// limit.
+    /// limit. It grows with the round trip, as does `ahead_bytes`.
     pub ahead_slots: u64,
     /// The maximum total size of unacknowledged entries per member. The last message may exceed the
     /// limit.

@@ -11,8 +11,10 @@ use crate::replica::{Replica, Role};
 use crate::transfer::Transfer;
 use bytes::Bytes;
 use proto::plant::{Plant, planted};
+use proto::round_trip::window_factor;
 use proto::{Ballot, NodeId, Slot};
 use std::collections::BTreeMap;
+use std::time::Duration;
 use truetime::{Interval, Timestamp};
 
 /// The maximum total size of the entries in a probe, in bytes.
@@ -223,7 +225,11 @@ impl Replica {
         let limits = &self.config.limits;
         let log = &self.acceptor.log;
         let room = match &mut peer.mode {
-            Mode::Replicate => peer.has_room(limits.ahead_slots, limits.ahead_bytes),
+            Mode::Replicate => {
+                let factor = window_factor(Duration::from_micros(self.round_trip_us));
+                let slots_max = limits.ahead_slots.saturating_mul(factor.into());
+                peer.has_room(slots_max, limits.ahead_bytes.saturating_mul(factor as usize))
+            }
             Mode::Probe { again_after } => {
                 let again = heartbeat || now.after(*again_after);
                 if !again {

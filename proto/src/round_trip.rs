@@ -9,6 +9,15 @@ const PERIOD: Duration = Duration::from_secs(2);
 pub const ROUND_TRIP_MAX: Duration = Duration::from_secs(1);
 /// Below this round trip, two machines count as neighbours.
 pub const FAR: Duration = Duration::from_millis(10);
+/// A window of the basic size fills a link with this round trip.
+const WINDOW_SPAN: Duration = Duration::from_millis(100);
+/// Windows stop growing here, because they must fit into the queue of a link.
+const WINDOWS_MAX: u32 = 5;
+
+/// The factor for a window of data in flight, which keeps its throughput at a distance.
+pub fn window_factor(round_trip: Duration) -> u32 {
+    (1..WINDOWS_MAX).find(|factor| round_trip < WINDOW_SPAN * *factor).unwrap_or(WINDOWS_MAX)
+}
 
 /// The shortest recent time for an answer. Queues, locks and disks only add to a round trip, so the
 /// shortest time is the best estimate.
@@ -39,6 +48,12 @@ impl RoundTrip {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn windows_grow_with_the_round_trip_up_to_a_limit() {
+        let factors = [0, 99, 100, 220, 400, 1_000].map(Duration::from_millis).map(window_factor);
+        assert_eq!(factors, [1, 1, 2, 3, 5, 5]);
+    }
 
     #[test]
     fn the_estimate_falls_at_once_and_rises_after_two_periods() {

@@ -31,6 +31,7 @@ use relay::Unrelayed;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
+use std::time::Duration;
 use truetime::key::Key;
 use truetime::{Interval, Status, Timestamp};
 use txn::server::{MinNext, Purpose, ReadJob, ReadTag, RequestId, Scan};
@@ -424,6 +425,12 @@ impl Server {
     #[doc(hidden)]
     pub fn lease_ms(&self) -> u64 {
         self.pacer.lease_ms
+    }
+
+    /// The longest round trip that this server or a peer has measured.
+    #[doc(hidden)]
+    pub fn round_trip(&self) -> Duration {
+        Duration::from_millis(self.pacer.round_trip_ms)
     }
 
     /// Fixes the length of votes for one step. Votes of earlier steps may leave in it too (L8).

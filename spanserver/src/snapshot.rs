@@ -9,14 +9,16 @@ use crate::storage::{Engine, Pinned, StorageError, WriteOp};
 use bytes::Bytes;
 use paxos::{Base, ChunkContent, ChunkWanted, SnapshotId};
 use proto::command::{PrepareRecord, Retention};
+use proto::round_trip::window_factor;
 use proto::stamp::Stamps;
 use proto::{GroupId, Key, TxnId, Value, codec};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use std::time::Duration;
 use truetime::Timestamp;
 use txn::server::{Holdings, OutcomeRecord, Replicated};
 
-/// The approximate size of a part in bytes.
+/// The approximate size of a part in bytes. One part is in flight, so it grows with the round trip.
 const PART_BYTES: usize = 512 << 10;
 /// Maximum number of meta records per part.
 const PART_RECORDS: usize = 4_096;
@@ -64,6 +66,8 @@ struct View {
     tables: Vec<Piece>,
     /// The start position of every part read so far, followed by that of the next part.
     places: Vec<Place>,
+    /// This never changes, because a part that is read again must end at the same place.
+    part_bytes: usize,
 }
 
 /// The pinned views from which a server sends snapshots. They are kept only in memory, because a
@@ -71,9 +75,16 @@ struct View {
 #[derive(Default)]
 pub struct Pins {
     views: BTreeMap<(GroupId, SnapshotId), View>,
+    round_trip: Duration,
 }
 
 impl Pins {
+    /// Sets the round trip from which later snapshots take the size of their parts.
+    #[doc(hidden)]
+    pub fn set_round_trip(&mut self, round_trip: Duration) {
+        self.round_trip = round_trip;
+    }
+
     /// Reads a snapshot part. Before the call, execute the operations in
     /// [`Output::apply`](crate::Output::apply) from the same step.
     ///
@@ -89,7 +100,8 @@ impl Pins {
         let view = match self.views.entry((group, id)) {
             std::collections::btree_map::Entry::Occupied(view) => view.into_mut(),
             std::collections::btree_map::Entry::Vacant(position) => {
-                position.insert(View::pin(engine, group)?)
+                let part_bytes = PART_BYTES * window_factor(self.round_trip) as usize;
+                position.insert(View::pin(engine, group, part_bytes)?)
             }
         };
         let base = view.base.clone();
@@ -118,7 +130,7 @@ impl Pins {
 }
 
 impl View {
-    fn pin(engine: &dyn Engine, group: GroupId) -> Result<View, StorageError> {
+    fn pin(engine: &dyn Engine, group: GroupId, part_bytes: usize) -> Result<View, StorageError> {
         let pinned = engine.pin()?;
         let view = pinned.as_ref();
         let position = meta::applied(view, group)?.position;
@@ -135,7 +147,7 @@ impl View {
         tables.extend(stamps.into_iter().map(|(txn, stamps)| Piece::Stamps(txn, stamps)));
         tables.extend(outcomes.into_iter().map(|(txn, record)| Piece::Outcome(txn, record)));
         let base = Base { position, configured_at, configuration };
-        Ok(View { pinned, base, tables, places: vec![Place::Tables(0)] })
+        Ok(View { pinned, base, tables, places: vec![Place::Tables(0)], part_bytes })
     }
 
     fn part(&mut self, group: GroupId, index: u64) -> Result<ChunkContent, StorageError> {
@@ -165,14 +177,14 @@ impl View {
         Ok(ChunkContent { data: Bytes::from(codec::encode(&pieces)), last })
     }
 
-    /// Adds the versions after `after` to a part, up to about `PART_BYTES`.
+    /// Adds the versions after `after` to a part, up to about `part_bytes`.
     fn versions(
         &self,
         group: GroupId,
         after: Option<(Key, Timestamp)>,
         pieces: &mut Vec<Piece>,
     ) -> Result<Next, StorageError> {
-        let page = self.pinned.read_versions(group, after.as_ref(), PART_BYTES)?;
+        let page = self.pinned.read_versions(group, after.as_ref(), self.part_bytes)?;
         let end = page.versions.last().map(|(key, at, _)| (key.clone(), *at)).or(after);
         pieces.extend(page.versions.into_iter().map(|(k, at, value)| Piece::Version(k, at, value)));
         Ok(Next { place: Place::Versions(end), last: page.done })
@@ -220,5 +232,35 @@ impl IncomingSnapshot {
                 }
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::storage::{Durability, Memory};
+    use proto::{Ballot, NodeId};
+
+    #[test]
+    fn parts_grow_with_the_round_trip_but_not_within_a_snapshot() {
+        let (engine, group) = (Memory::new(), GroupId(1));
+        meta::found(&engine, [group], &[NodeId(1)]).unwrap();
+        let version = |number: u32| WriteOp::PutVersion {
+            group,
+            key: Key::copy_from_slice(&number.to_be_bytes()),
+            at: Timestamp::from_micros(1),
+            value: Some(vec![0; 10_000].into()),
+        };
+        engine.write(&Vec::from_iter((0..400).map(version)), Durability::Synced).unwrap();
+        let mut pins = Pins::default();
+        let first_part = |(number, round_trip_ms)| {
+            pins.set_round_trip(Duration::from_millis(round_trip_ms));
+            let id = SnapshotId { ballot: Ballot::default(), number };
+            match pins.read(&engine, group, ChunkWanted { id, index: 0, empty: false }) {
+                Ok(Event::ChunkRead { data, .. }) => (data.len() + PART_BYTES / 2) / PART_BYTES,
+                _ => panic!("the part was not read"),
+            }
+        };
+        assert_eq!([(1, 2), (1, 400), (2, 400)].map(first_part), [1, 1, 5]);
     }
 }

@@ -6,3 +6,4 @@ mod exhaustive;
 mod long_copy;
 mod schedules;
 mod scripts;
+mod window;

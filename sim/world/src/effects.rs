@@ -13,7 +13,7 @@ use proto::request::{Found, Reply, ReplyBody};
 use proto::{Error, GroupId, NodeId, Seat};
 use rand::Rng;
 use spanserver::storage::{Step, WriteOp};
-use spanserver::{Actions, Answer, Envelope, Event, Input, Message, Output, Persist};
+use spanserver::{Actions, Answer, Envelope, Event, Input, Message, Output, Persist, Server};
 use std::collections::VecDeque;
 use truetime::{ClockError, Status};
 use txn::server::{Purpose, ReadJob, ReadTag, Scan};
@@ -138,7 +138,8 @@ impl World {
                 Ok(())
             }
             Effect::Chunk(group, desired) => {
-                let SimNode { pins, engine, .. } = self.node(node);
+                let SimNode { pins, engine, server, .. } = self.node(node);
+                pins.set_round_trip(server.as_ref().map(Server::round_trip).unwrap_or_default());
                 let event = pins.read(engine.as_ref(), group, desired).expect("memory reads");
                 let delay = self.disk.random_range(5_000..500_000);
                 self.schedule(delay, Action::Come { node, life, event });

@@ -377,6 +377,7 @@ impl Shard<'_> {
             self.pins.forget(group, id);
         }
         for (group, wanted) in out.chunks {
+            self.pins.set_round_trip(self.server.round_trip());
             match self.pins.read(self.engine, group, wanted) {
                 Ok(event) => done.push(event),
                 Err(error) => fatal("reading a snapshot", &error),
