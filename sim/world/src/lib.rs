@@ -37,6 +37,7 @@
 //! - [`timekeeping`]: clocks that time daemons synchronize with masters, which may lie.
 //! - [`program`]: a world that a program uses through the `client` crate.
 //! - [`run`]: runs many seeds in parallel. [`tally`]: counters. [`trace`]: the trace notation.
+//!   `shrink`: reduces a failing run.
 //!
 //! ## What is absent, on purpose
 //! The world does not simulate full disks, or network cuts between clients and servers. This crate
@@ -74,6 +75,7 @@ mod recording;
 pub mod run;
 pub mod scenario;
 pub mod schema;
+mod shrink;
 mod shutdowns;
 pub mod stage;
 mod state;
@@ -95,6 +97,7 @@ pub mod world;
 pub mod internal {
     pub use crate::program::notebook::Notebook;
     pub use crate::recording::{Hop, Recording, Sample};
+    pub use crate::shrink::{Case, edited, shorter, shrink};
     pub use crate::surroundings::{Party, Replicas, Surroundings};
     pub use crate::trace::only_transaction;
 }

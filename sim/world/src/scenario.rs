@@ -201,12 +201,26 @@ pub fn options(scenario: Scenario, seed: u64) -> Options {
 /// # Errors
 /// The first violation.
 pub fn run(scenario: Scenario, seed: u64, trace: bool) -> Result<Report, Violation> {
-    if scenario.workload() == Kind::Tables {
-        return schema::run(scenario, seed, trace);
-    }
-    let options = options(scenario, seed);
+    run_with(options(scenario, seed), seed, trace)
+}
+
+/// Like [`run`], with other options than the seed would draw.
+///
+/// # Errors
+/// The first violation.
+#[doc(hidden)]
+pub fn run_with(options: Options, seed: u64, trace: bool) -> Result<Report, Violation> {
+    let scenario = options.scenario;
     if trace {
         println!("seed {seed}: {options}");
+    }
+    if scenario.workload() == Kind::Tables {
+        return schema::run_in(
+            &mut World::new(seed, options.clone(), trace),
+            scenario,
+            seed,
+            options,
+        );
     }
     let workload = workloads::of(&options);
     let mut world = World::new(seed, options, trace);

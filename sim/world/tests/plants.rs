@@ -9,7 +9,7 @@ use meridian_world::history::Violation;
 use meridian_world::options::Options;
 use meridian_world::plants::{CONTROLS, SEEDS};
 use meridian_world::scenario::{Report, Scenario};
-use meridian_world::{run, schema, terms};
+use meridian_world::{run, scenario, terms};
 use proto::plant::{Fault, plant, plant_fault};
 
 /// Finds a seed with which the checker notices the planted fault. Then removes the fault, and
@@ -37,7 +37,7 @@ fn far_apart(seed: u64) -> Result<Report, Violation> {
         safety_us: 120_000_000,
         ..Options::program(3, 2)
     };
-    schema::run_with(options, seed)
+    scenario::run_with(options, seed, false)
 }
 
 #[test]

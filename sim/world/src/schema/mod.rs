@@ -72,17 +72,8 @@ pub fn run(scenario: Scenario, seed: u64, trace: bool) -> Result<Report, Violati
     run_in(&mut World::new(seed, options.clone(), trace), scenario, seed, options)
 }
 
-/// Like [`run`], with other options than the seed would draw.
-///
-/// # Errors
-/// The first violation.
-#[doc(hidden)]
-pub fn run_with(options: Options, seed: u64) -> Result<Report, Violation> {
-    run_in(&mut World::new(seed, options.clone(), false), options.scenario, seed, options)
-}
-
 /// Runs one seed in a new world with the given options.
-fn run_in(
+pub(crate) fn run_in(
     world: &mut World,
     scenario: Scenario,
     seed: u64,
