@@ -28,7 +28,8 @@
 //! - [`crash_points`]: the points in a commit at which leaders are disturbed (`disturbances`).
 //! - [`history`]: the recorded client operations, and the checker that verifies their order.
 //!   [`checkers`]: one file per checked property. `step_checks` runs some of the checkers after
-//!   every step. [`plants`]: which checker must detect each planted fault.
+//!   every step. [`plants`]: which checker must detect each planted fault. `probe`: the client
+//!   that checks progress.
 //! - [`stage`]: the world in which an experiment of `meridian-lab` begins.
 //!   [`controls`]: how an experiment controls a world. [`verdicts`]: violations, which either end a
 //!   run or are collected.
@@ -70,6 +71,7 @@ mod node;
 pub mod operator;
 pub mod options;
 pub mod plants;
+mod probe;
 pub mod program;
 mod recording;
 pub mod run;
@@ -95,6 +97,7 @@ pub mod world;
 /// What other crates of the workspace need. It is not part of the API.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::probe::{After, Probe};
     pub use crate::program::notebook::Notebook;
     pub use crate::recording::{Hop, Recording, Sample};
     pub use crate::shrink::{Case, edited, shorter, shrink};

@@ -272,6 +272,7 @@ pub(crate) fn play(
     }
     let finished = world.run(options.safety_us)?;
     calm_down(&mut world, &desk, &options)?;
+    let probe = world.start_probe();
     if !finished {
         let done = world.run(bounds.finish_us)?;
         bounds.finished(done, "to finish after the faults had ended")?;
@@ -293,6 +294,7 @@ pub(crate) fn play(
     if let Orders::Placed(placed) = &*desk.lock() {
         world.judge(spread::check(placed, driver::REPLICAS))?;
     }
+    world.check_progress(probe)?;
     let mut operator = *done.lock();
     if let Some(upgrade) = upgrade {
         world.judge(upgrade.judge())?;

@@ -1,6 +1,23 @@
 //! P8, X10: once a majority is free of faults, service returns within a bound.
 
 use crate::history::Violation;
+use crate::options::Options;
+use std::time::Duration;
+
+/// The time in which a group replaces its leader and commits: a lease, and four round trips (P15).
+pub(crate) fn election_time(options: &Options) -> Duration {
+    Duration::from_micros(lease_us(options) + 4 * round_trip_us(options))
+}
+
+/// The longest lease that the distances explain (L9).
+pub(crate) fn lease_us(options: &Options) -> u64 {
+    (2 * round_trip_us(options) + 1_000 * options.heartbeat_ms()).max(1_000 * options.lease_ms)
+}
+
+/// The longest round trip, with two syncs and the uncertainty of two clocks.
+fn round_trip_us(options: &Options) -> u64 {
+    2 * (options.latency_us.1 + options.sync_us.1 + options.epsilon_us)
+}
 
 /// The time limits that apply once the faults have stopped.
 #[derive(Clone, Copy, Debug)]

@@ -101,6 +101,7 @@ pub(crate) fn run_in(
     let bounds = Bounds { finish_us: 240_000_000, level_us: 60_000_000 };
     let finished = world.run(options.safety_us)?;
     scenario::calm_down(world, &desk, &options)?;
+    let probe = world.start_probe();
     if !finished {
         let done = world.run(bounds.finish_us)?;
         bounds.finished(done, "to finish after the faults had ended")?;
@@ -113,6 +114,7 @@ pub(crate) fn run_in(
     if let Some(violation) = violation {
         world.judge(Err(violation))?;
     }
+    world.check_progress(probe)?;
     let operator = *done.lock();
     Ok(report(world, options, operator, committed, checked))
 }
