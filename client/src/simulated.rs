@@ -22,7 +22,8 @@ use futures::channel::oneshot;
 use futures::future::{Either, select};
 use parking_lot::Mutex;
 use sim::options::Options;
-use sim::program::ProgramWorld;
+use sim::program::{Port, ProgramWorld};
+use sim::world::World;
 use sql::{Database, Databases, SqlError};
 use std::future::Future;
 use std::sync::Arc;
@@ -75,7 +76,13 @@ impl Builder {
     /// Other clocks measure real time, and are rejected.
     pub fn simulated(mut self, seed: u64) -> Simulation {
         self.replicas.get_or_insert(REPLICAS_DEFAULT);
-        Simulation { universe: self, seed, time_limit: TIME_LIMIT_DEFAULT, is_traced: false }
+        Simulation {
+            universe: self,
+            seed,
+            time_limit: TIME_LIMIT_DEFAULT,
+            is_traced: false,
+            options: None,
+        }
     }
 }
 
@@ -88,6 +95,7 @@ pub struct Simulation {
     seed: u64,
     time_limit: Duration,
     is_traced: bool,
+    options: Option<Options>,
 }
 
 /// The result of a run.
@@ -135,6 +143,12 @@ impl Simulation {
     #[doc(hidden)]
     pub fn traced(self, is_traced: bool) -> Simulation {
         Simulation { is_traced, ..self }
+    }
+
+    /// Chooses the servers and their delays, in place of the builder's settings.
+    #[doc(hidden)]
+    pub fn with_options(self, options: Options) -> Simulation {
+        Simulation { options: Some(options), ..self }
     }
 
     /// Runs a program in the universe, on this thread. The program can spawn tasks with
@@ -186,10 +200,10 @@ impl Simulation {
     fn create(&self) -> Result<Processes, OpenError> {
         let description = self.universe.describe()?;
         check_nodes(&self.universe.clocks, description.replicas)?;
-        let options = Options {
+        let options = self.options.clone().unwrap_or_else(|| Options {
             retention_ms: description.retention_s * 1_000,
             ..Options::program(description.replicas, description.groups)
-        };
+        });
         let world = ProgramWorld::new(self.seed, options, &self.universe.clocks);
         let mut world = world.map_err(OpenError::Invalid)?;
         if self.is_traced {
@@ -259,7 +273,7 @@ pub struct SimulatedUniverse {
 
 impl SimulatedUniverse {
     async fn open(processes: Processes) -> Result<SimulatedUniverse, OpenError> {
-        let database = processes.start().await.map_err(OpenError::NotServing)?;
+        let (database, _) = processes.start().await.map_err(OpenError::NotServing)?;
         let databases = database.databases().clone();
         tokio::spawn(async move { databases.work().await });
         Ok(SimulatedUniverse { processes, database })
@@ -275,6 +289,12 @@ impl SimulatedUniverse {
     /// # Errors
     /// The catalog cannot be read.
     pub async fn connect(&self) -> Result<Arc<Database>, SqlError> {
+        Ok(self.processes.start().await?.0)
+    }
+
+    /// Like [`connect`](Self::connect). The port can kill the process.
+    #[doc(hidden)]
+    pub async fn connect_mortal(&self) -> Result<(Arc<Database>, Port), SqlError> {
         self.processes.start().await
     }
 
@@ -307,6 +327,12 @@ impl SimulatedUniverse {
         self.processes.world.lock().operator_counts()
     }
 
+    /// Gives access to the servers and their faults.
+    #[doc(hidden)]
+    pub fn with_world<T>(&self, work: impl FnOnce(&mut World) -> T) -> T {
+        work(self.processes.world.lock().world_mut())
+    }
+
     /// Ends the faults, checks the run for violations and anomalies, and returns its result.
     async fn end<T>(self, value: T) -> Result<SimulatedRun<T>, SimulationError> {
         self.end_faults();
@@ -336,7 +362,7 @@ struct Processes {
 }
 
 impl Processes {
-    async fn start(&self) -> Result<Arc<Database>, SqlError> {
+    async fn start(&self) -> Result<(Arc<Database>, Port), SqlError> {
         let port = self.world.lock().connect();
         let number = u64::from(port.number());
         let config = ClientConfig {
@@ -348,8 +374,8 @@ impl Processes {
             ..ClientConfig::default()
         };
         let clock = Arc::new(port.clone());
-        let transport = Arc::new(Faulty::new(port, clock.clone(), self.faults.clone()));
+        let transport = Arc::new(Faulty::new(port.clone(), clock.clone(), self.faults.clone()));
         let client = Client::new(transport, clock, Arc::new(SharedLayout::default()), config);
-        open_main(&Databases::simulated(client)).await
+        Ok((open_main(&Databases::simulated(client)).await?, port))
     }
 }

@@ -22,7 +22,7 @@ use crate::history::Violation;
 use crate::node::{Action, PendingFault};
 use crate::options::Lasting;
 use crate::tally::{Fault, FaultCount};
-use crate::world::World;
+use crate::world::{World, stream};
 use proto::NodeId;
 use rand::Rng;
 use rand::rngs::SmallRng;
@@ -89,6 +89,11 @@ impl Faults {
             follow_up: false,
             damaged: BTreeSet::new(),
         }
+    }
+
+    /// Makes the next faults independent of the earlier ones.
+    pub fn reseed(&mut self, seed: u64) {
+        [self.rng, self.clocks, self.closings] = [5, 6, 8].map(|concern| stream(seed, concern));
     }
 
     pub fn count(&mut self, fault: Fault) {

@@ -21,7 +21,7 @@
 //! - [`scenario`]: the named scenarios, and how one is run. `terms`: those for reads with terms.
 //! - [`world`]: the queue, nodes and events. Its parts are in `node`, `effects` and `state`.
 //! - [`faults`], `ambush`, `shutdowns`: the injected faults. [`options`]: fault rates. [`network`]:
-//!   links. [`lines`]: link bandwidth.
+//!   links. [`lines`]: link bandwidth. `mishaps`: single faults on demand.
 //! - [`workloads`]: client workloads, one file each. [`schema`]: clients that use tables.
 //!   [`upgrade`]: replaces programs with newer versions. [`operator`]: changes leaders and members.
 //!   `driver`: executes the production planner's plans while nodes join, leave and die.
@@ -66,6 +66,7 @@ mod leader_tests;
 pub mod lines;
 #[cfg(test)]
 mod loss_tests;
+mod mishaps;
 pub mod network;
 mod node;
 pub mod operator;
@@ -97,10 +98,12 @@ pub mod world;
 /// What other crates of the workspace need. It is not part of the API.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::mishaps::Mishap;
     pub use crate::probe::{After, Probe};
     pub use crate::program::notebook::Notebook;
     pub use crate::recording::{Hop, Recording, Sample};
     pub use crate::shrink::{Case, edited, shorter, shrink};
     pub use crate::surroundings::{Party, Replicas, Surroundings};
     pub use crate::trace::only_transaction;
+    pub use crate::workloads::mortal::Death;
 }

@@ -131,9 +131,10 @@ impl Operator {
         done: Arc<Mutex<Done>>,
     ) -> Operator {
         let port = world.client_port();
+        let attempt_ms = (4 * world.options.client_latency_us.1 / 1_000).max(100);
         let config = ClientConfig {
-            attempt_ms: 100,
-            operation_ms: 600,
+            attempt_ms,
+            operation_ms: 6 * attempt_ms,
             seed: seed ^ 1_000,
             ..ClientConfig::default()
         };
@@ -244,7 +245,7 @@ impl Operator {
         self.nodes[self.rng.random_range(0..self.nodes.len())]
     }
 
-    async fn transfer(&mut self, group: GroupId) {
+    pub(crate) async fn transfer(&mut self, group: GroupId) {
         let leader = self.status(group).await.and_then(|status| status.leader);
         let mut to = self.any_node();
         if Some(to) == leader {
@@ -270,7 +271,7 @@ impl Operator {
 
     /// Takes one turn, which sometimes damages or wipes a disk and then changes the members of
     /// `group`.
-    async fn take_turn(&mut self, group: GroupId) {
+    pub(crate) async fn take_turn(&mut self, group: GroupId) {
         if self.lost.is_none() && self.rng.random_bool(self.options.damage) {
             let node = self.any_node();
             let damage = [Damage::Wiped, Damage::Rotten][self.rng.random_range(0..2)];
@@ -302,6 +303,22 @@ impl Operator {
                 target.voters.insert(node);
                 self.change(group, target).await;
             }
+        }
+    }
+
+    /// Wipes a voter's disk if all groups can bear that, and gives the node a new seat in each.
+    pub(crate) async fn replace_disk(&mut self, node: NodeId, groups: &[GroupId]) {
+        if !self.port.damage(node, Damage::Wiped).await {
+            return;
+        }
+        for group in groups {
+            self.change_until_done(*group, |now| without(now, node)).await;
+            self.change_until_done(*group, |now| {
+                let mut target = without(now, node);
+                target.voters.insert(node);
+                target
+            })
+            .await;
         }
     }
 

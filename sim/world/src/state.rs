@@ -62,7 +62,8 @@ impl World {
     /// Whether all members of each group have the same chosen configuration, with no change in
     /// progress. Also requires every process to be running, except on nodes that are permanently
     /// down.
-    pub(crate) fn all_agree_on_members(&self) -> bool {
+    #[doc(hidden)]
+    pub fn all_agree_on_members(&self) -> bool {
         let running = self.servers().count() + self.faults.buried.len() == self.node_ids().len();
         running
             && self.groups.iter().all(|group| {
@@ -170,7 +171,8 @@ impl World {
     }
 
     /// The timestamp and writes of each committed transaction.
-    pub(crate) fn commits(&self) -> BTreeMap<TxnId, (Timestamp, Vec<Write>)> {
+    #[doc(hidden)]
+    pub fn commits(&self) -> BTreeMap<TxnId, (Timestamp, Vec<Write>)> {
         let mut commits = BTreeMap::new();
         let mut prepared = Vec::new();
         for (_, _, command) in self.commands() {

@@ -4,6 +4,7 @@
 //! server gets from outside: its messages, and its clock ([`World::install_clock`]).
 
 use crate::node::Action;
+use crate::options::Options;
 use crate::world::World;
 use proto::request::Request;
 use proto::terms::Call;
@@ -16,6 +17,8 @@ use txn::server::RequestId;
 
 /// How long a request that was not admitted waits for its next try.
 const HELD_NS: u64 = 100_000;
+/// The delays between a client and the server in its region.
+const NEAR_US: (u64, u64) = (100, 500);
 
 /// The fixed members of each group.
 pub type Replicas = BTreeMap<GroupId, Vec<NodeId>>;
@@ -82,6 +85,12 @@ impl World {
             (Some(surroundings), ..) if from != to => Vec::from_iter(surroundings.carry(from, to)),
             (_, Party::Server(from), Party::Server(to)) => {
                 self.network.carry(&self.options, Some((from, to)))
+            }
+            (_, Party::Client(client), Party::Server(node))
+            | (_, Party::Server(node), Party::Client(client))
+                if self.has_near_clients && client % self.options.nodes + 1 == node.0 =>
+            {
+                self.network.carry(&Options { client_latency_us: NEAR_US, ..self.options }, None)
             }
             _ => self.network.carry(&self.options, None),
         }

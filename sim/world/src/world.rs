@@ -64,6 +64,9 @@ pub struct World {
     pub(crate) masters: Vec<Master>,
     pub(crate) network: Network,
     pub(crate) surroundings: Option<Arc<dyn Surroundings>>,
+    /// Whether each client is in the region of one server.
+    #[doc(hidden)]
+    pub has_near_clients: bool,
     pub(crate) disk: SmallRng,
     pub(crate) faults: Faults,
     clocks: SmallRng,
@@ -196,6 +199,7 @@ impl World {
             masters: Vec::new(),
             network: Network::new(stream(seed, 3)),
             surroundings: None,
+            has_near_clients: false,
             disk: stream(seed, 4),
             faults: Faults::new(stream(seed, 5), stream(seed, 6), stream(seed, 8)),
             clocks,

@@ -183,6 +183,12 @@ impl ProgramWorld {
         &self.world
     }
 
+    /// Returns the world, so that the caller can disturb it.
+    #[doc(hidden)]
+    pub fn world_mut(&mut self) -> &mut World {
+        &mut self.world
+    }
+
     /// Prints one line for each further event.
     #[doc(hidden)]
     pub fn print_trace(&mut self) {

@@ -3,6 +3,7 @@
 
 use super::notes::Notes;
 use crate::executor::ClientPort;
+use crate::workloads::mortal::Death;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
@@ -38,6 +39,17 @@ impl Port {
     /// The process number, starting at 1.
     pub fn number(&self) -> u32 {
         self.number
+    }
+
+    /// Runs `work`, unless the process dies first, after so many messages.
+    #[doc(hidden)]
+    pub async fn until_death<T>(
+        &self,
+        messages: u32,
+        death: Death,
+        work: impl Future<Output = T>,
+    ) -> Option<T> {
+        self.port.until_death(messages, death, work).await
     }
 
     /// Records a request. Returns the function that records its reply.

@@ -30,7 +30,7 @@ pub mod follower_reads;
 pub mod hot_row;
 pub mod list_append;
 pub mod long_fork;
-mod mortal;
+pub(crate) mod mortal;
 pub mod pinned;
 pub(crate) mod ranges;
 pub mod settling;
