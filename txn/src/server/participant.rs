@@ -45,6 +45,12 @@ impl Validated {
     pub fn body(&self) -> PeerBody {
         PeerBody::Validated { at: self.at, until: self.until }
     }
+
+    /// Whether the locks can go. At a distance, the lease may be renewed just after the promise has
+    /// ended. The locks wait for that as long as a new promise would still reach the coordinator.
+    fn is_over(&self, now: Interval, round_trip_us: u64) -> bool {
+        now.after(self.until.plus_micros(round_trip_us / 2))
+    }
 }
 
 /// Returns the writes of a prepared transaction, with the commit timestamp `at` filled into their
@@ -194,7 +200,7 @@ impl Manager {
         for (txn, validated) in &mut leading.validated {
             let until = self.config.read_hold(now).min(leading.lease_end.prev());
             let until = until.min(validated.since.plus_micros(longest_us));
-            if until > validated.until && !now.after(validated.until) {
+            if until > validated.until && !validated.is_over(now, self.round_trip_us) {
                 validated.until = until;
                 let blocks_senior = leading.locks.hinders_senior(*txn);
                 messages.push((validated.coordinator, *txn, validated.body(), blocks_senior));
@@ -212,7 +218,8 @@ impl Manager {
     /// coordinator aborts such a transaction rather than commit it at a later timestamp.
     pub(super) fn expire_validated(&mut self, now: Interval, out: &mut Effects) {
         let Some(leading) = &self.leading else { return };
-        let over = leading.validated.iter().filter(|(_, validated)| now.after(validated.until));
+        let over =
+            leading.validated.iter().filter(|(_, held)| held.is_over(now, self.round_trip_us));
         for txn in over.map(|(txn, _)| *txn).collect::<Vec<_>>() {
             self.settle_validated(now, txn, None, out);
         }

@@ -192,6 +192,22 @@ fn read_locks_are_promised_for_longer_as_the_lease_gets_longer() {
 }
 
 #[test]
+fn at_a_distance_read_locks_wait_for_a_late_lease() {
+    let promise_at = |at_ms| {
+        let mut bench = Bench::new(ms(500));
+        bench.manager.set_round_trip(400_000);
+        bench.read(10);
+        bench.prepare(20, OTHER);
+        bench.manager.tick(now(at_ms - 50), &mut Effects::default());
+        bench.manager.lease(ms(1_000));
+        let mut out = Effects::default();
+        bench.manager.tick(now(at_ms), &mut out);
+        validated(&out)
+    };
+    assert_eq!([650, 750].map(promise_at), [Some(ms(1_000).prev()), None]);
+}
+
+#[test]
 fn nobody_is_coordinator_and_participant() {
     let mut bench = Bench::new(ms(60_000));
     bench.read(10);
