@@ -18,7 +18,12 @@ use proto::{Ballot, NodeId, Slot};
 use truetime::{Interval, Timestamp};
 
 /// Number of heartbeats without activity after which a leader asks its members to sleep.
-const QUIET_HEARTBEATS: u32 = 2;
+const QUIET_HEARTBEATS: u64 = 2;
+/// From this round trip on, a leader waits [`QUIET_ROUND_TRIPS`] more. A member that is woken while
+/// its answer is on the way refuses the next beats, and so far away that costs *all* sleeping
+/// groups their leases.
+const DISTANT_US: u64 = 100_000;
+const QUIET_ROUND_TRIPS: u64 = 25;
 
 /// The state of a sleeping group at this replica.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -91,7 +96,9 @@ impl Replica {
         let level =
             leading.peers.values().all(|peer| peer.accepted == last && peer.applied == last);
         leading.quiet = if done && level && !busy { leading.quiet + 1 } else { 0 };
-        leading.quiet > QUIET_HEARTBEATS
+        let is_distant = self.round_trip_us >= DISTANT_US;
+        let extra_us = if is_distant { QUIET_ROUND_TRIPS * self.round_trip_us } else { 0 };
+        u64::from(leading.quiet) > QUIET_HEARTBEATS + extra_us / (self.config.heartbeat_ms * 1_000)
     }
 
     /// Goes to sleep at the leader's request, provided that the log matches the leader's and is
