@@ -20,7 +20,9 @@ use crate::message::{
 use crate::progress::{Mode, Sending};
 use crate::replica::{Replica, Role};
 use proto::plant::{Plant, planted};
+use proto::round_trip::window_factor;
 use proto::{Ballot, NodeId};
+use std::time::Duration;
 use truetime::{Interval, Timestamp};
 
 /// The maximum number of snapshots that a group's leader sends concurrently.
@@ -93,7 +95,9 @@ impl Replica {
     }
 
     fn again_after(&self, now: Interval) -> Timestamp {
-        now.latest().plus_micros(self.config.lease_ms * 1_000)
+        // Parts grow by this factor, so a slow link needs that much longer.
+        let factor = window_factor(Duration::from_micros(self.round_trip_us));
+        now.latest().plus_micros(self.config.lease_ms * 1_000 * u64::from(factor))
     }
 
     /// Sends the part of a snapshot that the server has read.
