@@ -1,6 +1,7 @@
 //! Executes plans from `placement` while this node is the root group leader.
 
 use crate::operations;
+use crate::pace;
 use crate::root::{ALIVE_FOR, LeaderState, Root};
 use crate::rows;
 use futures::future::join_all;
@@ -9,7 +10,6 @@ use proto::control::ControlReply;
 use proto::request::{Body, Members};
 use proto::universe::{NodeInfo, NodeState, UniverseMap};
 use proto::{Error, GroupId, Key, NodeId, Slot};
-use spanserver::Server;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -74,8 +74,8 @@ pub(crate) async fn run(root: Arc<Root>) {
             read = Some((written, Instant::now()));
             create_replicas(&root).await;
         }
-        let round_trips = root.node.inspect(Server::round_trip).await;
-        root.state.lock().round_trip = round_trips.into_iter().max().unwrap_or_default();
+        let round_trip = pace::round_trip(&root.node).await;
+        root.state.lock().round_trip = round_trip;
         root.state.lock().leads_since.get_or_insert_with(Instant::now);
         if !has_all_heartbeats(&root) {
             continue;

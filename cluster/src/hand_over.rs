@@ -1,19 +1,19 @@
 //! Transfers leaderships to other nodes, before a node stops or while it drains (P10).
 
 use crate::map_cache::MapCache;
+use crate::pace::round_trip;
 use proto::request::{Body, GroupStatus, Request};
 use proto::universe::NodeState;
 use proto::{GroupId, NodeId};
 use rpc::links::Links;
-use spanserver::Server;
 use spanserver::runtime::Node;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 /// How often to check which groups this node still leads.
 const POLL_EVERY: Duration = Duration::from_millis(50);
-/// A group gives up a transfer after about one lease. The next attempt follows this much later.
-const RETRY_AFTER: Duration = Duration::from_secs(1);
+/// How long to wait before retrying a transfer that has not succeeded, besides four round trips.
+const RETRY_AFTER: Duration = Duration::from_millis(1_500);
 /// The time limit for a group to begin a leadership transfer.
 const BEGIN_TIMEOUT_US: u64 = 5_000_000;
 
@@ -51,6 +51,10 @@ impl<'a> HandOver<'a> {
                 report(left);
                 reported = left;
             }
+            if left == 0 && !led.is_empty() {
+                // A closing link drops its messages, and the successors would wait for the lease.
+                tokio::time::sleep(round_trip(self.node).await).await;
+            }
             if left == 0 || Instant::now() >= until {
                 return left == 0;
             }
@@ -70,8 +74,7 @@ impl<'a> HandOver<'a> {
         });
         let led: Vec<GroupStatus> = led.collect();
         let connected = self.links.report();
-        let lease_ms = self.node.inspect(Server::lease_ms).await.into_iter().max().unwrap_or(0);
-        let retry_after = Duration::from_millis(lease_ms) + RETRY_AFTER;
+        let retry_after = RETRY_AFTER + 4 * round_trip(self.node).await;
         for (turn, status) in led.iter().enumerate() {
             let tried = self.transfers.get(&status.group).copied();
             if tried.is_some_and(|(at, _)| at.elapsed() < retry_after) {

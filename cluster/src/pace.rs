@@ -12,6 +12,7 @@ use proto::control::ControlRequest;
 use proto::round_trip::ROUND_TRIP_MAX;
 use proto::{Error, Key, NodeId, root_rows};
 use serde::{Deserialize, Serialize};
+use spanserver::runtime::Node;
 use spanserver::{Pace, Server};
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -43,6 +44,11 @@ pub struct PaceReport {
 
 fn key() -> Key {
     root_rows::key(root_rows::LEASE, b"")
+}
+
+/// The longest round trip between the servers, as this node's groups know it.
+pub(crate) async fn round_trip(node: &Node) -> Duration {
+    node.inspect(Server::round_trip).await.into_iter().max().unwrap_or_default()
 }
 
 /// Passes the setting to this node's groups, from the time that the universe can have one.
