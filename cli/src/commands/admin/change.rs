@@ -162,10 +162,15 @@ pub async fn drain(
     let movable_leaders =
         |cluster: &ClusterState| led_by(cluster, node) - groups_only_on(cluster, node).len() as u64;
     let led = movable_leaders(&cluster);
+    let groups = cluster.groups().into_iter().filter(|group| group.leader == Some(node));
+    let led_before = Vec::from_iter(groups.map(|group| group.id));
     let kept = if on { groups_only_on(&cluster, node) } else { Vec::new() };
     let began = order(control, &ControlRequest::Drain { node, on }, false).await?;
     let drained = |cluster: &ClusterState| {
-        let led = if on { movable_leaders(cluster) } else { 0 };
+        // A group that the node has given up counts until its successor is elected.
+        let groups = cluster.groups().into_iter().filter(|group| group.leader.is_none());
+        let electing = groups.filter(|group| led_before.contains(&group.id)).count() as u64;
+        let led = if on { movable_leaders(cluster) + electing } else { 0 };
         let drains = cluster.map.nodes.get(&node).map(|info| info.state == NodeState::Draining);
         let is_noted = drains == Some(on);
         let text = if on { format!("{led} left") } else { String::new() };
@@ -173,15 +178,16 @@ pub async fn drain(
     };
     let label = if on { format!("draining {node}") } else { format!("{node} may lead again") };
     let done = watch(control, wait, &label, Calls::None, drained).await?;
+    let (moved, waiting) = match led {
+        1 => ("1 group has a new leader".into(), "1 group needs a new leader".into()),
+        _ => (format!("{led} groups have new leaders"), format!("{led} groups need new leaders")),
+    };
     let text = match (on, done) {
-        (true, true) if kept.is_empty() => {
-            format!("{node} leads no group; {led} groups have new leaders")
+        (true, true) if kept.is_empty() => format!("{node} leads no group; {moved}"),
+        (true, true) => {
+            format!("{node} still leads {}, which have no other replica; {moved}", names(&kept))
         }
-        (true, true) => format!(
-            "{node} still leads {}, which have no other replica; {led} groups have new leaders",
-            names(&kept)
-        ),
-        (true, false) => format!("{node} is draining; {led} groups need new leaders"),
+        (true, false) => format!("{node} is draining; {waiting}"),
         (false, _) => format!("{node} may lead groups again"),
     };
     print_result(
