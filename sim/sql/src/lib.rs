@@ -11,29 +11,31 @@
 //! | `conservation` | the sum of all accounts is constant (X6) |
 //! | `statements` | a statement fails only in ways that a fault explains |
 //! | `history` | the reads and writes of keys are strictly serializable |
-//! | `servers`, `progress` | the servers keep their rules, and all processes finish (P8) |
+//! | `servers`, `progress` | the servers keep their rules, commit in time, and all processes finish (P8, P15) |
 //!
-//! `streams` has its own processes and checkers.
+//! `streams` and [`everything`] have their own processes and checkers.
 //!
 //! The scenarios are here and not in `sim`, so that the simulator builds without SQL.
 
 mod columns;
+pub mod everything;
 mod model;
 mod process;
 mod statements;
 mod streams;
 
-use client::{FaultRates, SimulatedUniverse, SimulationError, Universe};
+use client::{FaultRates, SimulatedRun, SimulatedUniverse, Simulation, SimulationError, Universe};
 use futures::future::{Either, select, try_join_all};
 use process::{Journal, Process, failed};
 use rand::Rng;
 use rand::rngs::SmallRng;
 use sim::history::Violation;
+use sim::internal::{After, Case, edited};
 use sim::operator::Done;
 use sim::options::Options;
 use sim::run::guarded;
 use sim::scenario::Report;
-use sim::world::stream;
+use sim::world::{World, stream};
 use statements::Statement;
 use std::fmt;
 use std::pin::pin;
@@ -136,6 +138,23 @@ impl Setup {
     }
 }
 
+impl Case for Setup {
+    fn simpler(&self) -> Vec<Setup> {
+        edited(
+            self,
+            &[
+                |setup| setup.turns = setup.turns.div_ceil(2),
+                |setup| setup.processes = (setup.processes - 1).max(2),
+                |setup| setup.faults.crash_every = Duration::ZERO,
+                |setup| setup.faults.cut_every = Duration::ZERO,
+                |setup| setup.faults.leader_move_every = Duration::ZERO,
+                |setup| setup.faults.loss = 0.0,
+                |setup| setup.turns = (setup.turns - 1).max(1),
+            ],
+        )
+    }
+}
+
 impl fmt::Display for Setup {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{NODES} nodes, {GROUPS} groups, loss {}", self.faults.loss)?;
@@ -162,16 +181,21 @@ fn pick<T: Copy>(rng: &mut SmallRng, of: &[T]) -> T {
 /// # Errors
 /// The first violation.
 pub fn run(scenario: Scenario, seed: u64, trace: bool) -> Result<Report, Violation> {
-    let setup = Setup::draw(scenario, seed);
+    run_with(Setup::draw(scenario, seed), seed, trace)
+}
+
+/// Like [`run`], with another setup than the seed would draw.
+///
+/// # Errors
+/// The first violation.
+pub fn run_with(setup: Setup, seed: u64, trace: bool) -> Result<Report, Violation> {
     if trace {
         println!("seed {seed}: {setup}");
     }
     let journal = &Journal::default();
     let universe = Universe::builder().replicas(NODES).groups(GROUPS);
     let simulation = universe.simulated(seed).traced(trace);
-    let run = guarded(|| {
-        simulation.run(|universe| play(universe, seed, setup, journal)).map_err(as_violation)
-    })?;
+    let run = simulate(simulation, |universe| play(universe, seed, setup, journal))?;
     let operator = run.value?;
     let mut entries = journal.entries.take();
     model::check(&mut entries)?;
@@ -222,18 +246,42 @@ async fn play(
         Either::Right((never, _)) => match never? {},
     };
     universe.end_faults();
+    let probe = universe.with_world(World::probe);
+    probe.commits(After::ManyFaults).await?;
     match history {
         Some(history) => streams::audit(&first, history).await?,
         None => first.audit().await?,
     }
+    probe.nothing_aborts().await?;
     Ok(Done { moves: journal.moves.get(), ..universe.operator_counts() })
 }
 
-fn as_violation(error: SimulationError) -> Violation {
-    match error {
-        SimulationError::Endless(_) => Violation::new("progress", "P8", error.to_string()),
-        _ => Violation::new("servers", "?", error.to_string()),
-    }
+/// Runs a program. A violation of the servers keeps its rule.
+fn simulate<F: Future>(
+    simulation: Simulation,
+    program: impl FnOnce(SimulatedUniverse) -> F,
+) -> Result<SimulatedRun<F::Output>, Violation> {
+    let mut kept = None;
+    let run = guarded(|| Ok(simulation.run(|universe| program(kept.insert(universe).clone()))))?;
+    let first_rule = |world: &mut World| {
+        Some(
+            world
+                .verdicts()
+                .found()
+                .values()
+                .min_by_key(|found| found.first_ns)?
+                .first
+                .rule
+                .clone(),
+        )
+    };
+    run.map_err(|error| match error {
+        SimulationError::Failed(_) => {
+            let rule = kept.and_then(|universe| universe.with_world(first_rule));
+            Violation::new("servers", rule.as_deref().unwrap_or("?"), error.to_string())
+        }
+        _ => Violation::new("progress", "P8", error.to_string()),
+    })
 }
 
 #[cfg(test)]

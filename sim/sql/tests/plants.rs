@@ -4,8 +4,10 @@
 #[path = "../../../tests/tests/support/seeds.rs"]
 mod seeds;
 
+use meridian_sim_sql::everything::{self, Plan};
 use meridian_sim_sql::{Scenario, run};
 use proto::plant::{Fault, plant_fault};
+use sim::internal::shrink;
 
 const MODEL: &[&str] = &["model", "conservation"];
 
@@ -18,6 +20,20 @@ fn catch(fault: &str, scenario: Scenario, count: u64, checkers: &[&str]) {
     engine::plant(None);
     plant_fault(None);
     assert_eq!(run(scenario, seed, false).map(drop), Ok(()), "seed {seed} without {fault}");
+}
+
+fn catch_in_everything((fault, _, checker): (Fault, &str, &str)) {
+    let run = |plan: &Plan| everything::run(plan, false).map(drop);
+    plant_fault(Some(fault));
+    let shows = |seed| run(&Plan::draw(seed)).is_err_and(|found| found.checker == checker);
+    let plan = Plan::draw(seeds::search(fault.name(), everything::SEEDS, shows));
+    if fault == Fault::PrefetchHidesOwnWrite {
+        let (small, _) = shrink(plan.clone(), run).expect("the seed fails");
+        let lines = |plan: &Plan| plan.to_string().lines().count();
+        assert!(lines(&plan) > 30 && lines(&small) < 10, "{small}");
+    }
+    plant_fault(None);
+    assert_eq!(run(&plan), Ok(()), "without {}", fault.name());
 }
 
 #[test]
@@ -34,4 +50,5 @@ fn the_checkers_catch_every_planted_fault() {
         plant_fault(Some(*fault));
         catch(fault.name(), Scenario::Streams, 200, &["replay", "once"]);
     }
+    everything::CONTROLS.into_iter().for_each(catch_in_everything);
 }

@@ -19,6 +19,12 @@ const KNOWN: &[(&str, u64)] = &[
     ("foreign-entry-deleted", 26),
     ("undo-loses-columns", 56),
     ("timestamp-split", 17),
+    ("retry-without-snapshot", 273),
+    ("unproven-cascade", 335),
+    ("early-synonym", 139),
+    ("short-schema-lease", 63),
+    ("split-vote", 42),
+    ("prefetch-unlocked", 20),
 ];
 
 /// Returns a seed below `count` that shows a fault.

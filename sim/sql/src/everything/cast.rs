@@ -1,0 +1,189 @@
+//! The actors of a run, their processes, and what they have recorded.
+
+use super::copies::Archive;
+use super::fronts::Stop;
+use super::judge::records::Records;
+use super::plan::{Actor, BLACKOUT, Plan, Task, Work};
+use super::setup::move_keys;
+use client::{Database, SimulatedUniverse};
+use futures::future::try_join_all;
+use gateway::Gateway;
+use parking_lot::Mutex;
+use proto::TxnId;
+use sim::history::Violation;
+use sim::operator::Done;
+use sim::program::Port;
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The pause before a call is repeated.
+const RETRY_AFTER: Duration = Duration::from_millis(100);
+
+/// The state that the actors share. They all run in one task.
+pub struct Cast<'p> {
+    pub plan: &'p Plan,
+    pub universe: SimulatedUniverse,
+    pub is_traced: bool,
+    /// When the tables had their first rows.
+    pub start_us: u64,
+    pub records: RefCell<Records>,
+    /// For each recorded attempt, the ids that its process gave to transactions meanwhile.
+    pub ids: RefCell<Vec<Range<TxnId>>>,
+    pub archive: Archive,
+    pub done: Arc<Mutex<Done>>,
+    processes: RefCell<BTreeMap<Actor, Process>>,
+}
+
+/// A front end with its own client, clock and schema lease.
+#[derive(Clone)]
+pub struct Process {
+    pub database: Arc<Database>,
+    pub gateway: Gateway,
+    port: Port,
+}
+
+/// The violation for an error that nothing explains.
+pub fn unexplained(subject: impl std::fmt::Display, stop: &Stop) -> Violation {
+    Violation::new("statements", "O1", format!("{subject}\nfailed: {}", stop.message()))
+}
+
+impl<'p> Cast<'p> {
+    pub fn new(plan: &'p Plan, universe: SimulatedUniverse, is_traced: bool) -> Cast<'p> {
+        Cast {
+            plan,
+            is_traced,
+            start_us: universe.with_world(|world| world.absolute_ns() / 1_000),
+            universe,
+            records: RefCell::default(),
+            ids: RefCell::default(),
+            archive: Archive::default(),
+            done: Arc::default(),
+            processes: RefCell::default(),
+        }
+    }
+
+    /// Absolute time.
+    pub fn now_us(&self) -> u64 {
+        self.universe.with_world(|world| world.absolute_ns() / 1_000)
+    }
+
+    pub async fn pause(&self, duration: Duration) {
+        self.universe.database().client().pause(duration).await;
+    }
+
+    /// Adds a line to the trace.
+    pub fn trace(&self, line: std::fmt::Arguments<'_>) {
+        if self.is_traced {
+            println!("{:>12.6} {line}", self.universe.elapsed().as_secs_f64());
+        }
+    }
+
+    /// Does all tasks of the plan.
+    pub async fn perform(&self) -> Result<(), Violation> {
+        let act = async |actor: Actor| {
+            for task in self.plan.tasks.iter().filter(|task| task.actor == actor) {
+                self.pause(
+                    task.at.saturating_sub(Duration::from_micros(self.now_us() - self.start_us)),
+                )
+                .await;
+                self.trace(format_args!("task {task}"));
+                self.perform_task(task).await?;
+            }
+            Ok(())
+        };
+        let actors = BTreeSet::from_iter(self.plan.tasks.iter().map(|task| task.actor));
+        try_join_all(actors.into_iter().map(&act)).await.map(drop)
+    }
+
+    async fn perform_task(&self, task: &Task) -> Result<(), Violation> {
+        let database = async || Ok::<_, Violation>(self.process(task.actor).await?.database);
+        match task.work {
+            Work::Script(ref script) => Box::pin(self.run_script(task, script)).await,
+            Work::Toggle(part, front) => Box::pin(self.toggle(task, part, front)).await,
+            Work::Backup { failing_write } => {
+                Box::pin(self.back_up(&database().await?, failing_write)).await
+            }
+            Work::Dump => Box::pin(self.dump(&database().await?)).await,
+            Work::Follow(time) => Box::pin(self.follow(&database().await?, time)).await,
+            Work::Move { first, count, group } => {
+                let database = database().await?;
+                match Box::pin(move_keys(&database, first, count, group)).await {
+                    Ok(()) => self.done.lock().moves += 1,
+                    Err(stop @ (Stop::Refused(..) | Stop::Wrong(_))) => {
+                        return Err(unexplained(task, &stop));
+                    }
+                    // A fault or a lock may end a move. The keys then stay where they are.
+                    Err(_) => self.done.lock().moves_given_up += 1,
+                }
+                Ok(())
+            }
+            Work::Blackout => self.black_out().await,
+            Work::Fault(mishap, seed) => {
+                if let Some(work) =
+                    self.universe.with_world(|world| world.suffer(mishap, seed, &self.done))
+                {
+                    work.await;
+                }
+                Ok(())
+            }
+        }
+    }
+
+    async fn black_out(&self) -> Result<(), Violation> {
+        self.universe
+            .with_world(|world| world.nodes().into_iter().for_each(|node| world.kill(node)));
+        self.pause(BLACKOUT).await;
+        self.universe
+            .with_world(|world| world.nodes().into_iter().try_for_each(|node| world.revive(node)))
+    }
+
+    /// Returns an actor's process, and starts it if necessary.
+    pub async fn process(&self, actor: Actor) -> Result<Process, Violation> {
+        let owner = if let Actor::Reader(number) = actor { Actor::Writer(number) } else { actor };
+        if let Some(process) = self.processes.borrow().get(&owner) {
+            return Ok(process.clone());
+        }
+        let (database, port) = self
+            .persist("a connection", async || Ok(self.universe.connect_mortal().await?))
+            .await?;
+        let process =
+            Process { gateway: Gateway::new(database.databases().clone()), database, port };
+        Ok(self.processes.borrow_mut().entry(owner).or_insert(process).clone())
+    }
+
+    /// Runs `work`, unless the task's death comes first. The actor then gets a new process.
+    pub async fn survive<T>(
+        &self,
+        task: &Task,
+        process: &Process,
+        work: impl Future<Output = T>,
+    ) -> Option<T> {
+        let Some((messages, death)) = task.death else { return Some(work.await) };
+        let done = process.port.until_death(messages, death, work).await;
+        if done.is_none() {
+            self.processes.borrow_mut().remove(&task.actor);
+        }
+        done
+    }
+
+    /// Repeats a call for as long as faults end it.
+    pub async fn persist<T>(
+        &self,
+        subject: &str,
+        mut call: impl AsyncFnMut() -> Result<T, Stop>,
+    ) -> Result<T, Violation> {
+        loop {
+            match Box::pin(call()).await {
+                Ok(done) => return Ok(done),
+                Err(stop @ (Stop::Refused(..) | Stop::Wrong(_))) => {
+                    return Err(unexplained(subject, &stop));
+                }
+                Err(stop) => self.trace(format_args!("task: {subject} is repeated: {stop:?}")),
+            }
+            self.pause(RETRY_AFTER).await;
+        }
+    }
+}

@@ -1,0 +1,186 @@
+//! The scenario `everything`: all features that write, all faults, and any distance.
+//!
+//! ```text
+//!   seed ─ draw ─► plan ─ cast ─► fronts ─► sessions, library, API, importer ─► simulated servers
+//!                           └───► records ─► judge
+//! ```
+//! - `plan` is a run as data. `draw` and `scripts` make one from a seed.
+//! - `cast` does its tasks, with `transactions`, `changes`, `stream` and `copies`.
+//! - `judge` has the model, and `text` says the same in SQL.
+//!
+//! `docs/internals/simulation.md` lists the checkers.
+
+mod cast;
+mod changes;
+mod copies;
+mod draw;
+mod fronts;
+mod judge;
+mod plan;
+mod scripts;
+mod setup;
+mod store;
+mod stream;
+mod text;
+mod transactions;
+
+pub use plan::Plan;
+
+use crate::simulate;
+use cast::{Cast, unexplained};
+use client::{ClockSpec, SimulatedUniverse, Universe};
+use futures::future::try_join;
+use judge::Judge;
+use judge::records::{Attempt, Ending, Records};
+use plan::{BLACKOUT, Work};
+use proto::plant::Fault;
+use sim::history::Violation;
+use sim::internal::After;
+use sim::operator::Done;
+use sim::scenario::Report;
+use sim::world::World;
+use std::time::Duration;
+
+/// The planted faults that the scenario must find within [`SEEDS`], with their rules and checkers.
+pub const CONTROLS: [(Fault, &str, &str); 7] = [
+    (Fault::RetryWithoutSnapshot, "X29", "model"),
+    (Fault::UnprovenCascade, "J12", "model"),
+    (Fault::EarlySynonym, "J13", "model"),
+    (Fault::ShortSchemaLease, "P15", "progress"),
+    (Fault::SplitVote, "P13", "progress"),
+    (Fault::PrefetchUnlocked, "W10", "model"),
+    (Fault::PrefetchHidesOwnWrite, "W10", "model"),
+];
+/// See [`CONTROLS`].
+pub const SEEDS: u64 = 500;
+
+/// How long the locks of dead clients and the lag of replicas may last after the work.
+const LEVEL_WITHIN: Duration = Duration::from_secs(90);
+/// No vote lasts longer (L9).
+const VOTE_MAX: Duration = Duration::from_millis(2_100);
+const LOOK_EVERY: Duration = Duration::from_millis(100);
+/// The audit only reads results, so it gets a network without distances.
+const AUDIT_LATENCY_US: (u64, u64) = (50, 100);
+
+/// Runs a plan. With `trace`, prints one line for each event.
+///
+/// # Errors
+/// The first violation.
+pub fn run(plan: &Plan, trace: bool) -> Result<Report, Violation> {
+    if trace {
+        println!("seed {}: {}", plan.seed, plan.summary());
+    }
+    let (options, epsilon_us) = (plan.servers.clone(), plan.servers.epsilon_us);
+    let universe = Universe::builder().clock(ClockSpec::Local { epsilon_us });
+    let simulation = universe.simulated(plan.seed).with_options(options.clone()).traced(trace);
+    let run = simulate(simulation, |universe| Box::pin(play(universe, plan, trace)))?;
+    let (records, operator) = run.value?;
+    Judge::new(&records, scripts::first_rows(), plan.parts.clone(), epsilon_us).check()?;
+    let count = |filter: fn(&&Attempt) -> bool| records.attempts.iter().filter(filter).count();
+    Ok(Report {
+        options,
+        trace_hash: run.trace_hash,
+        tally: run.tally,
+        operator,
+        committed: count(|attempt| !attempt.logged.is_empty()),
+        snapshots: count(|attempt| attempt.mode.is_snapshot() && attempt.ending != Ending::Undone),
+        unknown: count(|attempt| attempt.ending == Ending::Unknown),
+    })
+}
+
+async fn play(
+    universe: SimulatedUniverse,
+    plan: &Plan,
+    trace: bool,
+) -> Result<(Records, Done), Violation> {
+    let database = universe.database();
+    universe.with_world(|world| world.has_near_clients = plan.has_near_clients);
+    Box::pin(setup::create(&database, plan))
+        .await
+        .map_err(|stop| unexplained("the setup", &stop))?;
+    let cast = Cast::new(plan, universe, trace);
+    try_join(faults(&cast), cast.perform()).await?;
+    cast.await_jobs().await?;
+    lose_a_minority(&cast).await?;
+    cast.universe.with_world(|world| {
+        let options = world.options_mut();
+        (options.latency_us, options.client_latency_us) = (AUDIT_LATENCY_US, AUDIT_LATENCY_US);
+    });
+    Box::pin(cast.audit_all()).await?;
+    cast.follow(&database, Duration::ZERO).await?;
+    cast.settle_changes().await?;
+    cast.find_commits();
+    cast.universe.with_world(|world| world.check_atomicity())?;
+    Ok((cast.records.take(), *cast.done.lock()))
+}
+
+/// Allows faults for the span of the plan, and checks that the groups recover in time.
+async fn faults(cast: &Cast<'_>) -> Result<(), Violation> {
+    let Plan { noise, span, servers, .. } = cast.plan;
+    cast.universe.with_world(|world| {
+        noise.iter().for_each(|noise| noise.add_to(world.options_mut()));
+        world.begin_faults();
+    });
+    let has_blackout = cast.plan.tasks.iter().any(|task| matches!(task.work, Work::Blackout));
+    cast.pause(*span + BLACKOUT * u32::from(has_blackout)).await;
+    cast.universe.end_faults();
+    let probe = cast.universe.with_world(|world| {
+        world.nodes().into_iter().for_each(|node| world.set_lease(node, servers.lease_ms));
+        world.probe()
+    });
+    probe.commits(After::ManyFaults).await?;
+    while cast.universe.with_world(|world| world.has_long_leases()) {
+        cast.pause(LOOK_EVERY).await;
+    }
+    cast.pause(VOTE_MAX).await;
+    Ok(())
+}
+
+/// Waits until the cluster is quiet. Then checks that it gets over one more fault quickly.
+async fn lose_a_minority(cast: &Cast<'_>) -> Result<(), Violation> {
+    let universe = &cast.universe;
+    let give_up = universe.elapsed() + LEVEL_WITHIN;
+    while let Err(missing) = universe.with_world(World::check_level) {
+        if universe.elapsed() > give_up {
+            return Err(missing);
+        }
+        cast.pause(LOOK_EVERY).await;
+    }
+    let probe = universe.with_world(World::probe);
+    probe.nothing_aborts().await?;
+    universe.with_world(|world| {
+        world.all_agree_on_members().then(|| world.leave_out(cast.plan.lasting))
+    });
+    probe.commits(After::OneFault).await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn seeds_pass_and_repeat_their_traces() {
+        let mut all = sim::run::Summary::default();
+        for seed in 0..8 {
+            let run = || {
+                run(&Plan::draw(seed), false).unwrap_or_else(|found| panic!("seed {seed}: {found}"))
+            };
+            let report = run();
+            assert_eq!(run().trace_hash, report.trace_hash, "seed {seed}");
+            all.add(&report);
+        }
+        let counts = [all.committed, all.snapshots, all.operator.moves, all.tally.leader_changes];
+        assert!(counts.iter().all(|count| *count > 0), "{counts:?}");
+    }
+
+    /// Few seeds have such a plan. `SEEDS` sets how many of them run.
+    #[test]
+    fn nothing_aborts_between_continents_without_a_fault_or_a_conflict() {
+        let count = std::env::var("SEEDS").map_or(2, |count| count.parse().expect("a number"));
+        let is_distant = |plan: &Plan| plan.servers.latency_us.1 >= 100_000;
+        let plans = (0..).map(Plan::draw).filter(|plan| plan.is_calm() && is_distant(plan));
+        let failed =
+            plans.take(count).filter_map(|plan| Some((plan.seed, run(&plan, false).err()?)));
+        assert_eq!(Vec::from_iter(failed), []);
+    }
+}

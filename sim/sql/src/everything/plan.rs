@@ -1,0 +1,261 @@
+//! Everything that a run does, as data. A plan with some of it left out is still a plan.
+
+use super::judge::model::{Part, Parts, Statement};
+use super::judge::records::Mode;
+use sim::crash_points::Point;
+use sim::internal::{Case, Death, Mishap, edited, shorter};
+use sim::options::{Lasting, Options};
+use std::collections::BTreeSet;
+use std::fmt;
+use std::time::Duration;
+
+/// Clients give up before this time has passed, and do not learn the outcomes of their commits.
+pub const BLACKOUT: Duration = Duration::from_secs(75);
+
+/// The servers, the schema and the tasks of a run.
+#[derive(Clone, Debug)]
+pub struct Plan {
+    pub(super) seed: u64,
+    /// The servers and their distances, without faults.
+    pub(super) servers: Options,
+    pub(super) has_near_clients: bool,
+    /// The parts that the schema has at first.
+    pub(super) parts: Parts,
+    /// The `value_capture_type` of the change stream, if there is one.
+    pub(super) stream: Option<&'static str>,
+    pub(super) noise: Vec<Noise>,
+    pub(super) tasks: Vec<Task>,
+    /// When the faults end.
+    pub(super) span: Duration,
+    /// The fault that follows when the cluster is quiet again.
+    pub(super) lasting: Lasting,
+}
+
+/// A fault that strikes by chance until the faults end.
+#[derive(Clone, Copy, Debug)]
+pub enum Noise {
+    Loss,
+    Duplicates,
+    Stragglers,
+    PowerCuts,
+    Rot,
+    Ambushes,
+    /// Ambushes that always cut the leader off.
+    Plots,
+    CrashesAt(Point),
+}
+
+/// Who does a task. Each actor does its tasks in order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Actor {
+    Writer(u8),
+    /// Shares the process of the writer with its number.
+    Reader(u8),
+    /// Changes the schema. Each part belongs to one of them.
+    Designer(u8),
+    Archivist,
+    Follower,
+    Mover,
+    Operator,
+    Chance,
+}
+
+#[derive(Clone, Debug)]
+pub struct Task {
+    pub actor: Actor,
+    /// The earliest start.
+    pub at: Duration,
+    pub work: Work,
+    /// The number of messages after which the actor dies.
+    pub death: Option<(u32, Death)>,
+}
+
+#[derive(Clone, Debug)]
+pub enum Work {
+    Script(Script),
+    /// Drops a part if the schema has it, and adds it otherwise.
+    Toggle(Part, Front),
+    /// Moves the keys between some of the places at which tables can be split.
+    Move {
+        first: usize,
+        count: usize,
+        group: u32,
+    },
+    /// Takes a backup, based on the last one if there is one, and restores it.
+    Backup {
+        failing_write: u32,
+    },
+    Dump,
+    /// Resumes the change stream, and reads it up to a later time.
+    Follow(Duration),
+    Fault(Mishap, u64),
+    /// All servers are down for [`BLACKOUT`].
+    Blackout,
+}
+
+/// A transaction or a snapshot.
+#[derive(Clone, Debug)]
+pub struct Script {
+    pub front: Front,
+    pub mode: Mode,
+    pub statements: Vec<Statement>,
+    /// The pause after each statement.
+    pub pause: Duration,
+    /// How old a past snapshot is.
+    pub age: Duration,
+}
+
+/// The way into the database.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Front {
+    /// SQL statements, as from the shell.
+    Session,
+    /// The closures of a Rust program.
+    Library,
+    Api(Habits),
+}
+
+/// How a client of the Cloud Spanner API makes its calls.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Habits {
+    /// The first statement begins the transaction.
+    pub begins_inline: bool,
+    pub streams: bool,
+    pub batches: bool,
+    pub marks_last: bool,
+    /// Changes and commits are sent twice, as if an answer was lost.
+    pub repeats: bool,
+}
+
+impl Plan {
+    /// Whether there are neither faults nor conflicts, so that nothing may abort (P15).
+    pub(super) fn is_calm(&self) -> bool {
+        let is_harmless = |task: &Task| {
+            matches!(task.actor, Actor::Writer(0) | Actor::Reader(_)) && task.death.is_none()
+        };
+        self.noise.is_empty() && self.tasks.iter().all(is_harmless)
+    }
+
+    pub(super) fn has_faults(&self) -> bool {
+        let is_fault = |task: &Task| {
+            task.death.is_some() || matches!(task.work, Work::Fault(..) | Work::Blackout)
+        };
+        !self.noise.is_empty() || self.tasks.iter().any(is_fault)
+    }
+
+    /// Describes the plan in one line.
+    pub fn summary(&self) -> String {
+        let Options { nodes, groups, epsilon_us, latency_us, .. } = self.servers;
+        let clients = if self.has_near_clients { "near one server" } else { "far from all" };
+        format!(
+            "{nodes} nodes, {groups} groups, ε {epsilon_us} µs, round trip {} ms, clients {clients}, \
+             parts {:?}, stream {}, noise {:?}, lasting: {:?}, {} tasks",
+            latency_us.1 / 500,
+            self.parts,
+            self.stream.unwrap_or("none"),
+            self.noise,
+            self.lasting,
+            self.tasks.len()
+        )
+    }
+}
+
+impl Case for Plan {
+    fn simpler(&self) -> Vec<Plan> {
+        let with_tasks = |tasks| Plan { tasks, ..self.clone() };
+        let mut plans =
+            Vec::from_iter(shorter(&self.noise).map(|noise| Plan { noise, ..self.clone() }));
+        for actor in BTreeSet::from_iter(self.tasks.iter().map(|task| task.actor)).iter().rev() {
+            plans.push(with_tasks(
+                self.tasks.iter().filter(|task| task.actor != *actor).cloned().collect(),
+            ));
+        }
+        plans.extend(edited(
+            self,
+            &[
+                |plan| plan.stream = None,
+                |plan| plan.lasting = Lasting::Nothing,
+                |plan| plan.tasks.iter_mut().for_each(|task| task.death = None),
+            ],
+        ));
+        plans.extend(shorter(&self.tasks).map(with_tasks));
+        let parts = Vec::from_iter(self.parts.clone());
+        plans.extend(
+            shorter(&parts).map(|parts| Plan { parts: Parts::from_iter(parts), ..self.clone() }),
+        );
+        for (index, task) in self.tasks.iter().enumerate() {
+            let Work::Script(script) = &task.work else { continue };
+            for statements in shorter(&script.statements).filter(|rest| is_whole(rest)) {
+                let mut plan = self.clone();
+                plan.tasks[index].work = Work::Script(Script { statements, ..script.clone() });
+                plans.push(plan);
+            }
+        }
+        plans
+    }
+}
+
+/// Whether statements can be a script.
+fn is_whole(statements: &[Statement]) -> bool {
+    let has = |statement| statements.contains(&statement);
+    !statements.is_empty() && (has(Statement::Savepoint) || !has(Statement::RollBackToSavepoint))
+}
+
+impl Noise {
+    pub fn add_to(self, options: &mut Options) {
+        match self {
+            Noise::Loss => options.loss = 0.01,
+            Noise::Duplicates => (options.duplication, options.echo_us) = (0.05, 200_000),
+            Noise::Stragglers => options.straggler = 0.01,
+            Noise::PowerCuts => options.power_cuts = true,
+            Noise::Rot => options.rot = 0.4,
+            Noise::Ambushes => options.ambush = 0.2,
+            Noise::Plots => options.plot = true,
+            Noise::CrashesAt(point) => options.crash_point = Some(point),
+        }
+    }
+}
+
+impl fmt::Display for Plan {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.summary())?;
+        self.tasks.iter().try_for_each(|task| write!(f, "\n{task}"))
+    }
+}
+
+impl fmt::Display for Task {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "at {:.3} s, {:?}", self.at.as_secs_f64(), self.actor)?;
+        if let Some((messages, death)) = self.death {
+            write!(f, ", with death {death:?} after {messages} messages")?;
+        }
+        match &self.work {
+            Work::Script(Script { front, mode, statements, .. }) => {
+                write!(f, ": {mode:?} through {front}")?;
+                statements.iter().try_for_each(|statement| write!(f, "\n    {}", statement.sql()))
+            }
+            Work::Toggle(part, front) => write!(f, ": adds or drops {part:?} through {front}"),
+            Work::Fault(mishap, _) => write!(f, ": {mishap:?}"),
+            other => write!(f, ": {other:?}"),
+        }
+    }
+}
+
+impl fmt::Display for Front {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let habits = match self {
+            Front::Session => return f.write_str("a session"),
+            Front::Library => return f.write_str("the library"),
+            Front::Api(habits) => habits,
+        };
+        let habits = [
+            (true, "the API"),
+            (habits.begins_inline, ", inline begin"),
+            (habits.streams, ", streams"),
+            (habits.batches, ", batches"),
+            (habits.marks_last, ", last_statement"),
+            (habits.repeats, ", repeated calls"),
+        ];
+        habits.iter().filter(|(has, _)| *has).try_for_each(|(_, text)| f.write_str(text))
+    }
+}

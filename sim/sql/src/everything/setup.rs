@@ -1,0 +1,55 @@
+//! Creates the database, and spreads its keys over the groups.
+
+use super::fronts::{Stop, api, library};
+use super::judge::model::{Verb, Write};
+use super::plan::Plan;
+use super::scripts::first_rows;
+use super::text::TABLES;
+use client::{Database, Value};
+use gateway::Gateway;
+use proto::{GroupId, KeyRange};
+use std::sync::Arc;
+
+pub async fn create(database: &Arc<Database>, plan: &Plan) -> Result<(), Stop> {
+    let stream = |capture| {
+        format!("CREATE CHANGE STREAM changes FOR ALL OPTIONS (value_capture_type = '{capture}')")
+    };
+    let parts = plan.parts.iter().map(|part| part.sql(true));
+    let mut session = database.session();
+    session.execute("START BATCH DDL").await?;
+    for sql in TABLES.map(String::from).into_iter().chain(parts).chain(plan.stream.map(stream)) {
+        session.execute(&sql).await?;
+    }
+    session.execute("RUN BATCH").await?;
+    session.execute("ALTER DATABASE main SET OPTIONS (snapshot_isolation = true)").await?;
+    let rows = first_rows().into_iter().map(|(key, row)| Write(Verb::Insert, key, row));
+    database.apply(library::mutations(&Vec::from_iter(rows))).await?;
+    // The first call creates the registry of the API.
+    api::create_session(&Gateway::new(database.databases().clone())).await?;
+    move_keys(database, 1, 3, 2).await?;
+    move_keys(database, 5, 3, 3).await
+}
+
+/// Moves a range to a group. `first` and `count` count the places at which ranges may end.
+pub async fn move_keys(
+    database: &Arc<Database>,
+    first: usize,
+    count: usize,
+    group: u32,
+) -> Result<(), Stop> {
+    let catalog = database.catalog().await;
+    let mut places = Vec::new();
+    for table in catalog.tables() {
+        let indexes = table.indexes().iter().map(|index| index.path());
+        for path in indexes.chain(table.interleave().is_none().then(|| table.path())) {
+            let key =
+                |number| path.try_encode_key(&vec![Value::Int64(number); table.columns().len()]);
+            places.extend([0, 1, 3].into_iter().flat_map(key));
+        }
+    }
+    places.sort();
+    let first = first % (places.len() - count);
+    let range = KeyRange { start: places[first].clone(), end: places[first + count].clone() };
+    Box::pin(database.client().move_range(&range, GroupId(group), &|_| {})).await?;
+    Ok(())
+}
