@@ -1,5 +1,6 @@
 //! `meridian sim`: runs simulated clusters, with one seed or many, in one scenario or all.
 
+mod plants;
 mod print;
 mod scenario;
 
@@ -7,12 +8,11 @@ use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
 use meridian_command::exit::Exit;
 use meridian_sim_sql::Scenario as WithSql;
+use plants::AnyPlant;
 use print::ScenarioResult;
 use proto::TxnId;
-use proto::plant::{self, Plant};
 use scenario::AnyScenario;
 use sim::history::Violation;
-use sim::plants::{CONTROLS, SEEDS};
 use sim::run::{self, Summary};
 use sim::scenario::Scenario;
 use std::io::IsTerminal;
@@ -103,6 +103,9 @@ pub enum Command {
     /// Follow a change stream under the same faults; its records must rebuild the tables at every
     /// timestamp.
     Streams(Arguments),
+    /// Mix sessions, the Cloud Spanner API, imports, backups and schema changes under all faults,
+    /// with round trips of up to 400 ms; everything must agree with a simple model.
+    Everything(Arguments),
     /// List the faults that can be planted, and the checker that must find each.
     #[command(name = "plants", long_flag = "list-plants")]
     ListPlants,
@@ -119,6 +122,7 @@ Examples:
   meridian sim paxos --seed 42 --trace       run one of them, and print one line per event
   meridian sim bank --seed 42 --trace --txn t2.5
                                              print the events of one transaction
+  meridian sim everything --seed 7 --shrink  reduce a seed that fails to what it needs
   meridian sim --list-plants                 list the faults that can be planted
   meridian sim bank --seeds 0..200 --plant commit-wait-off
                                              plant a fault, which a checker must find (needs a build
@@ -142,12 +146,16 @@ pub struct Arguments {
     /// Print only the events of this transaction, for example t2.5 (with --trace).
     #[arg(long, value_name = "ID", requires = "trace", value_parser = parse_txn)]
     txn: Option<TxnId>,
+    /// Leave out the faults and transactions that the seed's violation does not need, and print the
+    /// rest (with --seed).
+    #[arg(long, requires = "seed", conflicts_with_all = ["json", "txn"])]
+    shrink: bool,
     /// Print only one JSON object per scenario.
     #[arg(long)]
     json: bool,
     /// Plant this fault, which a checker must find.
-    #[arg(long, value_name = "NAME", value_parser = parse_plant)]
-    plant: Option<Plant>,
+    #[arg(long, value_name = "NAME", value_parser = AnyPlant::parse)]
+    plant: Option<AnyPlant>,
     /// Run this many seeds at the same time, each on one thread [default: one per core].
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..))]
     threads: Option<u16>,
@@ -188,13 +196,14 @@ pub fn run(command: Command) -> Result<(), Exit> {
         Command::Sql(arguments) => (vec![AnyScenario::Sql(WithSql::Sql)], arguments),
         Command::Columns(arguments) => (vec![AnyScenario::Sql(WithSql::Columns)], arguments),
         Command::Streams(arguments) => (vec![AnyScenario::Sql(WithSql::Streams)], arguments),
+        Command::Everything(arguments) => (vec![AnyScenario::Everything], arguments),
         Command::ListPlants => {
-            list_plants();
+            plants::list();
             return Ok(());
         }
     };
     if let Some(fault) = arguments.plant {
-        plant_fault(fault)?;
+        fault.plant()?;
         if !arguments.json {
             println!("planted: {}", fault.name());
         }
@@ -205,36 +214,15 @@ pub fn run(command: Command) -> Result<(), Exit> {
     }
 }
 
-fn list_plants() {
-    println!("{:26} {:5} {:17} {:20} within", "plant", "rule", "scenario", "checker");
-    for control in CONTROLS {
-        println!(
-            "{:26} {:5} {:17} {:20} {} seeds",
-            control.plant.name(),
-            control.rule,
-            control.scenario.name(),
-            control.checker,
-            SEEDS
-        );
-    }
-}
-
-#[cfg(feature = "plants")]
-fn plant_fault(fault: Plant) -> Result<(), Exit> {
-    plant::plant(Some(fault));
-    Ok(())
-}
-
-#[cfg(not(feature = "plants"))]
-fn plant_fault(fault: Plant) -> Result<(), Exit> {
-    debug_assert!(!plant::planted(fault));
-    Err(Exit::Usage(format!(
-        "this build cannot plant {}\nHint: build the program with `make build`",
-        fault.name()
-    )))
-}
-
 fn one(scenario: AnyScenario, seed: u64, arguments: &Arguments) -> Result<(), Exit> {
+    if arguments.shrink {
+        eprintln!("shrinking seed {seed} of {}; this may take minutes", scenario.name());
+        if let Some((case, violation)) = scenario.shrink(seed, arguments.trace) {
+            print::shrunk(seed, &violation, &case);
+            return Err(Exit::Failed("a guarantee was violated".into()));
+        }
+        eprintln!("the seed passes, so nothing is left out");
+    }
     if !arguments.trace && !arguments.json {
         // When tracing, the run prints its own options.
         println!("seed {seed}: {}", scenario.options(seed));
@@ -345,14 +333,6 @@ fn parse_txn(text: &str) -> Result<TxnId, String> {
     parse().ok_or_else(|| "expected an id as the trace prints it, for example t2.5".into())
 }
 
-fn parse_plant(text: &str) -> Result<Plant, String> {
-    let found = Plant::ALL.into_iter().find(|plant| plant.name() == text);
-    found.ok_or_else(|| {
-        let names: Vec<&str> = Plant::ALL.iter().map(|plant| plant.name()).collect();
-        format!("choose one of {}", names.join(", "))
-    })
-}
-
 /// Parses a range of seeds, for example `0..1000`.
 pub fn parse_seeds(text: &str) -> Result<Range<u64>, String> {
     let expected = "expected two numbers, the first below the second, for example 0..1000";
@@ -382,13 +362,5 @@ mod tests {
             assert!(command.find_subcommand(name).is_some(), "{name}");
         }
         assert!(command.find_subcommand("all").is_some());
-    }
-
-    #[test]
-    fn every_plant_can_be_named() {
-        for plant in Plant::ALL {
-            assert_eq!(parse_plant(plant.name()), Ok(plant));
-        }
-        assert!(parse_plant("gremlin").is_err());
     }
 }

@@ -1,7 +1,7 @@
 //! Output for `meridian sim`: details for one scenario, a table for several, or JSON.
 
+use super::plants::AnyPlant;
 use super::scenario::AnyScenario;
-use proto::plant::Plant;
 use serde_json::{Map, Value, json};
 use sim::crash_points::Point;
 use sim::history::Violation;
@@ -133,19 +133,27 @@ pub fn totals(all: &[ScenarioResult]) {
 }
 
 /// Prints a violation, and the command that reproduces it.
-pub fn violation(scenario: AnyScenario, seed: u64, violation: &Violation, plant: Option<Plant>) {
+pub fn violation(scenario: AnyScenario, seed: u64, violation: &Violation, plant: Option<AnyPlant>) {
     let plant = plant.map(|fault| format!(" --plant {}", fault.name()));
+    let (name, plant) = (scenario.name(), plant.unwrap_or_default());
+    verdict(seed, violation);
+    println!("  options   {}", scenario.options(seed));
+    println!("  again     meridian sim {name} --seed {seed} --trace{plant}");
+    println!("  shrink    meridian sim {name} --seed {seed} --shrink{plant}");
+}
+
+/// Prints a violation with all that is left of its run.
+pub fn shrunk(seed: u64, violation: &Violation, case: &str) {
+    verdict(seed, violation);
+    println!("  needs     {}", case.replace('\n', "\n            "));
+}
+
+fn verdict(seed: u64, violation: &Violation) {
     println!();
     println!("VIOLATION in seed {seed}");
     println!("  checker   {}", violation.checker);
     println!("  rule      {}", violation.rule);
     println!("  seen      {}", violation.what.replace('\n', "\n            "));
-    println!("  options   {}", scenario.options(seed));
-    println!(
-        "  again     meridian sim {} --seed {seed} --trace{}",
-        scenario.name(),
-        plant.unwrap_or_default()
-    );
 }
 
 /// One scenario as a JSON object.

@@ -1,7 +1,9 @@
 //! The scenarios that `meridian sim` can run.
 
+use meridian_sim_sql::everything::{self, Plan};
 use meridian_sim_sql::{self as simulation, Setup};
 use sim::history::Violation;
+use sim::internal::{Case, shrink};
 use sim::scenario::{Report, Scenario};
 
 /// A scenario of any crate.
@@ -11,18 +13,26 @@ pub enum AnyScenario {
     Keys(Scenario),
     /// A scenario whose clients run SQL.
     Sql(simulation::Scenario),
+    /// The scenario with all features and all faults.
+    Everything,
 }
 
 impl AnyScenario {
     pub fn all() -> Vec<AnyScenario> {
         let with_sql = simulation::Scenario::ALL.map(AnyScenario::Sql);
-        Scenario::ALL.into_iter().map(AnyScenario::Keys).chain(with_sql).collect()
+        Scenario::ALL
+            .into_iter()
+            .map(AnyScenario::Keys)
+            .chain(with_sql)
+            .chain([AnyScenario::Everything])
+            .collect()
     }
 
     pub fn name(self) -> &'static str {
         match self {
             AnyScenario::Keys(scenario) => scenario.name(),
             AnyScenario::Sql(scenario) => scenario.name(),
+            AnyScenario::Everything => "everything",
         }
     }
 
@@ -31,6 +41,25 @@ impl AnyScenario {
         match self {
             AnyScenario::Keys(scenario) => sim::scenario::options(scenario, seed).to_string(),
             AnyScenario::Sql(scenario) => Setup::draw(scenario, seed).to_string(),
+            AnyScenario::Everything => Plan::draw(seed).summary(),
+        }
+    }
+
+    /// Describes the simplest run that still fails as the seed does, and returns its violation.
+    /// With `trace`, prints the events of that run.
+    pub fn shrink(self, seed: u64, trace: bool) -> Option<(String, Violation)> {
+        match self {
+            AnyScenario::Keys(scenario) => {
+                simplest(sim::scenario::options(scenario, seed), trace, |options, trace| {
+                    sim::run::guarded(|| sim::scenario::run_with(options.clone(), seed, trace))
+                })
+            }
+            AnyScenario::Sql(scenario) => {
+                simplest(Setup::draw(scenario, seed), trace, |setup, trace| {
+                    simulation::run_with(*setup, seed, trace)
+                })
+            }
+            AnyScenario::Everything => simplest(Plan::draw(seed), trace, everything::run),
         }
     }
 
@@ -38,6 +67,16 @@ impl AnyScenario {
         match self {
             AnyScenario::Keys(scenario) => sim::run::one(scenario, seed, trace),
             AnyScenario::Sql(scenario) => simulation::run(scenario, seed, trace),
+            AnyScenario::Everything => everything::run(&Plan::draw(seed), trace),
         }
     }
+}
+
+fn simplest<C: Case + ToString>(
+    case: C,
+    trace: bool,
+    run: impl Fn(&C, bool) -> Result<Report, Violation>,
+) -> Option<(String, Violation)> {
+    let (case, violation) = shrink(case, |case| run(case, false))?;
+    Some((case.to_string(), if trace { run(&case, true).err()? } else { violation }))
 }
