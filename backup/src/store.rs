@@ -22,7 +22,7 @@ pub trait Store: Debug + Send + Sync + RefUnwindSafe {
     /// Removes a file. It may reappear after a power failure.
     fn delete(&self, file: &Path) -> io::Result<()>;
 
-    /// Prepares a folder for one writer, who has it until the result is dropped.
+    /// Reserves a folder for one writer, until the result is dropped.
     fn claim(&self, _folder: &Path) -> Result<Box<dyn Send + Sync>> {
         Ok(Box::new(()))
     }

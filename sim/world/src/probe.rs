@@ -1,4 +1,4 @@
-//! P15: a client that conflicts with nobody measures the progress of the servers.
+//! P15: a client without conflicts measures the progress of the servers.
 //!
 //! The probe deletes keys that have no rows, so it leaves nothing for other checkers to find.
 

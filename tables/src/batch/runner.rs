@@ -256,7 +256,7 @@ impl Runner {
         while self.record.commits.last().is_some_and(|began| *began < since) {
             let before = TimestampBound::ReadTimestamp(since.minus_micros(1));
             let earlier = match async { schema.fresh_at(&client.snapshot(before)?).await }.await {
-                // Nobody can read an older state any more.
+                // No snapshot can read an older state any more.
                 Err(error) if error.kind == ErrorKind::SnapshotTooOld => break,
                 earlier => earlier?,
             };

@@ -45,7 +45,7 @@ pub enum Noise {
     CrashesAt(Point),
 }
 
-/// Who does a task. Each actor does its tasks in order.
+/// The client or the force behind a task. Each actor does its tasks in order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Actor {
     Writer(u8),

@@ -344,7 +344,7 @@ impl Effect {
         self.deleted.extend(self.tables.extract_if(.., is_deleted).map(|(key, _)| key));
     }
 
-    /// Checks the rules at the end of a statement. Nobody is blamed for an older offender.
+    /// Checks the rules at the end of a statement. An older offender does not fail it.
     fn check_rules(&mut self, before: &Tables, schema: &Schema) {
         for part in schema.in_force.union(&schema.changing) {
             let older = part.offenders(before);

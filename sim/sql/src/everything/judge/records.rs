@@ -50,7 +50,7 @@ pub enum Ending {
 /// One attempt of a transaction or a snapshot.
 #[derive(Clone, Debug)]
 pub struct Attempt {
-    /// Who has done what, for messages.
+    /// The actor and its task, for messages.
     pub description: String,
     pub mode: Mode,
     pub statements: Vec<Statement>,
