@@ -19,9 +19,9 @@ use truetime::{Interval, Timestamp};
 
 /// Number of heartbeats without activity after which a leader asks its members to sleep.
 const QUIET_HEARTBEATS: u64 = 2;
-/// From this round trip on, a leader waits [`QUIET_ROUND_TRIPS`] more. A member that is woken while
-/// its answer is on the way refuses the next beats, and so far away that costs *all* sleeping
-/// groups their leases.
+/// From this round trip on, a leader waits [`QUIET_ROUND_TRIPS`] more. A member refuses a whole beat
+/// if one of its groups has woken again. At a distance, the leases of *all* sleeping groups end
+/// before the next beat is accepted.
 const DISTANT_US: u64 = 100_000;
 const QUIET_ROUND_TRIPS: u64 = 25;
 

@@ -316,8 +316,8 @@ impl Connections {
     /// Sends a control request.
     ///
     /// # Errors
-    /// See [`CallError`]. Returns [`CallError::Lost`] if `within` elapses, and for a distant target
-    /// three round trips.
+    /// See [`CallError`]. Returns [`CallError::Lost`] if `within` elapses. A distant target gets
+    /// three round trips more.
     pub fn control(
         &self,
         to: &Target,
