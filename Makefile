@@ -43,8 +43,8 @@ test: ## every test that needs only this repository, with the frozen API and the
 ci: ## what a change must pass: `test`, the linters and the documentation
 	@scripts/steps.sh setup fmt-check clippy lint-scripts features doc test
 
-full: ## `ci`, DataFusion, installs, the package, images, outside suites and long searches
-	@scripts/steps.sh ci searches suites alone datafusion installs package images
+full: ## `ci`, DataFusion, installs, the book, the package, images, outside suites and long searches
+	@scripts/steps.sh ci book searches suites alone datafusion installs package images
 
 # BASE is the commit to compare with.
 test-changed:
@@ -127,6 +127,9 @@ lint-scripts: ## shellcheck, ruff, mypy and deno on the scripts
 
 doc: ## the API documentation, warnings are errors
 	@RUSTDOCFLAGS="-D warnings" $(CARGO) doc $(EVERYTHING) --no-deps
+
+book: doc ## the manual and the API documentation as a site with search, in target/book
+	@scripts/book.sh "$(TARGET)/doc" "$(TARGET)/book"
 
 bench: PROFILE := release
 bench: export ROCKSDB_LEVEL := release
