@@ -80,6 +80,9 @@ struct Part {
     /// The indexes of the writes, by their path and changed columns.
     changes: BTreeMap<(u32, Columns), Vec<u32>>,
     handover: Option<Handover>,
+    /// Whether the group has accepted or refused the prepare. It then frees its locks without the
+    /// client.
+    has_answered: AtomicBool,
 }
 
 impl Part {
@@ -317,6 +320,9 @@ impl ReadWrite {
             inner.router.measure_late(group, now.latest(), ended.latest());
         }
         undecided.known = !matches!(answer, Err(Error::OutcomeUnknown { .. }));
+        if undecided.known && answer.is_err() {
+            request.roll_back_unprepared(inner);
+        }
         if request.lost.load(Ordering::Relaxed) {
             // The keys have moved to an unknown group. Refresh the layout, or the next attempt
             // would go to the same groups. An error can be ignored here because the next attempt
@@ -416,6 +422,17 @@ impl Request {
         }
     }
 
+    /// Releases the locks that an aborted attempt holds in groups that its prepare may not have
+    /// reached. A coordinator that aborts before the commit request arrives does not know them.
+    fn roll_back_unprepared(&self, inner: &Inner) {
+        for group in &self.participants {
+            let part = &self.parts[group];
+            if part.locked.is_some() && !part.has_answered.load(Ordering::Relaxed) {
+                inner.router.tell(*group, Body::Rollback { txn: self.txn });
+            }
+        }
+    }
+
     async fn prepare(&self, inner: &Inner, limits: Limits, group: GroupId) {
         let part = &self.parts[&group];
         let limits = limits.to_send(part.bytes());
@@ -437,7 +454,11 @@ impl Request {
         // transaction times out. The loop ends when the coordinator replies, because this future is
         // then dropped.
         loop {
-            match inner.router.call_within(group, body.clone(), &terms, locked, limits).await {
+            let answer =
+                inner.router.call_within(group, body.clone(), &terms, locked, limits).await;
+            let has_answered = matches!(answer, Ok(Some(_)) | Err(Error::Aborted { .. }));
+            part.has_answered.fetch_or(has_answered, Ordering::Relaxed);
+            match answer {
                 Err(Error::FailedPrecondition(_))
                     if matches!(body, Body::PrepareIfAbsent { .. }) =>
                 {

@@ -5,7 +5,7 @@ use super::world::{EPSILON_US, World};
 use crate::client::{Client, ReadWrite, TimestampBound, TransactionOptions};
 use bytes::Bytes;
 use proto::request::{Body, LockMode, Outcome};
-use proto::{Error, Key, NodeId};
+use proto::{Error, GroupId, Key, NodeId};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
@@ -102,6 +102,28 @@ fn a_dropped_commit_has_one_outcome() {
         assert_eq!(versions(&world, 2), expected, "seed {seed}");
         assert_eq!(holders(&world), 0, "seed {seed}");
     }
+}
+
+/// X4: a new coordinator can abort an attempt before it learns the participants. One of them may
+/// never get its prepare, because the client stops sending when the coordinator answers.
+#[test]
+fn an_abort_frees_the_locks_of_a_participant_that_the_coordinator_does_not_know() {
+    let world = World::new(0, 2, 2);
+    world.0.lock().groups.group(1).leader = NodeId(2);
+    let client = world.client(1);
+    let [read, written, _] = keys(&world);
+    let inner = world.clone();
+    let answer = world.run(async move {
+        let txn = client.begin()?;
+        txn.get(&read).await?;
+        txn.put(written, Bytes::from_static(b"new"));
+        client.router().ask(GroupId(2), Body::Resolve { txn: txn.id() }).await?;
+        inner.0.lock().network.drops_prepares = true;
+        txn.commit().await
+    });
+    assert!(matches!(answer, Err(Error::Aborted { .. })), "{answer:?}");
+    world.pass(5 * MS);
+    assert_eq!(holders(&world), 0);
 }
 
 #[test]

@@ -37,6 +37,7 @@ pub struct Network {
     pub delay_us: Range<u64>,
     /// The additional delay of messages to and from a node.
     pub far_us: BTreeMap<NodeId, u64>,
+    pub drops_prepares: bool,
 }
 
 pub enum Event {
@@ -82,6 +83,9 @@ impl State {
     }
 
     fn send(&mut self, node: NodeId, request: Request, answer: Option<Answer>) {
+        if self.network.drops_prepares && matches!(request.body, Body::Prepare { .. }) {
+            return;
+        }
         for delay_us in self.journeys(node) {
             let event = Event::Arrive(node, request.clone(), answer.clone());
             self.schedule(delay_us, event);
@@ -115,8 +119,13 @@ impl State {
 impl World {
     /// Creates a world with a network that delays messages but loses none.
     pub fn new(seed: u64, nodes: u32, groups: u32) -> World {
-        let network =
-            Network { loss: 0.0, repeat: 0.0, delay_us: 100..200, far_us: BTreeMap::new() };
+        let network = Network {
+            loss: 0.0,
+            repeat: 0.0,
+            delay_us: 100..200,
+            far_us: BTreeMap::new(),
+            drops_prepares: false,
+        };
         World(Arc::new(Mutex::new(State {
             now_us: DAWN_US,
             network,
