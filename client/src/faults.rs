@@ -1,17 +1,17 @@
 //! Injects faults into individual commits, so that retry tests do not depend on luck or sleeps.
 
 use futures::FutureExt;
-use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use proto::layout::ROOT_PREFIX;
-use proto::request::{Body, Outcome, Receipt, Reply, ReplyBody, Request};
-use proto::terms::Call;
+use proto::operation::{Call, Commit, Operation};
+use proto::request::{Outcome, Receipt, Reply, ReplyBody};
 use proto::universe::Descriptor;
 use proto::{Error, GroupId, NodeId, TxnId};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
-use txn::client::{ClientClock, Transport};
+use txn::client::ClientClock;
+use txn::client::network::{Network, Sent};
 
 /// The reason given in errors caused by injected faults.
 const REQUESTED: &str = "the program has requested this fault";
@@ -65,12 +65,10 @@ impl Faults {
 
     /// If a request belongs to a commit with a fault, returns the transaction and the fault. A new
     /// commit takes the next fault from the queue.
-    fn of(&self, body: &Body) -> Option<(TxnId, Fault)> {
-        match body {
-            Body::Commit { txn, writes, .. }
-            | Body::CommitStamped { txn, writes, .. }
-            | Body::CommitIfAbsent { txn, writes, .. } => {
-                if writes.iter().all(|write| write.key.starts_with(&ROOT_PREFIX)) {
+    fn of(&self, operation: &Operation) -> Option<(TxnId, Fault)> {
+        match operation {
+            Operation::Commit(Commit { txn, writes, .. }) => {
+                if writes.rows.iter().all(|write| write.key.starts_with(&ROOT_PREFIX)) {
                     return None;
                 }
                 let Requests { next, begun } = &mut *self.requests.lock();
@@ -79,7 +77,7 @@ impl Faults {
                 }
                 Some((*txn, begun[txn]))
             }
-            Body::Resolve { txn } => {
+            Operation::Resolve { txn, .. } => {
                 let fault = self.requests.lock().begun.get(txn).copied();
                 fault.filter(|fault| *fault == Fault::LoseOutcome).map(|fault| (*txn, fault))
             }
@@ -108,25 +106,20 @@ pub(crate) struct Faulty<T> {
     faults: Faults,
 }
 
-impl<T: Transport> Faulty<T> {
+impl<T: Network> Faulty<T> {
     /// Wraps a transport to inject faults. `clock` is used to time delays.
     pub fn new(inner: T, clock: Arc<dyn ClientClock>, faults: Faults) -> Faulty<T> {
         Faulty { inner, clock, faults }
     }
 
-    fn pass_on(&self, node: NodeId, call: Call) -> Attempt {
-        match call.into_parts() {
-            (request, terms) if terms.is_empty() => self.inner.attempt(node, request),
-            (request, terms) => self.inner.send(node, Call::new(request, terms)),
-        }
-    }
-
     /// Aborts a commit instead of sending it. The coordinator logs the abort, and tells the other
     /// groups (X9).
-    fn abort(&self, txn: TxnId, node: NodeId, request: Request) -> Attempt {
-        let group = request.group;
+    fn abort(&self, txn: TxnId, node: NodeId, call: Call) -> Sent {
+        let group = call.group;
         let faults = self.faults.clone();
-        let answer = self.inner.attempt(node, Request { body: Body::Resolve { txn }, ..request });
+        let answer = self
+            .inner
+            .send(node, Call { operation: Operation::Resolve { txn, cancels: false }, ..call });
         async move {
             match answer.await {
                 Some(Ok(Reply { ballot, body: ReplyBody::Outcome(outcome) })) => {
@@ -146,8 +139,8 @@ impl<T: Transport> Faulty<T> {
     }
 
     /// Sends a commit, and delays or drops the response if the commit takes effect.
-    fn commit(&self, txn: TxnId, fault: Fault, node: NodeId, call: Call) -> Attempt {
-        let answer = self.pass_on(node, call);
+    fn commit(&self, txn: TxnId, fault: Fault, node: NodeId, call: Call) -> Sent {
+        let answer = self.inner.send(node, call);
         let faults = self.faults.clone();
         let clock = self.clock.clone();
         async move {
@@ -167,35 +160,16 @@ impl<T: Transport> Faulty<T> {
     }
 }
 
-/// The response to a request, as returned by [`Transport::attempt`].
-type Attempt = BoxFuture<'static, Option<Result<Reply, Error>>>;
-
-impl<T: Transport> Transport for Faulty<T> {
-    fn call(&self, node: NodeId, request: Request) -> BoxFuture<'static, Result<Reply, Error>> {
-        let answer = self.attempt(node, request);
-        async move {
-            match answer.await {
-                Some(answer) => answer,
-                None => std::future::pending().await,
-            }
-        }
-        .boxed()
-    }
-
-    fn attempt(&self, node: NodeId, request: Request) -> Attempt {
-        self.send(node, request.into())
-    }
-
+impl<T: Network> Network for Faulty<T> {
     fn accepts_terms(&self, node: NodeId) -> bool {
         self.inner.accepts_terms(node)
     }
 
-    fn send(&self, node: NodeId, call: Call) -> Attempt {
-        let body = &call.base().body;
-        match (self.faults.of(body), body) {
-            (None, _) => self.pass_on(node, call),
-            (Some((txn, Fault::Abort)), _) => self.abort(txn, node, call.into_parts().0),
-            (Some((txn, _)), Body::Resolve { .. }) => {
+    fn send(&self, node: NodeId, call: Call) -> Sent {
+        match (self.faults.of(&call.operation), &call.operation) {
+            (None, _) => self.inner.send(node, call),
+            (Some((txn, Fault::Abort)), _) => self.abort(txn, node, call),
+            (Some((txn, _)), Operation::Resolve { .. }) => {
                 self.faults.done(txn);
                 // The client is trying to resolve a commit whose answer was lost. Return an error
                 // that stops its retries, so that the outcome stays unknown.
@@ -205,8 +179,8 @@ impl<T: Transport> Transport for Faulty<T> {
         }
     }
 
-    fn cast(&self, node: NodeId, request: Request) {
-        self.inner.cast(node, request);
+    fn post(&self, node: NodeId, call: Call) {
+        self.inner.post(node, call);
     }
 
     fn nodes(&self) -> Vec<NodeId> {

@@ -5,7 +5,8 @@ use crate::error::OpenError;
 use crate::faults::{Faults, Faulty};
 use crate::folder::{Description, Folder};
 use proto::level::NEWEST;
-use proto::request::{Body, GroupStatus, ReplyBody};
+use proto::operation::Operation;
+use proto::request::{GroupStatus, ReplyBody};
 use proto::seal::fingerprint;
 use proto::{GroupId, NodeId};
 use spanserver::Settings;
@@ -19,7 +20,8 @@ use tempfile::TempDir;
 use tokio::task::JoinHandle;
 use truetime::spec::{ClockChange, ClockSpec, ClockSpecs};
 use truetime::{Timestamp, TrueTime};
-use txn::client::{Client, ClientConfig, SharedLayout, Transport};
+use txn::client::network::Network;
+use txn::client::{Client, ClientConfig, SharedLayout};
 use txn::server::Origin;
 
 /// The maximum time to wait for a response before a request is retried. It can be long, because
@@ -404,7 +406,7 @@ pub async fn group_status(client: &Client, groups: u32) -> Vec<GroupStatus> {
     let mut all = Vec::new();
     for group in 0..groups {
         for node in client.router().nodes() {
-            let answer = client.router().ask_node(node, GroupId(group), Body::Status).await;
+            let answer = client.router().call_node(node, GroupId(group), Operation::Status).await;
             if let Ok(reply) = answer
                 && let ReplyBody::Status(status) = reply.body
             {
@@ -429,7 +431,7 @@ pub fn has_users(universe: &Universe) -> bool {
 /// that `wrap` returns. The universe's own worker stops, so that it takes over none of its jobs.
 pub fn replace_client(
     universe: &Universe,
-    wrap: &dyn Fn(Arc<dyn Transport>) -> Arc<dyn Transport>,
+    wrap: &dyn Fn(Arc<dyn Network>) -> Arc<dyn Network>,
 ) -> Client {
     universe.worker.abort();
     let clock = universe.clocks.of(Whose::Client);
@@ -522,7 +524,7 @@ fn make_client(
     nodes: &[Arc<Node>],
     clock: TrueTime,
     faults: &Faults,
-    wrap: &dyn Fn(Arc<dyn Transport>) -> Arc<dyn Transport>,
+    wrap: &dyn Fn(Arc<dyn Network>) -> Arc<dyn Network>,
 ) -> Client {
     let config = ClientConfig {
         client: rand::random(),
@@ -533,5 +535,5 @@ fn make_client(
     };
     let clock = Arc::new(TokioClock::new(clock));
     let transport = Faulty::new(InProcess::new(nodes), clock.clone(), faults.clone());
-    Client::new(wrap(Arc::new(transport)), clock, Arc::new(SharedLayout::default()), config)
+    Client::over(wrap(Arc::new(transport)), clock, Arc::new(SharedLayout::default()), config)
 }

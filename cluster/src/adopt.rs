@@ -14,7 +14,8 @@ use crate::config::{Config, Init};
 use crate::error::StartError;
 use crate::folder::{self, DATABASE, Identity, damaged, first_level};
 use crate::host::{open_clock, open_ports, wait_for_bound};
-use proto::request::{Body, Members};
+use proto::operation::Operation;
+use proto::request::Members;
 use proto::universe::Founding;
 use proto::{GroupId, NodeId};
 use serde::Deserialize;
@@ -159,7 +160,7 @@ async fn shrink(
     let config =
         ClientConfig { client: rand::random(), seed: rand::random(), ..ClientConfig::default() };
     let (transport, clock) = (InProcess::new(&nodes), TokioClock::new(clock.clone()));
-    let client = Client::new(
+    let client = Client::over(
         Arc::new(transport),
         Arc::new(clock),
         Arc::new(SharedLayout::default()),
@@ -181,13 +182,13 @@ async fn shrink_group(client: &Client, first: &Node, group: GroupId) {
     while let Some(status) = first.group(group).await {
         let request = match status.leader {
             Some(FIRST) if status.is_changing() => None,
-            Some(FIRST) if status.members != alone => Some(Body::Members(alone.clone())),
+            Some(FIRST) if status.members != alone => Some(Operation::Members(alone.clone())),
             Some(FIRST) if status.applied == status.last => return,
             Some(FIRST) | None => None,
-            Some(_) => Some(Body::Transfer { to: FIRST }),
+            Some(_) => Some(Operation::Transfer { to: FIRST }),
         };
         if let Some(request) = request
-            && let Err(error) = client.router().ask(group, request).await
+            && let Err(error) = client.router().call(group, request).await
         {
             tracing::debug!(%group, %error, "the group has not shrunk yet");
         }

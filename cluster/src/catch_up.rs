@@ -7,14 +7,15 @@
 
 use crate::server::Inner;
 use futures::{StreamExt, stream};
-use proto::request::{Body, ReplyBody, Request};
+use proto::operation::{Call, Operation};
+use proto::request::ReplyBody;
 use proto::{GroupId, NodeId, Slot};
 use spanserver::Server;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::time::sleep;
-use txn::client::Transport;
+use txn::client::network::Network;
 
 /// A voter has caught up if it has applied all entries that were chosen this long ago.
 const LAG_MAX: Duration = Duration::from_secs(3);
@@ -135,8 +136,8 @@ async fn ask_leaders(inner: &Inner, questions: Vec<(GroupId, NodeId)>) -> Vec<(G
     let deadline = now.latest().plus_micros(within.as_micros() as u64);
     let transport = inner.root.transport.clone();
     let ask = move |(group, leader): (GroupId, NodeId)| {
-        let request = Request { group, generation: 0, ballot: None, deadline, body: Body::Status };
-        transport.attempt(leader, request)
+        let operation = Operation::Status;
+        transport.send(leader, Call { group, generation: 0, ballot: None, deadline, operation })
     };
     let mut answers = stream::iter(questions).map(ask).buffer_unordered(QUESTIONS_MAX);
     let until = tokio::time::Instant::now() + within;

@@ -7,7 +7,8 @@ use crate::rows;
 use futures::future::join_all;
 use placement::{Action, Group, Node, Situation, Step, plan};
 use proto::control::ControlReply;
-use proto::request::{Body, Members};
+use proto::operation::Operation;
+use proto::request::Members;
 use proto::universe::{NodeInfo, NodeState, UniverseMap};
 use proto::{Error, GroupId, Key, NodeId, Slot};
 use std::collections::BTreeMap;
@@ -227,19 +228,20 @@ pub(crate) fn start(root: &Arc<Root>, step: Step) {
         | Action::Move { from: group, .. } => Some(*group),
     };
     root.operations.lock().record(about, reason);
-    let (group, body, desired, within): (GroupId, Body, Option<Members>, Duration) = match action {
-        Action::Members { group, members } => {
-            (group, Body::Members(members.clone()), Some(members), CHANGE_TIMEOUT)
-        }
-        Action::Lead { group, to } => (group, Body::Transfer { to }, None, RETRY_AFTER),
-        Action::Retire { node } => return retire(root, node),
-        Action::Found { group, members, options } => {
-            return operations::create_group(root, group, members, options);
-        }
-        Action::Move { range, from, to, cause } => {
-            return operations::move_keys(root, range, from, to, cause);
-        }
-    };
+    let (group, body, desired, within): (GroupId, Operation, Option<Members>, Duration) =
+        match action {
+            Action::Members { group, members } => {
+                (group, Operation::Members(members.clone()), Some(members), CHANGE_TIMEOUT)
+            }
+            Action::Lead { group, to } => (group, Operation::Transfer { to }, None, RETRY_AFTER),
+            Action::Retire { node } => return retire(root, node),
+            Action::Found { group, members, options } => {
+                return operations::create_group(root, group, members, options);
+            }
+            Action::Move { range, from, to, cause } => {
+                return operations::move_keys(root, range, from, to, cause);
+            }
+        };
     {
         let mut state = root.state.lock();
         if desired.is_some() {
@@ -250,7 +252,7 @@ pub(crate) fn start(root: &Arc<Root>, step: Step) {
     }
     let root = root.clone();
     tokio::spawn(async move {
-        if let Err(error) = root.client.router().ask(group, body).await {
+        if let Err(error) = root.client.router().call(group, body).await {
             tracing::debug!(%group, %error, "cannot start the change yet");
             let again = Instant::now() + RETRY_AFTER;
             if let Some((until, _)) = root.state.lock().pending.get_mut(&group) {

@@ -2,7 +2,8 @@
 
 use crate::map_cache::MapCache;
 use crate::pace::round_trip;
-use proto::request::{Body, GroupStatus, Request};
+use proto::operation::{Call, Operation};
+use proto::request::GroupStatus;
 use proto::universe::NodeState;
 use proto::{GroupId, NodeId};
 use rpc::links::Links;
@@ -113,9 +114,9 @@ impl<'a> HandOver<'a> {
     fn transfer(&self, group: GroupId, to: NodeId) {
         let Ok(now) = self.node.clock().now() else { return };
         let deadline = now.latest().plus_micros(BEGIN_TIMEOUT_US);
-        let body = Body::Transfer { to };
+        let operation = Operation::Transfer { to };
         // Do not wait for the response, because the next check shows whether the transfer
         // succeeded.
-        drop(self.node.ask(Request { group, generation: 0, ballot: None, deadline, body }));
+        drop(self.node.serve(Call { group, generation: 0, ballot: None, deadline, operation }));
     }
 }

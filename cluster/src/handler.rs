@@ -1,20 +1,19 @@
 //! Handles requests and messages from the network.
 
 use crate::driver;
-use crate::health::READINESS;
 use crate::root::check_clocks;
 use crate::server::Inner;
 use async_trait::async_trait;
 use bytes::Bytes;
 use proto::control::{ControlReply, ControlRequest};
-use proto::request::{Body, Reply, Request};
-use proto::terms::Call;
+use proto::operation::{Call, Operation, Readiness};
+use proto::request::Reply;
 use proto::universe::{NodeState, UniverseMap};
 use proto::{Error, GroupId, NodeId};
 use rpc::Hello;
 use rpc::links::Links;
 use rpc::security::Caller;
-use rpc::server::{Asked, Handler};
+use rpc::server::{Asked, Backend};
 use spanserver::{Envelope, Server};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -30,13 +29,9 @@ pub(crate) struct Service {
 }
 
 #[async_trait]
-impl Handler for Service {
-    async fn ask(&self, request: Request, within: Option<Duration>) -> Result<Reply, Error> {
-        self.serve(request.into(), within).await
-    }
-
+impl Backend for Service {
     async fn serve(&self, call: Call, _within: Option<Duration>) -> Result<Reply, Error> {
-        let group = call.base().group;
+        let group = call.group;
         let answer = self.inner.node.serve(call).await;
         // No answer means that the node is stopping and leads no group, so the client must try
         // another node.
@@ -45,6 +40,10 @@ impl Handler for Service {
             Err(Error::StaleRoute { descriptor: None }) => Err(self.stale_route(group)),
             answer => answer,
         }
+    }
+
+    async fn readiness(&self) -> Result<Readiness, Error> {
+        Ok(Readiness { shortcomings: self.inner.health.shortcomings() })
     }
 
     async fn permit(&self, caller: &Caller, asked: Asked<'_>) -> Result<(), Error> {
@@ -82,9 +81,6 @@ impl Handler for Service {
             },
             ControlRequest::Node => Ok(ControlReply::Node(Box::new(inner.report().await))),
             ControlRequest::Groups => Ok(ControlReply::Groups(inner.node.groups().await)),
-            ControlRequest::Locks(READINESS) => {
-                Ok(ControlReply::Locks(inner.health.shortcomings().join("\n")))
-            }
             ControlRequest::Locks(group) if self.sees_keys(&caller) => self.locks(group).await,
             ControlRequest::Locks(group) => {
                 let hidden = "only an administrator sees the locked keys\n";
@@ -140,7 +136,7 @@ impl Handler for Service {
             }
             ControlRequest::Replace { lost, by } => inner.root.replace(lost, by).await,
             ControlRequest::MoveLeader { group, to } => {
-                inner.root.client.router().ask(group, Body::Transfer { to }).await?;
+                inner.root.client.router().call(group, Operation::Transfer { to }).await?;
                 Ok(ControlReply::Done)
             }
         }

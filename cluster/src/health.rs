@@ -11,10 +11,6 @@ use spanserver::runtime::Node;
 use std::time::{Duration, Instant};
 use truetime::Interval;
 
-/// A group number that no group has. A node answers `ControlRequest::Locks` for it with the reasons
-/// for which it cannot replace another node yet, one per line. The published levels have no request
-/// for this. Programs that do not know the number answer `StaleRoute`.
-pub const READINESS: GroupId = GroupId(u32::MAX);
 /// Interval between measurements.
 pub(crate) const MEASURE_EVERY: Duration = Duration::from_millis(500);
 /// The shard threads are considered stuck if the latest measurement is older than this.

@@ -89,8 +89,6 @@ pub mod internal {
 
 pub use config::{Config, Init};
 pub use error::StartError;
-#[doc(hidden)]
-pub use health::READINESS;
 pub use host::connections_max;
 pub use http::Health;
 pub use level::Levels;

@@ -7,8 +7,10 @@ use access::{Account, Guard, Question, Reply, Request};
 use futures::future::BoxFuture;
 use proto::NodeId;
 use proto::control::{ControlReply, ControlRequest};
+use proto::operation::Readiness;
 use proto::universe::UniverseMap;
-use rpc::{CallError, Caller, Handler, Target};
+use rpc::server::Backend;
+use rpc::{CallError, Caller, Target};
 use serde::de::DeserializeOwned;
 use spanserver::runtime::Node;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -111,8 +113,20 @@ impl Handle {
             let caller = Caller::unchecked(SocketAddr::from((Ipv4Addr::LOCALHOST, 0)));
             return Ok(Service { inner: inner.clone() }.control(caller, request).await?);
         }
+        inner.root.transport.connections.control(&self.target(node)?, &request, REPLY_TIMEOUT).await
+    }
+
+    /// Asks a node whether it can replace another one.
+    pub async fn readiness(&self, node: NodeId) -> Result<Readiness, CallError> {
+        let inner = &self.0;
+        if node == inner.node.id() {
+            return Ok(Service { inner: inner.clone() }.readiness().await?);
+        }
+        inner.root.transport.connections.readiness(&self.target(node)?, REPLY_TIMEOUT).await
+    }
+
+    fn target(&self, node: NodeId) -> Result<Target, proto::Error> {
         let unknown = || proto::Error::InvalidArgument(format!("unknown node {node}"));
-        let to = Target::node(node, inner.map_cache.address(node).ok_or_else(unknown)?);
-        inner.root.transport.connections.control(&to, &request, REPLY_TIMEOUT).await
+        Ok(Target::node(node, self.0.map_cache.address(node).ok_or_else(unknown)?))
     }
 }

@@ -3,18 +3,16 @@
 
 use crate::map_cache::MapCache;
 use futures::FutureExt;
-use futures::future::BoxFuture;
 use proto::control::{ControlReply, ControlRequest};
 use proto::level::NEWEST;
-use proto::request::{Reply, Request};
-use proto::terms::{self, Call};
+use proto::operation::{Call, TERMS_LEVEL};
 use proto::universe::Descriptor;
 use proto::{Error, GroupId, NodeId};
 use rpc::{CallError, Connections, Target};
 use spanserver::runtime::Node;
 use std::sync::Arc;
 use std::time::Duration;
-use txn::client::Transport;
+use txn::client::network::{Network, Sent};
 
 /// The request timeout to use while the clock has no bound. The request's own deadline cannot be
 /// used then, because the time left until that deadline is unknown.
@@ -59,31 +57,12 @@ impl NodeTransport {
     }
 }
 
-impl Transport for NodeTransport {
-    fn call(&self, to: NodeId, request: Request) -> BoxFuture<'static, Result<Reply, Error>> {
-        let attempt = self.attempt(to, request);
-        async move {
-            match attempt.await {
-                Some(answer) => answer,
-                None => std::future::pending().await,
-            }
-        }
-        .boxed()
-    }
-
-    fn attempt(
-        &self,
-        to: NodeId,
-        request: Request,
-    ) -> BoxFuture<'static, Option<Result<Reply, Error>>> {
-        self.send(to, request.into())
-    }
-
+impl Network for NodeTransport {
     fn accepts_terms(&self, node: NodeId) -> bool {
-        self.level(node) >= terms::LEVEL
+        self.level(node) >= TERMS_LEVEL
     }
 
-    fn send(&self, to: NodeId, call: Call) -> BoxFuture<'static, Option<Result<Reply, Error>>> {
+    fn send(&self, to: NodeId, call: Call) -> Sent {
         if to == self.node.id() {
             let answer = self.node.serve(call);
             // If this node has stopped, it leads no group. So reply `NotLeader`, which makes the
@@ -95,13 +74,12 @@ impl Transport for NodeTransport {
             return futures::future::ready(Some(Err(Error::NotLeader { hint: None }))).boxed();
         };
         let now = self.node.clock().now();
-        let within = now.map_or(TIMEOUT_DEFAULT, |now| call.base().deadline.since(now.earliest()));
-        self.connections.send(&target, &call, within)
+        let within = now.map_or(TIMEOUT_DEFAULT, |now| call.deadline.since(now.earliest()));
+        self.connections.send(&target, call, within)
     }
 
-    fn cast(&self, to: NodeId, request: Request) {
-        let call = self.call(to, request);
-        tokio::spawn(async move { drop(call.await) });
+    fn post(&self, to: NodeId, call: Call) {
+        tokio::spawn(self.send(to, call));
     }
 
     fn nodes(&self) -> Vec<NodeId> {

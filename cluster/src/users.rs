@@ -84,6 +84,7 @@ impl Inner {
             match asked {
                 Asked::Call(call) => native::check_call(&account, call),
                 Asked::Control(request) => account.check_rank(native::rank_for(request)),
+                Asked::Readiness => account.check_rank(access::Rank::Monitor),
                 Asked::Compact => account.check_rank(access::Rank::Admin),
             }
         });
@@ -225,8 +226,9 @@ fn administration(peer: &Peer, asked: Asked<'_>) -> Option<String> {
     let is_order = match asked {
         Asked::Call(call) => {
             let is_node = matches!(peer.identity, Identity::Nodes(_));
-            return native::administration(&call.base().body, is_node).map(str::to_owned);
+            return native::administration(&call.operation, is_node).map(str::to_owned);
         }
+        Asked::Readiness => false,
         Asked::Compact => true,
         Asked::Control(request) => matches!(
             request,
@@ -244,10 +246,11 @@ fn administration(peer: &Peer, asked: Asked<'_>) -> Option<String> {
 
 fn describe(asked: Asked<'_>) -> String {
     match asked {
-        Asked::Call(call) => native::describe(&call.base().body).to_owned(),
+        Asked::Call(call) => native::describe(&call.operation).to_owned(),
         Asked::Control(ControlRequest::Join(_)) => "Join".to_owned(),
         Asked::Control(ControlRequest::Heartbeat(_)) => "Heartbeat".to_owned(),
         Asked::Control(request) => format!("{request:?}"),
+        Asked::Readiness => "Readiness".to_owned(),
         Asked::Compact => "Compact".to_owned(),
     }
 }

@@ -1,26 +1,27 @@
 //! Levels: which encodings a program reads, and which it may send (E1, E2).
 //!
 //! ```text
-//!   a message ── Word::level ──▶ encode_for(message, level of the reader) ──▶ bytes, or TooNew
+//!   a message ── Encoded::level ──▶ encode_for(message, level of the reader) ──▶ bytes, or TooNew
 //! ```
 //! A published level never changes. A program can read every level up to [`NEWEST`]. It sends a
 //! message only if the receiver has announced support for the message's level.
 
-use crate::absent;
 use crate::codec;
 use crate::command::Command;
 use crate::control::{ControlReply, ControlRequest};
 use crate::error::Error;
-use crate::request::{Body, Found, ReadSet, Reply, ReplyBody, Request};
+use crate::request::{Found, Reply, ReplyBody};
 use crate::stamp;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
+
+pub use crate::released::Word;
 
 /// The newest level that this program reads.
 pub const NEWEST: u32 = 6;
 
 /// A message that other programs read.
-pub trait Word: Serialize {
+pub trait Encoded: Serialize {
     /// Returns the level that a program must support to decode the message and all values in it.
     fn level(&self) -> u32 {
         1
@@ -36,7 +37,7 @@ pub trait Word: Serialize {
     }
 }
 
-impl Word for Command {
+impl Encoded for Command {
     fn level(&self) -> u32 {
         // No wildcard, so that the compiler requires a level for each new variant.
         match self {
@@ -54,51 +55,7 @@ impl Word for Command {
     }
 }
 
-impl Word for Request {
-    fn level(&self) -> u32 {
-        match &self.body {
-            Body::Read { what: ReadSet::Cuts { .. } | ReadSet::Size(_), .. }
-            | Body::Snapshot { what: ReadSet::Cuts { .. } | ReadSet::Size(_), .. }
-            | Body::SafeTime { what: ReadSet::Cuts { .. } | ReadSet::Size(_) }
-            | Body::Locks(_) => 4,
-            Body::Read { .. }
-            | Body::Snapshot { .. }
-            | Body::SafeTime { .. }
-            | Body::Prepare { .. }
-            | Body::Commit { .. }
-            | Body::Rollback { .. }
-            | Body::KeepAlive { .. }
-            | Body::Resolve { .. }
-            | Body::Copy(_)
-            | Body::Copied(_)
-            | Body::Retain(_)
-            | Body::Status
-            | Body::Members(_)
-            | Body::Transfer { .. } => 1,
-            Body::PrepareStamped { stamps, .. } | Body::CommitStamped { stamps, .. } => {
-                stamp::level(stamps)
-            }
-            Body::PrepareIfAbsent { .. } | Body::CommitIfAbsent { .. } => absent::LEVEL,
-        }
-    }
-}
-
-impl Request {
-    /// Returns the level of the data that the request writes. The universe must be at this level or
-    /// higher (E2). The request itself may need a higher level, because its own encoding may be
-    /// newer.
-    pub fn data_level(&self) -> u32 {
-        match &self.body {
-            Body::PrepareIfAbsent { stamps, .. } | Body::CommitIfAbsent { stamps, .. } => {
-                stamps.as_deref().map_or(1, stamp::level)
-            }
-            Body::Read { .. } | Body::Snapshot { .. } | Body::SafeTime { .. } | Body::Locks(_) => 1,
-            _ => self.level(),
-        }
-    }
-}
-
-impl Word for Reply {
+impl Encoded for Reply {
     fn level(&self) -> u32 {
         match &self.body {
             ReplyBody::Read { found: Found::Cuts(_) | Found::Size(_), .. }
@@ -109,7 +66,7 @@ impl Word for Reply {
     }
 }
 
-impl Word for ControlRequest {
+impl Encoded for ControlRequest {
     fn level(&self) -> u32 {
         match self {
             ControlRequest::Raise(_) | ControlRequest::NameLevel(_) => 2,
@@ -118,15 +75,15 @@ impl Word for ControlRequest {
     }
 }
 
-impl Word for ControlReply {
+impl Encoded for ControlReply {
     fn level(&self) -> u32 {
         if let ControlReply::JoinedAt { .. } = self { 2 } else { 1 }
     }
 }
 
-impl<T: Word> Word for Result<T, Error> {
+impl<T: Encoded> Encoded for Result<T, Error> {
     fn level(&self) -> u32 {
-        self.as_ref().map_or(1, Word::level)
+        self.as_ref().map_or(1, Encoded::level)
     }
 }
 
@@ -144,7 +101,7 @@ pub struct TooNew {
 ///
 /// # Errors
 /// [`TooNew`] if the message needs a newer level.
-pub fn encode_for<W: Word>(word: &W, reads: u32) -> Result<Vec<u8>, TooNew> {
+pub fn encode_for<W: Encoded>(word: &W, reads: u32) -> Result<Vec<u8>, TooNew> {
     let needs = word.level();
     if needs > reads { Err(TooNew { needs, reads }) } else { Ok(word.encoded()) }
 }

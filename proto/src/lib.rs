@@ -7,8 +7,8 @@
 //! - [`ids`]: nodes, groups, transactions, slots and ballots. Each has its own type and a short
 //!   display form (`n3`, `g17`, `b4.n2`, `t5.12`).
 //! - [`keys`]: keys, half-open ranges, spans (a key or a range), and rows. [`page`]: pages of rows.
-//! - [`request`]: client requests to a group, and the replies (X1–X9, R1–R5, X12).
-//! - `terms`: additions to a request (X14). `ranges`: the reads that they describe (R7, R8).
+//! - `operation`: what clients ask of a group (X1–X9, R1–R5, X12). [`request`]: the parts of
+//!   operations, and the replies. `ranges`: reads of several ranges (R7, R8).
 //!   `filter`: tests with which a server leaves rows out (R9). `claim`: locks on columns (X17).
 //! - [`stamp`]: placeholders in written values and keys that the group fills with the commit
 //!   timestamp (C3).
@@ -24,6 +24,7 @@
 //! - [`error`]: errors, classified by how the caller should handle them (X11).
 //! - [`codec`]: the encoding of these types, which is a version byte followed by `postcard` data.
 //!   Undecodable bytes cause an error, never a panic.
+//! - `released`: the form of operations in messages and in released programs.
 //! - [`plant`]: faults that a test build can plant, to test the checkers.
 //!
 //! ## Deliberately absent
@@ -40,6 +41,8 @@ pub mod control;
 pub mod directory;
 pub mod error;
 #[doc(hidden)]
+pub mod extended;
+#[doc(hidden)]
 pub mod filter;
 #[doc(hidden)]
 pub mod identity;
@@ -48,19 +51,21 @@ pub mod keys;
 pub mod layout;
 pub mod level;
 pub mod locks;
+#[doc(hidden)]
+pub mod operation;
 pub mod page;
 pub mod peer;
 pub mod plant;
 #[doc(hidden)]
 pub mod ranges;
+#[doc(hidden)]
+pub mod released;
 pub mod request;
 pub mod root_rows;
 #[doc(hidden)]
 pub mod round_trip;
 pub mod seal;
 pub mod stamp;
-#[doc(hidden)]
-pub mod terms;
 pub mod universe;
 
 pub use command::Command;

@@ -10,8 +10,6 @@ use crate::error::Error;
 use crate::filter::Filter;
 use crate::keys::{Key, KeyRange, Row, Value, key_after};
 use crate::page::{Page, Rows};
-use crate::request::{Body, ReadSet};
-use crate::terms::Term;
 use std::collections::VecDeque;
 use truetime::Timestamp;
 
@@ -54,56 +52,6 @@ impl RangeRead {
         let why =
             "a read needs ascending, disjoint ranges that are not empty, and at least one row";
         Err(Error::InvalidArgument(why.into()))
-    }
-
-    /// Returns the read set and the terms that ask for this read, or `None` if it has no range.
-    pub fn to_request(&self) -> Option<(ReadSet, Vec<Term>)> {
-        let (first, more) = self.ranges.split_first()?;
-        let terms = [
-            self.locks_page.then_some(Term::LockPage),
-            self.is_backward.then_some(Term::Backward),
-            (!more.is_empty()).then(|| Term::MoreRanges(more.to_vec())),
-            (!self.filter.is_empty()).then(|| Term::Filter(self.filter.clone())),
-        ];
-        let read_set = ReadSet::Range { range: first.clone(), max_rows: self.rows };
-        Some((read_set, terms.into_iter().flatten().collect()))
-    }
-
-    /// Returns the read that a request with terms asks for, or `None` if there are no terms.
-    ///
-    /// # Errors
-    /// `InvalidArgument` if a term does not fit the body (X15), or the read is not valid.
-    pub fn from_request(body: &Body, terms: Vec<Term>) -> Result<Option<RangeRead>, Error> {
-        let invalid = |why: &str| Err(Error::InvalidArgument(why.into()));
-        let unfit = || invalid("a term occurs twice, or does not fit the request");
-        if terms.is_empty() {
-            return Ok(None);
-        }
-        let (Body::Read { what: ReadSet::Range { range, max_rows }, .. }
-        | Body::Snapshot { what: ReadSet::Range { range, max_rows }, .. }) = body
-        else {
-            return unfit();
-        };
-        let mut read = RangeRead::new(vec![range.clone()], *max_rows);
-        let takes_locks = matches!(body, Body::Read { .. });
-        for term in terms {
-            match term {
-                Term::LockPage if takes_locks && !read.locks_page => read.locks_page = true,
-                Term::Backward if !read.is_backward => read.is_backward = true,
-                Term::MoreRanges(more)
-                    if read.ranges.len() == 1 && (1..=RANGES_MAX).contains(&more.len()) =>
-                {
-                    read.ranges.extend(more);
-                }
-                Term::Filter(filter)
-                    if !takes_locks && read.filter.is_empty() && filter.is_valid() =>
-                {
-                    read.filter = filter;
-                }
-                _ => return unfit(),
-            }
-        }
-        read.check().map(|()| Some(read))
     }
 
     /// Returns the same read for other ranges.
@@ -238,8 +186,8 @@ impl LastRows {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::filter::Test;
-    use crate::request::{Age, LockMode, ReadAt};
+    use crate::operation::Selection;
+    use crate::request::ReadSet;
     use proptest::prelude::*;
 
     fn range(start: &'static str, end: &'static str) -> KeyRange {
@@ -250,52 +198,10 @@ mod tests {
         RangeRead { is_backward, ..RangeRead::new(ranges, 2) }
     }
 
-    fn locking(what: ReadSet) -> Body {
-        let age = Age::default();
-        Body::Read { txn: age.first, age, holds_locks: false, mode: LockMode::Shared, what }
-    }
-
     #[test]
     fn a_forward_read_of_one_range_has_no_terms() {
         let plain = ReadSet::Range { range: range("a", ""), max_rows: 2 };
-        assert_eq!(read(vec![range("a", "")], false).to_request(), Some((plain, Vec::new())));
-    }
-
-    #[test]
-    fn a_server_gets_the_read_that_a_client_sends() {
-        let ranges = vec![range("", "b"), range("b", "c"), range("x", "")];
-        let sent = RangeRead { locks_page: true, ..read(ranges, true) };
-        let (what, terms) = sent.to_request().unwrap();
-        assert_eq!(RangeRead::from_request(&locking(what), terms), Ok(Some(sent)));
-    }
-
-    #[test]
-    fn terms_that_do_not_fit_are_refused() {
-        let first = |max_rows| ReadSet::Range { range: range("b", "d"), max_rows };
-        let more = |ranges: &[KeyRange]| vec![Term::MoreRanges(ranges.to_vec())];
-        let snapshot = Body::Snapshot { at: ReadAt::Exactly(Timestamp::MIN), what: first(1) };
-        let key = |n: usize| Key::from(format!("e{n:04}"));
-        let many: Vec<KeyRange> =
-            (0..=RANGES_MAX).map(|n| KeyRange { start: key(n), end: key(n + 1) }).collect();
-        assert!(RangeRead::from_request(&locking(first(1)), more(&many[1..])).is_ok());
-        for (body, terms) in [
-            (Body::Status, vec![Term::Backward]),
-            (Body::SafeTime { what: first(1) }, vec![Term::Backward]),
-            (snapshot.clone(), vec![Term::Filter(Filter::default())]),
-            (locking(first(1)), vec![Term::Filter(Filter::new([(1, Test::Between(0, 0))]))]),
-            (snapshot, vec![Term::LockPage]),
-            (locking(ReadSet::Keys(Vec::new())), vec![Term::LockPage]),
-            (locking(first(0)), vec![Term::LockPage]),
-            (locking(first(1)), vec![Term::Backward, Term::Backward]),
-            (locking(first(1)), more(&[])),
-            (locking(first(1)), more(&[range("c", "e")])),
-            (locking(first(1)), more(&[range("f", "e")])),
-            (locking(first(1)), more(&[range("e", ""), range("f", "g")])),
-            (locking(first(1)), more(&many)),
-        ] {
-            let refused = RangeRead::from_request(&body, terms.clone());
-            assert!(matches!(refused, Err(Error::InvalidArgument(_))), "{body:?} {terms:?}");
-        }
+        assert_eq!(Selection::ranges(read(vec![range("a", "")], false)), Some(plain.into()));
     }
 
     /// An empty end means no end, so the empty key must not become the end of the rest.

@@ -1,33 +1,16 @@
-//! Requests from clients to groups, and the replies.
+//! The parts of requests from clients to groups, and the replies.
 
-use crate::command::{CopyPart, Handover, Progress, Retention};
+use crate::command::Progress;
 use crate::ids::{Ballot, GroupId, NodeId, Slot, TxnId};
-use crate::keys::{Key, KeyRange, Versions, Write};
+use crate::keys::{Key, KeyRange, Versions};
 use crate::locks::Locks;
 use crate::page::Page;
-use crate::stamp::Stamps;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use truetime::{Interval, Timestamp};
 
-/// A request to one group (X12). Only the leader answers it, unless the [`Body`] says otherwise.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Request {
-    /// The target group. A server that has no replica of this group rejects the request.
-    pub group: GroupId,
-    /// The generation of the client's cached group descriptor, or 0 if the client has no descriptor
-    /// or only the initial one. A replica that knows of a newer descriptor rejects the request
-    /// (X12).
-    pub generation: u64,
-    /// The ballot of the leader that last replied to the client, or `None` if unknown. Writes must
-    /// carry the current ballot, so that a delayed duplicate cannot run under a later leader.
-    pub ballot: Option<Ballot>,
-    /// When the client stops waiting. A server refuses a request after this instant (X12).
-    pub deadline: Timestamp,
-    /// The request type and its arguments.
-    pub body: Body,
-}
+pub use crate::released::request::{Body, Request};
 
 /// A transaction's age, which is preserved across retries. A smaller value means an older
 /// transaction (X2).
@@ -94,179 +77,6 @@ pub enum ReadAt {
     Newest {
         /// The oldest timestamp allowed.
         at_least: Timestamp,
-    },
-}
-
-/// The kinds of requests.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Body {
-    /// Read the latest committed versions under locks (X1).
-    Read {
-        /// The attempt.
-        txn: TxnId,
-        /// The age of the transaction.
-        age: Age,
-        /// Whether this attempt already holds locks in this group, under `Request::ballot` (X3).
-        holds_locks: bool,
-        /// The lock mode.
-        mode: LockMode,
-        /// The keys.
-        what: ReadSet,
-    },
-    /// Read versions at a timestamp, without locks (R1). Any replica with a tablet can serve this.
-    Snapshot {
-        /// The timestamp.
-        at: ReadAt,
-        /// The keys.
-        what: ReadSet,
-    },
-    /// Ask for the newest timestamp at which the replica can read these keys without waiting (R1).
-    SafeTime {
-        /// The keys to be read.
-        what: ReadSet,
-    },
-    /// Ask a participant to prepare (X6).
-    Prepare {
-        /// The attempt.
-        txn: TxnId,
-        /// The age of the transaction.
-        age: Age,
-        /// Whether this attempt already holds locks in this group.
-        holds_locks: bool,
-        /// The coordinator group.
-        coordinator: GroupId,
-        /// The buffered writes to this group. Empty if the transaction only read from it.
-        writes: Vec<Write>,
-        /// The range, if any, that the group gives up or takes over in this transaction (S3).
-        handover: Option<Handover>,
-    },
-    /// Ask the coordinator, or the only group, to commit (X5, X6).
-    Commit {
-        /// The attempt.
-        txn: TxnId,
-        /// The age of the transaction.
-        age: Age,
-        /// Whether this attempt already holds locks in this group.
-        holds_locks: bool,
-        /// The buffered writes to this group.
-        writes: Vec<Write>,
-        /// The other groups in the transaction. Empty for a single-group commit.
-        participants: Vec<GroupId>,
-        /// An exclusive upper bound on the commit timestamp, or `None` for no bound. The schema
-        /// that the transaction used may be out of date at or after this time (S1), so the
-        /// transaction aborts if it cannot commit earlier.
-        before: Option<Timestamp>,
-    },
-    /// Release a transaction's locks, unless the transaction is prepared, validated (X6) or being
-    /// decided.
-    Rollback {
-        /// The attempt.
-        txn: TxnId,
-    },
-    /// Report that the client is alive, so that it keeps its locks (X4).
-    KeepAlive {
-        /// The attempt.
-        txn: TxnId,
-    },
-    /// Ask for the outcome of a transaction that this group coordinates. If the group does not know
-    /// the transaction, it first logs an abort, so that a late commit is refused (X9).
-    Resolve {
-        /// The attempt.
-        txn: TxnId,
-    },
-    /// Store versions from a range that the group will take over later (S3).
-    Copy(CopyPart),
-    /// Ask how much of this range has been copied into the group.
-    Copied(KeyRange),
-    /// Change how long versions are kept (R5).
-    Retain(Retention),
-    /// Ask for the status of the replica. Both leaders and followers answer.
-    Status,
-    /// Change the group's membership (P9). The reply is sent once the change has started. Use
-    /// `Status` to see when it has finished.
-    Members(Members),
-    /// Transfer leadership to a voter (P10). The reply is sent once the transfer has started.
-    Transfer {
-        /// The voter.
-        to: NodeId,
-    },
-    /// Like `Prepare`, for writes with [stamps](crate::stamp) (C3). Requires level 3, or level 4 if
-    /// any of `stamps` is in a key.
-    PrepareStamped {
-        /// The attempt.
-        txn: TxnId,
-        /// The age of the transaction.
-        age: Age,
-        /// As in `Prepare`.
-        holds_locks: bool,
-        /// The coordinator group.
-        coordinator: GroupId,
-        /// The buffered writes to this group.
-        writes: Vec<Write>,
-        /// As in `Prepare`.
-        handover: Option<Handover>,
-        /// The stamps, in the same order as the writes.
-        stamps: Vec<Stamps>,
-    },
-    /// Like `Commit`, for a transaction with stamps in any group (C3). Requires level 3, or level 4
-    /// if any of `stamps` is in a key.
-    CommitStamped {
-        /// The attempt.
-        txn: TxnId,
-        /// The age of the transaction.
-        age: Age,
-        /// As in `Commit`.
-        holds_locks: bool,
-        /// The buffered writes to this group.
-        writes: Vec<Write>,
-        /// The other groups in the transaction.
-        participants: Vec<GroupId>,
-        /// As in `Commit`.
-        before: Option<Timestamp>,
-        /// The stamps for this group, in the same order as the writes.
-        stamps: Vec<Stamps>,
-    },
-    /// List the locks and lock waits in a range. Requires level 4.
-    Locks(KeyRange),
-    /// Like `Prepare` or `PrepareStamped`, but the transaction aborts if any key selected by
-    /// `absent` already has a row. Requires level 4.
-    PrepareIfAbsent {
-        /// The attempt.
-        txn: TxnId,
-        /// The age of the transaction.
-        age: Age,
-        /// As in `Prepare`.
-        holds_locks: bool,
-        /// The coordinator group.
-        coordinator: GroupId,
-        /// The buffered writes to this group.
-        writes: Vec<Write>,
-        /// As in `Prepare`.
-        handover: Option<Handover>,
-        /// The stamps, as in `PrepareStamped`. If `None`, the request behaves like `Prepare`.
-        stamps: Option<Vec<Stamps>>,
-        /// The indexes of the writes whose keys must have no rows, in ascending order.
-        absent: Vec<u32>,
-    },
-    /// Like `Commit` or `CommitStamped`, but the transaction aborts if any key selected by `absent`
-    /// already has a row. Requires level 4.
-    CommitIfAbsent {
-        /// The attempt.
-        txn: TxnId,
-        /// The age of the transaction.
-        age: Age,
-        /// As in `Commit`.
-        holds_locks: bool,
-        /// The buffered writes to this group.
-        writes: Vec<Write>,
-        /// The other groups in the transaction.
-        participants: Vec<GroupId>,
-        /// As in `Commit`.
-        before: Option<Timestamp>,
-        /// The stamps, as in `CommitStamped`. If `None`, the request behaves like `Commit`.
-        stamps: Option<Vec<Stamps>>,
-        /// The indexes of the writes whose keys must have no rows, in ascending order.
-        absent: Vec<u32>,
     },
 }
 

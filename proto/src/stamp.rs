@@ -20,7 +20,6 @@
 use crate::directory::{TAG_NANOS, TAG_TIMESTAMP};
 use crate::error::Error;
 use crate::keys::{Key, KeyRange, Span, Value, Write, prefix_end};
-use crate::request::Body;
 use serde::{Deserialize, Serialize};
 use truetime::Timestamp;
 
@@ -193,57 +192,6 @@ pub fn spans<'w>(
 /// Returns the level required by a message with these stamps.
 pub(crate) fn level(stamps: &[Stamps]) -> u32 {
     if stamps.iter().any(|stamps| is_in_key(&stamps.places)) { 4 } else { 3 }
-}
-
-impl Body {
-    /// Adds stamps to a `Commit` or `Prepare`. Other requests are returned unchanged.
-    #[must_use]
-    pub fn with_stamps(self, stamps: Vec<Stamps>) -> Body {
-        match self {
-            Body::Prepare { txn, age, holds_locks, coordinator, writes, handover } => {
-                Body::PrepareStamped {
-                    txn,
-                    age,
-                    holds_locks,
-                    coordinator,
-                    writes,
-                    handover,
-                    stamps,
-                }
-            }
-            Body::Commit { txn, age, holds_locks, writes, participants, before } => {
-                Body::CommitStamped { txn, age, holds_locks, writes, participants, before, stamps }
-            }
-            other => other,
-        }
-    }
-
-    /// Validates a request's stamps and splits them off. `CommitStamped` becomes `Commit`, and
-    /// `PrepareStamped` becomes `Prepare`.
-    ///
-    /// # Errors
-    /// Same as [`check`].
-    pub fn split_stamps(self) -> Result<(Body, Vec<Stamps>), Error> {
-        match self {
-            Body::PrepareStamped {
-                txn,
-                age,
-                holds_locks,
-                coordinator,
-                writes,
-                handover,
-                stamps,
-            } => {
-                check(&writes, &stamps)?;
-                Ok((Body::Prepare { txn, age, holds_locks, coordinator, writes, handover }, stamps))
-            }
-            Body::CommitStamped { txn, age, holds_locks, writes, participants, before, stamps } => {
-                check(&writes, &stamps)?;
-                Ok((Body::Commit { txn, age, holds_locks, writes, participants, before }, stamps))
-            }
-            other => Ok((other, Vec::new())),
-        }
-    }
 }
 
 #[cfg(test)]

@@ -42,10 +42,10 @@ use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use proto::Error;
 use proto::control::{ControlReply, ControlRequest};
-use proto::level::{TooNew, Word};
-use proto::request::{Reply, Request};
+use proto::level::{Encoded, TooNew};
+use proto::operation::{Call, NodeOperation, Readiness};
+use proto::request::Reply;
 use proto::round_trip::{FAR, RoundTrip};
-use proto::terms::Call;
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use serde::de::DeserializeOwned;
@@ -243,65 +243,48 @@ impl Connections {
         let _ = self.inner.trace_context.set(context);
     }
 
-    /// Sends a request to a group's replica on a node, following the contract of
-    /// `txn::client::Transport`: after a lost request or reply the future never completes. The
-    /// server stops working on the request after `within`, or when the future is dropped.
-    pub fn ask(
-        &self,
-        to: &Target,
-        request: &Request,
-        within: Duration,
-    ) -> BoxFuture<'static, Result<Reply, Error>> {
-        let call = self.try_ask(to, request, within);
-        async move {
-            match call.await {
-                Ok(reply) => Ok(reply),
-                Err(CallError::Lost { to, reason }) => {
-                    tracing::debug!(%to, "lost a request or its reply: {reason}");
-                    std::future::pending().await
-                }
-                Err(error) => Err(error.into()),
-            }
-        }
-        .boxed()
-    }
-
-    /// Sends a request following the contract of `txn::client::Transport::attempt`: returns `None`
-    /// as soon as it is known that no reply will arrive. The request may have been executed (X9).
-    pub fn attempt(
-        &self,
-        to: &Target,
-        request: &Request,
-        within: Duration,
-    ) -> BoxFuture<'static, Option<Result<Reply, Error>>> {
-        self.try_ask(to, request, within).map(unless_lost).boxed()
-    }
-
-    /// Like [`attempt`](Self::attempt), for a request with terms (X14).
+    /// Sends a call to a group's replica on a node. Returns `None` as soon as it is known that no
+    /// reply will arrive. The call may then have been executed (X9).
     #[doc(hidden)]
     pub fn send(
         &self,
         to: &Target,
-        call: &Call,
+        call: Call,
         within: Duration,
     ) -> BoxFuture<'static, Option<Result<Reply, Error>>> {
-        self.ask_group(to, call, within).map(unless_lost).boxed()
+        self.ask_group(to, &call.into_message(), within).map(unless_lost).boxed()
     }
 
-    /// Sends a request to a group's replica on a node, and reports a missing reply as an error.
+    /// Like [`send`](Self::send), but reports a missing reply as an error.
     ///
     /// # Errors
     /// See [`CallError`]. Returns [`CallError::Lost`] if `within` elapses.
-    pub fn try_ask(
+    #[doc(hidden)]
+    pub async fn call_group(
         &self,
         to: &Target,
-        request: &Request,
+        call: Call,
         within: Duration,
-    ) -> BoxFuture<'static, Result<Reply, CallError>> {
-        self.ask_group(to, request, within).boxed()
+    ) -> Result<Reply, CallError> {
+        self.ask_group(to, &call.into_message(), within).await
     }
 
-    fn ask_group<W: Word>(
+    /// Asks a node whether it can replace another one.
+    ///
+    /// # Errors
+    /// As for [`control`](Self::control).
+    #[doc(hidden)]
+    pub async fn readiness(&self, to: &Target, within: Duration) -> Result<Readiness, CallError> {
+        let request = NodeOperation::Readiness.into_message();
+        let answer = match self.control(to, &request, within).await {
+            Ok(reply) => Ok(reply),
+            Err(CallError::Refused(error)) => Err(error),
+            Err(error) => return Err(error),
+        };
+        Ok(Readiness::from_message(answer)?)
+    }
+
+    pub(crate) fn ask_group<W: Encoded>(
         &self,
         to: &Target,
         request: &W,
@@ -433,7 +416,7 @@ impl Connections {
 }
 
 /// Returns the reply or the error, or `None` if the request may have been executed without a reply.
-fn unless_lost(answer: Result<Reply, CallError>) -> Option<Result<Reply, Error>> {
+pub(crate) fn unless_lost(answer: Result<Reply, CallError>) -> Option<Result<Reply, Error>> {
     match answer {
         Err(CallError::Lost { .. }) => None,
         answer => Some(answer.map_err(Error::from)),
@@ -484,7 +467,7 @@ fn call_error(to: &Target, status: &Status, broken: Option<String>) -> CallError
 impl Inner {
     /// Encodes a request for this process's universe. The bytes are the same at every level that
     /// has the request, so the caller sets the envelope's level once it knows the receiver's (E2).
-    fn seal<W: Word>(&self, request: &W) -> Result<Envelope, SealError> {
+    fn seal<W: Encoded>(&self, request: &W) -> Result<Envelope, SealError> {
         let cluster = self.cluster.get().cloned().unwrap_or_default();
         Ok(Envelope { cluster, ..seal(request, self.versions.max, self.versions)? })
     }

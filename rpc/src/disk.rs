@@ -6,7 +6,7 @@
 use crate::connection::CallError;
 use crate::dial::{Target, channel};
 use crate::security::Security;
-use crate::server::{Asked, Handler, caller};
+use crate::server::{Asked, Backend, caller};
 use proto::Error;
 use std::sync::Arc;
 use std::time::Duration;
@@ -56,12 +56,12 @@ pub async fn compact(
 }
 
 /// The service that passes requests to `handler`.
-pub(crate) fn service(handler: Arc<dyn Handler>) -> DiskServer<Service> {
+pub(crate) fn service(handler: Arc<dyn Backend>) -> DiskServer<Service> {
     DiskServer::new(Service { handler })
 }
 
 pub(crate) struct Service {
-    handler: Arc<dyn Handler>,
+    handler: Arc<dyn Backend>,
 }
 
 #[async_trait]

@@ -3,7 +3,7 @@
 use crate::hello::Versions;
 use crate::wire::Envelope;
 use proto::codec::{self, CodecError};
-use proto::level::{TooNew, Word, encode_for};
+use proto::level::{Encoded, TooNew, encode_for};
 use serde::de::DeserializeOwned;
 use tonic::Status;
 
@@ -26,7 +26,11 @@ pub(crate) enum SealError {
 ///
 /// # Errors
 /// See [`SealError`].
-pub(crate) fn seal<W: Word>(word: &W, level: u32, ours: Versions) -> Result<Envelope, SealError> {
+pub(crate) fn seal<W: Encoded>(
+    word: &W,
+    level: u32,
+    ours: Versions,
+) -> Result<Envelope, SealError> {
     let body = encode_for(word, level).map_err(SealError::TooNew)?;
     match body.len() {
         length if length > MESSAGE_BYTES_MAX => Err(SealError::TooLarge(length)),

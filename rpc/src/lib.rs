@@ -67,6 +67,7 @@ mod limit;
 pub mod links;
 #[doc(hidden)]
 pub mod question;
+mod released;
 pub mod security;
 pub mod server;
 mod stream;

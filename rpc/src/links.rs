@@ -40,7 +40,7 @@ use crate::MESSAGE_BYTES_MAX;
 use crate::faults::{Faults, Treatment};
 use crate::hello::Hello;
 use crate::security::{Caller, Security};
-use crate::server::Handler;
+use crate::server::Backend;
 use crate::wire::{self, Frame};
 use bytes::Bytes;
 use delay::{Delayed, Message};
@@ -50,7 +50,7 @@ use parking_lot::RwLock;
 use peer::{LinkId, Peer};
 use proto::NodeId;
 use proto::control::PeerReport;
-use proto::level::{Word, encode_for};
+use proto::level::{Encoded, encode_for};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -105,7 +105,7 @@ pub struct Links {
 struct Inner {
     me: Hello,
     security: Security,
-    handler: Arc<dyn Handler>,
+    handler: Arc<dyn Backend>,
     faults: Arc<Faults>,
     config: LinksConfig,
     peers: RwLock<Peers>,
@@ -134,10 +134,11 @@ struct StreamId {
 impl Links {
     /// Creates the links of the node that `me` describes; no link is open yet. `handler` receives
     /// the messages, and accepts or rejects other nodes' Hellos. Runs on the current Tokio runtime.
-    pub fn new(
+    #[doc(hidden)]
+    pub fn with_backend(
         me: Hello,
         security: Security,
-        handler: Arc<dyn Handler>,
+        handler: Arc<dyn Backend>,
         faults: Arc<Faults>,
         config: LinksConfig,
     ) -> Links {
@@ -232,7 +233,7 @@ impl Links {
     /// Encodes a message at a level that the other node can read, and sends it. Uses
     /// [`send_ahead`](Self::send_ahead) if `overtakes` is set, and otherwise [`send`](Self::send).
     /// A message that the other node cannot read is dropped (E2).
-    pub fn tell<W: Word>(&self, to: NodeId, word: &W, overtakes: bool) -> bool {
+    pub fn tell<W: Encoded>(&self, to: NodeId, word: &W, overtakes: bool) -> bool {
         let level = self.level(to);
         match encode_for(word, level) {
             Ok(bytes) => self.transmit(Message { to, bytes: bytes.into(), overtakes }),

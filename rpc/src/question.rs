@@ -4,7 +4,7 @@
 use crate::connection::CallError;
 use crate::dial::{Target, channel};
 use crate::security::Security;
-use crate::server::{Handler, caller};
+use crate::server::{Backend, caller};
 use proto::Error;
 use std::sync::Arc;
 use std::time::Duration;
@@ -58,12 +58,12 @@ pub async fn ask(
 }
 
 /// The service that passes questions to `handler`.
-pub(crate) fn service(handler: Arc<dyn Handler>) -> QuestionsServer<Service> {
+pub(crate) fn service(handler: Arc<dyn Backend>) -> QuestionsServer<Service> {
     QuestionsServer::new(Service { handler })
 }
 
 pub(crate) struct Service {
-    handler: Arc<dyn Handler>,
+    handler: Arc<dyn Backend>,
 }
 
 #[async_trait]

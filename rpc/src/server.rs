@@ -16,11 +16,11 @@ use crate::wire::{Envelope, Frame};
 use bytes::Bytes;
 use futures::StreamExt;
 use parking_lot::Mutex;
-use proto::codec::{self, CodecError};
+use proto::codec::CodecError;
 use proto::control::{ControlReply, ControlRequest};
-use proto::level::Word;
-use proto::request::{Body, Reply, Request};
-use proto::terms::{self, Call};
+use proto::level::Encoded;
+use proto::operation::{Call, NodeOperation, Operation, Readiness};
+use proto::request::Reply;
 use proto::{Error, NodeId};
 use std::collections::BTreeSet;
 use std::future::ready;
@@ -42,6 +42,8 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// The number of clients that are noted for one connection. A process usually has one.
 const LOCKERS_MAX: usize = 1_024;
 
+pub use crate::released::Handler;
+
 /// The clients that have read under locks through one connection.
 pub(crate) type Lockers = Mutex<BTreeSet<u64>>;
 
@@ -53,38 +55,30 @@ pub enum Asked<'a> {
     Call(&'a Call),
     /// A request about the universe or a node.
     Control(&'a ControlRequest),
+    /// A request for the node's readiness.
+    Readiness,
     /// A compaction of the disk.
     Compact,
 }
 
 /// The part of the application that handles requests and messages.
+#[doc(hidden)]
 #[async_trait]
-pub trait Handler: Send + Sync + 'static {
-    /// Executes a request to a group. `within` is the caller's timeout, if any. The future is
-    /// dropped when the timeout elapses or when the caller gives up.
-    async fn ask(&self, request: Request, within: Option<Duration>) -> Result<Reply, Error>;
+pub trait Backend: Send + Sync + 'static {
+    /// Executes a call to a group. `within` is the caller's timeout, if any. The future is dropped
+    /// when the timeout elapses or when the caller gives up.
+    async fn serve(&self, call: Call, within: Option<Duration>) -> Result<Reply, Error>;
 
-    /// Like [`ask`](Self::ask), for a request that may have terms (X14). The default drops optional
-    /// terms, and refuses the others (X15).
-    #[doc(hidden)]
-    async fn serve(&self, call: Call, within: Option<Duration>) -> Result<Reply, Error> {
-        let (request, terms) = call.into_parts();
-        if terms.iter().all(terms::Term::is_optional) {
-            self.ask(request, within).await
-        } else {
-            Err(terms::unsupported())
-        }
-    }
+    /// Reports whether this node can replace another one.
+    async fn readiness(&self) -> Result<Readiness, Error>;
 
     /// Decides whether a caller may make a request (U11). The error becomes the reply.
-    #[doc(hidden)]
     async fn permit(&self, caller: &Caller, asked: Asked<'_>) -> Result<(), Error> {
         let _ = (caller, asked);
         Ok(())
     }
 
     /// Answers a question of `rpc::question`, if the caller may ask it.
-    #[doc(hidden)]
     async fn answer(&self, caller: &Caller, question: &str) -> Result<String, Error> {
         let _ = (caller, question);
         Err(Error::FailedPrecondition("this server answers no questions".into()))
@@ -125,14 +119,12 @@ pub trait Handler: Send + Sync + 'static {
     }
 
     /// Reports that a connection has ended. These clients had read under locks through it (X25).
-    #[doc(hidden)]
     fn disconnected(&self, clients: Vec<u64>) {
         let _ = clients;
     }
 
     /// Compacts this process's disk, and returns its size before and after, in bytes. The future is
     /// dropped when the caller gives up.
-    #[doc(hidden)]
     async fn compact(&self) -> Result<(u64, u64), Error> {
         Err(Error::FailedPrecondition("this server cannot compact its disk".into()))
     }
@@ -156,23 +148,11 @@ impl Server {
     ///
     /// # Errors
     /// Fails if the listener has no address.
-    pub fn start(
+    #[doc(hidden)]
+    pub fn listen(
         listener: TcpListener,
         security: Security,
-        handler: Arc<dyn Handler>,
-        links: Links,
-    ) -> io::Result<Server> {
-        Server::start_limited(listener, security, handler, links, ConnectionLimit::new(usize::MAX))
-    }
-
-    /// Like [`start`](Self::start), with a limit on the number of connections.
-    ///
-    /// # Errors
-    /// Same as [`start`](Self::start).
-    pub fn start_limited(
-        listener: TcpListener,
-        security: Security,
-        handler: Arc<dyn Handler>,
+        handler: Arc<dyn Backend>,
         links: Links,
         limit: Arc<ConnectionLimit>,
     ) -> io::Result<Server> {
@@ -257,7 +237,7 @@ impl Drop for Server {
 
 /// Executes requests, and implements the three methods of the gRPC service.
 pub(crate) struct Service {
-    handler: Arc<dyn Handler>,
+    handler: Arc<dyn Backend>,
     links: Links,
 }
 
@@ -339,16 +319,20 @@ impl Service {
         if self.is_foreign(&envelope) {
             return Ok(encoder.wrong_universe::<Reply>());
         }
+        let call = match call {
+            Ok(call) => call,
+            Err(unfit) => return Ok(encoder.encode::<Reply>(&Err(unfit))),
+        };
         if let Err(refusal) = self.handler.permit(caller, Asked::Call(&call)).await {
             return Ok(encoder.encode::<Reply>(&Err(refusal)));
         }
-        if let (Some(lockers), Body::Read { txn, .. }) = (lockers, &call.base().body)
+        if let (Some(lockers), Operation::Read(read)) = (lockers, &call.operation)
             && let mut lockers = lockers.lock()
             && lockers.len() < LOCKERS_MAX
         {
-            lockers.insert(txn.client);
+            lockers.insert(read.txn.client);
         }
-        let group = call.base().group;
+        let group = call.group;
         let began = Instant::now();
         let answer = self.handler.serve(call, within).await;
         let traceparent = &envelope.traceparent;
@@ -364,13 +348,23 @@ impl Service {
         caller: &Caller,
         envelope: Envelope,
     ) -> Result<Envelope, Status> {
-        let (request, encoder) = self.open(&envelope, codec::decode::<ControlRequest>)?;
-        if let Some(refusal) = caller.refusal().filter(|_| !is_from_a_node(&request)) {
+        let (operation, encoder) = self.open(&envelope, NodeOperation::decode)?;
+        let is_from_a_node =
+            matches!(&operation, NodeOperation::Control(request) if is_from_a_node(request));
+        if let Some(refusal) = caller.refusal().filter(|_| !is_from_a_node) {
             return Ok(encoder.encode::<ControlReply>(&Err(refused(refusal))));
         }
         if self.is_foreign(&envelope) {
             return Ok(encoder.wrong_universe::<ControlReply>());
         }
+        let request = match operation {
+            NodeOperation::Control(request) => request,
+            NodeOperation::Readiness => {
+                return Ok(
+                    encoder.encode(&self.readiness(caller).await.map(Readiness::into_message))
+                );
+            }
+        };
         if let Err(reason) = check_sender(caller, &request) {
             tracing::warn!(peer = %caller.address(), "order refused: {reason}");
             let refused = Err(Error::FailedPrecondition(reason));
@@ -381,6 +375,11 @@ impl Service {
         }
         let caller = caller.clone().speaking(speaks(&envelope));
         Ok(encoder.encode(&self.handler.control(caller, request).await))
+    }
+
+    async fn readiness(&self, caller: &Caller) -> Result<Readiness, Error> {
+        self.handler.permit(caller, Asked::Readiness).await?;
+        self.handler.readiness().await
     }
 
     /// Decodes a request. Also returns the encoder for its reply.
@@ -418,13 +417,13 @@ struct ReplyEncoder {
 impl ReplyEncoder {
     /// The reply to a request meant for another universe. It tells the caller that the request was
     /// not executed, so it can try another node.
-    fn wrong_universe<T: Word>(&self) -> Envelope {
+    fn wrong_universe<T: Encoded>(&self) -> Envelope {
         self.encode::<T>(&Err(Error::NotLeader { hint: None }))
     }
 
     /// Encodes a reply. If it is too large, or the caller could not read it, encodes an error
     /// instead.
-    fn encode<T: Word>(&self, answer: &Result<T, Error>) -> Envelope {
+    fn encode<T: Encoded>(&self, answer: &Result<T, Error>) -> Envelope {
         seal(answer, self.level, self.ours).unwrap_or_else(|why| {
             let reason = match why {
                 SealError::TooLarge(length) => format!(

@@ -2,8 +2,8 @@
 
 use crate::server::Message;
 use proto::codec::CodecError;
-use proto::level::Word;
-use proto::terms::Extended;
+use proto::extended::Extended;
+use proto::level::Encoded;
 use serde::{Deserialize, Serialize};
 
 /// What a server says about its timing with each message.
@@ -66,7 +66,7 @@ impl From<Message> for Envelope {
     }
 }
 
-impl Word for Envelope {
+impl Encoded for Envelope {
     fn level(&self) -> u32 {
         self.pace.map_or(self.message.level(), |_| Pace::LEVEL)
     }

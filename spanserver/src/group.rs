@@ -1,7 +1,6 @@
 //! One replica of one group: a Paxos replica, a transaction manager, and the tablet that they
 //! update.
 
-mod collect;
 mod leadership;
 mod safe_time;
 mod unreadable;
@@ -9,8 +8,6 @@ mod unreadable;
 mod unreadable_tests;
 
 #[doc(hidden)]
-pub use collect::collect_request;
-
 use crate::levels::Levels;
 use crate::meta;
 use crate::pacer::Pacer;
@@ -24,9 +21,9 @@ use paxos::{
     Stored, Wanted,
 };
 use proto::codec::{self, CodecError};
+use proto::operation::{Call, Operation};
 use proto::plant::{Plant, planted};
-use proto::request::{Body, Found, GroupStatus, Members, Reply, ReplyBody, Request};
-use proto::terms::Call;
+use proto::request::{Found, GroupStatus, Members, Reply, ReplyBody};
 use proto::universe::Descriptor;
 use proto::{Ballot, Command, Error, GroupId, NodeId, Slot};
 use rand::SeedableRng;
@@ -248,22 +245,20 @@ impl Group {
         out: &mut Output,
         mine: &mut GroupOutput,
     ) {
-        let (request, terms) = call.into_parts();
-        let allowed = self.levels.check(&request);
-        let proposes = proposes(&request.body);
-        let Request { ballot, deadline, body, generation, .. } = request;
-        let body = match body {
-            body if !terms.is_empty() => body, // the manager checks that the terms fit
-            Body::Status => {
+        let Call { ballot, deadline, operation, generation, .. } = call;
+        let allowed = self.levels.check(&operation);
+        let proposes = proposes(&operation);
+        match operation {
+            Operation::Status => {
                 let body = ReplyBody::Status(self.status());
                 let reply = Reply { ballot: self.replica.promised(), body };
                 return out.reply.push(Answer { id, result: Ok(reply), lease_end: None });
             }
-            Body::Members(_) | Body::Transfer { .. } => {
-                return self.govern(now, id, body, out, mine);
+            Operation::Members(_) | Operation::Transfer { .. } => {
+                return self.govern(now, id, operation, out, mine);
             }
-            body => body,
-        };
+            _ => {}
+        }
         let refusal = if generation < self.descriptor.generation {
             // X12: the client's group descriptor is stale.
             Some(Error::StaleRoute { descriptor: Some(Box::new(self.descriptor.clone())) })
@@ -275,8 +270,8 @@ impl Group {
             Some(Error::InvalidArgument("the deadline lies too far in the future".into()))
         } else if let Some(reason) = self.unservable() {
             Some(Error::FailedPrecondition(reason))
-        } else if matches!(body, Body::Snapshot { .. } | Body::SafeTime { .. }) {
-            return self.read(now, id, deadline, (body, terms), out, mine);
+        } else if matches!(operation, Operation::Snapshot { .. } | Operation::SafeTime { .. }) {
+            return self.read(now, id, deadline, operation, out, mine);
         } else if !self.serves(now) {
             Some(Error::NotLeader { hint: self.hint() })
         } else if let Err(error) = allowed {
@@ -291,9 +286,13 @@ impl Group {
             return out.reply.push(Answer { id, result: Err(error), lease_end: None });
         }
         let mut fx = Effects::default();
-        fx.propose.extend(self.collection_for(now, &body));
-        self.manager.call(now, id, (ballot, deadline), body, terms, &mut fx);
+        self.manager.call(now, id, (ballot, deadline), operation, &mut fx);
         self.carry_out(fx, out, mine);
+    }
+
+    /// Whether the group holds keys. A group without keys is not told about pinned snapshots.
+    pub(crate) fn holds_keys(&self) -> bool {
+        self.manager.holdings().ranges().next().is_some()
     }
 
     fn hint(&self) -> Option<NodeId> {
@@ -694,17 +693,8 @@ impl Group {
 
 /// Whether a request can write rows. Such requests are refused while the leader has too many
 /// entries waiting to be chosen.
-fn proposes(body: &Body) -> bool {
-    matches!(
-        body,
-        Body::Prepare { .. }
-            | Body::PrepareStamped { .. }
-            | Body::PrepareIfAbsent { .. }
-            | Body::Commit { .. }
-            | Body::CommitStamped { .. }
-            | Body::CommitIfAbsent { .. }
-            | Body::Copy(_)
-    )
+fn proposes(operation: &Operation) -> bool {
+    matches!(operation, Operation::Prepare(_) | Operation::Commit(_) | Operation::Copy(_))
 }
 
 /// Converts a Paxos configuration to `Members`. During a joint configuration, the outgoing voters

@@ -9,11 +9,12 @@ use crate::{Envelope, Message, Pace};
 use paxos::{Base, Configuration, Entry, HardState, Position};
 use proto::command::{Command, PrepareRecord, Retention};
 use proto::control::{ControlReply, ControlRequest};
-use proto::level::Word;
+use proto::level::Encoded;
+use proto::operation::{Call, Selection};
 use proto::ranges::RangeRead;
+use proto::released::messages::Term;
 use proto::request::{Certificate, Reply, Request};
 use proto::stamp::Stamps;
-use proto::terms::{Call, Term};
 use proto::universe::{Descriptor, Founding, NodeInfo, PlacementOptions, UniverseMap};
 use proto::{Error, GroupId, KeyRange, NodeId, TxnId};
 use samples::Words;
@@ -72,12 +73,12 @@ fn words_keep_their_bytes() {
 #[test]
 fn a_call_with_terms_keeps_its_bytes() {
     let bytes = hex::decode(include_str!("../../tests/levels/5/words/call.txt").trim()).unwrap();
-    let call = Call::decode(&bytes).unwrap();
-    assert_eq!((call.encoded(), call.level()), (bytes, 5));
-    let (request, terms) = call.into_parts();
+    let call = Call::decode(&bytes).unwrap().unwrap();
+    let message = call.clone().into_message();
+    assert_eq!((message.encoded(), message.level()), (bytes, 5));
     let ranges = vec![KeyRange::prefix(b"a"), KeyRange::prefix(b"x")];
     let read = RangeRead { is_backward: true, locks_page: true, ..RangeRead::new(ranges, 9) };
-    assert_eq!(RangeRead::from_request(&request.body, terms), Ok(Some(read)));
+    assert_eq!(call.operation.selection(), Some(&Selection::Ranges(read)));
 }
 
 #[test]

@@ -10,9 +10,9 @@
 //! the server learns the universe level.
 
 use proto::codec::{self, CodecError};
-use proto::level::{NEWEST, Word, may_write};
+use proto::level::{Encoded, NEWEST, may_write};
+use proto::operation::Operation;
 use proto::plant::{Plant, planted};
-use proto::request::{Body, Request};
 use proto::{Command, Error};
 
 /// The levels of one server.
@@ -48,9 +48,9 @@ impl Levels {
     /// # Errors
     /// `FailedPrecondition` if the universe level is too low. `ResourceExhausted` if the universe
     /// may already be at the required level, but the server does not know that yet.
-    pub(crate) fn check(&self, request: &Request) -> Result<(), Error> {
-        let retains = matches!(request.body, Body::Retain(_));
-        let needs = if retains { self.retain } else { request.data_level() };
+    pub(crate) fn check(&self, operation: &Operation) -> Result<(), Error> {
+        let retains = matches!(operation, Operation::Retain(_) | Operation::Collect);
+        let needs = if retains { self.retain } else { operation.data_level() };
         if planted(Plant::LevelIgnored) && needs <= self.program {
             return Ok(());
         }

@@ -42,6 +42,7 @@ pub mod meta;
 mod pacer;
 // Only `runtime` and `storage` may use threads, clocks and files.
 #[allow(clippy::disallowed_types, clippy::disallowed_methods)]
+mod released;
 pub mod runtime;
 pub mod server;
 mod settings;
@@ -52,12 +53,11 @@ mod timers;
 
 #[doc(hidden)]
 pub use envelope::{Envelope, Pace};
-#[doc(hidden)]
-pub use group::collect_request;
 pub use levels::Levels;
 pub use meta::{found, hosted};
+pub use released::Event;
 #[doc(hidden)]
 pub use server::{Actions, Input};
-pub use server::{Answer, Beat, BeatTaken, Event, Message, Output, Persist, Places, Server};
+pub use server::{Answer, Beat, BeatTaken, Message, Output, Persist, Places, Server};
 pub use settings::Settings;
 pub use snapshot::Pins;

@@ -17,15 +17,15 @@ use crate::levels::Levels;
 use crate::meta;
 use crate::pacer::Pacer;
 use crate::settings::Settings;
+use crate::snapshot::Chunk;
 use crate::storage::{Engine, StorageError, WriteOp};
 use crate::timers::Wakes;
-use bytes::Bytes;
-use paxos::{Base, ChunkContent, ChunkId, ChunkWanted, ReplicaId, SnapshotId};
-use proto::level::Word;
+use paxos::{ChunkWanted, ReplicaId, SnapshotId};
+use proto::level::Encoded;
+use proto::operation::Call;
 use proto::peer::PeerMessage;
 use proto::plant::{Plant, planted};
-use proto::request::{Certificate, Found, Provenance, Reply, ReplyBody, Request};
-use proto::terms::Call;
+use proto::request::{Certificate, Found, Provenance, Reply, ReplyBody};
 use proto::{Ballot, Error, GroupId, NodeId, Seat, Slot};
 use relay::Unrelayed;
 use serde::{Deserialize, Serialize};
@@ -118,7 +118,7 @@ pub struct BeatTaken {
     pub awake: Vec<GroupId>,
 }
 
-impl Word for Message {}
+impl Encoded for Message {}
 
 impl Message {
     /// The receiving group.
@@ -163,23 +163,16 @@ impl Message {
     }
 }
 
-/// An input to the server.
+/// An input to [`Server::advance`].
+#[doc(hidden)]
 #[derive(Debug)]
-pub enum Event {
-    /// A client's request.
-    Request {
-        /// An id that is echoed in the reply.
-        id: RequestId,
-        /// The request.
-        request: Request,
-    },
+pub enum Input {
     /// A message from a server, which may be this one.
-    Message {
-        /// The sender.
-        from: NodeId,
-        /// The message.
-        message: Message,
-    },
+    Envelope(NodeId, Envelope),
+    /// A client's call, and an id that is echoed in the reply.
+    Call(RequestId, Call),
+    /// The client with this id has lost its connection (X25).
+    ClientLeft(u64),
     /// The disk has synced this batch and all earlier ones.
     Persisted {
         /// The batch number, as in [`Persist::batch`].
@@ -194,40 +187,12 @@ pub enum Event {
         /// The result.
         found: Found,
     },
-    /// A snapshot part was read by [`Pins::read`](crate::Pins::read).
-    ChunkRead {
-        /// The group.
-        group: GroupId,
-        /// The snapshot.
-        id: SnapshotId,
-        /// The part index.
-        index: u64,
-        /// The snapshot's position and configuration.
-        base: Base,
-        /// The part's contents.
-        data: Bytes,
-        /// Whether this is the last part.
-        last: bool,
-    },
+    /// A part of a snapshot was read.
+    ChunkRead(Chunk),
     /// The process is shutting down gracefully. The server steps down in every group as soon as all
     /// timestamps that it assigned have passed (P10, L5). [`Server::has_retired`] then returns
     /// true.
     Retire,
-}
-
-/// An input to [`Server::advance`].
-#[doc(hidden)]
-#[derive(Debug)]
-#[non_exhaustive]
-pub enum Input {
-    /// An event.
-    Event(Event),
-    /// A message from a server, which may be this one.
-    Envelope(NodeId, Envelope),
-    /// A client's request with its terms (X14), and an id that is echoed in the reply.
-    Call(RequestId, Call),
-    /// The client with this id has lost its connection (X25).
-    ClientLeft(u64),
 }
 
 /// The actions that [`Server::advance`] requests.
@@ -238,13 +203,13 @@ pub struct Actions {
     /// The actions that a step can request too.
     pub output: Output,
     /// Scans to execute together with [`Output::read`]. Return each result as an
-    /// [`Event::ReadDone`].
+    /// [`Input::ReadDone`].
     pub scans: Vec<(GroupId, Scan)>,
     /// The pace to send with each message of [`Output::send`].
     pub pace: Pace,
 }
 
-/// A batch for the log. Write the batch atomically, sync it, then send [`Event::Persisted`].
+/// A batch for the log. Write the batch atomically, sync it, then send [`Input::Persisted`].
 #[derive(Debug)]
 pub struct Persist {
     /// The batch number. It increases by one with each batch that this server writes.
@@ -267,7 +232,7 @@ pub struct Output {
     pub forget: Vec<(GroupId, SnapshotId)>,
     /// Snapshot parts to read with [`Pins::read`](crate::Pins::read).
     pub chunks: Vec<(GroupId, ChunkWanted)>,
-    /// Reads to execute. Return each result as an [`Event::ReadDone`].
+    /// Reads to execute. Return each result as an [`Input::ReadDone`].
     pub read: Vec<(GroupId, ReadJob)>,
     /// Replies to clients. Send each one with [`Answer::leave`].
     pub reply: Vec<Answer>,
@@ -469,15 +434,7 @@ impl Server {
         self.clock = Some((provider, status));
     }
 
-    /// Processes a batch of events at one instant.
-    pub fn step(&mut self, now: Interval, events: impl IntoIterator<Item = Event>) -> Output {
-        let Actions { output, scans, .. } = self.advance(now, events.into_iter().map(Input::Event));
-        assert!(scans.is_empty(), "X16: only calls with terms cause scans");
-        output
-    }
-
-    /// Like [`step`](Self::step), and also accepts calls with terms. After such a call, the driver
-    /// must use only this function.
+    /// Processes a batch of inputs at one instant.
     #[doc(hidden)]
     pub fn advance(&mut self, now: Interval, inputs: impl IntoIterator<Item = Input>) -> Actions {
         let mut out = Output::default();
@@ -498,7 +455,18 @@ impl Server {
         }
         for input in inputs {
             match input {
-                Input::Event(event) => self.event(now, event, &mut out, &mut touched),
+                Input::Persisted { batch } => self.persisted(now, batch, &mut out, &mut touched),
+                Input::ChunkRead(Chunk { group: id, id: chunk, base, content }) => {
+                    if let Some(group) = self.awake(id) {
+                        group.chunk_read(now, chunk, base, content, touched.entry(id).or_default());
+                    }
+                }
+                Input::ReadDone { group: id, tag, found } => {
+                    if let Some(group) = self.awake(id) {
+                        group.read_done(now, tag, found, &mut out, touched.entry(id).or_default());
+                    }
+                }
+                Input::Retire => self.retire(now, &mut out, &mut touched),
                 Input::Envelope(from, one) => self.message(now, from, one, &mut out, &mut touched),
                 Input::Call(id, call) => self.call(now, id, call, &mut out, &mut touched),
                 Input::ClientLeft(client) => self.each_awake(|id, group| {
@@ -564,7 +532,7 @@ impl Server {
     }
 
     /// Takes the messages to other nodes that wait for a batch (P11). The caller sends them when
-    /// that batch is synced, which saves them the way through [`Event::Persisted`].
+    /// that batch is synced, which saves them the way through [`Input::Persisted`].
     #[doc(hidden)]
     pub fn take_held(&mut self, batch: u64) -> Vec<(NodeId, Envelope)> {
         let held = self.held.iter_mut().rev().find(|held| held.batch == batch);
@@ -589,7 +557,7 @@ impl Server {
     }
 
     /// Turns the result of a read into the reply to its client. This is equivalent to a step with
-    /// [`Event::ReadDone`], but cheaper, because a reply needs no timers or messages. Use this only
+    /// [`Input::ReadDone`], but cheaper, because a reply needs no timers or messages. Use this only
     /// for reads with the purpose `Answer`.
     pub fn answer_read(
         &mut self,
@@ -624,39 +592,16 @@ impl Server {
         }
     }
 
-    fn event(
+    /// Sends the messages that waited for the disk.
+    fn persisted(
         &mut self,
         now: Interval,
-        event: Event,
+        batch: u64,
         out: &mut Output,
         touched: &mut BTreeMap<GroupId, GroupOutput>,
     ) {
-        match event {
-            Event::Request { id, request } => self.call(now, id, request.into(), out, touched),
-            Event::Message { from, message } => {
-                self.message(now, from, message.into(), out, touched)
-            }
-            Event::Persisted { batch } => {
-                while self.held.front().is_some_and(|held| held.batch <= batch) {
-                    let Some(held) = self.held.pop_front() else { break };
-                    self.release(now, held.messages, out, touched);
-                }
-            }
-            Event::ChunkRead { group: id, id: snapshot, index, base, data, last } => {
-                if let Some(group) = self.awake(id) {
-                    let mine = touched.entry(id).or_default();
-                    let id = ChunkId { snapshot, index };
-                    let content = ChunkContent { data, last };
-                    group.chunk_read(now, id, base, content, mine);
-                }
-            }
-            Event::ReadDone { group: id, tag, found } => {
-                if let Some(group) = self.awake(id) {
-                    let mine = touched.entry(id).or_default();
-                    group.read_done(now, tag, found, out, mine);
-                }
-            }
-            Event::Retire => self.retire(now, out, touched),
+        while let Some(held) = self.held.pop_front_if(|held| held.batch <= batch) {
+            self.release(now, held.messages, out, touched);
         }
     }
 
@@ -668,7 +613,7 @@ impl Server {
         out: &mut Output,
         touched: &mut BTreeMap<GroupId, GroupOutput>,
     ) {
-        let to = call.base().group;
+        let to = call.group;
         match self.awake(to) {
             Some(group) => group.request(now, id, call, out, touched.entry(to).or_default()),
             None => {

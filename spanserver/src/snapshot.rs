@@ -4,10 +4,9 @@
 //! same moment, even while commits continue. A part is a list of versions and meta records.
 
 use crate::meta;
-use crate::server::Event;
 use crate::storage::{Engine, Pinned, StorageError, WriteOp};
 use bytes::Bytes;
-use paxos::{Base, ChunkContent, ChunkWanted, SnapshotId};
+use paxos::{Base, ChunkContent, ChunkId, ChunkWanted, SnapshotId};
 use proto::command::{PrepareRecord, Retention};
 use proto::round_trip::window_factor;
 use proto::stamp::Stamps;
@@ -78,6 +77,17 @@ pub struct Pins {
     round_trip: Duration,
 }
 
+/// A part of a snapshot, as it was read from the disk.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct Chunk {
+    pub(crate) group: GroupId,
+    pub(crate) id: ChunkId,
+    /// The snapshot's position and configuration.
+    pub(crate) base: Base,
+    pub(crate) content: ChunkContent,
+}
+
 impl Pins {
     /// Sets the round trip from which later snapshots take the size of their parts.
     #[doc(hidden)]
@@ -90,12 +100,13 @@ impl Pins {
     ///
     /// # Errors
     /// I/O errors and corruption, which are fatal.
-    pub fn read(
+    #[doc(hidden)]
+    pub fn read_chunk(
         &mut self,
         engine: &dyn Engine,
         group: GroupId,
         wanted: ChunkWanted,
-    ) -> Result<Event, StorageError> {
+    ) -> Result<Chunk, StorageError> {
         let ChunkWanted { id, index, empty } = wanted;
         let view = match self.views.entry((group, id)) {
             std::collections::btree_map::Entry::Occupied(view) => view.into_mut(),
@@ -105,12 +116,12 @@ impl Pins {
             }
         };
         let base = view.base.clone();
-        let ChunkContent { data, last } = if empty {
+        let content = if empty {
             ChunkContent { data: Bytes::new(), last: true }
         } else {
             view.part(group, index)?
         };
-        Ok(Event::ChunkRead { group, id, index, base, data, last })
+        Ok(Chunk { group, id: ChunkId { snapshot: id, index }, base, content })
     }
 
     /// Releases a snapshot's pinned view.
@@ -256,8 +267,8 @@ mod tests {
         let first_part = |(number, round_trip_ms)| {
             pins.set_round_trip(Duration::from_millis(round_trip_ms));
             let id = SnapshotId { ballot: Ballot::default(), number };
-            match pins.read(&engine, group, ChunkWanted { id, index: 0, empty: false }) {
-                Ok(Event::ChunkRead { data, .. }) => (data.len() + PART_BYTES / 2) / PART_BYTES,
+            match pins.read_chunk(&engine, group, ChunkWanted { id, index: 0, empty: false }) {
+                Ok(chunk) => (chunk.content.data.len() + PART_BYTES / 2) / PART_BYTES,
                 _ => panic!("the part was not read"),
             }
         };

@@ -43,4 +43,6 @@ pub mod client;
 #[doc(hidden)]
 pub mod histogram;
 pub mod minutes;
+#[doc(hidden)]
+pub mod released;
 pub mod server;

@@ -9,7 +9,8 @@ use ::history::{Cell, Kind};
 use client::{CommitReceipt, SqlError, TimestampBound, Transaction, Universe, params};
 use meridian_command::exit::Exit;
 use meridian_command::target::Opened;
-use proto::request::{Body, LockMode};
+use proto::operation::Operation;
+use proto::request::LockMode;
 use proto::{GroupId, NodeId, TxnId};
 use sql::{ErrorKind, Row, Value};
 use std::collections::BTreeMap;
@@ -207,7 +208,8 @@ async fn spread(universe: &Universe) -> BTreeMap<GroupId, NodeId> {
         let router = universe.client();
         for group in misplaced {
             // If a leadership transfer fails, it is requested again in the next round.
-            let _ = router.router().ask(group, Body::Transfer { to: target_node(group) }).await;
+            let _ =
+                router.router().call(group, Operation::Transfer { to: target_node(group) }).await;
         }
         tokio::time::sleep(SPREAD_EVERY).await;
     }

@@ -7,7 +7,7 @@ use ::history::{Cell, Ending, Kind, Operation};
 use bytes::Bytes;
 use client::{CommitReceipt, Database, SqlError, Transaction};
 use meridian_command::exit::Exit;
-use proto::request::{Body, Outcome, ReplyBody};
+use proto::request::{Outcome, ReplyBody};
 use proto::{Key, TxnId};
 use sql::ErrorKind;
 use std::collections::BTreeMap;
@@ -209,8 +209,8 @@ impl Recording {
         let mut aborted = 0;
         for group in &groups {
             for _ in 0..SETTLE_ROUNDS {
-                let body = Body::Resolve { txn: op.txn };
-                match client.router().ask(*group, body).await.map(|reply| reply.body) {
+                let body = proto::operation::Operation::Resolve { txn: op.txn, cancels: false };
+                match client.router().call(*group, body).await.map(|reply| reply.body) {
                     Ok(ReplyBody::Outcome(Outcome::Committed(at))) => return Ending::At(at),
                     Ok(ReplyBody::Outcome(Outcome::Aborted)) => {
                         aborted += 1;

@@ -4,7 +4,7 @@ use super::{ClockView, ShellError};
 use client::internal::group_status;
 use client::{Database, GroupId, GroupStatus, NodeId};
 use meridian_command::interrupt::ctrl_c;
-use proto::request::Body;
+use proto::operation::Operation;
 use sql::{Row, Value};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -107,7 +107,7 @@ async fn move_leader(
         }
         if poll % POLLS_PER_REQUEST == 0 {
             // The next poll shows whether the request has had its effect.
-            let _ = database.client().router().ask(group, Body::Transfer { to }).await;
+            let _ = database.client().router().call(group, Operation::Transfer { to }).await;
         }
         tokio::time::sleep(POLL_EVERY).await;
     }

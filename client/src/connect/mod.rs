@@ -392,7 +392,7 @@ fn make_client(remote: Remote, clock: ClusterClock, map: &UniverseMap) -> Client
         attempt_ms_max: ATTEMPT_MS_MAX,
         ..ClientConfig::default()
     };
-    Client::new(Arc::new(remote), Arc::new(clock), Arc::new(SharedLayout::default()), config)
+    Client::over(Arc::new(remote), Arc::new(clock), Arc::new(SharedLayout::default()), config)
 }
 
 #[cfg(test)]

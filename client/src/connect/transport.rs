@@ -2,17 +2,16 @@
 
 use super::map_cache::{MapCache, present};
 use super::wire::Wire;
-use futures::future::{BoxFuture, FutureExt};
+use futures::future::FutureExt;
 use proto::control::{ControlReply, ControlRequest};
-use proto::request::{Reply, Request};
-use proto::terms::{self, Call};
+use proto::operation::{Call, TERMS_LEVEL};
 use proto::universe::Descriptor;
 use proto::{Error, GroupId, NodeId};
 use rpc::Target;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Notify, Semaphore};
-use txn::client::Transport;
+use txn::client::network::{Network, Sent};
 
 /// The maximum number of concurrent one-way requests. Further ones are dropped, because their
 /// delivery is not guaranteed anyway.
@@ -52,31 +51,12 @@ impl Remote {
     }
 }
 
-impl Transport for Remote {
-    fn call(&self, node: NodeId, request: Request) -> BoxFuture<'static, Result<Reply, Error>> {
-        let attempt = self.attempt(node, request);
-        async move {
-            match attempt.await {
-                Some(answer) => answer,
-                None => std::future::pending().await,
-            }
-        }
-        .boxed()
-    }
-
-    fn attempt(
-        &self,
-        node: NodeId,
-        request: Request,
-    ) -> BoxFuture<'static, Option<Result<Reply, Error>>> {
-        self.send(node, request.into())
-    }
-
+impl Network for Remote {
     fn accepts_terms(&self, node: NodeId) -> bool {
-        self.level(node) >= terms::LEVEL
+        self.level(node) >= TERMS_LEVEL
     }
 
-    fn send(&self, node: NodeId, call: Call) -> BoxFuture<'static, Option<Result<Reply, Error>>> {
+    fn send(&self, node: NodeId, call: Call) -> Sent {
         match self.target(node) {
             Some(to) => self.wire.ask(to, call),
             // Nothing was sent, so the router may ask another node.
@@ -84,10 +64,10 @@ impl Transport for Remote {
         }
     }
 
-    fn cast(&self, node: NodeId, request: Request) {
+    fn post(&self, node: NodeId, call: Call) {
         let Some(to) = self.target(node) else { return };
         let Ok(permit) = self.casts.clone().try_acquire_owned() else { return };
-        let asked = self.wire.ask(to, request.into());
+        let asked = self.wire.ask(to, call);
         // Send nothing if there is no runtime. That happens when a transaction is dropped outside a
         // runtime.
         let Ok(runtime) = tokio::runtime::Handle::try_current() else { return };

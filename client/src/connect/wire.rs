@@ -3,8 +3,8 @@
 use futures::future::BoxFuture;
 use proto::Error;
 use proto::control::{ControlReply, ControlRequest};
+use proto::operation::Call;
 use proto::request::Reply;
-use proto::terms::Call;
 use rpc::security::Security;
 use rpc::trace::TraceContext;
 use rpc::{CallError, Connections, Faults, Target};
@@ -18,7 +18,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 /// Sends requests to servers.
 pub(super) trait Wire: Send + Sync + 'static {
     /// Sends a request to a group at a node. Returns `None` if the answer is lost; the request may
-    /// still have been executed ([`txn::client::Transport::attempt`]). Dropping the future cancels
+    /// still have been executed. Dropping the future cancels
     /// the request at the server.
     fn ask(&self, to: Target, call: Call) -> BoxFuture<'static, Option<Result<Reply, Error>>>;
 
@@ -55,7 +55,7 @@ impl Grpc {
 
 impl Wire for Grpc {
     fn ask(&self, to: Target, call: Call) -> BoxFuture<'static, Option<Result<Reply, Error>>> {
-        self.0.send(&to, &call, REQUEST_TIMEOUT)
+        self.0.send(&to, call, REQUEST_TIMEOUT)
     }
 
     fn level(&self, of: &Target) -> u32 {

@@ -11,13 +11,13 @@ use proto::command::Handover;
 use proto::control::ControlRequest;
 use proto::keys::{Write, prefix_end};
 use proto::layout::ROOT_PREFIX;
+use proto::operation::{Call, Commit, Operation, Prepare, Selection};
 use proto::plant::{Fault, has_fault};
-use proto::request::{Body, ReadSet};
+use proto::request::ReadSet;
 use proto::root_rows::{
     self, BATCH, DATABASE, JOB, KEPT, LEVEL as LEVEL_ROW, MAP, NEXT_TABLE, TABLE,
 };
 use proto::stamp::{IN_KEY, Stamps};
-use proto::terms::{Call, Term};
 
 /// The keys of all databases but `main` begin with this byte or a higher one (D1).
 const OTHER_DATABASES: u8 = 0x80;
@@ -55,40 +55,33 @@ pub fn check_call(account: &Account, call: &Call) -> Result<(), Error> {
     if account.is_admin() {
         return Ok(());
     }
-    let level = match &call.base().body {
-        Body::Read { .. } => Level::Owner,
-        _ => Level::Reader,
+    let check_selection = |level, selection: &Selection| match selection {
+        Selection::Plain(read_set) => check_read(account, level, read_set),
+        Selection::Ranges(read) => {
+            read.ranges.iter().try_for_each(|range| check_range(account, level, range))
+        }
     };
-    for term in call.extras() {
-        if let Term::MoreRanges(ranges) = term {
-            ranges.iter().try_for_each(|range| check_range(account, level, range))?;
+    match &call.operation {
+        Operation::Read(read) => check_selection(Level::Owner, &read.what),
+        Operation::Snapshot { what, .. } => check_selection(Level::Reader, what),
+        Operation::SafeTime { what } => check_read(account, Level::Reader, what),
+        Operation::Locks { range, .. } => check_range(account, Level::Reader, range),
+        Operation::Commit(Commit { writes, .. }) => {
+            check_writes(account, &writes.rows, &writes.stamps, &None)
         }
-    }
-    match &call.base().body {
-        Body::Read { what, .. } | Body::Snapshot { what, .. } | Body::SafeTime { what } => {
-            check_read(account, level, what)
+        Operation::Prepare(Prepare { writes, handover, .. }) => {
+            check_writes(account, &writes.rows, &writes.stamps, handover)
         }
-        Body::Locks(range) => check_range(account, level, range),
-        Body::Commit { writes, .. } => check_writes(account, writes, &[], &None),
-        Body::CommitStamped { writes, stamps, .. } => check_writes(account, writes, stamps, &None),
-        Body::CommitIfAbsent { writes, stamps, .. } => {
-            check_writes(account, writes, stamps.as_deref().unwrap_or_default(), &None)
-        }
-        Body::Prepare { writes, handover, .. } => check_writes(account, writes, &[], handover),
-        Body::PrepareStamped { writes, stamps, handover, .. } => {
-            check_writes(account, writes, stamps, handover)
-        }
-        Body::PrepareIfAbsent { writes, stamps, handover, .. } => {
-            check_writes(account, writes, stamps.as_deref().unwrap_or_default(), handover)
-        }
-        Body::Rollback { .. } | Body::KeepAlive { .. } | Body::Resolve { .. } | Body::Status => {
-            Ok(())
-        }
-        Body::Copy(_)
-        | Body::Copied(_)
-        | Body::Retain(_)
-        | Body::Members(_)
-        | Body::Transfer { .. } => account.check_rank(Rank::Admin),
+        Operation::Rollback { .. }
+        | Operation::KeepAlive { .. }
+        | Operation::Resolve { .. }
+        | Operation::Status => Ok(()),
+        Operation::Copy(_)
+        | Operation::Copied(_)
+        | Operation::Retain(_)
+        | Operation::Collect
+        | Operation::Members(_)
+        | Operation::Transfer { .. } => account.check_rank(Rank::Admin),
     }
 }
 
@@ -116,47 +109,45 @@ pub fn rank_for(request: &ControlRequest) -> Rank {
 }
 
 /// Names a request for the access log, without its keys and values.
-pub fn describe(body: &Body) -> &'static str {
-    match body {
-        Body::Read { .. } => "locking read",
-        Body::Snapshot { .. } | Body::SafeTime { .. } => "read",
-        Body::Locks(_) => "list locks",
-        Body::Commit { .. }
-        | Body::CommitStamped { .. }
-        | Body::CommitIfAbsent { .. }
-        | Body::Prepare { .. }
-        | Body::PrepareStamped { .. }
-        | Body::PrepareIfAbsent { .. } => "write",
-        Body::Rollback { .. } | Body::KeepAlive { .. } | Body::Resolve { .. } => "transaction",
-        Body::Status => "status",
-        Body::Copy(_) | Body::Copied(_) => "move keys",
-        Body::Retain(_) => "set retention",
-        Body::Members(_) | Body::Transfer { .. } => "change a group",
+pub fn describe(operation: &Operation) -> &'static str {
+    match operation {
+        Operation::Read(_) => "locking read",
+        Operation::Snapshot { .. } | Operation::SafeTime { .. } => "read",
+        Operation::Locks { .. } => "list locks",
+        Operation::Commit(_) | Operation::Prepare(_) => "write",
+        Operation::Rollback { .. } | Operation::KeepAlive { .. } | Operation::Resolve { .. } => {
+            "transaction"
+        }
+        Operation::Status => "status",
+        Operation::Copy(_) | Operation::Copied(_) => "move keys",
+        Operation::Retain(_) => "set retention",
+        Operation::Collect => "collect old versions",
+        Operation::Members(_) | Operation::Transfer { .. } => "change a group",
     }
 }
 
 /// Names the administration that a request carries out, for the access log (U17). A client runs
 /// these commands itself, so the server knows them only by the root rows that they write.
-pub fn administration(body: &Body, is_node: bool) -> Option<&'static str> {
-    let writes = match body {
-        Body::Commit { writes, .. }
-        | Body::CommitStamped { writes, .. }
-        | Body::CommitIfAbsent { writes, .. }
-        | Body::Prepare { writes, .. }
-        | Body::PrepareStamped { writes, .. }
-        | Body::PrepareIfAbsent { writes, .. } => writes,
-        Body::Members(_) | Body::Transfer { .. } => return (!is_node).then(|| describe(body)),
-        Body::Read { .. }
-        | Body::Snapshot { .. }
-        | Body::SafeTime { .. }
-        | Body::Locks(_)
-        | Body::Rollback { .. }
-        | Body::KeepAlive { .. }
-        | Body::Resolve { .. }
-        | Body::Status
-        | Body::Copy(_)
-        | Body::Copied(_)
-        | Body::Retain(_) => return None,
+pub fn administration(operation: &Operation, is_node: bool) -> Option<&'static str> {
+    let writes = match operation {
+        Operation::Commit(Commit { writes, .. }) | Operation::Prepare(Prepare { writes, .. }) => {
+            &writes.rows
+        }
+        Operation::Members(_) | Operation::Transfer { .. } => {
+            return (!is_node).then(|| describe(operation));
+        }
+        Operation::Read(_)
+        | Operation::Snapshot { .. }
+        | Operation::SafeTime { .. }
+        | Operation::Locks { .. }
+        | Operation::Rollback { .. }
+        | Operation::KeepAlive { .. }
+        | Operation::Resolve { .. }
+        | Operation::Status
+        | Operation::Copy(_)
+        | Operation::Copied(_)
+        | Operation::Retain(_)
+        | Operation::Collect => return None,
     };
     let rows: Vec<&[u8]> =
         writes.iter().filter_map(|write| write.key.strip_prefix(&ROOT_PREFIX)).collect();

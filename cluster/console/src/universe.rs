@@ -5,6 +5,7 @@ use futures::future::BoxFuture;
 use meridian_status::gather::Nodes;
 use proto::NodeId;
 use proto::control::{ControlReply, ControlRequest};
+use proto::operation::Readiness;
 use proto::universe::UniverseMap;
 use rpc::CallError;
 use serde_json::Value;
@@ -20,6 +21,9 @@ pub trait Universe: Send + Sync {
 
     /// The nodes that run in other processes, or `None` for the emulator.
     fn others(&self) -> Option<Vec<NodeId>>;
+
+    /// Asks a node whether it can replace another one.
+    fn readiness(&self, node: NodeId) -> BoxFuture<'_, Result<Readiness, CallError>>;
 
     /// Sends a control request to a node.
     fn control(
@@ -38,6 +42,10 @@ pub(crate) struct Asked<'u>(pub &'u dyn Universe);
 impl Nodes for Asked<'_> {
     async fn map(&self) -> Result<UniverseMap, String> {
         Ok(UniverseMap::clone(&self.0.map()))
+    }
+
+    async fn readiness(&self, node: NodeId) -> Result<Readiness, CallError> {
+        self.0.readiness(node).await
     }
 
     async fn node(&self, node: NodeId, request: ControlRequest) -> Result<ControlReply, CallError> {

@@ -9,6 +9,7 @@ use futures::future::BoxFuture;
 use meridian_console::{Console, Recorder, Settings, Universe};
 use proto::NodeId;
 use proto::control::{ControlReply, ControlRequest};
+use proto::operation::Readiness;
 use proto::universe::{NodeState, UniverseMap};
 use rpc::security::Clients;
 use rpc::{CallError, ConnectionLimit, Security};
@@ -78,6 +79,10 @@ impl Universe for Cluster {
         let map = self.0.map();
         let present = map.nodes.values().filter(|info| info.state != NodeState::Removed);
         Some(present.map(|info| info.node).filter(|node| *node != self.node()).collect())
+    }
+
+    fn readiness(&self, node: NodeId) -> BoxFuture<'_, Result<Readiness, CallError>> {
+        self.0.readiness(node).boxed()
     }
 
     fn control(

@@ -12,6 +12,7 @@ use futures::future::{BoxFuture, pending, try_join_all};
 use meridian_console::{Recorder, Universe};
 use proto::NodeId;
 use proto::control::{ControlReply, ControlRequest};
+use proto::operation::Readiness;
 use proto::universe::{Founding, UniverseMap};
 use rpc::{CallError, ConnectionLimit, Security};
 use std::net::SocketAddr;
@@ -120,6 +121,11 @@ impl Universe for Emulated {
 
     fn others(&self) -> Option<Vec<NodeId>> {
         None
+    }
+
+    /// The servers of an embedded universe start and stop together.
+    fn readiness(&self, _: NodeId) -> BoxFuture<'_, Result<Readiness, CallError>> {
+        Box::pin(async { Ok(Readiness::default()) })
     }
 
     fn control(

@@ -342,7 +342,7 @@ impl Start {
             ..ClientConfig::default()
         };
         let clock = Arc::new(TokioClock::new(self.clock.clock.clone()));
-        Client::new(transport.clone(), clock, layout, config)
+        Client::over(transport.clone(), clock, layout, config)
     }
 
     /// Starts the links, the service and the background tasks.
@@ -358,7 +358,7 @@ impl Start {
         inner.guard.set_removed(inner.map_cache.removed());
         let handler = Arc::new(Service { inner: inner.clone() });
         let security = self.config.security.clone();
-        let links = Links::new(
+        let links = Links::with_backend(
             self.hello(&inner),
             security.clone(),
             handler.clone(),
@@ -369,7 +369,7 @@ impl Start {
         let _ = inner.links.set(links.clone());
         links.set_peers(inner.map_cache.peers());
         let limit = inner.connections.clone();
-        let service = rpc::Server::start_limited(listener, security, handler, links.clone(), limit)
+        let service = rpc::Server::listen(listener, security, handler, links.clone(), limit)
             .map_err(StartError::io("serving"))?;
         let http = pages.as_ref().and_then(|pages| pages.local_addr().ok());
         let (stop_http, http_stopped) = oneshot::channel::<()>();

@@ -4,7 +4,8 @@ use crate::cluster_state::{Answer, ClusterState, Group};
 use cluster::internal::PaceReport;
 use futures::future::{join_all, join3};
 use proto::control::{ControlReply, ControlRequest};
-use proto::request::{Body, ReadSet, Reply, ReplyBody, Request};
+use proto::operation::{Call, Operation, Readiness};
+use proto::request::{ReadSet, Reply, ReplyBody};
 use proto::universe::{NodeState, UniverseMap};
 use proto::{Error, GroupId, NodeId};
 use rpc::CallError;
@@ -29,6 +30,12 @@ pub trait Nodes: Sync {
         node: NodeId,
         request: ControlRequest,
     ) -> impl Future<Output = Result<ControlReply, CallError>> + Send;
+
+    /// Asks a node whether it can replace another one.
+    ///
+    /// # Errors
+    /// The node rejects the request or does not respond.
+    fn readiness(&self, node: NodeId) -> impl Future<Output = Result<Readiness, CallError>> + Send;
 }
 
 /// All requests of an operator.
@@ -49,7 +56,7 @@ pub trait Control: Nodes {
     fn ask(
         &self,
         node: NodeId,
-        request: Request,
+        call: Call,
     ) -> impl Future<Output = Result<Reply, CallError>> + Send;
 }
 
@@ -165,12 +172,7 @@ async fn answers_of(control: &impl Nodes, node: NodeId) -> Result<Answer, CallEr
             group.stopped = Some(reason);
         }
     }
-    let unready = match locks(control, node, cluster::READINESS).await {
-        Ok(reasons) => reasons.lines().map(str::to_owned).collect(),
-        // An older program does not report its readiness.
-        Err(CallError::Refused(Error::StaleRoute { .. })) => Vec::new(),
-        Err(error) => return Err(error),
-    };
+    let unready = control.readiness(node).await?.shortcomings;
     let now = match now {
         Ok(ControlReply::Now(now)) => Some(now),
         Ok(other) => return Err(unexpected("Now", &other)),
@@ -204,14 +206,14 @@ pub async fn safe_times(
 ) -> BTreeMap<NodeId, Timestamp> {
     let asked = group.replicas.iter().map(async |replica| {
         let now = cluster.answer(replica.node)?.now?;
-        let request = Request {
+        let call = Call {
             group: group.id,
             generation: replica.status?.generation,
             ballot: None,
             deadline: now.latest().plus_micros(NODE_TIMEOUT.as_micros() as u64),
-            body: Body::SafeTime { what: ReadSet::Keys(Vec::new()) },
+            operation: Operation::SafeTime { what: ReadSet::Keys(Vec::new()) },
         };
-        let answer = tokio::time::timeout(NODE_TIMEOUT, control.ask(replica.node, request)).await;
+        let answer = tokio::time::timeout(NODE_TIMEOUT, control.ask(replica.node, call)).await;
         match answer.ok()?.ok()?.body {
             ReplyBody::SafeTime(at) => Some((replica.node, at)),
             _ => None,

@@ -2,8 +2,8 @@
 
 use crate::support::{Node, Plan, linked, request, until};
 use proto::control::{ControlReply, ControlRequest};
+use proto::operation::{Call, Operation, TERMS_LEVEL, unsupported};
 use proto::request::{Body, Request};
-use proto::terms::{self, Call, Term};
 use proto::{Error, GroupId, KeyRange, NodeId, codec};
 use rpc::wire::Envelope;
 use rpc::wire::meridian_client::MeridianClient;
@@ -102,13 +102,14 @@ async fn a_caller_notices_that_a_server_was_upgraded() {
 async fn terms_reach_only_a_server_of_their_level() {
     let connections = Connections::new(Security::Plaintext, Arc::new(Faults::new(5)), 5);
     let plain = Call::from(request(GroupId(1)));
-    let backward = Call::new(request(GroupId(1)), vec![Term::Backward]);
-    for newest in [terms::LEVEL - 1, terms::LEVEL] {
+    let operation = Operation::KeepAlive { txn: proto::TxnId::default(), is_idle: true };
+    let idle = Call { operation, ..plain.clone() };
+    for newest in [TERMS_LEVEL - 1, TERMS_LEVEL] {
         let node = Node::start(reading(newest, newest)).await;
         let target = Target::node(node.node, node.address());
-        let refused = connections.send(&target, &backward, LONG).await.expect("an answer");
+        let refused = connections.send(&target, idle.clone(), LONG).await.expect("an answer");
         assert!(matches!(refused, Err(Error::FailedPrecondition(_))), "{refused:?}");
-        assert_eq!(refused == Err(terms::unsupported()), newest == terms::LEVEL, "{refused:?}");
-        connections.send(&target, &plain, LONG).await.expect("an answer").expect("no terms");
+        assert_eq!(refused == Err(unsupported()), newest == TERMS_LEVEL, "{refused:?}");
+        connections.send(&target, plain.clone(), LONG).await.expect("an answer").expect("no terms");
     }
 }

@@ -196,7 +196,7 @@ mod tests {
     use futures::FutureExt;
     use parking_lot::Mutex;
     use proto::Error;
-    use proto::request::Body;
+    use proto::operation::Operation;
     use std::sync::Arc;
 
     const GROUP: GroupId = GroupId(1);
@@ -209,7 +209,7 @@ mod tests {
         let said = Arc::new(Mutex::new(None));
         let heard = said.clone();
         let ask = async move {
-            let reply = client.router().ask_node(node, GROUP, Body::Status).await;
+            let reply = client.router().call_node(node, GROUP, Operation::Status).await;
             *heard.lock() = Some(reply.map(|_| ()));
         };
         stage.world.spawn(ask.boxed());

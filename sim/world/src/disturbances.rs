@@ -10,8 +10,9 @@ use crate::node::{Action, PendingFault};
 use crate::tally::Fault;
 use crate::world::World;
 use paxos::{Payload, Slots};
+use proto::operation::Operation;
 use proto::peer::{PeerBody, PeerMessage};
-use proto::request::{Body, Outcome, Reply, ReplyBody};
+use proto::request::{Outcome, Reply, ReplyBody};
 use proto::{Command, GroupId, NodeId, Slot, TxnId, codec};
 use rand::Rng;
 use spanserver::{Envelope, Message};
@@ -87,17 +88,12 @@ enum CommitMessage {
 fn commit_message(action: &Action) -> Option<(NodeId, GroupId, CommitMessage)> {
     match action {
         Action::Request { to, call, .. } => {
-            let request = call.base();
-            let commit_message = match &request.body {
-                Body::Commit { txn, .. }
-                | Body::CommitStamped { txn, .. }
-                | Body::CommitIfAbsent { txn, .. } => CommitMessage::Commit(*txn),
-                Body::Prepare { txn, .. }
-                | Body::PrepareStamped { txn, .. }
-                | Body::PrepareIfAbsent { txn, .. } => CommitMessage::Prepare(*txn),
+            let commit_message = match &call.operation {
+                Operation::Commit(commit) => CommitMessage::Commit(commit.txn),
+                Operation::Prepare(prepare) => CommitMessage::Prepare(prepare.txn),
                 _ => return None,
             };
-            Some((*to, request.group, commit_message))
+            Some((*to, call.group, commit_message))
         }
         Action::Deliver {
             to, envelope: Envelope { message: Message::Txn(message), .. }, ..

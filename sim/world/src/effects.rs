@@ -13,7 +13,7 @@ use proto::request::{Found, Reply, ReplyBody};
 use proto::{Error, GroupId, NodeId, Seat};
 use rand::Rng;
 use spanserver::storage::{Step, WriteOp};
-use spanserver::{Actions, Answer, Envelope, Event, Input, Message, Output, Persist, Server};
+use spanserver::{Actions, Answer, Envelope, Input, Message, Output, Persist, Server};
 use std::collections::VecDeque;
 use truetime::{ClockError, Status};
 use txn::server::{Purpose, ReadJob, ReadTag, Scan};
@@ -140,9 +140,9 @@ impl World {
             Effect::Chunk(group, desired) => {
                 let SimNode { pins, engine, server, .. } = self.node(node);
                 pins.set_round_trip(server.as_ref().map(Server::round_trip).unwrap_or_default());
-                let event = pins.read(engine.as_ref(), group, desired).expect("memory reads");
+                let chunk = pins.read_chunk(engine.as_ref(), group, desired).expect("memory reads");
                 let delay = self.disk.random_range(5_000..500_000);
-                self.schedule(delay, Action::Come { node, life, event });
+                self.schedule(delay, Action::Come { node, life, input: Input::ChunkRead(chunk) });
                 Ok(())
             }
             Effect::Read(group, job) => {
@@ -189,7 +189,7 @@ impl World {
                 u64::from(self.faults.injecting && !answers.is_empty());
             return self.carry_out(node, answers);
         }
-        self.step(node, vec![Event::ReadDone { group, tag, found }])
+        self.advance(node, vec![Input::ReadDone { group, tag, found }])
     }
 
     fn sync_ns(&mut self, node: NodeId) -> u64 {

@@ -10,8 +10,8 @@ use futures::channel::oneshot;
 use futures::future::BoxFuture;
 use futures::task::{ArcWake, waker};
 use parking_lot::Mutex;
-use proto::request::{Members, Reply, Request};
-use proto::terms::Call;
+use proto::operation::Call;
+use proto::request::{Members, Reply};
 use proto::universe::Descriptor;
 use proto::{Error, GroupId, NodeId};
 use spanserver::Levels;
@@ -21,7 +21,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::{Context, Poll};
 use std::time::Duration;
 use truetime::{Interval, TrueTime};
-use txn::client::{ClientClock, Transport};
+use txn::client::ClientClock;
+use txn::client::network::{Network, Sent};
+
+pub use crate::released::Wishes;
 
 /// The channel on which a client receives the answer to a request.
 pub type Answer = oneshot::Sender<Result<Reply, Error>>;
@@ -29,34 +32,39 @@ pub type Answer = oneshot::Sender<Result<Reply, Error>>;
 /// The channel on which a node answers an [`Order`] with its format levels.
 pub type LevelsAnswer = oneshot::Sender<Result<Levels, Error>>;
 
-/// Requests from clients to the world. The world collects them each time it has polled the clients.
-#[derive(Default)]
-pub struct Wishes {
-    /// Requests to nodes, each with the channel for its answer, or `None` if the answer is ignored.
-    pub calls: Vec<(NodeId, Request, Option<Answer>)>,
-    /// Timers, each with its duration and the channel to notify when it fires.
-    pub sleeps: Vec<(Duration, oneshot::Sender<()>)>,
-    /// Disks to damage, unless a group would lose data. The answer says whether a disk was damaged.
-    pub damage: Vec<(NodeId, Damage, oneshot::Sender<bool>)>,
-    /// Groups to create, each with its first member. The answer says whether that node received the
-    /// message.
-    pub groups: Vec<(GroupId, NodeId, oneshot::Sender<bool>)>,
-    /// Upgrade orders, each with its target node and the channel for its answer.
-    pub orders: Vec<(NodeId, Order, LevelsAnswer)>,
-    /// Tasks spawned by clients.
-    pub tasks: Vec<BoxFuture<'static, ()>>,
-    /// The number of clients that died.
-    pub deaths: u64,
+/// What a client asks of the world.
+pub(crate) enum Errand {
+    /// A client's call to a node, with the channel for its answer unless that is ignored.
+    Call(u32, NodeId, Call, Option<Answer>),
+    /// A timer, with the channel to notify when it fires.
+    Sleep(Duration, oneshot::Sender<()>),
+    /// Damage to a disk, unless a group would lose data. The answer says whether it was done.
+    Damage(NodeId, Damage, oneshot::Sender<bool>),
+    /// A new group and its first member. The answer says whether that node received the message.
+    Found(GroupId, NodeId, oneshot::Sender<bool>),
+    /// A step of an upgrade.
+    Order(NodeId, Order, LevelsAnswer),
+    /// A task to run.
+    Spawn(BoxFuture<'static, ()>),
+    /// The client has died.
+    Death,
 }
 
-/// More state that clients and the world share. It is not part of [`Wishes`], because that
-/// released struct cannot get new fields.
+/// Takes the errands of clients.
+pub(crate) trait Outbox: Send + Sync {
+    fn push(&self, errand: Errand);
+}
+
+/// The world collects the errands each time it has polled the clients.
+impl Outbox for Mutex<Vec<Errand>> {
+    fn push(&self, errand: Errand) {
+        self.lock().push(errand);
+    }
+}
+
+/// What the clients know about the world.
 #[derive(Default)]
 pub(crate) struct Calls {
-    /// The requests with terms (X14) that the world has not collected yet, each with its client.
-    pub sent: Vec<(u32, NodeId, Call, Option<Answer>)>,
-    /// The client of each request in [`Wishes::calls`].
-    pub senders: Vec<u32>,
     /// The members of the groups. Empty if they may change.
     pub replicas: Replicas,
     /// `None` unless the world records.
@@ -69,7 +77,7 @@ pub(crate) struct Calls {
 /// A client's connection to the world, which provides its transport and its clock.
 #[derive(Clone)]
 pub struct ClientPort {
-    pub(crate) wishes: Arc<Mutex<Wishes>>,
+    pub(crate) outbox: Arc<dyn Outbox>,
     pub(crate) calls: Arc<Mutex<Calls>>,
     /// The number that the world has given to the client.
     #[doc(hidden)]
@@ -82,19 +90,19 @@ pub struct ClientPort {
 
 impl ClientPort {
     /// Creates a port with its own clock.
-    pub fn new(wishes: Arc<Mutex<Wishes>>, nodes: Vec<NodeId>, clock: TrueTime) -> ClientPort {
-        ClientPort { wishes, calls: Arc::default(), number: 0, nodes, clock, life: Arc::default() }
+    pub(crate) fn to(outbox: Arc<dyn Outbox>, nodes: Vec<NodeId>, clock: TrueTime) -> ClientPort {
+        ClientPort { outbox, calls: Arc::default(), number: 0, nodes, clock, life: Arc::default() }
     }
 
     /// Spawns a task.
     pub fn spawn(&self, task: BoxFuture<'static, ()>) {
-        self.wishes.lock().tasks.push(task);
+        self.outbox.push(Errand::Spawn(task));
     }
 
     /// Damages a node's disk, unless a group would lose data. Returns whether the disk was damaged.
     pub async fn damage(&self, node: NodeId, what: Damage) -> bool {
         let (sender, done) = oneshot::channel();
-        self.wishes.lock().damage.push((node, what, sender));
+        self.outbox.push(Errand::Damage(node, what, sender));
         done.await.unwrap_or(false)
     }
 
@@ -102,54 +110,37 @@ impl ClientPort {
     /// received the message.
     pub async fn found(&self, group: GroupId, founder: NodeId) -> bool {
         let (sender, done) = oneshot::channel();
-        self.wishes.lock().groups.push((group, founder, sender));
+        self.outbox.push(Errand::Found(group, founder, sender));
         done.await.unwrap_or(false)
     }
+}
 
-    fn post(&self, node: NodeId, request: Request, answer: Option<Answer>) {
-        self.wishes.lock().calls.push((node, request, answer));
-        self.calls.lock().senders.push(self.number);
-    }
-
-    /// Sends a request by calling `post`, unless the process is dead, and waits for the answer.
-    fn ask(&self, post: impl FnOnce(Answer)) -> BoxFuture<'static, Result<Reply, Error>> {
+impl Network for ClientPort {
+    fn send(&self, node: NodeId, call: Call) -> Sent {
         let (sender, answer) = oneshot::channel();
         if self.life.lock().goes_on() {
-            post(sender);
+            self.outbox.push(Errand::Call(self.number, node, call, Some(sender)));
         }
         let life = self.life.clone();
         // A dropped sender means that the message was lost. The future then never completes, and
         // the client's router times out.
         async move {
             match answer.await {
-                Ok(answer) if life.lock().goes_on() => answer,
+                Ok(answer) if life.lock().goes_on() => Some(answer),
                 Ok(_) | Err(_) => futures::future::pending().await,
             }
         }
         .boxed()
     }
-}
 
-impl Transport for ClientPort {
-    fn call(&self, node: NodeId, request: Request) -> BoxFuture<'static, Result<Reply, Error>> {
-        self.ask(|sender| self.post(node, request, Some(sender)))
+    fn post(&self, node: NodeId, call: Call) {
+        if self.life.lock().goes_on() {
+            self.outbox.push(Errand::Call(self.number, node, call, None));
+        }
     }
 
     fn accepts_terms(&self, node: NodeId) -> bool {
         self.calls.lock().accepting.contains(&node)
-    }
-
-    fn send(&self, node: NodeId, call: Call) -> BoxFuture<'static, Option<Result<Reply, Error>>> {
-        self.ask(|sender| self.calls.lock().sent.push((self.number, node, call, Some(sender))))
-            .map(Some)
-            .boxed()
-    }
-
-    fn cast(&self, node: NodeId, request: Request) {
-        if !self.life.lock().goes_on() {
-            return;
-        }
-        self.post(node, request, None);
     }
 
     fn nodes(&self) -> Vec<NodeId> {
@@ -174,7 +165,7 @@ impl ClientClock for ClientPort {
 
     fn sleep(&self, duration: Duration) -> BoxFuture<'static, ()> {
         let (sender, rung) = oneshot::channel();
-        self.wishes.lock().sleeps.push((duration, sender));
+        self.outbox.push(Errand::Sleep(duration, sender));
         rung.map(|_| ()).boxed()
     }
 }

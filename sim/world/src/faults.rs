@@ -13,7 +13,7 @@
 //! | slow disk | syncs take up to 300 ms for a while |
 //! | clock step | a clock jumps to a different offset within its bound |
 //! | clock lost | a clock has no bound for a while (T5) |
-//! | closing | one process or all of them shut down gracefully (`Event::Retire`) and soon restart |
+//! | closing | one process or all of them shut down gracefully (`Input::Retire`) and soon restart |
 //! | rot, wipe | a log entry is damaged, or the whole disk is lost, while the process is down |
 //! | gone | a node never comes back |
 

@@ -5,11 +5,11 @@ use crate::disturbances::Disturbance;
 use crate::effects::Effect;
 use crate::surroundings::OpenClock;
 use crate::timekeeping::NodeTime;
+use proto::operation::Call;
 use proto::request::Reply;
-use proto::terms::Call;
 use proto::{Error, GroupId, NodeId};
 use spanserver::storage::{Durability, Engine, Memory, WriteOp};
-use spanserver::{Envelope, Event, Input, Levels, Pins, Server};
+use spanserver::{Envelope, Input, Levels, Pins, Server};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use truetime::daemon::{Ask, MasterKind};
@@ -56,7 +56,7 @@ pub(crate) enum Action {
     Come {
         node: NodeId,
         life: u32,
-        event: Event,
+        input: Input,
     },
     Wake {
         node: NodeId,

@@ -11,7 +11,8 @@ use crate::world::{World, stream};
 use futures::future::{Either, join_all, select};
 use parking_lot::Mutex;
 use proto::layout::ROOT_PREFIX;
-use proto::request::{Body, GroupStatus, Members, ReplyBody};
+use proto::operation::Operation;
+use proto::request::{GroupStatus, Members, ReplyBody};
 use proto::{GroupId, Key, KeyRange, NodeId};
 use rand::Rng;
 use rand::rngs::SmallRng;
@@ -251,7 +252,7 @@ impl Operator {
         if Some(to) == leader {
             to = self.any_node(); // draw again, so that the current leader is rarely picked
         }
-        let begun = self.client.router().ask(group, Body::Transfer { to }).await.is_ok();
+        let begun = self.client.router().call(group, Operation::Transfer { to }).await.is_ok();
         let mut done = self.done.lock();
         if begun { done.transfers += 1 } else { done.transfers_refused += 1 }
     }
@@ -260,7 +261,7 @@ impl Operator {
     /// highest ballot.
     async fn status(&self, group: GroupId) -> Option<GroupStatus> {
         let router = self.client.router();
-        let asked = self.nodes.iter().map(|node| router.ask_node(*node, group, Body::Status));
+        let asked = self.nodes.iter().map(|node| router.call_node(*node, group, Operation::Status));
         let answers = join_all(asked).await.into_iter().flatten();
         let told = answers.filter_map(|reply| match reply.body {
             ReplyBody::Status(status) => Some(status),
@@ -399,7 +400,7 @@ impl Operator {
         let begun = if self.options.eager && self.faults_continue() {
             self.ask_all(group, &target).await
         } else {
-            self.client.router().ask(group, Body::Members(target.clone())).await.is_ok()
+            self.client.router().call(group, Operation::Members(target.clone())).await.is_ok()
         };
         let mut seen = false;
         let looks = if !begun {
@@ -439,7 +440,7 @@ impl Operator {
             let asked = self
                 .nodes
                 .iter()
-                .map(|node| router.ask_node(*node, group, Body::Members(target.clone())));
+                .map(|node| router.call_node(*node, group, Operation::Members(target.clone())));
             if join_all(asked).await.into_iter().any(|answer| answer.is_ok()) {
                 return true;
             }

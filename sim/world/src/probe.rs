@@ -9,7 +9,8 @@ use crate::world::World;
 use futures::FutureExt;
 use futures::channel::oneshot;
 use futures::future::{Either, select, try_join_all};
-use proto::request::{Body, LockMode};
+use proto::operation::Operation;
+use proto::request::LockMode;
 use proto::{Error, GroupId, Key, root_rows};
 use std::collections::BTreeMap;
 use std::pin::pin;
@@ -114,9 +115,12 @@ impl Probe {
                 txn.delete(key.clone());
                 txn.commit().await.map(drop)
             }
-            None => {
-                self.client.router().ask(group, Body::Resolve { txn: txn.id() }).await.map(drop)
-            }
+            None => self
+                .client
+                .router()
+                .call(group, Operation::Resolve { txn: txn.id(), cancels: false })
+                .await
+                .map(drop),
         }
     }
 

@@ -3,8 +3,9 @@
 
 use crate::subjects::Subjects;
 use crate::surroundings::Party;
+use proto::operation::Operation;
 use proto::peer::PeerBody;
-use proto::request::{Body, Reply, ReplyBody};
+use proto::request::{Reply, ReplyBody};
 use proto::{Error, GroupId, NodeId, TxnId};
 use spanserver::Message;
 use std::collections::BTreeMap;
@@ -118,15 +119,13 @@ impl Recording {
     }
 }
 
-pub(crate) fn request_label(body: &Body) -> &'static str {
-    match body {
-        Body::Read { .. } => "lock and read",
-        Body::Snapshot { .. } => "read",
-        Body::Prepare { .. } | Body::PrepareStamped { .. } | Body::PrepareIfAbsent { .. } => {
-            "prepare"
-        }
-        Body::Commit { .. } | Body::CommitStamped { .. } | Body::CommitIfAbsent { .. } => "commit",
-        Body::Rollback { .. } => "roll back",
+pub(crate) fn request_label(operation: &Operation) -> &'static str {
+    match operation {
+        Operation::Read(_) => "lock and read",
+        Operation::Snapshot { .. } => "read",
+        Operation::Prepare(_) => "prepare",
+        Operation::Commit(_) => "commit",
+        Operation::Rollback { .. } => "roll back",
         _ => "request",
     }
 }

@@ -2,7 +2,7 @@
 //! them do, as when a data folder is closed.
 //!
 //! ```text
-//!   Event::Retire ── 5 ms, or half a lease ──▶ the process ends ── 2 ms ──▶ it starts again
+//!   Input::Retire ── 5 ms, or half a lease ──▶ the process ends ── 2 ms ──▶ it starts again
 //! ```
 //! The delays are random, up to the values shown. Some processes exit after all their lease votes
 //! have been released and the releases are on disk, while others exit earlier. Some restart before
@@ -13,10 +13,10 @@ use crate::tally::Fault;
 use crate::world::World;
 use proto::NodeId;
 use rand::Rng;
-use spanserver::Event;
+use spanserver::Input;
 
 impl World {
-    /// Tells one process or all processes to give up leadership (`Event::Retire`), and terminates
+    /// Tells one process or all processes to give up leadership (`Input::Retire`), and terminates
     /// them some time later.
     pub(crate) fn close(&mut self) {
         self.faults.count(Fault::Closing);
@@ -30,7 +30,7 @@ impl World {
         for node in nodes.into_iter().filter(|node| all || *node == one) {
             let life = self.node(node).life;
             self.note(|| format!("{node} retires, and ends in {} µs", after_ns / 1_000));
-            self.schedule(0, Action::Come { node, life, event: Event::Retire });
+            self.schedule(0, Action::Come { node, life, input: Input::Retire });
             self.schedule(after_ns, Action::End { node, life });
         }
     }

@@ -5,7 +5,7 @@ use crate::history::Violation;
 use crate::options::Options;
 use crate::world::World;
 use futures::FutureExt;
-use proto::request::Body;
+use proto::operation::Operation;
 use proto::{GroupId, Key, NodeId};
 use std::sync::Arc;
 use truetime::providers::{Drift, Skew};
@@ -95,7 +95,7 @@ impl Stage {
             let operator = self.operator.clone();
             let ask = async move {
                 // If the request is refused or lost, the caller asks again.
-                let _ = operator.router().ask(group, Body::Transfer { to }).await;
+                let _ = operator.router().call(group, Operation::Transfer { to }).await;
             };
             self.world.spawn(ask.boxed());
         }
@@ -134,7 +134,7 @@ fn open_client(
     let port = Arc::new(world.port(nodes, steady(0, world.options.epsilon_us * 1_000)));
     *clients += 1;
     let config = ClientConfig { client: *clients, seed: seed ^ *clients, ..config };
-    (Client::new(port.clone(), port.clone(), Arc::new(placement(groups)), config), port)
+    (Client::over(port.clone(), port.clone(), Arc::new(placement(groups)), config), port)
 }
 
 fn placement(groups: u32) -> HashPlacement {

@@ -1,27 +1,9 @@
 //! Finds the transactions that a message is about, for filtered traces and for pictures.
 
 use paxos::{Accept, Accepted, Message as Paxos, Payload};
-use proto::request::Body;
 use proto::{Command, GroupId, NodeId, Slot, TxnId, codec};
 use spanserver::Message;
 use std::collections::BTreeMap;
-
-/// The transaction of a request. A read without locks has none.
-pub(crate) fn of_request(body: &Body) -> Option<TxnId> {
-    match body {
-        Body::Read { txn, .. }
-        | Body::Prepare { txn, .. }
-        | Body::PrepareStamped { txn, .. }
-        | Body::PrepareIfAbsent { txn, .. }
-        | Body::Commit { txn, .. }
-        | Body::CommitStamped { txn, .. }
-        | Body::CommitIfAbsent { txn, .. }
-        | Body::Rollback { txn }
-        | Body::KeepAlive { txn }
-        | Body::Resolve { txn } => Some(*txn),
-        _ => None,
-    }
-}
 
 fn of_entry(payload: &Payload) -> Option<TxnId> {
     let Payload::Command(bytes) = payload else { return None };

@@ -6,8 +6,7 @@
 use crate::node::Action;
 use crate::options::Options;
 use crate::world::World;
-use proto::request::Request;
-use proto::terms::Call;
+use proto::operation::Call;
 use proto::{GroupId, NodeId};
 use spanserver::group::Group;
 use std::collections::{BTreeMap, VecDeque};
@@ -55,7 +54,7 @@ pub trait Surroundings: Send + Sync {
 
     /// Sees a client's request before `replica` does, and may change it. After `false`, the
     /// request waits briefly and is offered again.
-    fn admit(&self, client: u32, node: NodeId, replica: &Group, request: &mut Request) -> bool;
+    fn admit(&self, client: u32, node: NodeId, replica: &Group, call: &mut Call) -> bool;
 }
 
 #[doc(hidden)]
@@ -97,13 +96,11 @@ impl World {
     }
 
     /// Returns the call that the server gets, or `None` if the call has to wait.
-    pub(crate) fn admit(&mut self, to: NodeId, id: RequestId, call: Call) -> Option<Call> {
+    pub(crate) fn admit(&mut self, to: NodeId, id: RequestId, mut call: Call) -> Option<Call> {
         let Some(surroundings) = &self.surroundings else { return Some(call) };
-        let (mut request, terms) = call.into_parts();
-        let is_admitted = self.group(to, request.group).is_none_or(|replica| {
-            surroundings.admit(self.caller(id).client, to, replica, &mut request)
+        let is_admitted = self.group(to, call.group).is_none_or(|replica| {
+            surroundings.admit(self.caller(id).client, to, replica, &mut call)
         });
-        let call = Call::new(request, terms);
         if is_admitted {
             return Some(call);
         }

@@ -8,8 +8,8 @@ use crate::workloads::Workload;
 use crate::workloads::ranges::Ranges;
 use crate::workloads::yielding::Yielding;
 use crate::world::World;
+use proto::operation::TERMS_LEVEL;
 use proto::plant::{Fault, has_fault};
-use proto::terms::LEVEL;
 use std::sync::Arc;
 
 /// A scenario with terms. In the first three, clients read ranges page by page.
@@ -66,7 +66,7 @@ pub fn run(scenario: Scenario, seed: u64, trace: bool) -> Result<Report, Violati
         }
     };
     let mut options = scenario::options(like, seed);
-    options.level = LEVEL - 1;
+    options.level = TERMS_LEVEL - 1;
     let workload: Arc<dyn Workload> = match scenario {
         Scenario::Yielding => Arc::new(Yielding::new(&options)),
         _ => Arc::new(Ranges::new(&options)),
@@ -75,7 +75,7 @@ pub fn run(scenario: Scenario, seed: u64, trace: bool) -> Result<Report, Violati
     world.loads = scenario == Scenario::Loading;
     if scenario == Scenario::Mixed {
         for node in world.node_ids().into_iter().skip(seed as usize % 2).step_by(2) {
-            world.install(node, LEVEL - 1);
+            world.install(node, TERMS_LEVEL - 1);
         }
     }
     let control = CONTROLS.iter().find(|(fault, ..)| has_fault(*fault));

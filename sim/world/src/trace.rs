@@ -3,11 +3,13 @@
 use crate::subjects::Subjects;
 use paxos::{Accept, Accepted, Entry, Gap, Message as M, Payload, Prepare, SnapshotId};
 use proto::TxnId;
-use proto::request::{Body, ReadAt, Request};
-use proto::terms::Call;
+use proto::operation::{Call, Commit, Operation, Read, Writes};
+use proto::request::ReadAt;
 use spanserver::{Beat, BeatTaken, Message};
 use std::cell::Cell;
 use std::fmt::Write;
+
+pub use crate::released::request;
 
 thread_local! {
     /// The transaction to trace, and whether a line of it was printed. It is no argument, because
@@ -131,45 +133,53 @@ fn id(id: &SnapshotId) -> String {
     format!("{}/{}", id.ballot, id.number)
 }
 
-/// Describes a request and its terms.
+/// Describes a call, and the terms of its message.
 pub(crate) fn call(call: &Call) -> String {
-    match call.extras() {
-        [] => request(call.base()),
-        terms => format!("{} {terms:?}", request(call.base())),
+    let text = operation(&call.operation);
+    if !call.operation.has_terms() {
+        return text;
     }
+    format!("{text} {:?}", call.clone().into_message().extras())
 }
 
-/// Formats a client's request.
-pub fn request(request: &Request) -> String {
-    match &request.body {
-        Body::Read { txn, mode, .. } => format!("read {txn} {mode:?}"),
-        Body::Snapshot { at: ReadAt::Exactly(at), .. } => format!("snapshot {at}"),
-        Body::Snapshot { at: ReadAt::Newest { at_least }, .. } => {
+pub(crate) fn operation(operation: &Operation) -> String {
+    let new_keys = |writes: &Writes| match writes.absent.len() {
+        0 => String::new(),
+        count => format!(", {count} new keys"),
+    };
+    match operation {
+        Operation::Read(Read { txn, claim, .. }) => format!("read {txn} {:?}", claim.mode()),
+        Operation::Snapshot { at: ReadAt::Exactly(at), .. } => format!("snapshot {at}"),
+        Operation::Snapshot { at: ReadAt::Newest { at_least }, .. } => {
             format!("snapshot, newest since {at_least}")
         }
-        Body::SafeTime { .. } => "safe time".into(),
-        Body::Prepare { txn, coordinator, .. } | Body::PrepareStamped { txn, coordinator, .. } => {
-            format!("prepare {txn} for {coordinator}")
+        Operation::SafeTime { .. } => "safe time".into(),
+        Operation::Prepare(prepare) => {
+            format!(
+                "prepare {} for {}{}",
+                prepare.txn,
+                prepare.coordinator,
+                new_keys(&prepare.writes)
+            )
         }
-        Body::PrepareIfAbsent { txn, coordinator, absent, .. } => {
-            format!("prepare {txn} for {coordinator}, {} new keys", absent.len())
+        Operation::Commit(Commit { txn, participants, writes, .. }) => {
+            format!("commit {txn} with {participants:?}{}", new_keys(writes))
         }
-        Body::Commit { txn, participants, .. } | Body::CommitStamped { txn, participants, .. } => {
-            format!("commit {txn} with {participants:?}")
-        }
-        Body::CommitIfAbsent { txn, participants, absent, .. } => {
-            format!("commit {txn} with {participants:?}, {} new keys", absent.len())
-        }
-        Body::Members(m) => {
+        Operation::Members(m) => {
             format!("members {:?} witnesses {:?} learners {:?}", m.voters, m.witnesses, m.learners)
         }
-        Body::Transfer { to } => format!("transfer to {to}"),
-        Body::Copy(part) => {
+        Operation::Transfer { to } => format!("transfer to {to}"),
+        Operation::Copy(part) => {
             let end = if part.upto.is_some() { ", the last of a fragment" } else { "" };
             format!("copy {} versions{end}", part.versions.len())
         }
-        Body::Copied(_) => "copied?".into(),
-        Body::Retain(retention) => format!("retain v{}", retention.version),
-        other => format!("{other:?}"),
+        Operation::Copied(_) => "copied?".into(),
+        Operation::Retain(retention) => format!("retain v{}", retention.version),
+        Operation::KeepAlive { txn, .. } => format!("KeepAlive {{ txn: {txn:?} }}"),
+        Operation::Resolve { txn, .. } => format!("Resolve {{ txn: {txn:?} }}"),
+        Operation::Locks { range, .. } => format!("Locks({range:?})"),
+        Operation::Rollback { .. } | Operation::Collect | Operation::Status => {
+            format!("{operation:?}")
+        }
     }
 }

@@ -3,7 +3,7 @@
 use crate::checkers::{levels, truetime_contains};
 use crate::disturbances::Disturbances;
 use crate::effects::in_order;
-use crate::executor::{Answer, Calls, ClientPort, Executor, Wishes};
+use crate::executor::{Answer, Calls, ClientPort, Errand, Executor};
 use crate::faults::Faults;
 use crate::history::Violation;
 use crate::network::Network;
@@ -11,7 +11,6 @@ use crate::node::{Action, SimNode};
 use crate::options::Options;
 use crate::recording::{Hop, Recording, answer_label, request_label};
 use crate::step_checks::Watch;
-use crate::subjects;
 use crate::surroundings::{Party, Replicas, Surroundings};
 use crate::tally::{FastPaths, Fault, Tally};
 use crate::timekeeping::Master;
@@ -19,16 +18,16 @@ use crate::trace::{self, Filter};
 use crate::workloads::settling::Asked;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
+use proto::operation::{Call, Operation, TERMS_LEVEL};
 use proto::plant::{Plant, planted};
-use proto::request::{Body, Reply, ReplyBody};
-use proto::terms::{self, Call};
+use proto::request::{Reply, ReplyBody};
 use proto::{Error, GroupId, NodeId, TxnId};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use spanserver::group::Group;
 use spanserver::runtime::{execute, execute_scan};
 use spanserver::storage::{Engine, Memory};
-use spanserver::{Envelope, Event, Input, Message, Places, Server, Settings};
+use spanserver::{Envelope, Input, Message, Places, Server, Settings};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -71,7 +70,7 @@ pub struct World {
     pub(crate) faults: Faults,
     clocks: SmallRng,
     executor: Executor,
-    wishes: Arc<Mutex<Wishes>>,
+    outbox: Arc<Mutex<Vec<Errand>>>,
     pub(crate) calls: Arc<Mutex<Calls>>,
     /// The number of clients that have connected.
     clients: u32,
@@ -204,7 +203,7 @@ impl World {
             faults: Faults::new(stream(seed, 5), stream(seed, 6), stream(seed, 8)),
             clocks,
             executor: Executor::default(),
-            wishes: Arc::default(),
+            outbox: Arc::default(),
             calls: Arc::new(Mutex::new(calls)),
             clients: 0,
             answers: BTreeMap::new(),
@@ -254,7 +253,7 @@ impl World {
     /// Connects a client that reads `clock`.
     #[doc(hidden)]
     pub fn open_port(&mut self, nodes: Vec<NodeId>, clock: TrueTime) -> ClientPort {
-        let mut port = ClientPort::new(self.wishes.clone(), nodes, clock);
+        let mut port = ClientPort::to(self.outbox.clone(), nodes, clock);
         port.calls = self.calls.clone();
         port.number = self.clients;
         self.clients += 1;
@@ -265,7 +264,7 @@ impl World {
     pub(crate) fn install(&mut self, node: NodeId, program: u32) {
         self.node(node).levels.program = program;
         let accepting = &mut self.calls.lock().accepting;
-        if program >= terms::LEVEL {
+        if program >= TERMS_LEVEL {
             accepting.insert(node);
         } else {
             accepting.remove(&node);
@@ -311,7 +310,7 @@ impl World {
 
     pub(crate) fn poll_tasks(&mut self) {
         self.executor.run_ready();
-        self.handle_client_requests();
+        self.run_errands();
     }
 
     /// Handles the next event if it is due by `until`. Otherwise advances the time to `until`.
@@ -420,7 +419,7 @@ impl World {
             Action::Request { to, id, call } if self.up(to) => {
                 let Some(call) = self.admit(to, id, call) else { return Ok(()) };
                 self.note_about(self.caller(id).txn.as_slice(), || {
-                    format!("client -> {to} r{} {} {}", id.0, call.base().group, trace::call(&call))
+                    format!("client -> {to} r{} {} {}", id.0, call.group, trace::call(&call))
                 });
                 self.judge(levels::readable(to, self.nodes[&to].levels.program, &call))?;
                 if let Some(Commit { txn, .. }) = self.commits.get(&id) {
@@ -434,7 +433,7 @@ impl World {
                 self.note(|| format!("{node} disk holds batch {batch}"));
                 self.node(node).disk_done(batch);
                 self.send_held(node, batch)?;
-                self.step(node, vec![Event::Persisted { batch }])
+                self.advance(node, vec![Input::Persisted { batch }])
             }
             Action::Read { node, life, group, job } if self.alive(node, life) => {
                 let engine = self.node(node).engine.clone();
@@ -446,12 +445,12 @@ impl World {
                 let found = execute_scan(engine.as_ref(), group, &scan).expect("memory reads");
                 self.read_done(node, group, scan.tag, found)
             }
-            Action::Come { node, life, event } if self.alive(node, life) => {
-                self.step(node, vec![event])
+            Action::Come { node, life, input } if self.alive(node, life) => {
+                self.advance(node, vec![input])
             }
             Action::Wake { node, life } if self.alive(node, life) => {
                 if self.node(node).wake_ns <= self.now_ns() {
-                    self.step(node, Vec::new())?;
+                    self.advance(node, Vec::new())?;
                 }
                 Ok(())
             }
@@ -563,13 +562,8 @@ impl World {
         Ok(reading)
     }
 
-    /// Runs a server step, checks it, and carries out its effects.
-    pub(crate) fn step(&mut self, node: NodeId, events: Vec<Event>) -> Result<(), Violation> {
-        self.advance(node, events.into_iter().map(Input::Event).collect())
-    }
-
     /// Like [`step`](Self::step), for inputs of any kind.
-    fn advance(&mut self, node: NodeId, inputs: Vec<Input>) -> Result<(), Violation> {
+    pub(crate) fn advance(&mut self, node: NodeId, inputs: Vec<Input>) -> Result<(), Violation> {
         let now = match self.read_clock(node)? {
             Ok(now) => now,
             Err(error) => {
@@ -644,7 +638,7 @@ impl World {
         if !self.loads {
             self.compare_contents(node, 1)?;
         }
-        self.step(node, Vec::new())
+        self.advance(node, Vec::new())
     }
 
     /// The groups of which a node has a replica, or may get one.
@@ -773,68 +767,65 @@ impl World {
 
     /// Sends a client's request to a node.
     fn request(&mut self, client: u32, to: NodeId, call: Call, sender: Option<Answer>) {
-        let request = call.base();
-        let txn = subjects::of_request(&request.body);
+        let txn = call.operation.txn();
         self.callers.push(Caller { client, txn });
         let id = RequestId(self.callers.len() as u64);
-        if let Body::Commit { txn, writes, participants, .. }
-        | Body::CommitStamped { txn, writes, participants, .. }
-        | Body::CommitIfAbsent { txn, writes, participants, .. } = &request.body
-        {
-            let recorded = !writes.is_empty() || !participants.is_empty();
-            self.commits.insert(id, Commit { txn: *txn, recorded });
-            self.disturbances.commit(*txn, request.group, participants);
-            self.asked.lock().insert(*txn, request.group);
+        if let Operation::Commit(commit) = &call.operation {
+            let recorded = !commit.writes.rows.is_empty() || !commit.participants.is_empty();
+            self.commits.insert(id, Commit { txn: commit.txn, recorded });
+            self.disturbances.commit(commit.txn, call.group, &commit.participants);
+            self.asked.lock().insert(commit.txn, call.group);
         }
-        if let Body::Snapshot { .. } = &request.body {
+        if let Operation::Snapshot { .. } = &call.operation {
             self.snapshots.insert(id);
         }
         if let Some(sender) = sender {
             self.answers.insert(id, sender);
         }
-        self.record(|recording| *recording.requests.entry(request.group).or_default() += 1);
-        let label = request_label(&request.body);
+        self.record(|recording| *recording.requests.entry(call.group).or_default() += 1);
+        let label = request_label(&call.operation);
         for delay in self.hop(Party::Client(client), Party::Server(to), label, txn) {
             self.schedule(delay, Action::Request { to, id, call: call.clone() });
         }
     }
 
-    fn handle_client_requests(&mut self) {
+    fn run_errands(&mut self) {
         loop {
-            let wishes = std::mem::take(&mut *self.wishes.lock());
-            let Wishes { calls, sleeps, damage, groups, orders, tasks, deaths } = wishes;
-            let clients = std::mem::take(&mut self.calls.lock().senders);
-            let plain = clients.into_iter().zip(calls);
-            let plain =
-                plain.map(|(client, (to, request, sender))| (client, to, request.into(), sender));
-            let mut calls: Vec<(u32, NodeId, Call, Option<Answer>)> = plain.collect();
-            calls.append(&mut self.calls.lock().sent);
-            self.faults.count_many(Fault::ClientDied, deaths);
-            let began = !tasks.is_empty();
-            if began {
-                tasks.into_iter().for_each(|task| self.executor.spawn(task));
-                self.executor.run_ready();
-            }
-            let asked = [calls.len(), sleeps.len(), damage.len(), groups.len(), orders.len()];
-            if asked == [0; 5] && !began {
+            let mut errands = std::mem::take(&mut *self.outbox.lock());
+            if errands.is_empty() {
                 return;
             }
-            for (duration, sender) in sleeps {
+            let mut began = false;
+            for errand in errands.extract_if(.., |errand| matches!(errand, Errand::Spawn(_))) {
+                self.run_errand(errand);
+                began = true;
+            }
+            if began {
+                self.executor.run_ready();
+            }
+            errands.sort_by_key(|errand| match errand {
+                Errand::Sleep(..) => 0,
+                Errand::Call(_, _, call, _) => 1 + u8::from(call.operation.has_terms()),
+                Errand::Damage(..) => 3,
+                Errand::Found(..) => 4,
+                _ => 5,
+            });
+            errands.into_iter().for_each(|errand| self.run_errand(errand));
+        }
+    }
+
+    fn run_errand(&mut self, errand: Errand) {
+        match errand {
+            Errand::Call(client, to, call, sender) => self.request(client, to, call, sender),
+            Errand::Sleep(duration, sender) => {
                 let ns = u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX);
                 self.schedule(ns, Action::Timer(sender));
             }
-            for (client, to, call, sender) in calls {
-                self.request(client, to, call, sender);
-            }
-            for (node, what, sender) in damage {
-                let _ = sender.send(self.damage(node, what));
-            }
-            for (group, founder, sender) in groups {
-                let _ = sender.send(self.found(group, founder));
-            }
-            for (node, order, sender) in orders {
-                let _ = sender.send(self.order(node, order));
-            }
+            Errand::Damage(node, what, sender) => _ = sender.send(self.damage(node, what)),
+            Errand::Found(group, founder, sender) => _ = sender.send(self.found(group, founder)),
+            Errand::Order(node, order, sender) => _ = sender.send(self.order(node, order)),
+            Errand::Spawn(task) => self.executor.spawn(task),
+            Errand::Death => self.faults.count_many(Fault::ClientDied, 1),
         }
     }
 }

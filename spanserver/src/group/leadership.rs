@@ -14,8 +14,9 @@ use super::{Group, GroupOutput};
 use crate::server::{Answer, Output};
 use paxos::Wanted;
 use proto::Error;
+use proto::operation::Operation;
 use proto::plant::{Plant, planted};
-use proto::request::{Body, Members, Reply, ReplyBody};
+use proto::request::{Members, Reply, ReplyBody};
 use truetime::Interval;
 use txn::server::RequestId;
 
@@ -25,7 +26,7 @@ impl Group {
         &mut self,
         now: Interval,
         id: RequestId,
-        body: Body,
+        operation: Operation,
         out: &mut Output,
         mine: &mut GroupOutput,
     ) {
@@ -34,11 +35,11 @@ impl Group {
             return out.reply.push(Answer { id, result: Err(error), lease_end: None });
         };
         let mut px = paxos::Output::default();
-        let begun = match body {
-            Body::Members(Members { voters, witnesses, learners }) => {
+        let begun = match operation {
+            Operation::Members(Members { voters, witnesses, learners }) => {
                 self.replica.change(now, Wanted { voters, witnesses, learners }, &mut px)
             }
-            Body::Transfer { to } => self.replica.transfer(now, to),
+            Operation::Transfer { to } => self.replica.transfer(now, to),
             _ => Err("not a request about the group".into()),
         };
         self.take(px, mine);

@@ -16,8 +16,7 @@
 use super::{Group, GroupOutput};
 use crate::server::{Answer, Message, Output};
 use paxos::Slots;
-use proto::request::Body;
-use proto::terms::Term;
+use proto::operation::Operation;
 use proto::{Ballot, Error, NodeId};
 use std::collections::BTreeMap;
 use truetime::{Interval, Timestamp};
@@ -68,7 +67,7 @@ impl Group {
         now: Interval,
         id: RequestId,
         deadline: Timestamp,
-        (body, terms): (Body, Vec<Term>),
+        operation: Operation,
         out: &mut Output,
         mine: &mut GroupOutput,
     ) {
@@ -78,7 +77,7 @@ impl Group {
         }
         let mut fx = Effects::default();
         self.manager.retiring(self.replica.steps_down());
-        self.manager.call(now, id, (None, deadline), body, terms, &mut fx);
+        self.manager.call(now, id, (None, deadline), operation, &mut fx);
         let alone = self.replica.leading().is_none() && self.replica.leader_hint().is_none();
         if alone && self.manager.wants_word(now).is_some() {
             // This replica does not know the leader, so the read would have to wait. Refuse it,

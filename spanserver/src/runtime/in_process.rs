@@ -4,14 +4,15 @@ use super::node::Node;
 use super::polling;
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use proto::request::{Body, ReadSet, Reply, Request};
-use proto::terms::Call;
+use proto::operation::{Call, Selection};
+use proto::request::ReadSet;
 use proto::{Error, NodeId};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use truetime::{ClockError, Interval, TrueTime};
-use txn::client::{ClientClock, Transport};
+use txn::client::ClientClock;
+use txn::client::network::{Network, Sent};
 
 /// Sends requests to the nodes of this process.
 pub struct InProcess {
@@ -23,14 +24,20 @@ impl InProcess {
     pub fn new(nodes: &[Arc<Node>]) -> InProcess {
         InProcess { nodes: nodes.iter().map(|node| (node.id(), node.clone())).collect() }
     }
+}
 
-    fn serve(&self, node: NodeId, call: Call) -> BoxFuture<'static, Result<Reply, Error>> {
+fn reads_keys(call: &Call) -> bool {
+    matches!(call.operation.selection(), Some(Selection::Plain(ReadSet::Keys(_))))
+}
+
+impl Network for InProcess {
+    fn send(&self, node: NodeId, call: Call) -> Sent {
         let Some(target) = self.nodes.get(&node) else {
             let error = Error::InvalidArgument(format!("unknown node {node}"));
-            return futures::future::ready(Err(error)).boxed();
+            return futures::future::ready(Some(Err(error))).boxed();
         };
         // With other requests in progress, the thread has better things to do than to poll.
-        let is_quick = target.in_flight() == 0 && reads_keys(&call.base().body);
+        let is_quick = target.in_flight() == 0 && reads_keys(&call);
         let mut answer = target.serve(call);
         Box::pin(async move {
             let answer = match is_quick.then(|| polling::briefly(&mut answer)).flatten() {
@@ -39,35 +46,18 @@ impl InProcess {
             };
             // No reply means that the server has stopped. It is then no longer a leader, so the
             // client must try another server.
-            answer.unwrap_or(Err(Error::NotLeader { hint: None }))
+            Some(answer.unwrap_or(Err(Error::NotLeader { hint: None })))
         })
     }
-}
 
-fn reads_keys(body: &Body) -> bool {
-    matches!(
-        body,
-        Body::Read { what: ReadSet::Keys(_), .. } | Body::Snapshot { what: ReadSet::Keys(_), .. }
-    )
-}
-
-impl Transport for InProcess {
-    fn call(&self, node: NodeId, request: Request) -> BoxFuture<'static, Result<Reply, Error>> {
-        self.serve(node, request.into())
+    fn post(&self, node: NodeId, call: Call) {
+        if let Some(target) = self.nodes.get(&node) {
+            drop(target.serve(call));
+        }
     }
 
     fn accepts_terms(&self, _: NodeId) -> bool {
         true
-    }
-
-    fn send(&self, node: NodeId, call: Call) -> BoxFuture<'static, Option<Result<Reply, Error>>> {
-        self.serve(node, call).map(Some).boxed()
-    }
-
-    fn cast(&self, node: NodeId, request: Request) {
-        if let Some(target) = self.nodes.get(&node) {
-            drop(target.ask(request));
-        }
     }
 
     fn nodes(&self) -> Vec<NodeId> {

@@ -7,7 +7,7 @@ use super::node::Shared;
 use super::shard::ShardEvent;
 use super::{fatal, spawn};
 use crate::storage::{Durability, Engine, WriteOp, mark_syncs};
-use crate::{Envelope, Event, Persist};
+use crate::{Envelope, Input, Persist};
 use crossbeam::channel::Receiver;
 use proto::NodeId;
 use std::sync::Arc;
@@ -82,7 +82,7 @@ fn run(shared: &Shared, engine: &dyn Engine, jobs: &Receiver<Job>) {
             shared.send(to, message);
         }
         for (shard, batch) in answers {
-            let _ = shared.inboxes[shard].send(ShardEvent::Core(Event::Persisted { batch }));
+            let _ = shared.inboxes[shard].send(ShardEvent::Core(Input::Persisted { batch }));
         }
     }
 }

@@ -11,8 +11,8 @@ use crate::storage::{Engine, StorageError};
 use crate::{Envelope, Places, Settings};
 use crossbeam::channel::{self, Receiver, Sender};
 use parking_lot::{Mutex, RwLock};
-use proto::request::{GroupStatus, Reply, Request};
-use proto::terms::Call;
+use proto::operation::Call;
+use proto::request::{GroupStatus, Reply};
 use proto::{Error, GroupId, KeyRange, NodeId};
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
@@ -127,7 +127,7 @@ impl Shared {
             return;
         }
         let id = RequestId(self.next_request.fetch_add(1, Ordering::Relaxed));
-        let group = call.base().group;
+        let group = call.group;
         let event = ShardEvent::Request { id, call, responder, arrived: Instant::now() };
         if self.inbox(group).send(event).is_err() {
             self.in_flight.fetch_sub(1, Ordering::Relaxed); // the node is stopping
@@ -277,13 +277,7 @@ impl Node {
         }
     }
 
-    /// Sends a client's request. The returned receiver gets the reply, or an error if the node
-    /// stops.
-    pub fn ask(&self, request: Request) -> oneshot::Receiver<Result<Reply, Error>> {
-        self.serve(request.into())
-    }
-
-    /// Like [`ask`](Self::ask), for a request with terms (X14).
+    /// Sends a client's call. The receiver gets the reply, or an error if the node stops.
     #[doc(hidden)]
     pub fn serve(&self, call: Call) -> oneshot::Receiver<Result<Reply, Error>> {
         let (responder, answer) = oneshot::channel();

@@ -3,7 +3,7 @@
 use super::node::Shared;
 use super::shard::ShardEvent;
 use super::{fatal, spawn};
-use crate::Event;
+use crate::Input;
 use crate::storage::{Engine, PointReads, StorageError};
 use crossbeam::channel::Receiver;
 use proto::keys::{Version, Versions};
@@ -45,7 +45,7 @@ pub(super) fn start(
             };
             // Like a write error, a read error terminates the process.
             let found = found.unwrap_or_else(|error| fatal("reading versions", &error));
-            let done = Event::ReadDone { group, tag, found };
+            let done = Input::ReadDone { group, tag, found };
             let _ = shared.inbox(group).send(ShardEvent::Core(done));
         }
     })

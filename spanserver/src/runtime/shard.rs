@@ -6,10 +6,10 @@ use super::polling::Polling;
 use super::{GROUPS_MAX, Responder, fatal, log_writer, reader, spawn, version_writer};
 use crate::server::{Actions, Answer, Horizons, Input, LONG_BYTES, Output};
 use crate::storage::{Durability, Engine, PointReads, WriteOp};
-use crate::{Envelope, Event, Message, Pins, Places, Server, Settings};
+use crate::{Envelope, Message, Pins, Places, Server, Settings};
 use crossbeam::channel::{Receiver, RecvTimeoutError, Sender};
+use proto::operation::Call;
 use proto::request::ReadSet;
-use proto::terms::Call;
 use proto::{Error, GroupId, NodeId};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -34,7 +34,7 @@ const INLINE_KEYS_MAX: usize = 16;
 const READS_REST_US: u64 = 1_000_000;
 
 pub(super) enum ShardEvent {
-    Core(Event),
+    Core(Input),
     Envelope(NodeId, Envelope),
     /// The length of leases that the universe asks for, in milliseconds.
     Lease(u64),
@@ -223,7 +223,7 @@ impl Shard<'_> {
                     self.open_if_invited(&envelope.message);
                     admitted.push(Input::Envelope(from, envelope));
                 }
-                ShardEvent::Core(event) => admitted.push(Input::Event(event)),
+                ShardEvent::Core(input) => admitted.push(input),
                 ShardEvent::Lease(lease_ms) => self.server.set_lease(lease_ms),
                 ShardEvent::ClientLeft(client) => admitted.push(Input::ClientLeft(client)),
                 ShardEvent::Places(places) => self.server.set_places(places),
@@ -241,10 +241,10 @@ impl Shard<'_> {
                 ShardEvent::Written => admitted.extend(self.catch_up()),
                 ShardEvent::Retire(told) => {
                     self.closing.push(told);
-                    admitted.push(Input::Event(Event::Retire));
+                    admitted.push(Input::Retire);
                 }
                 ShardEvent::Request { id, call, responder, arrived } => {
-                    let is_measured = call.base().group != GroupId::ROOT;
+                    let is_measured = call.group != GroupId::ROOT;
                     self.responders.insert(id, (responder, is_measured.then_some(arrived)));
                     match &now {
                         Ok(_) => admitted.push(Input::Call(id, call)),
@@ -378,8 +378,8 @@ impl Shard<'_> {
         }
         for (group, wanted) in out.chunks {
             self.pins.set_round_trip(self.server.round_trip());
-            match self.pins.read(self.engine, group, wanted) {
-                Ok(event) => done.push(event),
+            match self.pins.read_chunk(self.engine, group, wanted) {
+                Ok(chunk) => done.push(Input::ChunkRead(chunk)),
                 Err(error) => fatal("reading a snapshot", &error),
             }
         }
@@ -391,12 +391,12 @@ impl Shard<'_> {
         if !reply.is_empty() {
             self.reply(reply);
         }
-        done.into_iter().map(Input::Event).collect()
+        done
     }
 
     /// Runs short reads, and passes long ones to the readers. Appends the replies for short reads
     /// to `reply`. Returns the results that need another step.
-    fn read(&mut self, jobs: Vec<(GroupId, ReadJob)>, reply: &mut Vec<Answer>) -> Vec<Event> {
+    fn read(&mut self, jobs: Vec<(GroupId, ReadJob)>, reply: &mut Vec<Answer>) -> Vec<Input> {
         let mut done = Vec::new();
         for (group, job) in jobs {
             let tag = job.tag;
@@ -418,7 +418,7 @@ impl Shard<'_> {
                 // If the read was a check for a transaction, its result needs another step so that
                 // the transaction can continue. The same applies to any result if the clock has no
                 // bound or was wrong (T5).
-                _ => done.push(Event::ReadDone { group, tag, found }),
+                _ => done.push(Input::ReadDone { group, tag, found }),
             }
         }
         done

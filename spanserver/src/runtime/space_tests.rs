@@ -2,7 +2,7 @@
 
 use super::{InProcess, Node, NodeConfig, TokioClock};
 use crate::storage::Rocks;
-use crate::{Settings, collect_request, found};
+use crate::{Settings, found};
 use proto::{Error, GroupId, Key, NodeId, Value};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
@@ -84,7 +84,7 @@ async fn a_requested_compaction_keeps_the_versions_of_the_retention_period() {
     let (node, client) = start(folder.path(), 3_600_000, HOUR);
     let (bytes, before_deletion) = insert_and_delete(&client).await;
     for group in GROUPS {
-        client.router().ask(group, collect_request()).await.unwrap();
+        client.router().call(group, proto::operation::Operation::Collect).await.unwrap();
     }
     let (_, after) = node.compact().await.unwrap();
     assert!(after > bytes, "{after} bytes are left");

@@ -1,7 +1,7 @@
 //! Graceful process shutdown (P10).
 //!
 //! ```text
-//!   Event::Retire   every group refuses requests, starts no election and stays awake
+//!   Input::Retire   every group refuses requests, starts no election and stays awake
 //!        │          leaders wait until after(s_max) (L5), then release their voters
 //!        ▼          all voters record the release
 //!   has_retired()   no group is led here, and the disk has synced
@@ -18,7 +18,7 @@ use std::collections::BTreeMap;
 use truetime::Interval;
 
 impl Server {
-    /// Whether this server has finished retiring after [`Event::Retire`](super::Event::Retire): it
+    /// Whether this server has finished retiring after [`Input::Retire`](super::Input::Retire): it
     /// leads no group, and all its writes are on disk. After that, a vote that a leader has
     /// released stays released across a restart.
     pub fn has_retired(&self) -> bool {

@@ -1,12 +1,11 @@
 //! Reads pages of several ranges from the runtime and a real disk, with terms and without (R7, R8,
 //! X15). Both ways must return the rows of a map that has the same writes.
 
-use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use proto::filter::{Filter, Test};
+use proto::operation::Call;
 use proto::ranges::{RANGES_MAX, RangeRead};
-use proto::request::{LockMode, Reply, Request};
-use proto::terms::Call;
+use proto::request::LockMode;
 use proto::{Error, GroupId, Key, KeyRange, NodeId, Page, Value};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
@@ -17,7 +16,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use truetime::TrueTime;
 use truetime::providers::Local;
-use txn::client::{Client, ClientConfig, HashPlacement, ReadWrite, TimestampBound, Transport};
+use txn::client::network::{Network, Sent};
+use txn::client::{Client, ClientConfig, HashPlacement, ReadWrite, TimestampBound};
 
 type Model = BTreeMap<Key, Value>;
 
@@ -29,24 +29,19 @@ struct Wire {
     sent: Mutex<Vec<Call>>,
 }
 
-impl Transport for Wire {
-    fn call(&self, node: NodeId, request: Request) -> BoxFuture<'static, Result<Reply, Error>> {
-        self.sent.lock().push(request.clone().into());
-        self.inner.call(node, request)
-    }
-
+impl Network for Wire {
     fn accepts_terms(&self, _: NodeId) -> bool {
         self.accepts_terms
     }
 
-    fn send(&self, node: NodeId, call: Call) -> BoxFuture<'static, Option<Result<Reply, Error>>> {
-        assert!(self.accepts_terms, "{call:?}");
+    fn send(&self, node: NodeId, call: Call) -> Sent {
+        assert!(self.accepts_terms || !call.operation.has_terms(), "{call:?}");
         self.sent.lock().push(call.clone());
         self.inner.send(node, call)
     }
 
-    fn cast(&self, node: NodeId, request: Request) {
-        self.inner.cast(node, request);
+    fn post(&self, node: NodeId, call: Call) {
+        self.inner.post(node, call);
     }
 
     fn nodes(&self) -> Vec<NodeId> {
@@ -73,7 +68,7 @@ fn start(folder: &tempfile::TempDir, groups: u32, accepts_terms: bool) -> (Arc<W
     let placement = HashPlacement { groups, root_prefix: Key::new(), directory: |key| Some(key) };
     let config = ClientConfig { attempt_ms: 15_000, operation_ms: 120_000, ..Default::default() };
     let clock = Arc::new(TokioClock::new(clock));
-    (wire.clone(), Client::new(wire, clock, Arc::new(placement), config))
+    (wire.clone(), Client::over(wire, clock, Arc::new(placement), config))
 }
 
 fn key(n: usize) -> Key {
@@ -212,7 +207,7 @@ async fn a_page_is_one_request_of_bounded_size() {
         let sent = wire.sent.lock();
         assert_eq!(sent.len(), 3);
         let is_plain = ranges.len() == 1 && !is_backward;
-        assert_eq!(sent[0].extras().is_empty(), is_plain);
+        assert_eq!(!sent[0].operation.has_terms(), is_plain);
     }
 }
 

@@ -5,7 +5,8 @@
 //! processes one page at a time and pauses after each.
 
 use proto::keys::key_after;
-use proto::request::{Body, ReplyBody};
+use proto::operation::Operation;
+use proto::request::ReplyBody;
 use proto::{GroupId, Key, KeyRange, Slot};
 use std::time::Duration;
 use truetime::Timestamp;
@@ -82,7 +83,7 @@ impl Pace {
 async fn end_of_log(client: &Client, key: &Key) -> Option<(GroupId, Slot)> {
     let range = KeyRange { start: key.clone(), end: key_after(key) };
     let (group, _) = client.snapshot(TimestampBound::Strong).ok()?.pieces_of(&range).pop()?;
-    match client.router().ask(group, Body::Status).await.ok()?.body {
+    match client.router().call(group, Operation::Status).await.ok()?.body {
         ReplyBody::Status(status) => Some((group, status.last)),
         _ => None,
     }

@@ -21,10 +21,10 @@ use futures::future::{self, Either, join_all};
 use proto::claim::{Change, Columns};
 use proto::command::Handover;
 use proto::keys::{Key, Write};
+use proto::operation::{Commit, Operation, Prepare, Writes, unsupported};
 use proto::plant::{Plant, planted};
-use proto::request::{Age, Body, Outcome, Receipt, ReplyBody};
+use proto::request::{Age, Outcome, Receipt, ReplyBody};
 use proto::stamp::{self, Stamps};
-use proto::terms::{self, Term};
 use proto::{Ballot, Error, GroupId, TxnId};
 use std::collections::BTreeMap;
 use std::pin::pin;
@@ -101,26 +101,24 @@ impl Part {
         self.writes.push(Write { key, value });
     }
 
-    /// The terms of the request that carries the writes.
-    fn terms(&self) -> Vec<Term> {
+    fn to_writes(&self) -> Writes {
         let changes = self.changes.iter();
         let changes = changes.map(|(&(path, columns), writes)| Change {
             path,
             columns,
             writes: writes.clone(),
         });
-        Vec::from_iter((!self.changes.is_empty()).then(|| Term::Changes(changes.collect())))
+        Writes {
+            rows: self.writes.clone(),
+            stamps: self.stamps.clone(),
+            absent: self.absent.clone(),
+            changes: changes.collect(),
+        }
     }
 
     /// Whether any written key will contain the commit timestamp.
     fn has_stamped_keys(&self) -> bool {
         self.stamps.iter().any(|stamps| stamp::is_in_key(&stamps.places))
-    }
-
-    /// Makes a request conditional on the keys in `absent` having no rows. Returns the request
-    /// unchanged if `absent` is empty.
-    fn on_condition(&self, body: Body) -> Body {
-        if self.absent.is_empty() { body } else { body.with_absent(self.absent.clone()) }
     }
 
     fn bytes(&self) -> usize {
@@ -134,7 +132,7 @@ pub(super) fn size(key: &Key, value: &Option<proto::Value>) -> usize {
 }
 
 /// The contents of a commit request, which stay the same each time it is resent.
-struct Request {
+struct Attempt {
     txn: TxnId,
     age: Age,
     coordinator: Coordinator,
@@ -158,7 +156,7 @@ struct Request {
 /// As a result, the locks are released promptly and all groups reach the same outcome.
 struct Undecided<'a> {
     inner: &'a Inner,
-    request: &'a Request,
+    request: &'a Attempt,
     known: bool,
 }
 
@@ -169,10 +167,10 @@ impl Drop for Undecided<'_> {
             let txn = self.request.txn;
             let Coordinator { group, known_until, .. } = self.request.coordinator;
             if self.inner.clock.now().is_ok_and(|now| now.latest() < known_until) {
-                router.tell(group, Body::Resolve { txn });
+                router.post(group, Operation::Resolve { txn, cancels: false });
             }
             for participant in &self.request.participants {
-                router.tell(*participant, Body::Rollback { txn });
+                router.post(*participant, Operation::Rollback { txn });
             }
         }
     }
@@ -289,7 +287,7 @@ impl ReadWrite {
         let txn = self.shared.txn;
         let age = self.shared.age;
         let lost = AtomicBool::new(false);
-        let request = Request { txn, age, coordinator, participants, before, parts, lost };
+        let request = Attempt { txn, age, coordinator, participants, before, parts, lost };
         if planted(Plant::RetryNewId) {
             return Box::pin(retry_under_new_ids(inner, request, self.shared.limits)).await;
         }
@@ -307,12 +305,12 @@ impl ReadWrite {
             // though its reply was lost, so ask for the outcome.
             Err(error @ (Error::InvalidArgument(_) | Error::FailedPrecondition(_))) => {
                 let limits = self.shared.limits;
-                match resolve(inner, limits, txn, coordinator, &[], error.clone()).await {
+                match resolve(inner, limits, txn, coordinator, false, error.clone()).await {
                     Err(Error::Aborted { .. }) => Err(error),
                     settled => settled,
                 }
             }
-            Err(error) => resolve(inner, self.shared.limits, txn, coordinator, &[], error).await,
+            Err(error) => resolve(inner, self.shared.limits, txn, coordinator, false, error).await,
         };
         if let (Err(Error::Aborted { .. }), Some(before)) = (&answer, before)
             && let Some(ended) = inner.clock.now().ok().filter(|ended| !ended.before(before))
@@ -341,7 +339,7 @@ impl ReadWrite {
     /// four minutes after the commit. After that, the only way to find out is to read the rows.
     /// Returns `FailedPrecondition` if there was no commit that could have taken effect.
     pub async fn outcome(&self) -> Result<Outcome, Error> {
-        self.ask_for_outcome(&[]).await
+        self.ask_for_outcome(false).await
     }
 
     /// Like [`outcome`](Self::outcome), but aborts a commit that still waits for locks or for
@@ -351,10 +349,10 @@ impl ReadWrite {
     /// The same as for `outcome`.
     #[doc(hidden)]
     pub async fn cancel(&self) -> Result<Outcome, Error> {
-        self.ask_for_outcome(&[Term::Cancel]).await
+        self.ask_for_outcome(true).await
     }
 
-    async fn ask_for_outcome(&self, terms: &[Term]) -> Result<Outcome, Error> {
+    async fn ask_for_outcome(&self, cancels: bool) -> Result<Outcome, Error> {
         let inner = &self.shared.inner;
         let coordinator = self.shared.state.lock().coordinator;
         let Some(coordinator) = coordinator else {
@@ -363,7 +361,7 @@ impl ReadWrite {
         };
         let limits = Limits { deadline: None, ..self.shared.limits };
         let asked = Error::DeadlineExceeded("the coordinator did not answer".into());
-        match resolve(inner, limits, self.shared.txn, coordinator, terms, asked).await {
+        match resolve(inner, limits, self.shared.txn, coordinator, cancels, asked).await {
             Ok(receipt) => {
                 self.commit_wait(receipt.timestamp).await?;
                 Ok(Outcome::Committed(receipt.timestamp))
@@ -402,14 +400,14 @@ impl ReadWrite {
         // about. Send a rollback to release them before the time-out (X4).
         for group in std::mem::take(&mut state.asked) {
             if !parts.contains_key(&group) {
-                self.shared.inner.router.tell(group, Body::Rollback { txn: self.shared.txn });
+                self.shared.inner.router.post(group, Operation::Rollback { txn: self.shared.txn });
             }
         }
         Ok(parts)
     }
 }
 
-impl Request {
+impl Attempt {
     /// Sends all requests and waits for the coordinator.
     async fn send(&self, inner: &Inner, limits: Limits) -> Result<Receipt, Error> {
         let prepares = self.participants.iter().map(|group| self.prepare(inner, limits, *group));
@@ -428,7 +426,7 @@ impl Request {
         for group in &self.participants {
             let part = &self.parts[group];
             if part.locked.is_some() && !part.has_answered.load(Ordering::Relaxed) {
-                inner.router.tell(*group, Body::Rollback { txn: self.txn });
+                inner.router.post(*group, Operation::Rollback { txn: self.txn });
             }
         }
     }
@@ -436,45 +434,32 @@ impl Request {
     async fn prepare(&self, inner: &Inner, limits: Limits, group: GroupId) {
         let part = &self.parts[&group];
         let limits = limits.to_send(part.bytes());
-        let body = Body::Prepare {
+        let mut prepare = Prepare {
             txn: self.txn,
             age: self.age,
             holds_locks: part.locked.is_some(),
             coordinator: self.coordinator.group,
-            writes: part.writes.clone(),
+            writes: part.to_writes(),
             handover: part.handover.clone(),
         };
-        let stamped = !part.stamps.is_empty();
-        let body = if stamped { body.with_stamps(part.stamps.clone()) } else { body };
-        let mut body = part.on_condition(body);
         let mut locked = part.locked;
-        let mut terms = part.terms();
         // Resend a refused request. A participant reports its refusal to the coordinator only once
         // per request, and if that message is lost, the coordinator keeps its locks until the
         // transaction times out. The loop ends when the coordinator replies, because this future is
         // then dropped.
         loop {
-            let answer =
-                inner.router.call_within(group, body.clone(), &terms, locked, limits).await;
+            let operation = Operation::Prepare(prepare.clone());
+            let answer = inner.router.call_within(group, operation, locked, limits).await;
             let has_answered = matches!(answer, Ok(Some(_)) | Err(Error::Aborted { .. }));
             part.has_answered.fetch_or(has_answered, Ordering::Relaxed);
             match answer {
-                Err(Error::FailedPrecondition(_))
-                    if matches!(body, Body::PrepareIfAbsent { .. }) =>
-                {
-                    // The leader may be too old to understand `PrepareIfAbsent`. Send a plain
-                    // `Prepare` that claims to hold locks under a ballot that no leader has. The
-                    // group refuses it and tells the coordinator, which aborts immediately.
+                Err(Error::FailedPrecondition(_)) if !prepare.writes.absent.is_empty() => {
+                    // The leader may be too old for the condition. Send a plain prepare that claims
+                    // to hold locks under a ballot that no leader has. The group refuses it and
+                    // tells the coordinator, which aborts immediately.
                     locked = Some(Ballot::default());
-                    terms.clear();
-                    body = Body::Prepare {
-                        txn: self.txn,
-                        age: self.age,
-                        holds_locks: true,
-                        coordinator: self.coordinator.group,
-                        writes: Vec::new(),
-                        handover: None,
-                    };
+                    let writes = Writes::default();
+                    prepare = Prepare { holds_locks: true, writes, handover: None, ..prepare };
                     continue;
                 }
                 Err(Error::Moved { fragment: None }) => self.lost.store(true, Ordering::Relaxed),
@@ -491,23 +476,18 @@ impl Request {
         // Allow time to send every group's writes, because the coordinator replies only after all
         // participants have received theirs.
         let limits = limits.to_send(self.parts.values().map(Part::bytes).sum());
-        let body = Body::Commit {
+        let commit = Operation::Commit(Commit {
             txn: self.txn,
             age: self.age,
             holds_locks: part.locked.is_some(),
-            writes: part.writes.clone(),
+            writes: part.to_writes(),
             participants: self.participants.clone(),
             before: self.before,
-        };
-        // Send `CommitStamped` even if only participants have stamps, so that the coordinator
-        // rejects the commit immediately if the universe's level is too low for stamps.
-        let stamped = self.parts.values().any(|part| !part.stamps.is_empty());
-        let body = if stamped { body.with_stamps(part.stamps.clone()) } else { body };
-        let body = part.on_condition(body);
+            is_stamped: self.parts.values().any(|part| !part.stamps.is_empty()),
+        });
         let limits = limits.until(known_until);
-        let reply =
-            inner.router.call_within(group, body, &part.terms(), part.locked, limits).await?;
-        match reply.ok_or_else(terms::unsupported)?.body {
+        let reply = inner.router.call_within(group, commit, part.locked, limits).await?;
+        match reply.ok_or_else(unsupported)?.body {
             ReplyBody::Committed(receipt) => Ok(receipt),
             other => Err(unexpected(&other)),
         }
@@ -520,15 +500,15 @@ async fn resolve(
     limits: Limits,
     txn: TxnId,
     coordinator: Coordinator,
-    terms: &[Term],
+    cancels: bool,
     lost: Error,
 ) -> Result<Receipt, Error> {
     let Coordinator { group, known_until, .. } = coordinator;
     let limits = limits.until(known_until);
     for _ in 0..RESOLVE_ATTEMPTS {
-        let body = Body::Resolve { txn };
-        let answer = inner.router.call_within(group, body, terms, None, limits).await;
-        match answer.and_then(|reply| reply.ok_or_else(terms::unsupported)) {
+        let resolve = Operation::Resolve { txn, cancels };
+        let answer = inner.router.call_within(group, resolve, None, limits).await;
+        match answer.and_then(|reply| reply.ok_or_else(unsupported)) {
             Ok(reply) => match reply.body {
                 ReplyBody::Outcome(Outcome::Committed(timestamp)) => {
                     return Ok(Receipt::plain(timestamp, group));
@@ -551,7 +531,7 @@ async fn resolve(
 /// Implements a planted fault that resends an unanswered commit under a new transaction id.
 async fn retry_under_new_ids(
     inner: &Arc<Inner>,
-    mut request: Request,
+    mut request: Attempt,
     limits: Limits,
 ) -> Result<Receipt, Error> {
     let attempt = limits.at_most(Duration::from_millis(inner.config.attempt_ms));

@@ -20,7 +20,8 @@
 use super::Client;
 use super::read_only::unexpected;
 use futures::future::join_all;
-use proto::request::{Body, Found, ReadAt, ReadSet, ReplyBody};
+use proto::operation::Operation;
+use proto::request::{Found, ReadAt, ReadSet, ReplyBody};
 use proto::{Error, GroupId, Key, KeyRange, NodeId, Page};
 use std::time::Duration;
 use truetime::Timestamp;
@@ -87,8 +88,8 @@ impl Client {
         at: Timestamp,
     ) -> Result<Page, Error> {
         let what = ReadSet::Range { range: range.clone(), max_rows: u32::MAX };
-        let body = Body::Snapshot { at: ReadAt::Exactly(at), what };
-        match self.inner.router.ask_node(node, group, body).await?.body {
+        let body = Operation::Snapshot { at: ReadAt::Exactly(at), what: what.into() };
+        match self.inner.router.call_node(node, group, body).await?.body {
             ReplyBody::Snapshot { found: Found::Page(page), .. } => Ok(page),
             other => Err(unexpected(&other)),
         }

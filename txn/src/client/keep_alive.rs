@@ -11,8 +11,7 @@ use super::options::{Limits, too_late};
 use super::read_write::ReadWrite;
 use futures::future::{self, Either, try_join_all};
 use proto::Error;
-use proto::request::Body;
-use proto::terms::Term;
+use proto::operation::Operation;
 use std::future::Future;
 use std::pin::pin;
 use std::time::Duration;
@@ -29,7 +28,7 @@ impl ReadWrite {
     /// Returns `Aborted` if a group has released the locks, and `DeadlineExceeded` if the
     /// transaction's deadline has passed.
     pub async fn keep_alive(&self) -> Result<(), Error> {
-        self.keep_alive_within(self.shared.limits, &[]).await.map(drop)
+        self.keep_alive_within(self.shared.limits, false).await.map(drop)
     }
 
     /// Like [`keep_alive`](Self::keep_alive), but until the next request, any transaction that needs
@@ -40,16 +39,16 @@ impl ReadWrite {
     /// The same as for `keep_alive`.
     #[doc(hidden)]
     pub async fn mark_idle(&self) -> Result<bool, Error> {
-        self.keep_alive_within(self.shared.limits, &[Term::Idle]).await
+        self.keep_alive_within(self.shared.limits, true).await
     }
 
-    /// Returns whether all groups have accepted the terms.
-    async fn keep_alive_within(&self, limits: Limits, terms: &[Term]) -> Result<bool, Error> {
+    /// Returns whether all groups have got the message.
+    async fn keep_alive_within(&self, limits: Limits, is_idle: bool) -> Result<bool, Error> {
         let locked: Vec<_> = self.open_state()?.locked.iter().map(|(g, b)| (*g, *b)).collect();
         let router = &self.shared.inner.router;
         let txn = self.shared.txn;
         let answers = try_join_all(locked.into_iter().map(|(group, ballot)| {
-            router.call_within(group, Body::KeepAlive { txn }, terms, Some(ballot), limits)
+            router.call_within(group, Operation::KeepAlive { txn, is_idle }, Some(ballot), limits)
         }));
         let answers = answers.await.inspect_err(|_| self.forget_rows())?;
         Ok(answers.iter().all(Option::is_some))
@@ -68,7 +67,7 @@ impl ReadWrite {
         let limits = self.shared.limits.at_most(period);
         loop {
             self.shared.inner.clock.sleep(period).await;
-            match self.keep_alive_within(limits, &[]).await {
+            match self.keep_alive_within(limits, false).await {
                 Err(error @ (Error::Aborted { .. } | Error::FailedPrecondition(_))) => {
                     return error;
                 }
@@ -91,7 +90,7 @@ impl ReadWrite {
         let Ok(asked) = self.open_state().map(|state| state.asked.clone()) else { return };
         self.forget_rows();
         for group in asked {
-            self.shared.inner.router.tell(group, Body::Rollback { txn: self.shared.txn });
+            self.shared.inner.router.post(group, Operation::Rollback { txn: self.shared.txn });
         }
     }
 

@@ -28,6 +28,8 @@ mod confirm;
 mod isolation;
 mod keep_alive;
 mod mover;
+#[doc(hidden)]
+pub mod network;
 mod notes;
 mod options;
 mod pins;
@@ -40,6 +42,7 @@ mod read_write;
 pub mod router;
 mod token;
 
+pub use crate::released::transport::Transport;
 pub use commit::{COMMIT_BYTES_MAX, LONG_BYTES};
 pub use compare::Compared;
 pub use mover::{MoveStep, MovedRange, Watcher};
@@ -52,15 +55,12 @@ pub use read_only::{Snapshot, TimestampBound};
 pub use read_write::{ReadWrite, Savepoint};
 pub use token::SessionToken;
 
-use futures::FutureExt;
 use futures::future::BoxFuture;
+use network::Network;
 use options::{Limits, too_late};
 use parking_lot::Mutex;
-use proto::level::NEWEST;
-use proto::request::{Age, Receipt, Reply, Request};
-use proto::terms::{self, Call};
-use proto::universe::Descriptor;
-use proto::{Error, GroupId, NodeId, TxnId};
+use proto::request::{Age, Receipt};
+use proto::{Error, TxnId};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use router::Router;
@@ -74,59 +74,6 @@ use truetime::{Interval, Timestamp};
 const MOVED_PAUSE: Duration = Duration::from_millis(3);
 /// The maximum delay between clock readings while [`Client::passed`] waits for a timestamp.
 const PASSED_PAUSE_MAX: Duration = Duration::from_secs(1);
-
-/// Delivers requests to nodes. If a request or its reply is lost, the future may never complete.
-/// That is acceptable because the router has its own time-out.
-pub trait Transport: Send + Sync {
-    /// Sends a request and waits for its answer.
-    fn call(&self, node: NodeId, request: Request) -> BoxFuture<'static, Result<Reply, Error>>;
-    /// Like [`call`](Self::call), but returns `None` as soon as the transport detects that the
-    /// reply was lost. The request may still have been executed (X9).
-    fn attempt(
-        &self,
-        node: NodeId,
-        request: Request,
-    ) -> BoxFuture<'static, Option<Result<Reply, Error>>> {
-        self.call(node, request).map(Some).boxed()
-    }
-    /// Whether [`send`](Self::send) can deliver terms to a node (X14). If it cannot, the client
-    /// uses plain requests (X15).
-    #[doc(hidden)]
-    fn accepts_terms(&self, node: NodeId) -> bool {
-        let _ = node;
-        false
-    }
-    /// Like [`attempt`](Self::attempt), for a request with terms.
-    #[doc(hidden)]
-    fn send(&self, node: NodeId, call: Call) -> BoxFuture<'static, Option<Result<Reply, Error>>> {
-        let _ = (node, call);
-        futures::future::ready(Some(Err(terms::unsupported()))).boxed()
-    }
-    /// Sends a request and ignores the answer.
-    fn cast(&self, node: NodeId, request: Request);
-    /// The nodes that requests can be sent to. Never empty.
-    fn nodes(&self) -> Vec<NodeId>;
-    /// The node that is local to this client, if any. Requests that any replica can serve go to
-    /// this node first. The router measures the distance to the other nodes.
-    fn local(&self) -> Option<NodeId> {
-        None
-    }
-    /// Returns a group's known location without sending a request. `None` means that the group may
-    /// be on any node.
-    fn locate(&self, group: GroupId) -> Option<Descriptor> {
-        let _ = group;
-        None
-    }
-    /// The newest level that a node can read, or 0 if this is unknown because the node has not
-    /// replied to a request yet.
-    fn level(&self, node: NodeId) -> u32 {
-        let _ = node;
-        NEWEST
-    }
-    /// Called when all known replicas of a group have been tried without success. The transport
-    /// should then refresh its locations in the background.
-    fn lost(&self) {}
-}
 
 /// The clock of a client.
 pub trait ClientClock: Send + Sync {
@@ -265,13 +212,14 @@ impl Inner {
 
 impl Client {
     /// Creates a client from its components.
-    pub fn new(
-        transport: Arc<dyn Transport>,
+    #[doc(hidden)]
+    pub fn over(
+        network: Arc<dyn Network>,
         clock: Arc<dyn ClientClock>,
         placement: Arc<dyn Placement>,
         config: ClientConfig,
     ) -> Client {
-        let router = Router::new(transport, clock.clone(), placement.clone(), &config);
+        let router = Router::over(network, clock.clone(), placement.clone(), &config);
         let rng = Mutex::new(SmallRng::seed_from_u64(config.seed));
         let seq = AtomicU64::new(1);
         Client { inner: Arc::new(Inner { router, clock, placement, config, seq, rng }) }

@@ -20,8 +20,9 @@ use super::{Client, Inner, ReadWrite, Retryable, TimestampBound, TransactionOpti
 use futures::future::{self, Either};
 use proto::command::{CopyPart, Handover, Progress};
 use proto::keys::{Row, Versions};
+use proto::operation::Operation;
 use proto::plant::{Plant, planted};
-use proto::request::{Body, Found, LockMode, ReadAt, ReadSet, ReplyBody};
+use proto::request::{Found, LockMode, ReadAt, ReadSet, ReplyBody};
 use proto::{Error, Fragment, GroupId, Key, KeyRange, Layout, Version, codec};
 use std::pin::pin;
 use std::time::Duration;
@@ -147,7 +148,7 @@ impl Inner {
             let group = self.placement.group_of(&range.start);
             let end = range.end.clone();
             let what = ReadSet::Range { range, max_rows: u32::MAX };
-            let body = Body::Snapshot { at: ReadAt::Exactly(now), what };
+            let body = Operation::Snapshot { at: ReadAt::Exactly(now), what: what.into() };
             let reply = self.router.ask_strong(group, body, now, limits).await?;
             let ReplyBody::Snapshot { found: Found::Page(page), .. } = reply.body else {
                 return Err(super::read_only::unexpected(&reply.body));
@@ -348,12 +349,12 @@ impl Piece<'_> {
 
     /// Asks the receiving group how far the copy has progressed.
     async fn copied(&self) -> Result<Progress, Error> {
-        self.ask(Body::Copied(self.range())).await
+        self.ask(Operation::Copied(self.range())).await
     }
 
     /// Sends a request about the copy, and updates this piece's range to the one in the reply.
-    async fn ask(&self, body: Body) -> Result<Progress, Error> {
-        match self.client.router().ask(self.to, body).await?.body {
+    async fn ask(&self, body: Operation) -> Result<Progress, Error> {
+        match self.client.router().call(self.to, body).await?.body {
             ReplyBody::Copied(range, progress) => {
                 *self.range.lock() = range;
                 Ok(progress)
@@ -497,7 +498,7 @@ impl Piece<'_> {
         let range = self.range();
         let before = before.clone();
         let part = CopyPart { range, before, versions, after, upto };
-        let progress = self.ask(Body::Copy(part)).await?;
+        let progress = self.ask(Operation::Copy(part)).await?;
         self.note(|done| (done.versions, done.bytes) = (done.versions + count, done.bytes + bytes));
         Ok(progress)
     }

@@ -7,7 +7,7 @@
 use super::{Client, ReadWrite};
 use futures::future::{self, BoxFuture, Either, try_join_all};
 use proto::command::{Pin, Retention};
-use proto::request::Body;
+use proto::operation::Operation;
 use proto::{Error, GroupId, Key, KeyRange, codec, root_rows};
 use std::collections::BTreeSet;
 use std::pin::pin;
@@ -187,7 +187,7 @@ impl Client {
         let asks = self.groups().into_iter().map(|group| async move {
             let at = proto::request::ReadAt::Exactly(at);
             let what = proto::request::ReadSet::Keys(Vec::new());
-            self.router().ask(group, Body::Snapshot { at, what }).await
+            self.router().call(group, Operation::Snapshot { at, what: what.into() }).await
         });
         try_join_all(asks).await.map(|_| ())
     }
@@ -240,7 +240,7 @@ impl Client {
         group: GroupId,
         retention: &Retention,
     ) -> Result<(), Error> {
-        self.router().ask(group, Body::Retain(retention.clone())).await.map(|_| ())
+        self.router().call(group, Operation::Retain(retention.clone())).await.map(|_| ())
     }
 }
 

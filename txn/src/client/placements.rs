@@ -11,7 +11,8 @@
 use super::{Client, ReadWrite, TimestampBound};
 use proto::keys::{Row, prefix_end};
 use proto::layout::ROOT_PREFIX;
-use proto::request::{Body, LockMode, Receipt};
+use proto::operation::Operation;
+use proto::request::{LockMode, Receipt};
 use proto::universe::{NodeInfo, NodeState, PlacementOptions};
 use proto::{Error, GroupId, Key, KeyRange, codec, root_rows};
 use serde::de::DeserializeOwned;
@@ -253,7 +254,7 @@ impl Client {
         }
         for group in (0..).map(GroupId) {
             let Some(node) = self.router().replicas(group).first().copied() else { break };
-            match self.router().ask_node(node, group, Body::Status).await {
+            match self.router().call_node(node, group, Operation::Status).await {
                 Ok(_) => groups.insert(group),
                 Err(Error::StaleRoute { .. }) => break,
                 Err(error) => return Err(error),

@@ -8,10 +8,10 @@
 
 use super::Placement;
 use futures::future::try_join_all;
+use proto::operation::{Selection, unsupported};
 use proto::page::RowRef;
 use proto::ranges::{LastRows, RANGES_MAX, RangeRead};
 use proto::request::ReadSet;
-use proto::terms::{self, Term};
 use proto::{Error, GroupId, Key, KeyRange, Page, Rows};
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -29,8 +29,7 @@ pub(super) trait Source: Sync {
     fn stored(
         &self,
         group: GroupId,
-        what: ReadSet,
-        terms: &[Term],
+        what: Selection,
     ) -> impl Future<Output = Result<Option<Page>, Error>> + Send;
 
     /// Reads the first stored rows of one range, without terms.
@@ -41,7 +40,7 @@ pub(super) trait Source: Sync {
         max_rows: u32,
     ) -> impl Future<Output = Result<Page, Error>> + Send {
         let what = ReadSet::Range { range: range.clone(), max_rows };
-        async move { self.stored(group, what, &[]).await?.ok_or_else(terms::unsupported) }
+        async move { self.stored(group, what.into()).await?.ok_or_else(unsupported) }
     }
 
     /// Applies the transaction's own writes to a page of stored rows.
@@ -98,8 +97,8 @@ impl Plan {
     /// Reads the page.
     pub async fn run(self, source: &impl Source, read: &RangeRead) -> Result<Page, Error> {
         let pages = self.parts.iter().map(|(group, part)| async move {
-            let Some((what, terms)) = part.to_request() else { return Ok(Page::default()) };
-            let page = match source.stored(*group, what, &terms).await? {
+            let Some(what) = Selection::ranges(part.clone()) else { return Ok(Page::default()) };
+            let page = match source.stored(*group, what).await? {
                 Some(page) => page,
                 None => Box::pin(emulate(source, *group, part)).await?,
             };

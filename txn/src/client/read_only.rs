@@ -25,10 +25,10 @@ use super::{Inner, SessionToken};
 use futures::future::try_join_all;
 use proto::keys::Versions;
 use proto::keys::{Row, Value};
+use proto::operation::{Operation, Selection, unsupported};
 use proto::plant::{Plant, planted};
 use proto::ranges::RangeRead;
-use proto::request::{Body, Found, ReadAt, ReadSet, ReplyBody};
-use proto::terms::{self, Term};
+use proto::request::{Found, ReadAt, ReadSet, ReplyBody};
 use proto::{Error, GroupId, Key, KeyRange, Page};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
@@ -363,8 +363,8 @@ impl Snapshot {
         if let (Some((group, (places, keys))), None) = (groups.next(), groups.next())
             && keys.len() <= KEYS_MAX
         {
-            let found = self.newest(*group, ReadSet::Keys(keys.clone()), &[]).await?;
-            let found = values(found.ok_or_else(terms::unsupported)?)?;
+            let found = self.newest(*group, ReadSet::Keys(keys.clone()).into()).await?;
+            let found = values(found.ok_or_else(unsupported)?)?;
             if found.len() != keys.len() {
                 return Err(other_kind(&Found::Values(found)));
             }
@@ -377,12 +377,7 @@ impl Snapshot {
 
     /// Reads from one group at the newest timestamp that its nearest replica can serve, and fixes
     /// the snapshot to that timestamp. Returns `None` if the servers are too old for a required term.
-    async fn newest(
-        &self,
-        group: GroupId,
-        read_set: ReadSet,
-        terms: &[Term],
-    ) -> Result<Option<Found>, Error> {
+    async fn newest(&self, group: GroupId, what: Selection) -> Result<Option<Found>, Error> {
         let shared = &self.shared;
         let turn = shared.turn.lock().await;
         let at = match shared.at.get() {
@@ -392,7 +387,7 @@ impl Snapshot {
         if shared.at.get().is_some() {
             drop(turn); // other reads may continue, because the timestamp is fixed
         }
-        let Some((at, found)) = shared.call(group, at, read_set, terms).await? else {
+        let Some((at, found)) = shared.call(group, at, what).await? else {
             return Ok(None);
         };
         shared.at.get_or_init(|| at);
@@ -419,18 +414,13 @@ impl Snapshot {
 }
 
 impl Source for Snapshot {
-    async fn stored(
-        &self,
-        group: GroupId,
-        what: ReadSet,
-        terms: &[Term],
-    ) -> Result<Option<Page>, Error> {
+    async fn stored(&self, group: GroupId, what: Selection) -> Result<Option<Page>, Error> {
         let found = match self.fixed() {
             Some(at) => {
-                let served = self.shared.call(group, ReadAt::Exactly(at), what, terms).await?;
+                let served = self.shared.call(group, ReadAt::Exactly(at), what).await?;
                 served.map(|(_, found)| found)
             }
-            None => self.newest(group, what, terms).await?,
+            None => self.newest(group, what).await?,
         };
         match found {
             None => Ok(None),
@@ -450,7 +440,7 @@ impl Shared {
     async fn safe_everywhere(&self, reads: Vec<(GroupId, ReadSet)>) -> Result<Timestamp, Error> {
         let latest = self.inner.clock.now()?.latest();
         let asks = reads.into_iter().map(|(group, what)| async move {
-            let body = Body::SafeTime { what };
+            let body = Operation::SafeTime { what };
             let reply = self.inner.router.ask_nearest(group, body, self.limits).await?;
             match reply.body {
                 ReplyBody::SafeTime(at) => Ok(at),
@@ -465,8 +455,9 @@ impl Shared {
     async fn last_commit(&self, reads: &[(GroupId, ReadSet)]) -> Result<Timestamp, Error> {
         let Some((group, what)) = reads.first() else { return Ok(self.at_least) };
         let at = ReadAt::Newest { at_least: self.at_least };
-        let body = Body::Snapshot { at, what: what.clone() };
-        match self.inner.router.ask_within(*group, body, None, self.limits).await?.body {
+        let body = Operation::Snapshot { at, what: what.clone().into() };
+        let reply = self.inner.router.call_within(*group, body, None, self.limits).await?;
+        match reply.ok_or_else(unsupported)?.body {
             ReplyBody::Snapshot { at, .. } => Ok(at),
             other => Err(unexpected(&other)),
         }
@@ -479,7 +470,7 @@ impl Shared {
         at: ReadAt,
         what: ReadSet,
     ) -> Result<(Timestamp, Found), Error> {
-        self.call(group, at, what, &[]).await?.ok_or_else(terms::unsupported)
+        self.call(group, at, what.into()).await?.ok_or_else(unsupported)
     }
 
     /// Like [`read`](Self::read), with terms. Returns `None` if the servers are too old for a
@@ -488,15 +479,14 @@ impl Shared {
         &self,
         group: GroupId,
         at: ReadAt,
-        what: ReadSet,
-        terms: &[Term],
+        what: Selection,
     ) -> Result<Option<(Timestamp, Found)>, Error> {
-        let body = Body::Snapshot { at, what };
+        let body = Operation::Snapshot { at, what };
         let strong_at = match at {
             ReadAt::Exactly(at) if self.is_strong => Some(at),
             _ => None,
         };
-        let call = self.inner.router.call_replicas(group, body, terms, strong_at, self.limits);
+        let call = self.inner.router.call_replicas(group, body, strong_at, self.limits);
         let Some(reply) = call.await? else { return Ok(None) };
         let ReplyBody::Snapshot { at: served, found } = reply.body else {
             return Err(unexpected(&reply.body));

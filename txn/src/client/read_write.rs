@@ -17,10 +17,10 @@ use parking_lot::Mutex;
 use proto::claim::{Claim, Columns, Need};
 use proto::command::Handover;
 use proto::keys::{Row, Span, Value};
+use proto::operation::{Operation, Read, Selection, unsupported};
 use proto::plant::{Fault, has_fault};
 use proto::ranges::RangeRead;
-use proto::request::{Age, Body, Found, LockMode, ReadSet, ReplyBody};
-use proto::terms::{self, Term};
+use proto::request::{Age, Found, LockMode, ReadSet, ReplyBody};
 use proto::{Ballot, Error, GroupId, Key, KeyRange, Page, TxnId, stamp};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -216,7 +216,7 @@ impl Drop for Shared {
         let state = self.state.get_mut();
         if !state.ended {
             for group in &state.asked {
-                self.inner.router.tell(*group, Body::Rollback { txn: self.txn });
+                self.inner.router.post(*group, Operation::Rollback { txn: self.txn });
             }
         }
     }
@@ -549,7 +549,7 @@ impl ReadWrite {
         let limits = self.shared.limits.at_most(within);
         let ask = || async move {
             let read_set = ReadSet::Range { range: range.clone(), max_rows: 0 };
-            self.call(group, LockMode::Exclusive, read_set, &[], limits).await.map(drop)
+            self.call(group, LockMode::Exclusive, read_set.into(), limits).await.map(drop)
         };
         self.shared.inner.follow(limits, ask).await
     }
@@ -749,7 +749,7 @@ impl ReadWrite {
             std::mem::take(&mut state.asked)
         };
         for group in asked {
-            self.shared.inner.router.tell(group, Body::Rollback { txn: self.shared.txn });
+            self.shared.inner.router.post(group, Operation::Rollback { txn: self.shared.txn });
         }
     }
 
@@ -772,8 +772,8 @@ impl ReadWrite {
         mode: LockMode,
         read_set: ReadSet,
     ) -> Result<ReplyBody, Error> {
-        let body = self.call(group, mode, read_set, &[], self.shared.limits).await?;
-        body.ok_or_else(terms::unsupported)
+        let body = self.call(group, mode, read_set.into(), self.shared.limits).await?;
+        body.ok_or_else(unsupported)
     }
 
     /// Sends a locking read. Returns `None` if the server is too old for a required term.
@@ -781,8 +781,7 @@ impl ReadWrite {
         &self,
         group: GroupId,
         mode: LockMode,
-        what: ReadSet,
-        terms: &[Term],
+        what: Selection,
         limits: Limits,
     ) -> Result<Option<ReplyBody>, Error> {
         let held = {
@@ -790,19 +789,10 @@ impl ReadWrite {
             state.asked.insert(group);
             state.locked.get(&group).copied()
         };
+        let Shared { inner, txn, age, .. } = &*self.shared;
         let claim = self.need(mode).claim;
-        let mode = claim.mode();
-        let mut terms = terms.to_vec();
-        terms.extend((claim != mode.into()).then_some(Term::Claim(claim)));
-        let body = Body::Read {
-            txn: self.shared.txn,
-            age: self.shared.age,
-            holds_locks: held.is_some(),
-            mode,
-            what,
-        };
-        let router = &self.shared.inner.router;
-        let answer = router.call_within(group, body, &terms, held, limits).await;
+        let read = Read { txn: *txn, age: *age, holds_locks: held.is_some(), claim, what };
+        let answer = inner.router.call_within(group, Operation::Read(read), held, limits).await;
         let mut state = self.shared.state.lock();
         state.is_unanswered =
             matches!(answer, Err(Error::DeadlineExceeded(_) | Error::ClockUnavailable { .. }));
@@ -836,18 +826,18 @@ struct Locking<'t> {
 }
 
 impl Source for Locking<'_> {
-    async fn stored(
-        &self,
-        group: GroupId,
-        what: ReadSet,
-        terms: &[Term],
-    ) -> Result<Option<Page>, Error> {
+    async fn stored(&self, group: GroupId, what: Selection) -> Result<Option<Page>, Error> {
         if let View::Snapshot(snapshot) | View::Unchanged(snapshot) = self.txn.view(self.mode)? {
-            let terms: Vec<Term> =
-                terms.iter().filter(|term| **term != Term::LockPage).cloned().collect();
-            return Box::pin(snapshot.stored(group, what, &terms)).await;
+            let unlocked = match what {
+                Selection::Ranges(read) => {
+                    Selection::ranges(RangeRead { locks_page: false, ..read })
+                }
+                plain @ Selection::Plain(_) => Some(plain),
+            };
+            let Some(what) = unlocked else { return Ok(Some(Page::default())) };
+            return Box::pin(snapshot.stored(group, what)).await;
         }
-        match self.txn.call(group, self.mode, what, terms, self.txn.shared.limits).await? {
+        match self.txn.call(group, self.mode, what, self.txn.shared.limits).await? {
             None => Ok(None),
             Some(ReplyBody::Read { found: Found::Page(page), .. }) => {
                 let Need { claim, is_change } = self.txn.need(self.mode);

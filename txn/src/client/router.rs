@@ -1,7 +1,7 @@
 //! Finds a group's leader and retries a request until it is answered or times out. A request that
 //! any replica can serve goes to the nearest replica, and also to another one if the first is slow.
 //!
-//! Every [`Body`] is safe to resend. Reads change nothing except the transaction's locks. All other
+//! Every operation is safe to resend. Reads change nothing except the transaction's locks. All other
 //! requests in a transaction carry its id, so servers can recognise duplicates (X9, X12).
 
 mod distance;
@@ -10,17 +10,17 @@ mod nearest;
 mod round_trips;
 mod routes;
 
+use super::network::Network;
 use super::options::{Limits, micros, too_late};
-use super::{ClientClock, ClientConfig, Placement, Transport};
+use super::{ClientClock, ClientConfig, Placement};
 use distance::Distances;
 use futures::FutureExt;
 use futures::future::{self, Either};
 use lookout::{Lookout, Sightings};
 use parking_lot::Mutex;
-use proto::level::Word;
+use proto::operation::{Call, Operation, unsupported};
 use proto::plant::{Fault, has_fault};
-use proto::request::{Body, Reply, Request};
-use proto::terms::{self, Call, Term};
+use proto::request::Reply;
 use proto::universe::Descriptor;
 use proto::{Ballot, Error, Fragment, GroupId, NodeId};
 use rand::rngs::SmallRng;
@@ -75,7 +75,7 @@ struct Leader {
 
 /// Finds the nodes that can answer a request; see the [module documentation](self).
 pub struct Router {
-    transport: Arc<dyn Transport>,
+    transport: Arc<dyn Network>,
     clock: Arc<dyn ClientClock>,
     /// The map from keys to groups, which is updated when a group refuses keys that have moved.
     placement: Arc<dyn Placement>,
@@ -93,8 +93,8 @@ pub struct Router {
 
 impl Router {
     /// Creates a router that knows nothing about the groups yet.
-    pub fn new(
-        transport: Arc<dyn Transport>,
+    pub(crate) fn over(
+        transport: Arc<dyn Network>,
         clock: Arc<dyn ClientClock>,
         placement: Arc<dyn Placement>,
         config: &ClientConfig,
@@ -117,58 +117,26 @@ impl Router {
         }
     }
 
-    /// Sends a request to a group's leader, under any ballot.
+    /// Sends an operation to the leader of a group. An older server does not get the optional terms
+    /// (X15).
     ///
     /// # Errors
-    /// The same as for [`ask_under`](Self::ask_under).
-    pub async fn ask(&self, group: GroupId, body: Body) -> Result<Reply, Error> {
-        self.ask_under(group, body, None).await
-    }
-
-    /// Sends a request to the leader of a group. If `pinned` is set, the request is valid only
-    /// under that ballot, and a later leader refuses it (X3).
-    ///
-    /// # Errors
-    /// Returns any error from the leader. If no leader replies within the operation time limit,
-    /// returns `ClockUnavailable` if a majority of the nodes have no clock bound (T5), and
-    /// `DeadlineExceeded` otherwise. Neither error says whether the request took effect. Use the
+    /// Returns any error from the leader, and `FailedPrecondition` if the server is too old for a
+    /// required term. If no leader replies within the operation time limit, returns
+    /// `ClockUnavailable` if a majority of the nodes have no clock bound (T5), and
+    /// `DeadlineExceeded` otherwise. Neither error says whether the operation took effect. Use the
     /// transaction id to find out (X9).
-    pub async fn ask_under(
-        &self,
-        group: GroupId,
-        body: Body,
-        pinned: Option<Ballot>,
-    ) -> Result<Reply, Error> {
-        self.ask_within(group, body, pinned, self.limits()).await
-    }
-
-    /// Like [`ask`](Self::ask), with terms. An older server does not get the optional ones (X15).
-    ///
-    /// # Errors
-    /// The same as for `ask`, and `FailedPrecondition` if the server is too old for a term.
     #[doc(hidden)]
-    pub async fn call(&self, group: GroupId, body: Body, terms: &[Term]) -> Result<Reply, Error> {
-        let reply = self.call_within(group, body, terms, None, self.limits()).await?;
-        reply.ok_or_else(terms::unsupported)
+    pub async fn call(&self, group: GroupId, operation: Operation) -> Result<Reply, Error> {
+        self.call_within(group, operation, None, self.limits()).await?.ok_or_else(unsupported)
     }
 
-    /// Like [`ask_under`](Self::ask_under), with the given time limits.
-    pub(crate) async fn ask_within(
-        &self,
-        group: GroupId,
-        body: Body,
-        pinned: Option<Ballot>,
-        limits: Limits,
-    ) -> Result<Reply, Error> {
-        self.call_within(group, body, &[], pinned, limits).await?.ok_or_else(terms::unsupported)
-    }
-
-    /// Like [`ask_within`](Self::ask_within), for a request with terms.
+    /// Like [`call`](Self::call), with time limits. If `pinned` is set, the operation is valid only
+    /// under that ballot, and a later leader refuses it (X3).
     pub(crate) async fn call_within(
         &self,
         group: GroupId,
-        body: Body,
-        terms: &[Term],
+        operation: Operation,
         pinned: Option<Ballot>,
         limits: Limits,
     ) -> Served {
@@ -178,17 +146,17 @@ impl Router {
         let mut search = Search { turn: target.node, ..Search::default() };
         let mut lookout = Lookout::new(self, group);
         loop {
-            let request = Request {
+            let call = Call {
                 group,
                 generation: self.generation(group),
                 ballot: pinned.or(target.ballot),
                 deadline: give_up.min(now.latest().plus_micros(REQUEST_US_MAX)),
-                body: body.clone(),
+                operation: operation.clone(),
             };
             let patience = self.patience(search.silent) + limits.transfer;
             let patience = patience.min(give_up.since(now.latest()));
             // The box keeps the futures of all callers within the compiler's limit on nesting.
-            let attempt = self.attempt(target.node, request, terms, patience).boxed();
+            let attempt = self.attempt(target.node, call, patience).boxed();
             let successor = pin!(lookout.successor(target.node, now.latest()));
             let answer = match future::select(attempt, successor).await {
                 Either::Left((answer, _)) => answer,
@@ -233,7 +201,7 @@ impl Router {
                 Some(Err(Error::NotLeader { hint })) => {
                     target = self.next_target(group, &mut search, hint);
                     if search.hinted {
-                        // Remember this leader now. If the caller drops this future, `tell` must
+                        // Remember this leader now. If the caller drops this future, `post` must
                         // send the rollback to this node, which has the locks.
                         self.remember(group, target);
                     }
@@ -317,13 +285,19 @@ impl Router {
     ///
     /// # Errors
     /// Returns the node's error, or `DeadlineExceeded`.
-    pub async fn ask_node(&self, node: NodeId, group: GroupId, body: Body) -> Result<Reply, Error> {
+    #[doc(hidden)]
+    pub async fn call_node(
+        &self,
+        node: NodeId,
+        group: GroupId,
+        operation: Operation,
+    ) -> Result<Reply, Error> {
         let deadline = self.limits().give_up_at(self.clock.now()?)?;
         loop {
             let generation = self.generation(group);
-            let body = body.clone();
-            let request = Request { group, generation, ballot: None, deadline, body };
-            return match self.attempt(node, request, &[], self.patience(0)).await {
+            let operation = operation.clone();
+            let call = Call { group, generation, ballot: None, deadline, operation };
+            return match self.attempt(node, call, self.patience(0)).await {
                 Some(Err(Error::StaleRoute { descriptor: Some(descriptor) })) => {
                     self.reroute((*descriptor).clone());
                     if self.generation(group) > generation {
@@ -331,20 +305,21 @@ impl Router {
                     }
                     Err(Error::StaleRoute { descriptor: Some(descriptor) })
                 }
-                Some(answer) => answer?.ok_or_else(terms::unsupported),
+                Some(answer) => answer?.ok_or_else(unsupported),
                 None => Err(Error::DeadlineExceeded(format!("no answer from {node}"))),
             };
         }
     }
 
     /// Sends a request to the known leader and ignores the answer.
-    pub fn tell(&self, group: GroupId, body: Body) {
+    #[doc(hidden)]
+    pub fn post(&self, group: GroupId, operation: Operation) {
         let target = self.leader(group);
         let now = self.clock.now();
         if let Ok(deadline) = now.and_then(|now| self.limits().give_up_at(now)) {
             let generation = self.generation(group);
-            let request = Request { group, generation, ballot: None, deadline, body };
-            self.transport.cast(target.node, request);
+            let call = Call { group, generation, ballot: None, deadline, operation };
+            self.transport.post(target.node, call);
         }
     }
 
@@ -358,54 +333,45 @@ impl Router {
         self.transport.level(self.leader(group).node)
     }
 
-    /// Sends a request once. Returns `None` if no reply arrives in time.
-    async fn attempt(
-        &self,
-        node: NodeId,
-        request: Request,
-        terms: &[Term],
-        patience: Duration,
-    ) -> Option<Served> {
-        let call = async {
-            if (request.level() > 1 || !terms.is_empty()) && self.transport.level(node) == 0 {
-                // The transport refuses to send this request while the node's level is unknown
-                // (E2). Every reply includes the node's level, so send a status request first.
-                let Request { group, generation, ballot, deadline, .. } = request;
-                let status = Request { group, generation, ballot, deadline, body: Body::Status };
-                let answer = self.transport.attempt(node, status).await?;
+    /// Sends a call once. Returns `None` if no reply arrives in time.
+    async fn attempt(&self, node: NodeId, call: Call, patience: Duration) -> Option<Served> {
+        let answer = async {
+            if call.operation.level() > 1 && self.transport.level(node) == 0 {
+                // The network refuses to send this call while the node's level is unknown (E2).
+                // Every reply includes the node's level, so ask for the status first.
+                let status = Call { operation: Operation::Status, ..call };
+                let answer = self.transport.send(node, status).await?;
                 if let Err(error) = answer
                     && self.transport.level(node) == 0
                 {
                     return Some(Err(error)); // node unreachable; the router tries another
                 }
             }
-            self.deliver(node, request, terms).await
+            self.deliver(node, call).await
         };
-        match future::select(pin!(call), self.clock.sleep(patience)).await {
+        match future::select(pin!(answer), self.clock.sleep(patience)).await {
             Either::Left((answer, _)) => answer,
             Either::Right(_) => None,
         }
     }
 
-    /// Sends a request with its terms, or without them if the node is too old for them (X15).
-    async fn deliver(&self, node: NodeId, request: Request, terms: &[Term]) -> Option<Served> {
+    /// Sends a call with its terms, or without them if the node is too old for them (X15).
+    async fn deliver(&self, node: NodeId, mut call: Call) -> Option<Served> {
         let accepts = || self.transport.accepts_terms(node) || has_fault(Fault::TermSentToOlder);
-        if !terms.is_empty() && accepts() {
-            return match self.transport.send(node, Call::new(request, terms.to_vec())).await? {
-                // An older program has just replaced the server. Count the request as lost, so
-                // that it is sent again without its terms.
-                Err(Error::FailedPrecondition(_)) if !accepts() => None,
-                answer => Some(answer.map(Some)),
-            };
-        }
-        if !terms.iter().all(Term::is_optional) && !has_fault(Fault::RequiredTermDropped) {
+        let sends_terms = call.operation.has_terms() && accepts();
+        if !sends_terms && !call.operation.drop_terms() && !has_fault(Fault::RequiredTermDropped) {
             return Some(Ok(None));
         }
-        Some(self.transport.attempt(node, request).await?.map(Some))
+        match self.transport.send(node, call).await? {
+            // An older program has just replaced the server. Count the call as lost, so that it is
+            // sent again without its terms.
+            Err(Error::FailedPrecondition(_)) if sends_terms && !accepts() => None,
+            answer => Some(answer.map(Some)),
+        }
     }
 
     /// The limits for requests outside transactions.
-    fn limits(&self) -> Limits {
+    pub(crate) fn limits(&self) -> Limits {
         Limits { operation: self.operation, deadline: None, transfer: Duration::ZERO }
     }
 

@@ -18,6 +18,7 @@
 
 mod absent;
 mod apply;
+mod calls;
 mod config;
 mod coordinator;
 mod early_release;
@@ -54,19 +55,14 @@ use proto::command::{PrepareRecord, Progress, Retention};
 use proto::keys::{Span, Write};
 use proto::peer::{PeerBody, PeerMessage};
 use proto::plant::{Plant, planted};
-use proto::request::{Age, Body, Outcome, ReplyBody};
+use proto::request::{Age, Outcome, ReplyBody};
 use proto::stamp::{self, Stamps};
-use proto::terms::{Term, Terms};
 use proto::{Ballot, Command, Error, GroupId, Key, KeyRange, TxnId};
 use reads::{LockedRead, Reads};
-use scans::Wanted;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::RangeInclusive;
 use tally::{Cause, Tally};
 use truetime::{Interval, Timestamp};
-
-/// The maximum number of keys and ranges in a lock listing.
-const LISTED_MAX: usize = 1_000;
 
 /// The id of a client's request, unique within one server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -347,148 +343,6 @@ impl Manager {
         requests.extend(leading.reading.into_iter().flat_map(ReadingCommit::into_ids));
         for id in requests {
             out.reply.push((id, Err(Error::NotLeader { hint: None })));
-        }
-    }
-
-    /// Handles a client's request. The caller must first check the deadline. It must also check
-    /// either that this replica is the leader with a valid lease, or that the request is a read at
-    /// a timestamp and the replica has a tablet. `ballot` is the ballot that the client named
-    /// (X12).
-    pub fn request(
-        &mut self,
-        now: Interval,
-        id: RequestId,
-        (ballot, deadline): (Option<Ballot>, Timestamp),
-        body: Body,
-        out: &mut Effects,
-    ) {
-        self.call(now, id, (ballot, deadline), body, Vec::new(), out);
-    }
-
-    /// Like [`request`](Self::request), for a request with terms (X14). From now on, the caller
-    /// must also run the scans that [`take_scans`](Self::take_scans) returns.
-    #[doc(hidden)]
-    pub fn call(
-        &mut self,
-        now: Interval,
-        id: RequestId,
-        (ballot, deadline): (Option<Ballot>, Timestamp),
-        body: Body,
-        terms: Vec<Term>,
-        out: &mut Effects,
-    ) {
-        let terms = match Terms::of(&body, terms) {
-            Ok(terms) => terms,
-            Err(error) => return out.reply.push((id, Err(error))),
-        };
-        let parts = body.split_absent().and_then(|(body, keys)| Ok((body.split_stamps()?, keys)));
-        let ((body, stamps), absent) = match parts {
-            Ok(parts) => parts,
-            Err(error) => return out.reply.push((id, Err(error))),
-        };
-        let body = match body {
-            Body::Snapshot { at, what } => {
-                self.note_read(&what);
-                let what = Wanted::new(what, terms.read);
-                return self.on_snapshot(now, id, at, what, deadline, out);
-            }
-            Body::SafeTime { what } => {
-                let at = self.safe_time(now, &Wanted::Plain(what));
-                return out.reply.push((id, Ok(ReplyBody::SafeTime(at))));
-            }
-            body => body,
-        };
-        let Some(leading) = &self.leading else {
-            out.reply.push((id, Err(Error::NotLeader { hint: None })));
-            return;
-        };
-        let current = ballot == Some(leading.ballot);
-        let stale = Err(Error::StaleBallot { ballot: leading.ballot });
-        let lost = Err(Error::aborted("the group changed its leader; read locks are gone"));
-        match body {
-            Body::Read { holds_locks: true, txn, .. } | Body::KeepAlive { txn }
-                if !current && !planted(Plant::ReadLocksSurvive) =>
-            {
-                self.count_abort(txn, Cause::LeaderChange);
-                out.reply.push((id, lost));
-            }
-            Body::Read { .. }
-                if ballot.is_some() && !current && !planted(Plant::ReadLocksSurvive) =>
-            {
-                out.reply.push((id, stale));
-            }
-            Body::Read { txn, age, holds_locks, mode, what } => {
-                self.note_read(&what);
-                let what = Wanted::new(what, terms.read);
-                let claim = terms.claim.unwrap_or(mode.into());
-                let read = LockedRead { id, age, holds_locks, what, claim, deadline, stale: None };
-                self.on_read(now, txn, read, out);
-            }
-            Body::Prepare { holds_locks: false, .. } if !current => out.reply.push((id, stale)),
-            Body::Prepare { txn, age, holds_locks, coordinator, writes, handover } => {
-                self.note_writes(now, &writes);
-                let preparing = participant::Preparing {
-                    id,
-                    age,
-                    coordinator,
-                    writes,
-                    stamps,
-                    absent,
-                    changes: terms.changes,
-                    handover,
-                };
-                self.on_prepare(now, txn, holds_locks, current, preparing, out);
-            }
-            Body::Commit { txn, age, holds_locks, writes, participants, before } => {
-                self.note_writes(now, &writes);
-                let commit = coordinator::Commit {
-                    id,
-                    age,
-                    writes,
-                    stamps,
-                    absent,
-                    changes: terms.changes,
-                    participants,
-                    before,
-                };
-                self.on_commit(now, txn, holds_locks, current, commit, out);
-            }
-            Body::Rollback { txn } => {
-                self.on_rollback(now, txn, out);
-                out.reply.push((id, Ok(ReplyBody::Done)));
-            }
-            Body::KeepAlive { txn } => {
-                let answer = self.touch(now, txn, true).map(|()| ReplyBody::Done);
-                out.reply.push((id, answer));
-                self.set_idle(now, txn, terms.is_idle, out);
-            }
-            Body::Resolve { txn } => self.on_resolve(now, id, txn, terms.cancels, out),
-            Body::Copy(part) => self.on_copy(now, id, part, out),
-            Body::Retain(retention) => self.on_retain(id, retention, out),
-            Body::Locks(range) => {
-                let locks = if terms.lists_claims {
-                    leading.locks.list_as(&range, LISTED_MAX, Claim::to_text)
-                } else {
-                    leading.locks.list(&range, LISTED_MAX)
-                };
-                out.reply.push((id, Ok(ReplyBody::Locks(locks))));
-            }
-            Body::Copied(range) => {
-                let (of, progress) = self.holdings().begun(&range);
-                out.reply.push((id, Ok(ReplyBody::Copied(of, progress))));
-            }
-            Body::Snapshot { .. }
-            | Body::SafeTime { .. }
-            | Body::Status
-            | Body::Members(_)
-            | Body::Transfer { .. }
-            | Body::PrepareStamped { .. }
-            | Body::CommitStamped { .. }
-            | Body::PrepareIfAbsent { .. }
-            | Body::CommitIfAbsent { .. } => {
-                let error = Error::InvalidArgument("this request goes to the Paxos group".into());
-                out.reply.push((id, Err(error)));
-            }
         }
     }
 

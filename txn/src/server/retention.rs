@@ -110,6 +110,15 @@ impl Manager {
         out.propose.push(Command::Retain(retention));
     }
 
+    /// Advances the horizon now. A group without keys is not told about pinned snapshots, so its
+    /// horizon stays. The retention of version 0 changes nothing; it delays the reply.
+    pub(super) fn on_collect(&mut self, now: Interval, id: RequestId, out: &mut Effects) {
+        if self.holdings().ranges().next().is_some() {
+            out.propose.push(Command::Collect { at: now.earliest() });
+        }
+        self.on_retain(id, Retention::default(), out);
+    }
+
     pub(super) fn apply_retention(
         &mut self,
         now: Interval,

@@ -9,6 +9,7 @@ use super::locks::Ticket;
 use super::reads::LockedRead;
 use super::{Effects, Manager, Purpose, ReadJob, ReadTag, Then, Unapplied};
 use proto::keys::Span;
+use proto::operation::Selection;
 use proto::plant::{Fault, has_fault};
 use proto::ranges::RangeRead;
 use proto::request::{Found, ReadSet};
@@ -39,12 +40,16 @@ pub(super) enum Wanted {
     Page { read: RangeRead, until: Option<Key> },
 }
 
-impl Wanted {
-    /// Combines a request's read set with what its terms ask for.
-    pub fn new(read_set: ReadSet, extended: Option<RangeRead>) -> Wanted {
-        extended.map_or(Wanted::Plain(read_set), |read| Wanted::Page { read, until: None })
+impl From<Selection> for Wanted {
+    fn from(selection: Selection) -> Wanted {
+        match selection {
+            Selection::Plain(read_set) => Wanted::Plain(read_set),
+            Selection::Ranges(read) => Wanted::Page { read, until: None },
+        }
     }
+}
 
+impl Wanted {
     /// The spans of the rows that the read returns.
     pub fn spans(&self) -> Vec<Span> {
         match self {

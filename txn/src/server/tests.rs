@@ -2,9 +2,11 @@
 //! promises to keep read locks (X6), range moves (S3), the commit timestamp's upper bound (S1),
 //! stamps (C3), and inserts that read their keys before the commit (X1).
 
+use super::scans::Wanted;
 use super::*;
 use proto::command::Handover;
 use proto::directory::TAG_TIMESTAMP;
+use proto::request::Body;
 use proto::request::{Found, LockMode, ReadSet};
 use proto::stamp::IN_KEY;
 use proto::{NodeId, Value};

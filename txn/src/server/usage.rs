@@ -7,6 +7,7 @@
 use super::Manager;
 use proto::Key;
 use proto::keys::Write;
+use proto::operation::Selection;
 use proto::request::ReadSet;
 use std::collections::VecDeque;
 use truetime::{Interval, Timestamp};
@@ -64,12 +65,16 @@ impl Manager {
         &self.usage
     }
 
-    pub(super) fn note_read(&mut self, read_set: &ReadSet) {
+    pub(super) fn note_read(&mut self, selection: &Selection) {
         self.usage.requests += 1;
+        let read_set = match selection {
+            Selection::Plain(read_set) => read_set,
+            Selection::Ranges(read) => return self.usage.read(&read.ranges[0].start),
+        };
         match read_set {
             ReadSet::Keys(keys) => keys.iter().for_each(|key| self.usage.read(key)),
             ReadSet::Range { range, .. } => self.usage.read(&range.start),
-            // Copies, backups and statistics are not sampled, and cuts read no rows.
+            // Copies, backups and statistics are not sampled, and split points need no rows.
             ReadSet::History { .. } | ReadSet::Cuts { .. } | ReadSet::Size(_) => {}
         }
     }

@@ -10,6 +10,7 @@ use meridian_command::exit::Exit;
 use meridian_command::interrupt;
 use meridian_command::output::units;
 use meridian_command::target::{Opened, Target};
+use proto::operation::Operation;
 use proto::{GroupId, NodeId, Slot};
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
@@ -114,7 +115,7 @@ async fn advance_horizons(opened: &Opened) -> Vec<String> {
     let client = database.client();
     let router = client.router();
     let advance = |group: GroupId| async move {
-        let error = router.ask(group, spanserver::collect_request()).await.err()?;
+        let error = router.call(group, Operation::Collect).await.err()?;
         Some(format!("{group} may keep old versions: {error}"))
     };
     join_all(groups.into_iter().map(advance)).await.into_iter().flatten().collect()

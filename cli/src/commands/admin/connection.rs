@@ -9,7 +9,8 @@ use meridian_command::exit::Exit;
 use meridian_command::target::Tls;
 use meridian_status::gather::{Control, Nodes};
 use proto::control::{ControlReply, ControlRequest};
-use proto::request::{Reply, Request};
+use proto::operation::{Call, Readiness};
+use proto::request::Reply;
 use proto::universe::{NodeInfo, NodeState, UniverseMap};
 use proto::{Error, GroupId, NodeId};
 use rpc::{CallError, Connections, Faults, Security, Target};
@@ -212,6 +213,10 @@ impl Nodes for Connection {
         Ok((*map).clone())
     }
 
+    async fn readiness(&self, node: NodeId) -> Result<Readiness, CallError> {
+        self.connections.readiness(&self.target(node)?, REPLY_TIMEOUT).await
+    }
+
     async fn node(&self, node: NodeId, request: ControlRequest) -> Result<ControlReply, CallError> {
         self.connections.control(&self.target(node)?, &request, REPLY_TIMEOUT).await
     }
@@ -247,7 +252,7 @@ impl Control for Connection {
         Err(last)
     }
 
-    async fn ask(&self, node: NodeId, request: Request) -> Result<Reply, CallError> {
-        self.connections.try_ask(&self.target(node)?, &request, REPLY_TIMEOUT).await
+    async fn ask(&self, node: NodeId, call: Call) -> Result<Reply, CallError> {
+        self.connections.call_group(&self.target(node)?, call, REPLY_TIMEOUT).await
     }
 }

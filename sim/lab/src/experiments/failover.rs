@@ -9,7 +9,7 @@ use crate::{Experiment, LabError, Parameter, Progress, Setup};
 use bytes::Bytes;
 use futures::FutureExt;
 use parking_lot::Mutex;
-use proto::request::Body;
+use proto::operation::Operation;
 use proto::{GroupId, NodeId};
 use rand::Rng;
 use sim::history::Violation;
@@ -192,7 +192,7 @@ pub fn measure(point: Point) -> Result<Outcome, Violation> {
                 let to = NodeId(2 + group.0 % (point.servers - 1));
                 let operator = operator.clone();
                 let ask = async move {
-                    let _ = operator.router().ask(group, Body::Transfer { to }).await;
+                    let _ = operator.router().call(group, Operation::Transfer { to }).await;
                 };
                 stage.world.spawn(ask.boxed());
             }

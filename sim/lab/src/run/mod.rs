@@ -23,7 +23,7 @@ use futures::future::{Either, join_all, pending, select};
 use network::{Links, OPERATOR};
 use outcome::Journal;
 use parking_lot::Mutex;
-use proto::request::Body;
+use proto::operation::Operation;
 use proto::{GroupId, NodeId};
 use rand::Rng;
 use rand::rngs::SmallRng;
@@ -196,7 +196,7 @@ impl<'s> Run<'s> {
     fn client(&self, number: u32) -> Client {
         let port = Arc::new(self.ports[number as usize].clone());
         let placement = sim::workloads::placement(self.scenario.groups.len() as u32);
-        Client::new(port.clone(), port, Arc::new(placement), self.config(number))
+        Client::over(port.clone(), port, Arc::new(placement), self.config(number))
     }
 
     /// Waits in true time.
@@ -214,7 +214,10 @@ impl<'s> Run<'s> {
             while !self.world.lock().serves(members[0], *group) {
                 if self.world.lock().leader(*group).is_some() {
                     // A refused transfer is requested again.
-                    let _ = operator.router().ask(*group, Body::Transfer { to: members[0] }).await;
+                    let _ = operator
+                        .router()
+                        .call(*group, Operation::Transfer { to: members[0] })
+                        .await;
                 }
                 self.sleep(self.scenario.lease_ns / 10).await;
             }

@@ -5,7 +5,7 @@ use super::ordering::{ProcessClock, widen_read};
 use crate::scenario::{Machine, Role};
 use parking_lot::Mutex;
 use proto::NodeId;
-use proto::request::Request;
+use proto::operation::Call;
 use rand::rngs::SmallRng;
 use sim::internal::{Party, Surroundings};
 use sim::world::stream;
@@ -113,12 +113,12 @@ impl Surroundings for Links {
         Some(*arrival_ns - now_ns)
     }
 
-    fn admit(&self, client: u32, node: NodeId, replica: &Group, request: &mut Request) -> bool {
+    fn admit(&self, client: u32, node: NodeId, replica: &Group, call: &mut Call) -> bool {
         let Some(until) = self.clocks[&Party::Client(client)].0.lock().uncertain_until else {
             return true;
         };
         // A server without a time refuses the request by itself.
         let now = self.clocks[&Party::Server(node)].0.lock().now();
-        now.ok().is_none_or(|now| widen_read(request, replica, now.latest(), until))
+        now.ok().is_none_or(|now| widen_read(call, replica, now.latest(), until))
     }
 }

@@ -16,7 +16,8 @@ use super::clock::{Claim, PROVIDER, PhysicalClock, Timeline};
 use crate::scenario::Ordering;
 use history::Anomaly;
 use parking_lot::Mutex;
-use proto::request::{Body, ReadAt, ReadSet, Request};
+use proto::operation::{Call, Operation, Selection};
+use proto::request::{ReadAt, ReadSet};
 use spanserver::group::Group;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -127,13 +128,11 @@ impl Process {
 ///
 /// Every write that a leader has acknowledged lies below its clock, `now`, so the uncertainty ends
 /// there. A follower cannot know that.
-pub fn widen_read(
-    request: &mut Request,
-    replica: &Group,
-    now: Timestamp,
-    until: Timestamp,
-) -> bool {
-    let Body::Snapshot { at: ReadAt::Exactly(at), what: ReadSet::Keys(keys) } = &mut request.body
+pub fn widen_read(call: &mut Call, replica: &Group, now: Timestamp, until: Timestamp) -> bool {
+    let Operation::Snapshot {
+        at: ReadAt::Exactly(at),
+        what: Selection::Plain(ReadSet::Keys(keys)),
+    } = &mut call.operation
     else {
         return true;
     };

@@ -5,7 +5,7 @@ use super::{MS, Run};
 use crate::scenario::{Ordering, Role};
 use futures::future::try_join_all;
 use history::{Cell, Ending, Kind, Operation};
-use proto::request::{Body, Found, LockMode, ReadAt, ReadSet, ReplyBody, Versioned};
+use proto::request::{Found, LockMode, ReadAt, ReadSet, ReplyBody, Versioned};
 use proto::{Error, GroupId, Key, TxnId, Value};
 use sim::internal::Party;
 use std::collections::BTreeMap;
@@ -165,9 +165,11 @@ impl<'r> Session<'r> {
             by_group.entry(self.client.placement().group_of(row)).or_default().push(row.clone());
         }
         let ask = async |(group, rows): (GroupId, Vec<Key>)| {
-            let body =
-                Body::Snapshot { at: ReadAt::Exactly(at), what: ReadSet::Keys(rows.clone()) };
-            match self.client.router().ask(group, body).await?.body {
+            let body = proto::operation::Operation::Snapshot {
+                at: ReadAt::Exactly(at),
+                what: ReadSet::Keys(rows.clone()).into(),
+            };
+            match self.client.router().call(group, body).await?.body {
                 ReplyBody::Snapshot { found: Found::Values(values), .. } => {
                     Ok::<_, Error>(rows.into_iter().zip(values))
                 }

@@ -3,8 +3,8 @@
 //! its program cannot read.
 
 use crate::history::Violation;
-use proto::level::Word;
-use proto::terms::Call;
+use proto::level::Encoded;
+use proto::operation::Call;
 use proto::{Error, NodeId};
 
 /// A use of a feature that needs a newer level.
@@ -42,11 +42,11 @@ pub fn check(level: u32, uses: &[Use]) -> Result<(), Violation> {
 
 /// Checks that a node whose program reads levels up to `program` can read the terms of a call.
 pub(crate) fn readable(node: NodeId, program: u32, call: &Call) -> Result<(), Violation> {
-    let terms = call.extras();
-    if terms.is_empty() || call.level() <= program {
+    let operation = &call.operation;
+    if !operation.has_terms() || operation.level() <= program {
         return Ok(());
     }
-    let message = format!("{node} reads up to level {program}, and got the terms {terms:?}");
+    let message = format!("{node} reads up to level {program}, and got the terms of {operation:?}");
     Err(Violation::new("levels", "X14", message))
 }
 

@@ -18,7 +18,7 @@ use crate::workloads::client;
 use crate::world::{World, stream};
 use parking_lot::Mutex;
 use placement::{Action, Cause, Step, plan};
-use proto::request::Body;
+use proto::operation::Operation;
 use proto::universe::NodeState;
 use proto::{GroupId, KeyRange, NodeId};
 use rand::Rng;
@@ -162,13 +162,13 @@ impl Driver {
             Action::Members { group, members } => {
                 let until = now.plus_micros(CHANGE_TIMEOUT_US);
                 self.view.note_started(group, until, Some(members.clone()));
-                let begun = self.ask(now, group, Body::Members(members)).await;
+                let begun = self.ask(now, group, Operation::Members(members)).await;
                 let mut done = self.done.lock();
                 if begun { done.changes += 1 } else { done.changes_given_up += 1 }
             }
             Action::Lead { group, to } => {
                 self.view.note_started(group, now.plus_micros(RETRY_AFTER_US), None);
-                let begun = self.ask(now, group, Body::Transfer { to }).await;
+                let begun = self.ask(now, group, Operation::Transfer { to }).await;
                 let mut done = self.done.lock();
                 if begun { done.transfers += 1 } else { done.transfers_refused += 1 }
             }
@@ -185,8 +185,8 @@ impl Driver {
     }
 
     /// Asks a group's leader to start an operation. Returns whether it did.
-    async fn ask(&mut self, now: Timestamp, group: GroupId, body: Body) -> bool {
-        let begun = self.client.router().ask(group, body).await.is_ok();
+    async fn ask(&mut self, now: Timestamp, group: GroupId, body: Operation) -> bool {
+        let begun = self.client.router().call(group, body).await.is_ok();
         if !begun {
             self.view.note_refused(group, now.plus_micros(RETRY_AFTER_US));
         }

@@ -4,7 +4,8 @@
 use super::{Moving, REPLICAS};
 use futures::future::join_all;
 use placement::{Fragment, Group, Limits, Node, Sample, Situation};
-use proto::request::{Body, GroupStatus, Members, ReplyBody};
+use proto::operation::Operation;
+use proto::request::{GroupStatus, Members, ReplyBody};
 use proto::universe::NodeState;
 use proto::{Error, GroupId, Key, KeyRange, Layout, NodeId, Version};
 use std::collections::{BTreeMap, BTreeSet};
@@ -173,7 +174,7 @@ impl ClusterView {
         let router = self.client.router();
         let pairs = self.states.keys().flat_map(|node| self.groups.keys().map(|g| (*node, *g)));
         let asks = pairs.map(|(node, group)| async move {
-            match router.ask_node(node, group, Body::Status).await.ok()?.body {
+            match router.call_node(node, group, Operation::Status).await.ok()?.body {
                 ReplyBody::Status(status) => Some((node, status)),
                 _ => None,
             }

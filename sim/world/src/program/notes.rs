@@ -1,12 +1,12 @@
 //! Records a program's client requests and their answers, and derives a history from them.
 
-use crate::history::{Cell, Ending, Kind, Operation};
+use crate::history::{self, Cell, Ending, Kind};
 use bytes::Bytes;
 use proto::claim::Claim;
 use proto::keys::{Write, key_after};
+use proto::operation::{Commit, Operation, Prepare, Read, Selection};
 use proto::page::RowRef;
-use proto::request::{Body, Found, Outcome, ReadSet, ReplyBody};
-use proto::terms::Terms;
+use proto::request::{Found, Outcome, ReadSet, ReplyBody};
 use proto::{Key, KeyRange, TxnId, Value};
 use std::collections::BTreeMap;
 use truetime::Timestamp;
@@ -79,15 +79,11 @@ impl Notes {
     }
 
     /// Records the start of a transaction.
-    pub fn asked(&mut self, client: u32, body: &Body, absolute_ns: u64) {
+    pub fn asked(&mut self, client: u32, operation: &Operation, absolute_ns: u64) {
         let now_ns = self.tick(absolute_ns);
-        if let Body::Read { txn, .. }
-        | Body::Prepare { txn, .. }
-        | Body::PrepareStamped { txn, .. }
-        | Body::PrepareIfAbsent { txn, .. }
-        | Body::Commit { txn, .. }
-        | Body::CommitStamped { txn, .. }
-        | Body::CommitIfAbsent { txn, .. } = body
+        if let Operation::Read(Read { txn, .. })
+        | Operation::Prepare(Prepare { txn, .. })
+        | Operation::Commit(Commit { txn, .. }) = operation
         {
             let new = || Attempt { client, began_ns: now_ns, reads: Vec::new(), committed: None };
             self.attempts.entry(*txn).or_insert_with(new);
@@ -98,19 +94,19 @@ impl Notes {
     pub fn answered(
         &mut self,
         client: u32,
-        body: &Body,
-        terms: &Terms,
+        operation: &Operation,
         reply: &ReplyBody,
         absolute_ns: u64,
     ) {
         let now_ns = self.tick(absolute_ns);
-        match (body, reply) {
-            (Body::Read { txn, what, .. }, ReplyBody::Read { found, .. }) => {
+        match (operation, reply) {
+            (Operation::Read(Read { txn, what, claim, .. }), ReplyBody::Read { found, .. }) => {
                 if let Some(attempt) = self.attempts.get_mut(txn) {
-                    attempt.reads.extend(seen(what, terms, found));
+                    let partial = Some(*claim).filter(|claim| *claim != claim.mode().into());
+                    attempt.reads.extend(seen(what, partial, found));
                 }
             }
-            (Body::Snapshot { what, .. }, ReplyBody::Snapshot { at, found }) => {
+            (Operation::Snapshot { what, .. }, ReplyBody::Snapshot { at, found }) => {
                 // A strong read takes its timestamp from a clock reading's `latest`. Every read at
                 // such a timestamp counts as strong, because it must see all commits that finished
                 // before the clock was read.
@@ -120,16 +116,13 @@ impl Notes {
                 };
                 let at = *at;
                 let ended_ns = now_ns;
-                let seen = seen(what, terms, found);
+                let seen = seen(what, None, found);
                 self.snapshots.push(SnapshotRead { client, kind, began_ns, ended_ns, at, seen });
             }
-            (
-                Body::Commit { txn, .. }
-                | Body::CommitStamped { txn, .. }
-                | Body::CommitIfAbsent { txn, .. },
-                ReplyBody::Committed(receipt),
-            ) => self.committed(txn, receipt.timestamp, now_ns),
-            (Body::Resolve { txn }, ReplyBody::Outcome(Outcome::Committed(at))) => {
+            (Operation::Commit(Commit { txn, .. }), ReplyBody::Committed(receipt)) => {
+                self.committed(txn, receipt.timestamp, now_ns)
+            }
+            (Operation::Resolve { txn, .. }, ReplyBody::Outcome(Outcome::Committed(at))) => {
                 self.committed(txn, *at, now_ns);
             }
             _ => {}
@@ -144,7 +137,12 @@ impl Notes {
 
     /// Builds the history of all transactions that read or wrote a named row, meaning one for which
     /// `name` returns `Some`.
-    pub fn history(&self, commits: &Commits, name: Name<'_>, alike: Alike<'_>) -> Vec<Operation> {
+    pub fn history(
+        &self,
+        commits: &Commits,
+        name: Name<'_>,
+        alike: Alike<'_>,
+    ) -> Vec<history::Operation> {
         let versions = Versions::new(commits, name);
         let transactions = self.attempts.iter().filter_map(|(txn, attempt)| {
             let written = commits.get(txn);
@@ -156,7 +154,7 @@ impl Notes {
             // transaction also sees versions at exactly its timestamp.
             let upto = if writes.is_empty() { at } else { at.prev() };
             let reads = attempt.reads.iter().flat_map(|seen| versions.read(seen, upto, alike));
-            Some(Operation {
+            Some(history::Operation {
                 client: attempt.client,
                 txn: *txn,
                 kind: Kind::ReadWrite,
@@ -167,7 +165,7 @@ impl Notes {
                 reads: reads.collect(),
             })
         });
-        let snapshots = self.snapshots.iter().map(|read| Operation {
+        let snapshots = self.snapshots.iter().map(|read| history::Operation {
             client: read.client,
             txn: TxnId::default(),
             kind: read.kind,
@@ -183,10 +181,9 @@ impl Notes {
 }
 
 /// The results of a read.
-fn seen(read_set: &ReadSet, terms: &Terms, found: &Found) -> Vec<Seen> {
-    let claim = terms.claim;
-    match (read_set, found) {
-        (ReadSet::Keys(keys), Found::Values(values)) => {
+fn seen(selection: &Selection, claim: Option<Claim>, found: &Found) -> Vec<Seen> {
+    match (selection, found) {
+        (Selection::Plain(ReadSet::Keys(keys)), Found::Values(values)) => {
             let one = |(key, value): (&Key, &Option<(Timestamp, Bytes)>)| Seen {
                 range: KeyRange { start: key.clone(), end: key_after(key) },
                 rows: value.iter().map(|(at, _)| (key.clone(), *at)).collect(),
@@ -194,21 +191,22 @@ fn seen(read_set: &ReadSet, terms: &Terms, found: &Found) -> Vec<Seen> {
             };
             keys.iter().zip(values).map(one).collect()
         }
-        (ReadSet::Range { range, max_rows: 1.. }, Found::Page(page)) => {
-            let covered = match &terms.read {
+        (_, Found::Page(page)) => {
+            let covered = match selection {
                 // A filtered page says nothing about the keys that it lacks (R9).
-                Some(read) if !read.filter.is_empty() => {
+                Selection::Ranges(read) if !read.filter.is_empty() => {
                     let keys = page.rows.iter().map(|row| Key::copy_from_slice(row.key));
                     let keys = keys.map(|start| KeyRange { end: key_after(&start), start });
                     let mut keys: Vec<KeyRange> = keys.collect();
                     keys.sort_by(|one, other| one.start.cmp(&other.start));
                     keys
                 }
-                Some(read) => read.covered(page.resume.as_ref()),
-                None => {
+                Selection::Ranges(read) => read.covered(page.resume.as_ref()),
+                Selection::Plain(ReadSet::Range { range, max_rows: 1.. }) => {
                     let end = page.resume.as_ref().unwrap_or(&range.end).clone();
                     vec![KeyRange { start: range.start.clone(), end }]
                 }
+                Selection::Plain(_) => Vec::new(),
             };
             let row = |row: RowRef<'_>| (Key::copy_from_slice(row.key), row.written);
             let mut rows: BTreeMap<Key, Timestamp> = page.rows.iter().map(row).collect();
@@ -318,23 +316,30 @@ mod tests {
         let age = Age::default();
         let writes = Vec::new();
         let participants = Vec::new();
-        let body =
-            Body::Commit { txn, age, holds_locks: false, writes, participants, before: None };
+        let body = Operation::Commit(Commit {
+            txn,
+            age,
+            holds_locks: false,
+            writes: proto::operation::Writes { rows: writes, ..Default::default() },
+            participants,
+            before: None,
+            is_stamped: false,
+        });
         notes.asked(1, &body, began_us * 1_000);
         let committed = ReplyBody::Committed(Receipt::plain(at(s), GroupId(1)));
-        notes.answered(1, &body, &Terms::default(), &committed, (s + 1) * 1_000);
+        notes.answered(1, &body, &committed, (s + 1) * 1_000);
     }
 
     /// Records a strong read of all rows that started at `began_us`.
     fn scan(notes: &mut Notes, began_us: u64, s: u64, written: Option<u64>) {
         notes.clock_read(2, at(s), began_us * 1_000);
         let what = ReadSet::Range { range: KeyRange::all(), max_rows: 10 };
-        let body = Body::Snapshot { at: ReadAt::Exactly(at(s)), what };
+        let body = Operation::Snapshot { at: ReadAt::Exactly(at(s)), what: what.into() };
         let row = |us| proto::keys::Row { key: KEY, value: Bytes::new(), written: at(us) };
         let rows = written.map(row).into_iter().collect();
         let found = Found::Page(proto::Page { rows, resume: None });
         let reply = ReplyBody::Snapshot { at: at(s), found };
-        notes.answered(2, &body, &Terms::default(), &reply, (began_us + 1) * 1_000);
+        notes.answered(2, &body, &reply, (began_us + 1) * 1_000);
     }
 
     /// The anomalies in a history where a row is written at 10 µs and deleted at 20 µs.

@@ -7,15 +7,16 @@ use crate::workloads::mortal::Death;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
-use proto::request::{Reply, Request};
-use proto::terms::{Call, Terms};
+use proto::operation::{Call, Operation};
+use proto::request::Reply;
 use proto::universe::Descriptor;
 use proto::{Error, GroupId, NodeId};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use truetime::Interval;
-use txn::client::{ClientClock, Transport};
+use txn::client::ClientClock;
+use txn::client::network::{Network, Sent};
 
 /// The transport and clock for one of the program's processes.
 #[derive(Clone)]
@@ -53,38 +54,30 @@ impl Port {
     }
 
     /// Records a request. Returns the function that records its reply.
-    fn note(&self, request: &Request, terms: Terms) -> impl FnOnce(&Reply) + use<> {
+    fn note(&self, operation: Operation) -> impl FnOnce(&Reply) + use<> {
         let number = self.number;
-        let body = request.body.clone();
         let absolute_ns = self.absolute_ns.clone();
         let notes = self.notes.clone();
-        notes.lock().asked(number, &body, absolute_ns.load(Ordering::Relaxed));
+        notes.lock().asked(number, &operation, absolute_ns.load(Ordering::Relaxed));
         move |reply: &Reply| {
             let now_ns = absolute_ns.load(Ordering::Relaxed);
-            notes.lock().answered(number, &body, &terms, &reply.body, now_ns);
+            notes.lock().answered(number, &operation, &reply.body, now_ns);
         }
     }
 }
 
-impl Transport for Port {
-    fn call(&self, node: NodeId, request: Request) -> BoxFuture<'static, Result<Reply, Error>> {
-        let answered = self.note(&request, Terms::default());
-        self.port.call(node, request).map(|answer| answer.inspect(answered)).boxed()
-    }
-
+impl Network for Port {
     fn accepts_terms(&self, node: NodeId) -> bool {
         self.port.accepts_terms(node)
     }
 
-    fn send(&self, node: NodeId, call: Call) -> BoxFuture<'static, Option<Result<Reply, Error>>> {
-        // If the terms are invalid, the server refuses them, so there is no reply to record.
-        let terms = Terms::of(&call.base().body, call.extras().to_vec());
-        let answered = self.note(call.base(), terms.unwrap_or_default());
+    fn send(&self, node: NodeId, call: Call) -> Sent {
+        let answered = self.note(call.operation.clone());
         self.port.send(node, call).map(|answer| Some(answer?.inspect(answered))).boxed()
     }
 
-    fn cast(&self, node: NodeId, request: Request) {
-        self.port.cast(node, request);
+    fn post(&self, node: NodeId, call: Call) {
+        self.port.post(node, call);
     }
 
     fn nodes(&self) -> Vec<NodeId> {

@@ -1,6 +1,7 @@
 //! The nodes as an operator sees them: installed programs, data folders, and processes.
 
 use crate::executor::ClientPort;
+use crate::executor::Errand;
 use crate::node::Action;
 use crate::workloads::client;
 use crate::world::World;
@@ -9,7 +10,7 @@ use futures::channel::oneshot;
 use futures::future::BoxFuture;
 use proto::level::UniverseLevel;
 use proto::{Error, Key, NodeId, root_rows};
-use spanserver::{Event, Levels};
+use spanserver::{Input, Levels};
 use std::collections::BTreeSet;
 use std::time::Duration;
 use txn::client::{Client, ClientClock, ClientConfig, RaiseSteps, ReadWrite};
@@ -83,7 +84,7 @@ impl World {
         }
         let levels = server.levels();
         if order == Order::Retire {
-            self.schedule(0, Action::Come { node, life, event: Event::Retire });
+            self.schedule(0, Action::Come { node, life, input: Input::Retire });
         }
         if order != Order::Ask {
             self.note(|| format!("{node} gets the order {order:?}"));
@@ -123,7 +124,7 @@ impl Machines {
     pub async fn order(&self, node: NodeId, order: Order) -> Result<Levels, Error> {
         self.port.sleep(self.delay).await;
         let (sender, answer) = oneshot::channel();
-        self.port.wishes.lock().orders.push((node, order, sender));
+        self.port.outbox.push(Errand::Order(node, order, sender));
         let answer = answer.await.expect("the world answers every order");
         self.port.sleep(self.delay).await;
         answer

@@ -20,7 +20,7 @@ use futures::FutureExt;
 use machines::{Machines, Order};
 use parking_lot::Mutex;
 use proto::command::Retention;
-use proto::request::Body;
+use proto::operation::Operation;
 use proto::{Error, GroupId, NodeId};
 use rand::Rng;
 use rand::rngs::SmallRng;
@@ -220,7 +220,7 @@ impl Worker {
     async fn retain(&self, version: u64) -> Result<(), Error> {
         let retention = Retention { version, period_ms: RETENTION_MS, ..Retention::default() };
         for group in (1..=self.options.groups).map(GroupId) {
-            self.machines.client.router().ask(group, Body::Retain(retention.clone())).await?;
+            self.machines.client.router().call(group, Operation::Retain(retention.clone())).await?;
         }
         Ok(())
     }

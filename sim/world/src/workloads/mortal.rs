@@ -1,6 +1,6 @@
 //! Clients that die after a given number of messages, regardless of what they are doing.
 
-use crate::executor::ClientPort;
+use crate::executor::{ClientPort, Errand};
 use futures::channel::oneshot;
 use futures::future::{Either, select};
 use std::future::Future;
@@ -62,7 +62,7 @@ impl ClientPort {
                 Some(done)
             }
             Either::Right((_, work)) => {
-                self.wishes.lock().deaths += 1;
+                self.outbox.push(Errand::Death);
                 if death == Death::OfTheTask {
                     self.live();
                 }

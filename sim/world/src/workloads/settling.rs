@@ -4,7 +4,8 @@
 use super::{History, Plan, Worker, Workload, stamped};
 use crate::history::{Cell, CellValue, Ending, Kind, Operation};
 use parking_lot::Mutex;
-use proto::request::{Body, LockMode, Outcome, ReplyBody};
+use proto::operation;
+use proto::request::{LockMode, Outcome, ReplyBody};
 use proto::{Error, GroupId, Key, TxnId};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -52,7 +53,13 @@ async fn resolve(client: &Client, asked: &Asked, txn: TxnId) -> Ending {
     let coordinator = asked.lock().get(&txn).copied();
     let Some(group) = coordinator else { return Ending::Nothing };
     loop {
-        let Ok(reply) = client.router().ask(group, Body::Resolve { txn }).await else { continue };
+        let Ok(reply) = client
+            .router()
+            .call(group, operation::Operation::Resolve { txn, cancels: false })
+            .await
+        else {
+            continue;
+        };
         match reply.body {
             ReplyBody::Outcome(Outcome::Committed(at)) => return Ending::At(at),
             _ => return Ending::Nothing,

@@ -8,7 +8,8 @@ use crate::options::Options;
 use crate::world::{World, stream};
 use futures::future::join_all;
 use parking_lot::Mutex;
-use proto::request::{Body, Found, LockMode, ReadAt, ReadSet, ReplyBody};
+use proto::operation;
+use proto::request::{Found, LockMode, ReadAt, ReadSet, ReplyBody};
 use proto::{Error, GroupId, Key, NodeId, TxnId};
 use rand::Rng;
 use rand::rngs::SmallRng;
@@ -71,7 +72,7 @@ pub fn client(port: &ClientPort, options: &Options, number: u64, config: ClientC
         ms => Duration::from_millis(ms),
     };
     let config = ClientConfig { client: number + 1, retention, ..config };
-    Client::new(port.clone(), port, known(options), config)
+    Client::over(port.clone(), port, known(options), config)
 }
 
 /// A workload client.
@@ -294,11 +295,14 @@ impl Worker {
             })
             .collect();
         let client = &self.client;
-        let body = |what| Body::Snapshot { at: ReadAt::Exactly(at), what };
+        let body = |what: ReadSet| operation::Operation::Snapshot {
+            at: ReadAt::Exactly(at),
+            what: what.into(),
+        };
         let calls = asked.into_iter().map(|(group, keys, order)| async move {
             for node in order {
                 let what = ReadSet::Keys(keys.clone());
-                let asked = client.router().ask_node(node, group, body(what));
+                let asked = client.router().call_node(node, group, body(what));
                 if let Ok(reply) = asked.await
                     && let ReplyBody::Snapshot { found: Found::Values(values), .. } = reply.body
                 {

@@ -1,17 +1,18 @@
 //! A process that uses the universe, and can be killed after a commit.
 
-use futures::future::{BoxFuture, pending};
-use proto::request::{Reply, ReplyBody, Request};
-use proto::terms::Call;
-use proto::{Error, NodeId};
+use futures::future::pending;
+use proto::NodeId;
+use proto::operation::Call;
+use proto::request::{Reply, ReplyBody};
 use sql::execute::Databases;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use tokio::sync::Notify;
-use txn::client::{Client, Transport};
+use txn::client::Client;
+use txn::client::network::{Network, Sent};
 
 /// Replaces a transport with one that forwards to it.
-pub type Wrap<'w> = &'w dyn Fn(Arc<dyn Transport>) -> Arc<dyn Transport>;
+pub type Wrap<'w> = &'w dyn Fn(Arc<dyn Network>) -> Arc<dyn Network>;
 /// Returns a new client of the universe, whose requests pass through the wrapped transport.
 pub type Connect<'c> = &'c dyn Fn(Wrap<'_>) -> Client;
 
@@ -49,34 +50,21 @@ impl Process {
 }
 
 struct Mortal {
-    inner: Arc<dyn Transport>,
+    inner: Arc<dyn Network>,
     life: Arc<Life>,
 }
 
-impl Transport for Mortal {
-    fn call(&self, node: NodeId, request: Request) -> BoxFuture<'static, Result<Reply, Error>> {
-        let sent = self.send(node, request.into());
-        Box::pin(async move {
-            match sent.await {
-                Some(reply) => reply,
-                None => pending().await,
-            }
-        })
-    }
-
+impl Network for Mortal {
     fn accepts_terms(&self, node: NodeId) -> bool {
         self.inner.accepts_terms(node)
     }
 
-    fn send(&self, node: NodeId, call: Call) -> BoxFuture<'static, Option<Result<Reply, Error>>> {
+    fn send(&self, node: NodeId, call: Call) -> Sent {
         let life = self.life.clone();
         if life.commits_left.load(Ordering::SeqCst) == 0 {
             return Box::pin(pending());
         }
-        let reply = match call.into_parts() {
-            (request, terms) if terms.is_empty() => self.inner.attempt(node, request),
-            (request, terms) => self.inner.send(node, Call::new(request, terms)),
-        };
+        let reply = self.inner.send(node, call);
         Box::pin(async move {
             let reply = reply.await;
             let is_commit = matches!(reply, Some(Ok(Reply { body: ReplyBody::Committed(_), .. })));
@@ -89,8 +77,8 @@ impl Transport for Mortal {
     }
 
     /// Rollbacks still arrive after a kill. They stand in for the expiry of the process's locks.
-    fn cast(&self, node: NodeId, request: Request) {
-        self.inner.cast(node, request);
+    fn post(&self, node: NodeId, call: Call) {
+        self.inner.post(node, call);
     }
 
     fn nodes(&self) -> Vec<NodeId> {

@@ -8,8 +8,8 @@ use proto::claim::{Claim, Columns};
 use proto::keys::{Span, prefix_end};
 use proto::layout::ROOT_PREFIX;
 use proto::locks::{Lock, Locks};
-use proto::request::{Body, ReplyBody};
-use proto::terms::Term;
+use proto::operation::Operation;
+use proto::request::ReplyBody;
 use proto::{GroupId, TxnId};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -45,8 +45,7 @@ async fn read(schema: &Schema) -> Result<Locks> {
     let pieces = client.placement().pieces_of(&range);
     let groups: BTreeSet<GroupId> = pieces.into_iter().map(|(group, _)| group).collect();
     let asks = groups.into_iter().map(|group| {
-        let body = Body::Locks(range.clone());
-        client.router().call(group, body, &[Term::ListClaims])
+        client.router().call(group, Operation::Locks { range: range.clone(), lists_claims: true })
     });
     let mut all = Locks::default();
     for reply in try_join_all(asks).await? {

@@ -85,7 +85,12 @@ pub async fn first_difference(seeds: Range<u64>, symptom: &str) -> Option<String
         let (clock, placement) = groups.clock_and_placement();
         let client = clients.fetch_add(1, Ordering::Relaxed);
         let config = ClientConfig { client, ..ClientConfig::default() };
-        Client::new(wrap(groups.transport()), clock, Arc::new(placement), config)
+        Client::over(
+            wrap(txn::released::transport::network(groups.transport())),
+            clock,
+            Arc::new(placement),
+            config,
+        )
     };
     for seed in seeds {
         let report = match schemas::run(database.databases(), &connect, seed).await {

@@ -7,7 +7,8 @@
 use super::Router;
 use futures::FutureExt;
 use futures::future::{BoxFuture, poll_fn};
-use proto::request::{Body, GroupStatus, ReplyBody, Request};
+use proto::operation::{Call, Operation};
+use proto::request::{GroupStatus, ReplyBody};
 use proto::{GroupId, NodeId};
 use std::task::Poll;
 use std::time::Duration;
@@ -91,8 +92,8 @@ impl Router {
         let sent = self.clock.now().ok()?.latest();
         let deadline = sent.plus_micros(super::micros(self.patience(0)));
         let generation = self.generation(group);
-        let request = Request { group, generation, ballot: None, deadline, body: Body::Status };
-        let reply = self.attempt(node, request, &[], deadline.since(sent)).await?.ok()??;
+        let call = Call { group, generation, ballot: None, deadline, operation: Operation::Status };
+        let reply = self.attempt(node, call, deadline.since(sent)).await?.ok()??;
         self.measure(node, sent, &reply);
         match reply.body {
             ReplyBody::Status(status) => Some((status, self.clock.now().ok()?.latest())),

@@ -18,8 +18,8 @@
 use super::{Leader, Limits, Router, Served};
 use futures::FutureExt;
 use futures::future::{self, BoxFuture, Either};
-use proto::request::{Body, Reply, Request};
-use proto::terms::{self, Term};
+use proto::operation::{Call, Operation, unsupported};
+use proto::request::Reply;
 use proto::{Ballot, Error, GroupId, NodeId};
 use std::collections::VecDeque;
 use std::pin::pin;
@@ -45,8 +45,7 @@ type Answer = (NodeId, Option<Served>);
 struct HedgedRead<'a> {
     router: &'a Router,
     group: GroupId,
-    body: Body,
-    terms: &'a [Term],
+    operation: Operation,
     give_up: Timestamp,
     /// The nodes not tried yet, nearest first.
     rest: VecDeque<NodeId>,
@@ -60,14 +59,14 @@ impl Router {
     /// replica can serve and that are safe to resend.
     ///
     /// # Errors
-    /// The same as for [`ask`](Router::ask), which is used if no replica answers.
+    /// The same as for [`call`](Router::call), which is used if no replica answers.
     pub(crate) async fn ask_nearest(
         &self,
         group: GroupId,
-        body: Body,
+        operation: Operation,
         limits: Limits,
     ) -> Result<Reply, Error> {
-        self.call_replicas(group, body, &[], None, limits).await?.ok_or_else(terms::unsupported)
+        self.call_replicas(group, operation, None, limits).await?.ok_or_else(unsupported)
     }
 
     /// Like [`ask_nearest`](Router::ask_nearest), for a strong read at timestamp `at`. The leader
@@ -79,20 +78,19 @@ impl Router {
     pub(crate) async fn ask_strong(
         &self,
         group: GroupId,
-        body: Body,
+        operation: Operation,
         at: Timestamp,
         limits: Limits,
     ) -> Result<Reply, Error> {
-        self.call_replicas(group, body, &[], Some(at), limits).await?.ok_or_else(terms::unsupported)
+        self.call_replicas(group, operation, Some(at), limits).await?.ok_or_else(unsupported)
     }
 
     /// Like [`ask_nearest`](Router::ask_nearest), or like [`ask_strong`](Router::ask_strong) if
-    /// `strong_at` is set, for a request with terms. Skips replicas that are too old for them.
+    /// `strong_at` is set. Skips replicas that are too old for the terms.
     pub(crate) async fn call_replicas(
         &self,
         group: GroupId,
-        body: Body,
-        terms: &[Term],
+        operation: Operation,
         strong_at: Option<Timestamp>,
         limits: Limits,
     ) -> Served {
@@ -111,8 +109,7 @@ impl Router {
         let read = HedgedRead {
             router: self,
             group,
-            body,
-            terms,
+            operation,
             give_up,
             rest: rest.into(),
             asked: Vec::new(),
@@ -126,7 +123,7 @@ impl Router {
             };
         match found? {
             Ok(reply) => Ok(Some(reply)),
-            Err(body) => self.call_within(group, body, terms, None, limits).await,
+            Err(operation) => self.call_within(group, operation, None, limits).await,
         }
     }
 
@@ -144,7 +141,7 @@ impl Router {
 impl<'a> HedgedRead<'a> {
     /// Returns the first usable answer, or an error that every replica would give. If no replica
     /// can answer, returns the request, so that the caller sends it to the leader.
-    async fn run(mut self) -> Result<Result<Reply, Body>, Error> {
+    async fn run(mut self) -> Result<Result<Reply, Operation>, Error> {
         self.ask_next()?;
         while !self.calls.is_empty() {
             let patience = self.patience();
@@ -179,7 +176,7 @@ impl<'a> HedgedRead<'a> {
                     // The group has moved to other replicas. Record them, and let the caller send
                     // the request to the leader.
                     self.router.reroute(*descriptor);
-                    return Ok(Err(self.body));
+                    return Ok(Err(self.operation));
                 }
                 Some(Err(Error::Moved { fragment: Some(fragment) }))
                     if self.router.placement.learn(&fragment) =>
@@ -199,7 +196,7 @@ impl<'a> HedgedRead<'a> {
             self.asked.retain(|asked| asked.node != node);
             self.ask_next()?;
         }
-        Ok(Err(self.body))
+        Ok(Err(self.operation))
     }
 
     /// How long to wait before also asking another node, or `None` if no other node may be asked.
@@ -219,10 +216,10 @@ impl<'a> HedgedRead<'a> {
         }
         let deadline = self.give_up.min(since.plus_micros(super::micros(router.patience(0))));
         let generation = router.generation(self.group);
-        let body = self.body.clone();
-        let request = Request { group: self.group, generation, ballot: None, deadline, body };
-        let call = router.attempt(node, request, self.terms, deadline.since(since));
-        self.calls.push(call.map(move |answer| (node, answer)).boxed());
+        let operation = self.operation.clone();
+        let call = Call { group: self.group, generation, ballot: None, deadline, operation };
+        let answer = router.attempt(node, call, deadline.since(since));
+        self.calls.push(answer.map(move |answer| (node, answer)).boxed());
         self.asked.push(Asked { node, since });
         Ok(())
     }

@@ -2,7 +2,7 @@
 //! and from newer descriptors that servers have returned (X12). A transaction never waits for a
 //! look-up.
 
-use crate::client::Transport;
+use crate::client::network::Network;
 use proto::universe::Descriptor;
 use proto::{GroupId, NodeId};
 use std::collections::BTreeMap;
@@ -16,18 +16,18 @@ pub(super) struct Routes {
 
 impl Routes {
     /// The nodes with a replica of the group. Empty if unknown.
-    pub fn nodes(&mut self, group: GroupId, transport: &dyn Transport) -> Vec<NodeId> {
+    pub fn nodes(&mut self, group: GroupId, transport: &dyn Network) -> Vec<NodeId> {
         self.newest(group, transport).map(|descriptor| descriptor.nodes()).unwrap_or_default()
     }
 
     /// The generation of the known descriptor. It is 0 if there is no descriptor or only the
     /// initial one.
-    pub fn generation(&mut self, group: GroupId, transport: &dyn Transport) -> u64 {
+    pub fn generation(&mut self, group: GroupId, transport: &dyn Network) -> u64 {
         self.newest(group, transport).map_or(0, |descriptor| descriptor.generation)
     }
 
     /// Stores a descriptor that a server has returned. Returns `false` if it is not newer.
-    pub fn learn(&mut self, descriptor: Descriptor, transport: &dyn Transport) -> bool {
+    pub fn learn(&mut self, descriptor: Descriptor, transport: &dyn Network) -> bool {
         let group = descriptor.group;
         let news = descriptor.generation > self.generation(group, transport);
         if news {
@@ -38,7 +38,7 @@ impl Routes {
 
     /// Returns the newest known descriptor. Removes the entry in `corrected` once the transport's
     /// copy is at least as new.
-    fn newest(&mut self, group: GroupId, transport: &dyn Transport) -> Option<Descriptor> {
+    fn newest(&mut self, group: GroupId, transport: &dyn Network) -> Option<Descriptor> {
         let copy = transport.locate(group);
         let corrected = self.corrected.get(&group);
         let caught_up = |corrected: &Descriptor| {

@@ -1,10 +1,12 @@
 //! Tests what reads with terms lock (R8, X21).
 
 use crate::server::{Config, Effects, Manager, Origin, Replicated, RequestId, Scan};
+use proto::claim::Claim;
 use proto::command::PrepareRecord;
 use proto::keys::{Row, Span, Write};
+use proto::operation::{Operation, Read, Selection};
 use proto::ranges::RangeRead;
-use proto::request::{Age, Body, Found, LockMode, ReadAt, ReplyBody};
+use proto::request::{Age, Body, Found, ReadAt, ReplyBody};
 use proto::{Ballot, Error, GroupId, Key, KeyRange, NodeId, Page, TxnId};
 use std::collections::BTreeSet;
 use truetime::{Interval, Timestamp};
@@ -55,18 +57,19 @@ impl Leader {
 
     /// Sends a read, and returns the scan that it starts, if any.
     fn ask(&mut self, id: u64, read: &RangeRead) -> Option<Scan> {
-        let (what, terms) = read.to_request().unwrap();
+        let what = Selection::ranges(read.clone()).unwrap();
         let age = Age { start: ms(0), first: TXN };
-        let body = Body::Read { txn: TXN, age, holds_locks: false, mode: LockMode::Shared, what };
-        self.manager.call(now(1), RequestId(id), (None, ms(1_000)), body, terms, &mut self.out);
+        let body =
+            Operation::Read(Read { txn: TXN, age, holds_locks: false, claim: Claim::SHARED, what });
+        self.manager.call(now(1), RequestId(id), (None, ms(1_000)), body, &mut self.out);
         self.manager.take_scans().pop()
     }
 
     /// Like [`ask`](Self::ask), for a read at a timestamp.
     fn snapshot(&mut self, read: &RangeRead) -> Option<Scan> {
-        let (what, terms) = read.to_request().unwrap();
-        let body = Body::Snapshot { at: ReadAt::Exactly(ms(1)), what };
-        self.manager.call(now(1), RequestId(9), (None, ms(1_000)), body, terms, &mut self.out);
+        let what = Selection::ranges(read.clone()).unwrap();
+        let body = Operation::Snapshot { at: ReadAt::Exactly(ms(1)), what };
+        self.manager.call(now(1), RequestId(9), (None, ms(1_000)), body, &mut self.out);
         self.manager.take_scans().pop()
     }
 

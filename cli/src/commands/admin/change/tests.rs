@@ -5,7 +5,8 @@ use super::super::samples::{self, info, silence};
 use super::*;
 use meridian_status::gather::Nodes;
 use proto::control::ControlReply;
-use proto::request::{Reply, Request};
+use proto::operation::{Call, Readiness};
+use proto::request::Reply;
 use proto::universe::UniverseMap;
 use std::sync::Mutex;
 
@@ -42,6 +43,10 @@ impl Nodes for FakeCluster {
             (inner.step)(&mut inner.cluster, &order);
         }
         Ok(inner.cluster.map.clone())
+    }
+
+    async fn readiness(&self, _: NodeId) -> Result<Readiness, CallError> {
+        Ok(Readiness::default())
     }
 
     async fn node(&self, node: NodeId, request: ControlRequest) -> Result<ControlReply, CallError> {
@@ -86,7 +91,7 @@ impl Control for FakeCluster {
         }
     }
 
-    async fn ask(&self, _: NodeId, request: Request) -> Result<Reply, CallError> {
+    async fn ask(&self, _: NodeId, request: Call) -> Result<Reply, CallError> {
         panic!("unexpected request to a group: {request:?}")
     }
 }

@@ -1,0 +1,372 @@
+//! What clients ask of groups and nodes.
+//!
+//! These types grow by a variant or a field. The codec picks the oldest encoding that fits, so an
+//! operation needs a newer [level](Operation::level) only if it uses something newer.
+//!
+//! The parts that level 5 has added are *terms* (X14). They change no stored data, so they need
+//! that level on the connection, but not in the universe.
+
+use crate::absent;
+use crate::claim::{Change, Claim};
+use crate::command::{CopyPart, Handover, Retention};
+use crate::control::ControlRequest;
+use crate::error::Error;
+use crate::ids::{Ballot, GroupId, NodeId, TxnId};
+use crate::keys::{Key, KeyRange, Write};
+use crate::ranges::RangeRead;
+use crate::request::{Age, Members, ReadAt, ReadSet};
+use crate::stamp::{self, Stamps};
+use truetime::Timestamp;
+
+/// The level that a server needs to read terms.
+pub const TERMS_LEVEL: u32 = 5;
+
+/// A request to one group (X12). Only the leader answers it, unless the operation says otherwise.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Call {
+    /// The target group. A server that has no replica of this group rejects the call.
+    pub group: GroupId,
+    /// The generation of the client's descriptor of the group, or 0 if it has none. A replica that
+    /// knows of a newer descriptor rejects the call.
+    pub generation: u64,
+    /// The ballot of the leader that last replied to the client, or `None` if unknown. Writes must
+    /// carry the current ballot, so that a delayed duplicate cannot run under a later leader.
+    pub ballot: Option<Ballot>,
+    /// When the client stops waiting. A server refuses a call after this instant.
+    pub deadline: Timestamp,
+    /// What the group should do.
+    pub operation: Operation,
+}
+
+/// What a client asks of a group. Every operation is safe to resend.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Operation {
+    /// Read the latest committed versions under locks (X1).
+    Read(Read),
+    /// Read versions at a timestamp, without locks (R1). Any replica with a tablet can serve this.
+    Snapshot {
+        /// The timestamp.
+        at: ReadAt,
+        /// The keys.
+        what: Selection,
+    },
+    /// Ask for the newest timestamp at which the replica can read these keys without waiting (R1).
+    SafeTime {
+        /// The keys to be read.
+        what: ReadSet,
+    },
+    /// Ask a participant to prepare (X6).
+    Prepare(Prepare),
+    /// Ask the coordinator, or the only group, to commit (X5, X6).
+    Commit(Commit),
+    /// Release the locks of an attempt, unless it is prepared, validated (X6) or being decided.
+    Rollback {
+        /// The attempt.
+        txn: TxnId,
+    },
+    /// Report that the client is alive, so that it keeps its locks (X4).
+    KeepAlive {
+        /// The attempt.
+        txn: TxnId,
+        /// Whether any transaction that needs the locks may take them (X25). A required term.
+        is_idle: bool,
+    },
+    /// Ask for the outcome of an attempt that this group coordinates. If the group does not know
+    /// the attempt, it first logs an abort, so that a late commit is refused (X9).
+    Resolve {
+        /// The attempt.
+        txn: TxnId,
+        /// Whether to abort a commit that is not proposed yet (X24). A term.
+        cancels: bool,
+    },
+    /// Store versions from a range that the group will take over later (S3).
+    Copy(CopyPart),
+    /// Ask how much of this range has been copied into the group.
+    Copied(KeyRange),
+    /// Change how long versions are kept (R5).
+    Retain(Retention),
+    /// Advance the horizon at once, as far as the retention and the pinned snapshots allow (R5).
+    /// The reply follows when the leader has applied the step.
+    Collect,
+    /// Ask for the status of the replica. Both leaders and followers answer.
+    Status,
+    /// Begin to change the group's members (P9).
+    Members(Members),
+    /// Begin to transfer the leadership (P10).
+    Transfer {
+        /// The voter that should lead.
+        to: NodeId,
+    },
+    /// List the locks and lock waits in a range.
+    Locks {
+        /// The range.
+        range: KeyRange,
+        /// Whether each mode is the [text of a claim](Claim::to_text). A term.
+        lists_claims: bool,
+    },
+}
+
+/// A read under locks.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Read {
+    /// The attempt.
+    pub txn: TxnId,
+    /// The age of the transaction.
+    pub age: Age,
+    /// Whether this attempt already holds locks in this group, under [`Call::ballot`] (X3).
+    pub holds_locks: bool,
+    /// The lock. A claim on some columns is a term (X17).
+    pub claim: Claim,
+    /// The keys.
+    pub what: Selection,
+}
+
+/// The keys of a read.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Selection {
+    /// Keys, or one range forwards.
+    Plain(ReadSet),
+    /// A page that needs terms (R7, R8, R9, X21). [`Selection::ranges`] makes it.
+    Ranges(RangeRead),
+}
+
+/// A request to a participant.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Prepare {
+    /// The attempt.
+    pub txn: TxnId,
+    /// The age of the transaction.
+    pub age: Age,
+    /// Whether this attempt already holds locks in this group.
+    pub holds_locks: bool,
+    /// The group that decides.
+    pub coordinator: GroupId,
+    /// The writes to this group. There are none if the transaction only read from it.
+    pub writes: Writes,
+    /// The range, if any, that the group gives up or takes over in this transaction (S3).
+    pub handover: Option<Handover>,
+}
+
+/// A request to the coordinator.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Commit {
+    /// The attempt.
+    pub txn: TxnId,
+    /// The age of the transaction.
+    pub age: Age,
+    /// Whether this attempt already holds locks in this group.
+    pub holds_locks: bool,
+    /// The writes to this group.
+    pub writes: Writes,
+    /// The other groups in the transaction.
+    pub participants: Vec<GroupId>,
+    /// The transaction aborts unless its timestamp is below this one, because its schema may be out
+    /// of date from then on (S1).
+    pub before: Option<Timestamp>,
+    /// Whether the writes to any group have stamps. The coordinator then refuses the commit at once
+    /// if the universe's level does not allow them.
+    pub is_stamped: bool,
+}
+
+/// The writes of a transaction to one group. The other fields refer to `rows` by index.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Writes {
+    /// The new rows and the deletions.
+    pub rows: Vec<Write>,
+    /// Where the group fills in the commit timestamp (C3), in the order of the rows.
+    pub stamps: Vec<Stamps>,
+    /// The writes whose keys must have no rows, in ascending order ([`absent`]).
+    pub absent: Vec<u32>,
+    /// The writes that lock only some columns (X19). A term.
+    pub changes: Vec<Change>,
+}
+
+/// What a caller asks of a node.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum NodeOperation {
+    /// A request about the universe or the node.
+    Control(ControlRequest),
+    /// Ask for the node's [`Readiness`].
+    Readiness,
+}
+
+/// Whether a node can replace another one.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Readiness {
+    /// The reasons why it cannot yet.
+    pub shortcomings: Vec<String>,
+}
+
+impl Operation {
+    /// The attempt that the operation belongs to.
+    pub fn txn(&self) -> Option<TxnId> {
+        match self {
+            Operation::Read(Read { txn, .. })
+            | Operation::Prepare(Prepare { txn, .. })
+            | Operation::Commit(Commit { txn, .. })
+            | Operation::Rollback { txn }
+            | Operation::KeepAlive { txn, .. }
+            | Operation::Resolve { txn, .. } => Some(*txn),
+            Operation::Snapshot { .. }
+            | Operation::SafeTime { .. }
+            | Operation::Copy(_)
+            | Operation::Copied(_)
+            | Operation::Retain(_)
+            | Operation::Collect
+            | Operation::Status
+            | Operation::Members(_)
+            | Operation::Transfer { .. }
+            | Operation::Locks { .. } => None,
+        }
+    }
+
+    /// The keys of a read.
+    pub fn selection(&self) -> Option<&Selection> {
+        match self {
+            Operation::Read(Read { what, .. }) | Operation::Snapshot { what, .. } => Some(what),
+            _ => None,
+        }
+    }
+
+    /// The writes of a prepare or a commit.
+    pub fn writes(&self) -> Option<&Writes> {
+        match self {
+            Operation::Prepare(Prepare { writes, .. })
+            | Operation::Commit(Commit { writes, .. }) => Some(writes),
+            _ => None,
+        }
+    }
+
+    /// The level that a server needs to read the operation (E1).
+    pub fn level(&self) -> u32 {
+        let or_term = |level, is_term| if is_term { TERMS_LEVEL } else { level };
+        match self {
+            Operation::Read(Read { claim, what, .. }) => {
+                or_term(what.level(), *claim != claim.mode().into())
+            }
+            Operation::Snapshot { what, .. } => what.level(),
+            Operation::SafeTime { what } => level_of(what),
+            Operation::Prepare(Prepare { writes, .. })
+            | Operation::Commit(Commit { writes, .. }) => {
+                let level =
+                    if writes.absent.is_empty() { self.data_level() } else { absent::LEVEL };
+                or_term(level, !writes.changes.is_empty())
+            }
+            Operation::KeepAlive { is_idle, .. } => or_term(1, *is_idle),
+            Operation::Resolve { cancels, .. } => or_term(1, *cancels),
+            Operation::Locks { lists_claims, .. } => or_term(4, *lists_claims),
+            Operation::Rollback { .. }
+            | Operation::Copy(_)
+            | Operation::Copied(_)
+            | Operation::Retain(_)
+            | Operation::Collect
+            | Operation::Status
+            | Operation::Members(_)
+            | Operation::Transfer { .. } => 1,
+        }
+    }
+
+    /// The level that the universe needs for the data that the operation writes (E2).
+    pub fn data_level(&self) -> u32 {
+        let is_stamped = matches!(self, Operation::Commit(commit) if commit.is_stamped);
+        let stamped = self.writes().filter(|writes| is_stamped || !writes.stamps.is_empty());
+        stamped.map_or(1, |writes| stamp::level(&writes.stamps))
+    }
+
+    /// Whether the operation has terms.
+    pub fn has_terms(&self) -> bool {
+        self.level() >= TERMS_LEVEL
+    }
+
+    /// Removes the terms, for an older server. Returns `false` if one of them is required: the
+    /// reply would be wrong without it (X15).
+    pub fn drop_terms(&mut self) -> bool {
+        match self {
+            Operation::Read(Read { claim, what, .. }) => {
+                *claim = claim.mode().into();
+                return what.drop_terms();
+            }
+            Operation::Snapshot { what, .. } => return what.drop_terms(),
+            Operation::KeepAlive { is_idle, .. } => return !std::mem::take(is_idle),
+            Operation::Prepare(Prepare { writes, .. })
+            | Operation::Commit(Commit { writes, .. }) => writes.changes.clear(),
+            Operation::Resolve { cancels, .. } => *cancels = false,
+            Operation::Locks { lists_claims, .. } => *lists_claims = false,
+            Operation::SafeTime { .. }
+            | Operation::Rollback { .. }
+            | Operation::Copy(_)
+            | Operation::Copied(_)
+            | Operation::Retain(_)
+            | Operation::Collect
+            | Operation::Status
+            | Operation::Members(_)
+            | Operation::Transfer { .. } => {}
+        }
+        true
+    }
+}
+
+impl Selection {
+    /// The simplest selection for a read, or `None` if the read has no range.
+    pub fn ranges(read: RangeRead) -> Option<Selection> {
+        let RangeRead { ranges, rows, is_backward, locks_page, filter } = &read;
+        Some(match &ranges[..] {
+            [] => return None,
+            [range] if !is_backward && !locks_page && filter.is_empty() => {
+                ReadSet::Range { range: range.clone(), max_rows: *rows }.into()
+            }
+            _ => Selection::Ranges(read),
+        })
+    }
+
+    fn level(&self) -> u32 {
+        match self {
+            Selection::Plain(read_set) => level_of(read_set),
+            Selection::Ranges(_) => TERMS_LEVEL,
+        }
+    }
+
+    fn drop_terms(&mut self) -> bool {
+        let Selection::Ranges(read) = self else { return true };
+        let is_same_read = !read.is_backward && read.ranges.len() == 1;
+        *self = ReadSet::Range { range: read.ranges[0].clone(), max_rows: read.rows }.into();
+        is_same_read
+    }
+}
+
+impl From<ReadSet> for Selection {
+    fn from(read_set: ReadSet) -> Selection {
+        Selection::Plain(read_set)
+    }
+}
+
+fn level_of(read_set: &ReadSet) -> u32 {
+    match read_set {
+        ReadSet::Keys(_) | ReadSet::Range { .. } | ReadSet::History { .. } => 1,
+        ReadSet::Cuts { .. } | ReadSet::Size(_) => 4,
+    }
+}
+
+impl Writes {
+    /// Checks the indexes and the places of stamps, and returns the keys that must have no rows.
+    ///
+    /// # Errors
+    /// `InvalidArgument` if one of them does not fit the rows.
+    pub fn check(&self) -> Result<Vec<Key>, Error> {
+        if !self.changes.is_empty() {
+            let mut is_free = vec![true; self.rows.len()];
+            let mut named = self.changes.iter().flat_map(|change| &change.writes);
+            if !named.all(|write| is_free.get_mut(*write as usize).is_some_and(std::mem::take)) {
+                let why = "the changed columns name a write twice, or one that does not exist";
+                return Err(Error::InvalidArgument(why.into()));
+            }
+        }
+        stamp::check(&self.rows, &self.stamps)?;
+        absent::keys(&self.rows, &self.absent)
+    }
+}
+
+/// The error for terms that a server or a transport does not support.
+pub fn unsupported() -> Error {
+    Error::FailedPrecondition(format!("this request needs level {TERMS_LEVEL}: upgrade the server"))
+}

@@ -1,0 +1,332 @@
+//! The encoding of calls: each becomes the oldest [`Request`] that fits, and terms for the rest.
+//!
+//! Two operations have no request of their own in the closed levels. They travel as requests that
+//! an older server answers without any effect.
+
+use super::request::{Body, Request};
+use crate::claim::{Change, Claim};
+use crate::codec::{self, CodecError};
+use crate::command::Retention;
+use crate::control::{ControlReply, ControlRequest};
+use crate::error::Error;
+use crate::extended::Extended;
+use crate::filter::Filter;
+use crate::ids::GroupId;
+use crate::keys::KeyRange;
+use crate::level::Encoded;
+use crate::operation::{
+    Call, Commit, NodeOperation, Operation, Prepare, Read, Readiness, Selection, TERMS_LEVEL,
+    Writes,
+};
+use crate::ranges::{RANGES_MAX, RangeRead};
+use crate::request::ReadSet;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// [`Operation::Collect`]. Version 0 never replaces a retention. The period distinguishes this
+/// value from the retention of a new universe, which has version 0 too.
+const COLLECT: Retention = Retention { version: 0, period_ms: u64::MAX, pins: BTreeMap::new() };
+
+/// [`NodeOperation::Readiness`]. No group has this number.
+const READINESS: ControlRequest = ControlRequest::Locks(GroupId(u32::MAX));
+
+/// A call as it is sent.
+pub type Message = Extended<Request, Term>;
+
+/// An addition to a request. Each term may occur once.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Term {
+    /// A locking read of a range locks only up to the last row of a full page (X21).
+    LockPage,
+    /// A read of a range returns its last rows, in descending order (R7).
+    Backward,
+    /// A read of a range also covers these ranges, which follow it in ascending order (R8).
+    MoreRanges(Vec<KeyRange>),
+    /// A snapshot's page may lack the rows that fail this filter (R9).
+    Filter(Filter),
+    /// A locking read locks only this, and not all that its mode stands for (X17).
+    Claim(Claim),
+    /// A commit or a prepare locks only these columns of the listed writes (X19).
+    Changes(Vec<Change>),
+    /// A keep-alive lets any transaction that needs the locks take them (X25).
+    Idle,
+    /// A request for an outcome aborts a commit that is not proposed yet (X24).
+    Cancel,
+    /// In a list of locks, each mode is the [text of a claim](Claim::to_text).
+    ListClaims,
+}
+
+impl Encoded for Message {
+    fn level(&self) -> u32 {
+        if self.extras().is_empty() { self.base().level() } else { TERMS_LEVEL }
+    }
+
+    fn encoded(&self) -> Vec<u8> {
+        self.encode()
+    }
+}
+
+impl Call {
+    /// Decodes a call. The inner error is the answer to a call whose terms do not fit (X15).
+    ///
+    /// # Errors
+    /// [`CodecError`] if the bytes are no call.
+    pub fn decode(bytes: &[u8]) -> Result<Result<Call, Error>, CodecError> {
+        let (request, terms) = Message::decode(bytes)?.into_parts();
+        let mut call = Call::from(request);
+        let has_terms = !terms.is_empty();
+        if !terms.into_iter().all(|term| add_term(&mut call.operation, term)) {
+            let why = "a term occurs twice, or does not fit the request";
+            return Ok(Err(Error::InvalidArgument(why.into())));
+        }
+        Ok(match call.operation.selection() {
+            Some(Selection::Ranges(read)) if has_terms => read.check().map(|()| call),
+            _ => Ok(call),
+        })
+    }
+
+    /// Returns the message that carries this call.
+    pub fn into_message(self) -> Message {
+        let Call { group, generation, ballot, deadline, operation } = self;
+        let mut terms = Vec::new();
+        let body = body_of(operation, &mut terms);
+        Message::new(Request { group, generation, ballot, deadline, body }, terms)
+    }
+
+    /// Returns the released form of this call, or `None` if it has terms.
+    pub fn into_request(self) -> Option<Request> {
+        let (request, terms) = self.into_message().into_parts();
+        terms.is_empty().then_some(request)
+    }
+}
+
+impl From<Request> for Call {
+    fn from(request: Request) -> Call {
+        let Request { group, generation, ballot, deadline, body } = request;
+        Call { group, generation, ballot, deadline, operation: body.into() }
+    }
+}
+
+impl From<Body> for Operation {
+    fn from(body: Body) -> Operation {
+        match body {
+            Body::Read { txn, age, holds_locks, mode, what } => {
+                let (claim, what) = (mode.into(), what.into());
+                Operation::Read(Read { txn, age, holds_locks, claim, what })
+            }
+            Body::Snapshot { at, what } => Operation::Snapshot { at, what: what.into() },
+            Body::SafeTime { what } => Operation::SafeTime { what },
+            Body::Prepare { .. }
+            | Body::PrepareStamped { .. }
+            | Body::Commit { .. }
+            | Body::CommitStamped { .. } => body.with_absent(Vec::new()).into(),
+            Body::PrepareIfAbsent {
+                txn,
+                age,
+                holds_locks,
+                coordinator,
+                writes: rows,
+                handover,
+                stamps,
+                absent,
+            } => {
+                let stamps = stamps.unwrap_or_default();
+                let writes = Writes { rows, stamps, absent, changes: Vec::new() };
+                Operation::Prepare(Prepare { txn, age, holds_locks, coordinator, writes, handover })
+            }
+            Body::CommitIfAbsent {
+                txn,
+                age,
+                holds_locks,
+                writes: rows,
+                participants,
+                before,
+                stamps,
+                absent,
+            } => {
+                let is_stamped = stamps.is_some();
+                let stamps = stamps.unwrap_or_default();
+                let writes = Writes { rows, stamps, absent, changes: Vec::new() };
+                let commit =
+                    Commit { txn, age, holds_locks, writes, participants, before, is_stamped };
+                Operation::Commit(commit)
+            }
+            Body::Rollback { txn } => Operation::Rollback { txn },
+            Body::KeepAlive { txn } => Operation::KeepAlive { txn, is_idle: false },
+            Body::Resolve { txn } => Operation::Resolve { txn, cancels: false },
+            Body::Copy(part) => Operation::Copy(part),
+            Body::Copied(range) => Operation::Copied(range),
+            Body::Retain(retention) if retention == COLLECT => Operation::Collect,
+            Body::Retain(retention) => Operation::Retain(retention),
+            Body::Status => Operation::Status,
+            Body::Members(members) => Operation::Members(members),
+            Body::Transfer { to } => Operation::Transfer { to },
+            Body::Locks(range) => Operation::Locks { range, lists_claims: false },
+        }
+    }
+}
+
+/// Returns the oldest body that fits, and appends the terms that it lacks.
+fn body_of(operation: Operation, terms: &mut Vec<Term>) -> Body {
+    match operation {
+        Operation::Read(Read { txn, age, holds_locks, claim, what }) => {
+            let (what, mode) = (read_set_of(what, terms), claim.mode());
+            terms.extend((claim != mode.into()).then_some(Term::Claim(claim)));
+            Body::Read { txn, age, holds_locks, mode, what }
+        }
+        Operation::Snapshot { at, what } => Body::Snapshot { at, what: read_set_of(what, terms) },
+        Operation::SafeTime { what } => Body::SafeTime { what },
+        Operation::Prepare(Prepare { txn, age, holds_locks, coordinator, writes, handover }) => {
+            let body =
+                |writes| Body::Prepare { txn, age, holds_locks, coordinator, writes, handover };
+            with_writes(body, writes, false, terms)
+        }
+        Operation::Commit(commit) => {
+            let Commit { txn, age, holds_locks, writes, participants, before, is_stamped } = commit;
+            let body =
+                |writes| Body::Commit { txn, age, holds_locks, writes, participants, before };
+            with_writes(body, writes, is_stamped, terms)
+        }
+        Operation::Rollback { txn } => Body::Rollback { txn },
+        Operation::KeepAlive { txn, is_idle } => {
+            terms.extend(is_idle.then_some(Term::Idle));
+            Body::KeepAlive { txn }
+        }
+        Operation::Resolve { txn, cancels } => {
+            terms.extend(cancels.then_some(Term::Cancel));
+            Body::Resolve { txn }
+        }
+        Operation::Copy(part) => Body::Copy(part),
+        Operation::Copied(range) => Body::Copied(range),
+        Operation::Retain(retention) => Body::Retain(retention),
+        Operation::Collect => Body::Retain(COLLECT),
+        Operation::Status => Body::Status,
+        Operation::Members(members) => Body::Members(members),
+        Operation::Transfer { to } => Body::Transfer { to },
+        Operation::Locks { range, lists_claims } => {
+            terms.extend(lists_claims.then_some(Term::ListClaims));
+            Body::Locks(range)
+        }
+    }
+}
+
+fn with_writes(
+    plain: impl FnOnce(Vec<crate::keys::Write>) -> Body,
+    writes: Writes,
+    is_stamped: bool,
+    terms: &mut Vec<Term>,
+) -> Body {
+    let Writes { rows, stamps, absent, changes } = writes;
+    let mut body = plain(rows);
+    if is_stamped || !stamps.is_empty() {
+        body = body.with_stamps(stamps);
+    }
+    terms.extend((!changes.is_empty()).then_some(Term::Changes(changes)));
+    if absent.is_empty() { body } else { body.with_absent(absent) }
+}
+
+fn read_set_of(selection: Selection, terms: &mut Vec<Term>) -> ReadSet {
+    let RangeRead { ranges, rows, is_backward, locks_page, filter } = match selection {
+        Selection::Plain(read_set) => return read_set,
+        Selection::Ranges(read) => read,
+    };
+    let mut ranges = ranges.into_iter();
+    let range = ranges.next().expect("`Selection::ranges` needs a range");
+    terms.extend(locks_page.then_some(Term::LockPage));
+    terms.extend(is_backward.then_some(Term::Backward));
+    terms.extend((ranges.len() > 0).then(|| Term::MoreRanges(ranges.collect())));
+    terms.extend((!filter.is_empty()).then_some(Term::Filter(filter)));
+    ReadSet::Range { range, max_rows: rows }
+}
+
+/// Returns `false` if the term does not fit the operation, or if that has it already.
+fn add_term(operation: &mut Operation, term: Term) -> bool {
+    match (term, operation) {
+        (Term::Claim(wanted), Operation::Read(Read { claim, .. })) => {
+            let mode = claim.mode();
+            wanted.fits(mode) && std::mem::replace(claim, wanted) == mode.into()
+        }
+        (
+            Term::Changes(changes),
+            Operation::Prepare(Prepare { writes, .. }) | Operation::Commit(Commit { writes, .. }),
+        ) => !changes.is_empty() && std::mem::replace(&mut writes.changes, changes).is_empty(),
+        (Term::Idle, Operation::KeepAlive { is_idle: flag, .. })
+        | (Term::Cancel, Operation::Resolve { cancels: flag, .. })
+        | (Term::ListClaims, Operation::Locks { lists_claims: flag, .. }) => {
+            !std::mem::replace(flag, true)
+        }
+        (Term::Filter(_), Operation::Read(_)) | (Term::LockPage, Operation::Snapshot { .. }) => {
+            false
+        }
+        (term, Operation::Read(Read { what, .. }) | Operation::Snapshot { what, .. }) => {
+            add_range_term(what, term)
+        }
+        _ => false,
+    }
+}
+
+fn add_range_term(selection: &mut Selection, term: Term) -> bool {
+    if let Selection::Plain(ReadSet::Range { range, max_rows }) = selection {
+        *selection = Selection::Ranges(RangeRead::new(vec![range.clone()], *max_rows));
+    }
+    let Selection::Ranges(read) = selection else { return false };
+    match term {
+        Term::LockPage if !read.locks_page => read.locks_page = true,
+        Term::Backward if !read.is_backward => read.is_backward = true,
+        Term::MoreRanges(more)
+            if read.ranges.len() == 1 && (1..=RANGES_MAX).contains(&more.len()) =>
+        {
+            read.ranges.extend(more);
+        }
+        Term::Filter(filter) if read.filter.is_empty() && filter.is_valid() => read.filter = filter,
+        _ => return false,
+    }
+    true
+}
+
+impl NodeOperation {
+    /// Decodes an operation.
+    ///
+    /// # Errors
+    /// [`CodecError`] if the bytes are no operation.
+    pub fn decode(bytes: &[u8]) -> Result<NodeOperation, CodecError> {
+        Ok(match codec::decode(bytes)? {
+            READINESS => NodeOperation::Readiness,
+            request => NodeOperation::Control(request),
+        })
+    }
+
+    /// Returns the message that carries this operation.
+    pub fn into_message(self) -> ControlRequest {
+        match self {
+            NodeOperation::Control(request) => request,
+            NodeOperation::Readiness => READINESS,
+        }
+    }
+}
+
+impl Readiness {
+    /// Returns the message that carries this answer.
+    pub fn into_message(self) -> ControlReply {
+        ControlReply::Locks(self.shortcomings.join("\n"))
+    }
+
+    /// Reads the answer of a node. An older program does not report its readiness.
+    ///
+    /// # Errors
+    /// The node's error, or `FailedPrecondition` for an answer of another kind.
+    pub fn from_message(answer: Result<ControlReply, Error>) -> Result<Readiness, Error> {
+        match answer {
+            Ok(ControlReply::Locks(lines)) => {
+                Ok(Readiness { shortcomings: lines.lines().map(str::to_owned).collect() })
+            }
+            Ok(other) => Err(Error::FailedPrecondition(format!("unexpected answer: {other:?}"))),
+            Err(Error::StaleRoute { .. }) => Ok(Readiness::default()),
+            Err(error) => Err(error),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

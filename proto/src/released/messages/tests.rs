@@ -1,0 +1,160 @@
+use super::*;
+use crate::TxnId;
+use crate::claim::Columns;
+use crate::extended::VERSION;
+use crate::filter::Test;
+use crate::keys::{Key, Write};
+use crate::level::{TooNew, encode_for};
+use crate::request::{Age, LockMode, ReadAt};
+use crate::stamp::Stamps;
+use proptest::prelude::*;
+use truetime::Timestamp;
+
+fn request(body: Body) -> Request {
+    let deadline = Timestamp::from_micros(7);
+    Request { group: GroupId(3), generation: 2, ballot: None, deadline, body }
+}
+
+fn read() -> Body {
+    let what =
+        ReadSet::Range { range: KeyRange { start: "a".into(), end: "b".into() }, max_rows: 5 };
+    locking(what)
+}
+
+fn locking(what: ReadSet) -> Body {
+    let (txn, age) = (TxnId::default(), Age::default());
+    Body::Read { txn, age, holds_locks: false, mode: LockMode::Shared, what }
+}
+
+fn commit() -> Body {
+    let (txn, age) = (TxnId::default(), Age::default());
+    let writes = vec![Write { key: "a".into(), value: None }];
+    Body::Commit { txn, age, holds_locks: false, writes, participants: Vec::new(), before: None }
+}
+
+fn reader() -> Term {
+    Term::Claim(Claim::reader(1, Columns::NONE))
+}
+
+fn changes(writes: Vec<u32>) -> Term {
+    Term::Changes(vec![Change { path: 1, columns: Columns::ALL, writes }])
+}
+
+fn decoded(body: Body, terms: Vec<Term>) -> Result<Call, Error> {
+    Call::decode(&Message::new(request(body), terms).encode()).expect("a message")
+}
+
+#[test]
+fn a_call_keeps_the_bytes_and_the_level_of_its_message() {
+    let txn = TxnId::default();
+    let stamps = || vec![Stamps { write: 0, places: vec![0] }];
+    let more = Term::MoreRanges(vec![KeyRange { start: "c".into(), end: "d".into() }]);
+    let prepare = Body::Prepare {
+        txn,
+        age: Age::default(),
+        holds_locks: true,
+        coordinator: GroupId(1),
+        writes: Vec::new(),
+        handover: None,
+    };
+    let size = ReadSet::Size(KeyRange::all());
+    for (body, terms) in [
+        (Body::Status, vec![]),
+        (read(), vec![]),
+        (read(), vec![Term::LockPage, Term::Backward, more, reader()]),
+        (Body::Snapshot { at: ReadAt::Exactly(Timestamp::MIN), what: size }, vec![]),
+        (commit(), vec![]),
+        (commit().with_stamps(Vec::new()), vec![]),
+        (commit().with_stamps(stamps()).with_absent(vec![0]), vec![changes(vec![0])]),
+        (prepare.clone(), vec![]),
+        (prepare.clone().with_stamps(stamps()), vec![]),
+        (prepare.with_absent(vec![0]), vec![]),
+        (Body::KeepAlive { txn }, vec![Term::Idle]),
+        (Body::Resolve { txn }, vec![Term::Cancel]),
+        (Body::Locks(KeyRange::all()), vec![]),
+        (Body::Locks(KeyRange::all()), vec![Term::ListClaims]),
+        (Body::Retain(COLLECT), vec![]),
+    ] {
+        let message = Message::new(request(body.clone()), terms.clone());
+        let call = decoded(body, terms).expect("the terms fit");
+        assert_eq!(call.operation.level(), message.level(), "{call:?}");
+        assert_eq!(call.operation.data_level(), message.base().data_level(), "{call:?}");
+        assert_eq!(call.into_message(), message);
+    }
+}
+
+#[test]
+fn operations_without_a_request_of_their_own_decode_as_themselves() {
+    assert_eq!(Operation::from(Body::Retain(COLLECT)), Operation::Collect);
+    let bytes = codec::encode(&NodeOperation::Readiness.into_message());
+    assert_eq!(NodeOperation::decode(&bytes), Ok(NodeOperation::Readiness));
+    let readiness = Readiness { shortcomings: vec!["one".into(), "two".into()] };
+    assert_eq!(Readiness::from_message(Ok(readiness.clone().into_message())), Ok(readiness));
+}
+
+#[test]
+fn an_older_program_reports_terms_as_newer() {
+    let plain = Message::from(request(read()));
+    assert_eq!(encode_for(&plain, 1), Ok(codec::encode(&request(read()))));
+    let message = Message::new(request(read()), vec![Term::Backward]);
+    assert_eq!(encode_for(&message, 4), Err(TooNew { needs: 5, reads: 4 }));
+    let bytes = encode_for(&message, 5).unwrap();
+    assert!(codec::decode::<Request>(&bytes).unwrap_err().is_newer());
+    let unknown_term = [&bytes[..bytes.len() - 1], &[99]].concat();
+    assert!(Call::decode(&unknown_term).unwrap_err().is_newer());
+}
+
+#[test]
+fn a_term_must_fit_its_body() {
+    let fits = |body, terms| {
+        let call = decoded(body, terms);
+        call.is_ok_and(|call| call.operation.writes().is_none_or(|writes| writes.check().is_ok()))
+    };
+    assert!(fits(read(), vec![reader()]) && fits(commit(), vec![changes(vec![0])]));
+    assert!(!fits(read(), vec![reader(), reader()]));
+    assert!(!fits(read(), vec![Term::Backward, Term::Backward]));
+    assert!(!fits(read(), vec![Term::Claim(Claim::EXCLUSIVE)]));
+    assert!(!fits(read(), vec![Term::Claim(Claim::APPEND)]));
+    assert!(!fits(read(), vec![Term::MoreRanges(vec![KeyRange::all()])]));
+    assert!(!fits(read(), vec![Term::Idle]) && !fits(commit(), vec![Term::Cancel]));
+    assert!(!fits(Body::Status, vec![Term::Backward]));
+    assert!(!fits(commit(), vec![changes(vec![1])]) && !fits(commit(), vec![changes(vec![0, 0])]));
+}
+
+#[test]
+fn terms_of_ranges_that_do_not_fit_are_refused() {
+    let range =
+        |start: &'static str, end: &'static str| KeyRange { start: start.into(), end: end.into() };
+    let first = |max_rows| ReadSet::Range { range: range("b", "d"), max_rows };
+    let more = |ranges: &[KeyRange]| vec![Term::MoreRanges(ranges.to_vec())];
+    let snapshot = Body::Snapshot { at: ReadAt::Exactly(Timestamp::MIN), what: first(1) };
+    let key = |n: usize| Key::from(format!("e{n:04}"));
+    let many: Vec<KeyRange> =
+        (0..=RANGES_MAX).map(|n| KeyRange { start: key(n), end: key(n + 1) }).collect();
+    assert!(decoded(locking(first(1)), more(&many[1..])).is_ok());
+    for (body, terms) in [
+        (Body::Status, vec![Term::Backward]),
+        (Body::SafeTime { what: first(1) }, vec![Term::Backward]),
+        (snapshot.clone(), vec![Term::Filter(Filter::default())]),
+        (locking(first(1)), vec![Term::Filter(Filter::new([(1, Test::Between(0, 0))]))]),
+        (snapshot, vec![Term::LockPage]),
+        (locking(ReadSet::Keys(Vec::new())), vec![Term::LockPage]),
+        (locking(first(0)), vec![Term::LockPage]),
+        (locking(first(1)), vec![Term::Backward, Term::Backward]),
+        (locking(first(1)), more(&[])),
+        (locking(first(1)), more(&[range("c", "e")])),
+        (locking(first(1)), more(&[range("f", "e")])),
+        (locking(first(1)), more(&[range("e", ""), range("f", "g")])),
+        (locking(first(1)), more(&many)),
+    ] {
+        let refused = decoded(body.clone(), terms.clone());
+        assert!(matches!(refused, Err(Error::InvalidArgument(_))), "{body:?} {terms:?}");
+    }
+}
+
+proptest! {
+    #[test]
+    fn arbitrary_terms_never_panic(terms in proptest::collection::vec(any::<u8>(), 0..40)) {
+        let _ = Call::decode(&[codec::encode_as(VERSION, &request(read())), terms].concat());
+    }
+}

@@ -1,0 +1,44 @@
+//! The client's way to the nodes.
+
+use futures::future::BoxFuture;
+use proto::level::NEWEST;
+use proto::operation::Call;
+use proto::request::Reply;
+use proto::universe::Descriptor;
+use proto::{Error, GroupId, NodeId};
+
+/// The answer to a call, or `None` as soon as it is known to be lost. The call may then still have
+/// been executed (X9). The future need not complete, because the router has its own time-out.
+pub type Sent = BoxFuture<'static, Option<Result<Reply, Error>>>;
+
+/// Delivers calls to nodes.
+pub trait Network: Send + Sync {
+    /// Sends a call and waits for its answer.
+    fn send(&self, node: NodeId, call: Call) -> Sent;
+    /// Sends a call and ignores the answer.
+    fn post(&self, node: NodeId, call: Call);
+    /// Whether a call to this node may have terms (X14, X15).
+    fn accepts_terms(&self, node: NodeId) -> bool;
+    /// The nodes that requests can be sent to. Never empty.
+    fn nodes(&self) -> Vec<NodeId>;
+    /// The node that is local to this client, if any. Requests that any replica can serve go to
+    /// this node first. The router measures the distance to the other nodes.
+    fn local(&self) -> Option<NodeId> {
+        None
+    }
+    /// Returns a group's known location without sending a request. `None` means that the group may
+    /// be on any node.
+    fn locate(&self, group: GroupId) -> Option<Descriptor> {
+        let _ = group;
+        None
+    }
+    /// The newest level that a node can read, or 0 if this is unknown because the node has not
+    /// replied to a request yet.
+    fn level(&self, node: NodeId) -> u32 {
+        let _ = node;
+        NEWEST
+    }
+    /// Called when all known replicas of a group have been tried without success. The transport
+    /// should then refresh its locations in the background.
+    fn lost(&self) {}
+}

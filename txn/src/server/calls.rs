@@ -1,0 +1,189 @@
+//! The entry of clients' operations into the transaction manager.
+
+use super::reads::LockedRead;
+use super::scans::Wanted;
+use super::tally::Cause;
+use super::{Effects, Manager, RequestId, coordinator, participant};
+use proto::claim::Claim;
+use proto::operation::{Commit, Operation, Prepare, Read, Writes};
+use proto::plant::{Plant, planted};
+use proto::request::ReplyBody;
+use proto::{Ballot, Error, KeyRange, TxnId};
+use truetime::{Interval, Timestamp};
+
+/// The maximum number of keys and ranges in a lock listing.
+const LISTED_MAX: usize = 1_000;
+
+/// What the leader knows about a call, besides its operation.
+#[derive(Clone, Copy)]
+struct Arrival {
+    now: Interval,
+    id: RequestId,
+    deadline: Timestamp,
+    /// The ballot that the client named (X12).
+    named: Option<Ballot>,
+    /// The leader's ballot.
+    ballot: Ballot,
+}
+
+impl Arrival {
+    fn is_current(&self) -> bool {
+        self.named == Some(self.ballot)
+    }
+
+    fn stale(&self) -> Error {
+        Error::StaleBallot { ballot: self.ballot }
+    }
+}
+
+/// The reply to an operation, or `None` if it follows later.
+type Early = Result<Option<ReplyBody>, Error>;
+
+impl Manager {
+    /// Handles a client's operation. `named` is the ballot that the client named (X12).
+    ///
+    /// The caller must first check the deadline. It must also check either that this replica is the
+    /// leader with a valid lease, or that the operation is a read at a timestamp and the replica has
+    /// a tablet. Afterwards it must run the scans that [`take_scans`](Self::take_scans) returns.
+    #[doc(hidden)]
+    pub fn call(
+        &mut self,
+        now: Interval,
+        id: RequestId,
+        (named, deadline): (Option<Ballot>, Timestamp),
+        operation: Operation,
+        out: &mut Effects,
+    ) {
+        let early = match (operation, self.serving()) {
+            (Operation::Snapshot { at, what }, _) => {
+                self.note_read(&what);
+                return self.on_snapshot(now, id, at, what.into(), deadline, out);
+            }
+            (Operation::SafeTime { what }, _) => {
+                Ok(Some(ReplyBody::SafeTime(self.safe_time(now, &Wanted::Plain(what)))))
+            }
+            (_, None) => Err(Error::NotLeader { hint: None }),
+            (operation, Some(ballot)) => {
+                self.call_leader(Arrival { now, id, deadline, named, ballot }, operation, out)
+            }
+        };
+        out.reply.extend(early.transpose().map(|answer| (id, answer)));
+    }
+
+    fn call_leader(&mut self, arrival: Arrival, operation: Operation, out: &mut Effects) -> Early {
+        let Arrival { now, id, .. } = arrival;
+        match operation {
+            Operation::Read(read) => self.begin_read(arrival, read, out)?,
+            Operation::Prepare(prepare) => self.begin_prepare(arrival, prepare, out)?,
+            Operation::Commit(commit) => self.begin_commit(arrival, commit, out)?,
+            Operation::Rollback { txn } => {
+                self.on_rollback(now, txn, out);
+                return Ok(Some(ReplyBody::Done));
+            }
+            Operation::KeepAlive { txn, is_idle } => {
+                self.check_locks_kept(arrival, txn)?;
+                let answer = self.touch(now, txn, true).map(|()| ReplyBody::Done);
+                out.reply.push((id, answer));
+                self.set_idle(now, txn, is_idle, out);
+            }
+            Operation::Resolve { txn, cancels } => self.on_resolve(now, id, txn, cancels, out),
+            Operation::Copy(part) => self.on_copy(now, id, part, out),
+            Operation::Copied(range) => {
+                let (fragment, progress) = self.holdings().begun(&range);
+                return Ok(Some(ReplyBody::Copied(fragment, progress)));
+            }
+            Operation::Retain(retention) => self.on_retain(id, retention, out),
+            Operation::Collect => self.on_collect(now, id, out),
+            Operation::Locks { range, lists_claims } => {
+                return Ok(self.list_locks(&range, lists_claims));
+            }
+            Operation::Snapshot { .. }
+            | Operation::SafeTime { .. }
+            | Operation::Status
+            | Operation::Members(_)
+            | Operation::Transfer { .. } => {
+                return Err(Error::InvalidArgument("this request goes to the Paxos group".into()));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Fails if an attempt took its locks under another leader (X3).
+    fn check_locks_kept(&mut self, arrival: Arrival, txn: TxnId) -> Result<(), Error> {
+        if arrival.is_current() || planted(Plant::ReadLocksSurvive) {
+            return Ok(());
+        }
+        self.count_abort(txn, Cause::LeaderChange);
+        Err(Error::aborted("the group changed its leader; read locks are gone"))
+    }
+
+    fn begin_read(&mut self, arrival: Arrival, read: Read, out: &mut Effects) -> Result<(), Error> {
+        let Arrival { now, id, deadline, named, .. } = arrival;
+        let Read { txn, age, holds_locks, claim, what } = read;
+        if holds_locks {
+            self.check_locks_kept(arrival, txn)?;
+        }
+        if named.is_some() && !arrival.is_current() && !planted(Plant::ReadLocksSurvive) {
+            return Err(arrival.stale());
+        }
+        self.note_read(&what);
+        let what = what.into();
+        let read = LockedRead { id, age, holds_locks, what, claim, deadline, stale: None };
+        self.on_read(now, txn, read, out);
+        Ok(())
+    }
+
+    fn begin_prepare(
+        &mut self,
+        arrival: Arrival,
+        prepare: Prepare,
+        out: &mut Effects,
+    ) -> Result<(), Error> {
+        let Arrival { now, id, .. } = arrival;
+        let Prepare { txn, age, holds_locks, coordinator, writes, handover } = prepare;
+        let absent = writes.check()?;
+        if !holds_locks && !arrival.is_current() {
+            return Err(arrival.stale());
+        }
+        let Writes { rows: writes, stamps, changes, .. } = writes;
+        self.note_writes(now, &writes);
+        let preparing = participant::Preparing {
+            id,
+            age,
+            coordinator,
+            writes,
+            stamps,
+            absent,
+            changes,
+            handover,
+        };
+        self.on_prepare(now, txn, holds_locks, arrival.is_current(), preparing, out);
+        Ok(())
+    }
+
+    fn begin_commit(
+        &mut self,
+        arrival: Arrival,
+        commit: Commit,
+        out: &mut Effects,
+    ) -> Result<(), Error> {
+        let Arrival { now, id, .. } = arrival;
+        let Commit { txn, age, holds_locks, writes, participants, before, is_stamped: _ } = commit;
+        let absent = writes.check()?;
+        let Writes { rows: writes, stamps, changes, .. } = writes;
+        self.note_writes(now, &writes);
+        let commit =
+            coordinator::Commit { id, age, writes, stamps, absent, changes, participants, before };
+        self.on_commit(now, txn, holds_locks, arrival.is_current(), commit, out);
+        Ok(())
+    }
+
+    fn list_locks(&self, range: &KeyRange, lists_claims: bool) -> Option<ReplyBody> {
+        let locks = &self.leading.as_ref()?.locks;
+        Some(ReplyBody::Locks(if lists_claims {
+            locks.list_as(range, LISTED_MAX, Claim::to_text)
+        } else {
+            locks.list(range, LISTED_MAX)
+        }))
+    }
+}
