@@ -7,7 +7,7 @@
 use super::locks::Ticket;
 use super::reads::Purpose;
 use super::tally::Cause;
-use super::{Effects, Manager, ReadJob, ReadTag, Then};
+use super::{Effects, Leader, ReadJob, ReadTag, Then};
 use proto::plant::{Plant, planted};
 use proto::request::{Found, ReadSet};
 use proto::{Error, Key, Span, TxnId};
@@ -17,7 +17,7 @@ use truetime::{Interval, Timestamp};
 /// first. That attempt finds the row, or inserts the key if the row is gone by then.
 const TAKEN: &str = "a key that must have no row has one";
 
-impl Manager {
+impl Leader<'_> {
     /// Starts reading the keys that must have no rows, once the transaction holds its locks. `then`
     /// is the transaction's next step. If there are no such keys, `then` is returned to the caller.
     /// Otherwise it is stored until [`absent_read`](Self::absent_read) receives the result.
@@ -35,12 +35,11 @@ impl Manager {
         let unapplied = self.unapplied_in(|| keys.iter().cloned().map(Span::Key).collect());
         let what = ReadSet::Keys(keys);
         let tablet = self.reads.tablet();
-        let leading = self.leading.as_mut()?;
-        leading.waiting.insert((txn, ticket), then);
+        self.leading.waiting.insert((txn, ticket), then);
         let tag = ReadTag {
             purpose: Purpose::Check(ticket),
             txn: Some(txn),
-            ballot: leading.ballot,
+            ballot: self.leading.ballot,
             at: Timestamp::MAX,
             ahead: Timestamp::MIN,
             tablet,
@@ -54,7 +53,7 @@ impl Manager {
             Then::Read(_) => Vec::new(),
             Then::Prepare(preparing) => preparing.absent.clone(),
             Then::Decide => {
-                let deciding = self.leading.as_ref().and_then(|leading| leading.deciding.get(&txn));
+                let deciding = self.leading.deciding.get(&txn);
                 deciding.map(|deciding| deciding.absent().to_vec()).unwrap_or_default()
             }
         }
@@ -72,10 +71,10 @@ impl Manager {
         let Some(txn) = tag.txn else { return };
         // Ignore a result from an earlier ballot. Tickets restart with each ballot, so its ticket
         // could now belong to another request.
-        let Some(leading) = self.leading.as_mut().filter(|l| l.ballot == tag.ballot) else {
+        if self.leading.ballot != tag.ballot {
             return;
-        };
-        let Some(then) = leading.waiting.remove(&(txn, ticket)) else { return }; // it was aborted
+        }
+        let Some(then) = self.leading.waiting.remove(&(txn, ticket)) else { return }; // it was aborted
         if tag.tablet != self.reads.tablet() {
             // Part of the tablet was dropped during the read, so the result is invalid. Read again.
             // The group still holds these keys, because locked keys cannot move.

@@ -4,8 +4,8 @@ use super::participant::writes_at;
 use super::{Effects, Holdings, Manager};
 use proto::command::{CommitRecord, PrepareRecord, Retention};
 use proto::keys::Write;
-use proto::peer::PeerBody;
-use proto::plant::{Plant, planted};
+use proto::peer::{PeerBody, PeerMessage};
+use proto::plant::{Fault, has_fault};
 use proto::request::Outcome;
 use proto::stamp::Stamps;
 use proto::{Command, GroupId, KeyRange, TxnId};
@@ -114,7 +114,7 @@ impl Manager {
             }
         };
         self.serve_reads(now, out);
-        self.answer_reading(now, out);
+        self.as_leader(|leader| leader.answer_reading(now, out));
         changes
     }
 
@@ -128,7 +128,7 @@ impl Manager {
 
     fn apply_prepare(&mut self, record: PrepareRecord, out: &mut Effects) -> StateChange {
         self.replicated.prepared.insert(record.txn, record.clone());
-        self.prepared(&record, out);
+        self.as_leader(|leader| leader.prepared(&record, out));
         StateChange::Prepared(record)
     }
 
@@ -145,12 +145,14 @@ impl Manager {
             participants,
         };
         let mut changes = Vec::new();
-        if !planted(Plant::OutcomeForgotten) {
+        if !has_fault(Fault::OutcomeForgotten) {
             changes.push(self.record(record.txn, outcome));
         }
-        self.drop_unapplied(&record.writes, record.timestamp);
-        self.committed(now, &record, out);
-        self.unlock(now, record.txn, out);
+        self.as_leader(|leader| {
+            leader.drop_unapplied(&record.writes, record.timestamp);
+            leader.committed(now, &record, out);
+            leader.unlock(now, record.txn, out);
+        });
         let at = record.timestamp;
         changes.extend(record.writes.into_iter().map(|write| StateChange::Version { write, at }));
         changes
@@ -164,8 +166,14 @@ impl Manager {
         participants: Vec<GroupId>,
         out: &mut Effects,
     ) -> Vec<StateChange> {
-        self.aborted(txn, &participants, out);
-        self.unlock(now, txn, out);
+        // Every replica tells the participants, so they need not wait for a new leader.
+        let (from, body) = (self.group, PeerBody::Decided(Outcome::Aborted));
+        let told = participants.iter().map(|to| PeerMessage { from, to: *to, txn, body });
+        out.send.extend(told);
+        self.as_leader(|leader| {
+            leader.aborted(txn, &participants, out);
+            leader.unlock(now, txn, out);
+        });
         vec![
             self.record(
                 txn,
@@ -202,14 +210,14 @@ impl Manager {
                 prepared.timestamp
             );
             let writes = writes_at(&prepared, stamps.as_ref(), at);
-            self.drop_unapplied(&writes, at);
+            self.as_leader(|leader| leader.drop_unapplied(&writes, at));
             changes.extend(self.apply_handover(&prepared, at));
             changes.extend(writes.into_iter().map(|write| StateChange::Version { write, at }));
         }
-        if self.leading.is_some() {
-            out.send.push(self.to(prepared.coordinator, txn, PeerBody::Acknowledged));
-            self.unlock(now, txn, out);
-        }
+        self.as_leader(|leader| {
+            out.send.push(leader.to(prepared.coordinator, txn, PeerBody::Acknowledged));
+            leader.unlock(now, txn, out);
+        });
         changes
     }
 }

@@ -3,7 +3,7 @@
 use super::reads::LockedRead;
 use super::scans::Wanted;
 use super::tally::Cause;
-use super::{Effects, Manager, RequestId, coordinator, participant};
+use super::{Effects, Leader, Manager, RequestId, coordinator, participant};
 use proto::claim::Claim;
 use proto::operation::{Commit, Operation, Prepare, Read, Writes};
 use proto::plant::{Plant, planted};
@@ -54,23 +54,28 @@ impl Manager {
         operation: Operation,
         out: &mut Effects,
     ) {
-        let early = match (operation, self.serving()) {
-            (Operation::Snapshot { at, what }, _) => {
-                self.note_read(&what);
+        let early = match operation {
+            Operation::Snapshot { at, what } => {
+                self.usage.note_read(&what);
                 return self.on_snapshot(now, id, at, what.into(), deadline, out);
             }
-            (Operation::SafeTime { what }, _) => {
+            Operation::SafeTime { what } => {
                 Ok(Some(ReplyBody::SafeTime(self.safe_time(now, &Wanted::Plain(what)))))
             }
-            (_, None) => Err(Error::NotLeader { hint: None }),
-            (operation, Some(ballot)) => {
-                self.call_leader(Arrival { now, id, deadline, named, ballot }, operation, out)
-            }
+            operation => match self.leader() {
+                Some(mut leader) => {
+                    let ballot = leader.leading.ballot;
+                    leader.call(Arrival { now, id, deadline, named, ballot }, operation, out)
+                }
+                None => Err(Error::NotLeader { hint: None }),
+            },
         };
         out.reply.extend(early.transpose().map(|answer| (id, answer)));
     }
+}
 
-    fn call_leader(&mut self, arrival: Arrival, operation: Operation, out: &mut Effects) -> Early {
+impl Leader<'_> {
+    fn call(&mut self, arrival: Arrival, operation: Operation, out: &mut Effects) -> Early {
         let Arrival { now, id, .. } = arrival;
         match operation {
             Operation::Read(read) => self.begin_read(arrival, read, out)?,
@@ -89,13 +94,13 @@ impl Manager {
             Operation::Resolve { txn, cancels } => self.on_resolve(now, id, txn, cancels, out),
             Operation::Copy(part) => self.on_copy(now, id, part, out),
             Operation::Copied(range) => {
-                let (fragment, progress) = self.holdings().begun(&range);
+                let (fragment, progress) = self.holdings.begun(&range);
                 return Ok(Some(ReplyBody::Copied(fragment, progress)));
             }
             Operation::Retain(retention) => self.on_retain(id, retention, out),
             Operation::Collect => self.on_collect(now, id, out),
             Operation::Locks { range, lists_claims } => {
-                return Ok(self.list_locks(&range, lists_claims));
+                return Ok(Some(self.list_locks(&range, lists_claims)));
             }
             Operation::Snapshot { .. }
             | Operation::SafeTime { .. }
@@ -126,7 +131,7 @@ impl Manager {
         if named.is_some() && !arrival.is_current() && !planted(Plant::ReadLocksSurvive) {
             return Err(arrival.stale());
         }
-        self.note_read(&what);
+        self.usage.note_read(&what);
         let what = what.into();
         let read = LockedRead { id, age, holds_locks, what, claim, deadline, stale: None };
         self.on_read(now, txn, read, out);
@@ -146,7 +151,7 @@ impl Manager {
             return Err(arrival.stale());
         }
         let Writes { rows: writes, stamps, changes, .. } = writes;
-        self.note_writes(now, &writes);
+        self.usage.note_writes(now, &writes);
         let preparing = participant::Preparing {
             id,
             age,
@@ -171,19 +176,19 @@ impl Manager {
         let Commit { txn, age, holds_locks, writes, participants, before, is_stamped: _ } = commit;
         let absent = writes.check()?;
         let Writes { rows: writes, stamps, changes, .. } = writes;
-        self.note_writes(now, &writes);
+        self.usage.note_writes(now, &writes);
         let commit =
             coordinator::Commit { id, age, writes, stamps, absent, changes, participants, before };
         self.on_commit(now, txn, holds_locks, arrival.is_current(), commit, out);
         Ok(())
     }
 
-    fn list_locks(&self, range: &KeyRange, lists_claims: bool) -> Option<ReplyBody> {
-        let locks = &self.leading.as_ref()?.locks;
-        Some(ReplyBody::Locks(if lists_claims {
+    fn list_locks(&self, range: &KeyRange, lists_claims: bool) -> ReplyBody {
+        let locks = &self.leading.locks;
+        ReplyBody::Locks(if lists_claims {
             locks.list_as(range, LISTED_MAX, Claim::to_text)
         } else {
             locks.list(range, LISTED_MAX)
-        }))
+        })
     }
 }

@@ -3,7 +3,7 @@
 use super::early_release::Asked;
 use super::locks::Mode;
 use super::tally::Cause;
-use super::{Effects, Manager, RequestId, Then, claimed, tickets_of, written};
+use super::{Effects, Leader, RequestId, Then, claimed, tickets_of, written};
 use bytes::Bytes;
 use proto::claim::Change;
 use proto::command::CommitRecord;
@@ -166,7 +166,7 @@ impl Deciding {
     }
 }
 
-impl Manager {
+impl Leader<'_> {
     pub(super) fn on_commit(
         &mut self,
         now: Interval,
@@ -192,13 +192,13 @@ impl Manager {
         {
             return;
         }
-        let Some(leading) = &mut self.leading else { return };
-        if let Some(requested) = leading.deciding.get_mut(&txn).and_then(|d| d.commit.as_mut()) {
+        if let Some(requested) = self.leading.deciding.get_mut(&txn).and_then(|d| d.commit.as_mut())
+        {
             requested.ids.push(id);
             return;
         }
         if !current && !holds_locks {
-            out.reply.push((id, Err(Error::StaleBallot { ballot: leading.ballot })));
+            out.reply.push((id, Err(Error::StaleBallot { ballot: self.leading.ballot })));
             return;
         }
         let lost = holds_locks && !current && !planted(Plant::ReadLocksSurvive);
@@ -217,13 +217,12 @@ impl Manager {
         if lost || late {
             self.count_abort(txn, if lost { Cause::LeaderChange } else { Cause::SchemaChange });
         }
-        let Some(leading) = &mut self.leading else { return };
-        let deciding = leading.deciding.entry(txn).or_insert_with(|| Deciding::new(now));
+        let deciding = self.leading.deciding.entry(txn).or_insert_with(|| Deciding::new(now));
         // Lock keys that contain the commit timestamp in `Append` mode, which other commits can
         // share. Their keys cannot collide, because this group gives each transaction a different
         // timestamp.
-        let spans = written(&writes, &stamps, leading.s_max.next(), Mode::Append);
-        let spans = claimed(&leading.locks, txn, spans, &changes);
+        let spans = written(&writes, &stamps, self.leading.s_max.next(), Mode::Append);
+        let spans = claimed(&self.leading.locks, txn, spans, &changes);
         deciding.commit = Some(Requested {
             ids: vec![id],
             arrived: now,
@@ -250,11 +249,10 @@ impl Manager {
             // The request was refused before anything was decided. Forget it, so that the client
             // may send the same commit again.
             Err(error) => {
-                let Some(leading) = &mut self.leading else { return };
-                if let Some(deciding) = leading.deciding.get_mut(&txn) {
+                if let Some(deciding) = self.leading.deciding.get_mut(&txn) {
                     deciding.commit = None;
                     if deciding.prepared.is_empty() && deciding.resolvers.is_empty() {
-                        leading.deciding.remove(&txn);
+                        self.leading.deciding.remove(&txn);
                     }
                 }
                 out.reply.push((id, Err(error)));
@@ -263,14 +261,13 @@ impl Manager {
     }
 
     pub(super) fn locked_decide(&mut self, now: Interval, txn: TxnId, out: &mut Effects) {
-        let asked = self.leading.as_ref().and_then(|l| l.deciding.get(&txn)?.commit.as_ref());
+        let asked = self.leading.deciding.get(&txn).and_then(|deciding| deciding.commit.as_ref());
         if let Some(Err(moved)) = asked.map(|commit| self.holds_all(&commit.writes, &commit.stamps))
         {
             self.count_abort(txn, Cause::Moved);
             return self.doom(now, txn, moved, out);
         }
-        let Some(leading) = &mut self.leading else { return };
-        if let Some(commit) = leading.deciding.get_mut(&txn).and_then(|d| d.commit.as_mut()) {
+        if let Some(commit) = self.leading.deciding.get_mut(&txn).and_then(|d| d.commit.as_mut()) {
             commit.locked = true;
             commit.step_times.locked = now.latest();
         }
@@ -292,8 +289,7 @@ impl Manager {
         if self.promised(txn) {
             return; // this group is a participant: a faulty client named two coordinators
         }
-        let Some(leading) = &mut self.leading else { return };
-        let deciding = leading.deciding.entry(txn).or_insert_with(|| Deciding::new(now));
+        let deciding = self.leading.deciding.entry(txn).or_insert_with(|| Deciding::new(now));
         let known = deciding.prepared.entry(from).or_insert(ready);
         known.until = known.until.max(ready.until); // messages may arrive out of order
         self.decide(now, txn, out);
@@ -309,8 +305,7 @@ impl Manager {
         if self.outcome(txn).is_some() || self.promised(txn) {
             return;
         }
-        let Some(leading) = &mut self.leading else { return };
-        leading.deciding.entry(txn).or_insert_with(|| Deciding::new(now));
+        self.leading.deciding.entry(txn).or_insert_with(|| Deciding::new(now));
         self.abort_deciding(now, txn, &format!("{from} refused to prepare"), out);
     }
 
@@ -331,8 +326,7 @@ impl Manager {
         {
             return;
         }
-        let Some(leading) = &mut self.leading else { return };
-        let deciding = leading.deciding.entry(txn).or_insert_with(|| Deciding::new(now));
+        let deciding = self.leading.deciding.entry(txn).or_insert_with(|| Deciding::new(now));
         if cancels && deciding.proposed && has_fault(Fault::CancelAssumed) {
             return out.reply.push((id, Ok(ReplyBody::Outcome(Outcome::Aborted))));
         }
@@ -360,11 +354,10 @@ impl Manager {
     }
 
     pub(super) fn on_acknowledged(&mut self, from: GroupId, txn: TxnId) {
-        let Some(leading) = &mut self.leading else { return };
-        if let Some(participants) = leading.unacknowledged.get_mut(&txn) {
+        if let Some(participants) = self.leading.unacknowledged.get_mut(&txn) {
             participants.remove(&from);
             if participants.is_empty() {
-                leading.unacknowledged.remove(&txn);
+                self.leading.unacknowledged.remove(&txn);
             }
         }
     }
@@ -372,8 +365,7 @@ impl Manager {
     /// Chooses the commit timestamp and proposes the commit record, if the transaction has its
     /// locks here and all participants are ready (X7).
     fn decide(&mut self, now: Interval, txn: TxnId, out: &mut Effects) {
-        let Some(leading) = &self.leading else { return };
-        let Some(deciding) = leading.deciding.get(&txn).filter(|d| d.ready()) else { return };
+        let Some(deciding) = self.leading.deciding.get(&txn).filter(|d| d.ready()) else { return };
         let Some(commit) = &deciding.commit else { return };
         let ready = || commit.participants.iter().filter_map(|g| deciding.prepared.get(g));
         let prepared = ready().map(|ready| ready.at).max().unwrap_or_default();
@@ -388,11 +380,12 @@ impl Manager {
         let at_least = prepared.max(arrived.next());
         // S1: abort if the commit timestamp cannot be below `before`. Waiting would not help,
         // because `s_max` only grows.
-        if commit.before.is_some_and(|before| leading.s_max.next().max(at_least) >= before) {
+        if commit.before.is_some_and(|before| self.leading.s_max.next().max(at_least) >= before) {
             self.count_abort(txn, Cause::SchemaChange);
             return self.abort_deciding(now, txn, TOO_LATE, out);
         }
-        if let Some(until) = until.filter(|until| leading.s_max.next().max(at_least) > *until) {
+        if let Some(until) = until.filter(|until| self.leading.s_max.next().max(at_least) > *until)
+        {
             if now.before(until.plus_micros(self.round_trip_us)) {
                 return; // a longer promise may be on its way
             }
@@ -401,14 +394,13 @@ impl Manager {
             return self.abort_deciding(now, txn, why, out);
         }
         let Some(timestamp) = self.assign(now, at_least) else { return };
-        let Some(leading) = &mut self.leading else { return };
-        assert!(leading.locks.knows(txn), "X3: {txn} decides without its locks");
-        let Some(deciding) = leading.deciding.get_mut(&txn) else { return };
+        assert!(self.leading.locks.knows(txn), "X3: {txn} decides without its locks");
+        let Some(deciding) = self.leading.deciding.get_mut(&txn) else { return };
         let Some(commit) = &mut deciding.commit else { return };
         deciding.proposed = true;
         commit.step_times.decided = now.latest();
-        leading.locks.make_immune(txn);
-        leading.active.remove(&txn);
+        self.leading.locks.make_immune(txn);
+        self.leading.active.remove(&txn);
         let mut writes = std::mem::take(&mut commit.writes);
         stamp::fill(&mut writes, &commit.stamps, timestamp); // C3
         let logged = commit.participants.iter().map(|g| (*g, deciding.prepared[g]));
@@ -419,9 +411,8 @@ impl Manager {
 
     /// Decides transactions that waited for the lease to be renewed.
     pub(super) fn decide_ready(&mut self, now: Interval, out: &mut Effects) {
-        let Some(leading) = &self.leading else { return };
         let ready: Vec<TxnId> =
-            leading.deciding.iter().filter(|(_, d)| d.ready()).map(|(txn, _)| *txn).collect();
+            self.leading.deciding.iter().filter(|(_, d)| d.ready()).map(|(txn, _)| *txn).collect();
         for txn in ready {
             self.decide(now, txn, out);
         }
@@ -432,8 +423,8 @@ impl Manager {
         let grace_us = self.config.commit_grace_ms * 1_000 + 4 * self.round_trip_us;
         let grace = now.earliest().minus_micros(grace_us);
         let late = |d: &Deciding| d.since < silent || (d.commit.is_none() && d.since < grace);
-        let Some(leading) = &self.leading else { return };
-        let expired: Vec<TxnId> = leading
+        let expired: Vec<TxnId> = self
+            .leading
             .deciding
             .iter()
             .filter(|(_, d)| !d.proposed && (d.doomed.is_some() || late(d)))
@@ -462,8 +453,9 @@ impl Manager {
     /// Like [`abort_deciding`](Self::abort_deciding), but takes the error to send to the client.
     /// This is either `Aborted` or `Moved`, which also implies an abort.
     fn doom(&mut self, now: Interval, txn: TxnId, why: Error, out: &mut Effects) {
-        let Some(leading) = &mut self.leading else { return };
-        let Some(deciding) = leading.deciding.get_mut(&txn).filter(|d| !d.proposed) else { return };
+        let Some(deciding) = self.leading.deciding.get_mut(&txn).filter(|d| !d.proposed) else {
+            return;
+        };
         // Mark the transaction now, because its locks may be gone. It must not commit, even if the
         // abort cannot be proposed yet.
         deciding.doomed.get_or_insert_with(|| why.clone());
@@ -475,17 +467,16 @@ impl Manager {
         // leader rejects any commit that names this ballot. In all other cases the client may
         // resend its commit to a later leader, which must find the abort in the log.
         let requested = deciding.commit.is_some();
-        if alone && requested && leading.active.get(&txn).is_some_and(|a| a.wounded) {
+        if alone && requested && self.leading.active.get(&txn).is_some_and(|a| a.wounded) {
             let requests = deciding.requests();
-            leading.deciding.remove(&txn);
+            self.leading.deciding.remove(&txn);
             for id in requests {
                 out.reply.push((id, Err(why.clone())));
             }
             return;
         }
         let Some(at) = self.assign(now, Timestamp::MIN) else { return }; // the next tick retries
-        let Some(leading) = &mut self.leading else { return };
-        if let Some(deciding) = leading.deciding.get_mut(&txn) {
+        if let Some(deciding) = self.leading.deciding.get_mut(&txn) {
             deciding.proposed = true;
         }
         let participants = participants.into_iter().collect();
@@ -495,11 +486,10 @@ impl Manager {
 
     /// Releases a transaction's locks once its abort has been proposed.
     fn release_undecided(&mut self, now: Interval, txn: TxnId, out: &mut Effects) {
-        let Some(leading) = &mut self.leading else { return };
-        let waiting = leading.waiting.range(tickets_of(txn));
+        let waiting = self.leading.waiting.range(tickets_of(txn));
         let deciding = waiting.filter(|(_, then)| matches!(then, Then::Decide));
         for key in deciding.map(|(key, _)| *key).collect::<Vec<_>>() {
-            leading.waiting.remove(&key);
+            self.leading.waiting.remove(&key);
         }
         self.give_up(now, txn, "the transaction was aborted", out);
     }
@@ -507,12 +497,8 @@ impl Manager {
     /// Answers the client, once the commit record is applied. Also tells the participants, unless
     /// they were told when the record was chosen.
     pub(super) fn committed(&mut self, now: Interval, record: &CommitRecord, out: &mut Effects) {
-        if self.leading.is_none() {
-            return;
-        }
         self.tell_participants(record, out);
-        let Some(leading) = &mut self.leading else { return };
-        let Some(deciding) = leading.deciding.remove(&record.txn) else { return };
+        let Some(deciding) = self.leading.deciding.remove(&record.txn) else { return };
         let certificate = deciding.commit.as_ref().map(|commit| {
             Box::new(Certificate {
                 txn: record.txn,
@@ -522,7 +508,7 @@ impl Manager {
                 waited: now,
                 provenance: Provenance::default(),
                 group: self.group,
-                ballot: leading.ballot,
+                ballot: self.leading.ballot,
                 timing: commit.step_times.timing(commit.arrived, record.timestamp, now),
                 seal: Bytes::new(),
             })
@@ -537,16 +523,12 @@ impl Manager {
         }
     }
 
-    /// Tells the participants and the client, once the abort is applied.
+    /// Tells the client, once the abort is applied.
     pub(super) fn aborted(&mut self, txn: TxnId, participants: &[GroupId], out: &mut Effects) {
-        for group in participants {
-            out.send.push(self.to(*group, txn, PeerBody::Decided(Outcome::Aborted)));
-        }
-        let Some(leading) = &mut self.leading else { return };
         if !participants.is_empty() {
-            leading.unacknowledged.insert(txn, participants.iter().copied().collect());
+            self.leading.unacknowledged.insert(txn, participants.iter().copied().collect());
         }
-        let Some(deciding) = leading.deciding.remove(&txn) else { return };
+        let Some(deciding) = self.leading.deciding.remove(&txn) else { return };
         let why = deciding.doomed;
         let why = why.unwrap_or_else(|| Error::aborted("the coordinator aborted the transaction"));
         for id in deciding.commit.iter().flat_map(|commit| commit.ids.iter()) {

@@ -27,7 +27,7 @@ use super::coordinator::TOO_LATE;
 use super::participant::writes_at;
 use super::reads::Unapplied;
 use super::tally::Cause;
-use super::{Effects, Leading, Manager, RequestId};
+use super::{Effects, Leader, Leading, Manager, RequestId};
 use proto::command::CommitRecord;
 use proto::keys::{Span, Write};
 use proto::peer::{PeerBody, PeerMessage};
@@ -92,10 +92,15 @@ impl Manager {
     /// Handles a chosen command. The command takes effect later, through [`apply`](Self::apply),
     /// when its timestamp has passed. The leader calls this in slot order.
     pub fn chosen(&mut self, now: Interval, command: &Command, out: &mut Effects) {
-        let Some(leading) = &mut self.leading else { return };
+        self.as_leader(|leader| leader.chosen(now, command, out));
+    }
+}
+
+impl Leader<'_> {
+    fn chosen(&mut self, now: Interval, command: &Command, out: &mut Effects) {
         match command {
             Command::Commit(record) => {
-                if let Some(deciding) = leading.deciding.get_mut(&record.txn) {
+                if let Some(deciding) = self.leading.deciding.get_mut(&record.txn) {
                     deciding.chosen(now);
                 }
                 if self.config.early_release {
@@ -131,32 +136,29 @@ impl Manager {
         if now.after(at) {
             return;
         }
-        let Some(leading) = &mut self.leading else { return };
         for write in writes {
             let unapplied = Unapplied { write: write.clone(), at };
-            leading.unapplied.insert(write.key.clone(), unapplied);
+            self.leading.unapplied.insert(write.key.clone(), unapplied);
         }
         self.unlock(now, txn, out);
     }
 
     /// Removes writes from `Leading::unapplied`, because they are in the tablet now.
     pub(super) fn drop_unapplied(&mut self, writes: &[Write], at: Timestamp) {
-        let Some(leading) = &mut self.leading else { return };
         for write in writes {
-            if leading.unapplied.get(&write.key).is_some_and(|newest| newest.at == at) {
-                leading.unapplied.remove(&write.key);
+            if self.leading.unapplied.get(&write.key).is_some_and(|newest| newest.at == at) {
+                self.leading.unapplied.remove(&write.key);
             }
         }
     }
 
     /// The chosen writes that a locking read must see in addition to the stored versions.
     pub(super) fn unapplied_in(&self, spans: impl FnOnce() -> Vec<Span>) -> Vec<Unapplied> {
-        let Some(leading) = &self.leading else { return Vec::new() };
-        if leading.unapplied.is_empty() {
+        if self.leading.unapplied.is_empty() {
             return Vec::new();
         }
         let spans: BTreeSet<Span> = spans().into_iter().collect();
-        spans.iter().flat_map(|span| leading.unapplied_in(span)).cloned().collect()
+        spans.iter().flat_map(|span| self.leading.unapplied_in(span)).cloned().collect()
     }
 
     /// Tells the participants that the commit is chosen, so that they can log the decision now. A
@@ -164,8 +166,7 @@ impl Manager {
     /// function sends the message once, and housekeeping resends it until it is acknowledged.
     pub(super) fn tell_participants(&mut self, record: &CommitRecord, out: &mut Effects) {
         let logged: BTreeSet<GroupId> = record.participants.iter().map(|(g, _)| *g).collect();
-        let Some(leading) = &mut self.leading else { return };
-        let deciding = leading.deciding.get_mut(&record.txn);
+        let deciding = self.leading.deciding.get_mut(&record.txn);
         let mut told = logged.clone();
         if let Some(deciding) = deciding {
             if !deciding.tell() {
@@ -180,7 +181,7 @@ impl Manager {
             out.send.push(PeerMessage { from: self.group, to, txn: record.txn, body });
         }
         if !logged.is_empty() {
-            leading.unacknowledged.insert(record.txn, logged);
+            self.leading.unacknowledged.insert(record.txn, logged);
         }
     }
 
@@ -198,11 +199,8 @@ impl Manager {
         before: Option<Timestamp>,
         out: &mut Effects,
     ) -> Result<(), Error> {
-        let Some(leading) = &mut self.leading else {
-            return Err(Error::NotLeader { hint: None });
-        };
-        let read = leading.locks.spans_besides(txn, &BTreeSet::new());
-        let seen = read.iter().flat_map(|span| leading.unapplied_in(span));
+        let read = self.leading.locks.spans_besides(txn, &BTreeSet::new());
+        let seen = read.iter().flat_map(|span| self.leading.unapplied_in(span));
         let seen = seen.map(|unapplied| unapplied.at).max().unwrap_or_default();
         let timestamp = now.latest().max(seen);
         if before.is_some_and(|before| timestamp >= before) {
@@ -210,11 +208,11 @@ impl Manager {
             self.give_up(now, txn, TOO_LATE, out);
             return Err(Error::aborted(TOO_LATE));
         }
-        if timestamp >= leading.lease_end {
+        if timestamp >= self.leading.lease_end {
             return Err(Error::ResourceExhausted("the lease is being renewed".into()));
         }
-        leading.s_max = leading.s_max.max(timestamp);
-        leading.reading.push(ReadingCommit {
+        self.leading.s_max = self.leading.s_max.max(timestamp);
+        self.leading.reading.push(ReadingCommit {
             txn,
             asked: vec![(id, Asked::Commit)],
             timestamp,
@@ -237,12 +235,11 @@ impl Manager {
         out: &mut Effects,
     ) -> bool {
         let group = self.group;
-        let Some(leading) = &mut self.leading else { return false };
-        if let Some(waiting) = leading.reading.iter_mut().find(|commit| commit.txn == txn) {
+        if let Some(waiting) = self.leading.reading.iter_mut().find(|commit| commit.txn == txn) {
             waiting.asked.push((id, asked));
             return true;
         }
-        let Some(at) = leading.active.get(&txn).and_then(|ended| ended.read_at) else {
+        let Some(at) = self.leading.active.get(&txn).and_then(|ended| ended.read_at) else {
             return false;
         };
         out.reply.push((id, Ok(asked.answer(at, group))));
@@ -252,9 +249,8 @@ impl Manager {
     /// Replies to read-only commits once the timestamps of the rows they read have passed.
     pub(super) fn answer_reading(&mut self, now: Interval, out: &mut Effects) {
         let group = self.group;
-        let Some(leading) = &mut self.leading else { return };
         let planted = planted(Plant::EarlyReleaseWithoutWait);
-        leading.reading.retain(|commit| {
+        self.leading.reading.retain(|commit| {
             let passed = now.after(commit.seen) || planted;
             if passed {
                 let asked = commit.asked.iter();

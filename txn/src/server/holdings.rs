@@ -18,7 +18,7 @@
 
 use super::participant::Preparing;
 use super::scans::Wanted;
-use super::{Effects, Manager, RequestId, StateChange};
+use super::{Effects, Leader, Manager, RequestId, StateChange};
 use proto::command::{CopyPart, Handover, PrepareRecord, Progress};
 use proto::keys::{Span, Write};
 use proto::plant::{Plant, planted};
@@ -178,17 +178,6 @@ impl Holdings {
         let given = self.given.iter().rev().find(|given| given.range.overlaps(range));
         given.cloned().map(Box::new)
     }
-}
-
-fn alone(key: &Key) -> KeyRange {
-    KeyRange { start: key.clone(), end: proto::keys::key_after(key) }
-}
-
-impl Manager {
-    /// The keys that the group holds, as of the last applied entry.
-    pub fn holdings(&self) -> &Holdings {
-        self.replicated.holdings.as_ref().unwrap_or(&self.at_first)
-    }
 
     /// Checks that the group holds these keys and this range.
     ///
@@ -199,15 +188,14 @@ impl Manager {
         keys: impl Iterator<Item = &'a Key>,
         range: Option<&KeyRange>,
     ) -> Result<(), Error> {
-        let holdings = self.holdings();
         if planted(Plant::StaleGenerationAccepted) {
             return Ok(());
         }
         let mut keys = keys;
-        let missing = keys.find(|key| !holdings.has(key)).map(alone);
-        let missing = missing.or_else(|| range.filter(|range| !holdings.covers(range)).cloned());
+        let missing = keys.find(|key| !self.has(key)).map(alone);
+        let missing = missing.or_else(|| range.filter(|range| !self.covers(range)).cloned());
         match missing {
-            Some(range) => Err(Error::Moved { fragment: holdings.whither(&range) }),
+            Some(range) => Err(Error::Moved { fragment: self.whither(&range) }),
             None => Ok(()),
         }
     }
@@ -225,116 +213,16 @@ impl Manager {
                 .try_for_each(|range| self.judge(std::iter::empty(), Some(range))),
         }
     }
+}
 
-    /// Checks whether a read may request locks. A read must not lock keys that the group does not
-    /// hold, because the locks could block a later move of these keys to this group. The exception
-    /// is a move that is already prepared: the read may wait for that move.
-    ///
-    /// # Errors
-    /// `Moved` if the group does not hold all of the keys, and none of them is about to arrive.
-    pub(super) fn may_lock(&self, what: &Wanted) -> Result<(), Error> {
-        self.holds(what).or_else(|moved| {
-            let spans = what.spans();
-            let coming = self.replicated.prepared.values().any(|record| match &record.handover {
-                Some(Handover::Take { range, .. }) => {
-                    let range = Span::Range(range.clone());
-                    spans.iter().any(|span| span.overlaps(&range))
-                }
-                _ => false,
-            });
-            if coming { Ok(()) } else { Err(moved) }
-        })
-    }
+fn alone(key: &Key) -> KeyRange {
+    KeyRange { start: key.clone(), end: proto::keys::key_after(key) }
+}
 
-    /// Checks that the group holds the written keys. A key that contains the commit timestamp is
-    /// not final yet, so the group must hold the whole range of possible keys.
-    ///
-    /// # Errors
-    /// Returns `Moved` if the group does not hold all of them.
-    pub(super) fn holds_all(&self, writes: &[Write], stamps: &[Stamps]) -> Result<(), Error> {
-        let from = self.s_max().unwrap_or_default().next();
-        stamp::spans(writes, stamps, from).try_for_each(|span| match &span {
-            Span::Key(key) => self.judge(std::iter::once(key), None),
-            Span::Range(range) => self.judge(std::iter::empty(), Some(range)),
-        })
-    }
-
-    /// Checks whether a transaction that has its locks may prepare.
-    ///
-    /// # Errors
-    /// Returns `Moved`, or `Aborted` if the group is receiving a range and the copy's progress is
-    /// not what the request expects.
-    pub(super) fn may_prepare(&self, preparing: &Preparing) -> Result<(), Error> {
-        self.holds_all(&preparing.writes, &preparing.stamps)?;
-        match &preparing.handover {
-            None => Ok(()),
-            Some(Handover::Give { range, .. }) => self.judge(std::iter::empty(), Some(range)),
-            Some(Handover::Take { range, copied }) => {
-                let holdings = self.holdings();
-                let busy = self
-                    .leading
-                    .as_ref()
-                    .is_none_or(|leading| leading.copying.iter().any(|(of, _)| of.overlaps(range)));
-                if holdings.copied(range) == *copied && !holdings.overlaps(range) && !busy {
-                    Ok(())
-                } else {
-                    Err(Error::aborted("the copy of the range has changed"))
-                }
-            }
-        }
-    }
-
-    /// Handles one part of a range that is being copied to this group.
-    pub(super) fn on_copy(
-        &mut self,
-        now: Interval,
-        id: RequestId,
-        part: CopyPart,
-        out: &mut Effects,
-    ) {
-        let holdings = self.holdings();
-        let in_the_way = |(of, _): &(KeyRange, Progress)| {
-            let since = self.leading.as_ref().and_then(|leading| leading.copies.get(&of.start));
-            let goes_on = since.is_none_or(|(_, at)| !now.after(at.plus_micros(COPIED_FOR_US)));
-            goes_on && *of != part.range && of.overlaps(&part.range)
-        };
-        let begins = part.before.id == 0 && part.after.id != 0;
-        let refused = if holdings.overlaps(&part.range) {
-            Some("already holds keys of this range")
-        } else if begins && holdings.copies.iter().any(in_the_way) {
-            Some("is receiving some of these keys in another copy")
-        } else {
-            None
-        };
-        let Some(leading) = &mut self.leading else { return };
-        if let Some(why) = refused {
-            let message = format!("{} {why}", self.group);
-            return out.reply.push((id, Err(Error::FailedPrecondition(message))));
-        }
-        leading.copying.push_back((part.range.clone(), Some(id)));
-        out.propose.push(Command::Copy(part));
-    }
-
-    /// Drops range copies that have made no progress for [`ABANDONED_US`].
-    pub(super) fn forget_copies(&mut self, now: Interval, out: &mut Effects) {
-        let copies = self.replicated.holdings.as_ref().map_or(&[][..], |held| &held.copies);
-        let Some(leading) = self.leading.as_mut() else { return };
-        leading.copies.retain(|start, _| copies.iter().any(|(of, _)| of.start == *start));
-        for (range, before) in copies {
-            let seen = leading.copies.entry(range.start.clone());
-            let (copied, since) = seen.or_insert_with(|| (before.clone(), now.latest()));
-            if copied != before {
-                (*copied, *since) = (before.clone(), now.latest());
-            } else if now.after(since.plus_micros(ABANDONED_US)) && leading.copying.is_empty() {
-                leading.copying.push_back((range.clone(), None));
-                let versions = Vec::new();
-                let after = Progress::default();
-                let range = range.clone();
-                let before = before.clone();
-                let part = CopyPart { range, before, versions, after, upto: None };
-                out.propose.push(Command::Copy(part));
-            }
-        }
+impl Manager {
+    /// The keys that the group holds, as of the last applied entry.
+    pub fn holdings(&self) -> &Holdings {
+        self.replicated.holdings.as_ref().unwrap_or(&self.at_first)
     }
 
     /// The earliest time at which a range copy is due to be dropped. Until then, a sleeping group
@@ -415,6 +303,117 @@ impl Manager {
     fn now_holds(&mut self, holdings: Holdings) -> StateChange {
         self.replicated.holdings = Some(holdings.clone());
         StateChange::Holdings(holdings)
+    }
+}
+
+impl Leader<'_> {
+    /// Checks whether a read may request locks. A read must not lock keys that the group does not
+    /// hold, because the locks could block a later move of these keys to this group. The exception
+    /// is a move that is already prepared: the read may wait for that move.
+    ///
+    /// # Errors
+    /// `Moved` if the group does not hold all of the keys, and none of them is about to arrive.
+    pub(super) fn may_lock(&self, what: &Wanted) -> Result<(), Error> {
+        self.holdings.holds(what).or_else(|moved| {
+            let spans = what.spans();
+            let coming = self.replicated.prepared.values().any(|record| match &record.handover {
+                Some(Handover::Take { range, .. }) => {
+                    let range = Span::Range(range.clone());
+                    spans.iter().any(|span| span.overlaps(&range))
+                }
+                _ => false,
+            });
+            if coming { Ok(()) } else { Err(moved) }
+        })
+    }
+
+    /// Checks that the group holds the written keys. A key that contains the commit timestamp is
+    /// not final yet, so the group must hold the whole range of possible keys.
+    ///
+    /// # Errors
+    /// Returns `Moved` if the group does not hold all of them.
+    pub(super) fn holds_all(&self, writes: &[Write], stamps: &[Stamps]) -> Result<(), Error> {
+        let from = self.leading.s_max.next();
+        stamp::spans(writes, stamps, from).try_for_each(|span| match &span {
+            Span::Key(key) => self.holdings.judge(std::iter::once(key), None),
+            Span::Range(range) => self.holdings.judge(std::iter::empty(), Some(range)),
+        })
+    }
+
+    /// Checks whether a transaction that has its locks may prepare.
+    ///
+    /// # Errors
+    /// Returns `Moved`, or `Aborted` if the group is receiving a range and the copy's progress is
+    /// not what the request expects.
+    pub(super) fn may_prepare(&self, preparing: &Preparing) -> Result<(), Error> {
+        self.holds_all(&preparing.writes, &preparing.stamps)?;
+        match &preparing.handover {
+            None => Ok(()),
+            Some(Handover::Give { range, .. }) => {
+                self.holdings.judge(std::iter::empty(), Some(range))
+            }
+            Some(Handover::Take { range, copied }) => {
+                let holdings = self.holdings;
+                let busy = self.leading.copying.iter().any(|(part, _)| part.overlaps(range));
+                if holdings.copied(range) == *copied && !holdings.overlaps(range) && !busy {
+                    Ok(())
+                } else {
+                    Err(Error::aborted("the copy of the range has changed"))
+                }
+            }
+        }
+    }
+
+    /// Handles one part of a range that is being copied to this group.
+    pub(super) fn on_copy(
+        &mut self,
+        now: Interval,
+        id: RequestId,
+        part: CopyPart,
+        out: &mut Effects,
+    ) {
+        let holdings = self.holdings;
+        let in_the_way = |(of, _): &(KeyRange, Progress)| {
+            let since = self.leading.copies.get(&of.start);
+            let goes_on = since.is_none_or(|(_, at)| !now.after(at.plus_micros(COPIED_FOR_US)));
+            goes_on && *of != part.range && of.overlaps(&part.range)
+        };
+        let begins = part.before.id == 0 && part.after.id != 0;
+        let refused = if holdings.overlaps(&part.range) {
+            Some("already holds keys of this range")
+        } else if begins && holdings.copies.iter().any(in_the_way) {
+            Some("is receiving some of these keys in another copy")
+        } else {
+            None
+        };
+        if let Some(why) = refused {
+            let message = format!("{} {why}", self.group);
+            return out.reply.push((id, Err(Error::FailedPrecondition(message))));
+        }
+        self.leading.copying.push_back((part.range.clone(), Some(id)));
+        out.propose.push(Command::Copy(part));
+    }
+
+    /// Drops range copies that have made no progress for [`ABANDONED_US`].
+    pub(super) fn forget_copies(&mut self, now: Interval, out: &mut Effects) {
+        let copies = self.replicated.holdings.as_ref().map_or(&[][..], |held| &held.copies);
+        self.leading.copies.retain(|start, _| copies.iter().any(|(of, _)| of.start == *start));
+        for (range, before) in copies {
+            let seen = self.leading.copies.entry(range.start.clone());
+            let (copied, since) = seen.or_insert_with(|| (before.clone(), now.latest()));
+            if copied != before {
+                (*copied, *since) = (before.clone(), now.latest());
+            } else if now.after(since.plus_micros(ABANDONED_US)) && self.leading.copying.is_empty()
+            {
+                self.leading.copying.push_back((range.clone(), None));
+                let versions = Vec::new();
+                let after = Progress::default();
+                let range = range.clone();
+                let before = before.clone();
+                let part = CopyPart { range, before, versions, after, upto: None };
+                out.propose.push(Command::Copy(part));
+            }
+        }
     }
 }
 

@@ -3,7 +3,7 @@
 
 use super::locks::{Changes, Ticket};
 use super::tally::Cause;
-use super::{Effects, Manager, Then};
+use super::{Effects, Leader, Manager, Then};
 use proto::peer::PeerBody;
 use proto::{Command, Error, TxnId};
 use truetime::{Interval, Timestamp};
@@ -11,24 +11,20 @@ use truetime::{Interval, Timestamp};
 impl Manager {
     /// Does the periodic work. Call this about once per heartbeat.
     pub fn tick(&mut self, now: Interval, out: &mut Effects) {
-        if self.leading.is_none() {
-            return;
-        }
-        self.expire_validated(now, out);
-        self.hold_validated(now, out);
-        self.expire(now, out);
-        self.withdraw_late(now, out);
-        self.decide_ready(now, out);
+        let Some(mut leader) = self.leader() else { return };
+        leader.expire_validated(now, out);
+        leader.hold_validated(now, out);
+        leader.expire(now, out);
+        leader.withdraw_late(now, out);
+        leader.decide_ready(now, out);
         self.serve_reads(now, out);
-        self.answer_reading(now, out);
-        let Some(leading) = &mut self.leading else { return };
-        if now.after(leading.resend_at) {
-            leading.resend_at = now.latest().plus_micros(self.config.resend_ms * 1_000);
-            self.resend(out);
-        }
-        self.forget(now, out);
+        self.as_leader(|leader| {
+            leader.answer_reading(now, out);
+            leader.resend(now, out);
+            leader.forget(now, out);
+        });
         self.collect(now, out);
-        self.forget_copies(now, out);
+        self.as_leader(|leader| leader.forget_copies(now, out));
     }
 
     /// The time before which [`tick`](Self::tick) has nothing to do. Returns `None` if work is in
@@ -56,29 +52,32 @@ impl Manager {
         let forget_at = if forget { leading.forget_at } else { Timestamp::MAX };
         Some(forget_at.min(self.collects_at()).min(self.copies_until()))
     }
+}
 
+impl Leader<'_> {
     /// Releases the locks of silent clients (X4).
     fn expire(&mut self, now: Interval, out: &mut Effects) {
-        let Some(leading) = &mut self.leading else { return };
         let silent = now.earliest().minus_micros(self.config.txn_timeout_ms * 1_000);
         // Remember a wounded transaction until none of its requests can still be in transit, so
         // that late requests are refused.
         let forgotten = silent.minus_micros(self.config.txn_timeout_ms * 2_000);
-        leading.active.retain(|_, active| !active.wounded || active.last_seen >= forgotten);
-        let expired: Vec<TxnId> = leading
+        self.leading.active.retain(|_, active| !active.wounded || active.last_seen >= forgotten);
+        let expired: Vec<TxnId> = self
+            .leading
             .active
             .iter()
             .filter(|(txn, active)| {
-                !active.wounded && active.last_seen < silent && !leading.deciding.contains_key(txn)
+                !active.wounded
+                    && active.last_seen < silent
+                    && !self.leading.deciding.contains_key(txn)
             })
             .map(|(txn, _)| *txn)
             .collect();
         for txn in expired {
             // Check again. An earlier iteration may have released locks, and this transaction may
             // have begun to prepare or commit as a result.
-            let held = self.leading.as_ref().is_some_and(|leading| {
-                leading.active.contains_key(&txn) && !leading.deciding.contains_key(&txn)
-            });
+            let held =
+                self.leading.active.contains_key(&txn) && !self.leading.deciding.contains_key(&txn);
             if held && !self.promised(txn) {
                 self.count_abort(txn, Cause::Timeout);
                 self.give_up(now, txn, "the client was silent for too long", out);
@@ -89,27 +88,28 @@ impl Manager {
 
     /// Rejects reads that are still waiting for locks after their deadline.
     fn withdraw_late(&mut self, now: Interval, out: &mut Effects) {
-        let Some(leading) = &mut self.leading else { return };
         let late = |then: &Then| matches!(then, Then::Read(read) if now.after(read.deadline));
-        let waiting = leading.waiting.iter();
+        let waiting = self.leading.waiting.iter();
         let keys: Vec<(TxnId, Ticket)> =
             waiting.filter(|(_, then)| late(then)).map(|(key, _)| *key).collect();
         for (txn, ticket) in keys {
-            let Some(leading) = &mut self.leading else { return };
-            if let Some(Then::Read(read)) = leading.waiting.remove(&(txn, ticket)) {
+            if let Some(Then::Read(read)) = self.leading.waiting.remove(&(txn, ticket)) {
                 let error = Error::DeadlineExceeded("the locks were not free in time".into());
                 out.reply.push((read.id, Err(error)));
             }
             let mut changes = Changes::default();
-            leading.locks.withdraw(ticket, now.latest(), &mut changes);
+            self.leading.locks.withdraw(ticket, now.latest(), &mut changes);
             self.after_locks(now, changes, out);
         }
     }
 
-    fn resend(&mut self, out: &mut Effects) {
-        let Some(leading) = &self.leading else { return };
+    fn resend(&mut self, now: Interval, out: &mut Effects) {
+        if !now.after(self.leading.resend_at) {
+            return;
+        }
+        self.leading.resend_at = now.latest().plus_micros(self.config.resend_ms * 1_000);
         for (txn, record) in &self.replicated.prepared {
-            if !leading.settling.contains(txn) {
+            if !self.leading.settling.contains(txn) {
                 out.send.push(self.to(
                     record.coordinator,
                     *txn,
@@ -117,12 +117,12 @@ impl Manager {
                 ));
                 // Send `Wound` after `Prepared`. A coordinator ignores `Wound` for a transaction
                 // that it does not know yet.
-                if leading.locks.hinders_senior(*txn) {
+                if self.leading.locks.hinders_senior(*txn) {
                     out.send.push(self.to(record.coordinator, *txn, PeerBody::Wound));
                 }
             }
         }
-        for (txn, participants) in &leading.unacknowledged {
+        for (txn, participants) in &self.leading.unacknowledged {
             if let Some(record) = self.replicated.outcomes.get(txn) {
                 for group in participants {
                     out.send.push(self.to(*group, *txn, PeerBody::Decided(record.outcome)));
@@ -135,24 +135,23 @@ impl Manager {
     /// (X9).
     fn forget(&mut self, now: Interval, out: &mut Effects) {
         const BATCH: usize = 4_096;
-        let Some(leading) = &mut self.leading else { return };
-        if !now.after(leading.forget_at) {
+        if !now.after(self.leading.forget_at) {
             return;
         }
-        leading.forget_at = now.latest().plus_micros(self.config.outcome_keep_ms * 100);
+        self.leading.forget_at = now.latest().plus_micros(self.config.outcome_keep_ms * 100);
         let old = now.earliest().minus_micros(self.config.outcome_keep_ms * 1_000);
         let txns: Vec<TxnId> = self
             .replicated
             .outcomes
             .iter()
             .filter(|(txn, record)| {
-                record.decided_at < old && !leading.unacknowledged.contains_key(txn)
+                record.decided_at < old && !self.leading.unacknowledged.contains_key(txn)
             })
             .take(BATCH)
             .map(|(txn, _)| *txn)
             .collect();
         if txns.len() == BATCH {
-            leading.forget_at = now.latest(); // the next tick handles the rest
+            self.leading.forget_at = now.latest(); // the next tick handles the rest
         }
         if !txns.is_empty() {
             out.propose.push(Command::Forget { txns });

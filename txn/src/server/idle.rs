@@ -4,7 +4,7 @@
 //! mark that is late or wrong can cause an abort, but never an anomaly.
 
 use super::locks::Changes;
-use super::{Effects, Manager, Then, tickets_of};
+use super::{Effects, Leader, Manager, Then, tickets_of};
 use proto::TxnId;
 use truetime::Interval;
 
@@ -13,12 +13,17 @@ impl Manager {
     /// a read are aborted, and those that have asked to commit continue.
     #[doc(hidden)]
     pub fn client_left(&mut self, now: Interval, client: u64, out: &mut Effects) {
-        let Some(leading) = &self.leading else { return };
-        let own = leading.active.range(TxnId { client, seq: 0 }..=TxnId { client, seq: u64::MAX });
+        self.as_leader(|leader| leader.client_left(now, client, out));
+    }
+}
+
+impl Leader<'_> {
+    fn client_left(&mut self, now: Interval, client: u64, out: &mut Effects) {
+        let own =
+            self.leading.active.range(TxnId { client, seq: 0 }..=TxnId { client, seq: u64::MAX });
         let open = own.filter(|(_, active)| !active.wounded).map(|(txn, _)| *txn);
         for txn in open.collect::<Vec<_>>() {
-            let Some(leading) = &self.leading else { return };
-            let mut waiting = leading.waiting.range(tickets_of(txn));
+            let mut waiting = self.leading.waiting.range(tickets_of(txn));
             if waiting.any(|(_, then)| matches!(then, Then::Read(_))) {
                 self.on_rollback(now, txn, out);
             } else {
@@ -29,10 +34,9 @@ impl Manager {
 
     /// Sets or removes the mark, unless the transaction's commit has arrived.
     pub(super) fn set_idle(&mut self, now: Interval, txn: TxnId, is_idle: bool, out: &mut Effects) {
-        let Some(leading) = &mut self.leading else { return };
-        let is_idle = is_idle && !leading.deciding.contains_key(&txn);
+        let is_idle = is_idle && !self.leading.deciding.contains_key(&txn);
         let mut changes = Changes::default();
-        leading.locks.set_idle(txn, is_idle, now.latest(), &mut changes);
+        self.leading.locks.set_idle(txn, is_idle, now.latest(), &mut changes);
         self.after_locks(now, changes, out);
     }
 }

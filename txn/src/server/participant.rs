@@ -2,7 +2,7 @@
 
 use super::locks::Mode;
 use super::tally::Cause;
-use super::{Effects, Manager, RequestId, Then, claimed, tickets_of, written};
+use super::{Effects, Leader, RequestId, Then, claimed, tickets_of, written};
 use proto::claim::{Change, Claim};
 use proto::command::{Handover, PrepareRecord};
 use proto::keys::{Span, Write};
@@ -68,7 +68,7 @@ pub(super) fn writes_at(
     writes
 }
 
-impl Manager {
+impl Leader<'_> {
     pub(super) fn on_prepare(
         &mut self,
         now: Interval,
@@ -88,8 +88,7 @@ impl Manager {
             out.reply.push((id, Err(Error::InvalidArgument(message))));
             return;
         }
-        let Some(leading) = &mut self.leading else { return };
-        let from = leading.s_max.next();
+        let from = self.leading.s_max.next();
         // Handle a repeated request. The transaction may already be prepared, be preparing, or have
         // ended.
         let recorded = self.replicated.outcomes.get(&txn).map(|record| record.outcome);
@@ -100,16 +99,16 @@ impl Manager {
             out.reply.push((id, Ok(ReplyBody::Done)));
             return;
         }
-        if let Some(requests) = leading.preparing.get_mut(&txn) {
+        if let Some(requests) = self.leading.preparing.get_mut(&txn) {
             requests.push(id);
             return;
         }
-        let mut waiting = leading.waiting.range(tickets_of(txn));
+        let mut waiting = self.leading.waiting.range(tickets_of(txn));
         if waiting.any(|(_, then)| matches!(then, Then::Prepare(_))) {
             out.reply.push((id, Ok(ReplyBody::Done))); // the coordinator will get the result
             return;
         }
-        if let Some(validated) = leading.validated.get(&txn) {
+        if let Some(validated) = self.leading.validated.get(&txn) {
             let body = validated.body();
             out.send.push(self.to(preparing.coordinator, txn, body));
             out.reply.push((id, Ok(ReplyBody::Done)));
@@ -128,8 +127,7 @@ impl Manager {
         // may get the same timestamp, and so the same key. So lock the range of possible keys
         // exclusively.
         let spans = written(&preparing.writes, &preparing.stamps, from, Mode::Exclusive);
-        let Some(leading) = &self.leading else { return };
-        let mut spans = claimed(&leading.locks, txn, spans, &preparing.changes);
+        let mut spans = claimed(&self.leading.locks, txn, spans, &preparing.changes);
         let moves = preparing.handover.iter().filter(|_| !planted(Plant::SplitDropsLocks));
         spans.extend(moves.map(|h| (Span::Range(h.range().clone()), Claim::EXCLUSIVE)));
         let only_read = preparing.writes.is_empty() && preparing.handover.is_none();
@@ -160,25 +158,22 @@ impl Manager {
         preparing: &Preparing,
         out: &mut Effects,
     ) -> Result<(), Error> {
-        let Some(leading) = &mut self.leading else {
-            return Err(Error::NotLeader { hint: None });
-        };
         let validated = Validated {
             coordinator: preparing.coordinator,
             // The transaction may have read a write at s_max that is not visible yet (X8), so it
             // must commit above s_max.
-            at: leading.s_max.next(),
-            until: self.config.read_hold(now).min(leading.lease_end.prev()),
+            at: self.leading.s_max.next(),
+            until: self.config.read_hold(now).min(self.leading.lease_end.prev()),
             since: now.latest(),
         };
         if validated.until < validated.at {
             return Err(Error::ResourceExhausted("the lease is being renewed".into()));
         }
-        leading.locks.make_immune(txn);
-        leading.active.remove(&txn);
+        self.leading.locks.make_immune(txn);
+        self.leading.active.remove(&txn);
         let body = validated.body();
-        leading.validated.insert(txn, validated);
-        let blocks_senior = leading.locks.hinders_senior(txn);
+        self.leading.validated.insert(txn, validated);
+        let blocks_senior = self.leading.locks.hinders_senior(txn);
         out.send.push(self.to(preparing.coordinator, txn, body));
         if blocks_senior {
             out.send.push(self.to(preparing.coordinator, txn, PeerBody::Wound));
@@ -191,18 +186,17 @@ impl Manager {
     /// other groups. No promise goes beyond the lease or the transaction's time-out. Each extension
     /// is sent to the coordinator, and so also makes up for any lost `Validated` message (X10).
     pub(super) fn hold_validated(&mut self, now: Interval, out: &mut Effects) {
-        let Some(leading) = &mut self.leading else { return };
-        if !now.before(leading.lease_end) || self.reads.retiring {
+        if !now.before(self.leading.lease_end) || self.reads.retiring {
             return; // promises must expire during a leadership transfer (L5)
         }
         let longest_us = self.config.txn_timeout_ms * 1_000;
         let mut messages = Vec::new();
-        for (txn, validated) in &mut leading.validated {
-            let until = self.config.read_hold(now).min(leading.lease_end.prev());
+        for (txn, validated) in &mut self.leading.validated {
+            let until = self.config.read_hold(now).min(self.leading.lease_end.prev());
             let until = until.min(validated.since.plus_micros(longest_us));
             if until > validated.until && !validated.is_over(now, self.round_trip_us) {
                 validated.until = until;
-                let blocks_senior = leading.locks.hinders_senior(*txn);
+                let blocks_senior = self.leading.locks.hinders_senior(*txn);
                 messages.push((validated.coordinator, *txn, validated.body(), blocks_senior));
             }
         }
@@ -217,9 +211,8 @@ impl Manager {
     /// Releases the read locks of validated transactions after `Validated::until` has passed. The
     /// coordinator aborts such a transaction rather than commit it at a later timestamp.
     pub(super) fn expire_validated(&mut self, now: Interval, out: &mut Effects) {
-        let Some(leading) = &self.leading else { return };
         let over =
-            leading.validated.iter().filter(|(_, held)| held.is_over(now, self.round_trip_us));
+            self.leading.validated.iter().filter(|(_, held)| held.is_over(now, self.round_trip_us));
         for txn in over.map(|(txn, _)| *txn).collect::<Vec<_>>() {
             self.settle_validated(now, txn, None, out);
         }
@@ -234,15 +227,14 @@ impl Manager {
         committed: Option<Timestamp>,
         out: &mut Effects,
     ) -> bool {
-        let Some(leading) = &mut self.leading else { return false };
-        let Some(validated) = leading.validated.remove(&txn) else { return false };
+        let Some(validated) = self.leading.validated.remove(&txn) else { return false };
         if let Some(at) = committed {
             assert!(at <= validated.until, "X6: {txn} committed at {at}, beyond its read locks");
             // Later writes in this group must get timestamps above this transaction's commit
             // timestamp.
-            leading.s_max = leading.s_max.max(at);
+            self.leading.s_max = self.leading.s_max.max(at);
         } else if now.after(validated.until) {
-            leading.s_max = leading.s_max.max(validated.until);
+            self.leading.s_max = self.leading.s_max.max(validated.until);
         }
         self.end_without_record(now, txn, None, out);
         true
@@ -250,7 +242,7 @@ impl Manager {
 
     /// Checks that this group is not also the coordinator of the transaction.
     fn may_participate(&self, txn: TxnId, coordinator: GroupId) -> Result<(), Error> {
-        let decides = self.leading.as_ref().is_some_and(|l| l.deciding.contains_key(&txn));
+        let decides = self.leading.deciding.contains_key(&txn);
         if coordinator == self.group || decides {
             let message = format!("{} cannot be coordinator and participant of {txn}", self.group);
             return Err(Error::InvalidArgument(message));
@@ -285,16 +277,15 @@ impl Manager {
             out.reply.push((id, Err(error)));
             return true;
         };
-        let Some(leading) = &mut self.leading else { return true };
         if !planted(Plant::PreparedWounded) {
-            leading.locks.make_immune(txn);
+            self.leading.locks.make_immune(txn);
         }
-        leading.preparing.insert(txn, vec![id]);
-        leading.active.remove(&txn);
+        self.leading.preparing.insert(txn, vec![id]);
+        self.leading.active.remove(&txn);
         let written = writes.iter().map(|write| &write.key).collect();
-        let mut reads = leading.locks.spans_besides(txn, &written);
+        let mut reads = self.leading.locks.spans_besides(txn, &written);
         if has_fault(Fault::MaskedReadUnrestored) {
-            reads.retain(|span| leading.locks.reads_rows(txn, span));
+            reads.retain(|span| self.leading.locks.reads_rows(txn, span));
         }
         if let Some(handover) = &handover {
             reads.retain(|span| *span != Span::Range(handover.range().clone()));
@@ -325,9 +316,8 @@ impl Manager {
 
     /// Tells the coordinator and the client, once the prepare record is applied.
     pub(super) fn prepared(&mut self, record: &PrepareRecord, out: &mut Effects) {
-        let Some(leading) = &mut self.leading else { return };
-        let requests = leading.preparing.remove(&record.txn).unwrap_or_default();
-        let blocks_senior = leading.locks.hinders_senior(record.txn);
+        let requests = self.leading.preparing.remove(&record.txn).unwrap_or_default();
+        let blocks_senior = self.leading.locks.hinders_senior(record.txn);
         out.send.push(self.to(
             record.coordinator,
             record.txn,
@@ -359,25 +349,24 @@ impl Manager {
             out.send.push(self.to(from, txn, PeerBody::Acknowledged));
             return;
         }
-        let Some(leading) = &mut self.leading else { return };
         if self.replicated.prepared.contains_key(&txn) {
-            if committed.is_some_and(|at| at >= leading.lease_end) {
+            if committed.is_some_and(|at| at >= self.leading.lease_end) {
                 return; // L4: the lease is too short; the decision is sent again
             }
-            if !leading.settling.insert(txn) {
+            if !self.leading.settling.insert(txn) {
                 return; // the decision is already proposed
             }
             // Raise `s_max`, so that later entries get timestamps above the commit timestamp. Once
             // the decision is applied, replicas serve reads up to that timestamp.
-            leading.s_max = leading.s_max.max(committed.unwrap_or_default());
+            self.leading.s_max = self.leading.s_max.max(committed.unwrap_or_default());
             out.propose.push(Command::Decide { txn, outcome });
-        } else if leading.preparing.contains_key(&txn) {
+        } else if self.leading.preparing.contains_key(&txn) {
             // The prepare record is not applied yet, so ignore the decision. The coordinator will
             // send it again.
         } else {
             if let Some(recorded) = recorded {
                 assert_eq!(recorded, outcome, "X9: {txn} was decided twice");
-            } else if leading.active.contains_key(&txn) {
+            } else if self.leading.active.contains_key(&txn) {
                 // The transaction has ended. Either it aborted, or it committed as a read-only
                 // participant here under an earlier leader. A delayed duplicate request has taken
                 // locks again, so release them.

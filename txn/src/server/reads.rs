@@ -3,7 +3,7 @@
 use super::locks::Ticket;
 use super::safe_time::{MinNext, Words};
 use super::scans::{Scan, Wanted};
-use super::{Effects, Manager, Replicated, RequestId, Then, tickets_of};
+use super::{Effects, Leader, Manager, Replicated, RequestId, Then, tickets_of};
 use proto::claim::Claim;
 use proto::keys::Write;
 use proto::plant::{Plant, planted};
@@ -122,126 +122,6 @@ impl Reads {
 }
 
 impl Manager {
-    pub(super) fn on_read(
-        &mut self,
-        now: Interval,
-        txn: TxnId,
-        read: LockedRead,
-        out: &mut Effects,
-    ) {
-        if self.supersede(now, txn, &read, out) {
-            return;
-        }
-        match &read.what {
-            Wanted::Page { read: ranges, .. } if ranges.locks_page => {
-                let id = read.id;
-                let ranges = ranges.clone();
-                let probing =
-                    self.may_lock(&read.what).and_then(|()| self.probe(txn, read, ranges));
-                out.reply.extend(probing.err().map(|error| (id, Err(error))));
-            }
-            _ => self.lock_read(now, txn, read, out),
-        }
-    }
-
-    /// Requests the locks for a read.
-    pub(super) fn lock_read(
-        &mut self,
-        now: Interval,
-        txn: TxnId,
-        read: LockedRead,
-        out: &mut Effects,
-    ) {
-        let LockedRead { id, age, holds_locks, claim, .. } = read;
-        let spans = read.what.spans().into_iter().map(|span| (span, claim)).collect();
-        let locked = self
-            .may_lock(&read.what)
-            .and_then(|()| self.touch(now, txn, holds_locks))
-            .and_then(|()| self.lock(now, txn, age, spans, Then::Read(read), out));
-        if let Err(error) = locked {
-            out.reply.push((id, Err(error)));
-        }
-    }
-
-    /// If `read` is a retry of a read that is still waiting for locks, it replaces that read,
-    /// because the client has stopped waiting for the earlier reply.
-    fn supersede(
-        &mut self,
-        now: Interval,
-        txn: TxnId,
-        read: &LockedRead,
-        out: &mut Effects,
-    ) -> bool {
-        let Some(leading) = &mut self.leading else { return false };
-        for (_, then) in leading.waiting.range_mut(tickets_of(txn)) {
-            if let Then::Read(old) = then
-                && old.what.is_same(&read.what)
-                && old.claim == read.claim
-            {
-                old.deadline = read.deadline;
-                if let Some(active) = leading.active.get_mut(&txn) {
-                    active.last_seen = now.latest(); // X4: the client is alive
-                }
-                if old.id == read.id {
-                    return true;
-                }
-                let error = Error::DeadlineExceeded("replaced by a newer request".into());
-                out.reply.push((std::mem::replace(&mut old.id, read.id), Err(error)));
-                return true;
-            }
-        }
-        false
-    }
-
-    /// Starts a read that has acquired its locks.
-    ///
-    /// # Errors
-    /// Returns the error that was sent to the client.
-    pub(super) fn locked_read(
-        &mut self,
-        read: LockedRead,
-        txn: TxnId,
-        out: &mut Effects,
-    ) -> Result<(), Error> {
-        let asked = match read.what {
-            Wanted::Plain(ReadSet::History { .. } | ReadSet::Cuts { .. } | ReadSet::Size(_)) => {
-                let what = "history, cuts and sizes are read at a timestamp, without locks";
-                Err(Error::InvalidArgument(what.into()))
-            }
-            Wanted::Plain(ReadSet::Keys(_) | ReadSet::Range { .. }) | Wanted::Page { .. } => {
-                self.holds(&read.what)
-            }
-        };
-        if let Err(error) = asked {
-            out.reply.push((read.id, Err(error.clone())));
-            return Err(error);
-        }
-        // Read the newest versions. While the transaction holds the locks, no newer version can be
-        // written.
-        let ballot = self.serving().unwrap_or_default();
-        let id = read.id;
-        let mut what = read.what;
-        let tablet = self.reads.tablet;
-        let mut unapplied = self.unapplied_in(|| what.spans());
-        let mut ahead = unapplied.iter().map(|newer| newer.at).max().unwrap_or_default();
-        if let Some(found) = read.stale {
-            out.reply.push((id, Ok(ReplyBody::Read { found, ahead })));
-            return Ok(());
-        }
-        if matches!(what, Wanted::Plain(ReadSet::Range { max_rows: 0, .. })) {
-            // This read only locks a range, as a client does before it moves the range. That client
-            // waits until `ahead` has passed, and then copies the last versions. With `s_max` as
-            // `ahead`, it misses no version, even if its clock is slow.
-            ahead = self.s_max().unwrap_or_default();
-            (what, unapplied) = (Wanted::Plain(ReadSet::Keys(Vec::new())), Vec::new());
-        }
-        let purpose = Purpose::Answer(id);
-        let at = Timestamp::MAX;
-        let tag = ReadTag { purpose, txn: Some(txn), ballot, at, ahead, tablet };
-        self.start_read(tag, what, unapplied, out);
-        Ok(())
-    }
-
     /// Handles a read at a timestamp. The caller must first check that this replica has a tablet.
     pub(super) fn on_snapshot(
         &mut self,
@@ -303,7 +183,7 @@ impl Manager {
                 let error = Error::SnapshotTooOld { at: begins, horizon };
                 out.reply.push((read.id, Err(error)));
             } else if safe(self, &read) {
-                if let Err(moved) = self.holds(&read.what) {
+                if let Err(moved) = self.holdings().holds(&read.what) {
                     out.reply.push((read.id, Err(moved)));
                     continue;
                 }
@@ -313,7 +193,7 @@ impl Manager {
                 let purpose = Purpose::Answer(id);
                 let ahead = Timestamp::MIN;
                 let tag = ReadTag { purpose, txn: None, ballot, at, ahead, tablet };
-                self.start_read(tag, what, Vec::new(), out);
+                self.reads.start(tag, what, Vec::new(), out);
             } else if now.after(read.deadline) {
                 let waited = if read.at <= t_paxos {
                     "a prepared transaction that may write these keys is undecided"
@@ -378,10 +258,10 @@ impl Manager {
         let id = match purpose {
             Purpose::Answer(id) => id,
             Purpose::Check(ticket) => {
-                return match found {
-                    Found::Page(page) => self.probed(now, tag, ticket, page, out),
-                    found => self.absent_read(now, tag, ticket, &found, out),
-                };
+                return self.as_leader(|leader| match found {
+                    Found::Page(page) => leader.probed(now, tag, ticket, page, out),
+                    found => leader.absent_read(now, tag, ticket, &found, out),
+                });
             }
         };
         let horizon = self.horizon(now);
@@ -425,5 +305,125 @@ impl Manager {
         } else {
             Ok(())
         }
+    }
+}
+
+impl Leader<'_> {
+    pub(super) fn on_read(
+        &mut self,
+        now: Interval,
+        txn: TxnId,
+        read: LockedRead,
+        out: &mut Effects,
+    ) {
+        if self.supersede(now, txn, &read, out) {
+            return;
+        }
+        match &read.what {
+            Wanted::Page { read: ranges, .. } if ranges.locks_page => {
+                let id = read.id;
+                let ranges = ranges.clone();
+                let probing = self.may_lock(&read.what).map(|()| self.probe(txn, read, ranges));
+                out.reply.extend(probing.err().map(|error| (id, Err(error))));
+            }
+            _ => self.lock_read(now, txn, read, out),
+        }
+    }
+
+    /// Requests the locks for a read.
+    pub(super) fn lock_read(
+        &mut self,
+        now: Interval,
+        txn: TxnId,
+        read: LockedRead,
+        out: &mut Effects,
+    ) {
+        let LockedRead { id, age, holds_locks, claim, .. } = read;
+        let spans = read.what.spans().into_iter().map(|span| (span, claim)).collect();
+        let locked = self
+            .may_lock(&read.what)
+            .and_then(|()| self.touch(now, txn, holds_locks))
+            .and_then(|()| self.lock(now, txn, age, spans, Then::Read(read), out));
+        if let Err(error) = locked {
+            out.reply.push((id, Err(error)));
+        }
+    }
+
+    /// If `read` is a retry of a read that is still waiting for locks, it replaces that read,
+    /// because the client has stopped waiting for the earlier reply.
+    fn supersede(
+        &mut self,
+        now: Interval,
+        txn: TxnId,
+        read: &LockedRead,
+        out: &mut Effects,
+    ) -> bool {
+        for (_, then) in self.leading.waiting.range_mut(tickets_of(txn)) {
+            if let Then::Read(old) = then
+                && old.what.is_same(&read.what)
+                && old.claim == read.claim
+            {
+                old.deadline = read.deadline;
+                if let Some(active) = self.leading.active.get_mut(&txn) {
+                    active.last_seen = now.latest(); // X4: the client is alive
+                }
+                if old.id == read.id {
+                    return true;
+                }
+                let error = Error::DeadlineExceeded("replaced by a newer request".into());
+                out.reply.push((std::mem::replace(&mut old.id, read.id), Err(error)));
+                return true;
+            }
+        }
+        false
+    }
+
+    /// Starts a read that has acquired its locks.
+    ///
+    /// # Errors
+    /// Returns the error that was sent to the client.
+    pub(super) fn locked_read(
+        &mut self,
+        read: LockedRead,
+        txn: TxnId,
+        out: &mut Effects,
+    ) -> Result<(), Error> {
+        let asked = match read.what {
+            Wanted::Plain(ReadSet::History { .. } | ReadSet::Cuts { .. } | ReadSet::Size(_)) => {
+                let what = "history, split points and sizes are read at a timestamp, without locks";
+                Err(Error::InvalidArgument(what.into()))
+            }
+            Wanted::Plain(ReadSet::Keys(_) | ReadSet::Range { .. }) | Wanted::Page { .. } => {
+                self.holdings.holds(&read.what)
+            }
+        };
+        if let Err(error) = asked {
+            out.reply.push((read.id, Err(error.clone())));
+            return Err(error);
+        }
+        // Read the newest versions. While the transaction holds the locks, no newer version can be
+        // written.
+        let ballot = self.leading.ballot;
+        let id = read.id;
+        let mut what = read.what;
+        let tablet = self.reads.tablet;
+        let mut unapplied = self.unapplied_in(|| what.spans());
+        let mut ahead = unapplied.iter().map(|newer| newer.at).max().unwrap_or_default();
+        if let Some(found) = read.stale {
+            out.reply.push((id, Ok(ReplyBody::Read { found, ahead })));
+            return Ok(());
+        }
+        if matches!(what, Wanted::Plain(ReadSet::Range { max_rows: 0, .. })) {
+            // This read only locks a range, as a client does before it moves the range. That client
+            // waits until `ahead` has passed, and then copies the last versions. With `s_max` as
+            // `ahead`, it misses no version, even if its clock is slow.
+            ahead = self.leading.s_max;
+            (what, unapplied) = (Wanted::Plain(ReadSet::Keys(Vec::new())), Vec::new());
+        }
+        let purpose = Purpose::Answer(id);
+        let at = Timestamp::MAX;
+        let tag = ReadTag { purpose, txn: Some(txn), ballot, at, ahead, tablet };
+        self.reads.start(tag, what, unapplied, out);
+        Ok(())
     }
 }

@@ -19,7 +19,7 @@
 //! which is never collected. The disk's horizon may therefore be later than a group's. A read that
 //! is too old for the disk returns `Found::Collected`.
 
-use super::{Effects, Manager, RequestId, StateChange};
+use super::{Effects, Leader, Manager, RequestId, StateChange};
 use proto::Command;
 use proto::command::Retention;
 use proto::plant::{Plant, planted};
@@ -104,21 +104,6 @@ impl Manager {
         StateChange::Horizon(horizon)
     }
 
-    pub(super) fn on_retain(&mut self, id: RequestId, retention: Retention, out: &mut Effects) {
-        let Some(leading) = &mut self.leading else { return };
-        leading.retaining.push_back(id);
-        out.propose.push(Command::Retain(retention));
-    }
-
-    /// Advances the horizon now. A group without keys is not told about pinned snapshots, so its
-    /// horizon stays. The retention of version 0 changes nothing; it delays the reply.
-    pub(super) fn on_collect(&mut self, now: Interval, id: RequestId, out: &mut Effects) {
-        if self.holdings().ranges().next().is_some() {
-            out.propose.push(Command::Collect { at: now.earliest() });
-        }
-        self.on_retain(id, Retention::default(), out);
-    }
-
     pub(super) fn apply_retention(
         &mut self,
         now: Interval,
@@ -139,5 +124,21 @@ impl Manager {
             leading.collect_at = leading.collect_at.min(next);
         }
         vec![StateChange::Retention(retention)]
+    }
+}
+
+impl Leader<'_> {
+    pub(super) fn on_retain(&mut self, id: RequestId, retention: Retention, out: &mut Effects) {
+        self.leading.retaining.push_back(id);
+        out.propose.push(Command::Retain(retention));
+    }
+
+    /// Advances the horizon now. A group without keys is not told about pinned snapshots, so its
+    /// horizon stays. The retention of version 0 changes nothing; it delays the reply.
+    pub(super) fn on_collect(&mut self, now: Interval, id: RequestId, out: &mut Effects) {
+        if self.holdings.ranges().next().is_some() {
+            out.propose.push(Command::Collect { at: now.earliest() });
+        }
+        self.on_retain(id, Retention::default(), out);
     }
 }

@@ -6,14 +6,14 @@
 //! The probe only decides how much to lock. Its rows may be out of date, so no client gets them.
 
 use super::locks::Ticket;
-use super::reads::LockedRead;
-use super::{Effects, Manager, Purpose, ReadJob, ReadTag, Then, Unapplied};
+use super::reads::{LockedRead, Reads};
+use super::{Effects, Leader, Manager, Purpose, ReadJob, ReadTag, Then, Unapplied};
 use proto::keys::Span;
 use proto::operation::Selection;
 use proto::plant::{Fault, has_fault};
 use proto::ranges::RangeRead;
 use proto::request::{Found, ReadSet};
-use proto::{Error, Key, KeyRange, Page, TxnId};
+use proto::{Key, KeyRange, Page, TxnId};
 use truetime::{Interval, Timestamp};
 
 /// A read of stored versions for a call with terms. The caller of the [`Manager`] runs it like a
@@ -93,49 +93,25 @@ impl Manager {
     pub fn take_scans(&mut self) -> Vec<Scan> {
         std::mem::take(&mut self.reads.scans)
     }
+}
 
-    /// Asks the caller to read stored versions.
-    pub(super) fn start_read(
-        &mut self,
-        tag: ReadTag,
-        what: Wanted,
-        unapplied: Vec<Unapplied>,
-        out: &mut Effects,
-    ) {
-        match what {
-            Wanted::Plain(what) => out.read.push(ReadJob { tag, what, unapplied }),
-            Wanted::Page { mut read, until } => {
-                if until.is_some() {
-                    read.ranges = read.covered(until.as_ref());
-                }
-                self.reads.scans.push(Scan { tag, read, until, unapplied });
-            }
-        }
-    }
-
+impl Leader<'_> {
     /// Starts the probe of a read with `LockPage`. The read waits under a ticket meanwhile, so a
     /// rollback, a new leader or its deadline ends it like a read that waits for locks.
-    pub(super) fn probe(
-        &mut self,
-        txn: TxnId,
-        read: LockedRead,
-        ranges: RangeRead,
-    ) -> Result<(), Error> {
+    pub(super) fn probe(&mut self, txn: TxnId, read: LockedRead, ranges: RangeRead) {
         let unapplied = self.unapplied_in(|| read.what.spans());
         let tablet = self.reads.tablet();
-        let leading = self.leading.as_mut().ok_or(Error::NotLeader { hint: None })?;
-        leading.ticket += 1;
-        leading.waiting.insert((txn, leading.ticket), Then::Read(read));
+        self.leading.ticket += 1;
+        self.leading.waiting.insert((txn, self.leading.ticket), Then::Read(read));
         let tag = ReadTag {
-            purpose: Purpose::Check(leading.ticket),
+            purpose: Purpose::Check(self.leading.ticket),
             txn: Some(txn),
-            ballot: leading.ballot,
+            ballot: self.leading.ballot,
             at: Timestamp::MAX,
             ahead: Timestamp::MIN,
             tablet,
         };
         self.reads.scans.push(Scan { tag, read: ranges, until: None, unapplied });
-        Ok(())
     }
 
     /// Handles the result of a probe, and requests the locks for its page. The result is only a
@@ -150,8 +126,10 @@ impl Manager {
     ) {
         let Some(txn) = tag.txn else { return };
         // Tickets restart with each ballot.
-        let leading = self.leading.as_mut().filter(|leading| leading.ballot == tag.ballot);
-        let waiting = leading.and_then(|leading| leading.waiting.remove(&(txn, ticket)));
+        if self.leading.ballot != tag.ballot {
+            return;
+        }
+        let waiting = self.leading.waiting.remove(&(txn, ticket));
         let Some(Then::Read(mut locked)) = waiting else { return };
         if let Wanted::Page { read, until } = &mut locked.what {
             let is_full = page.resume.is_some() || page.rows.len() >= read.rows as usize;
@@ -162,6 +140,27 @@ impl Manager {
             locked.stale = has_fault(Fault::ProbeReturned).then_some(Found::Page(page));
         }
         self.lock_read(now, txn, locked, out);
+    }
+}
+
+impl Reads {
+    /// Asks the caller to read stored versions.
+    pub(super) fn start(
+        &mut self,
+        tag: ReadTag,
+        what: Wanted,
+        unapplied: Vec<Unapplied>,
+        out: &mut Effects,
+    ) {
+        match what {
+            Wanted::Plain(what) => out.read.push(ReadJob { tag, what, unapplied }),
+            Wanted::Page { mut read, until } => {
+                if until.is_some() {
+                    read.ranges = read.covered(until.as_ref());
+                }
+                self.scans.push(Scan { tag, read, until, unapplied });
+            }
+        }
     }
 }
 

@@ -1,6 +1,6 @@
 //! Counts aborts and lock waits, for metrics. Nothing here affects a decision.
 
-use super::Manager;
+use super::{Leader, Manager};
 use crate::histogram::Histogram;
 use proto::TxnId;
 use std::ops::AddAssign;
@@ -64,12 +64,13 @@ impl Manager {
     pub fn tally(&self) -> Tally {
         self.tally
     }
+}
 
+impl Leader<'_> {
     /// Counts an attempt that this group is about to abort, unless its fate is already settled.
     pub(super) fn count_abort(&mut self, txn: TxnId, cause: Cause) {
-        let Some(leading) = &self.leading else { return };
-        let is_settled = leading.active.get(&txn).is_some_and(|active| active.wounded)
-            || leading.deciding.get(&txn).is_some_and(|deciding| deciding.is_closed())
+        let is_settled = self.leading.active.get(&txn).is_some_and(|active| active.wounded)
+            || self.leading.deciding.get(&txn).is_some_and(|deciding| deciding.is_closed())
             || self.replicated.outcomes.contains_key(&txn);
         self.tally.aborts[cause as usize] += u64::from(!is_settled);
     }

@@ -6,9 +6,13 @@ use super::scans::Wanted;
 use super::*;
 use proto::command::Handover;
 use proto::directory::TAG_TIMESTAMP;
+use proto::keys::Write;
+use proto::peer::PeerBody;
 use proto::request::Body;
+use proto::request::{Age, Outcome};
 use proto::request::{Found, LockMode, ReadSet};
 use proto::stamp::IN_KEY;
+use proto::{Key, KeyRange, stamp};
 use proto::{NodeId, Value};
 
 const EPSILON_MS: u64 = 4;
@@ -343,7 +347,8 @@ fn a_participant_fills_its_stamps_with_the_decision() {
             bench.manager.peer(now(198), message, &mut out);
             let decide = out.propose.remove(0);
             bench.manager.chosen(now(199), &decide, &mut out);
-            let released = bench.manager.unapplied_in(|| vec![Span::Key(filled(s).key)]);
+            let released =
+                bench.manager.leader().unwrap().unapplied_in(|| vec![Span::Key(filled(s).key)]);
             let released: Vec<Write> = released.into_iter().map(|newer| newer.write).collect();
             assert_eq!(released, if early_release { vec![filled(s)] } else { Vec::new() });
             let changes = bench.manager.apply(now(300), decide, &mut out);

@@ -57,31 +57,31 @@ impl Usage {
             }
         }
     }
-}
-
-impl Manager {
-    /// The load on this replica.
-    pub fn usage(&self) -> &Usage {
-        &self.usage
-    }
 
     pub(super) fn note_read(&mut self, selection: &Selection) {
-        self.usage.requests += 1;
+        self.requests += 1;
         let read_set = match selection {
             Selection::Plain(read_set) => read_set,
-            Selection::Ranges(read) => return self.usage.read(&read.ranges[0].start),
+            Selection::Ranges(read) => return self.read(&read.ranges[0].start),
         };
         match read_set {
-            ReadSet::Keys(keys) => keys.iter().for_each(|key| self.usage.read(key)),
-            ReadSet::Range { range, .. } => self.usage.read(&range.start),
+            ReadSet::Keys(keys) => keys.iter().for_each(|key| self.read(key)),
+            ReadSet::Range { range, .. } => self.read(&range.start),
             // Copies, backups and statistics are not sampled, and split points need no rows.
             ReadSet::History { .. } | ReadSet::Cuts { .. } | ReadSet::Size(_) => {}
         }
     }
 
     pub(super) fn note_writes(&mut self, now: Interval, writes: &[Write]) {
-        self.usage.requests += 1;
-        writes.iter().for_each(|write| self.usage.write(now.latest(), &write.key));
+        self.requests += 1;
+        writes.iter().for_each(|write| self.write(now.latest(), &write.key));
+    }
+}
+
+impl Manager {
+    /// The load on this replica.
+    pub fn usage(&self) -> &Usage {
+        &self.usage
     }
 }
 

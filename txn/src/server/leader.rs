@@ -1,0 +1,412 @@
+//! The state that only a leader has, and the steps that take and release locks (X1 to X4).
+
+use super::coordinator::{Deciding, Ready};
+use super::early_release::ReadingCommit;
+use super::locks::{Changes, LockTable, Mode, Ticket};
+use super::participant::Validated;
+use super::reads::{LockedRead, Reads};
+use super::tally::{Cause, Tally};
+use super::{
+    Config, Effects, Holdings, MinNext, Replicated, RequestId, Unapplied, Usage, participant,
+};
+use proto::claim::{Change, Claim, Columns};
+use proto::command::Progress;
+use proto::keys::{Span, Write};
+use proto::peer::{PeerBody, PeerMessage};
+use proto::plant::{Plant, planted};
+use proto::request::{Age, Outcome};
+use proto::stamp::{self, Stamps};
+use proto::{Ballot, Error, GroupId, Key, KeyRange, TxnId};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::ops::RangeInclusive;
+use truetime::{Interval, Timestamp};
+
+/// A [`Manager`](super::Manager) while it leads. Only applied commands change the replicated state.
+pub(super) struct Leader<'m> {
+    pub leading: &'m mut Leading,
+    pub group: GroupId,
+    pub config: &'m Config,
+    pub replicated: &'m Replicated,
+    pub holdings: &'m Holdings,
+    pub reads: &'m mut Reads,
+    pub usage: &'m mut Usage,
+    pub tally: &'m mut Tally,
+    /// The time in which another group answers.
+    pub round_trip_us: u64,
+}
+
+/// A transaction that has locks here and is not prepared, or that ended recently.
+#[derive(Debug)]
+pub(super) struct Active {
+    pub last_seen: Timestamp,
+    /// Whether the transaction lost its locks, or ended without a record in the log. It is
+    /// remembered so that its later requests are refused (X3).
+    pub wounded: bool,
+    /// The commit timestamp, if the transaction has committed without writing anything. A repeated
+    /// commit gets the same answer (X9).
+    pub read_at: Option<Timestamp>,
+}
+
+impl Active {
+    fn new(now: Interval, wounded: bool) -> Active {
+        Active { last_seen: now.latest(), wounded, read_at: None }
+    }
+}
+
+/// What to do once a transaction has acquired its locks.
+#[derive(Debug)]
+pub(super) enum Then {
+    Read(LockedRead),
+    Prepare(participant::Preparing),
+    Decide,
+}
+
+/// The state that only a leader has.
+#[derive(Debug)]
+pub(super) struct Leading {
+    pub ballot: Ballot,
+    /// Every timestamp that this leader assigns is below its lease end (L4).
+    pub lease_end: Timestamp,
+    /// No timestamp assigned so far is above this (L4).
+    pub s_max: Timestamp,
+    pub locks: LockTable,
+    pub ticket: Ticket,
+    /// The next step of each lock request. It runs after the locks are granted, and after the keys
+    /// that must have no rows were read. A read also waits here for its probe (X21).
+    pub waiting: BTreeMap<(TxnId, Ticket), Then>,
+    pub active: BTreeMap<TxnId, Active>,
+    /// The timestamps that this leader assigned to entries that are not applied yet, in log order.
+    pub in_flight: VecDeque<Timestamp>,
+    /// Prepares that are proposed but not applied yet, with the requests waiting for them.
+    pub preparing: BTreeMap<TxnId, Vec<RequestId>>,
+    /// Validated transactions, which have read but not written in this group. Their read locks are
+    /// immune.
+    pub validated: BTreeMap<TxnId, Validated>,
+    /// The proposed but unapplied `Copy` commands in log order, each as its range and the request
+    /// waiting for it. A command that drops an abandoned copy has no request.
+    pub copying: VecDeque<(KeyRange, Option<RequestId>)>,
+    /// The ranges being copied to this group, keyed by start key. Each value is the copy's progress
+    /// and when it last changed.
+    pub copies: BTreeMap<Key, (Progress, Timestamp)>,
+    /// Requests waiting for proposed `Retain` commands, in log order.
+    pub retaining: VecDeque<RequestId>,
+    /// Transactions prepared here that have a proposed but unapplied decision.
+    pub settling: BTreeSet<TxnId>,
+    /// Transactions that this group coordinates. An entry is added when a commit request, a
+    /// participant's reply or a request for the outcome arrives.
+    pub deciding: BTreeMap<TxnId, Deciding>,
+    /// Decided transactions, each with the participants that have not acknowledged yet.
+    pub unacknowledged: BTreeMap<TxnId, BTreeSet<GroupId>>,
+    /// The slot and the timestamp of each entry to which this leader assigned a timestamp.
+    /// `Manager::level` removes entries once they are applied.
+    pub proposed: VecDeque<MinNext>,
+    /// For each key, the newest write that is chosen but not applied yet. Only writes of commits
+    /// that have already released their locks are listed.
+    pub unapplied: BTreeMap<Key, Unapplied>,
+    /// Commits of transactions that wrote nothing. Each waits until the timestamps of the rows that
+    /// it read have passed.
+    pub reading: Vec<ReadingCommit>,
+    pub resend_at: Timestamp,
+    pub forget_at: Timestamp,
+    pub collect_at: Timestamp,
+}
+
+/// Locks that can be released.
+enum Surplus {
+    /// All locks held by a transaction that was refused and will not commit.
+    All(TxnId),
+    /// A transaction's locks on keys that moved away while it waited (S3).
+    Moved(TxnId),
+}
+
+impl Leader<'_> {
+    /// Handles a message from another group's leader.
+    pub(super) fn peer(&mut self, now: Interval, message: PeerMessage, out: &mut Effects) {
+        let PeerMessage { from, txn, body, .. } = message;
+        match body {
+            PeerBody::Prepared(at) => {
+                self.on_prepared(now, from, txn, Ready { at, until: None }, out);
+            }
+            PeerBody::Validated { at, until } => {
+                self.on_prepared(now, from, txn, Ready { at, until: Some(until) }, out);
+            }
+            PeerBody::Refused => self.on_refused(now, from, txn, out),
+            PeerBody::Decided(outcome) => self.on_decided(now, from, txn, outcome, out),
+            PeerBody::Wound => {
+                self.count_abort(txn, Cause::Conflict);
+                self.abort_deciding(now, txn, "wounded by an older transaction", out);
+            }
+            PeerBody::Acknowledged => self.on_acknowledged(from, txn),
+        }
+    }
+
+    pub(super) fn to(&self, group: GroupId, txn: TxnId, body: PeerBody) -> PeerMessage {
+        PeerMessage { from: self.group, to: group, txn, body }
+    }
+
+    /// Records that a transaction is alive. If `held` is true, the client claims to have locks
+    /// here, and the call fails if this leader does not know the transaction.
+    pub(super) fn touch(&mut self, now: Interval, txn: TxnId, held: bool) -> Result<(), Error> {
+        let deciding = self.leading.deciding.get(&txn).is_some_and(Deciding::is_closed);
+        let preparing = self.leading.preparing.contains_key(&txn);
+        let preparing = preparing || self.leading.validated.contains_key(&txn);
+        let prepared = self.replicated.prepared.contains_key(&txn);
+        if preparing || prepared || deciding || self.replicated.outcomes.contains_key(&txn) {
+            return Err(Error::aborted("the transaction has ended or is being decided"));
+        }
+        match self.leading.active.get_mut(&txn) {
+            Some(active) if active.wounded => {
+                Err(Error::aborted("wounded by an older transaction, timed out or already ended"))
+            }
+            Some(active) => {
+                active.last_seen = now.latest();
+                Ok(())
+            }
+            None if held && !planted(Plant::ReadLocksSurvive) => {
+                Err(Error::aborted("the locks of the transaction are gone"))
+            }
+            None => {
+                self.leading.active.insert(txn, Active::new(now, false));
+                Ok(())
+            }
+        }
+    }
+
+    /// Requests locks, and continues with `then` once the transaction has acquired them.
+    pub(super) fn lock(
+        &mut self,
+        now: Interval,
+        txn: TxnId,
+        age: Age,
+        mut spans: Vec<(Span, Claim)>,
+        then: Then,
+        out: &mut Effects,
+    ) -> Result<(), Error> {
+        let max = self.config.locks_max;
+        if matches!(then, Then::Read(_)) && !self.leading.locks.has_room(txn, &spans, max) {
+            spans = self.leading.locks.widened(txn, spans);
+            if !self.leading.locks.has_room(txn, &spans, max) {
+                return Err(Error::FailedPrecondition(format!(
+                    "{txn} would hold more than {max} locks in {}: read ranges instead of single \
+                     keys, or at a snapshot, or do the work in several transactions",
+                    self.group
+                )));
+            }
+        }
+        self.leading.ticket += 1;
+        let ticket = self.leading.ticket;
+        self.leading.waiting.insert((txn, ticket), then);
+        let mut changes = Changes::default();
+        self.leading.locks.claim(ticket, txn, age, spans, now.latest(), &mut changes);
+        // If too many requests are waiting, reject this one, but only if it would also wait. A
+        // request that got its locks must continue, so that its transaction ends and unblocks
+        // others.
+        let max = self.config.waiting_max;
+        let refused = self.leading.locks.waiting() > max && self.leading.locks.waits(ticket);
+        if refused {
+            self.leading.waiting.remove(&(txn, ticket));
+            self.leading.locks.withdraw(ticket, now.latest(), &mut changes);
+        }
+        self.after_locks(now, changes, out);
+        if refused {
+            let message =
+                format!("{max} requests wait for locks in {}; try again later", self.group);
+            return Err(Error::ResourceExhausted(message));
+        }
+        Ok(())
+    }
+
+    /// Releases a transaction's locks and wakes the requests waiting for them.
+    pub(super) fn unlock(&mut self, now: Interval, txn: TxnId, out: &mut Effects) {
+        self.leading.active.remove(&txn);
+        let mut changes = Changes::default();
+        self.leading.locks.release(txn, now.latest(), &mut changes);
+        self.after_locks(now, changes, out);
+    }
+
+    /// Releases the locks of a transaction that leaves no record in the log. The leader remembers
+    /// that the transaction has ended, so that a delayed request takes no locks (X12).
+    pub(super) fn end_without_record(
+        &mut self,
+        now: Interval,
+        txn: TxnId,
+        read_at: Option<Timestamp>,
+        out: &mut Effects,
+    ) {
+        self.unlock(now, txn, out);
+        self.leading.active.insert(txn, Active { read_at, ..Active::new(now, true) });
+    }
+
+    pub(super) fn after_locks(&mut self, now: Interval, changes: Changes, out: &mut Effects) {
+        let mut changes = Some(changes);
+        while let Some(changed) = changes.take() {
+            if let Some(waits) = self.leading.locks.take_waits() {
+                self.tally.lock_waits += *waits;
+            }
+            let surplus = self.follow_locks(now, changed, out);
+            if surplus.is_empty() {
+                return;
+            }
+            let holdings = self.holdings;
+            let next = changes.insert(Changes::default());
+            let now = now.latest();
+            for surplus in surplus {
+                match surplus {
+                    Surplus::All(txn) => self.leading.locks.release(txn, now, next),
+                    Surplus::Moved(txn) => {
+                        self.leading.locks.narrow(txn, |span| holdings.parts_of(span), now, next);
+                        if !self.leading.locks.knows(txn) {
+                            self.leading.active.remove(&txn);
+                        }
+                    }
+                }
+            }
+        }
+    }
+
+    /// Processes the changes reported by the lock table. Returns the unneeded locks, which the
+    /// caller must release so that waiting requests can proceed immediately.
+    fn follow_locks(&mut self, now: Interval, changes: Changes, out: &mut Effects) -> Vec<Surplus> {
+        for txn in changes.hindering {
+            let prepared = self.replicated.prepared.get(&txn).map(|record| record.coordinator);
+            let validated = || Some(self.leading.validated.get(&txn)?.coordinator);
+            if let Some(coordinator) = prepared.or_else(validated) {
+                out.send.push(self.to(coordinator, txn, PeerBody::Wound));
+            }
+        }
+        for txn in changes.wounded {
+            self.count_abort(txn, Cause::Conflict);
+            self.wounded(now, txn, "wounded by an older transaction", out);
+        }
+        let mut surplus = Vec::new();
+        for (txn, ticket) in changes.granted {
+            let Some(then) = self.leading.waiting.remove(&(txn, ticket)) else { continue };
+            let Some(then) = self.read_absent(txn, ticket, then, out) else { continue };
+            match then {
+                Then::Read(read) => {
+                    if let Err(Error::Moved { .. }) = self.locked_read(read, txn, out) {
+                        surplus.push(Surplus::Moved(txn));
+                    }
+                }
+                Then::Prepare(preparing) => {
+                    if !self.locked_prepare(now, txn, preparing, out) {
+                        self.wounded(now, txn, "the transaction could not prepare", out);
+                        surplus.push(Surplus::All(txn));
+                    }
+                }
+                Then::Decide => self.locked_decide(now, txn, out),
+            }
+        }
+        surplus
+    }
+
+    /// Releases all locks of a transaction that is not immune, and refuses its later requests.
+    pub(super) fn give_up(&mut self, now: Interval, txn: TxnId, reason: &str, out: &mut Effects) {
+        assert!(
+            !self.promised(txn),
+            "X2: {txn} is prepared at {} and gave up its locks",
+            self.group
+        );
+        let mut changes = Changes::default();
+        self.leading.locks.release(txn, now.latest(), &mut changes);
+        self.wounded(now, txn, reason, out);
+        self.after_locks(now, changes, out);
+    }
+
+    /// Marks a transaction as having lost its locks, and fails its waiting requests.
+    pub(super) fn wounded(&mut self, now: Interval, txn: TxnId, reason: &str, out: &mut Effects) {
+        self.leading.active.insert(txn, Active::new(now, true));
+        let mine: Vec<(TxnId, Ticket)> =
+            self.leading.waiting.range(tickets_of(txn)).map(|(key, _)| *key).collect();
+        for key in mine {
+            match self.leading.waiting.remove(&key) {
+                Some(Then::Read(read)) => out.reply.push((read.id, Err(Error::aborted(reason)))),
+                Some(Then::Prepare(preparing)) => {
+                    out.reply.push((preparing.id, Err(Error::aborted(reason))));
+                    out.send.push(self.to(preparing.coordinator, txn, PeerBody::Refused));
+                }
+                Some(Then::Decide) | None => {}
+            }
+        }
+        self.abort_deciding(now, txn, reason, out);
+    }
+
+    pub(super) fn on_rollback(&mut self, now: Interval, txn: TxnId, out: &mut Effects) {
+        let under_way = self.leading.deciding.contains_key(&txn) || self.promised(txn);
+        if !under_way && self.outcome(txn).is_none() {
+            // Remember the transaction as wounded, even if it is unknown, so that a read still in
+            // transit takes no locks.
+            self.give_up(now, txn, "rolled back", out);
+        }
+    }
+
+    /// Whether the transaction is prepared in this group, is about to be, or was validated as a
+    /// read-only participant. If so, it keeps its locks until its coordinator decides (X2) or its
+    /// validation expires (X6).
+    pub(super) fn promised(&self, txn: TxnId) -> bool {
+        self.replicated.prepared.contains_key(&txn)
+            || self.leading.preparing.contains_key(&txn)
+            || self.leading.validated.contains_key(&txn)
+    }
+
+    /// Assigns a timestamp that is at or above `at_least`, above every earlier one, and inside the
+    /// lease (X7, L4). Returns `None` if the lease ends too soon.
+    pub(super) fn assign(&mut self, now: Interval, at_least: Timestamp) -> Option<Timestamp> {
+        let s = at_least.max(self.leading.s_max.next());
+        if !now.before(self.leading.lease_end) || s >= self.leading.lease_end {
+            return None;
+        }
+        self.leading.s_max = s;
+        self.leading.in_flight.push_back(s);
+        Some(s)
+    }
+
+    /// The recorded outcome of a transaction.
+    pub(super) fn outcome(&self, txn: TxnId) -> Option<Outcome> {
+        self.replicated.outcomes.get(&txn).map(|record| record.outcome)
+    }
+}
+
+/// The range of keys in `Leading::waiting` that belongs to one transaction.
+pub(super) fn tickets_of(txn: TxnId) -> RangeInclusive<(TxnId, Ticket)> {
+    (txn, Ticket::MIN)..=(txn, Ticket::MAX)
+}
+
+/// Returns the locks that writes need, normally an exclusive lock per key. A key that contains the
+/// commit timestamp is not final yet, so it is locked in mode `unknown`. That lock covers every key
+/// that could result from a commit timestamp at or after `from`.
+pub(super) fn written(
+    writes: &[Write],
+    stamps: &[Stamps],
+    from: Timestamp,
+    unknown: Mode,
+) -> Vec<(Span, Mode)> {
+    let lock = |span| match span {
+        Span::Key(_) => (span, Mode::Exclusive),
+        Span::Range(_) if planted(Plant::AppendUnlocked) => (span, Mode::Shared),
+        Span::Range(_) => (span, unknown),
+    };
+    stamp::spans(writes, stamps, from).map(lock).collect()
+}
+
+/// Turns the locks from [`written`] into claims. A write that `changes` lists claims only its path.
+/// It claims only its changed columns if the transaction has kept the whole row from changing (X19).
+pub(super) fn claimed(
+    locks: &LockTable,
+    txn: TxnId,
+    written: Vec<(Span, Mode)>,
+    changes: &[Change],
+) -> Vec<(Span, Claim)> {
+    let mut claims: Vec<_> = written.into_iter().map(|(span, mode)| (span, mode.claim())).collect();
+    for Change { path, columns, writes } in changes {
+        let whole_row = Claim::reader(*path, Columns::ALL);
+        for write in writes {
+            let (span, claim) = &mut claims[*write as usize];
+            let is_partial = *columns != Columns::ALL
+                && matches!(span, Span::Key(_))
+                && locks.holds(txn, span, &whole_row);
+            *claim = if is_partial { Claim::writer(*path, *columns) } else { claim.on(*path) };
+        }
+    }
+    claims
+}
