@@ -12,7 +12,7 @@
 //! the commit, so use it only if no result of the transaction is used earlier.
 
 use super::ReadWrite;
-use super::read_write::Buffered;
+use super::buffer::Buffered;
 use proto::absent::LEVEL;
 use proto::keys::Value;
 use proto::plant::{Fault, has_fault};

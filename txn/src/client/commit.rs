@@ -13,9 +13,10 @@
 //!
 //! If the commit future is dropped, the groups settle the commit; see [`Undecided`].
 
+use super::buffer::Buffered;
 use super::options::micros;
 use super::read_only::unexpected;
-use super::read_write::{Buffered, ReadWrite};
+use super::read_write::ReadWrite;
 use super::{Inner, Limits};
 use futures::future::{self, Either, join_all};
 use proto::claim::{Change, Columns};

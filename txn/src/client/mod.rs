@@ -20,6 +20,7 @@
 
 mod absent;
 mod batch;
+mod buffer;
 mod cache;
 mod changed;
 mod commit;
@@ -27,6 +28,8 @@ mod compare;
 mod confirm;
 mod isolation;
 mod keep_alive;
+mod locking_reads;
+mod locking_scans;
 mod mover;
 #[doc(hidden)]
 pub mod network;
@@ -43,6 +46,7 @@ pub mod router;
 mod token;
 
 pub use crate::released::transport::Transport;
+pub use buffer::Savepoint;
 pub use commit::{COMMIT_BYTES_MAX, LONG_BYTES};
 pub use compare::Compared;
 pub use mover::{MoveStep, MovedRange, Watcher};
@@ -52,7 +56,7 @@ pub use placement::{HashPlacement, Placement, SharedLayout};
 pub use placements::{Assignment, Placements};
 pub use raise::{RaiseSteps, raise};
 pub use read_only::{Snapshot, TimestampBound};
-pub use read_write::{ReadWrite, Savepoint};
+pub use read_write::ReadWrite;
 pub use token::SessionToken;
 
 use futures::future::BoxFuture;

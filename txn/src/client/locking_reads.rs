@@ -1,0 +1,195 @@
+//! Reads of keys under locks (X1), and the call to a group that every locking read makes.
+
+use super::batch::{KEYS_MAX, Values};
+use super::isolation::View;
+use super::options::Limits;
+use super::read_only::unexpected;
+use super::read_write::{ReadWrite, Shared};
+use super::{Inner, Placement};
+use futures::future::try_join_all;
+use proto::claim::Claim;
+use proto::keys::Value;
+use proto::operation::{Operation, Read, Selection, unsupported};
+use proto::plant::{Fault, has_fault};
+use proto::request::{Found, LockMode, ReadSet, ReplyBody};
+use proto::{Error, GroupId, Key};
+use std::collections::BTreeMap;
+
+impl Inner {
+    /// Partitions keys by group, keeping each key's index in the caller's list.
+    pub(super) fn split_keys<'a>(
+        &self,
+        keys: impl Iterator<Item = (usize, &'a Key)>,
+    ) -> BTreeMap<GroupId, (Vec<usize>, Vec<Key>)> {
+        let mut by_group: BTreeMap<GroupId, (Vec<usize>, Vec<Key>)> = BTreeMap::new();
+        for (index, key) in keys {
+            let entry = by_group.entry(self.placement.group_of(key)).or_default();
+            entry.0.push(index);
+            entry.1.push(key.clone());
+        }
+        by_group
+    }
+}
+
+impl ReadWrite {
+    /// Reads a key under a shared lock. Returns `None` if it has no value.
+    ///
+    /// # Errors
+    /// Returns `Aborted` if the whole transaction must be retried.
+    pub async fn get(&self, key: &Key) -> Result<Option<Value>, Error> {
+        let mut values = self.get_many(std::slice::from_ref(key), LockMode::Shared).await?;
+        Ok(values.pop().flatten())
+    }
+
+    /// Reads keys and returns their values in the same order, including the transaction's own
+    /// writes. Concurrent reads are batched into one message per group, with up to 1,024 keys each.
+    /// A key that the transaction has already read and locked needs no message.
+    ///
+    /// # Errors
+    /// Returns `Aborted` if the whole transaction must be retried.
+    pub async fn get_many(
+        &self,
+        keys: &[Key],
+        mode: LockMode,
+    ) -> Result<Vec<Option<Value>>, Error> {
+        let shared = &self.shared;
+        shared.inner.follow(shared.limits, || self.get_where_known(keys, mode)).await
+    }
+
+    async fn get_where_known(
+        &self,
+        keys: &[Key],
+        mode: LockMode,
+    ) -> Result<Vec<Option<Value>>, Error> {
+        let mut found: Vec<Option<Value>> = vec![None; keys.len()];
+        let mut missing = Vec::new();
+        let need = self.need(mode);
+        let view = &self.view(mode)?;
+        // After the deadline, a read must fail.
+        let may_repeat =
+            matches!(view, View::Newest) && (self.deadline().is_none() || !self.is_late());
+        {
+            let state = self.open_state()?;
+            let cache = may_repeat.then_some(&state.cache);
+            for (index, key) in keys.iter().enumerate() {
+                let own = state.writes.get(key).and_then(|own| state.as_of(own, self.visible));
+                let cached = || cache?.get(key, &need);
+                let own =
+                    own.filter(|_| !has_fault(Fault::PrefetchHidesOwnWrite) || cached().is_none());
+                match own.map(|own| &own.value).or_else(cached) {
+                    Some(value) => found[index] = value.clone(),
+                    None => missing.push((index, key)),
+                }
+            }
+        }
+        let by_group = self.shared.inner.split_keys(missing.into_iter());
+        let messages = by_group.iter().flat_map(|(group, (places, keys))| {
+            let parts = places.chunks(KEYS_MAX).zip(keys.chunks(KEYS_MAX));
+            parts.map(|(places, keys)| (*group, places, keys.to_vec()))
+        });
+        let calls = messages.map(|(group, places, keys)| async move {
+            Ok::<_, Error>((places, self.stored_values(group, keys, mode, view).await?))
+        });
+        for (places, values) in try_join_all(calls).await? {
+            for (index, value) in places.iter().zip(values) {
+                found[*index] = value;
+            }
+        }
+        Ok(found)
+    }
+
+    /// Reads keys of one group, without the transaction's own writes.
+    async fn stored_values(
+        &self,
+        group: GroupId,
+        keys: Vec<Key>,
+        mode: LockMode,
+        view: &View,
+    ) -> Result<Vec<Option<Value>>, Error> {
+        let verify = match view {
+            View::Newest => None,
+            View::Snapshot(snapshot) => return Box::pin(snapshot.get_many(&keys)).await,
+            View::Unchanged(snapshot) => Some((snapshot, keys.clone())),
+        };
+        let txn = self.clone();
+        let send = move |keys| async move { txn.read_keys(group, mode, keys).await };
+        let values = self.shared.batches.read((group, self.need(mode).claim), keys, send).await?;
+        if let Some((snapshot, keys)) = verify {
+            Box::pin(self.verify_keys(snapshot, keys, &values)).await?;
+        }
+        Ok(values.into_iter().map(|found| found.map(|(_, value)| value)).collect())
+    }
+
+    async fn read_keys(
+        &self,
+        group: GroupId,
+        mode: LockMode,
+        keys: Vec<Key>,
+    ) -> Result<Values, Error> {
+        let claim = self.need(mode).claim;
+        let cached: Vec<(Key, Claim)> = {
+            let cache = &self.shared.state.lock().cache;
+            keys.iter().map(|key| (key.clone(), cache.claim_after(key, claim))).collect()
+        };
+        let values = match self.read(group, mode, ReadSet::Keys(keys)).await? {
+            ReplyBody::Read { found: Found::Values(values), .. } => values,
+            other => return Err(unexpected(&other)),
+        };
+        let cache = &mut self.shared.state.lock().cache;
+        for ((key, claim), found) in cached.into_iter().zip(&values) {
+            cache.put(key, claim, found.as_ref().map(|(_, value)| value.clone()));
+        }
+        Ok(values)
+    }
+
+    /// Whether a second read of a key needs no request (X28).
+    #[doc(hidden)]
+    pub fn keeps_rows(&self) -> bool {
+        let state = self.shared.state.lock();
+        state.isolated.is_none() && state.cache.has_room()
+    }
+
+    pub(super) async fn read(
+        &self,
+        group: GroupId,
+        mode: LockMode,
+        read_set: ReadSet,
+    ) -> Result<ReplyBody, Error> {
+        let body = self.call(group, mode, read_set.into(), self.shared.limits).await?;
+        body.ok_or_else(unsupported)
+    }
+
+    /// Sends a locking read. Returns `None` if the server is too old for a required term.
+    pub(super) async fn call(
+        &self,
+        group: GroupId,
+        mode: LockMode,
+        what: Selection,
+        limits: Limits,
+    ) -> Result<Option<ReplyBody>, Error> {
+        let held = {
+            let mut state = self.open_state()?;
+            state.asked.insert(group);
+            state.locked.get(&group).copied()
+        };
+        let Shared { inner, txn, age, .. } = &*self.shared;
+        let claim = self.need(mode).claim;
+        let read = Read { txn: *txn, age: *age, holds_locks: held.is_some(), claim, what };
+        let answer = inner.router.call_within(group, Operation::Read(read), held, limits).await;
+        let mut state = self.shared.state.lock();
+        state.is_unanswered =
+            matches!(answer, Err(Error::DeadlineExceeded(_) | Error::ClockUnavailable { .. }));
+        let answer = answer
+            .map_err(|error| if error.is_aborted() { state.note_abort(error) } else { error });
+        let Some(reply) = answer? else { return Ok(None) };
+        if let ReplyBody::Read { ahead, .. } = &reply.body {
+            state.seen = state.seen.max(*ahead);
+        }
+        let first = *state.locked.entry(group).or_insert(reply.ballot);
+        if first != reply.ballot {
+            // X3: the group's leader changed between two reads, so the first read's locks are gone.
+            return Err(state.note_abort(Error::aborted(format!("{group} changed its leader"))));
+        }
+        Ok(Some(reply.body))
+    }
+}

@@ -1,0 +1,233 @@
+//! Reads of ranges under locks, with the transaction's own writes on top (the *overlay*).
+
+use super::Placement;
+use super::isolation::View;
+use super::ranges::{Plan, Source};
+use super::read_only::unexpected;
+use super::read_write::{ReadWrite, State};
+use futures::future::try_join_all;
+use proto::claim::Need;
+use proto::keys::{Row, Value};
+use proto::operation::Selection;
+use proto::ranges::RangeRead;
+use proto::request::{Found, LockMode, ReadSet, ReplyBody};
+use proto::{Error, GroupId, Key, KeyRange, Page};
+use std::ops::Bound;
+use std::time::Duration;
+use truetime::Timestamp;
+
+/// The rows of a longer page are not cached. A scan rarely returns to them by key.
+const CACHED_PAGE_ROWS_MAX: usize = 64;
+
+impl ReadWrite {
+    /// Splits a range by group.
+    pub fn pieces_of(&self, range: &KeyRange) -> Vec<(GroupId, KeyRange)> {
+        self.shared.inner.placement.pieces_of(range)
+    }
+
+    /// Reads one page of a range that `group` holds, in key order, including the transaction's own
+    /// writes. If the keys have moved, the read goes to their new group. Locks the whole range,
+    /// including keys that do not exist (X1). To get the next page, set `start = page.resume`.
+    ///
+    /// For rows that the transaction itself has written, `written` is [`Timestamp::MAX`].
+    ///
+    /// # Errors
+    /// Returns `Aborted` if the whole transaction must be retried. Returns `FailedPrecondition` if
+    /// the transaction has written keys that will contain the commit timestamp and may fall in this
+    /// range.
+    pub async fn scan_page(
+        &self,
+        group: GroupId,
+        range: &KeyRange,
+        max_rows: u32,
+        mode: LockMode,
+    ) -> Result<Page, Error> {
+        let shared = &self.shared;
+        self.check_known(std::slice::from_ref(range))?;
+        let ask = || async move {
+            let (group, part) = shared.inner.placement.first_of(group, range);
+            let page = Locking { txn: self, mode }.plain(group, &part, max_rows).await?;
+            let end = page.resume.clone().unwrap_or_else(|| part.end.clone());
+            let covered = KeyRange { start: part.start.clone(), end };
+            if let View::Unchanged(snapshot) = self.view(mode)? {
+                Box::pin(self.verify_ranges(&snapshot, std::slice::from_ref(&covered), mode))
+                    .await?;
+            }
+            let page = self.overlay(group, page, &covered, max_rows);
+            let rest = (part.end != range.end).then_some(part.end);
+            Ok(Page { resume: page.resume.or(rest), ..page })
+        };
+        shared.inner.follow(shared.limits, ask).await
+    }
+
+    /// Reads the first or the last rows of a list of ranges (R7, R8), including the transaction's
+    /// own writes. The page may be short or empty. [`RangeRead::rest`] returns the ranges for the
+    /// next page. All keys that the page covers are locked, including those without a row.
+    ///
+    /// # Errors
+    /// The same as for [`scan_page`](Self::scan_page), and `InvalidArgument` if the read is not
+    /// valid.
+    #[doc(hidden)]
+    pub async fn read_ranges(&self, read: &RangeRead, mode: LockMode) -> Result<Page, Error> {
+        let shared = &self.shared;
+        self.check_known(&read.ranges)?;
+        let ask = || async move {
+            let plan = Plan::new(shared.inner.placement.as_ref(), read)?;
+            plan.run(&Locking { txn: self, mode }, read).await
+        };
+        let page = shared.inner.follow(shared.limits, ask).await?;
+        if let View::Unchanged(snapshot) = self.view(mode)? {
+            let covered = read.covered(page.resume.as_ref());
+            Box::pin(self.verify_ranges(&snapshot, &covered, mode)).await?;
+        }
+        Ok(page)
+    }
+
+    /// Locks a range in all groups that hold it, without reading rows.
+    ///
+    /// # Errors
+    /// Returns `Aborted` if the whole transaction must be retried.
+    #[doc(hidden)]
+    pub async fn lock(&self, range: &KeyRange, mode: LockMode) -> Result<(), Error> {
+        if let View::Snapshot(_) = self.view(mode)? {
+            return Ok(());
+        }
+        let shared = &self.shared;
+        let lock = |(group, range)| self.read(group, mode, ReadSet::Range { range, max_rows: 0 });
+        let ask = || try_join_all(self.pieces_of(range).into_iter().map(lock));
+        shared.inner.follow(shared.limits, ask).await.map(drop)
+    }
+
+    /// Fails if a buffered key gets the commit timestamp, and may then fall in one of the ranges.
+    fn check_known(&self, ranges: &[KeyRange]) -> Result<(), Error> {
+        let state = self.shared.state.lock();
+        if ranges.iter().any(|range| state.has_unknown_in(range, self.visible)) {
+            let what = "the transaction has written rows whose keys get its commit timestamp; such \
+                        rows cannot be read before the commit";
+            return Err(Error::FailedPrecondition(what.into()));
+        }
+        Ok(())
+    }
+
+    /// Locks a range that one group holds, waiting no longer than `within`.
+    ///
+    /// # Errors
+    /// Returns `DeadlineExceeded` if other transactions hold locks in the range, and `Aborted` if
+    /// the whole transaction must be retried.
+    pub(super) async fn lock_range(
+        &self,
+        group: GroupId,
+        range: &KeyRange,
+        within: Duration,
+    ) -> Result<(), Error> {
+        let limits = self.shared.limits.at_most(within);
+        let ask = || async move {
+            let read_set = ReadSet::Range { range: range.clone(), max_rows: 0 };
+            self.call(group, LockMode::Exclusive, read_set.into(), limits).await.map(drop)
+        };
+        self.shared.inner.follow(limits, ask).await
+    }
+
+    /// Reads all rows in a range in key order, across all groups, including the transaction's own
+    /// writes. Takes the same locks as [`scan_page`](Self::scan_page). Intended for small ranges.
+    ///
+    /// # Errors
+    /// Returns `Aborted` if the whole transaction must be retried.
+    pub async fn scan_all(&self, range: &KeyRange, mode: LockMode) -> Result<Vec<Row>, Error> {
+        let mut rows = Vec::new();
+        for (group, piece) in self.pieces_of(range) {
+            let mut rest = Some(piece.clone());
+            while let Some(part) = rest.take() {
+                let page = self.scan_page(group, &part, u32::MAX, mode).await?;
+                rows.extend(page.rows);
+                rest = page.resume.map(|start| KeyRange { start, end: piece.end.clone() });
+            }
+        }
+        rows.sort_by(|a, b| a.key.cmp(&b.key));
+        Ok(rows)
+    }
+
+    /// Applies the transaction's own writes and deletions to a page, and limits it to `max_rows`.
+    fn overlay(&self, group: GroupId, page: Page, covered: &KeyRange, max_rows: u32) -> Page {
+        let state = self.shared.state.lock();
+        let mut page = page.overlaid(self.own_writes(&state, group, covered));
+        let max = usize::try_from(max_rows).unwrap_or(usize::MAX);
+        if let Some(beyond) = page.rows.get(max) {
+            page.resume = Some(Key::copy_from_slice(beyond.key));
+            page.rows.truncate(max);
+        }
+        page
+    }
+
+    /// Iterates over the visible writes to a group's keys in a range, in ascending order.
+    fn own_writes<'s>(
+        &'s self,
+        state: &'s State,
+        group: GroupId,
+        range: &KeyRange,
+    ) -> impl DoubleEndedIterator<Item = (&'s Key, &'s Option<Value>, Timestamp)> + use<'s> {
+        let placement: &dyn Placement = self.shared.inner.placement.as_ref();
+        let start = Bound::Included(&range.start);
+        let end = if range.end.is_empty() { Bound::Unbounded } else { Bound::Excluded(&range.end) };
+        let writes = (!range.is_empty()).then(|| state.writes.range::<Key, _>((start, end)));
+        writes
+            .into_iter()
+            .flatten()
+            .filter(move |(key, _)| placement.answers_for(group, key))
+            .filter_map(|(key, write)| Some((key, state.as_of(write, self.visible)?)))
+            .map(|(key, write)| (key, &write.value, Timestamp::MAX))
+    }
+}
+
+/// A transaction that reads ranges under locks of one mode, or from its snapshot.
+struct Locking<'t> {
+    txn: &'t ReadWrite,
+    mode: LockMode,
+}
+
+impl Source for Locking<'_> {
+    async fn stored(&self, group: GroupId, what: Selection) -> Result<Option<Page>, Error> {
+        if let View::Snapshot(snapshot) | View::Unchanged(snapshot) = self.txn.view(self.mode)? {
+            let unlocked = match what {
+                Selection::Ranges(read) => {
+                    Selection::ranges(RangeRead { locks_page: false, ..read })
+                }
+                plain @ Selection::Plain(_) => Some(plain),
+            };
+            let Some(what) = unlocked else { return Ok(Some(Page::default())) };
+            return Box::pin(snapshot.stored(group, what)).await;
+        }
+        match self.txn.call(group, self.mode, what, self.txn.shared.limits).await? {
+            None => Ok(None),
+            Some(ReplyBody::Read { found: Found::Page(page), .. }) => {
+                let Need { claim, is_change } = self.txn.need(self.mode);
+                if !is_change && page.rows.len() <= CACHED_PAGE_ROWS_MAX {
+                    let cache = &mut self.txn.shared.state.lock().cache;
+                    for Row { key, value, .. } in page.rows.iter().map(|row| row.to_row()) {
+                        cache.put(key, claim, Some(value));
+                    }
+                }
+                Ok(Some(page))
+            }
+            Some(other) => Err(unexpected(&other)),
+        }
+    }
+
+    fn with_own_writes(&self, group: GroupId, read: &RangeRead, page: Page) -> Page {
+        let state = self.txn.shared.state.lock();
+        let covered = read.of(read.covered(page.resume.as_ref()));
+        let own = covered.in_order().flat_map(|range| {
+            let mut own = self.txn.own_writes(&state, group, range);
+            std::iter::from_fn(move || if read.is_backward { own.next_back() } else { own.next() })
+        });
+        // Stop after one row more than the page can take, so that a short page costs little even
+        // if the transaction has written much. `finish` drops everything behind the last row.
+        let mut rows = 0;
+        let own = own.take_while(|(_, value, _)| {
+            let has_room = rows <= u64::from(read.rows);
+            rows += u64::from(value.is_some());
+            has_room
+        });
+        read.finish(read.overlaid(page, own))
+    }
+}
