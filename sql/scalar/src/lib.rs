@@ -8,8 +8,10 @@
 //!   allocating, and a `Type` nests.
 //! - A [`Function`] computes one value from the values of one row. Operators and casts are
 //!   functions too. A function trusts the types of its arguments, because the binder has converted
-//!   them. The crate `language` says which names and types lead to which function.
+//!   them.
 //! - An [`Aggregate`](aggregates::Aggregate) computes one value from many rows.
+//! - A [`Declaration`](declarations::Declaration) says which name and types lead to which body.
+//!   It also has the help of the function, and says whether Cloud Spanner has it.
 //! - [`order`] compares values, and writes the byte keys for sorting, grouping and hashing.
 //!
 //! ```
@@ -23,13 +25,14 @@
 //! ```
 //!
 //! ## Not in this crate
-//! This crate knows no syntax, and reads no rows. It uses no clock and no ambient randomness: a
+//! This crate parses no SQL, and reads no rows. It uses no clock and no ambient randomness: a
 //! [`Context`] supplies the time and a seed.
 
 #![deny(clippy::disallowed_types, clippy::disallowed_methods)]
 
 pub mod aggregates;
 mod datum;
+pub mod declarations;
 mod function;
 pub mod functions;
 mod interval;

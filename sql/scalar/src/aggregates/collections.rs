@@ -1,9 +1,41 @@
 //! Aggregates that keep all their values.
 
 use super::{Accumulator, Aggregate, downcast};
+use crate::declarations::Declaration;
 use crate::functions::{check_size, out_of_range, unchecked};
 use crate::{Datum, Type};
 use tables::internal::Result;
+
+pub(crate) static DECLARATIONS: &[Declaration] = {
+    use crate::declarations::prelude::*;
+    &[
+        spanner("ARRAY_AGG")
+            .help(
+                Group::Aggregates,
+                "[DISTINCT] value [IGNORE NULLS] [ORDER BY key]",
+                "an array of values",
+            )
+            .example("ARRAY_AGG(x ORDER BY x DESC)", "[3,2,1]")
+            .aggregate(&[signature(&[T], Array(&T), &ARRAY_AGG)]),
+        spanner("ARRAY_CONCAT_AGG")
+            .help(Group::Aggregates, "array [ORDER BY key]", "the elements of all arrays")
+            .example("ARRAY_CONCAT_AGG([x] ORDER BY x DESC)", "[3,2,1]")
+            .aggregate(&[signature(&[Array(&T)], Array(&T), &ARRAY_CONCAT_AGG)]),
+        spanner("STRING_AGG")
+            .help(
+                Group::Aggregates,
+                "[DISTINCT] value[, separator] [ORDER BY key]",
+                "the joined values",
+            )
+            .example("STRING_AGG(CAST(x AS STRING), '-' ORDER BY x)", "1-2-3")
+            .aggregate(&[
+                signature(&[String, String], String, &STRING_AGG).optional(1),
+                signature(&[Bytes, Bytes], Bytes, &STRING_AGG).optional(1),
+                signature(&[Bytes, String], Bytes, &STRING_AGG),
+            ])
+            .shown_as(&["(STRING[, STRING]) -> STRING", "(BYTES[, BYTES]) -> BYTES"]),
+    ]
+};
 
 /// `ARRAY_AGG(value)`. It keeps NULL.
 pub static ARRAY_AGG: Aggregate =

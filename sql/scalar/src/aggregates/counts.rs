@@ -2,9 +2,44 @@
 
 use super::{Accumulator, Aggregate, downcast};
 use crate::Datum;
+use crate::declarations::Declaration;
 use crate::order::write_key;
 use std::collections::BTreeSet;
 use tables::internal::Result;
+
+pub(crate) static DECLARATIONS: &[Declaration] = {
+    use crate::declarations::prelude::*;
+    &[
+        // The result is exact.
+        spanner("APPROX_COUNT_DISTINCT")
+            .help(Group::Aggregates, "value", "the approximate number of distinct values")
+            .example("APPROX_COUNT_DISTINCT(x)", "3")
+            .legacy_aliases(&["APPROX_DISTINCT"])
+            .aggregate(&[signature(&[Any], Int64, &COUNT_DISTINCT)]),
+        spanner("COUNT")
+            .help(
+                Group::Aggregates,
+                "[DISTINCT] value",
+                "the number of non-NULL values; COUNT(*) counts rows",
+            )
+            .example("COUNT(*)", "3")
+            .aggregate(&[
+                signature(&[Any], Int64, &COUNT).optional(1),
+                signature(&[Any, Any], Int64, &COUNT_COMPLETE).repeating(1),
+            ])
+            .shown_as(&["(T) -> INT64"]),
+        spanner("COUNTIF")
+            .help(
+                Group::Aggregates,
+                "condition",
+                "the number of rows for which the condition is true",
+            )
+            .example("COUNTIF(x > 1)", "2")
+            .aggregate(&[signature(&[Bool], Int64, &COUNTIF)]),
+        legacy("GROUPING").aggregate(&[signature(&[Any], Int64, &GROUPING).repeating(1)]),
+        legacy("REGR_COUNT").aggregate(&[signature(&[Float64, Float64], Int64, &COUNT_COMPLETE)]),
+    ]
+};
 
 /// `COUNT(value)`. `COUNT(*)` has no arguments.
 pub static COUNT: Aggregate = Aggregate::new("COUNT", |_| count(|_| true));

@@ -1,9 +1,76 @@
 //! Aggregates whose state is one value of the argument's type.
 
 use super::{Accumulator, Aggregate, downcast};
+use crate::declarations::Declaration;
 use crate::{Datum, order};
 use std::cmp::Ordering;
 use tables::internal::Result;
+
+pub(crate) static DECLARATIONS: &[Declaration] = {
+    use crate::declarations::prelude::*;
+    &[
+        spanner("ANY_VALUE")
+            .help(Group::Aggregates, "value", "the value of one of the rows")
+            .example("ANY_VALUE(x > 0)", "true")
+            .aggregate(&[signature(&[T], T, &ANY_VALUE)]),
+        spanner("BIT_AND")
+            .help(Group::Aggregates, "number", "the bitwise AND of the numbers")
+            .example("BIT_AND(x)", "0")
+            .aggregate(&[signature(&[Int64], Int64, &BIT_AND)]),
+        spanner("BIT_OR")
+            .help(Group::Aggregates, "number", "the bitwise OR of the numbers")
+            .example("BIT_OR(x)", "3")
+            .aggregate(&[signature(&[Int64], Int64, &BIT_OR)]),
+        spanner("BIT_XOR")
+            .help(Group::Aggregates, "number", "the bitwise XOR of the numbers")
+            .example("BIT_XOR(x)", "0")
+            .aggregate(&[signature(&[Int64], Int64, &BIT_XOR)]),
+        spanner("LOGICAL_AND")
+            .help(Group::Aggregates, "condition", "whether the condition is true for all rows")
+            .example("LOGICAL_AND(x > 1)", "false")
+            .legacy_aliases(&["BOOL_AND"])
+            .aggregate(&[signature(&[Bool], Bool, &LOGICAL_AND)]),
+        spanner("LOGICAL_OR")
+            .help(Group::Aggregates, "condition", "whether the condition is true for any row")
+            .example("LOGICAL_OR(x > 1)", "true")
+            .legacy_aliases(&["BOOL_OR"])
+            .aggregate(&[signature(&[Bool], Bool, &LOGICAL_OR)]),
+        spanner("MAX")
+            .help(Group::Aggregates, "value", "the greatest value")
+            .example("MAX(x)", "3")
+            .aggregate(&[
+                signature(&[Int64], Int64, &MAX),
+                signature(&[Float32], Float32, &MAX),
+                signature(&[Float64], Float64, &MAX),
+                signature(&[Numeric], Numeric, &MAX),
+                signature(&[Interval], Interval, &MAX),
+                signature(&[Bool], Bool, &MAX),
+                signature(&[String], String, &MAX),
+                signature(&[Bytes], Bytes, &MAX),
+                signature(&[Date], Date, &MAX),
+                signature(&[Timestamp], Timestamp, &MAX),
+                signature(&[Uuid], Uuid, &MAX),
+            ])
+            .shown_as(&["(T) -> T"]),
+        spanner("MIN")
+            .help(Group::Aggregates, "value", "the least value")
+            .example("MIN(x)", "1")
+            .aggregate(&[
+                signature(&[Int64], Int64, &MIN),
+                signature(&[Float32], Float32, &MIN),
+                signature(&[Float64], Float64, &MIN),
+                signature(&[Numeric], Numeric, &MIN),
+                signature(&[Interval], Interval, &MIN),
+                signature(&[Bool], Bool, &MIN),
+                signature(&[String], String, &MIN),
+                signature(&[Bytes], Bytes, &MIN),
+                signature(&[Date], Date, &MIN),
+                signature(&[Timestamp], Timestamp, &MIN),
+                signature(&[Uuid], Uuid, &MIN),
+            ])
+            .shown_as(&["(T) -> T"]),
+    ]
+};
 
 /// `ANY_VALUE`. It returns the first value that is not NULL.
 pub static ANY_VALUE: Aggregate = Aggregate::new("ANY_VALUE", |_| fold(|_, _| Ok(None)));

@@ -3,13 +3,14 @@
 //!
 //! A group without values has the result NULL, except in the functions that count.
 
-mod collections;
-mod counts;
-mod folds;
-mod percentiles;
-mod positions;
-mod statistics;
-mod sums;
+pub(crate) mod collections;
+pub(crate) mod counts;
+pub(crate) mod folds;
+pub(crate) mod percentiles;
+pub(crate) mod positions;
+pub(crate) mod statistics;
+pub(crate) mod sums;
+pub(crate) mod windows;
 
 pub use collections::*;
 pub use counts::*;

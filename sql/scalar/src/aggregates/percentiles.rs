@@ -3,10 +3,44 @@
 
 use super::{Accumulator, Aggregate, downcast};
 use crate::Datum;
+use crate::declarations::Declaration;
 use crate::functions::numbers::float_result;
 use crate::functions::out_of_range;
 use crate::order::compare;
 use tables::internal::Result;
+
+/// The functions named `APPROX_…` return exact results, and ignore their precision argument.
+pub(crate) static DECLARATIONS: &[Declaration] = {
+    use crate::declarations::prelude::*;
+    &[
+        extension("PERCENTILE_CONT")
+            .help(
+                Group::Windows,
+                "number, fraction",
+                "the interpolated percentile; 0.5: the median",
+            )
+            .example("PERCENTILE_CONT(x, 0.5) OVER ()", "2")
+            .legacy_aliases(&["QUANTILE_CONT"])
+            .aggregate(&[signature(&[Float64, Float64], Float64, &PERCENTILE)]),
+        legacy("APPROX_PERCENTILE_CONT").aggregate(&[signature(
+            &[Float64, Float64, Int64],
+            Float64,
+            &PERCENTILE,
+        )
+        .optional(1)]),
+        legacy("APPROX_PERCENTILE_CONT_WITH_WEIGHT").aggregate(&[signature(
+            &[Float64, Float64, Float64, Int64],
+            Float64,
+            &WEIGHTED_PERCENTILE,
+        )
+        .optional(1)]),
+        legacy("MEDIAN").legacy_aliases(&["APPROX_MEDIAN"]).aggregate(&[signature(
+            &[Float64],
+            Float64,
+            &PERCENTILE,
+        )]),
+    ]
+};
 
 /// `PERCENTILE(x [, fraction])`. It interpolates between two values. The default is the median.
 pub static PERCENTILE: Aggregate = Aggregate::new("PERCENTILE", |_| start(false, false));

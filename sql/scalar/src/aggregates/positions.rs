@@ -2,9 +2,35 @@
 
 use super::{Accumulator, Aggregate, downcast};
 use crate::Datum;
+use crate::declarations::Declaration;
 use crate::functions::out_of_range;
 use std::collections::VecDeque;
 use tables::internal::Result;
+
+pub(crate) static DECLARATIONS: &[Declaration] = {
+    use crate::declarations::prelude::*;
+    &[
+        extension("FIRST_VALUE")
+            .help(Group::Windows, "value [IGNORE NULLS]", "the value in the first row of the frame")
+            .example("FIRST_VALUE(x) OVER (ORDER BY x)", "1")
+            .aggregate(&[signature(&[T], T, &FIRST_VALUE)])
+            .bound_by(Binding::Special),
+        extension("LAST_VALUE")
+            .help(Group::Windows, "value [IGNORE NULLS]", "the value in the last row of the frame")
+            .example("LAST_VALUE(x) OVER ()", "3")
+            .aggregate(&[signature(&[T], T, &LAST_VALUE)])
+            .bound_by(Binding::Special),
+        extension("NTH_VALUE")
+            .help(
+                Group::Windows,
+                "value, number",
+                "the value in the row with this number in the frame",
+            )
+            .example("NTH_VALUE(x, 2) OVER ()", "2")
+            .aggregate(&[signature(&[T, Int64], T, &NTH_VALUE)])
+            .bound_by(Binding::Special),
+    ]
+};
 
 /// `FIRST_VALUE(value)`.
 pub static FIRST_VALUE: Aggregate = Aggregate::with_null("FIRST_VALUE", |_| start(Some(1)));

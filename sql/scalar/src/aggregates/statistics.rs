@@ -5,9 +5,85 @@
 
 use super::{Accumulator, Aggregate, downcast};
 use crate::Datum;
+use crate::declarations::Declaration;
 use crate::functions::numbers::float_result;
 use tables::internal::Result;
 use tables::numeric::ONE;
+
+pub(crate) static DECLARATIONS: &[Declaration] = {
+    use crate::declarations::prelude::*;
+    static STDDEV_SAMP_SIGNATURES: &[Signature<Aggregate>] = &[
+        signature(&[Float64], Float64, &STDDEV_SAMP),
+        signature(&[Numeric], Float64, &STDDEV_SAMP),
+    ];
+    static VAR_SAMP_SIGNATURES: &[Signature<Aggregate>] =
+        &[signature(&[Float64], Float64, &VAR_SAMP), signature(&[Numeric], Float64, &VAR_SAMP)];
+    &[
+        extension("CORR")
+            .help(Group::Aggregates, "y, x", "the Pearson correlation coefficient, from -1 to 1")
+            .example("CORR(x, -x)", "-1")
+            .aggregate(&[signature(&[Float64, Float64], Float64, &CORR)]),
+        extension("COVAR_POP")
+            .help(Group::Aggregates, "y, x", "the population covariance")
+            .example("COVAR_POP(x, x)", "0.6666666666666666")
+            .aggregate(&[signature(&[Float64, Float64], Float64, &COVAR_POP)]),
+        extension("COVAR_SAMP")
+            .help(Group::Aggregates, "y, x", "the sample covariance")
+            .example("COVAR_SAMP(x, x)", "1")
+            .legacy_aliases(&["COVAR"])
+            .aggregate(&[signature(&[Float64, Float64], Float64, &COVAR_SAMP)]),
+        spanner("STDDEV")
+            .help(Group::Aggregates, "number", "same as STDDEV_SAMP")
+            .example("STDDEV(x)", "1")
+            .aggregate(STDDEV_SAMP_SIGNATURES)
+            .shown_as(&["(FLOAT64) -> FLOAT64"]),
+        extension("STDDEV_POP")
+            .help(Group::Aggregates, "number", "the population standard deviation")
+            .example("STDDEV_POP(x)", "0.816496580927726")
+            .aggregate(&[
+                signature(&[Float64], Float64, &STDDEV_POP),
+                signature(&[Numeric], Float64, &STDDEV_POP),
+            ])
+            .shown_as(&["(FLOAT64) -> FLOAT64"]),
+        spanner("STDDEV_SAMP")
+            .help(Group::Aggregates, "number", "the sample standard deviation")
+            .example("STDDEV_SAMP(x)", "1")
+            .aggregate(STDDEV_SAMP_SIGNATURES)
+            .shown_as(&["(FLOAT64) -> FLOAT64"]),
+        spanner("VARIANCE")
+            .help(Group::Aggregates, "number", "same as VAR_SAMP")
+            .example("VARIANCE(x)", "1")
+            .aggregate(VAR_SAMP_SIGNATURES)
+            .shown_as(&["(FLOAT64) -> FLOAT64"]),
+        extension("VAR_POP")
+            .help(Group::Aggregates, "number", "the population variance")
+            .example("VAR_POP(x)", "0.6666666666666666")
+            .legacy_aliases(&["VAR_POPULATION"])
+            .aggregate(&[
+                signature(&[Float64], Float64, &VAR_POP),
+                signature(&[Numeric], Float64, &VAR_POP),
+            ])
+            .shown_as(&["(FLOAT64) -> FLOAT64"]),
+        spanner("VAR_SAMP")
+            .help(Group::Aggregates, "number", "the sample variance")
+            .example("VAR_SAMP(x)", "1")
+            .legacy_aliases(&["VAR", "VAR_SAMPLE"])
+            .aggregate(VAR_SAMP_SIGNATURES)
+            .shown_as(&["(FLOAT64) -> FLOAT64"]),
+        legacy("REGR_AVGX").aggregate(&[signature(&[Float64, Float64], Float64, &REGR_AVGX)]),
+        legacy("REGR_AVGY").aggregate(&[signature(&[Float64, Float64], Float64, &REGR_AVGY)]),
+        legacy("REGR_INTERCEPT").aggregate(&[signature(
+            &[Float64, Float64],
+            Float64,
+            &REGR_INTERCEPT,
+        )]),
+        legacy("REGR_R2").aggregate(&[signature(&[Float64, Float64], Float64, &REGR_R2)]),
+        legacy("REGR_SLOPE").aggregate(&[signature(&[Float64, Float64], Float64, &REGR_SLOPE)]),
+        legacy("REGR_SXX").aggregate(&[signature(&[Float64, Float64], Float64, &REGR_SXX)]),
+        legacy("REGR_SXY").aggregate(&[signature(&[Float64, Float64], Float64, &REGR_SXY)]),
+        legacy("REGR_SYY").aggregate(&[signature(&[Float64, Float64], Float64, &REGR_SYY)]),
+    ]
+};
 
 /// `VAR_POP(x)`.
 pub static VAR_POP: Aggregate = Aggregate::new("VAR_POP", |_| start(Moments::of_population));

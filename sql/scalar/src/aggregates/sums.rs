@@ -4,6 +4,7 @@
 //! the order of the rows does not matter.
 
 use super::{Accumulator, Aggregate, downcast};
+use crate::declarations::Declaration;
 use crate::functions::numbers::{float_result, rounded_quotient};
 use crate::functions::{out_of_range, unchecked};
 use crate::{Datum, Interval, Type};
@@ -11,6 +12,33 @@ use ethnum::I256;
 use std::ops::Add;
 use tables::internal::Result;
 use tables::numeric::MAX;
+
+pub(crate) static DECLARATIONS: &[Declaration] = {
+    use crate::declarations::prelude::*;
+    &[
+        spanner("AVG")
+            .help(Group::Aggregates, "[DISTINCT] number", "the average")
+            .example("AVG(x)", "2")
+            .legacy_aliases(&["MEAN"])
+            .aggregate(&[
+                signature(&[Int64], Float64, &AVG),
+                signature(&[Float64], Float64, &AVG),
+                signature(&[Numeric], Numeric, &AVG),
+                signature(&[Interval], Interval, &AVG),
+            ])
+            .shown_as(&["(INT64) -> FLOAT64", "(FLOAT64) -> FLOAT64", "(NUMERIC) -> NUMERIC"]),
+        spanner("SUM")
+            .help(Group::Aggregates, "[DISTINCT] number", "the sum; fails if it overflows")
+            .example("SUM(x)", "6")
+            .aggregate(&[
+                signature(&[Int64], Int64, &SUM),
+                signature(&[Float64], Float64, &SUM),
+                signature(&[Numeric], Numeric, &SUM),
+                signature(&[Interval], Interval, &SUM),
+            ])
+            .shown_as(&["(INT64) -> INT64", "(FLOAT64) -> FLOAT64", "(NUMERIC) -> NUMERIC"]),
+    ]
+};
 
 /// `SUM` of INT64, NUMERIC, FLOAT64 or INTERVAL.
 pub static SUM: Aggregate = Aggregate::new("SUM", |of| start(of, false));

@@ -1,4 +1,5 @@
-//! The bodies of functions, operators and casts.
+//! Functions, operators and casts. A module begins with its [declarations](crate::declarations),
+//! and their bodies follow.
 
 pub mod casts;
 pub mod operators;

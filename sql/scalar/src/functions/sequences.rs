@@ -2,7 +2,17 @@
 //! their results, so their bodies never run.
 
 use super::unchecked;
+use crate::declarations::Declaration;
 use crate::{Function, Volatility};
+
+pub(crate) static DECLARATIONS: &[Declaration] = {
+    use crate::declarations::prelude::*;
+    &[
+        spanner("GET_INTERNAL_SEQUENCE_STATE").unlisted().bound_by(Binding::Special),
+        spanner("GET_NEXT_SEQUENCE_VALUE").unlisted().bound_by(Binding::Special),
+        spanner("GET_TABLE_COLUMN_IDENTITY_STATE").unlisted().bound_by(Binding::Special),
+    ]
+};
 
 /// Takes the next number.
 pub static NEXT_VALUE: Function = asked("GET_NEXT_SEQUENCE_VALUE");

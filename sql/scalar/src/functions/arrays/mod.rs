@@ -1,17 +1,148 @@
 //! Array functions, as specified in the GoogleSQL documentation.
 
 mod nested;
-mod vectors;
+pub(crate) mod vectors;
 
 pub use nested::CHANGE_ARRAY;
 pub use vectors::{COSINE_DISTANCE, DOT_PRODUCT, EUCLIDEAN_DISTANCE};
 
 use super::{check_size, out_of_range, unchecked};
+use crate::declarations::Declaration;
 use crate::order::{Comparison, compare};
 use crate::{Datum, Function};
 use std::cmp::Ordering;
 use tables::internal::Result;
 use tables::numeric;
+
+pub(crate) static DECLARATIONS: &[Declaration] = {
+    use crate::declarations::prelude::*;
+    &[
+        spanner("ARRAY")
+            .help(Group::Arrays, "subquery", "an array of the values that a subquery returns")
+            .example("ARRAY(SELECT x * 2 FROM UNNEST([1, 2, 3]) AS x ORDER BY x)", "[2,4,6]")
+            .shown_as(&["(SELECT T) -> ARRAY<T>"])
+            .bound_by(Binding::Special),
+        spanner("ARRAY_CONCAT")
+            .help(Group::Arrays, "array[, ...]", "the joined arrays")
+            .example("ARRAY_CONCAT([1, 2], [3])", "[1,2,3]")
+            .scalar(&[signature(&[Array(&T)], Array(&T), &ARRAY_CONCAT).repeating(1)])
+            .bound_by(Binding::Array),
+        spanner("ARRAY_FILTER")
+            .help(Group::Arrays, "array, lambda", "the elements for which the lambda is true")
+            .example("ARRAY_FILTER([4, 5, 6], e -> e > 4)", "[5,6]")
+            .shown_as(&["(ARRAY<T>, e -> BOOL) -> ARRAY<T>"])
+            .bound_by(Binding::Special),
+        spanner("ARRAY_FIRST")
+            .help(Group::Arrays, "array", "the first element; fails if there is none")
+            .example("ARRAY_FIRST([4, 5, 6])", "4")
+            .scalar(&[signature(&[Array(&T)], T, &ARRAY_FIRST)]),
+        spanner("ARRAY_INCLUDES")
+            .help(
+                Group::Arrays,
+                "array, value",
+                "whether the array contains the value, or an element for which a lambda is true",
+            )
+            .example("ARRAY_INCLUDES([4, 5, 6], 5)", "true")
+            .scalar(&[signature(&[Array(&T), T], Bool, &ARRAY_INCLUDES)])
+            .shown_as(&["(ARRAY<T>, T) -> BOOL", "(ARRAY<T>, e -> BOOL) -> BOOL"])
+            .bound_by(Binding::Array),
+        spanner("ARRAY_INCLUDES_ALL")
+            .help(Group::Arrays, "array, values", "whether the array contains all of the values")
+            .example("ARRAY_INCLUDES_ALL([4, 5, 6], [5, 7])", "false")
+            .scalar(&[signature(&[Array(&T), Array(&T)], Bool, &ARRAY_INCLUDES_ALL)])
+            .bound_by(Binding::Array),
+        spanner("ARRAY_INCLUDES_ANY")
+            .help(Group::Arrays, "array, values", "whether the array contains any of the values")
+            .example("ARRAY_INCLUDES_ANY([4, 5, 6], [5, 7])", "true")
+            .scalar(&[signature(&[Array(&T), Array(&T)], Bool, &ARRAY_INCLUDES_ANY)])
+            .bound_by(Binding::Array),
+        spanner("ARRAY_IS_DISTINCT")
+            .help(Group::Arrays, "array", "whether no element occurs twice")
+            .example("ARRAY_IS_DISTINCT([4, 5, 4])", "false")
+            .scalar(&[signature(&[Array(&T)], Bool, &ARRAY_IS_DISTINCT)])
+            .bound_by(Binding::Array),
+        spanner("ARRAY_LAST")
+            .help(Group::Arrays, "array", "the last element; fails if there is none")
+            .example("ARRAY_LAST([4, 5, 6])", "6")
+            .scalar(&[signature(&[Array(&T)], T, &ARRAY_LAST)]),
+        spanner("ARRAY_LENGTH")
+            .help(Group::Arrays, "array", "the number of elements")
+            .example("ARRAY_LENGTH([4, 5, 6])", "3")
+            .scalar(&[signature(&[Array(&T)], Int64, &ARRAY_LENGTH)]),
+        spanner("ARRAY_MAX")
+            .help(Group::Arrays, "array", "the greatest element")
+            .example("ARRAY_MAX([4, 6, 5])", "6")
+            .scalar(&[signature(&[Array(&T)], T, &ARRAY_MAX)])
+            .bound_by(Binding::Array),
+        spanner("ARRAY_MIN")
+            .help(Group::Arrays, "array", "the least element")
+            .example("ARRAY_MIN([4, 6, 5])", "4")
+            .scalar(&[signature(&[Array(&T)], T, &ARRAY_MIN)])
+            .bound_by(Binding::Array),
+        spanner("ARRAY_REVERSE")
+            .help(Group::Arrays, "array", "the elements in reverse order")
+            .example("ARRAY_REVERSE([4, 5, 6])", "[6,5,4]")
+            .scalar(&[signature(&[Array(&T)], Array(&T), &ARRAY_REVERSE)]),
+        spanner("ARRAY_SLICE")
+            .help(Group::Arrays, "array, first, last", "the elements from one offset to another")
+            .example("ARRAY_SLICE([4, 5, 6, 7], 1, 2)", "[5,6]")
+            .scalar(&[signature(&[Array(&T), Int64, Int64], Array(&T), &ARRAY_SLICE)]),
+        spanner("ARRAY_TO_STRING")
+            .help(Group::Arrays, "array, separator[, null_text]", "the joined texts of an array")
+            .example("ARRAY_TO_STRING(['a', NULL, 'c'], '-', '?')", "a-?-c")
+            .scalar(&[
+                signature(&[Array(&String), String, String], String, &ARRAY_TO_STRING).optional(1),
+                signature(&[Array(&Bytes), Bytes, Bytes], Bytes, &ARRAY_TO_STRING).optional(1),
+            ]),
+        spanner("ARRAY_TRANSFORM")
+            .help(Group::Arrays, "array, lambda", "the value of the lambda for each element")
+            .example("ARRAY_TRANSFORM([4, 5, 6], (e, i) -> e * i)", "[0,5,12]")
+            .shown_as(&["(ARRAY<T>, e -> T) -> ARRAY<T>"])
+            .bound_by(Binding::Special),
+        spanner("GENERATE_ARRAY")
+            .help(Group::Arrays, "first, last[, step]", "the numbers from the first to the last")
+            .example("GENERATE_ARRAY(0, 10, 5)", "[0,5,10]")
+            .scalar(&[
+                signature(&[Int64, Int64, Int64], Array(&Int64), &GENERATE_ARRAY).optional(1),
+                signature(&[Float64, Float64, Float64], Array(&Float64), &GENERATE_ARRAY)
+                    .optional(1),
+                signature(&[Numeric, Numeric, Numeric], Array(&Numeric), &GENERATE_ARRAY)
+                    .optional(1),
+            ]),
+        spanner("OFFSET")
+            .help(Group::Arrays, "position", "in array[OFFSET(n)]: an element, counted from 0")
+            .example("[4, 5, 6][OFFSET(0)]", "4")
+            .scalar(&[signature(&[Array(&T), Int64], T, &OFFSET)])
+            .shown_as(&["(INT64) -> T"])
+            .bound_by(Binding::Subscript),
+        spanner("ORDINAL")
+            .help(Group::Arrays, "position", "in array[ORDINAL(n)]: an element, counted from 1")
+            .example("[4, 5, 6][ORDINAL(1)]", "4")
+            .scalar(&[signature(&[Array(&T), Int64], T, &ORDINAL)])
+            .shown_as(&["(INT64) -> T"])
+            .bound_by(Binding::Subscript),
+        spanner("SAFE_OFFSET")
+            .help(
+                Group::Arrays,
+                "position",
+                "same as OFFSET, but NULL if the element does not exist",
+            )
+            .example("[4, 5, 6][SAFE_OFFSET(3)] IS NULL", "true")
+            .scalar(&[signature(&[Array(&T), Int64], T, &SAFE_OFFSET)])
+            .shown_as(&["(INT64) -> T"])
+            .bound_by(Binding::Subscript),
+        spanner("SAFE_ORDINAL")
+            .help(
+                Group::Arrays,
+                "position",
+                "same as ORDINAL, but NULL if the element does not exist",
+            )
+            .example("[4, 5, 6][SAFE_ORDINAL(0)] IS NULL", "true")
+            .scalar(&[signature(&[Array(&T), Int64], T, &SAFE_ORDINAL)])
+            .shown_as(&["(INT64) -> T"])
+            .bound_by(Binding::Subscript),
+    ]
+};
 
 /// The maximum number of elements that `GENERATE_ARRAY` and `GENERATE_DATE_ARRAY` return.
 pub(crate) const GENERATED_MAX: usize = 1_000_000;

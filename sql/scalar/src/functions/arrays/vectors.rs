@@ -1,9 +1,44 @@
 //! Distances and products of vectors, which are arrays of FLOAT64.
 
+use crate::declarations::Declaration;
 use crate::functions::numbers::float_result;
 use crate::functions::out_of_range;
 use crate::{Datum, Function};
 use tables::internal::Result;
+
+pub(crate) static DECLARATIONS: &[Declaration] = {
+    use crate::declarations::prelude::*;
+    &[
+        spanner("APPROX_COSINE_DISTANCE").unlisted().bound_by(Binding::Search),
+        spanner("APPROX_DOT_PRODUCT").unlisted().bound_by(Binding::Search),
+        spanner("APPROX_EUCLIDEAN_DISTANCE").unlisted().bound_by(Binding::Search),
+        spanner("COSINE_DISTANCE")
+            .help(Group::Arrays, "vector, vector", "1 minus the cosine of the angle between them")
+            .example("COSINE_DISTANCE([1.0, 0.0], [0.0, 2.0])", "1")
+            .scalar(&[signature(&[Array(&Float64), Array(&Float64)], Float64, &COSINE_DISTANCE)])
+            .shown_as(&[
+                "(ARRAY<FLOAT64>, ARRAY<FLOAT64>) -> FLOAT64",
+                "(ARRAY<FLOAT32>, ARRAY<FLOAT32>) -> FLOAT64",
+            ]),
+        spanner("DOT_PRODUCT")
+            .help(Group::Arrays, "vector, vector", "the dot product")
+            .example("DOT_PRODUCT([1.0, 2.0], [3.0, 4.0])", "11")
+            .scalar(&[signature(&[Array(&Float64), Array(&Float64)], Float64, &DOT_PRODUCT)])
+            .shown_as(&[
+                "(ARRAY<FLOAT64>, ARRAY<FLOAT64>) -> FLOAT64",
+                "(ARRAY<FLOAT32>, ARRAY<FLOAT32>) -> FLOAT64",
+                "(ARRAY<INT64>, ARRAY<INT64>) -> FLOAT64",
+            ]),
+        spanner("EUCLIDEAN_DISTANCE")
+            .help(Group::Arrays, "vector, vector", "the distance between two points")
+            .example("EUCLIDEAN_DISTANCE([1.0, 2.0], [4.0, 6.0])", "5")
+            .scalar(&[signature(&[Array(&Float64), Array(&Float64)], Float64, &EUCLIDEAN_DISTANCE)])
+            .shown_as(&[
+                "(ARRAY<FLOAT64>, ARRAY<FLOAT64>) -> FLOAT64",
+                "(ARRAY<FLOAT32>, ARRAY<FLOAT32>) -> FLOAT64",
+            ]),
+    ]
+};
 
 /// `DOT_PRODUCT(a, b)`.
 pub static DOT_PRODUCT: Function = Function::new("DOT_PRODUCT", |_, of| {

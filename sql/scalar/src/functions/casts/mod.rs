@@ -15,10 +15,45 @@
 mod hex_floats;
 
 use super::{out_of_range, time};
+use crate::declarations::Declaration;
 use crate::{Datum, Function, Interval, Type, Zone};
 use tables::internal::Result;
 use tables::numeric::{self, Digits};
 use tables::{Code, Error, Value};
+
+pub(crate) static DECLARATIONS: &[Declaration] = {
+    use crate::declarations::prelude::*;
+    &[
+        spanner("CAST")
+            .help(
+                Group::Conversion,
+                "value AS type",
+                "the value as another type; fails if impossible",
+            )
+            .example("CAST(2.5 AS INT64)", "3")
+            .shown_as(&[
+                "(STRING AS T) -> T",
+                "(T AS STRING) -> STRING",
+                "(NUMBER AS INT64) -> INT64",
+                "(INT64 AS NUMBER) -> NUMBER",
+            ])
+            .bound_by(Binding::Special),
+        spanner("SAFE_CAST")
+            .help(
+                Group::Conversion,
+                "value AS type",
+                "the value as another type; NULL if impossible",
+            )
+            .example("SAFE_CAST('x' AS INT64) IS NULL", "true")
+            .shown_as(&[
+                "(STRING AS T) -> T",
+                "(T AS STRING) -> STRING",
+                "(NUMBER AS INT64) -> INT64",
+                "(INT64 AS NUMBER) -> NUMBER",
+            ])
+            .bound_by(Binding::Special),
+    ]
+};
 
 /// Converts its argument to the type of its result.
 pub static CAST: Function =

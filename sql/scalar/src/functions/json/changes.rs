@@ -7,12 +7,64 @@
 use super::documents::{document, json_of};
 use super::paths::{Step, steps};
 use super::read;
+use crate::declarations::Declaration;
 use crate::functions::out_of_range;
 use crate::{Call, Datum, Function, Type};
 use std::collections::BTreeMap;
 use tables::internal::Result;
 use tables::json::{DEPTH_MAX, Json};
 use tables::{Code, Error};
+
+pub(crate) static DECLARATIONS: &[Declaration] = {
+    use crate::declarations::prelude::*;
+    &[
+        spanner("JSON_ARRAY_APPEND")
+            .help(
+                Group::Json,
+                "document, path, value[, ...][, append_each_element => TRUE]",
+                "the document with new elements at the end of the array at a path",
+            )
+            .example(r#"JSON_ARRAY_APPEND(JSON '{"a": [5]}', '$.a', 6)"#, r#"{"a":[5,6]}"#)
+            .scalar(&[signature(&[Json, String, Any], Json, &JSON_ARRAY_APPEND).repeating(2)])
+            .bound_by(Binding::Json),
+        spanner("JSON_ARRAY_INSERT")
+            .help(
+                Group::Json,
+                "document, path, value[, ...][, insert_each_element => TRUE]",
+                "the document with new elements before the element at a path",
+            )
+            .example("JSON_ARRAY_INSERT(JSON '[5, 7]', '$[1]', 6)", "[5,6,7]")
+            .scalar(&[signature(&[Json, String, Any], Json, &JSON_ARRAY_INSERT).repeating(2)])
+            .bound_by(Binding::Json),
+        spanner("JSON_REMOVE")
+            .help(
+                Group::Json,
+                "document, path[, ...]",
+                "the document without the parts at the paths",
+            )
+            .example(r#"JSON_REMOVE(JSON '{"a": 1, "b": 2}', '$.a')"#, r#"{"b":2}"#)
+            .scalar(&[signature(&[Json, String], Json, &JSON_REMOVE).repeating(1)])
+            .bound_by(Binding::Json),
+        spanner("JSON_SET")
+            .help(
+                Group::Json,
+                "document, path, value[, ...][, create_if_missing => TRUE]",
+                "the document with a new value at a path",
+            )
+            .example(r#"JSON_SET(JSON '{"a": 1}', '$.b', 2)"#, r#"{"a":1,"b":2}"#)
+            .scalar(&[signature(&[Json, String, Any], Json, &JSON_SET).repeating(2)])
+            .bound_by(Binding::Json),
+        spanner("JSON_STRIP_NULLS")
+            .help(
+                Group::Json,
+                "document[, path][, include_arrays => TRUE][, remove_empty => FALSE]",
+                "the document without JSON nulls",
+            )
+            .example(r#"JSON_STRIP_NULLS(JSON '{"a": null, "b": 1}')"#, r#"{"b":1}"#)
+            .scalar(&[signature(&[Json, String], Json, &JSON_STRIP_NULLS).optional(1)])
+            .bound_by(Binding::Json),
+    ]
+};
 
 /// The maximum number of `null` elements that one call adds to arrays, to reach a position such as
 /// `$[1000]`.

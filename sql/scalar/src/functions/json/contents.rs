@@ -1,12 +1,37 @@
 //! `JSON_KEYS` and `JSON_CONTAINS`: functions that search a document.
 
 use super::read;
+use crate::declarations::Declaration;
 use crate::functions::{check_size, out_of_range};
 use crate::{Datum, Function};
 use std::collections::BTreeSet;
 use tables::internal::Result;
 use tables::json::Json;
 use tables::{Code, Error};
+
+pub(crate) static DECLARATIONS: &[Declaration] = {
+    use crate::declarations::prelude::*;
+    &[
+        spanner("JSON_CONTAINS")
+            .help(
+                Group::Json,
+                "document, part",
+                "whether the document contains all values of the part",
+            )
+            .example(r#"JSON_CONTAINS(JSON '{"a": [5, 6]}', JSON '{"a": [6]}')"#, "true")
+            .scalar(&[signature(&[Json, Json], Bool, &JSON_CONTAINS)])
+            .bound_by(Binding::Json),
+        spanner("JSON_KEYS")
+            .help(
+                Group::Json,
+                "document[, max_depth][, mode => 'strict']",
+                "the paths of all members",
+            )
+            .example(r#"JSON_KEYS(JSON '{"a": {"b": 1}}')"#, r#"["a","a.b"]"#)
+            .scalar(&[signature(&[Json, Int64], Array(&String), &JSON_KEYS).optional(1)])
+            .bound_by(Binding::Json),
+    ]
+};
 
 /// `JSON_KEYS(mode, json[, max_depth])`.
 pub static JSON_KEYS: Function = Function::new("JSON_KEYS", |_, of| keys(of)).taking_null();

@@ -4,11 +4,108 @@ use super::contents::contains;
 use super::documents::{is_exact, json_of};
 use super::paths::Part;
 use super::text_of;
+use crate::declarations::Declaration;
 use crate::functions::{casts, unchecked};
 use crate::{Call, Datum, Function, Type};
 use tables::internal::Result;
 use tables::json::{Json, Numbers};
 use tables::{Code, Error};
+
+pub(crate) static DECLARATIONS: &[Declaration] = {
+    use crate::declarations::prelude::*;
+    &[
+        spanner("BOOL")
+            .help(Group::Conversion, "json", "a JSON boolean as BOOL; fails otherwise")
+            .example("BOOL(JSON 'true')", "true")
+            .scalar(&[signature(&[Json], Bool, &BOOL)])
+            .bound_by(Binding::Json),
+        spanner("BOOL_ARRAY")
+            .help(
+                Group::Json,
+                "document",
+                "a JSON array of booleans as ARRAY<BOOL>; fails otherwise",
+            )
+            .example("BOOL_ARRAY(JSON '[true, false]')", "[true,false]")
+            .scalar(&[signature(&[Json], Array(&Bool), &BOOL_ARRAY)])
+            .bound_by(Binding::Json),
+        spanner("FLOAT32")
+            .help(
+                Group::Conversion,
+                "json[, wide_number_mode]",
+                "a JSON number as FLOAT32; fails otherwise",
+            )
+            .example("FLOAT32(JSON '1.5')", "1.5")
+            .scalar(&[signature(&[Json, String], Float32, &FLOAT32).optional(1)])
+            .bound_by(Binding::Json),
+        spanner("FLOAT32_ARRAY")
+            .help(Group::Json, "document[, wide_number_mode]", "a JSON array of numbers as FLOAT32")
+            .example("FLOAT32_ARRAY(JSON '[1.5, 2.25]')", "[1.5,2.25]")
+            .scalar(&[signature(&[Json, String], Array(&Float32), &FLOAT32_ARRAY).optional(1)])
+            .bound_by(Binding::Json),
+        spanner("FLOAT64")
+            .help(
+                Group::Conversion,
+                "json[, wide_number_mode]",
+                "a JSON number as FLOAT64; fails otherwise",
+            )
+            .example("FLOAT64(JSON '1.5')", "1.5")
+            .scalar(&[signature(&[Json, String], Float64, &FLOAT64).optional(1)])
+            .bound_by(Binding::Json),
+        spanner("FLOAT64_ARRAY")
+            .help(Group::Json, "document[, wide_number_mode]", "a JSON array of numbers as FLOAT64")
+            .example("FLOAT64_ARRAY(JSON '[1.5, 2.25]')", "[1.5,2.25]")
+            .scalar(&[signature(&[Json, String], Array(&Float64), &FLOAT64_ARRAY).optional(1)])
+            .bound_by(Binding::Json),
+        spanner("INT64")
+            .help(Group::Conversion, "json", "a JSON integer as INT64; fails otherwise")
+            .example("INT64(JSON '12')", "12")
+            .scalar(&[signature(&[Json], Int64, &INT64)])
+            .bound_by(Binding::Json),
+        spanner("INT64_ARRAY")
+            .help(
+                Group::Json,
+                "document",
+                "a JSON array of integers as ARRAY<INT64>; fails otherwise",
+            )
+            .example("INT64_ARRAY(JSON '[5, 6]')", "[5,6]")
+            .scalar(&[signature(&[Json], Array(&Int64), &INT64_ARRAY)])
+            .bound_by(Binding::Json),
+        spanner("LAX_BOOL")
+            .help(Group::Conversion, "json", "a JSON boolean, number or string as BOOL, or NULL")
+            .example(r#"LAX_BOOL(JSON '"true"')"#, "true")
+            .scalar(&[signature(&[Json], Bool, &LAX_BOOL)])
+            .bound_by(Binding::Json),
+        extension("LAX_FLOAT32")
+            .help(Group::Conversion, "json", "a JSON number or string as FLOAT32, or NULL")
+            .example(r#"LAX_FLOAT32(JSON '"1.5"')"#, "1.5")
+            .scalar(&[signature(&[Json], Float32, &LAX_FLOAT32)])
+            .bound_by(Binding::Json),
+        spanner("LAX_FLOAT64")
+            .help(Group::Conversion, "json", "a JSON number or string as FLOAT64, or NULL")
+            .example(r#"LAX_FLOAT64(JSON '"1.5"')"#, "1.5")
+            .scalar(&[signature(&[Json], Float64, &LAX_FLOAT64)])
+            .bound_by(Binding::Json),
+        spanner("LAX_INT64")
+            .help(Group::Conversion, "json", "a JSON number, string or boolean as INT64, or NULL")
+            .example(r#"LAX_INT64(JSON '"12"')"#, "12")
+            .scalar(&[signature(&[Json], Int64, &LAX_INT64)])
+            .bound_by(Binding::Json),
+        spanner("LAX_STRING")
+            .help(Group::Conversion, "json", "a JSON string, number or boolean as STRING, or NULL")
+            .example("LAX_STRING(JSON '12')", "12")
+            .scalar(&[signature(&[Json], String, &LAX_STRING)])
+            .bound_by(Binding::Json),
+        spanner("STRING_ARRAY")
+            .help(
+                Group::Json,
+                "document",
+                "a JSON array of strings as ARRAY<STRING>; fails otherwise",
+            )
+            .example(r#"STRING_ARRAY(JSON '["a", "b"]')"#, r#"["a","b"]"#)
+            .scalar(&[signature(&[Json], Array(&String), &STRING_ARRAY)])
+            .bound_by(Binding::Json),
+    ]
+};
 
 /// `BOOL(json)`.
 pub static BOOL: Function = Function::new("BOOL", strict);

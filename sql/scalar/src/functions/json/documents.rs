@@ -1,6 +1,7 @@
 //! Functions that build a document from SQL values, or write its text.
 
 use super::{indented, read, text_of};
+use crate::declarations::Declaration;
 use crate::functions::{out_of_range, unchecked};
 use crate::{Call, Datum, Function, Type};
 use base64::prelude::{BASE64_STANDARD, Engine};
@@ -8,6 +9,50 @@ use std::collections::BTreeMap;
 use tables::internal::Result;
 use tables::json::{Json, Numbers};
 use tables::{Code, Error, Value, numeric};
+
+pub(crate) static DECLARATIONS: &[Declaration] = {
+    use crate::declarations::prelude::*;
+    &[
+        spanner("JSON_ARRAY")
+            .help(Group::Json, "[value[, ...]]", "a JSON array")
+            .example("JSON_ARRAY(1, 'x', NULL)", r#"[1,"x",null]"#)
+            .scalar(&[signature(&[Any], Json, &JSON_ARRAY).optional(1).repeating(1)])
+            .bound_by(Binding::Json),
+        spanner("JSON_OBJECT")
+            .help(
+                Group::Json,
+                "[name, value[, ...]]",
+                "a JSON object; also JSON_OBJECT(names, values)",
+            )
+            .example("JSON_OBJECT('id', 1, 'tags', ['a', 'b'])", r#"{"id":1,"tags":["a","b"]}"#)
+            .scalar(&[
+                signature(&[String, Any], Json, &JSON_OBJECT).optional(2).repeating(2),
+                signature(&[Array(&String), Array(&T)], Json, &JSON_OBJECT),
+            ])
+            .shown_as(&["([STRING, T]) -> JSON", "(ARRAY<STRING>, ARRAY<T>) -> JSON"])
+            .bound_by(Binding::Json),
+        spanner("PARSE_JSON")
+            .help(Group::Json, "text[, wide_number_mode]", "the JSON document in a text")
+            .example(r#"PARSE_JSON('{"a": 1}')"#, r#"{"a":1}"#)
+            .scalar(&[signature(&[String, String], Json, &PARSE_JSON).optional(1)])
+            .bound_by(Binding::Json),
+        spanner("SAFE_TO_JSON")
+            .help(Group::Json, "value", "the value as JSON; numbers with many digits become texts")
+            .example("SAFE_TO_JSON(9007199254740993)", r#""9007199254740993""#)
+            .scalar(&[signature(&[Any], Json, &SAFE_TO_JSON)])
+            .bound_by(Binding::Json),
+        spanner("TO_JSON")
+            .help(Group::Json, "value[, stringify_wide_numbers]", "the value as JSON")
+            .example("TO_JSON(DATE '2024-02-29')", r#""2024-02-29""#)
+            .scalar(&[signature(&[Any, Bool], Json, &TO_JSON).optional(1)])
+            .bound_by(Binding::Json),
+        spanner("TO_JSON_STRING")
+            .help(Group::Json, "document[, indent]", "the text of a JSON document")
+            .example(r#"TO_JSON_STRING(JSON '{"b": 1, "a": 2}')"#, r#"{"a":2,"b":1}"#)
+            .scalar(&[signature(&[Json, Bool], String, &TO_JSON_STRING).optional(1)])
+            .bound_by(Binding::Json),
+    ]
+};
 
 /// `PARSE_JSON(text[, wide_number_mode])`.
 pub static PARSE_JSON: Function = Function::new("PARSE_JSON", |_, of| {

@@ -6,9 +6,62 @@
 
 use super::paths::{Part, Step, steps};
 use super::text_of;
+use crate::declarations::Declaration;
 use crate::{Datum, Function};
 use tables::internal::Result;
 use tables::json::{Json, Numbers};
+
+pub(crate) static DECLARATIONS: &[Declaration] = {
+    use crate::declarations::prelude::*;
+    &[
+        // An untyped NULL is a STRING in these functions, so that signature comes first.
+        spanner("JSON_QUERY")
+            .help(
+                Group::Json,
+                "document, path",
+                "the part at a path, of the same type as the document",
+            )
+            .example(r#"JSON_QUERY(JSON '{"a": {"b": [5, 6]}}', '$.a')"#, r#"{"b":[5,6]}"#)
+            .scalar(&[
+                signature(&[String, String], String, &JSON_QUERY),
+                signature(&[Json, String], Json, &JSON_QUERY),
+            ])
+            .shown_as(&["(JSON, STRING) -> JSON", "(STRING, STRING) -> STRING"])
+            .bound_by(Binding::Json),
+        spanner("JSON_QUERY_ARRAY")
+            .help(Group::Json, "document[, path]", "the elements of an array, as in JSON_QUERY")
+            .example(r#"JSON_QUERY_ARRAY('{"a": [5, 6]}', '$.a')"#, r#"["5","6"]"#)
+            .scalar(&[
+                signature(&[String, String], Array(&String), &JSON_QUERY_ARRAY).optional(1),
+                signature(&[Json, String], Array(&Json), &JSON_QUERY_ARRAY).optional(1),
+            ])
+            .shown_as(&["(JSON[, STRING]) -> ARRAY<JSON>", "(STRING[, STRING]) -> ARRAY<STRING>"])
+            .bound_by(Binding::Json),
+        spanner("JSON_TYPE")
+            .help(Group::Json, "document", "object, array, string, number, boolean or null")
+            .example("JSON_TYPE(JSON '[5, 6]')", "array")
+            .scalar(&[signature(&[Json], String, &JSON_TYPE)])
+            .bound_by(Binding::Json),
+        spanner("JSON_VALUE")
+            .help(Group::Json, "document[, path]", "the scalar at a path as STRING, or NULL")
+            .example(r#"JSON_VALUE(JSON '{"a": [5, 6]}', '$.a[1]')"#, "6")
+            .scalar(&[
+                signature(&[String, String], String, &JSON_VALUE).optional(1),
+                signature(&[Json, String], String, &JSON_VALUE).optional(1),
+            ])
+            .shown_as(&["(JSON[, STRING]) -> STRING", "(STRING[, STRING]) -> STRING"])
+            .bound_by(Binding::Json),
+        spanner("JSON_VALUE_ARRAY")
+            .help(Group::Json, "document[, path]", "the scalars of an array as STRING")
+            .example(r#"JSON_VALUE_ARRAY(JSON '{"a": [5, 6]}', '$.a')"#, r#"["5","6"]"#)
+            .scalar(&[
+                signature(&[String, String], Array(&String), &JSON_VALUE_ARRAY).optional(1),
+                signature(&[Json, String], Array(&String), &JSON_VALUE_ARRAY).optional(1),
+            ])
+            .shown_as(&["(JSON[, STRING]) -> ARRAY<STRING>", "(STRING[, STRING]) -> ARRAY<STRING>"])
+            .bound_by(Binding::Json),
+    ]
+};
 
 /// `json.member`, `json['member']` and `json[n]`.
 pub static SUBSCRIPT: Function = Function::new("JSON_SUBSCRIPT", |_, of| {

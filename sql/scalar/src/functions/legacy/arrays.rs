@@ -1,10 +1,90 @@
 //! Functions that build arrays, or take them apart by position.
 
 use super::{array, arrow, compare, count, elements};
+use crate::declarations::Declaration;
 use crate::functions::{check_size, out_of_range};
 use crate::{Datum, Function, Type};
 use std::iter::{self, repeat, repeat_n};
 use tables::internal::Result;
+
+pub(crate) static DECLARATIONS: &[Declaration] = {
+    use crate::declarations::prelude::*;
+    &[
+        legacy("ARRAYS_ZIP").legacy_aliases(&["LIST_ZIP"]).bound_by(Binding::Legacy),
+        legacy("ARRAY_ANY_VALUE")
+            .scalar(&[signature(&[Array(&T)], T, &ARRAY_ANY_VALUE)])
+            .bound_by(Binding::Legacy),
+        legacy("ARRAY_APPEND")
+            .legacy_aliases(&["ARRAY_PUSH_BACK", "LIST_PUSH_BACK"])
+            .scalar(&[signature(&[Array(&T), T], Array(&T), &ARRAY_APPEND)])
+            .bound_by(Binding::Legacy),
+        legacy("ARRAY_CAT")
+            .legacy_aliases(&["LIST_CONCAT"])
+            .scalar(&[signature(&[Array(&T)], Array(&T), &ARRAY_CAT).repeating(1)])
+            .bound_by(Binding::Legacy),
+        legacy("ARRAY_COMPACT")
+            .scalar(&[signature(&[Array(&T)], Array(&T), &ARRAY_COMPACT)])
+            .bound_by(Binding::Legacy),
+        legacy("ARRAY_DIMS")
+            .scalar(&[signature(&[Array(&T)], Array(&Int64), &ARRAY_DIMS)])
+            .bound_by(Binding::Legacy),
+        legacy("ARRAY_ELEMENT")
+            .legacy_aliases(&["ARRAY_EXTRACT", "LIST_EXTRACT"])
+            .scalar(&[signature(&[Array(&T), Int64], T, &ARRAY_ELEMENT)])
+            .bound_by(Binding::Legacy),
+        legacy("ARRAY_JOIN")
+            .legacy_aliases(&["LIST_TO_STRING"])
+            .scalar(&[signature(&[Array(&T), String, String], String, &ARRAY_JOIN).optional(1)])
+            .bound_by(Binding::Legacy),
+        legacy("ARRAY_NDIMS")
+            .scalar(&[signature(&[Array(&T)], Int64, &ARRAY_NDIMS)])
+            .bound_by(Binding::Legacy),
+        legacy("ARRAY_POP_BACK")
+            .scalar(&[signature(&[Array(&T)], Array(&T), &ARRAY_POP_BACK)])
+            .bound_by(Binding::Legacy),
+        legacy("ARRAY_POP_FRONT")
+            .scalar(&[signature(&[Array(&T)], Array(&T), &ARRAY_POP_FRONT)])
+            .bound_by(Binding::Legacy),
+        legacy("ARRAY_PREPEND")
+            .legacy_aliases(&["ARRAY_PUSH_FRONT", "LIST_PUSH_FRONT"])
+            .scalar(&[signature(&[T, Array(&T)], Array(&T), &ARRAY_PREPEND)])
+            .bound_by(Binding::Legacy),
+        legacy("ARRAY_REPEAT")
+            .scalar(&[signature(&[T, Int64], Array(&T), &ARRAY_REPEAT)])
+            .bound_by(Binding::Legacy),
+        legacy("ARRAY_RESIZE")
+            .scalar(&[signature(&[Array(&T), Int64, T], Array(&T), &ARRAY_RESIZE).optional(1)])
+            .bound_by(Binding::Legacy),
+        legacy("ARRAY_SORT")
+            .scalar(&[signature(&[Array(&T), String, String], Array(&T), &ARRAY_SORT).optional(2)])
+            .bound_by(Binding::Legacy),
+        legacy("CARDINALITY")
+            .scalar(&[signature(&[Array(&T)], Int64, &LIST_LENGTH)])
+            .bound_by(Binding::Legacy),
+        legacy("EMPTY")
+            .legacy_aliases(&["ARRAY_EMPTY", "LIST_EMPTY"])
+            .scalar(&[signature(&[Array(&T)], Bool, &EMPTY)])
+            .bound_by(Binding::Legacy),
+        legacy("FLATTEN")
+            .scalar(&[signature(&[Array(&T)], Array(&T), &ARRAY_CAT)])
+            .bound_by(Binding::Legacy),
+        legacy("LIST_LENGTH")
+            .scalar(&[signature(&[Array(&T), Int64], Int64, &LIST_LENGTH).optional(1)])
+            .bound_by(Binding::Legacy),
+        legacy("LIST_MAX")
+            .scalar(&[signature(&[Array(&T)], T, &LIST_MAX)])
+            .bound_by(Binding::Legacy),
+        legacy("LIST_SLICE")
+            .scalar(&[
+                signature(&[Array(&T), Int64, Int64, Int64], Array(&T), &LIST_SLICE).optional(1)
+            ])
+            .bound_by(Binding::Legacy),
+        legacy("MAKE_ARRAY")
+            .legacy_aliases(&["MAKE_LIST", "$ARRAY"])
+            .scalar(&[signature(&[T], Array(&T), &MAKE_ARRAY).optional(1).repeating(1)])
+            .bound_by(Binding::Legacy),
+    ]
+};
 
 /// `MAKE_ARRAY(element, …)`.
 pub static MAKE_ARRAY: Function =

@@ -4,6 +4,7 @@
 //! numbers.
 
 use super::time::{self, SECOND_NANOS};
+use crate::declarations::Declaration;
 use crate::functions::time::stamps::{self, iso_timestamp};
 use crate::functions::time::{DAY_NANOS, day, micros_of, to_date, utc};
 use crate::functions::{casts, out_of_range};
@@ -12,6 +13,20 @@ use std::ops::RangeInclusive;
 use tables::internal::Result;
 use tables::numeric;
 use tables::{Code, Error};
+
+pub(crate) static DECLARATIONS: &[Declaration] = {
+    use crate::declarations::prelude::*;
+    &[
+        legacy("ARROW_CAST").bound_by(Binding::Legacy),
+        legacy("ARROW_FIELD").bound_by(Binding::Legacy),
+        legacy("ARROW_METADATA").bound_by(Binding::Legacy),
+        legacy("ARROW_TRY_CAST").bound_by(Binding::Legacy),
+        legacy("ARROW_TYPEOF").bound_by(Binding::Legacy),
+        legacy("CAST_TO_TYPE").bound_by(Binding::Legacy),
+        legacy("TRY_CAST_TO_TYPE").bound_by(Binding::Legacy),
+        legacy("WITH_METADATA").bound_by(Binding::Legacy),
+    ]
+};
 
 /// The maximum nesting of a type.
 const DEPTH_MAX: usize = 32;

@@ -21,9 +21,20 @@ pub mod arrow;
 pub mod time;
 
 use super::check_size;
+use crate::declarations::Declaration;
 use crate::{Datum, order};
 use std::cmp::Ordering;
 use tables::internal::Result;
+
+pub(crate) static DECLARATIONS: &[Declaration] = {
+    use crate::declarations::prelude::*;
+    &[
+        legacy("NAMED_STRUCT").legacy_aliases(&["$STRUCT"]).bound_by(Binding::Legacy),
+        legacy("NVL").bound_by(Binding::Legacy),
+        legacy("NVL2").bound_by(Binding::Legacy),
+        legacy("ROW").legacy_aliases(&["STRUCT"]).bound_by(Binding::Legacy),
+    ]
+};
 
 /// The size that each value has besides its content, in bytes.
 const WORD: usize = 8;

@@ -1,9 +1,32 @@
 //! Functions of numbers.
 
 use super::float;
+use crate::declarations::Declaration;
 use crate::functions::out_of_range;
 use crate::{Datum, Function};
 use tables::internal::Result;
+
+pub(crate) static DECLARATIONS: &[Declaration] = {
+    use crate::declarations::prelude::*;
+    &[
+        legacy("DEGREES")
+            .scalar(&[signature(&[Float64], Float64, &DEGREES)])
+            .bound_by(Binding::Legacy),
+        legacy("FACTORIAL")
+            .scalar(&[signature(&[Int64], Int64, &FACTORIAL)])
+            .bound_by(Binding::Legacy),
+        legacy("GCD").scalar(&[signature(&[Int64, Int64], Int64, &GCD)]).bound_by(Binding::Legacy),
+        legacy("ISZERO").scalar(&[signature(&[Float64], Bool, &ISZERO)]).bound_by(Binding::Legacy),
+        legacy("LCM").scalar(&[signature(&[Int64, Int64], Int64, &LCM)]).bound_by(Binding::Legacy),
+        legacy("LOG2").scalar(&[signature(&[Float64], Float64, &LOG2)]).bound_by(Binding::Legacy),
+        legacy("NANVL")
+            .scalar(&[signature(&[Float64, Float64], Float64, &NANVL)])
+            .bound_by(Binding::Legacy),
+        legacy("RADIANS")
+            .scalar(&[signature(&[Float64], Float64, &RADIANS)])
+            .bound_by(Binding::Legacy),
+    ]
+};
 
 /// `DEGREES(radians)`.
 pub static DEGREES: Function =

@@ -1,10 +1,65 @@
 //! Functions that look for elements in arrays. A NULL element equals NULL, and a NaN equals NaN.
 
 use super::{array, compare, count, elements};
+use crate::declarations::Declaration;
 use crate::functions::out_of_range;
 use crate::{Datum, Function, order};
 use std::collections::BTreeSet;
 use tables::internal::Result;
+
+pub(crate) static DECLARATIONS: &[Declaration] = {
+    use crate::declarations::prelude::*;
+    &[
+        legacy("ARRAY_DISTINCT")
+            .scalar(&[signature(&[Array(&T)], Array(&T), &ARRAY_DISTINCT)])
+            .bound_by(Binding::Legacy),
+        legacy("ARRAY_EXCEPT")
+            .scalar(&[signature(&[Array(&T), Array(&T)], Array(&T), &ARRAY_EXCEPT)])
+            .bound_by(Binding::Legacy),
+        legacy("ARRAY_HAS")
+            .legacy_aliases(&["ARRAY_CONTAINS", "LIST_CONTAINS"])
+            .scalar(&[signature(&[Array(&T), T], Bool, &ARRAY_HAS)])
+            .bound_by(Binding::Legacy),
+        legacy("ARRAY_HAS_ALL")
+            .scalar(&[signature(&[Array(&T), Array(&T)], Bool, &ARRAY_HAS_ALL)])
+            .bound_by(Binding::Legacy),
+        legacy("ARRAY_HAS_ANY")
+            .legacy_aliases(&["ARRAYS_OVERLAP"])
+            .scalar(&[signature(&[Array(&T), Array(&T)], Bool, &ARRAY_HAS_ANY)])
+            .bound_by(Binding::Legacy),
+        legacy("ARRAY_INTERSECT")
+            .scalar(&[signature(&[Array(&T), Array(&T)], Array(&T), &ARRAY_INTERSECT)])
+            .bound_by(Binding::Legacy),
+        legacy("ARRAY_POSITION")
+            .legacy_aliases(&["ARRAY_INDEXOF", "LIST_INDEXOF"])
+            .scalar(&[signature(&[Array(&T), T, Int64], Int64, &ARRAY_POSITION).optional(1)])
+            .bound_by(Binding::Legacy),
+        legacy("ARRAY_POSITIONS")
+            .scalar(&[signature(&[Array(&T), T], Array(&Int64), &ARRAY_POSITIONS)])
+            .bound_by(Binding::Legacy),
+        legacy("ARRAY_REMOVE")
+            .scalar(&[signature(&[Array(&T), T], Array(&T), &ARRAY_REMOVE)])
+            .bound_by(Binding::Legacy),
+        legacy("ARRAY_REMOVE_ALL")
+            .scalar(&[signature(&[Array(&T), T], Array(&T), &ARRAY_REMOVE_ALL)])
+            .bound_by(Binding::Legacy),
+        legacy("ARRAY_REMOVE_N")
+            .scalar(&[signature(&[Array(&T), T, Int64], Array(&T), &ARRAY_REMOVE_N)])
+            .bound_by(Binding::Legacy),
+        legacy("ARRAY_REPLACE")
+            .scalar(&[signature(&[Array(&T), T, T], Array(&T), &ARRAY_REPLACE)])
+            .bound_by(Binding::Legacy),
+        legacy("ARRAY_REPLACE_ALL")
+            .scalar(&[signature(&[Array(&T), T, T], Array(&T), &ARRAY_REPLACE_ALL)])
+            .bound_by(Binding::Legacy),
+        legacy("ARRAY_REPLACE_N")
+            .scalar(&[signature(&[Array(&T), T, T, Int64], Array(&T), &ARRAY_REPLACE_N)])
+            .bound_by(Binding::Legacy),
+        legacy("ARRAY_UNION")
+            .scalar(&[signature(&[Array(&T), Array(&T)], Array(&T), &ARRAY_UNION)])
+            .bound_by(Binding::Legacy),
+    ]
+};
 
 /// The distinct elements of an array, as keys.
 type Keys = BTreeSet<Vec<u8>>;

@@ -1,6 +1,7 @@
 //! Functions of strings and bytes.
 
 use super::{array, count};
+use crate::declarations::Declaration;
 use crate::functions::{check_size, out_of_range};
 use crate::{Datum, Function, Type};
 use base64::engine::DecodePaddingMode;
@@ -11,6 +12,75 @@ use sha2::{Digest, Sha224, Sha256, Sha384, Sha512};
 use std::cell::RefCell;
 use tables::internal::Result;
 use tables::{Code, Error};
+
+pub(crate) static DECLARATIONS: &[Declaration] = {
+    use crate::declarations::prelude::*;
+    &[
+        legacy("BIT_LENGTH")
+            .scalar(&[signature(&[String], Int64, &BIT_LENGTH)])
+            .bound_by(Binding::Legacy),
+        legacy("CONCAT_WS").bound_by(Binding::Legacy),
+        legacy("CONTAINS")
+            .scalar(&[signature(&[String, String], Bool, &CONTAINS)])
+            .bound_by(Binding::Legacy),
+        legacy("DECODE")
+            .scalar(&[
+                signature(&[String, String], Bytes, &DECODE),
+                signature(&[Bytes, String], Bytes, &DECODE),
+            ])
+            .bound_by(Binding::Legacy),
+        legacy("DIGEST")
+            .scalar(&[
+                signature(&[String, String], Bytes, &DIGEST),
+                signature(&[Bytes, String], Bytes, &DIGEST),
+            ])
+            .bound_by(Binding::Legacy),
+        legacy("ENCODE")
+            .scalar(&[
+                signature(&[String, String], String, &ENCODE),
+                signature(&[Bytes, String], String, &ENCODE),
+            ])
+            .bound_by(Binding::Legacy),
+        legacy("FIND_IN_SET")
+            .scalar(&[signature(&[String, String], Int64, &FIND_IN_SET)])
+            .bound_by(Binding::Legacy),
+        legacy("LEVENSHTEIN")
+            .scalar(&[signature(&[String, String], Int64, &LEVENSHTEIN)])
+            .bound_by(Binding::Legacy),
+        legacy("REGEXP_COUNT")
+            .scalar(
+                &[signature(&[String, String, Int64, String], Int64, &REGEXP_COUNT).optional(2)],
+            )
+            .bound_by(Binding::Legacy),
+        legacy("REGEXP_LIKE")
+            .scalar(&[signature(&[String, String, String], Bool, &REGEXP_LIKE).optional(1)])
+            .bound_by(Binding::Legacy),
+        legacy("REGEXP_MATCH")
+            .scalar(&[
+                signature(&[String, String, String], Array(&String), &REGEXP_MATCH).optional(1)
+            ])
+            .bound_by(Binding::Legacy),
+        legacy("SHA224")
+            .scalar(&[signature(&[String], Bytes, &SHA224), signature(&[Bytes], Bytes, &SHA224)])
+            .bound_by(Binding::Legacy),
+        legacy("SHA384")
+            .scalar(&[signature(&[String], Bytes, &SHA384), signature(&[Bytes], Bytes, &SHA384)])
+            .bound_by(Binding::Legacy),
+        legacy("SPLIT_PART")
+            .scalar(&[signature(&[String, String, Int64], String, &SPLIT_PART)])
+            .bound_by(Binding::Legacy),
+        legacy("STRING_TO_ARRAY")
+            .legacy_aliases(&["STRING_TO_LIST"])
+            .scalar(&[
+                signature(&[String, String, String], Array(&String), &STRING_TO_ARRAY).optional(1)
+            ])
+            .bound_by(Binding::Legacy),
+        legacy("SUBSTR_INDEX")
+            .legacy_aliases(&["SUBSTRING_INDEX"])
+            .scalar(&[signature(&[String, String, Int64], String, &SUBSTR_INDEX)])
+            .bound_by(Binding::Legacy),
+    ]
+};
 
 /// The maximum product of the two lengths in `LEVENSHTEIN`. The work grows with it.
 const LEVENSHTEIN_STEPS_MAX: u64 = 1 << 32;

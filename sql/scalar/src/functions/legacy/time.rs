@@ -3,6 +3,7 @@
 //! Most of them compute in nanoseconds since 1970, so their text must be in the years 1677 to 2262.
 
 use super::{array, arrow};
+use crate::declarations::Declaration;
 use crate::functions::time::offsets::Clocks;
 use crate::functions::time::stamps::{self, iso_date, iso_timestamp};
 use crate::functions::time::{DAY_NANOS, day, in_range, micros_of, outside, to_date, utc};
@@ -15,6 +16,84 @@ use std::fmt::Write;
 use std::iter;
 use tables::internal::Result;
 use tables::{Code, Error};
+
+pub(crate) static DECLARATIONS: &[Declaration] = {
+    use crate::declarations::prelude::*;
+    use crate::functions::time;
+    &[
+        legacy("CURRENT_TIME")
+            .scalar(&[signature(&[], String, &CURRENT_TIME)])
+            .bound_by(Binding::Legacy),
+        legacy("DATETRUNC").bound_by(Binding::Legacy),
+        legacy("DATE_BIN")
+            .scalar(&[signature(&[Interval, Any, Any], Timestamp, &DATE_BIN).optional(1)])
+            .bound_by(Binding::Legacy),
+        legacy("DATE_PART").legacy_aliases(&["DATEPART"]).bound_by(Binding::Legacy),
+        legacy("FROM_UNIXTIME").bound_by(Binding::Legacy),
+        legacy("GENERATE_SERIES")
+            .scalar(&[
+                signature(&[Int64, Int64, Int64], Array(&Int64), &GENERATE_SERIES).optional(2),
+                signature(&[Timestamp, Timestamp, Interval], Array(&Timestamp), &GENERATE_SERIES),
+                signature(&[Date, Date, Interval], Array(&Date), &GENERATE_SERIES),
+            ])
+            .bound_by(Binding::Legacy),
+        legacy("MAKE_DATE")
+            .scalar(&[signature(&[Int64, Int64, Int64], Date, &time::conversions::DATE)])
+            .bound_by(Binding::Legacy),
+        legacy("MAKE_TIME")
+            .scalar(&[signature(&[Int64, Int64, Int64], String, &MAKE_TIME)])
+            .bound_by(Binding::Legacy),
+        legacy("NOW")
+            .scalar(&[signature(&[], Timestamp, &time::conversions::CURRENT_TIMESTAMP)])
+            .bound_by(Binding::Legacy),
+        legacy("RANGE")
+            .scalar(&[
+                signature(&[Int64, Int64, Int64], Array(&Int64), &RANGE).optional(2),
+                signature(&[Timestamp, Timestamp, Interval], Array(&Timestamp), &RANGE),
+                signature(&[Date, Date, Interval], Array(&Date), &RANGE),
+            ])
+            .bound_by(Binding::Legacy),
+        legacy("TO_CHAR")
+            .legacy_aliases(&["DATE_FORMAT"])
+            .scalar(&[signature(&[Any, String, String], String, &TO_CHAR)])
+            .bound_by(Binding::Legacy),
+        legacy("TO_DATE")
+            .scalar(&[signature(&[Any, String], Date, &TO_DATE).optional(1).repeating(1)])
+            .bound_by(Binding::Legacy),
+        legacy("TO_LOCAL_TIME")
+            .scalar(&[signature(&[Timestamp, String], Timestamp, &TO_LOCAL_TIME)])
+            .bound_by(Binding::Legacy),
+        legacy("TO_TIME")
+            .scalar(&[signature(&[Any, String], String, &TO_TIME).optional(1).repeating(1)])
+            .bound_by(Binding::Legacy),
+        legacy("TO_TIMESTAMP")
+            .scalar(&[signature(&[Any, String], Timestamp, &TO_TIMESTAMP).optional(1).repeating(1)])
+            .bound_by(Binding::Legacy),
+        legacy("TO_TIMESTAMP_MICROS")
+            .scalar(&[signature(&[Any, String], Timestamp, &TO_TIMESTAMP_MICROS)
+                .optional(1)
+                .repeating(1)])
+            .bound_by(Binding::Legacy),
+        legacy("TO_TIMESTAMP_MILLIS")
+            .scalar(&[signature(&[Any, String], Timestamp, &TO_TIMESTAMP_MILLIS)
+                .optional(1)
+                .repeating(1)])
+            .bound_by(Binding::Legacy),
+        legacy("TO_TIMESTAMP_NANOS")
+            .scalar(&[signature(&[Any, String], Timestamp, &TO_TIMESTAMP_NANOS)
+                .optional(1)
+                .repeating(1)])
+            .bound_by(Binding::Legacy),
+        legacy("TO_TIMESTAMP_SECONDS")
+            .scalar(&[signature(&[Any, String], Timestamp, &TO_TIMESTAMP_SECONDS)
+                .optional(1)
+                .repeating(1)])
+            .bound_by(Binding::Legacy),
+        legacy("TO_UNIXTIME")
+            .scalar(&[signature(&[Any, String], Int64, &TO_UNIXTIME).optional(1).repeating(1)])
+            .bound_by(Binding::Legacy),
+    ]
+};
 
 pub(super) const SECOND_NANOS: i64 = 1_000_000_000;
 

@@ -1,9 +1,51 @@
 //! Arithmetic on arrays of FLOAT64.
 
 use super::{elements, float};
+use crate::declarations::Declaration;
 use crate::functions::out_of_range;
 use crate::{Datum, Function};
 use tables::internal::Result;
+
+pub(crate) static DECLARATIONS: &[Declaration] = {
+    use crate::declarations::prelude::*;
+    &[
+        legacy("ARRAY_ADD")
+            .scalar(&[signature(&[Array(&Float64), Array(&Float64)], Array(&Float64), &ARRAY_ADD)])
+            .bound_by(Binding::Legacy),
+        legacy("ARRAY_AVG")
+            .scalar(&[signature(&[Array(&Float64)], Float64, &ARRAY_AVG)])
+            .bound_by(Binding::Legacy),
+        legacy("ARRAY_DISTANCE")
+            .scalar(&[signature(&[Array(&Float64), Array(&Float64)], Float64, &ARRAY_DISTANCE)])
+            .bound_by(Binding::Legacy),
+        legacy("ARRAY_NORMALIZE")
+            .scalar(&[signature(&[Array(&Float64)], Array(&Float64), &ARRAY_NORMALIZE)])
+            .bound_by(Binding::Legacy),
+        legacy("ARRAY_PRODUCT")
+            .scalar(&[signature(&[Array(&Float64)], Float64, &ARRAY_PRODUCT)])
+            .bound_by(Binding::Legacy),
+        legacy("ARRAY_SCALE")
+            .scalar(&[signature(&[Array(&Float64), Float64], Array(&Float64), &ARRAY_SCALE)])
+            .bound_by(Binding::Legacy),
+        legacy("ARRAY_SUBTRACT")
+            .scalar(&[signature(
+                &[Array(&Float64), Array(&Float64)],
+                Array(&Float64),
+                &ARRAY_SUBTRACT,
+            )])
+            .bound_by(Binding::Legacy),
+        legacy("ARRAY_SUM")
+            .legacy_aliases(&["$INT_ARRAY_SUM"])
+            .scalar(&[
+                signature(&[Array(&Int64)], Float64, &ARRAY_SUM),
+                signature(&[Array(&Float64)], Float64, &ARRAY_SUM),
+            ])
+            .bound_by(Binding::Legacy),
+        legacy("INNER_PRODUCT")
+            .scalar(&[signature(&[Array(&Float64), Array(&Float64)], Float64, &INNER_PRODUCT)])
+            .bound_by(Binding::Legacy),
+    ]
+};
 
 /// `ARRAY_SUM(array)`. It also takes integers, and adds them before it rounds.
 pub static ARRAY_SUM: Function = Function::new("ARRAY_SUM", |_, of| {

@@ -1,11 +1,125 @@
 //! Powers, logarithms and trigonometry. As in GoogleSQL, finite arguments must give a finite result.
 
 use super::{float_result, powers};
+use crate::declarations::Declaration;
 use crate::functions::out_of_range;
 use crate::{Datum, Function};
 use std::f64::consts::LN_2;
 use tables::Error;
 use tables::internal::Result;
+
+pub(crate) static DECLARATIONS: &[Declaration] = {
+    use crate::declarations::prelude::*;
+    &[
+        spanner("ACOS")
+            .help(Group::Numbers, "number", "the arc cosine in radians")
+            .example("ROUND(ACOS(0), 4)", "1.5708")
+            .scalar(&[signature(&[Float64], Float64, &ACOS)]),
+        spanner("ACOSH")
+            .help(Group::Numbers, "number", "the inverse hyperbolic cosine")
+            .example("ROUND(ACOSH(2), 4)", "1.317")
+            .scalar(&[signature(&[Float64], Float64, &ACOSH)]),
+        spanner("ASIN")
+            .help(Group::Numbers, "number", "the arc sine in radians")
+            .example("ROUND(ASIN(1), 4)", "1.5708")
+            .scalar(&[signature(&[Float64], Float64, &ASIN)]),
+        spanner("ASINH")
+            .help(Group::Numbers, "number", "the inverse hyperbolic sine")
+            .example("ROUND(ASINH(1), 4)", "0.8814")
+            .scalar(&[signature(&[Float64], Float64, &ASINH)]),
+        spanner("ATAN")
+            .help(Group::Numbers, "number", "the arc tangent in radians")
+            .example("ROUND(ATAN(1), 4)", "0.7854")
+            .scalar(&[signature(&[Float64], Float64, &ATAN)]),
+        spanner("ATAN2")
+            .help(Group::Numbers, "y, x", "the angle of the point (x, y) in radians")
+            .example("ROUND(ATAN2(1, -1), 4)", "2.3562")
+            .scalar(&[signature(&[Float64, Float64], Float64, &ATAN2)]),
+        spanner("ATANH")
+            .help(Group::Numbers, "number", "the inverse hyperbolic tangent")
+            .example("ROUND(ATANH(0.5), 4)", "0.5493")
+            .scalar(&[signature(&[Float64], Float64, &ATANH)]),
+        extension("CBRT")
+            .help(Group::Numbers, "number", "the cube root")
+            .example("CBRT(27)", "3")
+            .scalar(&[signature(&[Float64], Float64, &CBRT)]),
+        spanner("COS")
+            .help(Group::Numbers, "angle", "the cosine of an angle in radians")
+            .example("ROUND(COS(1), 4)", "0.5403")
+            .scalar(&[signature(&[Float64], Float64, &COS)]),
+        spanner("COSH")
+            .help(Group::Numbers, "number", "the hyperbolic cosine")
+            .example("ROUND(COSH(1), 4)", "1.5431")
+            .scalar(&[signature(&[Float64], Float64, &COSH)]),
+        extension("COT")
+            .help(Group::Numbers, "angle", "the cotangent of an angle in radians")
+            .example("ROUND(COT(1), 4)", "0.6421")
+            .scalar(&[signature(&[Float64], Float64, &COT)]),
+        spanner("EXP")
+            .help(Group::Numbers, "number", "e to the power of the number")
+            .example("ROUND(EXP(1), 4)", "2.7183")
+            .scalar(&[signature(&[Float64], Float64, &EXP), signature(&[Numeric], Numeric, &EXP)]),
+        spanner("LN")
+            .help(Group::Numbers, "number", "the natural logarithm")
+            .example("ROUND(LN(10), 4)", "2.3026")
+            .scalar(&[signature(&[Float64], Float64, &LN), signature(&[Numeric], Numeric, &LN)]),
+        spanner("LOG")
+            .help(Group::Numbers, "number[, base]", "the logarithm; natural without a base")
+            .example("ROUND(LOG(8, 2), 4)", "3")
+            .scalar(&[
+                signature(&[Float64, Float64], Float64, &LOG).optional(1),
+                signature(&[Numeric, Numeric], Numeric, &LOG).optional(1),
+            ]),
+        spanner("LOG10")
+            .help(Group::Numbers, "number", "the logarithm to base 10")
+            .example("LOG10(1000)", "3")
+            .scalar(&[
+                signature(&[Float64], Float64, &LOG10),
+                signature(&[Numeric], Numeric, &LOG10),
+            ]),
+        spanner("POW")
+            .help(
+                Group::Numbers,
+                "base, exponent",
+                "the base raised to the exponent, as FLOAT64 or NUMERIC",
+            )
+            .example("POW(2, 10)", "1024")
+            .scalar(&[
+                signature(&[Float64, Float64], Float64, &POW),
+                signature(&[Numeric, Numeric], Numeric, &POW),
+            ]),
+        spanner("POWER")
+            .help(Group::Numbers, "base, exponent", "same as POW")
+            .example("POWER(2, 10)", "1024")
+            .scalar(&[
+                signature(&[Float64, Float64], Float64, &POWER),
+                signature(&[Numeric, Numeric], Numeric, &POWER),
+            ]),
+        spanner("SIN")
+            .help(Group::Numbers, "angle", "the sine of an angle in radians")
+            .example("ROUND(SIN(1), 4)", "0.8415")
+            .scalar(&[signature(&[Float64], Float64, &SIN)]),
+        spanner("SINH")
+            .help(Group::Numbers, "number", "the hyperbolic sine")
+            .example("ROUND(SINH(1), 4)", "1.1752")
+            .scalar(&[signature(&[Float64], Float64, &SINH)]),
+        spanner("SQRT")
+            .help(Group::Numbers, "number", "the square root; fails for negative numbers")
+            .example("SQRT(16)", "4")
+            .scalar(&[
+                signature(&[Float64], Float64, &SQRT),
+                signature(&[Numeric], Numeric, &SQRT),
+            ]),
+        spanner("TAN")
+            .help(Group::Numbers, "angle", "the tangent of an angle in radians")
+            .example("ROUND(TAN(1), 4)", "1.5574")
+            .scalar(&[signature(&[Float64], Float64, &TAN)]),
+        spanner("TANH")
+            .help(Group::Numbers, "number", "the hyperbolic tangent")
+            .example("ROUND(TANH(1), 4)", "0.7616")
+            .scalar(&[signature(&[Float64], Float64, &TANH)]),
+    ]
+};
 
 /// `SQRT`, for FLOAT64 and NUMERIC.
 pub static SQRT: Function = Function::new("SQRT", |_, of| match of[0] {

@@ -7,17 +7,86 @@
 //! | `finite` | powers, logarithms and trigonometry |
 //! | `powers` | the computation of powers and logarithms of NUMERIC |
 
-mod finite;
+pub(crate) mod finite;
 mod powers;
-mod rounding;
+pub(crate) mod rounding;
 
 pub use finite::*;
 pub use rounding::*;
 
 use super::{out_of_range, unchecked};
+use crate::declarations::Declaration;
 use crate::{Datum, Function, Volatility};
 use ethnum::I256;
 use tables::numeric::ONE;
+
+pub(crate) static DECLARATIONS: &[Declaration] = {
+    use crate::declarations::prelude::*;
+    &[
+        spanner("ABS")
+            .help(Group::Numbers, "number", "the absolute value")
+            .example("ABS(-5)", "5")
+            .scalar(&[
+                signature(&[Float64], Float64, &ABS),
+                signature(&[Int64], Int64, &ABS),
+                signature(&[Float32], Float32, &ABS),
+                signature(&[Numeric], Numeric, &ABS),
+            ])
+            .shown_as(&["(NUMBER) -> NUMBER"]),
+        spanner("BIT_COUNT")
+            .help(Group::Numbers, "value", "the number of bits that are 1 in an INT64 or BYTES")
+            .example("BIT_COUNT(7)", "3")
+            .scalar(&[
+                signature(&[Int64], Int64, &BIT_COUNT),
+                signature(&[Bytes], Int64, &BIT_COUNT),
+            ]),
+        spanner("BIT_REVERSE")
+            .help(Group::Numbers, "number, keep_sign", "the bits of an INT64 in reverse order")
+            .example("BIT_REVERSE(100, true)", "1369094286720630784")
+            .scalar(&[signature(&[Int64, Bool], Int64, &BIT_REVERSE)]),
+        spanner("IEEE_DIVIDE")
+            .help(
+                Group::Numbers,
+                "dividend, divisor",
+                "the quotient; infinite or NaN for divisor 0",
+            )
+            .example("IEEE_DIVIDE(1, 0)", "inf")
+            .scalar(&[
+                signature(&[Float64, Float64], Float64, &IEEE_DIVIDE),
+                signature(&[Float32, Float32], Float32, &IEEE_DIVIDE),
+            ]),
+        spanner("IS_INF")
+            .help(Group::Numbers, "number", "whether the number is infinite")
+            .example("IS_INF(IEEE_DIVIDE(1, 0))", "true")
+            .scalar(&[signature(&[Float64], Bool, &IS_INF)]),
+        spanner("IS_NAN")
+            .help(Group::Numbers, "number", "whether the number is NaN")
+            .example("IS_NAN(IEEE_DIVIDE(0, 0))", "true")
+            .scalar(&[signature(&[Float64], Bool, &IS_NAN)]),
+        extension("PI")
+            .help(Group::Numbers, "", "the constant π")
+            .example("PI()", "3.141592653589793")
+            .scalar(&[signature(&[], Float64, &PI)]),
+        extension("RAND")
+            .help(Group::Numbers, "", "a random FLOAT64, at least 0 and less than 1")
+            .example("RAND()", "")
+            .scalar(&[signature(&[], Float64, &RAND)]),
+        spanner("SIGN")
+            .help(
+                Group::Numbers,
+                "number",
+                "-1 for negative numbers, 0 for zero, 1 for positive numbers",
+            )
+            .example("SIGN(-5)", "-1")
+            .scalar(&[
+                signature(&[Int64], Int64, &SIGN),
+                signature(&[Float64], Float64, &SIGN),
+                signature(&[Float32], Float32, &SIGN),
+                signature(&[Numeric], Numeric, &SIGN),
+            ])
+            .shown_as(&["(NUMBER) -> NUMBER"]),
+    ]
+};
 
 /// `ABS`, for all numbers.
 pub static ABS: Function = Function::new("ABS", |_, of| match of[0] {

@@ -1,10 +1,58 @@
 //! `ROUND`, `TRUNC`, `CEIL` and `FLOOR`, for FLOAT64, FLOAT32 and NUMERIC.
 
 use super::finite::finite;
+use crate::declarations::Declaration;
 use crate::functions::casts::cast;
 use crate::{Datum, Function, Type};
 use tables::internal::Result;
 use tables::numeric;
+
+pub(crate) static DECLARATIONS: &[Declaration] = {
+    use crate::declarations::prelude::*;
+    static CEIL_SIGNATURES: &[Signature<Function>] = &[
+        signature(&[Float64], Float64, &CEIL),
+        signature(&[Float32], Float32, &CEIL),
+        signature(&[Numeric], Numeric, &CEIL),
+    ];
+    &[
+        spanner("CEIL")
+            .help(Group::Numbers, "number", "the number rounded up to an integer")
+            .example("CEIL(2.1)", "3")
+            .scalar(CEIL_SIGNATURES),
+        spanner("CEILING")
+            .help(Group::Numbers, "number", "same as CEIL")
+            .example("CEILING(2.1)", "3")
+            .scalar(CEIL_SIGNATURES),
+        spanner("FLOOR")
+            .help(Group::Numbers, "number", "the number rounded down to an integer")
+            .example("FLOOR(-2.1)", "-3")
+            .scalar(&[
+                signature(&[Float64], Float64, &FLOOR),
+                signature(&[Float32], Float32, &FLOOR),
+                signature(&[Numeric], Numeric, &FLOOR),
+            ]),
+        spanner("ROUND")
+            .help(
+                Group::Numbers,
+                "number[, digits]",
+                "the rounded number; halves are rounded away from zero",
+            )
+            .example("ROUND(3.14159, 2)", "3.14")
+            .scalar(&[
+                signature(&[Float64, Int64], Float64, &ROUND).optional(1),
+                signature(&[Float32, Int64], Float32, &ROUND).optional(1),
+                signature(&[Numeric, Int64], Numeric, &ROUND).optional(1),
+            ]),
+        spanner("TRUNC")
+            .help(Group::Numbers, "number[, digits]", "the number, rounded towards zero")
+            .example("TRUNC(-2.85, 1)", "-2.8")
+            .scalar(&[
+                signature(&[Float64, Int64], Float64, &TRUNC).optional(1),
+                signature(&[Float32, Int64], Float32, &TRUNC).optional(1),
+                signature(&[Numeric, Int64], Numeric, &TRUNC).optional(1),
+            ]),
+    ]
+};
 
 /// `ROUND(number [, digits])`. It rounds half away from zero.
 pub static ROUND: Function =

@@ -4,10 +4,134 @@
 //! - `/` divides FLOAT64 or NUMERIC, and never INT64. A division by zero is an error.
 //! - A NUMERIC result has nine digits after the decimal point, rounded half away from zero.
 
+use crate::declarations::Declaration;
 use crate::functions::{out_of_range, unchecked};
 use crate::{Datum, Function};
 use tables::internal::Result;
 use tables::{Code, numeric};
+
+pub(crate) static DECLARATIONS: &[Declaration] = {
+    use crate::declarations::prelude::*;
+    use crate::functions::time;
+    static MOD_SIGNATURES: &[Signature<Function>] = &[
+        signature(&[Int64, Int64], Int64, &MOD),
+        signature(&[Float64, Float64], Float64, &MOD),
+        signature(&[Numeric, Numeric], Numeric, &MOD),
+    ];
+    &[
+        operator("%").scalar(MOD_SIGNATURES),
+        operator("*").scalar(&[
+            signature(&[Int64, Int64], Int64, &MULTIPLY),
+            signature(&[Float64, Float64], Float64, &MULTIPLY),
+            signature(&[Numeric, Numeric], Numeric, &MULTIPLY),
+            signature(&[Interval, Int64], Interval, &time::intervals::MULTIPLY),
+            signature(&[Int64, Interval], Interval, &time::intervals::MULTIPLY),
+        ]),
+        operator("+").scalar(&[
+            signature(&[Int64, Int64], Int64, &ADD),
+            signature(&[Float64, Float64], Float64, &ADD),
+            signature(&[Numeric, Numeric], Numeric, &ADD),
+            signature(&[Date, Int64], Date, &time::arithmetic::ADD),
+            signature(&[Int64, Date], Date, &time::arithmetic::ADD),
+            signature(&[Interval, Interval], Interval, &time::arithmetic::ADD),
+            signature(&[Date, Interval], Date, &time::arithmetic::ADD),
+            signature(&[Interval, Date], Date, &time::arithmetic::ADD),
+            signature(&[Timestamp, Interval], Timestamp, &time::arithmetic::ADD),
+            signature(&[Interval, Timestamp], Timestamp, &time::arithmetic::ADD),
+        ]),
+        operator("-").scalar(&[
+            signature(&[Int64, Int64], Int64, &SUBTRACT),
+            signature(&[Float64, Float64], Float64, &SUBTRACT),
+            signature(&[Numeric, Numeric], Numeric, &SUBTRACT),
+            signature(&[Int64], Int64, &NEGATE),
+            signature(&[Float64], Float64, &NEGATE),
+            signature(&[Float32], Float32, &NEGATE),
+            signature(&[Numeric], Numeric, &NEGATE),
+            signature(&[Interval], Interval, &NEGATE),
+            signature(&[Date, Date], Int64, &time::arithmetic::SUBTRACT),
+            signature(&[Timestamp, Timestamp], Interval, &time::arithmetic::SUBTRACT),
+            signature(&[Timestamp, Date], Interval, &time::arithmetic::SUBTRACT),
+            signature(&[Date, Timestamp], Interval, &time::arithmetic::SUBTRACT),
+            signature(&[Interval, Interval], Interval, &time::arithmetic::SUBTRACT),
+            signature(&[Date, Int64], Date, &time::arithmetic::SUBTRACT),
+            signature(&[Date, Interval], Date, &time::arithmetic::SUBTRACT),
+            signature(&[Timestamp, Interval], Timestamp, &time::arithmetic::SUBTRACT),
+        ]),
+        operator("/").scalar(&[
+            signature(&[Float64, Float64], Float64, &DIVIDE),
+            signature(&[Numeric, Numeric], Numeric, &DIVIDE),
+            signature(&[Interval, Int64], Interval, &time::intervals::DIVIDE),
+        ]),
+        spanner("DIV")
+            .help(
+                Group::Numbers,
+                "dividend, divisor",
+                "the quotient without its fraction; fails for divisor 0",
+            )
+            .example("DIV(-7, 2)", "-3")
+            .scalar(&[
+                signature(&[Int64, Int64], Int64, &DIV),
+                signature(&[Numeric, Numeric], Numeric, &DIV),
+            ]),
+        spanner("MOD")
+            .help(
+                Group::Numbers,
+                "dividend, divisor",
+                "the remainder, with the sign of the dividend",
+            )
+            .example("MOD(-7, 3)", "-1")
+            .scalar(MOD_SIGNATURES)
+            .shown_as(&["(INT64, INT64) -> INT64", "(NUMERIC, NUMERIC) -> NUMERIC"]),
+        spanner("SAFE_ADD")
+            .help(Group::Numbers, "a, b", "the sum, or NULL if it overflows")
+            .example("SAFE_ADD(9223372036854775807, 1) IS NULL", "true")
+            .scalar(&[
+                signature(&[Int64, Int64], Int64, &SAFE_ADD),
+                signature(&[Float64, Float64], Float64, &SAFE_ADD),
+                signature(&[Numeric, Numeric], Numeric, &SAFE_ADD),
+            ]),
+        spanner("SAFE_DIVIDE")
+            .help(
+                Group::Numbers,
+                "dividend, divisor",
+                "the quotient, or NULL for divisor 0 or overflow",
+            )
+            .example("SAFE_DIVIDE(1, 0) IS NULL", "true")
+            .scalar(&[
+                signature(&[Float64, Float64], Float64, &SAFE_DIVIDE),
+                signature(&[Numeric, Numeric], Numeric, &SAFE_DIVIDE),
+            ]),
+        spanner("SAFE_MULTIPLY")
+            .help(Group::Numbers, "a, b", "the product, or NULL if it overflows")
+            .example("SAFE_MULTIPLY(9223372036854775807, 2) IS NULL", "true")
+            .scalar(&[
+                signature(&[Int64, Int64], Int64, &SAFE_MULTIPLY),
+                signature(&[Float64, Float64], Float64, &SAFE_MULTIPLY),
+                signature(&[Numeric, Numeric], Numeric, &SAFE_MULTIPLY),
+            ]),
+        spanner("SAFE_NEGATE")
+            .help(
+                Group::Numbers,
+                "number",
+                "the number with the opposite sign, or NULL if it overflows",
+            )
+            .example("SAFE_NEGATE(5)", "-5")
+            .scalar(&[
+                signature(&[Int64], Int64, &SAFE_NEGATE),
+                signature(&[Float64], Float64, &SAFE_NEGATE),
+                signature(&[Float32], Float32, &SAFE_NEGATE),
+                signature(&[Numeric], Numeric, &SAFE_NEGATE),
+            ]),
+        spanner("SAFE_SUBTRACT")
+            .help(Group::Numbers, "a, b", "the difference, or NULL if it overflows")
+            .example("SAFE_SUBTRACT(7, 5)", "2")
+            .scalar(&[
+                signature(&[Int64, Int64], Int64, &SAFE_SUBTRACT),
+                signature(&[Float64, Float64], Float64, &SAFE_SUBTRACT),
+                signature(&[Numeric, Numeric], Numeric, &SAFE_SUBTRACT),
+            ]),
+    ]
+};
 
 /// `a + b`.
 pub static ADD: Function = Function::new("+", |_, of| add(of));

@@ -3,9 +3,40 @@
 //! A shift discards the bits that are shifted out, and fills the other end with zeros. So `-1 >> 1`
 //! is the largest INT64.
 
+use crate::declarations::Declaration;
 use crate::functions::out_of_range;
 use crate::{Datum, Function};
 use tables::internal::Result;
+
+pub(crate) static DECLARATIONS: &[Declaration] = {
+    use crate::declarations::prelude::*;
+    &[
+        operator("&").scalar(&[
+            signature(&[Int64, Int64], Int64, &BIT_AND),
+            signature(&[Bytes, Bytes], Bytes, &BIT_AND),
+        ]),
+        operator("<<").scalar(&[
+            signature(&[Int64, Int64], Int64, &SHIFT_LEFT),
+            signature(&[Bytes, Int64], Bytes, &SHIFT_LEFT),
+        ]),
+        operator(">>").scalar(&[
+            signature(&[Int64, Int64], Int64, &SHIFT_RIGHT),
+            signature(&[Bytes, Int64], Bytes, &SHIFT_RIGHT),
+        ]),
+        operator("^").scalar(&[
+            signature(&[Int64, Int64], Int64, &BIT_XOR),
+            signature(&[Bytes, Bytes], Bytes, &BIT_XOR),
+        ]),
+        operator("|").scalar(&[
+            signature(&[Int64, Int64], Int64, &BIT_OR),
+            signature(&[Bytes, Bytes], Bytes, &BIT_OR),
+        ]),
+        operator("~").scalar(&[
+            signature(&[Int64], Int64, &COMPLEMENT),
+            signature(&[Bytes], Bytes, &COMPLEMENT),
+        ]),
+    ]
+};
 
 /// `~a`.
 pub static COMPLEMENT: Function = Function::new("~", |_, of| match &of[0] {

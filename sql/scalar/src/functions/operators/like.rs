@@ -1,10 +1,22 @@
 //! `LIKE`. In a pattern, `%` stands for any text, and `_` for one character or byte. A backslash
 //! makes the next one literal.
 
+use crate::declarations::Declaration;
 use crate::functions::out_of_range;
 use crate::{Datum, Function};
 use tables::internal::Result;
 use tables::{Code, Error};
+
+pub(crate) static DECLARATIONS: &[Declaration] = {
+    use crate::declarations::prelude::*;
+    &[spanner("STARTS_WITH")
+        .help(Group::Texts, "value, start", "whether the value starts with another one")
+        .example("STARTS_WITH('order-12', 'order-')", "true")
+        .scalar(&[
+            signature(&[String, String], Bool, &STARTS_WITH),
+            signature(&[Bytes, Bytes], Bool, &STARTS_WITH),
+        ])]
+};
 
 /// The number of bytes that one match may compare in attempts that fail. Only a long, repetitive
 /// pattern in a long value needs many.

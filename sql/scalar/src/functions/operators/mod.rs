@@ -1,18 +1,80 @@
 //! Operators, and the functions that choose among their arguments.
 
-mod arithmetic;
-mod bits;
-mod like;
+pub(crate) mod arithmetic;
+pub(crate) mod bits;
+pub(crate) mod like;
 
 pub use arithmetic::*;
 pub use bits::*;
 pub use like::*;
 
 use super::{check_size, out_of_range, unchecked};
+use crate::declarations::Declaration;
 use crate::order::{self, Comparison};
 use crate::{Datum, Function, Volatility};
 use std::cmp::Ordering;
 use tables::internal::Result;
+
+pub(crate) static DECLARATIONS: &[Declaration] = {
+    use crate::declarations::prelude::*;
+    use crate::functions::arrays;
+    &[
+        operator("||").scalar(&[
+            signature(&[String, String], String, &CONCATENATE),
+            signature(&[Bytes, Bytes], Bytes, &CONCATENATE),
+            signature(&[Array(&T), Array(&T)], Array(&T), &arrays::ARRAY_CONCAT),
+        ]),
+        spanner("COALESCE")
+            .help(Group::Conditions, "value[, ...]", "the first value that is not NULL")
+            .example("COALESCE(NULL, 'b', 'c')", "b")
+            .shown_as(&["(T[, ...]) -> T"])
+            .bound_by(Binding::Choice),
+        spanner("ERROR")
+            .help(Group::Other, "message", "fails with this message")
+            .example("IF(1 < 2, 'fine', ERROR('1 must be less than 2'))", "fine")
+            .scalar(&[signature(&[String], Int64, &ERROR)])
+            .shown_as(&["(STRING) -> T"]),
+        spanner("GREATEST")
+            .help(Group::Conditions, "value[, ...]", "the greatest value, or NULL if any is NULL")
+            .example("GREATEST(3, 7, 5)", "7")
+            .shown_as(&["(T[, ...]) -> T"])
+            .bound_by(Binding::Choice),
+        spanner("IF")
+            .help(
+                Group::Conditions,
+                "condition, then, else",
+                "one of two values, depending on a condition",
+            )
+            .example("IF(1 < 2, 'yes', 'no')", "yes")
+            .shown_as(&["(BOOL, T, T) -> T"])
+            .bound_by(Binding::Choice),
+        spanner("IFNULL")
+            .help(Group::Conditions, "value, default", "the value, or the default if it is NULL")
+            .example("IFNULL(NULL, 0)", "0")
+            .shown_as(&["(T, T) -> T"])
+            .bound_by(Binding::Choice),
+        spanner("LEAST")
+            .help(Group::Conditions, "value[, ...]", "the least value, or NULL if any is NULL")
+            .example("LEAST(3, 7, 5)", "3")
+            .shown_as(&["(T[, ...]) -> T"])
+            .bound_by(Binding::Choice),
+        spanner("NULLIF")
+            .help(Group::Conditions, "value, other", "the value, or NULL if both are equal")
+            .example("NULLIF(5, 0)", "5")
+            .shown_as(&["(T, T) -> T"])
+            .bound_by(Binding::Choice),
+        spanner("REPLACE_FIELDS")
+            .help(
+                Group::Conditions,
+                "struct, value AS field[, ...]",
+                "the STRUCT with other values in some fields",
+            )
+            .example("REPLACE_FIELDS(STRUCT(1 AS a), 2 AS a).a", "2")
+            .shown_as(&["(STRUCT, INT64 AS field) -> STRUCT"])
+            .bound_by(Binding::Special),
+        spanner("WITH").unlisted().bound_by(Binding::Special),
+    ]
+};
 
 /// `[a, b]`.
 pub static ARRAY: Function =

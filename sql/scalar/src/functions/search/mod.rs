@@ -8,12 +8,33 @@ mod snippet;
 mod words;
 
 use super::out_of_range;
+use crate::declarations::Declaration;
 use crate::{Datum, Function};
 use query::Query;
 use std::collections::BTreeSet;
 use tables::Error;
 use tables::internal::{ANY_TERM, Grams, Result, TokenList, Tokenizer, grams, term_key};
 use words::{folded, without_markup, words};
+
+pub(crate) static DECLARATIONS: &[Declaration] = {
+    use crate::declarations::prelude::*;
+    &[
+        spanner("SCORE").unlisted().bound_by(Binding::Search),
+        spanner("SCORE_NGRAMS").unlisted().bound_by(Binding::Search),
+        spanner("SEARCH").unlisted().bound_by(Binding::Search),
+        spanner("SEARCH_NGRAMS").unlisted().bound_by(Binding::Search),
+        spanner("SEARCH_SUBSTRING").unlisted().bound_by(Binding::Search),
+        spanner("SNIPPET").unlisted().bound_by(Binding::Search),
+        spanner("TOKEN").unlisted().bound_by(Binding::Search),
+        spanner("TOKENIZE_BOOL").unlisted().bound_by(Binding::Search),
+        spanner("TOKENIZE_FULLTEXT").unlisted().bound_by(Binding::Search),
+        spanner("TOKENIZE_JSON").unlisted().bound_by(Binding::Search),
+        spanner("TOKENIZE_NGRAMS").unlisted().bound_by(Binding::Search),
+        spanner("TOKENIZE_NUMBER").unlisted().bound_by(Binding::Search),
+        spanner("TOKENIZE_SUBSTRING").unlisted().bound_by(Binding::Search),
+        spanner("TOKENLIST_CONCAT").unlisted().bound_by(Binding::Search),
+    ]
+};
 
 /// The longest query. Each row is compared with all its words.
 const QUERY_BYTES_MAX: usize = 64 << 10;

@@ -1,10 +1,77 @@
 //! Functions that convert each character or byte.
 
 use super::sequence::{ELEMENT_BYTES, Sequence};
+use crate::declarations::Declaration;
 use crate::functions::{check_size, out_of_range};
 use crate::{Datum, Function};
 use std::collections::BTreeMap;
 use tables::internal::Result;
+
+pub(crate) static DECLARATIONS: &[Declaration] = {
+    use crate::declarations::prelude::*;
+    static LOWER_SIGNATURES: &[Signature<Function>] =
+        &[signature(&[String], String, &LOWER), signature(&[Bytes], Bytes, &LOWER)];
+    static UPPER_SIGNATURES: &[Signature<Function>] =
+        &[signature(&[String], String, &UPPER), signature(&[Bytes], Bytes, &UPPER)];
+    &[
+        extension("ASCII")
+            .help(
+                Group::Texts,
+                "text",
+                "the ASCII code of the first character, or 0 for an empty text",
+            )
+            .example("ASCII('abc')", "97")
+            .scalar(&[signature(&[String], Int64, &ASCII)]),
+        extension("CHR")
+            .help(Group::Texts, "code_point", "the character with this code point")
+            .example("CHR(233)", "é")
+            .scalar(&[signature(&[Int64], String, &CHR)]),
+        spanner("CODE_POINTS_TO_BYTES")
+            .help(Group::Bytes, "numbers", "the bytes with these values")
+            .example("CODE_POINTS_TO_BYTES([65, 98, 0])", r"b'Ab\x00'")
+            .scalar(&[signature(&[Array(&Int64)], Bytes, &CODE_POINTS_TO_BYTES)]),
+        spanner("CODE_POINTS_TO_STRING")
+            .help(Group::Texts, "code_points", "the text with these code points")
+            .example("CODE_POINTS_TO_STRING([110, 233])", "né")
+            .scalar(&[signature(&[Array(&Int64)], String, &CODE_POINTS_TO_STRING)]),
+        extension("INITCAP")
+            .help(Group::Texts, "text", "the text with each word capitalized")
+            .example("INITCAP('hello wide world')", "Hello Wide World")
+            .scalar(&[signature(&[String], String, &INITCAP)]),
+        spanner("LCASE")
+            .help(Group::Texts, "value", "same as LOWER")
+            .example("LCASE('ABC')", "abc")
+            .scalar(LOWER_SIGNATURES),
+        spanner("LOWER")
+            .help(Group::Texts, "value", "the value in lower case")
+            .example("LOWER('ABC')", "abc")
+            .scalar(LOWER_SIGNATURES),
+        spanner("SOUNDEX")
+            .help(Group::Texts, "text", "the Soundex code, which is equal for similar sounds")
+            .example("SOUNDEX('Robert')", "R163")
+            .scalar(&[signature(&[String], String, &SOUNDEX)]),
+        spanner("TO_CODE_POINTS")
+            .help(Group::Texts, "value", "an array of the code points of a text, or of the bytes")
+            .example("TO_CODE_POINTS('né')", "[110,233]")
+            .scalar(&[
+                signature(&[String], Array(&Int64), &TO_CODE_POINTS),
+                signature(&[Bytes], Array(&Int64), &TO_CODE_POINTS),
+            ]),
+        extension("TRANSLATE")
+            .help(Group::Texts, "text, old, new", "the text with single characters replaced")
+            .example("TRANSLATE('2024/02/29', '/', '-')", "2024-02-29")
+            .scalar(&[signature(&[String, String, String], String, &TRANSLATE)])
+            .bound_by(Binding::Text),
+        spanner("UCASE")
+            .help(Group::Texts, "value", "same as UPPER")
+            .example("UCASE('abc')", "ABC")
+            .scalar(UPPER_SIGNATURES),
+        spanner("UPPER")
+            .help(Group::Texts, "value", "the value in upper case")
+            .example("UPPER('abc')", "ABC")
+            .scalar(UPPER_SIGNATURES),
+    ]
+};
 
 /// `LOWER`. In BYTES, only ASCII letters change.
 pub static LOWER: Function = Function::new("LOWER", |_, of| match &of[0] {

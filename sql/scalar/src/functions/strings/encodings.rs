@@ -1,5 +1,6 @@
 //! BYTES as text: hexadecimal digits, Base32 and Base64 as in RFC 4648, and UTF-8.
 
+use crate::declarations::Declaration;
 use crate::functions::{check_size, out_of_range};
 use crate::{Datum, Function};
 use base64::engine::DecodePaddingMode;
@@ -8,6 +9,40 @@ use base64::{Engine, alphabet};
 use data_encoding::{BASE32, BASE32_NOPAD, Encoding};
 use std::iter::repeat_n;
 use std::sync::LazyLock;
+
+pub(crate) static DECLARATIONS: &[Declaration] = {
+    use crate::declarations::prelude::*;
+    &[
+        spanner("FROM_BASE32")
+            .help(Group::Bytes, "text", "the bytes of a text in Base32")
+            .example("FROM_BASE32('MFRGG===')", "b'abc'")
+            .scalar(&[signature(&[String], Bytes, &FROM_BASE32)]),
+        spanner("FROM_BASE64")
+            .help(Group::Bytes, "text", "the bytes of a text in Base64")
+            .example("FROM_BASE64('YWJj')", "b'abc'")
+            .scalar(&[signature(&[String], Bytes, &FROM_BASE64)]),
+        spanner("FROM_HEX")
+            .help(Group::Bytes, "text", "the bytes of a hexadecimal text")
+            .example("FROM_HEX('616263')", "b'abc'")
+            .scalar(&[signature(&[String], Bytes, &FROM_HEX)]),
+        spanner("SAFE_CONVERT_BYTES_TO_STRING")
+            .help(Group::Bytes, "bytes", "the bytes as text, with � for invalid UTF-8")
+            .example("SAFE_CONVERT_BYTES_TO_STRING(b'abc')", "abc")
+            .scalar(&[signature(&[Bytes], String, &SAFE_CONVERT_BYTES_TO_STRING)]),
+        spanner("TO_BASE32")
+            .help(Group::Bytes, "bytes", "the bytes in Base32")
+            .example("TO_BASE32(b'abc')", "MFRGG===")
+            .scalar(&[signature(&[Bytes], String, &TO_BASE32)]),
+        spanner("TO_BASE64")
+            .help(Group::Bytes, "bytes", "the bytes in Base64")
+            .example("TO_BASE64(b'abc')", "YWJj")
+            .scalar(&[signature(&[Bytes], String, &TO_BASE64)]),
+        spanner("TO_HEX")
+            .help(Group::Bytes, "bytes", "the bytes in hexadecimal")
+            .example("TO_HEX(b'abc')", "616263")
+            .scalar(&[signature(&[Bytes], String, &TO_HEX)]),
+    ]
+};
 
 /// `TO_HEX`.
 pub static TO_HEX: Function = Function::new("TO_HEX", |_, of| {

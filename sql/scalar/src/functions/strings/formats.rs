@@ -5,12 +5,22 @@
 
 use super::digits::{EXACT, Magnitude, grouped};
 use super::literals::{literal, readable, type_name};
+use crate::declarations::Declaration;
 use crate::functions::json::indented;
 use crate::functions::{check_size, out_of_range};
 use crate::{Datum, Function};
 use std::slice::Iter;
 use tables::internal::Result;
 use tables::{Code, Error};
+
+pub(crate) static DECLARATIONS: &[Declaration] = {
+    use crate::declarations::prelude::*;
+    &[spanner("FORMAT")
+        .help(Group::Texts, "format[, value[, ...]]", "the format with the values in it")
+        .example("FORMAT('%s: %.2f', 'total', 2.5)", "total: 2.50")
+        .scalar(&[signature(&[String, Any], String, &FORMAT).optional(1).repeating(1)])
+        .bound_by(Binding::Text)]
+};
 
 /// `FORMAT(format, values…)`. The specifiers `%t` and `%T` also write NULL.
 pub static FORMAT: Function = Function::new("FORMAT", |_, of| match of {

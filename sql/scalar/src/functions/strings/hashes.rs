@@ -1,12 +1,50 @@
 //! Hashes of STRING and BYTES, and random UUIDs.
 
 use super::farm;
+use crate::declarations::Declaration;
 use crate::functions::casts;
 use crate::{Call, Context, Datum, Function, Volatility};
 use md5::Md5;
 use sha1::Sha1;
 use sha2::{Digest, Sha256, Sha512};
 use tables::internal::Result;
+
+pub(crate) static DECLARATIONS: &[Declaration] = {
+    use crate::declarations::prelude::*;
+    &[
+        spanner("FARM_FINGERPRINT")
+            .help(Group::Bytes, "value", "the FarmHash fingerprint as INT64")
+            .example("FARM_FINGERPRINT('abc')", "2640714258260161385")
+            .scalar(&[
+                signature(&[String], Int64, &FARM_FINGERPRINT),
+                signature(&[Bytes], Int64, &FARM_FINGERPRINT),
+            ]),
+        spanner("GENERATE_UUID")
+            .help(Group::Other, "", "a random UUID as STRING")
+            .example("GENERATE_UUID()", "")
+            .scalar(&[signature(&[], String, &GENERATE_UUID)]),
+        spanner("MD5")
+            .help(Group::Bytes, "value", "the MD5 hash, which is not secure")
+            .example("TO_HEX(MD5('abc'))", "900150983cd24fb0d6963f7d28e17f72")
+            .scalar(&[signature(&[String], Bytes, &MD5), signature(&[Bytes], Bytes, &MD5)]),
+        spanner("NEW_UUID")
+            .help(Group::Other, "", "a random UUID")
+            .example("NEW_UUID()", "")
+            .scalar(&[signature(&[], Uuid, &NEW_UUID)]),
+        spanner("SHA1")
+            .help(Group::Bytes, "value", "the SHA-1 hash, which is not secure")
+            .example("TO_HEX(SHA1('abc'))", "a9993e364706816aba3e25717850c26c9cd0d89d")
+            .scalar(&[signature(&[String], Bytes, &SHA1), signature(&[Bytes], Bytes, &SHA1)]),
+        spanner("SHA256")
+            .help(Group::Bytes, "value", "the SHA-256 hash")
+            .example("LEFT(TO_HEX(SHA256('abc')), 8)", "ba7816bf")
+            .scalar(&[signature(&[String], Bytes, &SHA256), signature(&[Bytes], Bytes, &SHA256)]),
+        spanner("SHA512")
+            .help(Group::Bytes, "value", "the SHA-512 hash")
+            .example("LEFT(TO_HEX(SHA512('abc')), 8)", "ddaf35a1")
+            .scalar(&[signature(&[String], Bytes, &SHA512), signature(&[Bytes], Bytes, &SHA512)]),
+    ]
+};
 
 /// `MD5`.
 pub static MD5: Function = Function::new("MD5", hash::<Md5>).infallible();

@@ -15,24 +15,24 @@
 
 mod sequence;
 
-mod characters;
+pub(crate) mod characters;
 mod collation;
-mod normalize;
-mod parts;
-mod search;
+pub(crate) mod normalize;
+pub(crate) mod parts;
+pub(crate) mod search;
 
-mod patterns;
+pub(crate) mod patterns;
 mod re2;
 pub(crate) mod regexes;
 
 mod digits;
-mod formats;
+pub(crate) mod formats;
 mod literals;
 
-mod encodings;
+pub(crate) mod encodings;
 mod farm;
-mod hashes;
-mod network;
+pub(crate) mod hashes;
+pub(crate) mod network;
 
 pub use characters::*;
 pub use collation::*;

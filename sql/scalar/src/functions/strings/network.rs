@@ -1,11 +1,61 @@
 //! The `NET.…` functions for host names and IP addresses. An address is a BYTES value, 4 bytes long
 //! for IPv4 and 16 for IPv6.
 
+use crate::declarations::Declaration;
 use crate::functions::out_of_range;
 use crate::{Datum, Function};
 use core::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use tables::Error;
 use tables::internal::Result;
+
+pub(crate) static DECLARATIONS: &[Declaration] = {
+    use crate::declarations::prelude::*;
+    &[
+        spanner("NET.HOST")
+            .help(Group::Network, "url", "the host in a URL, or NULL")
+            .example("NET.HOST('https://www.example.com:8080/path?q=1')", "www.example.com")
+            .scalar(&[signature(&[String], String, &NET_HOST)]),
+        spanner("NET.IPV4_FROM_INT64")
+            .help(Group::Network, "number", "the IPv4 address with this number as BYTES")
+            .example("NET.IP_TO_STRING(NET.IPV4_FROM_INT64(3232235521))", "192.168.0.1")
+            .scalar(&[signature(&[Int64], Bytes, &NET_IPV4_FROM_INT64)]),
+        spanner("NET.IPV4_TO_INT64")
+            .help(Group::Network, "address", "the number of an IPv4 address")
+            .example(r"NET.IPV4_TO_INT64(b'\xc0\xa8\x00\x01')", "3232235521")
+            .scalar(&[signature(&[Bytes], Int64, &NET_IPV4_TO_INT64)]),
+        spanner("NET.IP_FROM_STRING")
+            .help(Group::Network, "text", "an IP address as BYTES; fails for other texts")
+            .example("NET.IP_FROM_STRING('48.49.50.51')", "b'0123'")
+            .scalar(&[signature(&[String], Bytes, &NET_IP_FROM_STRING)]),
+        spanner("NET.IP_NET_MASK")
+            .help(Group::Network, "bytes, prefix", "the mask of a network, with 4 or 16 bytes")
+            .example("NET.IP_TO_STRING(NET.IP_NET_MASK(4, 20))", "255.255.240.0")
+            .scalar(&[signature(&[Int64, Int64], Bytes, &NET_IP_NET_MASK)]),
+        spanner("NET.IP_TO_STRING")
+            .help(Group::Network, "address", "the text of an IP address")
+            .example(r"NET.IP_TO_STRING(b'\xc0\xa8\x00\x01')", "192.168.0.1")
+            .scalar(&[signature(&[Bytes], String, &NET_IP_TO_STRING)]),
+        spanner("NET.IP_TRUNC")
+            .help(Group::Network, "address, prefix", "the network of an IP address")
+            .example(
+                "NET.IP_TO_STRING(NET.IP_TRUNC(NET.IP_FROM_STRING('10.1.2.3'), 8))",
+                "10.0.0.0",
+            )
+            .scalar(&[signature(&[Bytes, Int64], Bytes, &NET_IP_TRUNC)]),
+        spanner("NET.PUBLIC_SUFFIX")
+            .help(Group::Network, "url", "the public suffix of the host in a URL, or NULL")
+            .example("NET.PUBLIC_SUFFIX('https://www.example.co.uk/path')", "co.uk")
+            .scalar(&[signature(&[String], String, &NET_PUBLIC_SUFFIX)]),
+        spanner("NET.REG_DOMAIN")
+            .help(Group::Network, "url", "the public suffix with the label before it, or NULL")
+            .example("NET.REG_DOMAIN('https://www.example.co.uk/path')", "example.co.uk")
+            .scalar(&[signature(&[String], String, &NET_REG_DOMAIN)]),
+        spanner("NET.SAFE_IP_FROM_STRING")
+            .help(Group::Network, "text", "an IP address as BYTES, or NULL")
+            .example("NET.SAFE_IP_FROM_STRING('localhost') IS NULL", "true")
+            .scalar(&[signature(&[String], Bytes, &NET_SAFE_IP_FROM_STRING)]),
+    ]
+};
 
 /// The maximum number of labels in an ICANN rule in the Public Suffix List.
 const SUFFIX_LABELS_MAX: usize = 5;

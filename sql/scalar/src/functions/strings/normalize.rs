@@ -1,11 +1,34 @@
 //! `NORMALIZE` and `NORMALIZE_AND_CASEFOLD`: Unicode normalisation, which maps equivalent strings
 //! to the same code points.
 
+use crate::declarations::Declaration;
 use crate::functions::out_of_range;
 use crate::{Datum, Function};
 use icu_normalizer::{ComposingNormalizerBorrowed, DecomposingNormalizerBorrowed};
 use std::borrow::Cow;
 use tables::internal::Result;
+
+pub(crate) static DECLARATIONS: &[Declaration] = {
+    use crate::declarations::prelude::*;
+    &[
+        spanner("NORMALIZE")
+            .help(
+                Group::Texts,
+                "text[, form]",
+                "the text in a normal form of Unicode: NFC, NFD, NFKC, NFKD",
+            )
+            .example("NORMALIZE('ﬁve', NFKC)", "five")
+            .scalar(&[signature(&[String, String], String, &NORMALIZE).optional(1)])
+            .shown_as(&["(STRING[, form]) -> STRING"])
+            .bound_by(Binding::Text),
+        spanner("NORMALIZE_AND_CASEFOLD")
+            .help(Group::Texts, "text[, form]", "as NORMALIZE, for comparisons without case")
+            .example("NORMALIZE_AND_CASEFOLD('Straße')", "strasse")
+            .scalar(&[signature(&[String, String], String, &NORMALIZE_AND_CASEFOLD).optional(1)])
+            .shown_as(&["(STRING[, form]) -> STRING"])
+            .bound_by(Binding::Text),
+    ]
+};
 
 /// `NORMALIZE(text [, form])`. The form is a STRING, and NFC by default.
 pub static NORMALIZE: Function =

@@ -1,10 +1,120 @@
 //! Functions that measure, cut or join values by position.
 
 use super::sequence::{Sequence, append, count, skipped};
+use crate::declarations::Declaration;
 use crate::functions::legacy::arrow::CAST_TO_TYPE;
 use crate::functions::{check_size, out_of_range};
 use crate::{Datum, Function};
 use tables::internal::Result;
+
+pub(crate) static DECLARATIONS: &[Declaration] = {
+    use crate::declarations::prelude::*;
+    static BYTE_LENGTH_SIGNATURES: &[Signature<Function>] =
+        &[signature(&[String], Int64, &BYTE_LENGTH), signature(&[Bytes], Int64, &BYTE_LENGTH)];
+    static CHAR_LENGTH_SIGNATURES: &[Signature<Function>] = &[signature(&[String], Int64, &LENGTH)];
+    static SUBSTR_SIGNATURES: &[Signature<Function>] = &[
+        signature(&[String, Int64, Int64], String, &SUBSTR).optional(1),
+        signature(&[Bytes, Int64, Int64], Bytes, &SUBSTR).optional(1),
+    ];
+    &[
+        spanner("BYTE_LENGTH")
+            .help(Group::Texts, "value", "the number of bytes; texts are in UTF-8")
+            .example("BYTE_LENGTH('né')", "3")
+            .scalar(BYTE_LENGTH_SIGNATURES),
+        spanner("CHARACTER_LENGTH")
+            .help(Group::Texts, "text", "same as CHAR_LENGTH")
+            .example("CHARACTER_LENGTH('né')", "2")
+            .scalar(CHAR_LENGTH_SIGNATURES)
+            .bound_by(Binding::Text),
+        spanner("CHAR_LENGTH")
+            .help(Group::Texts, "text", "the number of characters")
+            .example("CHAR_LENGTH('né')", "2")
+            .scalar(CHAR_LENGTH_SIGNATURES)
+            .bound_by(Binding::Text),
+        spanner("CONCAT")
+            .help(Group::Texts, "value[, ...]", "the values, joined to one STRING or BYTES")
+            .example("CONCAT('a', 'b', 'c')", "abc")
+            .scalar(&[
+                signature(&[String], String, &CONCAT).repeating(1),
+                signature(&[Bytes], Bytes, &CONCAT).repeating(1),
+            ])
+            .bound_by(Binding::Text),
+        extension("LEFT")
+            .help(Group::Texts, "value, length", "the first characters or bytes")
+            .example("LEFT('spanner', 4)", "span")
+            .scalar(&[
+                signature(&[String, Int64], String, &LEFT),
+                signature(&[Bytes, Int64], Bytes, &LEFT),
+            ]),
+        spanner("LENGTH")
+            .help(Group::Texts, "value", "the number of characters or bytes")
+            .example("LENGTH('né')", "2")
+            .scalar(&[signature(&[String], Int64, &LENGTH), signature(&[Bytes], Int64, &LENGTH)]),
+        spanner("LPAD")
+            .help(
+                Group::Texts,
+                "value, length[, pattern]",
+                "the value, padded on the left or cut to a length",
+            )
+            .example("LPAD('7', 3, '0')", "007")
+            .scalar(&[
+                signature(&[String, Int64, String], String, &LPAD).optional(1),
+                signature(&[Bytes, Int64, Bytes], Bytes, &LPAD).optional(1),
+            ]),
+        spanner("OCTET_LENGTH")
+            .help(Group::Texts, "value", "same as BYTE_LENGTH")
+            .example("OCTET_LENGTH('né')", "3")
+            .scalar(BYTE_LENGTH_SIGNATURES),
+        extension("OVERLAY")
+            .unlisted()
+            .scalar(&[signature(&[String, String, Int64, Int64], String, &OVERLAY).optional(1)])
+            .bound_by(Binding::Text),
+        spanner("REPEAT")
+            .help(Group::Texts, "value, count", "the value, repeated")
+            .example("REPEAT('ab', 3)", "ababab")
+            .scalar(&[
+                signature(&[String, Int64], String, &REPEAT),
+                signature(&[Bytes, Int64], Bytes, &REPEAT),
+            ]),
+        spanner("REVERSE")
+            .help(Group::Texts, "value", "the characters of a text or the bytes in reverse order")
+            .example("REVERSE('abc')", "cba")
+            .scalar(&[signature(&[String], String, &REVERSE), signature(&[Bytes], Bytes, &REVERSE)])
+            .bound_by(Binding::Text),
+        extension("RIGHT")
+            .help(Group::Texts, "value, length", "the last characters or bytes")
+            .example("RIGHT('spanner', 3)", "ner")
+            .scalar(&[
+                signature(&[String, Int64], String, &RIGHT),
+                signature(&[Bytes, Int64], Bytes, &RIGHT),
+            ]),
+        spanner("RPAD")
+            .help(
+                Group::Texts,
+                "value, length[, pattern]",
+                "the value, padded on the right or cut to a length",
+            )
+            .example("RPAD('ab', 5, '.')", "ab...")
+            .scalar(&[
+                signature(&[String, Int64, String], String, &RPAD).optional(1),
+                signature(&[Bytes, Int64, Bytes], Bytes, &RPAD).optional(1),
+            ]),
+        spanner("SUBSTR")
+            .help(
+                Group::Texts,
+                "value, position[, length]",
+                "a part; negative positions count from the end",
+            )
+            .example("SUBSTR('spanner', 2, 3)", "pan")
+            .scalar(SUBSTR_SIGNATURES)
+            .bound_by(Binding::Text),
+        spanner("SUBSTRING")
+            .help(Group::Texts, "value, position[, length]", "same as SUBSTR")
+            .example("SUBSTRING('spanner', -3)", "ner")
+            .scalar(SUBSTR_SIGNATURES)
+            .bound_by(Binding::Text),
+    ]
+};
 
 /// `LENGTH` and `CHAR_LENGTH`.
 pub static LENGTH: Function =

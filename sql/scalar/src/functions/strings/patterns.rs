@@ -2,11 +2,61 @@
 
 use super::regexes::{self, Syntax};
 use super::sequence::{Sequence, append};
+use crate::declarations::Declaration;
 use crate::functions::out_of_range;
 use crate::{Call, Datum, Function};
 use regex::bytes::{Captures, Regex};
 use std::rc::Rc;
 use tables::internal::Result;
+
+pub(crate) static DECLARATIONS: &[Declaration] = {
+    use crate::declarations::prelude::*;
+    &[
+        spanner("REGEXP_CONTAINS")
+            .help(Group::Texts, "value, pattern", "whether a part of the value matches the pattern")
+            .example(r"REGEXP_CONTAINS('order 12', r'\d+$')", "true")
+            .scalar(&[
+                signature(&[String, String], Bool, &REGEXP_CONTAINS),
+                signature(&[Bytes, Bytes], Bool, &REGEXP_CONTAINS),
+            ]),
+        spanner("REGEXP_EXTRACT")
+            .help(
+                Group::Texts,
+                "value, pattern[, start[, number]]",
+                "a match, or its group; or NULL",
+            )
+            .example(r"REGEXP_EXTRACT('a=1, b=2', r'(\w)=', 1, 2)", "b")
+            .scalar(&[
+                signature(&[String, String, Int64, Int64], String, &REGEXP_EXTRACT).optional(2),
+                signature(&[Bytes, Bytes, Int64, Int64], Bytes, &REGEXP_EXTRACT).optional(2),
+            ]),
+        spanner("REGEXP_EXTRACT_ALL")
+            .help(Group::Texts, "text, pattern", "an array of the matches, or of their groups")
+            .example(r"REGEXP_EXTRACT_ALL('a=1, b=2', r'(\w)=')", r#"["a","b"]"#)
+            .scalar(&[
+                signature(&[String, String], Array(&String), &REGEXP_EXTRACT_ALL),
+                signature(&[Bytes, Bytes], Array(&Bytes), &REGEXP_EXTRACT_ALL),
+            ]),
+        extension("REGEXP_INSTR")
+            .help(Group::Texts, "text, pattern[, start[, number]]", "the position of a match, or 0")
+            .example(r"REGEXP_INSTR('order 12', r'\d')", "7")
+            .scalar(&[signature(
+                &[String, String, Int64, Int64, String, Int64],
+                Int64,
+                &REGEXP_INSTR,
+            )
+            .optional(4)])
+            .shown_as(&["(STRING, STRING[, INT64][, INT64]) -> INT64"])
+            .bound_by(Binding::Text),
+        spanner("REGEXP_REPLACE")
+            .help(Group::Texts, "value, pattern, new", "the value with all matches replaced")
+            .example(r"REGEXP_REPLACE('a=1, b=2', r'(\w)=(\d)', r'\2\1')", "1a, 2b")
+            .scalar(&[
+                signature(&[String, String, String], String, &REGEXP_REPLACE),
+                signature(&[Bytes, Bytes, Bytes], Bytes, &REGEXP_REPLACE),
+            ]),
+    ]
+};
 
 /// `REGEXP_CONTAINS(value, pattern)`.
 pub static REGEXP_CONTAINS: Function =

@@ -3,10 +3,99 @@
 //! They search bytes also in a STRING. In UTF-8, a match cannot begin or end within a character.
 
 use super::sequence::{Sequence, append, count, skipped};
+use crate::declarations::Declaration;
 use crate::functions::out_of_range;
 use crate::{Datum, Function};
 use memchr::memmem;
 use tables::internal::Result;
+
+pub(crate) static DECLARATIONS: &[Declaration] = {
+    use crate::declarations::prelude::*;
+    static STRPOS_SIGNATURES: &[Signature<Function>] =
+        &[signature(&[String, String], Int64, &STRPOS), signature(&[Bytes, Bytes], Int64, &STRPOS)];
+    &[
+        spanner("ENDS_WITH")
+            .help(Group::Texts, "value, end", "whether the value ends with another one")
+            .example("ENDS_WITH('invoice.pdf', '.pdf')", "true")
+            .scalar(&[
+                signature(&[String, String], Bool, &ENDS_WITH),
+                signature(&[Bytes, Bytes], Bool, &ENDS_WITH),
+            ]),
+        extension("INSTR")
+            .help(Group::Texts, "text, part", "same as STRPOS")
+            .example("INSTR('banana', 'na')", "3")
+            .scalar(STRPOS_SIGNATURES),
+        spanner("LTRIM")
+            .help(
+                Group::Texts,
+                "value[, characters]",
+                "the value without leading white space or characters",
+            )
+            .example("LTRIM('007', '0')", "7")
+            .scalar(&[
+                signature(&[String, String], String, &LTRIM).optional(1),
+                signature(&[Bytes, Bytes], Bytes, &LTRIM),
+            ]),
+        spanner("REPLACE")
+            .help(
+                Group::Texts,
+                "value, old, new",
+                "the value with all occurrences of a part replaced",
+            )
+            .example("REPLACE('banana', 'an', 'AN')", "bANANa")
+            .scalar(&[
+                signature(&[String, String, String], String, &REPLACE),
+                signature(&[Bytes, Bytes, Bytes], Bytes, &REPLACE),
+            ]),
+        spanner("RTRIM")
+            .help(
+                Group::Texts,
+                "value[, characters]",
+                "the value without trailing white space or characters",
+            )
+            .example("RTRIM('1.500', '0')", "1.5")
+            .scalar(&[
+                signature(&[String, String], String, &RTRIM).optional(1),
+                signature(&[Bytes, Bytes], Bytes, &RTRIM),
+            ]),
+        spanner("SPLIT")
+            .help(
+                Group::Texts,
+                "value[, separator]",
+                "an array of the parts, by default between commas",
+            )
+            .example("SPLIT('a,b,c')", r#"["a","b","c"]"#)
+            .scalar(&[
+                signature(&[String, String], Array(&String), &SPLIT).optional(1),
+                signature(&[Bytes, Bytes], Array(&Bytes), &SPLIT),
+            ]),
+        spanner("SPLIT_SUBSTR")
+            .help(
+                Group::Texts,
+                "text, separator, first[, count]",
+                "some of the parts, joined again",
+            )
+            .example("SPLIT_SUBSTR('www.example.com', '.', -2)", "example.com")
+            .scalar(&[
+                signature(&[String, String, Int64, Int64], String, &SPLIT_SUBSTR).optional(1)
+            ]),
+        spanner("STRPOS")
+            .help(
+                Group::Texts,
+                "value, part",
+                "the position of a part, counted from 1; 0 if there is none",
+            )
+            .example("STRPOS('banana', 'na')", "3")
+            .scalar(STRPOS_SIGNATURES),
+        spanner("TRIM")
+            .help(Group::Texts, "value[, characters]", "LTRIM and RTRIM together")
+            .example("TRIM('--a-b--', '-')", "a-b")
+            .scalar(&[
+                signature(&[String, String], String, &TRIM).optional(1),
+                signature(&[Bytes, Bytes], Bytes, &TRIM),
+            ]),
+    ]
+};
 
 /// `ENDS_WITH`.
 pub static ENDS_WITH: Function =

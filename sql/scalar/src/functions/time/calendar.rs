@@ -5,11 +5,96 @@
 use super::conversions::lenient_timestamp;
 use super::offsets::Clocks;
 use super::{as_date, as_timestamp, day, in_range, micros_of, outside, to_date, zone_argument};
+use crate::declarations::Declaration;
 use crate::functions::arrays::GENERATED_MAX;
 use crate::functions::{casts, out_of_range, unchecked};
 use crate::{Call, Datum, Function, Timestamp, Type};
 use chrono::{Datelike, Days, Months, NaiveDate, TimeDelta, Weekday};
 use tables::internal::Result;
+
+pub(crate) static DECLARATIONS: &[Declaration] = {
+    use crate::declarations::prelude::*;
+    &[
+        spanner("ADDDATE")
+            .help(
+                Group::Time,
+                "date, days",
+                "the date plus days; also as DATE_ADD, with an INTERVAL",
+            )
+            .example("ADDDATE(DATE '2024-02-28', 2)", "2024-03-01")
+            .shown_as(&["(DATE, INT64) -> DATE", "(DATE, INTERVAL INT64 unit) -> DATE"])
+            .bound_by(Binding::Time),
+        spanner("DATE_ADD")
+            .help(
+                Group::Time,
+                "date, INTERVAL count unit",
+                "the date plus days, weeks, months or years",
+            )
+            .example("DATE_ADD(DATE '2024-01-31', INTERVAL 1 MONTH)", "2024-02-29")
+            .shown_as(&["(DATE, INTERVAL INT64 unit) -> DATE"])
+            .bound_by(Binding::Time),
+        spanner("DATE_DIFF")
+            .help(
+                Group::Time,
+                "end, start, unit",
+                "the number of unit boundaries between two dates",
+            )
+            .example("DATE_DIFF(DATE '2024-03-01', DATE '2024-02-01', DAY)", "29")
+            .shown_as(&["(DATE, DATE, unit) -> INT64"])
+            .bound_by(Binding::Time),
+        spanner("DATE_SUB")
+            .help(
+                Group::Time,
+                "date, INTERVAL count unit",
+                "the date minus days, weeks, months or years",
+            )
+            .example("DATE_SUB(DATE '2024-03-01', INTERVAL 1 DAY)", "2024-02-29")
+            .shown_as(&["(DATE, INTERVAL INT64 unit) -> DATE"])
+            .bound_by(Binding::Time),
+        spanner("DATE_TRUNC")
+            .help(Group::Time, "date, unit", "the first day of the week, month, quarter or year")
+            .example("DATE_TRUNC(DATE '2024-02-29', MONTH)", "2024-02-01")
+            .shown_as(&["(DATE, unit) -> DATE"])
+            .bound_by(Binding::Time),
+        spanner("GENERATE_DATE_ARRAY")
+            .help(Group::Time, "first, last[, INTERVAL count unit]", "an array of dates")
+            .example(
+                "GENERATE_DATE_ARRAY('2024-01-01', '2024-03-01', INTERVAL 1 MONTH)",
+                r#"["2024-01-01","2024-02-01","2024-03-01"]"#,
+            )
+            .shown_as(&["(DATE, DATE[, INTERVAL INT64 unit]) -> ARRAY<DATE>"])
+            .bound_by(Binding::Time),
+        spanner("SUBDATE")
+            .help(
+                Group::Time,
+                "date, days",
+                "the date minus days; also as DATE_SUB, with an INTERVAL",
+            )
+            .example("SUBDATE(DATE '2024-03-01', 2)", "2024-02-28")
+            .shown_as(&["(DATE, INT64) -> DATE", "(DATE, INTERVAL INT64 unit) -> DATE"])
+            .bound_by(Binding::Time),
+        spanner("TIMESTAMP_ADD")
+            .help(Group::Time, "time, INTERVAL count unit", "the time plus days or smaller units")
+            .example("DATE(TIMESTAMP_ADD(TIMESTAMP '2024-02-29', INTERVAL 24 HOUR))", "2024-03-01")
+            .shown_as(&["(TIMESTAMP, INTERVAL INT64 unit) -> TIMESTAMP"])
+            .bound_by(Binding::Time),
+        spanner("TIMESTAMP_DIFF")
+            .help(Group::Time, "end, start, unit", "the number of whole units between two times")
+            .example("TIMESTAMP_DIFF(TIMESTAMP '2024-03-01', TIMESTAMP '2024-02-28', HOUR)", "48")
+            .shown_as(&["(TIMESTAMP, TIMESTAMP, unit) -> INT64"])
+            .bound_by(Binding::Time),
+        spanner("TIMESTAMP_SUB")
+            .help(Group::Time, "time, INTERVAL count unit", "the time minus days or smaller units")
+            .example("DATE(TIMESTAMP_SUB(TIMESTAMP '2024-03-01', INTERVAL 1 HOUR))", "2024-02-29")
+            .shown_as(&["(TIMESTAMP, INTERVAL INT64 unit) -> TIMESTAMP"])
+            .bound_by(Binding::Time),
+        spanner("TIMESTAMP_TRUNC")
+            .help(Group::Time, "time, unit[, zone]", "the start of the unit that contains the time")
+            .example("TIMESTAMP_TRUNC('2024-02-29 12:34:56', HOUR)", "2024-02-29T12:00:00.000000Z")
+            .shown_as(&["(TIMESTAMP, unit[, STRING]) -> TIMESTAMP"])
+            .bound_by(Binding::Time),
+    ]
+};
 
 /// `DATE_ADD(date, count, unit)`.
 pub static DATE_ADD: Function = Function::new("DATE_ADD", |call, of| moved_date(call, of, 1));

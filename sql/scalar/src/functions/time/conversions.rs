@@ -6,11 +6,105 @@ use super::{
     as_date, as_timestamp, date_of, day, in_range, micros_of, read_timestamp, start_of_day,
     timestamp_text, to_date, zone_argument,
 };
+use crate::declarations::Declaration;
 use crate::functions::{casts, out_of_range, unchecked};
 use crate::{Call, Datum, Function, Timestamp, Volatility, Zone};
 use chrono::NaiveDate;
 use tables::internal::Result;
 use tables::{Error, Type, Value, numeric};
+
+pub(crate) static DECLARATIONS: &[Declaration] = {
+    use crate::declarations::prelude::*;
+    use crate::functions::json;
+    &[
+        spanner("CURRENT_DATE")
+            .help(
+                Group::Time,
+                "[zone]",
+                "the current date in a zone, by default that of the database",
+            )
+            .example("CURRENT_DATE('Asia/Tokyo')", "")
+            .scalar(&[signature(&[String], Date, &CURRENT_DATE).optional(1)]),
+        spanner("CURRENT_TIMESTAMP")
+            .help(Group::Time, "", "the current time")
+            .example("CURRENT_TIMESTAMP()", "")
+            .scalar(&[signature(&[], Timestamp, &CURRENT_TIMESTAMP)]),
+        spanner("DATE")
+            .help(
+                Group::Conversion,
+                "time[, zone]",
+                "the date at a time; also DATE(year, month, day)",
+            )
+            .example("DATE(2024, 2, 29)", "2024-02-29")
+            .scalar(&[
+                signature(&[Int64, Int64, Int64], Date, &DATE),
+                signature(&[Timestamp, String], Date, &DATE),
+            ])
+            .shown_as(&["(TIMESTAMP[, STRING]) -> DATE", "(INT64, INT64, INT64) -> DATE"])
+            .bound_by(Binding::Time),
+        spanner("DATE_FROM_UNIX_DATE")
+            .help(Group::Time, "days", "the date this many days after 1970-01-01")
+            .example("DATE_FROM_UNIX_DATE(19782)", "2024-02-29")
+            .scalar(&[signature(&[Int64], Date, &DATE_FROM_UNIX_DATE)]),
+        spanner("PENDING_COMMIT_TIMESTAMP").unlisted().bound_by(Binding::Special),
+        spanner("STRING")
+            .help(Group::Conversion, "value[, zone]", "a JSON string, a date or a time as STRING")
+            .example(
+                "STRING(TIMESTAMP '2024-02-29 12:30:00', 'Asia/Tokyo')",
+                "2024-02-29 21:30:00+09",
+            )
+            .scalar(&[
+                signature(&[Json], String, &json::conversions::STRING),
+                signature(&[Timestamp, String], String, &STRING),
+            ])
+            .shown_as(&["(JSON) -> STRING", "(DATE) -> STRING", "(TIMESTAMP[, STRING]) -> STRING"])
+            .bound_by(Binding::Time),
+        spanner("TIMESTAMP")
+            .help(Group::Conversion, "value[, zone]", "a date or a text as TIMESTAMP")
+            .example(
+                "TIMESTAMP('2024-02-29 12:30:00', 'Asia/Tokyo')",
+                "2024-02-29T03:30:00.000000Z",
+            )
+            .scalar(&[
+                signature(&[Date, String], Timestamp, &TIMESTAMP),
+                signature(&[String, String], Timestamp, &TIMESTAMP),
+            ])
+            .shown_as(&["(STRING[, STRING]) -> TIMESTAMP", "(DATE[, STRING]) -> TIMESTAMP"])
+            .bound_by(Binding::Time),
+        spanner("TIMESTAMP_MICROS")
+            .help(Group::Time, "count", "the time this many microseconds after 1970-01-01")
+            .example("TIMESTAMP_MICROS(1709210096123456)", "2024-02-29T12:34:56.123456Z")
+            .scalar(&[signature(&[Int64], Timestamp, &TIMESTAMP_MICROS)]),
+        spanner("TIMESTAMP_MILLIS")
+            .help(Group::Time, "count", "the time this many milliseconds after 1970-01-01")
+            .example("TIMESTAMP_MILLIS(1709210096123)", "2024-02-29T12:34:56.123000Z")
+            .scalar(&[signature(&[Int64], Timestamp, &TIMESTAMP_MILLIS)]),
+        spanner("TIMESTAMP_SECONDS")
+            .help(Group::Time, "count", "the time this many seconds after 1970-01-01")
+            .example("TIMESTAMP_SECONDS(1709210096)", "2024-02-29T12:34:56.000000Z")
+            .scalar(&[signature(&[Int64], Timestamp, &TIMESTAMP_SECONDS)]),
+        spanner("UNIX_DATE")
+            .help(Group::Time, "date", "the number of days since 1970-01-01")
+            .example("UNIX_DATE(DATE '2024-02-29')", "19782")
+            .scalar(&[signature(&[Date], Int64, &UNIX_DATE)])
+            .bound_by(Binding::Time),
+        spanner("UNIX_MICROS")
+            .help(Group::Time, "time", "the number of microseconds since 1970-01-01")
+            .example("UNIX_MICROS(TIMESTAMP '2024-02-29')", "1709164800000000")
+            .scalar(&[signature(&[Timestamp], Int64, &UNIX_MICROS)])
+            .bound_by(Binding::Time),
+        spanner("UNIX_MILLIS")
+            .help(Group::Time, "time", "the number of milliseconds since 1970-01-01")
+            .example("UNIX_MILLIS(TIMESTAMP '2024-02-29')", "1709164800000")
+            .scalar(&[signature(&[Timestamp], Int64, &UNIX_MILLIS)])
+            .bound_by(Binding::Time),
+        spanner("UNIX_SECONDS")
+            .help(Group::Time, "time", "the number of seconds since 1970-01-01")
+            .example("UNIX_SECONDS(TIMESTAMP '2024-02-29')", "1709164800")
+            .scalar(&[signature(&[Timestamp], Int64, &UNIX_SECONDS)])
+            .bound_by(Binding::Time),
+    ]
+};
 
 /// `CURRENT_TIMESTAMP()`.
 pub static CURRENT_TIMESTAMP: Function =

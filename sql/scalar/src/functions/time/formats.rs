@@ -5,7 +5,26 @@
 
 use super::{as_date, as_timestamp, day, zone_argument};
 use crate::Function;
+use crate::declarations::Declaration;
 use chrono::{DateTime, Datelike, FixedOffset, NaiveTime};
+
+pub(crate) static DECLARATIONS: &[Declaration] = {
+    use crate::declarations::prelude::*;
+    &[
+        spanner("FORMAT_DATE")
+            .help(Group::Time, "format, date", "the date in a format")
+            .example("FORMAT_DATE('%d %B %Y', DATE '2024-02-29')", "29 February 2024")
+            .scalar(&[signature(&[String, Date], String, &FORMAT_DATE)])
+            .bound_by(Binding::Time),
+        spanner("FORMAT_TIMESTAMP")
+            .help(Group::Time, "format, time[, zone]", "the time in a format")
+            .example("FORMAT_TIMESTAMP('%H:%M', TIMESTAMP '2024-02-29', 'Asia/Tokyo')", "09:00")
+            .scalar(&[
+                signature(&[String, Timestamp, String], String, &FORMAT_TIMESTAMP).optional(1)
+            ])
+            .bound_by(Binding::Time),
+    ]
+};
 
 /// The elements that chrono formats the same way as GoogleSQL: `%A`, `%a` and so on.
 const OF_DATES: &[u8] = b"AaBbDdeghjmnUuVWwxyt%";

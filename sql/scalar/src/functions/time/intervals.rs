@@ -1,8 +1,37 @@
 //! Functions that make intervals.
 
+use crate::declarations::Declaration;
 use crate::functions::unchecked;
 use crate::{Datum, Function, Interval};
 use tables::internal::Result;
+
+pub(crate) static DECLARATIONS: &[Declaration] = {
+    use crate::declarations::prelude::*;
+    &[
+        spanner("JUSTIFY_DAYS")
+            .help(Group::Time, "interval", "the interval with a month for each 30 days")
+            .example("JUSTIFY_DAYS(INTERVAL 45 DAY)", "P1M15D")
+            .scalar(&[signature(&[Interval], Interval, &JUSTIFY_DAYS)]),
+        spanner("JUSTIFY_HOURS")
+            .help(Group::Time, "interval", "the interval with a day for each 24 hours")
+            .example("JUSTIFY_HOURS(INTERVAL 30 HOUR)", "P1DT6H")
+            .scalar(&[signature(&[Interval], Interval, &JUSTIFY_HOURS)]),
+        spanner("JUSTIFY_INTERVAL")
+            .help(Group::Time, "interval", "the interval with whole months and days, and one sign")
+            .example("JUSTIFY_INTERVAL(INTERVAL 750 HOUR)", "P1M1DT6H")
+            .scalar(&[signature(&[Interval], Interval, &JUSTIFY_INTERVAL)]),
+        spanner("MAKE_INTERVAL")
+            .help(
+                Group::Time,
+                "[year][, month][, day][, hour][, minute][, second]",
+                "an interval; the arguments also have these names",
+            )
+            .example("MAKE_INTERVAL(1, hour => 3)", "P1YT3H")
+            .scalar(&[signature(&[Int64; 9], Interval, &MAKE_INTERVAL).optional(9)])
+            .shown_as(&["([INT64][, INT64][, INT64][, INT64][, INT64][, INT64]) -> INTERVAL"])
+            .bound_by(Binding::Time),
+    ]
+};
 
 /// The names of the arguments of [`MAKE_INTERVAL`], which are units.
 pub const UNITS: [&str; 9] = [

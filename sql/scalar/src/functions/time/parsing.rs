@@ -1,11 +1,31 @@
 //! `PARSE_DATE` and `PARSE_TIMESTAMP`.
 
 use super::{in_range, micros_of, stamps, to_date, zone_argument};
+use crate::declarations::Declaration;
 use crate::functions::out_of_range;
 use crate::{Datum, Function, Timestamp};
 use chrono::format::{ParseResult, Parsed, StrftimeItems, parse_and_remainder};
 use chrono::{DateTime, NaiveDateTime, Weekday};
 use tables::internal::Result;
+
+pub(crate) static DECLARATIONS: &[Declaration] = {
+    use crate::declarations::prelude::*;
+    &[
+        spanner("PARSE_DATE")
+            .help(Group::Time, "format, text", "the date in a text of this format")
+            .example("PARSE_DATE('%d.%m.%Y', '29.02.2024')", "2024-02-29")
+            .scalar(&[signature(&[String, String], Date, &PARSE_DATE)]),
+        spanner("PARSE_TIMESTAMP")
+            .help(Group::Time, "format, text[, zone]", "the time in a text of this format")
+            .example(
+                "PARSE_TIMESTAMP('%Y-%m-%d %H', '2024-02-29 12')",
+                "2024-02-29T12:00:00.000000Z",
+            )
+            .scalar(&[
+                signature(&[String, String, String], Timestamp, &PARSE_TIMESTAMP).optional(1)
+            ]),
+    ]
+};
 
 /// `PARSE_DATE(format, text)`.
 pub static PARSE_DATE: Function = Function::new("PARSE_DATE", |_, of| {

@@ -5,11 +5,29 @@ use super::conversions::lenient_timestamp;
 use super::offsets::Clocks;
 use super::stamps::names_zone;
 use super::zone_argument;
+use crate::declarations::Declaration;
 use crate::functions::{out_of_range, unchecked};
 use crate::{Datum, Function, Interval};
 use chrono::{Datelike, NaiveDateTime, TimeDelta, Timelike};
 use tables::Error;
 use tables::internal::Result;
+
+pub(crate) static DECLARATIONS: &[Declaration] = {
+    use crate::declarations::prelude::*;
+    &[spanner("EXTRACT")
+        .help(
+            Group::Time,
+            "part FROM time [AT TIME ZONE zone]",
+            "a part such as YEAR, WEEK or HOUR",
+        )
+        .example("EXTRACT(YEAR FROM DATE '2024-02-29')", "2024")
+        .shown_as(&[
+            "(unit FROM DATE) -> INT64",
+            "(unit FROM TIMESTAMP) -> INT64",
+            "(unit FROM INTERVAL) -> INT64",
+        ])
+        .bound_by(Binding::Special)]
+};
 
 const SECOND_NANOS: i128 = 1_000_000_000;
 
