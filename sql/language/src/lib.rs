@@ -4,7 +4,7 @@
 //!
 //! ```text
 //! text ─ parse ─▶ Ast ─ bind ─▶ Tree
-//!                         └─ googlesql: signatures, conversions, the syntax of expressions
+//!                         └─ googlesql: calls, conversions, the syntax of expressions
 //! ```
 //!
 //! Take `SELECT name FROM users WHERE born > '2000-01-01'`.
@@ -19,7 +19,8 @@
 //! In strict mode, [`strict`] also refuses the statements that Cloud Spanner would refuse.
 //!
 //! ## Not in this crate
-//! This crate reads no rows, and chooses no index. The bodies of functions are in `scalar`.
+//! This crate reads no rows, and chooses no index. The declarations and the bodies of functions are
+//! in `scalar`.
 
 pub mod bind;
 pub mod googlesql;

@@ -1,66 +1,20 @@
-//! The signatures of JSON functions, their named arguments, and `json.member`.
+//! The named arguments of JSON functions, and `json.member`.
 
 use super::arrays;
 use super::conversions::convert;
-use super::signature::Pattern::{Any, Array, Bool, Float32, Float64, Int64, Json, String, T};
-use super::signature::{Signature, misuse, resolve, signature};
+use super::signature::{self, misuse, resolve};
 use crate::bind::{Binder, Form, Operand};
-use engine::tree::Expr;
-use scalar::functions::json::{changes::*, contents::*, conversions::*, documents::*, queries::*};
+use engine::tree::{Expr, ExprKind};
+use scalar::declarations::{Pattern, Signature, signature};
+use scalar::functions::json::queries::SUBSCRIPT;
 use scalar::{Function, Type};
 use sqlparser::ast::{self, FunctionArg, FunctionArgExpr, FunctionArguments};
 use tables::Error;
 use tables::internal::Result;
 
-#[rustfmt::skip]
-pub(super) static SIGNATURES: &[Signature<Function>] = &[
-    signature("BOOL", &[Json], Bool, &BOOL),
-    signature("INT64", &[Json], Int64, &INT64),
-    signature("FLOAT32", &[Json, String], Float32, &FLOAT32).optional(1),
-    signature("FLOAT64", &[Json, String], Float64, &FLOAT64).optional(1),
-    signature("STRING", &[Json], String, &STRING),
-    signature("LAX_BOOL", &[Json], Bool, &LAX_BOOL),
-    signature("LAX_INT64", &[Json], Int64, &LAX_INT64),
-    signature("LAX_FLOAT32", &[Json], Float32, &LAX_FLOAT32),
-    signature("LAX_FLOAT64", &[Json], Float64, &LAX_FLOAT64),
-    signature("LAX_STRING", &[Json], String, &LAX_STRING),
-    signature("BOOL_ARRAY", &[Json], Array(&Bool), &BOOL_ARRAY),
-    signature("INT64_ARRAY", &[Json], Array(&Int64), &INT64_ARRAY),
-    signature("FLOAT32_ARRAY", &[Json, String], Array(&Float32), &FLOAT32_ARRAY).optional(1),
-    signature("FLOAT64_ARRAY", &[Json, String], Array(&Float64), &FLOAT64_ARRAY).optional(1),
-    signature("STRING_ARRAY", &[Json], Array(&String), &STRING_ARRAY),
-
-    // An untyped NULL is a STRING here, so these forms come first.
-    signature("JSON_QUERY", &[String, String], String, &JSON_QUERY),
-    signature("JSON_QUERY", &[Json, String], Json, &JSON_QUERY),
-    signature("JSON_QUERY_ARRAY", &[String, String], Array(&String), &JSON_QUERY_ARRAY).optional(1),
-    signature("JSON_QUERY_ARRAY", &[Json, String], Array(&Json), &JSON_QUERY_ARRAY).optional(1),
-    signature("JSON_VALUE", &[String, String], String, &JSON_VALUE).optional(1),
-    signature("JSON_VALUE", &[Json, String], String, &JSON_VALUE).optional(1),
-    signature("JSON_VALUE_ARRAY", &[String, String], Array(&String), &JSON_VALUE_ARRAY).optional(1),
-    signature("JSON_VALUE_ARRAY", &[Json, String], Array(&String), &JSON_VALUE_ARRAY).optional(1),
-    signature("JSON_TYPE", &[Json], String, &JSON_TYPE),
-    signature("JSON_CONTAINS", &[Json, Json], Bool, &JSON_CONTAINS),
-    signature("JSON_KEYS", &[Json, Int64], Array(&String), &JSON_KEYS).optional(1),
-
-    signature("PARSE_JSON", &[String, String], Json, &PARSE_JSON).optional(1),
-    signature("TO_JSON", &[Any, Bool], Json, &TO_JSON).optional(1),
-    signature("SAFE_TO_JSON", &[Any], Json, &SAFE_TO_JSON),
-    signature("TO_JSON_STRING", &[Json, Bool], String, &TO_JSON_STRING).optional(1),
-    signature("JSON_ARRAY", &[Any], Json, &JSON_ARRAY).optional(1).repeating(1),
-    signature("JSON_OBJECT", &[String, Any], Json, &JSON_OBJECT).optional(2).repeating(2),
-    signature("JSON_OBJECT", &[Array(&String), Array(&T)], Json, &JSON_OBJECT),
-
-    signature("JSON_SET", &[Json, String, Any], Json, &JSON_SET).repeating(2),
-    signature("JSON_ARRAY_APPEND", &[Json, String, Any], Json, &JSON_ARRAY_APPEND).repeating(2),
-    signature("JSON_ARRAY_INSERT", &[Json, String, Any], Json, &JSON_ARRAY_INSERT).repeating(2),
-    signature("JSON_REMOVE", &[Json, String], Json, &JSON_REMOVE).repeating(1),
-    signature("JSON_STRIP_NULLS", &[Json, String], Json, &JSON_STRIP_NULLS).optional(1),
-];
-
 static SUBSCRIPTS: [Signature<Function>; 2] = [
-    signature("SUBSCRIPT", &[Json, Int64], Json, &SUBSCRIPT),
-    signature("SUBSCRIPT", &[Json, String], Json, &SUBSCRIPT),
+    signature(&[Pattern::Json, Pattern::Int64], Pattern::Json, &SUBSCRIPT),
+    signature(&[Pattern::Json, Pattern::String], Pattern::Json, &SUBSCRIPT),
 ];
 
 /// The names that a call may give to an argument of a signature.
@@ -80,10 +34,6 @@ pub(super) fn special(
     call: &ast::Function,
 ) -> Result<Option<Operand>> {
     let FunctionArguments::List(list) = &call.args else { return Ok(None) };
-    // `STRING` has more forms for other types.
-    if name == "STRING" || !SIGNATURES.iter().any(|own| own.name == name) {
-        return Ok(None);
-    }
     let mut options = Options::of(name);
     let mut operands = Vec::new();
     for argument in &list.args {
@@ -116,10 +66,11 @@ pub(super) fn special(
     if CONVERTING.contains(&name) {
         operands.iter_mut().try_for_each(|operand| binder.spell(operand, &Type::Json))?;
     }
-    let candidates = SIGNATURES.iter().filter(|own| own.name == name);
-    let (function, arguments, result) = resolve(name, candidates, operands, binder.zone())?;
-    let arguments = options.all.into_iter().map(|(_, value)| value).chain(arguments).collect();
-    Ok(Some(Expr::call(function, arguments, result).into()))
+    let mut bound = signature::call(name, operands, binder.zone())?;
+    if let ExprKind::Call(_, arguments) = &mut bound.kind {
+        arguments.splice(..0, options.all.into_iter().map(|(_, value)| value));
+    }
+    Ok(Some(bound.into()))
 }
 
 /// Binds `json.name`.
@@ -140,8 +91,7 @@ pub(super) fn subscript(
 }
 
 fn part(of: Operand, step: Operand) -> Result<Operand> {
-    let (function, arguments, result) =
-        resolve("SUBSCRIPT", SUBSCRIPTS.iter(), vec![of, step], None)?;
+    let (function, arguments, result) = resolve("SUBSCRIPT", &SUBSCRIPTS, vec![of, step], None)?;
     Ok(Expr::call(function, arguments, result).into())
 }
 

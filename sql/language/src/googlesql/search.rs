@@ -13,10 +13,6 @@ use sqlparser::ast::{self, FunctionArg, FunctionArgExpr, FunctionArguments};
 use tables::Error;
 use tables::internal::{Grams, Result, TokenList, Tokenizer};
 
-/// The names of all these functions.
-pub(crate) const NAMES: &str = "APPROX_COSINE_DISTANCE APPROX_DOT_PRODUCT APPROX_EUCLIDEAN_DISTANCE SCORE \
-    SCORE_NGRAMS SEARCH SEARCH_NGRAMS SEARCH_SUBSTRING SNIPPET TOKEN TOKENIZE_BOOL TOKENIZE_FULLTEXT \
-    TOKENIZE_JSON TOKENIZE_NGRAMS TOKENIZE_NUMBER TOKENIZE_SUBSTRING TOKENLIST_CONCAT";
 /// The arguments that tune Google's service. They have no effect.
 const IGNORED: &str = "algorithm array_aggregator comparison_type enhance_query enhance_query_options granularity \
     ieee_precision language_tag max min options precision relative_search_types short_tokens_only_for_anchors \
@@ -37,9 +33,6 @@ pub(super) fn special(
     name: &str,
     call: &ast::Function,
 ) -> Result<Option<Operand>> {
-    if !NAMES.split(' ').any(|own| own == name) {
-        return Ok(None);
-    }
     let mut given = Arguments::of(name, call)?;
     let bound = match name {
         "SEARCH" | "SEARCH_SUBSTRING" | "SEARCH_NGRAMS" => search(binder, &mut given)?,

@@ -1,11 +1,10 @@
 //! The implicit conversions of arguments. A literal converts like any other value of its type, and
 //! no conversion uses the default time zone.
 
-use super::SIGNATURES;
 use crate::bind::{Form, Operand};
-use crate::googlesql::signature::Pattern;
 use engine::tree::Expr;
 use scalar::Type;
+use scalar::declarations::{self, Pattern};
 use scalar::functions::legacy::arrow::CAST_TO_TYPE;
 use tables::Error;
 use tables::internal::Result;
@@ -41,8 +40,10 @@ pub(super) fn admitted(name: &str, operand: Operand) -> Result<Operand> {
 /// Applies the conversions that GoogleSQL lacks, for the last signature of a function.
 pub(super) fn adapted(name: &str, operands: Vec<Operand>) -> Vec<Operand> {
     // `ARRAY_CAT` finds its type as `ARRAY_CONCAT` does.
-    let signature = SIGNATURES.iter().rfind(|own| own.name == name && name != "ARRAY_CAT");
-    let Some(signature) = signature else { return operands };
+    let declaration = declarations::find(name).filter(|_| name != "ARRAY_CAT");
+    let Some(signature) = declaration.and_then(|found| found.scalar.last()) else {
+        return operands;
+    };
     let listed = signature.arguments;
     let mut patterns =
         listed.iter().chain(listed[listed.len() - signature.repeated..].iter().cycle());

@@ -9,11 +9,9 @@ mod arrow;
 mod conversions;
 mod macros;
 mod names;
-mod signatures;
 mod time;
 
 pub(crate) use names::without_names;
-pub(crate) use signatures::SIGNATURES;
 pub(super) use time::dated;
 
 use super::conversions::construct;
@@ -21,6 +19,7 @@ use super::signature::{self, misuse};
 use crate::bind::{Binder, Form, Operand};
 use conversions::{converted, union};
 use engine::tree::{Expr, ExprKind};
+use scalar::declarations::{self, Binding};
 use scalar::functions::legacy::{arrays, strings};
 use scalar::{Datum, Field, Function, Type};
 use sqlparser::ast::{self, FunctionArg, FunctionArgExpr, FunctionArguments};
@@ -85,15 +84,12 @@ pub(super) fn special(
     Ok(Some(if is_utc { time::in_utc(bound?) } else { bound? }.into()))
 }
 
-/// Resolves an alias. Returns `None` if the function does not belong here.
+/// Resolves an alias. Each `ARRAY_…` may also be written `LIST_…`. Returns `None` if the function
+/// does not belong here.
 fn main_name(name: &str) -> Option<&'static str> {
-    let alias = signatures::ALIASES.iter().find(|(_, aliases)| aliases.contains(&name));
-    let name = alias.map_or(name, |(main, _)| main);
-    let special = SPECIAL.iter().map(|(own, _)| *own);
-    let of_list = name.strip_prefix("LIST_");
-    let is_meant =
-        |own: &&str| *own == name || of_list.is_some() && own.strip_prefix("ARRAY_") == of_list;
-    special.chain(SIGNATURES.iter().map(|own| own.name)).find(is_meant)
+    let declaration = declarations::find_with_aliases(name)
+        .or_else(|| declarations::find(&format!("ARRAY_{}", name.strip_prefix("LIST_")?)))?;
+    (declaration.binding == Binding::Legacy).then_some(declaration.name)
 }
 
 /// The arguments of a call, if all are plain expressions.

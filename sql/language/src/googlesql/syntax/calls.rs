@@ -6,9 +6,10 @@
 use super::{bind_all, choices, constructors, operators, variables};
 use crate::bind::{Binder, Form, Operand};
 use crate::googlesql::signature::{self, misuse};
-use crate::googlesql::{arrays, json, legacy, numbers, strings, time};
+use crate::googlesql::{arrays, json, legacy, search, strings, time};
 use crate::parse::aggregates::is_aggregate;
 use engine::tree::{Expr, ExprKind};
+use scalar::declarations::{self, Binding};
 use scalar::{Datum, Function, Type};
 use sqlparser::ast::{
     self, BinaryOperator, FunctionArg, FunctionArgExpr, FunctionArgumentClause,
@@ -41,28 +42,30 @@ pub(super) fn bind(binder: &mut Binder<'_>, call: &ast::Function) -> Result<Oper
             return Ok(bound);
         }
     }
-    let areas = [
-        numbers::special,
-        strings::special,
-        arrays::special,
-        json::special,
-        time::special,
-        legacy::special,
-        super::super::search::special,
-    ];
-    for special in areas {
-        if let Some(bound) = special(binder, &name, call)? {
-            return Ok(bound);
-        }
+    // Legacy aliases and macros have no declaration under their name.
+    let binding = declarations::find(&name).map_or(Binding::Legacy, |found| found.binding);
+    let special = match binding {
+        Binding::Text => strings::special(binder, &name, call)?,
+        Binding::Array => arrays::special(binder, &name, call)?,
+        Binding::Json => json::special(binder, &name, call)?,
+        Binding::Time => time::special(binder, &name, call)?,
+        Binding::Search => search::special(binder, &name, call)?,
+        Binding::Legacy => legacy::special(binder, &name, call)?,
+        Binding::Signatures | Binding::Choice | Binding::Subscript | Binding::Special => None,
+    };
+    if let Some(bound) = special {
+        return Ok(bound);
     }
     let values = arguments.iter().map(|argument| positional(&name, argument));
     let operands = bind_all(binder, values.collect::<Result<Vec<_>>>()?)?;
+    if binding == Binding::Choice {
+        return choices::call(binder, &name, operands);
+    }
     apply(binder, &name, operands)
 }
 
 fn apply(binder: &Binder<'_>, name: &str, operands: Vec<Operand>) -> Result<Operand> {
     let expr = match name {
-        _ if choices::NAMES.contains(&name) => return choices::call(binder, name, operands),
         PENDING if operands.is_empty() => {
             Expr::literal(Datum::PENDING_COMMIT_TIMESTAMP, Type::Timestamp)
         }

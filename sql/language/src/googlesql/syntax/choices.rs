@@ -15,9 +15,6 @@ use std::iter::once;
 use tables::Error;
 use tables::internal::Result;
 
-/// The functions that [`call`] binds.
-pub(super) const NAMES: [&str; 6] = ["COALESCE", "GREATEST", "IF", "IFNULL", "LEAST", "NULLIF"];
-
 /// Binds both forms of `CASE`.
 pub(super) fn case(
     binder: &mut Binder<'_>,
@@ -46,7 +43,7 @@ pub(super) fn case(
     Ok(Operand { expr, form })
 }
 
-/// Binds a call of one of the [`NAMES`].
+/// Binds a call for `Binding::Choice`.
 pub(super) fn call(binder: &Binder<'_>, name: &str, mut operands: Vec<Operand>) -> Result<Operand> {
     let function = match (name, operands.len()) {
         ("IF", 3) => {

@@ -15,7 +15,6 @@ pub(crate) use casts::cast;
 pub(crate) use comparisons::compare;
 pub(crate) use constructors::{access, by_fields, field, member};
 pub(crate) use literals::for_column;
-pub(super) use operators::SIGNATURES;
 pub(crate) use patterns::collated;
 
 use super::{signature, strings, time};

@@ -2,76 +2,12 @@
 
 use super::{casts, comparisons, literals, patterns};
 use crate::bind::{Binder, Form, Operand};
-use crate::googlesql::signature::Pattern::{
-    Bool, Bytes, Float32, Float64, Int64, Interval, Numeric, String as Text,
-};
-use crate::googlesql::signature::{self, Signature, signature};
-use crate::googlesql::time;
+use crate::googlesql::{signature, time};
 use engine::tree::Expr;
-use scalar::functions::operators as body;
-use scalar::{Function, Type};
+use scalar::Type;
 use sqlparser::ast::{self, BinaryOperator, UnaryOperator, Value as Literal};
 use tables::internal::Result;
 use tables::{Code, Error};
-
-pub(in crate::googlesql) static SIGNATURES: &[Signature<Function>] = &[
-    signature("+", &[Int64, Int64], Int64, &body::ADD),
-    signature("+", &[Float64, Float64], Float64, &body::ADD),
-    signature("+", &[Numeric, Numeric], Numeric, &body::ADD),
-    signature("-", &[Int64, Int64], Int64, &body::SUBTRACT),
-    signature("-", &[Float64, Float64], Float64, &body::SUBTRACT),
-    signature("-", &[Numeric, Numeric], Numeric, &body::SUBTRACT),
-    signature("-", &[Int64], Int64, &body::NEGATE),
-    signature("-", &[Float64], Float64, &body::NEGATE),
-    signature("-", &[Float32], Float32, &body::NEGATE),
-    signature("-", &[Numeric], Numeric, &body::NEGATE),
-    signature("-", &[Interval], Interval, &body::NEGATE),
-    signature("*", &[Int64, Int64], Int64, &body::MULTIPLY),
-    signature("*", &[Float64, Float64], Float64, &body::MULTIPLY),
-    signature("*", &[Numeric, Numeric], Numeric, &body::MULTIPLY),
-    signature("/", &[Float64, Float64], Float64, &body::DIVIDE),
-    signature("/", &[Numeric, Numeric], Numeric, &body::DIVIDE),
-    signature("%", &[Int64, Int64], Int64, &body::MOD),
-    signature("%", &[Float64, Float64], Float64, &body::MOD),
-    signature("%", &[Numeric, Numeric], Numeric, &body::MOD),
-    signature("~", &[Int64], Int64, &body::COMPLEMENT),
-    signature("~", &[Bytes], Bytes, &body::COMPLEMENT),
-    signature("&", &[Int64, Int64], Int64, &body::BIT_AND),
-    signature("&", &[Bytes, Bytes], Bytes, &body::BIT_AND),
-    signature("|", &[Int64, Int64], Int64, &body::BIT_OR),
-    signature("|", &[Bytes, Bytes], Bytes, &body::BIT_OR),
-    signature("^", &[Int64, Int64], Int64, &body::BIT_XOR),
-    signature("^", &[Bytes, Bytes], Bytes, &body::BIT_XOR),
-    signature("<<", &[Int64, Int64], Int64, &body::SHIFT_LEFT),
-    signature("<<", &[Bytes, Int64], Bytes, &body::SHIFT_LEFT),
-    signature(">>", &[Int64, Int64], Int64, &body::SHIFT_RIGHT),
-    signature(">>", &[Bytes, Int64], Bytes, &body::SHIFT_RIGHT),
-    signature("||", &[Text, Text], Text, &body::CONCATENATE),
-    signature("||", &[Bytes, Bytes], Bytes, &body::CONCATENATE),
-    signature("DIV", &[Int64, Int64], Int64, &body::DIV),
-    signature("DIV", &[Numeric, Numeric], Numeric, &body::DIV),
-    signature("MOD", &[Int64, Int64], Int64, &body::MOD),
-    signature("MOD", &[Float64, Float64], Float64, &body::MOD),
-    signature("MOD", &[Numeric, Numeric], Numeric, &body::MOD),
-    signature("SAFE_ADD", &[Int64, Int64], Int64, &body::SAFE_ADD),
-    signature("SAFE_ADD", &[Float64, Float64], Float64, &body::SAFE_ADD),
-    signature("SAFE_ADD", &[Numeric, Numeric], Numeric, &body::SAFE_ADD),
-    signature("SAFE_SUBTRACT", &[Int64, Int64], Int64, &body::SAFE_SUBTRACT),
-    signature("SAFE_SUBTRACT", &[Float64, Float64], Float64, &body::SAFE_SUBTRACT),
-    signature("SAFE_SUBTRACT", &[Numeric, Numeric], Numeric, &body::SAFE_SUBTRACT),
-    signature("SAFE_MULTIPLY", &[Int64, Int64], Int64, &body::SAFE_MULTIPLY),
-    signature("SAFE_MULTIPLY", &[Float64, Float64], Float64, &body::SAFE_MULTIPLY),
-    signature("SAFE_MULTIPLY", &[Numeric, Numeric], Numeric, &body::SAFE_MULTIPLY),
-    signature("SAFE_DIVIDE", &[Float64, Float64], Float64, &body::SAFE_DIVIDE),
-    signature("SAFE_DIVIDE", &[Numeric, Numeric], Numeric, &body::SAFE_DIVIDE),
-    signature("SAFE_NEGATE", &[Int64], Int64, &body::SAFE_NEGATE),
-    signature("SAFE_NEGATE", &[Float64], Float64, &body::SAFE_NEGATE),
-    signature("SAFE_NEGATE", &[Float32], Float32, &body::SAFE_NEGATE),
-    signature("SAFE_NEGATE", &[Numeric], Numeric, &body::SAFE_NEGATE),
-    signature("STARTS_WITH", &[Text, Text], Bool, &body::STARTS_WITH),
-    signature("STARTS_WITH", &[Bytes, Bytes], Bool, &body::STARTS_WITH),
-    signature("ERROR", &[Text], Int64, &body::ERROR),
-];
 
 /// Binds an operator with one operand.
 pub(super) fn unary(

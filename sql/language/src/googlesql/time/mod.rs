@@ -1,4 +1,4 @@
-//! The signatures and the syntax of dates, timestamps and intervals.
+//! The syntax and the conversions of dates, timestamps and intervals.
 
 mod columns;
 mod intervals;
@@ -8,67 +8,17 @@ pub(crate) use columns::make_storable;
 pub(super) use columns::storable;
 
 use super::conversions::convert;
-use super::signature::Pattern::{Date, Int64, Interval, String, Timestamp};
-use super::signature::{self, Signature, misuse, signature};
+use super::signature::{self, misuse};
 use crate::bind::{Binder, Form, Operand};
 use engine::tree::{Expr, ExprKind};
 use scalar::functions::casts::CAST;
-use scalar::functions::time::intervals::{
-    DIVIDE, JUSTIFY_DAYS, JUSTIFY_HOURS, JUSTIFY_INTERVAL, MAKE_INTERVAL, MULTIPLY,
-};
-use scalar::functions::time::{arithmetic::*, conversions::*, formats::*, parsing::*, parts};
+use scalar::functions::time::{arithmetic::*, conversions::*, formats::*, parts};
 use scalar::{Datum, Function, Type};
 use sqlparser::ast::{self, DateTimeField, FunctionArg, FunctionArgExpr, FunctionArguments};
 use tables::Error;
 use tables::internal::Result;
 
-#[rustfmt::skip]
-pub(super) static SIGNATURES: &[Signature<Function>] = &[
-    signature("+", &[Date, Int64], Date, &ADD),
-    signature("+", &[Int64, Date], Date, &ADD),
-    signature("+", &[Interval, Interval], Interval, &ADD),
-    signature("+", &[Date, Interval], Date, &ADD),
-    signature("+", &[Interval, Date], Date, &ADD),
-    signature("+", &[Timestamp, Interval], Timestamp, &ADD),
-    signature("+", &[Interval, Timestamp], Timestamp, &ADD),
-    signature("-", &[Date, Date], Int64, &SUBTRACT),
-    signature("-", &[Timestamp, Timestamp], Interval, &SUBTRACT),
-    signature("-", &[Timestamp, Date], Interval, &SUBTRACT),
-    signature("-", &[Date, Timestamp], Interval, &SUBTRACT),
-    signature("-", &[Interval, Interval], Interval, &SUBTRACT),
-    signature("-", &[Date, Int64], Date, &SUBTRACT),
-    signature("-", &[Date, Interval], Date, &SUBTRACT),
-    signature("-", &[Timestamp, Interval], Timestamp, &SUBTRACT),
-    signature("*", &[Interval, Int64], Interval, &MULTIPLY),
-    signature("*", &[Int64, Interval], Interval, &MULTIPLY),
-    signature("/", &[Interval, Int64], Interval, &DIVIDE),
-
-    signature("CURRENT_DATE", &[String], Date, &CURRENT_DATE).optional(1),
-    signature("CURRENT_TIMESTAMP", &[], Timestamp, &CURRENT_TIMESTAMP),
-    signature("DATE", &[Int64, Int64, Int64], Date, &DATE),
-    signature("DATE", &[Timestamp, String], Date, &DATE),
-    signature("TIMESTAMP", &[Date, String], Timestamp, &TIMESTAMP),
-    signature("TIMESTAMP", &[String, String], Timestamp, &TIMESTAMP),
-    signature("STRING", &[Timestamp, String], String, &STRING),
-    signature("UNIX_DATE", &[Date], Int64, &UNIX_DATE),
-    signature("UNIX_SECONDS", &[Timestamp], Int64, &UNIX_SECONDS),
-    signature("UNIX_MILLIS", &[Timestamp], Int64, &UNIX_MILLIS),
-    signature("UNIX_MICROS", &[Timestamp], Int64, &UNIX_MICROS),
-    signature("DATE_FROM_UNIX_DATE", &[Int64], Date, &DATE_FROM_UNIX_DATE),
-    signature("TIMESTAMP_SECONDS", &[Int64], Timestamp, &TIMESTAMP_SECONDS),
-    signature("TIMESTAMP_MILLIS", &[Int64], Timestamp, &TIMESTAMP_MILLIS),
-    signature("TIMESTAMP_MICROS", &[Int64], Timestamp, &TIMESTAMP_MICROS),
-    signature("FORMAT_DATE", &[String, Date], String, &FORMAT_DATE),
-    signature("FORMAT_TIMESTAMP", &[String, Timestamp, String], String, &FORMAT_TIMESTAMP).optional(1),
-    signature("PARSE_DATE", &[String, String], Date, &PARSE_DATE),
-    signature("PARSE_TIMESTAMP", &[String, String, String], Timestamp, &PARSE_TIMESTAMP).optional(1),
-    signature("MAKE_INTERVAL", &[Int64; 9], Interval, &MAKE_INTERVAL).optional(9),
-    signature("JUSTIFY_DAYS", &[Interval], Interval, &JUSTIFY_DAYS),
-    signature("JUSTIFY_HOURS", &[Interval], Interval, &JUSTIFY_HOURS),
-    signature("JUSTIFY_INTERVAL", &[Interval], Interval, &JUSTIFY_INTERVAL),
-];
-
-/// Binds a call that no signature can describe. `name` is in upper case.
+/// Binds a call for `Binding::Time`, unless its signatures are enough. `name` is in upper case.
 pub(super) fn special(
     binder: &mut Binder<'_>,
     name: &str,
