@@ -5,7 +5,7 @@ use super::session::Session;
 use super::transaction::{Pins, ReadOnlyTransaction, Transaction};
 use crate::query::NO_PARAMS;
 use crate::query::engine::Engine;
-use crate::query::program::Occasion;
+use crate::query::program::StatementContext;
 use crate::system::activity::Work;
 use access::Account;
 use futures::future::BoxFuture;
@@ -255,8 +255,8 @@ impl Database {
     pub(super) fn for_sampling<'a>(
         &'a self,
         catalog: &'a Arc<Catalog>,
-    ) -> Result<Occasion<'a>, Error> {
-        Ok(Occasion {
+    ) -> Result<StatementContext<'a>, Error> {
+        Ok(StatementContext {
             engine: &self.engine,
             catalog,
             schema: None,

@@ -18,7 +18,7 @@ use crate::query::engine::Engine;
 use crate::query::memory::Share;
 use crate::query::parsed::Parsed;
 use crate::query::profile::Profile;
-use crate::query::program::{Occasion, Program, pages};
+use crate::query::program::{Program, StatementContext, pages};
 use crate::query::result::{ResultSet, Tag};
 use crate::query::stored;
 use columns::{Assigned, assigned, insert_columns};
@@ -149,8 +149,8 @@ impl<'c> Change<'c> {
         Statement { parsed: self.parsed, catalog: self.catalog, params: self.params }
     }
 
-    fn occasion(&self, is_measured: bool) -> Occasion<'_> {
-        Occasion {
+    fn context(&self, is_measured: bool) -> StatementContext<'_> {
+        StatementContext {
             engine: self.engine,
             catalog: self.catalog,
             schema: Some(self.schema),
@@ -163,13 +163,13 @@ impl<'c> Change<'c> {
 
     /// Computes the expressions of a program for each row.
     pub(super) async fn over_rows(&self, program: &Program, rows: &[Row]) -> Result<Vec<Row>> {
-        let run = program.start(self.occasion(false), stored::given(program, rows)?).await?;
+        let run = program.start(self.context(false), stored::given(program, rows)?).await?;
         pages(run).try_concat().await
     }
 
     /// Returns all rows of a search. `written` counts them.
     async fn found(&self, search: &Program, mut written: Written) -> Result<Vec<Row>> {
-        let run = search.start(self.occasion(self.parsed.is_profiled), Vec::new()).await?;
+        let run = search.start(self.context(self.parsed.is_profiled), Vec::new()).await?;
         if self.parsed.is_profiled {
             self.profile.get_or_init(|| Profile::of_run(run.clone(), true));
         }

@@ -10,7 +10,7 @@ use crate::parser::Dml;
 use crate::parser::{Ast, Name};
 use crate::query::Params;
 use crate::query::parsed::Parsed;
-use crate::query::program::{Occasion, pages};
+use crate::query::program::{StatementContext, pages};
 use futures::TryStreamExt;
 use futures::future::BoxFuture;
 use futures::{StreamExt, stream};
@@ -188,7 +188,7 @@ impl Partitioned<'_> {
         let parsed = self.within(&range);
         let statement = Statement { parsed: &parsed, catalog: &catalog, params: self.params };
         let program = statement.keys(table, self.alias, self.filter)?;
-        let occasion = Occasion {
+        let context = StatementContext {
             engine: &self.database.engine,
             catalog: &catalog,
             schema: None,
@@ -197,7 +197,7 @@ impl Partitioned<'_> {
             is_measured: false,
             is_exact: true,
         };
-        let mut keys = pages(program.start(occasion, Vec::new()).await?);
+        let mut keys = pages(program.start(context, Vec::new()).await?);
         let mut starts: BTreeSet<Key> = BTreeSet::from([range.start.clone()]);
         let mut seen: usize = 0;
         while let Some(page) = keys.try_next().await? {

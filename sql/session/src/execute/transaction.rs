@@ -11,7 +11,7 @@ use crate::query::engine::Engine;
 use crate::query::explain::{self, explain};
 use crate::query::memory::Share;
 use crate::query::parsed::Parsed;
-use crate::query::program::Occasion;
+use crate::query::program::StatementContext;
 use crate::query::result::{Aborted, ResultSet};
 use crate::system::activity::{Active, Tag as RequestTag, Work};
 use crate::system::statements::Execution;
@@ -283,7 +283,7 @@ impl Transaction {
         parsed: &Parsed,
         params: &Params,
     ) -> Result<ResultSet> {
-        let occasion = Occasion {
+        let context = StatementContext {
             engine: &self.engine,
             catalog,
             schema: Some(self.pin().schema()),
@@ -292,7 +292,7 @@ impl Transaction {
             is_measured: parsed.is_profiled,
             is_exact: true,
         };
-        if let Some(result) = read_statement(occasion, parsed, &self.request_tag).await {
+        if let Some(result) = read_statement(context, parsed, &self.request_tag).await {
             return result;
         }
         let Some(change) = parsed.explained_change() else {
@@ -508,7 +508,7 @@ impl ReadOnlyTransaction {
         parsed: &Parsed,
         params: &Params,
     ) -> Result<ResultSet> {
-        let occasion = Occasion {
+        let context = StatementContext {
             engine: &self.engine,
             catalog,
             schema: None,
@@ -517,7 +517,7 @@ impl ReadOnlyTransaction {
             is_measured: parsed.is_profiled,
             is_exact: true,
         };
-        match read_statement(occasion, parsed, &self.request_tag).await {
+        match read_statement(context, parsed, &self.request_tag).await {
             Some(result) => result,
             None => Err(Error::new(
                 ErrorKind::TransactionState,
@@ -602,33 +602,37 @@ fn begin(
     engine.activity.begin(catalog.prefix, work, tag.clone())
 }
 
-async fn run_query(occasion: Occasion<'_>, parsed: &Parsed, tag: &RequestTag) -> Result<ResultSet> {
-    let Occasion { engine, catalog, params, .. } = occasion;
-    let program = parsed.query_program(catalog, params, occasion.is_locking())?;
+async fn run_query(
+    context: StatementContext<'_>,
+    parsed: &Parsed,
+    tag: &RequestTag,
+) -> Result<ResultSet> {
+    let StatementContext { engine, catalog, params, .. } = context;
+    let program = parsed.query_program(catalog, params, context.is_locking())?;
     // A read of one key is too short to be worth listing among the active queries.
     let active = (!program.plan.reads_single_key())
-        .then(|| begin(engine, catalog, parsed, occasion.is_locking(), tag));
+        .then(|| begin(engine, catalog, parsed, context.is_locking(), tag));
     // The result cuts timestamps itself, because its reader may still ask for their nanoseconds.
-    Ok(program.query(occasion, active).await?.with_nanos(parsed.is_exact))
+    Ok(program.query(context, active).await?.with_nanos(parsed.is_exact))
 }
 
 /// Runs a read-only statement. Returns `None` if the statement changes rows.
 async fn read_statement(
-    occasion: Occasion<'_>,
+    context: StatementContext<'_>,
     parsed: &Parsed,
     tag: &RequestTag,
 ) -> Option<Result<ResultSet>> {
-    let Occasion { catalog, params, .. } = occasion;
+    let StatementContext { catalog, params, .. } = context;
     let table =
         |name: &Name| catalog.try_table(&name.text).map_err(|error| error.at(name.position));
     Some(match parsed.statement() {
-        Ast::Query(_) => run_query(occasion, parsed, tag).await,
+        Ast::Query(_) => run_query(context, parsed, tag).await,
         Ast::Explain { analyze, .. } => {
-            Box::pin(explain(Occasion { is_measured: *analyze, ..occasion }, parsed)).await
+            Box::pin(explain(StatementContext { is_measured: *analyze, ..context }, parsed)).await
         }
         Ast::ExplainChange { analyze: false, .. } => {
             let change = parsed.explained_change()?;
-            let lines = Statement { parsed: &change, catalog, params }.explain(occasion);
+            let lines = Statement { parsed: &change, catalog, params }.explain(context);
             Box::pin(lines).await.map(explain::result_of)
         }
         Ast::Show(Show::Tables) => Ok(show::tables(catalog)),

@@ -2,24 +2,21 @@
 
 use super::lines;
 use super::parsed::Parsed;
-use super::program::{Occasion, pages};
+use super::program::{StatementContext, pages};
 use super::result::{ResultSet, Tag};
 use futures::TryStreamExt;
 use tables::Value;
 use tables::internal::Result;
 
-/// Returns the plan that a query runs with. With `occasion.is_measured`, also runs the query, and
+/// Returns the plan that a query runs with. With `context.is_measured`, also runs the query, and
 /// adds the figures of each step.
-pub(crate) async fn explain(occasion: Occasion<'_>, parsed: &Parsed) -> Result<ResultSet> {
-    let analyze = occasion.is_measured;
+pub(crate) async fn explain(context: StatementContext<'_>, parsed: &Parsed) -> Result<ResultSet> {
+    let analyze = context.is_measured;
     // `FOR UPDATE` runs only under locks, so that is the plan to show.
-    let program = parsed.query_program(
-        occasion.catalog,
-        occasion.params,
-        occasion.is_locking() || !analyze,
-    )?;
-    let shows_locks = occasion.is_locking() || program.is_for_update;
-    let run = program.start_explained(occasion).await?;
+    let program =
+        parsed.query_program(context.catalog, context.params, context.is_locking() || !analyze)?;
+    let shows_locks = context.is_locking() || program.is_for_update;
+    let run = program.start_explained(context).await?;
     if analyze {
         pages(run.clone()).try_for_each(|_| async { Ok(()) }).await?;
     }

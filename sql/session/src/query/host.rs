@@ -2,7 +2,7 @@
 
 use crate::parser::sequence::NEXT_VALUE;
 use crate::query::memory::Share;
-use crate::query::program::Occasion;
+use crate::query::program::StatementContext;
 use engine::Host;
 use futures::FutureExt;
 use futures::future::{BoxFuture, try_join_all};
@@ -27,7 +27,7 @@ const WORKERS_MAX: usize = 8;
 pub(super) struct Transactional {
     reader: Reader,
     catalog: Arc<Catalog>,
-    /// See [`Occasion::schema`].
+    /// See [`StatementContext::schema`].
     schema: Option<Arc<Schema>>,
     memory: Share,
     rows_read: Arc<AtomicU64>,
@@ -38,8 +38,8 @@ pub(super) struct Transactional {
 }
 
 impl Transactional {
-    pub(super) fn new(occasion: Occasion<'_>, gathers_reads: bool) -> Transactional {
-        let Occasion { engine, catalog, schema, reader, .. } = occasion;
+    pub(super) fn new(context: StatementContext<'_>, gathers_reads: bool) -> Transactional {
+        let StatementContext { engine, catalog, schema, reader, .. } = context;
         Transactional {
             reader,
             catalog: catalog.clone(),

@@ -45,7 +45,7 @@ pub(crate) struct Program {
 }
 
 /// What one run of a program gets.
-pub(crate) struct Occasion<'o> {
+pub(crate) struct StatementContext<'o> {
     pub(crate) engine: &'o Engine,
     pub(crate) catalog: &'o Arc<Catalog>,
     /// The source of sequence numbers. Only a read-write transaction has one.
@@ -57,7 +57,7 @@ pub(crate) struct Occasion<'o> {
     pub(crate) is_exact: bool,
 }
 
-impl Occasion<'_> {
+impl StatementContext<'_> {
     pub(crate) fn is_locking(&self) -> bool {
         matches!(self.reader, Reader::ReadWrite(..))
     }
@@ -96,56 +96,55 @@ impl Program {
     /// Prepares a run. `given` are the rows of a plan from `bind::over_rows`.
     pub(crate) async fn start(
         &self,
-        occasion: Occasion<'_>,
+        context: StatementContext<'_>,
         given: Vec<Vec<Datum>>,
     ) -> Result<Arc<Run>> {
-        if occasion.is_measured {
-            self.privileges.check_counts(occasion.catalog, self.plan.tables())?;
+        if context.is_measured {
+            self.privileges.check_counts(context.catalog, self.plan.tables())?;
         }
         let plan = match &self.others {
-            Some(others) => others.choose(&self.plan, &occasion).await?,
+            Some(others) => others.choose(&self.plan, &context).await?,
             None => self.plan.clone(),
         };
-        self.start_plan(plan, occasion, given).await
+        self.start_plan(plan, context, given).await
     }
 
     /// Prepares a run for `EXPLAIN`. Estimates come from samples of all rows, so a role from which
     /// a view hides rows sees the plan without statistics.
-    pub(crate) async fn start_explained(&self, occasion: Occasion<'_>) -> Result<Arc<Run>> {
-        let hides_rows =
-            self.privileges.check_counts(occasion.catalog, self.plan.tables()).is_err();
-        if hides_rows && !occasion.is_measured {
-            return self.start_plan(self.plan.clone(), occasion, Vec::new()).await;
+    pub(crate) async fn start_explained(&self, context: StatementContext<'_>) -> Result<Arc<Run>> {
+        let hides_rows = self.privileges.check_counts(context.catalog, self.plan.tables()).is_err();
+        if hides_rows && !context.is_measured {
+            return self.start_plan(self.plan.clone(), context, Vec::new()).await;
         }
-        self.start(occasion, Vec::new()).await
+        self.start(context, Vec::new()).await
     }
 
     async fn start_plan(
         &self,
         plan: Arc<Plan>,
-        occasion: Occasion<'_>,
+        context: StatementContext<'_>,
         given: Vec<Vec<Datum>>,
     ) -> Result<Arc<Run>> {
-        let Occasion { engine, catalog, params, is_measured, is_exact, .. } = occasion;
+        let StatementContext { engine, catalog, params, is_measured, is_exact, .. } = context;
         let mut system = Vec::new();
         if !self.system.is_empty() {
             system = Box::pin(system::load(&self.system, catalog, &engine.activity)).await?;
         }
         let inputs =
             Inputs { given, system, is_measured, is_exact, ..engine.ambient.inputs(params) };
-        let host = Transactional::new(occasion, plan.has_subqueries());
+        let host = Transactional::new(context, plan.has_subqueries());
         Ok(Run::new(plan, Box::new(host), inputs))
     }
 
     /// Runs a query. A short query finishes within this call, so it also locks and fails here.
     pub(crate) async fn query(
         &self,
-        occasion: Occasion<'_>,
+        context: StatementContext<'_>,
         held: impl Send + 'static,
     ) -> Result<ResultSet> {
-        let is_locking = occasion.is_locking();
-        let is_measured = occasion.is_measured;
-        let run = self.start(occasion, Vec::new()).await?;
+        let is_locking = context.is_locking();
+        let is_measured = context.is_measured;
+        let run = self.start(context, Vec::new()).await?;
         let profile = is_measured.then(|| Profile::of_run(run.clone(), is_locking));
         let rows = begin(run).await?;
         let result = ResultSet::of_query(Tag::Select, self.fields(), rows.holding(held));

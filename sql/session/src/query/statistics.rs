@@ -8,7 +8,7 @@
 //! The age of a sample is measured in snapshot timestamps, so a simulation stays deterministic.
 
 use super::host::Transactional;
-use super::program::Occasion;
+use super::program::StatementContext;
 use super::stack;
 use engine::tree::{Rel, Tree};
 use engine::{Plan, Sample, Settings, Statistics};
@@ -81,9 +81,9 @@ impl Samples {
     }
 
     /// Samples all tables of a database again.
-    pub(crate) async fn analyze(&self, occasion: &Occasion<'_>) -> Result<()> {
-        for table in occasion.catalog.tables() {
-            self.read(occasion, table, true).await?;
+    pub(crate) async fn analyze(&self, context: &StatementContext<'_>) -> Result<()> {
+        for table in context.catalog.tables() {
+            self.read(context, table, true).await?;
         }
         self.analyses.fetch_add(1, Relaxed);
         Ok(())
@@ -93,13 +93,13 @@ impl Samples {
     /// need the unreadable rows. If it does, it reports the error itself.
     pub(crate) async fn recent(
         &self,
-        occasion: &Occasion<'_>,
+        context: &StatementContext<'_>,
         table: &Table,
     ) -> Option<Arc<Sample>> {
         let known = self.entry(table);
         let is_analyzed = known.as_ref().is_some_and(|entry| entry.is_analyzed);
-        if !known.as_ref().is_some_and(|entry| entry.is_recent(&occasion.reader))
-            && let Ok(Some(sample)) = Box::pin(self.read(occasion, table, is_analyzed)).await
+        if !known.as_ref().is_some_and(|entry| entry.is_recent(&context.reader))
+            && let Ok(Some(sample)) = Box::pin(self.read(context, table, is_analyzed)).await
         {
             return Some(sample);
         }
@@ -114,14 +114,16 @@ impl Samples {
     /// Reads and keeps a sample. Returns `None` under locks.
     async fn read(
         &self,
-        occasion: &Occasion<'_>,
+        context: &StatementContext<'_>,
         table: &Table,
         is_analyzed: bool,
     ) -> Result<Option<Arc<Sample>>> {
-        let Reader::Snapshot(snapshot) = &occasion.reader else { return Ok(None) };
+        let Reader::Snapshot(snapshot) = &context.reader else { return Ok(None) };
         let at = snapshot.settle().await?;
-        let host =
-            Transactional::new(Occasion { reader: occasion.reader.clone(), ..*occasion }, false);
+        let host = Transactional::new(
+            StatementContext { reader: context.reader.clone(), ..*context },
+            false,
+        );
         let sample = Arc::new(Sample::read(&host, table).await?);
         let mut entries = self.entries.lock();
         let entry = Entry { sample: sample.clone(), bytes: sample.size(), at, is_analyzed };
@@ -156,18 +158,18 @@ impl Plans {
     pub(super) async fn choose(
         &self,
         plain: &Arc<Plan>,
-        occasion: &Occasion<'_>,
+        context: &StatementContext<'_>,
     ) -> Result<Arc<Plan>> {
-        let all = &occasion.engine.samples;
+        let all = &context.engine.samples;
         let analyses = all.analyses.load(Relaxed);
-        let are_trusted = plain.needs_statistics() && !occasion.is_locking();
+        let are_trusted = plain.needs_statistics() && !context.is_locking();
         if !are_trusted && analyses == 0 {
             return Ok(plain.clone());
         }
         let mut samples = BTreeMap::new();
         if are_trusted {
             for table in plain.tables() {
-                samples.extend(all.recent(occasion, table).await.map(|of| (table.id(), of)));
+                samples.extend(all.recent(context, table).await.map(|of| (table.id(), of)));
             }
         }
         let kept = if are_trusted { &self.trusting } else { &self.cautious };

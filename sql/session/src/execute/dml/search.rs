@@ -7,7 +7,7 @@ use crate::execute::returning::Returned;
 use crate::parser::{Ast, Delete, Dml, Insert, InsertSource, Update};
 use crate::query::cache::Part;
 use crate::query::parsed::Parsed;
-use crate::query::program::{Occasion, Program};
+use crate::query::program::{Program, StatementContext};
 use crate::query::result::Tag;
 use crate::query::{Params, lines};
 use engine::tree::{Rel, SortKey};
@@ -142,9 +142,9 @@ impl<'s> Statement<'s> {
     }
 
     /// Returns the lines of `EXPLAIN`. This reads and locks no rows.
-    pub(crate) async fn explain(self, occasion: Occasion<'_>) -> Result<Vec<String>> {
+    pub(crate) async fn explain(self, context: StatementContext<'_>) -> Result<Vec<String>> {
         let (table, search) = self.table_and_search()?;
-        let below = lines::of_steps(search.start_explained(occasion).await?.steps(true), 1, false);
+        let below = lines::of_steps(search.start_explained(context).await?.steps(true), 1, false);
         Ok([vec![heading(self.parsed, table.name())], below].concat())
     }
 

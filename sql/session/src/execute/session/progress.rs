@@ -63,8 +63,8 @@ impl Session {
         let catalog = schema.last();
         let filled: Vec<_> = filled.filter_map(|name| catalog.try_table(name).ok()).collect();
         for table in filled {
-            let occasion = self.database.for_sampling(&catalog)?;
-            Box::pin(engine.samples.recent(&occasion, table)).await;
+            let context = self.database.for_sampling(&catalog)?;
+            Box::pin(engine.samples.recent(&context, table)).await;
         }
         let on_progress = |progress: &Progress| {
             let catalog = schema.last();
