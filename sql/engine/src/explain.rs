@@ -60,13 +60,15 @@ struct Printer<'r> {
 
 impl Printer<'_> {
     fn node(&mut self, node: &Node, depth: usize) {
-        let of = |node: &Node| self.run.figures.lock().get(&node.id).copied().unwrap_or_default();
-        let mut figures = of(node);
+        let figures_of =
+            |node: &Node| self.run.figures.lock().get(&node.id).copied().unwrap_or_default();
+        let mut figures = figures_of(node);
         let inputs = node.inputs();
         let subplans = node.subplans();
         for below in inputs.iter().copied().chain(subplans.iter().map(|subplan| &*subplan.node)) {
-            figures.busy =
-                figures.busy.saturating_sub(of(below).busy.saturating_sub(of(below).apart));
+            figures.busy = figures
+                .busy
+                .saturating_sub(figures_of(below).busy.saturating_sub(figures_of(below).apart));
         }
         let (name, mut fields) = self.operator(node);
         if self.run.plan.is_informed {
@@ -78,7 +80,10 @@ impl Printer<'_> {
             if self.seen.insert(subplan.node.id) {
                 let runs = match &subplan.outer[..] {
                     [] => "once".to_owned(),
-                    outer => format!("for each ({})", list(outer.iter().map(|of| self.name(*of)))),
+                    outer => format!(
+                        "for each ({})",
+                        list(outer.iter().map(|column| self.name(*column)))
+                    ),
                 };
                 let figures = Figures::default();
                 self.steps.push(Step {
@@ -93,8 +98,8 @@ impl Printer<'_> {
     }
 
     fn operator(&self, node: &Node) -> (&'static str, Vec<String>) {
-        let named = |slots: &[usize], of: &Node| {
-            list(slots.iter().map(|slot| self.name(of.columns[*slot])))
+        let named = |slots: &[usize], input: &Node| {
+            list(slots.iter().map(|slot| self.name(input.columns[*slot])))
         };
         match &node.operator {
             Operator::Scan(scan) => {
@@ -107,35 +112,36 @@ impl Printer<'_> {
             Operator::Unnest(array) => ("Unnest", vec![self.code(array)]),
             Operator::Filter { condition, .. } => ("Filter", vec![self.code(condition)]),
             Operator::Map { values, .. } => {
-                ("Compute", values.iter().map(|of| self.code(of)).collect())
+                ("Compute", values.iter().map(|value| self.code(value)).collect())
             }
             Operator::LookupJoin { kind, .. } => ("LookupJoin", vec![kind_name(*kind)]),
             Operator::HashJoin { kind, right, condition, .. } => {
-                let rest = condition.iter().map(|of| format!("filter={}", self.code(of)));
+                let rest = condition.iter().map(|code| format!("filter={}", self.code(code)));
                 let fields = [kind_name(*kind)].into_iter().chain(self.keys(right)).chain(rest);
                 (if right.keys.is_empty() { "LoopJoin" } else { "HashJoin" }, fields.collect())
             }
             Operator::Spool { table, .. } => ("Spool", self.keys(table).collect()),
-            Operator::Aggregate(of) => {
-                let calls = of
+            Operator::Aggregate(grouping) => {
+                let calls = grouping
                     .calls
                     .iter()
                     .map(|call| format!("{}({})", call.function.name, self.codes(&call.arguments)));
-                let keys =
-                    (!of.keys.is_empty()).then(|| format!("by=[{}]", named(&of.keys, &of.input)));
-                let streams = (!of.presorted.is_empty()).then(|| "streaming".to_owned());
+                let keys = (!grouping.keys.is_empty())
+                    .then(|| format!("by=[{}]", named(&grouping.keys, &grouping.input)));
+                let streams = (!grouping.presorted.is_empty()).then(|| "streaming".to_owned());
                 ("Aggregate", calls.chain(keys).chain(streams).collect())
             }
-            Operator::Sort(of) => {
-                let presorted = (of.presorted > 0).then(|| format!("presorted={}", of.presorted));
+            Operator::Sort(sort) => {
+                let presorted =
+                    (sort.presorted > 0).then(|| format!("presorted={}", sort.presorted));
                 (
                     "Sort",
-                    of.keys.iter().map(|(_, key)| self.sort_key(key)).chain(presorted).collect(),
+                    sort.keys.iter().map(|(_, key)| self.sort_key(key)).chain(presorted).collect(),
                 )
             }
             Operator::Limit { offset, limit, .. } => {
-                let offset = offset.iter().map(|of| format!("offset={}", self.code(of)));
-                ("Limit", limit.iter().map(|of| self.code(of)).chain(offset).collect())
+                let offset = offset.iter().map(|code| format!("offset={}", self.code(code)));
+                ("Limit", limit.iter().map(|code| self.code(code)).chain(offset).collect())
             }
             Operator::Union(_) => ("Union", vec![]),
         }
@@ -145,7 +151,7 @@ impl Printer<'_> {
         let names = |columns: &[Col]| list(columns.iter().map(|column| self.name(*column)));
         let calls = window.calls.iter();
         let calls =
-            calls.map(|(_, of)| format!("{}({})", of.function.name(), names(&of.arguments)));
+            calls.map(|(_, call)| format!("{}({})", call.function.name(), names(&call.arguments)));
         let partition = Some(&window.partition).filter(|keys| !keys.is_empty());
         calls.chain(partition.map(|keys| format!("by=[{}]", names(keys)))).collect()
     }
@@ -162,10 +168,10 @@ impl Printer<'_> {
             }
             if number == 0 && !scan.is_point() {
                 let positions: BTreeSet<usize> =
-                    scan.columns.iter().map(|of| of.position).collect();
+                    scan.columns.iter().map(|column| column.position).collect();
                 fields.push(format!(
                     "columns=[{}]",
-                    list(positions.iter().map(|of| &table.columns()[*of].name))
+                    list(positions.iter().map(|position| &table.columns()[*position].name))
                 ));
             }
             let spans = self.spans(scan, access);
@@ -240,7 +246,7 @@ impl Printer<'_> {
 
     fn code(&self, code: &Code) -> String {
         let joined =
-            |all: &[Code], word: &str| shortened(all.iter().map(|of| self.operand(of)), word);
+            |all: &[Code], word: &str| shortened(all.iter().map(|code| self.operand(code)), word);
         match code {
             Code::Slot(_, column) | Code::Outer(column) => self.name(*column).to_owned(),
             Code::Parameter(index) => value_text(&self.run.inputs.parameters[*index]),
@@ -296,7 +302,7 @@ fn value_text(value: &Datum) -> String {
         Datum::Array(parts) | Datum::Struct(parts) => {
             format!("({})", list(parts.iter().map(value_text)))
         }
-        other => other.to_string(),
+        value => value.to_string(),
     }
 }
 

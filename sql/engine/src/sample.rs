@@ -65,7 +65,7 @@ impl Sample {
             [whole] => sampler.read_whole(whole).await?,
             parts => sampler.read_parts(parts).await?,
         };
-        let columns = table.columns().iter().map(|of| (of.id, of.data_type)).collect();
+        let columns = table.columns().iter().map(|column| (column.id, column.data_type)).collect();
         let mut sample =
             Sample { rows, columns, blocks: sampler.blocks, distinct: Mutex::default() };
         while sample.size() > BYTES_MAX {
@@ -87,7 +87,11 @@ impl Sample {
 
     /// Whether the table still has the columns that were sampled.
     pub fn fits(&self, table: &Table) -> bool {
-        table.columns().iter().map(|of| (of.id, of.data_type)).eq(self.columns.iter().copied())
+        table
+            .columns()
+            .iter()
+            .map(|column| (column.id, column.data_type))
+            .eq(self.columns.iter().copied())
     }
 
     /// The memory that the sample holds, in bytes.
@@ -222,9 +226,9 @@ impl Sampler<'_> {
                 visit(row.key, row.value)?;
                 count += 1;
             }
-            let own: Option<Key> = page.rows.last().and_then(|row| layout.next_own(row.key));
+            let next_row: Option<Key> = page.rows.last().and_then(|row| layout.next_own(row.key));
             let Some(resume) = page.resume else { return Ok((count, true)) };
-            rest.start = own.into_iter().fold(resume, Key::max);
+            rest.start = next_row.into_iter().fold(resume, Key::max);
             if rest.is_empty() || count >= most {
                 break;
             }
@@ -241,6 +245,6 @@ fn shortened(value: &Value) -> Datum {
     match value {
         Value::String(text) => text[..text.floor_char_boundary(VALUE_BYTES_MAX)].into(),
         Value::Bytes(bytes) => bytes[..bytes.len().min(VALUE_BYTES_MAX)].into(),
-        other => Some(Datum::from(other)).filter(|of| of.size() <= VALUE_BYTES_MAX).into(),
+        value => Some(Datum::from(value)).filter(|datum| datum.size() <= VALUE_BYTES_MAX).into(),
     }
 }

@@ -19,7 +19,7 @@ const ELEMENTS: f64 = 10.0;
 
 /// A column that is not among the `slots` is an outer one.
 pub(super) fn column(column: Col, slots: &[Col]) -> Code {
-    let slot = slots.iter().position(|own| *own == column);
+    let slot = slots.iter().position(|slot_column| *slot_column == column);
     slot.map_or(Code::Outer(column), |slot| Code::Slot(slot, column))
 }
 
@@ -58,8 +58,11 @@ impl Planner {
         conditions: &[Condition],
         slots: &[Col],
     ) -> Result<Option<Code>> {
-        let mut checked: Vec<&Condition> = conditions.iter().filter(|of| !of.is_hint()).collect();
-        checked.sort_by_cached_key(|of| of.can_fail || of.is_volatile || of.expr.has_subquery());
+        let mut checked: Vec<&Condition> =
+            conditions.iter().filter(|condition| !condition.is_hint()).collect();
+        checked.sort_by_cached_key(|condition| {
+            condition.can_fail || condition.is_volatile || condition.expr.has_subquery()
+        });
         let mut all = Vec::with_capacity(checked.len());
         for condition in checked {
             let code = self.compile(&condition.expr, slots)?;
@@ -78,12 +81,15 @@ impl Planner {
     ) -> Result<Vec<ColumnTest>> {
         let mut tests = Vec::new();
         for (column, comparison, value) in conditions.iter().filter_map(Condition::comparison) {
-            let Some(own) = scan.columns.iter().find(|own| own.column == column) else { continue };
+            let Some(scanned) = scan.columns.iter().find(|candidate| candidate.column == column)
+            else {
+                continue;
+            };
             if self.has(Rule::Filter)
                 && tests.len() < TESTS_MAX
-                && path.places()[own.position].is_none()
+                && path.places()[scanned.position].is_none()
             {
-                let id = scan.table.columns()[own.position].id;
+                let id = scan.table.columns()[scanned.position].id;
                 let value = self.compile_keys(vec![value], &[])?.remove(0);
                 tests.push(ColumnTest { id, comparison, value });
             }
@@ -102,11 +108,11 @@ impl Planner {
     /// kind get a cell.
     fn translate(&mut self, expr: &Expr, slots: &[Col]) -> Result<(Code, bool)> {
         let mut is_constant = match &expr.kind {
-            ExprKind::Column(own) => return Ok((column(*own, slots), false)),
+            ExprKind::Column(id) => return Ok((column(*id, slots), false)),
             ExprKind::Parameter(index) => return Ok((Code::Parameter(*index), true)),
             ExprKind::Literal(value) => return Ok((Code::Literal(value.clone()), true)),
             ExprKind::Subquery(subquery) => {
-                let arguments = subquery.outer.iter().map(|own| column(*own, slots)).collect();
+                let arguments = subquery.outer.iter().map(|id| column(*id, slots)).collect();
                 let subplan = self.subplan(subquery)?;
                 let cell = subplan.cell;
                 let code = Code::Subquery(subplan, arguments);
@@ -115,8 +121,8 @@ impl Planner {
                     None => (code, false),
                 });
             }
-            ExprKind::Call(function, of) | ExprKind::SafeCall(function, of) => {
-                if let [Expr { kind: ExprKind::Parameter(index), .. }] = of[..]
+            ExprKind::Call(function, arguments) | ExprKind::SafeCall(function, arguments) => {
+                if let [Expr { kind: ExprKind::Parameter(index), .. }] = arguments[..]
                     && **function == READ
                     && matches!(expr.kind, ExprKind::Call(..))
                 {
@@ -129,10 +135,12 @@ impl Planner {
         };
         let operands = expr.operands().iter().map(|operand| self.translate(operand, slots));
         let operands = operands.collect::<Result<Vec<_>>>()?;
-        is_constant &= operands.iter().all(|(_, own)| *own);
-        let is_last_constant = operands.last().is_some_and(|(_, own)| *own);
-        let kept =
-            |(code, own): (Code, bool)| if own && !is_constant { self.once(code) } else { code };
+        is_constant &= operands.iter().all(|(_, is_constant_operand)| *is_constant_operand);
+        let is_last_constant =
+            operands.last().is_some_and(|(_, is_constant_operand)| *is_constant_operand);
+        let kept = |(code, is_constant_operand): (Code, bool)| {
+            if is_constant_operand && !is_constant { self.once(code) } else { code }
+        };
         let operands: Vec<Code> = operands.into_iter().map(kept).collect();
         Ok((self.assemble(expr, operands, is_last_constant)?, is_constant))
     }
@@ -146,18 +154,18 @@ impl Planner {
         let malformed = || tables::Error::internal("an operator has the wrong number of operands");
         let pair = |operands: Vec<Code>| operands.try_into().map_err(|_| malformed());
         Ok(match &expr.kind {
-            ExprKind::Call(function, of) | ExprKind::SafeCall(function, of) => {
+            ExprKind::Call(function, arguments) | ExprKind::SafeCall(function, arguments) => {
                 Code::Call(Box::new(Call {
                     function,
                     arguments: operands,
-                    types: of.iter().map(|argument| argument.of.clone()).collect(),
-                    result: expr.of.clone(),
+                    types: arguments.iter().map(|argument| argument.data_type.clone()).collect(),
+                    result: expr.data_type.clone(),
                     is_safe: matches!(expr.kind, ExprKind::SafeCall(..)),
                 }))
             }
             ExprKind::Compare(comparison, _) => Code::Compare(*comparison, pair(operands)?),
             ExprKind::In(_) => Code::In(is_last_constant.then(|| self.new_cell()), pair(operands)?),
-            ExprKind::Let(own, _) => Code::Let(*own, pair(operands)?),
+            ExprKind::Let(variable, _) => Code::Let(*variable, pair(operands)?),
             ExprKind::IsNull(_) => Code::IsNull(Box::new(operands.remove(0))),
             ExprKind::Not(_) => Code::Not(Box::new(operands.remove(0))),
             ExprKind::And(_) => Code::And(operands),

@@ -128,16 +128,16 @@ impl Condition {
     /// last. `IN` counts as an equality with its array.
     pub fn comparison(&self) -> Option<(Col, Comparison, &Expr)> {
         let (column, comparison, value) = match &self.expr.kind {
-            ExprKind::Compare(of, sides) if sides[0].as_column().is_some() => {
-                (&sides[0], *of, &sides[1])
+            ExprKind::Compare(comparison, sides) if sides[0].as_column().is_some() => {
+                (&sides[0], *comparison, &sides[1])
             }
-            ExprKind::Compare(of, sides) => (&sides[1], of.swapped(), &sides[0]),
+            ExprKind::Compare(comparison, sides) => (&sides[1], comparison.swapped(), &sides[0]),
             ExprKind::In(pair) => (&pair[0], Comparison::Equal, &pair[1]),
             _ => return None,
         };
         let is_constant = !value.uses(|_| true) && !value.has_subquery() && !self.is_volatile;
         Some((column.as_column()?, comparison, value))
-            .filter(|_| is_constant && column.of.has_order())
+            .filter(|_| is_constant && column.data_type.has_order())
     }
 
     /// Whether the condition is never true for a row in which the columns of `is_null` are NULL.
@@ -153,8 +153,8 @@ pub(super) fn runs_for_each_row(expr: &Expr) -> bool {
 
 fn rejects_null(condition: &Expr, is_null: &impl Fn(Col) -> bool) -> bool {
     match &condition.kind {
-        ExprKind::And(all) => all.iter().any(|of| rejects_null(of, is_null)),
-        ExprKind::Or(all) => all.iter().all(|of| rejects_null(of, is_null)),
+        ExprKind::And(all) => all.iter().any(|conjunct| rejects_null(conjunct, is_null)),
+        ExprKind::Or(all) => all.iter().all(|branch| rejects_null(branch, is_null)),
         ExprKind::In(pair) => gives_null(&pair[0], is_null),
         ExprKind::Not(inner) if matches!(inner.kind, ExprKind::IsNull(_)) => {
             gives_null(&inner.operands()[0], is_null)

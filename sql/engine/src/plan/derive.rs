@@ -35,8 +35,8 @@ impl Planner {
                 ExprKind::Or(branches) if self.has(Rule::Equivalence) => {
                     all.extend(common_equalities(branches));
                 }
-                ExprKind::Subquery(of) if of.kind == SubqueryKind::Exists => {
-                    all.extend(self.keys_of_exists(of)?);
+                ExprKind::Subquery(subquery) if subquery.kind == SubqueryKind::Exists => {
+                    all.extend(self.keys_of_exists(subquery)?);
                 }
                 _ => {}
             }
@@ -57,9 +57,9 @@ impl Planner {
             // This column exists only inside the new subquery, and no plan shows its name.
             let key = inner.as_column().unwrap_or(Col(u32::MAX));
             self.needed.insert(key);
-            let of = inner.of.clone().array();
+            let array_type = inner.data_type.clone().array();
             let rel = if inner.as_column().is_some() { rel } else { rel.map(vec![(key, inner)]) };
-            let keys = Expr::subquery(SubqueryKind::Array(key), rel, of);
+            let keys = Expr::subquery(SubqueryKind::Array(key), rel, array_type);
             if self.elements(&keys)?.open_scans == 0 {
                 hint = Some(Condition::new(outer.is_in(keys)).hint());
             }
@@ -91,7 +91,9 @@ pub(super) fn uncorrelated(exists: &Subquery) -> Option<Uncorrelated> {
     let is_outer = |column: Col| exists.outer.contains(&column);
     let mut keys = (Vec::new(), Vec::new());
     let mut rest = Vec::new();
-    for condition in conditions.iter().cloned().map(Condition::new).filter(|of| !of.is_volatile) {
+    for condition in
+        conditions.iter().cloned().map(Condition::new).filter(|condition| !condition.is_volatile)
+    {
         let sides = condition.equality(|column| !is_outer(column), is_outer);
         if let Some((inner, outer)) = sides.filter(|_| !condition.can_fail) {
             keys.0.push(outer.clone());
@@ -111,9 +113,9 @@ fn row(mut parts: Vec<Expr>) -> Expr {
     if parts.len() == 1 {
         return parts.remove(0);
     }
-    let fields = parts.iter().map(|part| Field { name: String::new(), of: part.of.clone() });
-    let of = Type::Struct(fields.collect());
-    Expr::call(&STRUCT, parts, of)
+    let fields = parts.iter().map(|part| Field { name: String::new(), of: part.data_type.clone() });
+    let data_type = Type::Struct(fields.collect());
+    Expr::call(&STRUCT, parts, data_type)
 }
 
 fn conjuncts(branch: &Expr) -> &[Expr] {
@@ -121,20 +123,22 @@ fn conjuncts(branch: &Expr) -> &[Expr] {
 }
 
 /// Returns what an `OR` over several inputs of a join demands of the one with these columns.
-pub(super) fn implied(condition: &Condition, own: &BTreeSet<Col>) -> Option<Condition> {
+pub(super) fn implied(condition: &Condition, local: &BTreeSet<Col>) -> Option<Condition> {
     let ExprKind::Or(branches) = &condition.expr.kind else { return None };
     if condition.is_volatile
         || condition.is_hint()
-        || condition.columns.iter().all(|of| own.contains(of))
+        || condition.columns.iter().all(|column| local.contains(column))
     {
         return None;
     }
-    let is_own = |of: &&Expr| {
-        of.uses(|_| true) && !of.uses(|used| !own.contains(&used)) && !of.has_subquery()
+    let is_local = |conjunct: &&Expr| {
+        conjunct.uses(|_| true)
+            && !conjunct.uses(|used| !local.contains(&used))
+            && !conjunct.has_subquery()
     };
     let demands = |branch: &Expr| {
-        let own: Vec<Expr> = conjuncts(branch).iter().filter(is_own).cloned().collect();
-        (!own.is_empty()).then(|| Expr::and(own))
+        let demanded: Vec<Expr> = conjuncts(branch).iter().filter(is_local).cloned().collect();
+        (!demanded.is_empty()).then(|| Expr::and(demanded))
     };
     Some(Condition::new(Expr::or(branches.iter().map(demands).collect::<Option<Vec<_>>>()?)).copy())
 }
@@ -152,18 +156,20 @@ fn common_equalities(branches: &[Expr]) -> Vec<Condition> {
     common.map(|expr| Condition::new(expr.clone()).hint()).collect()
 }
 
-/// Returns `a = value` for each column `a` that equals a column with such a condition. `own` are
+/// Returns `a = value` for each column `a` that equals a column with such a condition. `local` are
 /// the columns of the joined rows, which a value must not use.
-pub(super) fn equivalences(conditions: &[Condition], own: &BTreeSet<Col>) -> Vec<Condition> {
+pub(super) fn equivalences(conditions: &[Condition], local: &BTreeSet<Col>) -> Vec<Condition> {
     let mut partners: BTreeMap<Col, Vec<Col>> = BTreeMap::new();
     let mut values: BTreeMap<Col, &Expr> = BTreeMap::new();
-    for condition in conditions.iter().filter(|of| !of.is_volatile) {
+    for condition in conditions.iter().filter(|condition| !condition.is_volatile) {
         let ExprKind::Compare(Comparison::Equal, sides) = &condition.expr.kind else { continue };
-        for (one, other) in [(&sides[0], &sides[1]), (&sides[1], &sides[0])] {
-            let Some(column) = one.as_column().filter(|of| own.contains(of)) else { continue };
-            if !other.uses(|used| own.contains(&used)) {
-                values.insert(column, other);
-            } else if let Some(partner) = other.as_column() {
+        for (left, right) in [(&sides[0], &sides[1]), (&sides[1], &sides[0])] {
+            let Some(column) = left.as_column().filter(|column| local.contains(column)) else {
+                continue;
+            };
+            if !right.uses(|used| local.contains(&used)) {
+                values.insert(column, right);
+            } else if let Some(partner) = right.as_column() {
                 partners.entry(column).or_default().push(partner);
             }
         }
@@ -178,7 +184,7 @@ pub(super) fn equivalences(conditions: &[Condition], own: &BTreeSet<Col>) -> Vec
             }
             values.insert(partner, value);
             open.push(partner);
-            let partner = Expr::column(partner, value.of.clone());
+            let partner = Expr::column(partner, value.data_type.clone());
             hints.push(
                 Condition::new(Expr::compare(Comparison::Equal, partner, value.clone())).hint(),
             );
@@ -214,10 +220,10 @@ pub(super) fn shorten_chains(
 fn equal_columns(condition: &Condition) -> impl Iterator<Item = [(Col, &Expr); 2]> {
     let sides = match &condition.expr.kind {
         ExprKind::Compare(Comparison::Equal, sides) if condition.is_original() => {
-            let [one, other] = sides.each_ref().map(|side| Some((side.as_column()?, side)));
-            one.zip(other)
+            let [left, right] = sides.each_ref().map(|side| Some((side.as_column()?, side)));
+            left.zip(right)
         }
         _ => None,
     };
-    sides.into_iter().flat_map(|(one, other)| [[one, other], [other, one]])
+    sides.into_iter().flat_map(|(left, right)| [[left, right], [right, left]])
 }

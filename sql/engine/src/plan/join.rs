@@ -49,9 +49,9 @@ impl Group<'_> {
         input.outer.iter().all(|column| joined.contains(column) || !self.columns.contains(column))
     }
 
-    fn are_apart(&self, one: Col, other: Col) -> bool {
-        let input = |column| self.inputs.iter().position(|of| of.columns.contains(&column));
-        input(one).zip(input(other)).is_some_and(|(one, other)| one != other)
+    fn are_apart(&self, left: Col, right: Col) -> bool {
+        let input = |column| self.inputs.iter().position(|input| input.columns.contains(&column));
+        input(left).zip(input(right)).is_some_and(|(left, right)| left != right)
     }
 
     /// The conditions that get their last column from `input`. The first input also gets those
@@ -67,8 +67,9 @@ impl Group<'_> {
                 || joined.is_some_and(|joined| joined.contains(column))
                 || !self.columns.contains(column)
         };
-        let is_due = |of: &&Condition| {
-            (joined.is_none() || of.uses_any(&input.columns)) && of.columns.iter().all(is_there)
+        let is_due = |condition: &&Condition| {
+            (joined.is_none() || condition.uses_any(&input.columns))
+                && condition.columns.iter().all(is_there)
         };
         conditions.iter().filter(is_due).cloned().collect()
     }
@@ -93,11 +94,12 @@ impl Planner {
         let right = Input::new(&join.right);
         let mut on = self.derived(&join.on)?;
         // The conditions of `WHERE` enter only a side whose rows the join never pads (O4).
-        let is_left = |of: &Condition| !of.uses_any(&right.columns);
-        let (mut below, mut above) = split(&conditions, |of| kind != JoinKind::Full && is_left(of));
+        let is_left = |condition: &Condition| !condition.uses_any(&right.columns);
+        let (mut below, mut above) =
+            split(&conditions, |condition| kind != JoinKind::Full && is_left(condition));
         if kind == JoinKind::Inner {
             let (for_left, rest) = split(&on, is_left);
-            let (for_right, staying) = split(&above, |of| !is_left(of));
+            let (for_right, staying) = split(&above, |condition| !is_left(condition));
             below.extend(for_left);
             on = [for_right, rest].concat();
             above = staying;
@@ -114,9 +116,9 @@ impl Planner {
             return join.kind;
         }
         let padded = join.right.columns();
-        let rejects = |of: &Condition| {
-            of.rejects_null(&|column| padded.contains(&column))
-                || planted(Fault::InnerJoin) && of.uses_any(&padded)
+        let rejects = |condition: &Condition| {
+            condition.rejects_null(&|column| padded.contains(&column))
+                || planted(Fault::InnerJoin) && condition.uses_any(&padded)
         };
         if conditions.iter().any(rejects) { JoinKind::Inner } else { JoinKind::Left }
     }
@@ -153,13 +155,17 @@ impl Planner {
     ) -> Result<Arc<Node>> {
         let mut inputs = Vec::new();
         self.flatten(join, &mut inputs, &mut conditions)?;
-        let columns: BTreeSet<Col> = inputs.iter().flat_map(|of| &of.columns).copied().collect();
+        let columns: BTreeSet<Col> =
+            inputs.iter().flat_map(|input| &input.columns).copied().collect();
         if self.has(Rule::Equivalence) {
             conditions.extend(equivalences(&conditions, &columns));
         }
         if self.is_informed() && self.has(Rule::Equivalence) {
             let each = |input: &Input<'_>| {
-                conditions.iter().filter_map(|of| implied(of, &input.columns)).collect::<Vec<_>>()
+                conditions
+                    .iter()
+                    .filter_map(|condition| implied(condition, &input.columns))
+                    .collect::<Vec<_>>()
             };
             let implied: Vec<Condition> = inputs.iter().flat_map(each).collect();
             conditions.extend(implied);
@@ -171,7 +177,8 @@ impl Planner {
         let joined = self.join_all(&group, goal)?;
         let mut plans = vec![self.filter(joined, &last)?];
         // A subquery that runs for each row may see far fewer rows after the joins.
-        let is_late = |of: &Condition| !of.is_hint() && runs_for_each_row(&of.expr);
+        let is_late =
+            |condition: &Condition| !condition.is_hint() && runs_for_each_row(&condition.expr);
         if self.trusts() && group.conditions.iter().any(is_late) && self.may_compare() {
             demote(&mut group.conditions, &last, is_late);
             let late = group.conditions.extract_if(.., |condition| is_late(condition)).collect();
@@ -191,7 +198,7 @@ impl Planner {
                 starts.push((index, self.plan(input.rel, conditions, goal)?));
             }
         }
-        starts.sort_by(|one, other| goal.rank_of(&one.1).compare(&goal.rank_of(&other.1)));
+        starts.sort_by(|left, right| goal.rank_of(&left.1).compare(&goal.rank_of(&right.1)));
         let mut plans = Vec::new();
         for (index, start) in starts.into_iter().take(STARTS_MAX) {
             if plans.is_empty() || self.may_compare() {
@@ -215,14 +222,16 @@ impl Planner {
         let mut conditions = group.conditions.clone();
         while !rest.is_empty() {
             if self.is_informed() && self.has(Rule::Equivalence) {
-                shorten_chains(&mut conditions, &joined, |one, other| group.are_apart(one, other));
+                shorten_chains(&mut conditions, &joined, |left, right| {
+                    group.are_apart(left, right)
+                });
             }
             let ready = rest.iter().map(|index| (*index, &group.inputs[*index]));
             let ready = ready.filter(|(_, input)| group.is_ready(input, &joined));
             let ready =
                 ready.map(|(index, input)| (index, group.due(&conditions, input, Some(&joined))));
             let (connected, apart): (Vec<_>, Vec<_>) = ready.partition(|(index, conditions)| {
-                conditions.iter().any(|of| of.uses_any(&joined))
+                conditions.iter().any(|condition| condition.uses_any(&joined))
                     || group.inputs[*index].outer.iter().any(|column| joined.contains(column))
             });
             let mut steps = Vec::new();
@@ -244,7 +253,7 @@ impl Planner {
             let (index, step) = cheapest(steps, rank)?;
             plan = step;
             joined.extend(&group.inputs[index].columns);
-            rest.retain(|other| *other != index);
+            rest.retain(|remaining| *remaining != index);
         }
         Ok(plan)
     }
@@ -275,6 +284,6 @@ fn demote(
 
 /// The first of the plans with the lowest rank.
 pub(super) fn cheapest<T>(plans: Vec<T>, rank: impl Fn(&T) -> super::estimate::Rank) -> Result<T> {
-    let best = plans.into_iter().min_by(|one, other| rank(one).compare(&rank(other)));
+    let best = plans.into_iter().min_by(|left, right| rank(left).compare(&rank(right)));
     best.ok_or_else(|| tables::Error::internal("the inputs of a join depend on each other"))
 }

@@ -41,24 +41,25 @@ impl Planner {
         &mut self,
         conditions: &[Condition],
         rows: f64,
-        is_own: &dyn Fn(Col) -> bool,
+        is_local: &dyn Fn(Col) -> bool,
     ) -> Result<Vec<Condition>> {
         let mut all = conditions.to_vec();
-        if !self.trusts() || !conditions.iter().any(|of| of.expr.has_subquery()) {
+        if !self.trusts() || !conditions.iter().any(|condition| condition.expr.has_subquery()) {
             return Ok(all);
         }
-        let rows = rows * self.kept(&without_subqueries(conditions), is_own)?;
+        let rows = rows * self.kept(&without_subqueries(conditions), is_local)?;
         for condition in &mut all {
-            let other = match self.as_lookup(condition)? {
+            let alternative = match self.as_lookup(condition)? {
                 None => self.as_set(condition),
                 lookup => lookup,
             };
-            let mut cost =
-                |of: &Condition| self.cost_of(&of.expr, rows).map(|of| of.total + of.shared);
-            if let Some(other) = other
-                && cost(&other)? < cost(condition)?
+            let mut cost = |form: &Condition| {
+                self.cost_of(&form.expr, rows).map(|estimate| estimate.total + estimate.shared)
+            };
+            if let Some(alternative) = alternative
+                && cost(&alternative)? < cost(condition)?
             {
-                *condition = other;
+                *condition = alternative;
             }
         }
         Ok(all)
@@ -70,12 +71,12 @@ impl Planner {
         &mut self,
         input: Estimate,
         conditions: &[Condition],
-        is_own: &dyn Fn(Col) -> bool,
+        is_local: &dyn Fn(Col) -> bool,
     ) -> Result<Estimate> {
-        let mut checked = Estimate { rows: input.rows * self.kept(conditions, is_own)?, ..input };
+        let mut checked = Estimate { rows: input.rows * self.kept(conditions, is_local)?, ..input };
         for condition in conditions {
             if condition.expr.has_subquery() && !condition.is_hint() {
-                let rows = input.rows * self.kept(&without_subqueries(conditions), is_own)?;
+                let rows = input.rows * self.kept(&without_subqueries(conditions), is_local)?;
                 checked = checked.with(self.cost_of(&condition.expr, rows)?);
             }
         }
@@ -116,7 +117,7 @@ impl Planner {
             return Some(Condition::new(found.negated()));
         }
         let kind = ExprKind::Coalesce(vec![found, Expr::literal(false, Type::Bool)]);
-        Some(Condition::new(Expr { kind, of: Type::Bool }.negated()))
+        Some(Condition::new(Expr { kind, data_type: Type::Bool }.negated()))
     }
 
     fn as_lookup(&mut self, condition: &Condition) -> Result<Option<Condition>> {
@@ -127,7 +128,7 @@ impl Planner {
         };
         let is_plain =
             condition.is_original() && !condition.is_volatile && subquery.outer.is_empty();
-        if !is_plain || !self.has(Rule::InAsLookup) || matches!(value.of, Type::Struct(_)) {
+        if !is_plain || !self.has(Rule::InAsLookup) || matches!(value.data_type, Type::Struct(_)) {
             return Ok(None);
         }
         let Some(column) = value.as_column() else { return Ok(None) };
@@ -144,11 +145,20 @@ impl Planner {
     }
 
     /// Returns `None` unless a key finds the rows that equal the value.
-    fn lookup(&mut self, value: &Expr, of: &Subquery, is_negated: bool) -> Result<Option<Expr>> {
-        let SubqueryKind::Array(column) = of.kind else { return Ok(None) };
-        let element = Expr::column(column, value.of.clone());
+    fn lookup(
+        &mut self,
+        value: &Expr,
+        subquery: &Subquery,
+        is_negated: bool,
+    ) -> Result<Option<Expr>> {
+        let SubqueryKind::Array(column) = subquery.kind else { return Ok(None) };
+        let element = Expr::column(column, value.data_type.clone());
         let exists = |conditions: Vec<Expr>| {
-            Expr::subquery(SubqueryKind::Exists, of.rel.clone().filter(conditions), Type::Bool)
+            Expr::subquery(
+                SubqueryKind::Exists,
+                subquery.rel.clone().filter(conditions),
+                Type::Bool,
+            )
         };
         let found = exists(vec![Expr::compare(Comparison::Equal, element.clone(), value.clone())]);
         let each = self.elements(&found)?;
@@ -171,11 +181,12 @@ impl Planner {
 /// slowly for NaN and for rows with NULL, so floats and rows are left out.
 fn set_of(exists: &Subquery) -> Option<Expr> {
     let Uncorrelated { outer, inner, rel, is_exact } = uncorrelated(exists)?;
-    let column = inner.as_column().filter(|of| rel.columns().contains(of))?;
-    let is_plain = is_exact && inner.of.has_order() && !inner.of.is_float();
+    let column = inner.as_column().filter(|column| rel.columns().contains(column))?;
+    let is_plain = is_exact && inner.data_type.has_order() && !inner.data_type.is_float();
     let is_plain = is_plain && rel.outer_columns().is_empty();
-    is_plain
-        .then(|| outer.is_in(Expr::subquery(SubqueryKind::Array(column), rel, inner.of.array())))
+    is_plain.then(|| {
+        outer.is_in(Expr::subquery(SubqueryKind::Array(column), rel, inner.data_type.array()))
+    })
 }
 
 /// The operand of `NOT` or the condition itself, and whether it had `NOT`.
@@ -187,5 +198,5 @@ fn without_not(condition: &Expr) -> (&Expr, bool) {
 }
 
 fn without_subqueries(conditions: &[Condition]) -> Vec<Condition> {
-    conditions.iter().filter(|of| !of.expr.has_subquery()).cloned().collect()
+    conditions.iter().filter(|condition| !condition.expr.has_subquery()).cloned().collect()
 }

@@ -91,9 +91,11 @@ impl Planner {
         on: &[Condition],
         rows: Option<f64>,
     ) -> Result<Arc<Node>> {
-        let used = on.iter().flat_map(|of| &*of.columns).chain(&right.outer);
-        let outer: BTreeSet<Col> = used.filter(|of| !right.columns.contains(of)).copied().collect();
-        let outer: Vec<Col> = outer.into_iter().filter(|of| self.needed.contains(of)).collect();
+        let used = on.iter().flat_map(|condition| &*condition.columns).chain(&right.outer);
+        let outer: BTreeSet<Col> =
+            used.filter(|column| !right.columns.contains(column)).copied().collect();
+        let outer: Vec<Col> =
+            outer.into_iter().filter(|column| self.needed.contains(column)).collect();
         let arguments = outer.iter().map(|column| super::compile::column(*column, &left.columns));
         let arguments = arguments.collect();
         let sorted = if left.sorted.is_single() {
@@ -155,11 +157,12 @@ impl Planner {
         on: &[Condition],
     ) -> Result<(Arc<Node>, Vec<Condition>)> {
         // A full join keeps the right rows that fail a condition (O4).
-        let is_own = |of: &Condition| {
-            kind != JoinKind::Full && !of.columns.iter().any(|used| left.columns.contains(used))
+        let is_right_only = |condition: &Condition| {
+            kind != JoinKind::Full
+                && !condition.columns.iter().any(|used| left.columns.contains(used))
         };
-        let (own, shared) = split(on, is_own);
-        Ok((self.plan(right.rel, own, Goal::ALL)?, shared))
+        let (pushed, shared) = split(on, is_right_only);
+        Ok((self.plan(right.rel, pushed, Goal::ALL)?, shared))
     }
 
     /// Joins the rows of `left` to a hash table of `input`.
@@ -183,11 +186,13 @@ impl Planner {
         }
         let mut estimate = left.estimate.hashing(input.estimate, !sides.0.is_empty());
         if self.is_informed() {
-            let values = |keys, of: &Node| self.known.distinct_of(keys).unwrap_or(of.estimate.rows);
+            let values =
+                |keys, side: &Node| self.known.distinct_of(keys).unwrap_or(side.estimate.rows);
             let values = values(&sides.0, &input).max(values(&sides.1, &left)).max(1.0);
             let pairs = left.estimate.rows * input.estimate.rows / values;
             let joined = left.estimate.joining(input.estimate, pairs);
-            estimate = self.checking(joined, &rest, &|of| is_left(of) || is_right(of))?;
+            estimate = self
+                .checking(joined, &rest, &|data_type| is_left(data_type) || is_right(data_type))?;
             if kind != JoinKind::Inner {
                 estimate.rows = estimate.rows.max(left.estimate.rows);
             }

@@ -118,7 +118,7 @@ impl Plan {
         let root = planner.plan(&tree.rel, Vec::new(), Goal::ALL)?;
         let readings = std::mem::take(&mut planner.readings);
         let readings = planner.compile_all(readings.values(), &[])?;
-        let output = |(column, of): (Col, Type)| Ok((root.slot(column)?, of));
+        let output = |(column, data_type): (Col, Type)| Ok((root.slot(column)?, data_type));
         let has_choice = planner.has_choice || !planner.subplans.is_empty();
         Ok(Plan {
             outputs: tree.outputs.iter().cloned().map(output).collect::<Result<_>>()?,
@@ -195,7 +195,9 @@ struct Planner {
 impl Planner {
     /// Plans the rows of `rel` that meet the conditions. The result may lack the goal's order.
     fn plan(&mut self, rel: &Rel, conditions: Vec<Condition>, goal: Goal<'_>) -> Result<Arc<Node>> {
-        self.count_steps(1 + conditions.iter().map(|of| of.size).sum::<usize>() / 64)?;
+        self.count_steps(
+            1 + conditions.iter().map(|condition| condition.size).sum::<usize>() / 64,
+        )?;
         if !conditions.is_empty() && !self.has(Rule::Pushdown) {
             let input = self.plan(rel, Vec::new(), goal)?;
             return self.filter(input, &conditions);
@@ -208,8 +210,8 @@ impl Planner {
             Rel::Filter { input, conditions: written } if written.is_empty() => {
                 self.fenced(input, &conditions, goal)
             }
-            Rel::Filter { input, conditions: own } => {
-                let mut all = self.derived(own)?;
+            Rel::Filter { input, conditions: written } => {
+                let mut all = self.derived(written)?;
                 all.extend(conditions);
                 self.plan(input, all, goal)
             }
@@ -271,12 +273,14 @@ impl Planner {
         self.nodes += 1;
         let id = self.nodes;
         let estimate = Estimate { is_trusted: self.trusts(), ..estimate };
-        Arc::new_cyclic(|own| {
-            let own = own.clone();
-            let mut node = Node { id, own, height: 0, operator, columns, sorted, estimate };
-            let below =
-                node.inputs().into_iter().chain(node.subplans().into_iter().map(|of| &*of.node));
-            node.height = 1 + below.map(|of| of.height).max().unwrap_or(0);
+        Arc::new_cyclic(|this| {
+            let this = this.clone();
+            let mut node = Node { id, this, height: 0, operator, columns, sorted, estimate };
+            let below = node
+                .inputs()
+                .into_iter()
+                .chain(node.subplans().into_iter().map(|subplan| &*subplan.node));
+            node.height = 1 + below.map(|child| child.height).max().unwrap_or(0);
             node
         })
     }
@@ -317,15 +321,16 @@ impl Planner {
     /// Checks conditions on the rows of a node.
     fn filter(&mut self, input: Arc<Node>, conditions: &[Condition]) -> Result<Arc<Node>> {
         if self.is_informed() {
-            let is_own = |column: Col| input.columns.contains(&column);
+            let is_local = |column: Col| input.columns.contains(&column);
             let conditions: Vec<_> =
-                conditions.iter().filter(|of| !of.is_hint()).cloned().collect();
-            let conditions = self.cheapest_forms(&conditions, input.estimate.rows, &is_own)?;
-            let estimate = self.checking(input.estimate, &conditions, &is_own)?;
+                conditions.iter().filter(|condition| !condition.is_hint()).cloned().collect();
+            let conditions = self.cheapest_forms(&conditions, input.estimate.rows, &is_local)?;
+            let estimate = self.checking(input.estimate, &conditions, &is_local)?;
             return self.filter_to(input, &conditions, estimate);
         }
-        let estimate =
-            input.estimate.filtered(conditions.iter().filter(|of| !of.is_hint()).count());
+        let estimate = input
+            .estimate
+            .filtered(conditions.iter().filter(|condition| !condition.is_hint()).count());
         self.filter_to(input, conditions, estimate)
     }
 
@@ -361,16 +366,18 @@ impl Planner {
         conditions: &[Condition],
         goal: Goal<'_>,
     ) -> Result<Arc<Node>> {
-        let added: Vec<_> = added.iter().filter(|(own, _)| self.needed.contains(own)).collect();
-        let own: BTreeSet<Col> = added.iter().map(|(column, _)| *column).collect();
-        let (below, above) = split_at_projection(conditions, |of| !of.uses_any(&own));
+        let added: Vec<_> =
+            added.iter().filter(|(column, _)| self.needed.contains(column)).collect();
+        let computed: BTreeSet<Col> = added.iter().map(|(column, _)| *column).collect();
+        let (below, above) =
+            split_at_projection(conditions, |condition| !condition.uses_any(&computed));
         let input = self.plan(input, below, goal)?;
         if added.is_empty() {
             return self.filter(input, &above);
         }
         let values = self.compile_all(added.iter().map(|(_, expr)| expr), &input.columns)?;
         let columns =
-            input.columns.iter().chain(added.iter().map(|(own, _)| own)).copied().collect();
+            input.columns.iter().chain(added.iter().map(|(column, _)| column)).copied().collect();
         let sorted = input.sorted.clone();
         let mut estimate = input.estimate;
         if self.is_informed() {
@@ -393,11 +400,13 @@ impl Planner {
         let is_bound = |part: &Expr| {
             matches!(part.kind, ExprKind::Subquery(_)) && part.uses(|used| columns.contains(&used))
         };
-        let (below, above) = split_at_projection(conditions, |of| !of.expr.any(&is_bound));
+        let (below, above) =
+            split_at_projection(conditions, |condition| !condition.expr.any(&is_bound));
         let mut planned = Vec::with_capacity(inputs.len());
-        for (input, own) in inputs {
-            let renamed = below.iter().map(|of| of.renamed(columns, own)).collect();
-            planned.push((self.plan(input, renamed, Goal::ALL)?, &own[..]));
+        for (input, counterparts) in inputs {
+            let renamed =
+                below.iter().map(|condition| condition.renamed(columns, counterparts)).collect();
+            planned.push((self.plan(input, renamed, Goal::ALL)?, &counterparts[..]));
         }
         let union = self.concatenate(columns, planned)?;
         self.filter(union, &above)
@@ -412,8 +421,9 @@ impl Planner {
         let kept: Vec<usize> =
             (0..columns.len()).filter(|index| self.needed.contains(&columns[*index])).collect();
         let estimate = Estimate::of_union(inputs.iter().map(|(input, _)| input.estimate));
-        let with_slots = |(input, own): (Arc<Node>, &[Col])| {
-            let slots = kept.iter().map(|index| input.slot(own[*index])).collect::<Result<_>>()?;
+        let with_slots = |(input, counterparts): (Arc<Node>, &[Col])| {
+            let slots =
+                kept.iter().map(|index| input.slot(counterparts[*index])).collect::<Result<_>>()?;
             Ok((input, slots))
         };
         let operator = Operator::Union(inputs.into_iter().map(with_slots).collect::<Result<_>>()?);

@@ -22,7 +22,7 @@ pub(crate) struct Node {
     /// Identifies the step in the figures of a run.
     pub id: usize,
     /// The node itself, for the tasks of a run.
-    pub own: Weak<Node>,
+    pub this: Weak<Node>,
     /// The number of steps on the longest way down from here, also through subqueries.
     pub height: usize,
     pub operator: Operator,
@@ -261,18 +261,18 @@ impl Sorted {
 
     /// The number of leading keys of `wanted` by which the rows are sorted.
     pub fn prefix_of(&self, wanted: &[SortKey]) -> usize {
-        let mut own = self.keys.iter().peekable();
+        let mut keys = self.keys.iter().peekable();
         for (index, key) in wanted.iter().enumerate() {
-            if self.is_unique && own.peek().is_none() {
+            if self.is_unique && keys.peek().is_none() {
                 break;
             }
-            let is_same = |own: &&SortKey| {
-                (own.column, own.is_descending) == (key.column, key.is_descending)
-                    && (*own == key
+            let is_same = |actual: &&SortKey| {
+                (actual.column, actual.is_descending) == (key.column, key.is_descending)
+                    && (*actual == key
                         || self.never_null.contains(&key.column)
                         || planted(Fault::Order))
             };
-            if !self.fixed.contains(&key.column) && own.next_if(is_same).is_none() {
+            if !self.fixed.contains(&key.column) && keys.next_if(is_same).is_none() {
                 return index;
             }
         }
@@ -282,7 +282,7 @@ impl Sorted {
 
 impl Node {
     pub fn slot(&self, column: Col) -> Result<usize> {
-        let slot = self.columns.iter().position(|own| *own == column);
+        let slot = self.columns.iter().position(|candidate| *candidate == column);
         slot.ok_or_else(|| Error::internal("a plan lacks a column that its consumer needs"))
     }
 
@@ -314,7 +314,9 @@ impl Node {
 
     fn codes(&self) -> Vec<&Code> {
         match &self.operator {
-            Operator::Scan(scan) => scan.accesses.iter().flat_map(|of| &of.values).collect(),
+            Operator::Scan(scan) => {
+                scan.accesses.iter().flat_map(|access| &access.values).collect()
+            }
             Operator::Values(rows) => rows.iter().flatten().collect(),
             Operator::Unnest(code) | Operator::Filter { condition: code, .. } => vec![code],
             Operator::Map { values, .. } => values.iter().collect(),
@@ -322,7 +324,9 @@ impl Node {
                 right.keys.iter().chain(&right.probes).chain(condition).collect()
             }
             Operator::Spool { table, .. } => table.keys.iter().chain(&table.probes).collect(),
-            Operator::Aggregate(of) => of.calls.iter().flat_map(|call| &call.arguments).collect(),
+            Operator::Aggregate(grouping) => {
+                grouping.calls.iter().flat_map(|call| &call.arguments).collect()
+            }
             Operator::Limit { offset, limit, .. } => offset.iter().chain(limit).collect(),
             Operator::Given
             | Operator::System { .. }
@@ -409,7 +413,7 @@ impl Scan {
 
     /// Whether the scan can meet a row twice: in several indexes, or under several terms.
     pub fn repeats_rows(&self) -> bool {
-        self.accesses.len() > 1 || self.accesses.iter().any(|of| of.is_search(&self.table))
+        self.accesses.len() > 1 || self.accesses.iter().any(|access| access.is_search(&self.table))
     }
 
     /// Whether the scan reads one whole key.
@@ -422,11 +426,11 @@ impl Code {
     pub fn operands(&self) -> &[Code] {
         match self {
             Code::Slot(..) | Code::Outer(_) | Code::Parameter(_) | Code::Literal(_) => &[],
-            Code::Once(_, one)
-            | Code::Try(one)
-            | Code::Early(one)
-            | Code::IsNull(one)
-            | Code::Not(one) => std::slice::from_ref(one),
+            Code::Once(_, operand)
+            | Code::Try(operand)
+            | Code::Early(operand)
+            | Code::IsNull(operand)
+            | Code::Not(operand) => std::slice::from_ref(operand),
             Code::Call(call) => &call.arguments,
             Code::Compare(_, pair) | Code::In(_, pair) | Code::Let(_, pair) => &pair[..],
             Code::And(all) | Code::All(all) | Code::Or(all) => all,

@@ -60,8 +60,8 @@ impl Planner {
         } else {
             input.sorted.clone()
         };
-        let offset = offset.map(|of| self.compile(of, &[])).transpose()?;
-        let limit = limit.map(|of| self.compile(of, &[])).transpose()?;
+        let offset = offset.map(|offset| self.compile(offset, &[])).transpose()?;
+        let limit = limit.map(|limit| self.compile(limit, &[])).transpose()?;
         Ok(self.node(Operator::Limit { input, offset, limit }, columns, sorted, estimate))
     }
 
@@ -74,13 +74,14 @@ impl Planner {
         limit: Option<&Expr>,
     ) -> Result<Arc<Node>> {
         let mut planned = Vec::with_capacity(inputs.len());
-        for (input, own) in inputs {
+        for (input, counterparts) in inputs {
             let renamed = |key: &SortKey| {
                 let index = columns.iter().position(|column| *column == key.column)?;
-                Some(SortKey { column: own[index], ..*key })
+                Some(SortKey { column: counterparts[index], ..*key })
             };
             let keys: Vec<SortKey> = keys.iter().filter_map(renamed).collect();
-            planned.push((self.first_rows(input, Vec::new(), &keys, None, limit)?, &own[..]));
+            planned
+                .push((self.first_rows(input, Vec::new(), &keys, None, limit)?, &counterparts[..]));
         }
         self.concatenate(columns, planned)
     }
@@ -108,11 +109,14 @@ impl Planner {
         conditions: &[Condition],
         goal: Goal<'_>,
     ) -> Result<Arc<Node>> {
-        let calls: Vec<_> = calls.iter().filter(|(own, _)| self.needed.contains(own)).collect();
-        let is_result = |column: &Col| calls.iter().any(|(own, _)| own == column);
+        let calls: Vec<_> =
+            calls.iter().filter(|(result, _)| self.needed.contains(result)).collect();
+        let is_result = |column: &Col| calls.iter().any(|(result, _)| result == column);
         // A group has one value for both zeros of a float, which a condition can tell apart (O3).
-        let (below, above) = split(conditions, |of| {
-            !keys.is_empty() && !of.columns.iter().any(is_result) && !tells_zeros_apart(&of.expr)
+        let (below, above) = split(conditions, |condition| {
+            !keys.is_empty()
+                && !condition.columns.iter().any(is_result)
+                && !tells_zeros_apart(&condition.expr)
         });
         let grouped = goal.order.iter().take_while(|key| keys.contains(&key.column));
         let mut order: Vec<SortKey> = grouped.copied().collect();
@@ -141,7 +145,7 @@ impl Planner {
         let leading = sorted.keys.iter().take_while(|key| keys.contains(&key.column)).count();
         sorted.keys.truncate(leading);
         let is_settled = |key: &Col| {
-            sorted.fixed.contains(key) || sorted.keys.iter().any(|own| own.column == *key)
+            sorted.fixed.contains(key) || sorted.keys.iter().any(|sort_key| sort_key.column == *key)
         };
         sorted.is_unique = keys.iter().all(is_settled);
         let estimate = input.estimate.held(leading == 0);
@@ -154,7 +158,7 @@ impl Planner {
             accumulations.push(Accumulation {
                 function: call.function,
                 arguments: self.compile_all(&call.arguments, &input.columns)?,
-                types: call.arguments.iter().map(|argument| argument.of.clone()).collect(),
+                types: call.arguments.iter().map(|argument| argument.data_type.clone()).collect(),
                 is_distinct: call.is_distinct,
                 skips_null: call.skips_null,
                 order: with_slots(&call.order, &input)?,
@@ -173,7 +177,7 @@ impl Planner {
             calls: accumulations,
             input,
         };
-        let columns = keys.iter().chain(calls.iter().map(|(own, _)| own)).copied().collect();
+        let columns = keys.iter().chain(calls.iter().map(|(result, _)| result)).copied().collect();
         Ok(self.node(Operator::Aggregate(grouping), columns, sorted, estimate))
     }
 
@@ -186,7 +190,7 @@ impl Planner {
     ) -> Result<Option<Arc<Node>>> {
         let extreme = |(_, call): &'_ &(Col, AggregateCall)| {
             let [argument] = &call.arguments[..] else { return None };
-            let is_float = argument.of.is_float() && !planted(Fault::Extremes);
+            let is_float = argument.data_type.is_float() && !planted(Fault::Extremes);
             let is_extreme = [&MIN, &MAX].contains(&call.function) && !is_float;
             let key = SortKey::new(argument.as_column()?, *call.function == MAX);
             (is_extreme && call.clause_columns().next().is_none()).then(|| (key, argument.clone()))
@@ -196,8 +200,8 @@ impl Planner {
         let Some(all) = calls.iter().map(extreme).collect::<Option<Vec<_>>>() else {
             return Ok(None);
         };
-        let own = input.columns();
-        is_usable &= all.iter().all(|(key, _)| own.contains(&key.column));
+        let local = input.columns();
+        is_usable &= all.iter().all(|(key, _)| local.contains(&key.column));
         if !is_usable || !self.may_compare() {
             return Ok(None);
         }
@@ -222,8 +226,8 @@ pub(super) fn one() -> Expr {
     Expr::literal(1, Type::Int64)
 }
 
-fn count(of: &Expr) -> f64 {
-    if let ExprKind::Literal(Datum::Int64(rows)) = of.kind { rows as f64 } else { PAGE_ROWS }
+fn count(expr: &Expr) -> f64 {
+    if let ExprKind::Literal(Datum::Int64(rows)) = expr.kind { rows as f64 } else { PAGE_ROWS }
 }
 
 fn with_slots(keys: &[SortKey], input: &Node) -> Result<Vec<(usize, SortKey)>> {
@@ -232,7 +236,7 @@ fn with_slots(keys: &[SortKey], input: &Node) -> Result<Vec<(usize, SortKey)>> {
 
 pub(super) fn tells_zeros_apart(condition: &Expr) -> bool {
     condition.any(&|part| match &part.kind {
-        ExprKind::Column(_) => part.of.is_float() || !part.of.has_order(),
+        ExprKind::Column(_) => part.data_type.is_float() || !part.data_type.has_order(),
         ExprKind::Subquery(subquery) => !subquery.outer.is_empty(),
         _ => false,
     })

@@ -40,7 +40,7 @@ fn of_rel(rel: &Rel, needed: &mut BTreeSet<Col>) {
         Rel::Union { columns, inputs } => {
             for (index, column) in columns.iter().enumerate() {
                 if needed.contains(column) {
-                    needed.extend(inputs.iter().map(|(_, own)| own[index]));
+                    needed.extend(inputs.iter().map(|(_, counterparts)| counterparts[index]));
                 }
             }
         }

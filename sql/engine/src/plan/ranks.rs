@@ -16,7 +16,7 @@ pub(super) fn shortened(input: &Rel, window: &Window, conditions: &[Condition]) 
     if call.function != WindowFunction::RowNumber || window.partition.is_empty() {
         return None;
     }
-    limited(input, window, conditions.iter().find_map(|of| bound(&of.expr, *number))?)
+    limited(input, window, conditions.iter().find_map(|condition| bound(&condition.expr, *number))?)
 }
 
 /// A number of rows beyond which the condition is never true.
@@ -30,7 +30,7 @@ fn bound(condition: &Expr, number: Col) -> Option<Expr> {
         }
         let zero = Expr::literal(0, Type::Int64);
         let is_positive = Expr::compare(Greater, most.clone(), zero.clone());
-        Expr { kind: ExprKind::Case(vec![is_positive, most.clone(), zero]), of: Type::Int64 }
+        Expr { kind: ExprKind::Case(vec![is_positive, most.clone(), zero]), data_type: Type::Int64 }
     })
 }
 
@@ -45,28 +45,35 @@ fn limited(rel: &Rel, window: &Window, limit: Expr) -> Option<Rel> {
         return None;
     }
     let is_ranked = |input: &&Rel| {
-        let own = input.columns();
-        matches!(input, Rel::Scan(_)) && window.order.iter().all(|key| own.contains(&key.column))
+        let columns = input.columns();
+        matches!(input, Rel::Scan(_))
+            && window.order.iter().all(|key| columns.contains(&key.column))
     };
     let ranked = inputs.remove(inputs.iter().position(is_ranked)?);
-    let own = ranked.columns();
-    if inputs.iter().any(|input| input.outer_columns().iter().any(|of| own.contains(of))) {
+    let ranked_columns = ranked.columns();
+    if inputs
+        .iter()
+        .any(|input| input.outer_columns().iter().any(|column| ranked_columns.contains(column)))
+    {
         return None;
     }
     let others = inputs.into_iter().cloned().reduce(Rel::cross_join)?;
     let (inside, outside): (Vec<_>, Vec<_>) =
-        conditions.into_iter().partition(|of| of.uses_any(&own));
+        conditions.into_iter().partition(|condition| condition.uses_any(&ranked_columns));
     // The partners of one row must all lie in one partition.
     let known = others.columns();
-    let fixes = |of: &Condition, key: Col| {
-        let sides = of.equality(|column| own.contains(&column), |column| known.contains(&column));
+    let fixes = |condition: &Condition, key: Col| {
+        let sides = condition
+            .equality(|column| ranked_columns.contains(&column), |column| known.contains(&column));
         sides.is_some_and(|(side, _)| side.as_column() == Some(key))
     };
-    let is_fixed = |key: &Col| known.contains(key) || inside.iter().any(|of| fixes(of, *key));
+    let is_fixed =
+        |key: &Col| known.contains(key) || inside.iter().any(|condition| fixes(condition, *key));
     if !window.partition.iter().all(is_fixed) && !planted(Fault::Ranks) {
         return None;
     }
-    let exprs = |all: &[Condition]| all.iter().map(|of| Expr::clone(&of.expr)).collect();
+    let exprs =
+        |all: &[Condition]| all.iter().map(|condition| Expr::clone(&condition.expr)).collect();
     let input = Box::new(ranked.clone().filter(exprs(&inside)));
     let first = Rel::Order { input, keys: window.order.clone(), offset: None, limit: Some(limit) };
     Some(others.cross_join(first).filter(exprs(&outside)))
@@ -74,11 +81,11 @@ fn limited(rel: &Rel, window: &Window, limit: Expr) -> Option<Rel> {
 
 /// Collects the inputs and the conditions of inner joins, in their written order.
 fn flatten<'r>(rel: &'r Rel, inputs: &mut Vec<&'r Rel>, conditions: &mut Vec<Condition>) {
-    let own = match rel {
+    let written = match rel {
         // A filter without conditions is the fence of a view.
-        Rel::Filter { input, conditions: own } if !own.is_empty() => {
+        Rel::Filter { input, conditions: written } if !written.is_empty() => {
             flatten(input, inputs, conditions);
-            own
+            written
         }
         Rel::Join(join) if join.kind == JoinKind::Inner && join.hints == JoinHints::default() => {
             flatten(&join.left, inputs, conditions);
@@ -87,5 +94,5 @@ fn flatten<'r>(rel: &'r Rel, inputs: &mut Vec<&'r Rel>, conditions: &mut Vec<Con
         }
         _ => return inputs.push(rel),
     };
-    conditions.extend(own.iter().cloned().map(Condition::new));
+    conditions.extend(written.iter().cloned().map(Condition::new));
 }

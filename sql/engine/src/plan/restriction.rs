@@ -80,7 +80,7 @@ impl Narrowing {
     pub fn and(self, other: Narrowing) -> Narrowing {
         use Narrowing::{Bounds, Values};
         match (self, other) {
-            (Values(one), Values(other)) => Values(one.min(other)),
+            (Values(left), Values(right)) => Values(left.min(right)),
             (Values(count), _) | (_, Values(count)) => Values(count),
             (Bounds(a, b), Bounds(c, d)) => Bounds(a || c, b || d),
         }
@@ -89,7 +89,7 @@ impl Narrowing {
     fn or(self, other: Narrowing) -> Narrowing {
         use Narrowing::{Bounds, Values};
         match (self, other) {
-            (Values(one), Values(other)) => Values(one + other),
+            (Values(left), Values(right)) => Values(left + right),
             (Values(_), bounds) | (bounds, Values(_)) => bounds,
             (Bounds(a, b), Bounds(c, d)) => Bounds(a && c, b && d),
         }
@@ -98,17 +98,20 @@ impl Narrowing {
 
 impl Restriction {
     /// `lengths` has the expected number of elements for each value that is an array.
-    pub(super) fn narrowing(&self, of: usize, lengths: &[f64]) -> Narrowing {
+    pub(super) fn narrowing(&self, key_part: usize, lengths: &[f64]) -> Narrowing {
         use Restriction as R;
         let each = |all: &[Restriction], join: fn(Narrowing, Narrowing) -> Narrowing| {
-            all.iter().map(|own| own.narrowing(of, lengths)).reduce(join).unwrap_or(Narrowing::FREE)
+            all.iter()
+                .map(|child| child.narrowing(key_part, lengths))
+                .reduce(join)
+                .unwrap_or(Narrowing::FREE)
         };
         match self {
             R::And(all) => each(all, Narrowing::and),
             R::Or(all) => each(all, Narrowing::or),
             R::If { .. } => Narrowing::Values(0.0),
             R::Compare { part, comparison, .. } | R::Field { part, comparison, .. }
-                if *part == of =>
+                if *part == key_part =>
             {
                 match comparison {
                     Comparison::Equal => Narrowing::Values(1.0),
@@ -116,12 +119,14 @@ impl Restriction {
                     _ => Narrowing::Bounds(true, false),
                 }
             }
-            R::Same { part, .. } | R::IsNull { part } if *part == of => Narrowing::Values(1.0),
-            R::In { part, value } if *part == of => Narrowing::Values(lengths[*value]),
-            R::RowIn { parts, value } if parts.contains(&Some(of)) => {
+            R::Same { part, .. } | R::IsNull { part } if *part == key_part => {
+                Narrowing::Values(1.0)
+            }
+            R::In { part, value } if *part == key_part => Narrowing::Values(lengths[*value]),
+            R::RowIn { parts, value } if parts.contains(&Some(key_part)) => {
                 Narrowing::Values(lengths[*value])
             }
-            R::Prefix { part, .. } if *part == of => Narrowing::Bounds(true, true),
+            R::Prefix { part, .. } if *part == key_part => Narrowing::Bounds(true, true),
             _ => Narrowing::FREE,
         }
     }
@@ -147,7 +152,9 @@ impl Restriction {
     pub(super) fn values_before(&self, end: usize, values: &mut Vec<usize>) {
         use Restriction as R;
         match self {
-            R::And(all) | R::Or(all) => all.iter().for_each(|of| of.values_before(end, values)),
+            R::And(all) | R::Or(all) => {
+                all.iter().for_each(|child| child.values_before(end, values))
+            }
             R::Compare { value, .. }
             | R::Same { value, .. }
             | R::In { value, .. }
@@ -161,14 +168,15 @@ impl Restriction {
     /// The leading parts come first, because a run drops what makes too many combinations.
     pub(super) fn and(all: impl IntoIterator<Item = Restriction>) -> Restriction {
         let mut all: Vec<Restriction> =
-            all.into_iter().filter(|of| *of != Restriction::None).collect();
+            all.into_iter().filter(|restriction| *restriction != Restriction::None).collect();
         all.sort_by_cached_key(Restriction::first_part);
         if all.len() > 1 { Restriction::And(all) } else { all.pop().unwrap_or(Restriction::None) }
     }
 
     pub(super) fn or(all: impl IntoIterator<Item = Restriction>) -> Restriction {
         let all: Vec<Restriction> = all.into_iter().collect();
-        let has_key = all.is_empty() || all.iter().any(|of| !matches!(of, Restriction::If { .. }));
+        let has_key =
+            all.is_empty() || all.iter().any(|branch| !matches!(branch, Restriction::If { .. }));
         if all.contains(&Restriction::None) || !has_key {
             Restriction::None
         } else {
@@ -187,7 +195,8 @@ pub(super) struct Restrictor<'e> {
 
 impl<'e> Restrictor<'e> {
     pub fn new(scan: &Scan, path: &Path) -> Restrictor<'e> {
-        let parts = scan.columns.iter().map(|of| (of.column, path.places()[of.position]));
+        let parts =
+            scan.columns.iter().map(|scanned| (scanned.column, path.places()[scanned.position]));
         Restrictor { parts: parts.collect(), values: Vec::new() }
     }
 
@@ -201,7 +210,7 @@ impl<'e> Restrictor<'e> {
     }
 
     fn branch(&mut self, branch: &'e Expr) -> Restriction {
-        let is_switch = branch.any(&|of| matches!(of.kind, ExprKind::Parameter(_)))
+        let is_switch = branch.any(&|expr| matches!(expr.kind, ExprKind::Parameter(_)))
             && !branch.uses(|_| true)
             && !branch.has_subquery();
         match is_switch.then(|| self.value(branch)).flatten() {
@@ -212,8 +221,10 @@ impl<'e> Restrictor<'e> {
 
     fn find(&mut self, condition: &'e Expr) -> Option<Restriction> {
         Some(match &condition.kind {
-            ExprKind::And(all) => Restriction::and(all.iter().map(|of| self.restriction(of))),
-            ExprKind::Or(all) => Restriction::or(all.iter().map(|of| self.branch(of))),
+            ExprKind::And(all) => {
+                Restriction::and(all.iter().map(|conjunct| self.restriction(conjunct)))
+            }
+            ExprKind::Or(all) => Restriction::or(all.iter().map(|branch| self.branch(branch))),
             ExprKind::Compare(Comparison::NotEqual, _) => return None,
             ExprKind::Compare(comparison, sides) => self
                 .compare(&sides[0], *comparison, &sides[1])
@@ -228,24 +239,30 @@ impl<'e> Restrictor<'e> {
                     Restriction::In { part: self.widened(&pair[0])?, value: self.value(&pair[1])? }
                 }
             },
-            ExprKind::IsNull(of) => Restriction::IsNull { part: self.part(of)? },
+            ExprKind::IsNull(operand) => Restriction::IsNull { part: self.part(operand)? },
             ExprKind::Column(_) => self.is(condition, true)?,
             ExprKind::Not(inner) => match &inner.kind {
-                ExprKind::IsNull(of) => Restriction::IsNotNull { part: self.part(of)? },
+                ExprKind::IsNull(operand) => Restriction::IsNotNull { part: self.part(operand)? },
                 _ => self.is(inner, false)?,
             },
-            ExprKind::Call(function, of) if **function == IS_NOT_DISTINCT => {
-                let (key, other) = if self.part(&of[0]).is_some() { (0, 1) } else { (1, 0) };
-                Restriction::Same { part: self.part(&of[key])?, value: self.value(&of[other])? }
+            ExprKind::Call(function, arguments) if **function == IS_NOT_DISTINCT => {
+                let (key, operand) =
+                    if self.part(&arguments[0]).is_some() { (0, 1) } else { (1, 0) };
+                Restriction::Same {
+                    part: self.part(&arguments[key])?,
+                    value: self.value(&arguments[operand])?,
+                }
             }
-            ExprKind::Call(function, of) if **function == STARTS_WITH || **function == LIKE => {
+            ExprKind::Call(function, arguments)
+                if **function == STARTS_WITH || **function == LIKE =>
+            {
                 let is_pattern = **function == LIKE;
-                if is_pattern && begins_with_wildcard(&of[1]) {
+                if is_pattern && begins_with_wildcard(&arguments[1]) {
                     return None;
                 }
                 Restriction::Prefix {
-                    part: self.part(&of[0])?,
-                    value: self.value(&of[1])?,
+                    part: self.part(&arguments[0])?,
+                    value: self.value(&arguments[1])?,
                     is_pattern,
                 }
             }
@@ -257,8 +274,8 @@ impl<'e> Restrictor<'e> {
     fn is(&mut self, column: &Expr, value: bool) -> Option<Restriction> {
         use scalar::Datum::Bool;
         static VALUES: [Expr; 2] = [
-            Expr { kind: ExprKind::Literal(Bool(false)), of: Type::Bool },
-            Expr { kind: ExprKind::Literal(Bool(true)), of: Type::Bool },
+            Expr { kind: ExprKind::Literal(Bool(false)), data_type: Type::Bool },
+            Expr { kind: ExprKind::Literal(Bool(true)), data_type: Type::Bool },
         ];
         let part = self.part(column)?;
         Some(Restriction::Same { part, value: self.value(&VALUES[usize::from(value)])? })
@@ -268,13 +285,13 @@ impl<'e> Restrictor<'e> {
         &mut self,
         key: &Expr,
         comparison: Comparison,
-        other: &'e Expr,
+        operand: &'e Expr,
     ) -> Option<Restriction> {
         let Some(fields) = fields(key) else {
             let part = self.widened(key)?;
-            return Some(Restriction::Compare { part, comparison, value: self.value(other)? });
+            return Some(Restriction::Compare { part, comparison, value: self.value(operand)? });
         };
-        let value = self.value(other)?;
+        let value = self.value(operand)?;
         let field = |field: usize, comparison: Comparison| match self.widened(&fields[field]) {
             Some(part) => Restriction::Field { part, comparison, value, field },
             None => Restriction::None,
@@ -300,15 +317,15 @@ impl<'e> Restrictor<'e> {
 
     /// Like [`part`](Self::part), but sees through a conversion that keeps the order.
     fn widened(&self, expr: &Expr) -> Option<usize> {
-        let ExprKind::Call(function, of) = &expr.kind else { return self.part(expr) };
+        let ExprKind::Call(function, arguments) = &expr.kind else { return self.part(expr) };
         let keeps_order = **function == CAST
             && matches!(
-                (&of[0].of, &expr.of),
+                (&arguments[0].data_type, &expr.data_type),
                 (Type::Int64 | Type::Numeric | Type::Float32, Type::Float64)
                     | (Type::Int64, Type::Numeric)
                     | (Type::Date, Type::Timestamp)
             );
-        if keeps_order { self.part(&of[0]) } else { None }
+        if keeps_order { self.part(&arguments[0]) } else { None }
     }
 
     /// Whether an expression can be computed before the scan starts.

@@ -24,12 +24,16 @@ impl Planner {
             Rel::Window { window, .. } => &window.partition,
             _ => return false,
         };
-        let own = rel.columns();
-        let is_correlated = |of: &&Condition| {
-            of.uses_any(&own) && of.columns.iter().any(|column| !own.contains(column))
+        let local = rel.columns();
+        let is_correlated = |condition: &&Condition| {
+            condition.uses_any(&local)
+                && condition.columns.iter().any(|column| !local.contains(column))
         };
-        let stays = |of: &Condition| {
-            of.columns.iter().any(|column| own.contains(column) && !passing.contains(column))
+        let stays = |condition: &Condition| {
+            condition
+                .columns
+                .iter()
+                .any(|column| local.contains(column) && !passing.contains(column))
         };
         let mut correlated = conditions.iter().filter(is_correlated).peekable();
         let mut is_useful = correlated.peek().is_some() && correlated.all(stays);
@@ -38,15 +42,18 @@ impl Planner {
     }
 
     pub(super) fn spool(&mut self, rel: &Rel, conditions: &[Condition]) -> Result<Arc<Node>> {
-        let own = rel.columns();
-        let is_own = |column: Col| own.contains(&column);
-        let is_shared = |of: &Condition| of.columns.iter().all(|column| is_own(*column));
+        let local = rel.columns();
+        let is_local = |column: Col| local.contains(&column);
+        let is_shared =
+            |condition: &Condition| condition.columns.iter().all(|column| is_local(*column));
         let (shared, each) = split(conditions, is_shared);
         let was_repeated = std::mem::replace(&mut self.is_repeated, false);
         let input = self.plan(rel, shared, Goal::ALL);
         self.is_repeated = was_repeated;
         let input = input?;
-        let equalities = each.iter().filter_map(|of| of.equality(is_own, |column| !is_own(column)));
+        let equalities = each
+            .iter()
+            .filter_map(|condition| condition.equality(is_local, |column| !is_local(column)));
         let (keys, probes): (Vec<&Expr>, Vec<&Expr>) = equalities.unzip();
         let columns = input.columns.clone();
         let mut estimate = Estimate::in_memory(input.estimate.rows.sqrt()).after(input.estimate);

@@ -64,18 +64,18 @@ impl Knowledge {
     /// Records where the columns of a scan come from.
     pub fn add_scan(&mut self, scan: &Scan) {
         let Some(sample) = self.sample(scan).cloned() else { return };
-        for own in &scan.columns {
+        for scanned in &scan.columns {
             let scan = scan.columns[0].column;
             self.origins.insert(
-                own.column,
-                Origin { scan, sample: sample.clone(), position: own.position },
+                scanned.column,
+                Origin { scan, sample: sample.clone(), position: scanned.position },
             );
         }
     }
 
     /// Records that a column is computed. A copy keeps its origin.
     pub fn add_computed(&mut self, column: Col, value: &Expr) {
-        if let Some(origin) = value.as_column().and_then(|of| self.origins.get(&of)) {
+        if let Some(origin) = value.as_column().and_then(|source| self.origins.get(&source)) {
             self.origins.insert(column, origin.clone());
         }
     }
@@ -93,13 +93,16 @@ impl Knowledge {
 
     /// Like [`distinct`](Self::distinct), for expressions that may be anything.
     pub fn distinct_of(&self, exprs: &[&Expr]) -> Option<f64> {
-        self.distinct(exprs.iter().map(|of| of.as_column()).collect::<Option<Vec<Col>>>()?)
+        self.distinct(exprs.iter().map(|expr| expr.as_column()).collect::<Option<Vec<Col>>>()?)
     }
 
     /// The number of sampled rows that meet all conditions, and that of all sampled rows. Returns
     /// `None` unless the conditions can be evaluated on the sample of one scan.
     pub fn matching(&mut self, conditions: &[&Expr]) -> Option<(f64, f64)> {
-        let each = conditions.iter().map(|of| self.matches(of)).collect::<Option<Vec<_>>>()?;
+        let each = conditions
+            .iter()
+            .map(|condition| self.matches(condition))
+            .collect::<Option<Vec<_>>>()?;
         let rows = each.first()?.len();
         let meets = |row: &usize| each.iter().all(|matches| matches.get(*row) == Some(&true));
         Some(((0..rows).filter(meets).count() as f64, rows as f64))
@@ -108,18 +111,20 @@ impl Knowledge {
     /// The scan whose columns are the only ones in a condition.
     fn scan_of(&self, condition: &Expr) -> Option<Col> {
         let mut scans = BTreeSet::new();
-        condition.each_column(&mut |of| _ = scans.insert(self.origins.get(&of).map(|of| of.scan)));
+        condition.each_column(&mut |column| {
+            _ = scans.insert(self.origins.get(&column).map(|origin| origin.scan))
+        });
         scans.pop_first().flatten().filter(|_| scans.is_empty())
     }
 
     fn matches(&mut self, condition: &Expr) -> Option<Matches> {
         let is_literal = !condition
-            .any(&|of| matches!(of.kind, ExprKind::Parameter(_) | ExprKind::Subquery(_)))
+            .any(&|expr| matches!(expr.kind, ExprKind::Parameter(_) | ExprKind::Subquery(_)))
             && condition.volatility() == Volatility::Immutable
             && !condition.can_fail()
             && condition.size() <= CONDITION_SIZE_MAX;
         self.scan_of(condition).filter(|_| is_literal)?;
-        if let Some((_, known)) = self.evaluated.iter().find(|(own, _)| own == condition) {
+        if let Some((_, known)) = self.evaluated.iter().find(|(expr, _)| expr == condition) {
             return known.clone();
         }
         (self.evaluated.len() < EVALUATIONS_MAX).then_some(())?;
@@ -131,9 +136,11 @@ impl Knowledge {
     fn evaluate(&self, condition: &Expr) -> Result<Matches> {
         let mut columns = BTreeSet::new();
         condition.each_column(&mut |column| _ = columns.insert(column));
-        let origins: Vec<&Origin> = columns.iter().filter_map(|of| self.origins.get(of)).collect();
+        let origins: Vec<&Origin> =
+            columns.iter().filter_map(|column| self.origins.get(column)).collect();
         let sampled = origins.iter().take(1).flat_map(|origin| origin.sample.sampled());
-        let given = sampled.map(|row| origins.iter().map(|of| row[of.position].clone()).collect());
+        let given =
+            sampled.map(|row| origins.iter().map(|origin| row[origin.position].clone()).collect());
         let result = Col(u32::MAX);
         let rel = Rel::Given { columns: columns.into_iter().collect() };
         let rel = rel.map(vec![(result, condition.clone())]);
@@ -155,20 +162,20 @@ impl Planner {
         self.is_informed() && self.known.statistics.are_trusted
     }
 
-    /// The share of rows that meet the conditions. The rows have the columns of `is_own`.
+    /// The share of rows that meet the conditions. The rows have the columns of `is_local`.
     pub(super) fn kept(
         &mut self,
         conditions: &[Condition],
-        is_own: &dyn Fn(Col) -> bool,
+        is_local: &dyn Fn(Col) -> bool,
     ) -> Result<f64> {
         let mut share = 1.0;
         let mut literal: BTreeMap<Col, Vec<&Expr>> = BTreeMap::new();
         let mut fixed = Vec::new();
-        for condition in conditions.iter().filter(|of| of.expr.uses(is_own)) {
+        for condition in conditions.iter().filter(|condition| condition.expr.uses(is_local)) {
             let expr = &*condition.expr;
             let matching = self.known.matching(&[expr]);
-            let column =
-                fixed_column(expr, is_own).filter(|of| self.known.origins.contains_key(of));
+            let column = fixed_column(expr, is_local)
+                .filter(|column| self.known.origins.contains_key(column));
             match (matching, column, self.known.scan_of(expr)) {
                 // A sample says little about a rare value.
                 (None | Some((..=1.0, _)), Some(column), _) => fixed.push(column),
@@ -180,7 +187,8 @@ impl Planner {
             let mut share_of = |all: &[&Expr]| {
                 self.known.matching(all).map_or(KEPT, |(count, rows)| count.max(0.5) / rows)
             };
-            let independent: f64 = conditions.iter().map(|of| share_of(&[of])).product();
+            let independent: f64 =
+                conditions.iter().map(|condition| share_of(&[condition])).product();
             let together = share_of(conditions);
             let is_rare = self.known.matching(conditions).is_some_and(|(count, _)| count == 0.0);
             share *= if is_rare { together.min(independent) } else { together };
@@ -190,7 +198,8 @@ impl Planner {
 
     /// The share of rows that meet a condition that no sample can answer.
     fn kept_by(&mut self, condition: &Condition) -> Result<f64> {
-        let is_computed = !condition.columns.iter().any(|of| self.known.origins.contains_key(of));
+        let is_computed =
+            !condition.columns.iter().any(|column| self.known.origins.contains_key(column));
         // A condition that cannot move has counted already, as a copy.
         let is_first = condition.may_move();
         Ok(match &condition.expr.kind {
@@ -208,8 +217,8 @@ impl Planner {
 }
 
 /// The column of the rows that a condition sets equal to a value from elsewhere.
-fn fixed_column(condition: &Expr, is_own: &dyn Fn(Col) -> bool) -> Option<Col> {
+fn fixed_column(condition: &Expr, is_local: &dyn Fn(Col) -> bool) -> Option<Col> {
     let ExprKind::Compare(Comparison::Equal, sides) = &condition.kind else { return None };
     let pairs = [(&sides[0], &sides[1]), (&sides[1], &sides[0])];
-    pairs.into_iter().find_map(|(own, other)| own.as_column().filter(|_| !other.uses(is_own)))
+    pairs.into_iter().find_map(|(key, value)| key.as_column().filter(|_| !value.uses(is_local)))
 }

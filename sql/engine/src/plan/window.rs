@@ -19,16 +19,17 @@ impl Planner {
         goal: Goal<'_>,
     ) -> Result<Arc<Node>> {
         let mut window = window.clone();
-        window.calls.retain(|(own, _)| self.needed.contains(own));
+        window.calls.retain(|(result, _)| self.needed.contains(result));
         if window.calls.is_empty() {
             return self.plan(input, conditions.to_vec(), goal);
         }
         // Only a condition that removes whole partitions may pass (O3).
         let mut varying: BTreeSet<_> = input.columns();
         varying.retain(|column| !window.partition.contains(column));
-        varying.extend(window.calls.iter().map(|(own, _)| *own));
-        let (below, above) =
-            split(conditions, |of| !of.uses_any(&varying) && !tells_zeros_apart(&of.expr));
+        varying.extend(window.calls.iter().map(|(result, _)| *result));
+        let (below, above) = split(conditions, |condition| {
+            !condition.uses_any(&varying) && !tells_zeros_apart(&condition.expr)
+        });
         let order = window.sort_keys();
         let goal = Goal { order: &order, limit: None };
         let mut rows = self.plan(input, below.clone(), goal)?;
@@ -40,8 +41,8 @@ impl Planner {
             rows = if goal.rank_of(&fewer) < goal.rank_of(&rows) { fewer } else { rows };
         }
         let input = self.sort(rows, &order)?;
-        let own = window.calls.iter().map(|(own, _)| own);
-        let columns = input.columns.iter().chain(own).copied().collect();
+        let results = window.calls.iter().map(|(result, _)| result);
+        let columns = input.columns.iter().chain(results).copied().collect();
         let sorted = input.sorted.clone();
         let estimate = input.estimate.held(window.partition.is_empty());
         let computed = self.node(Operator::Window { input, window }, columns, sorted, estimate);

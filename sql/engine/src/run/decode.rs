@@ -24,11 +24,11 @@ impl<'s> Decoder<'s> {
     pub fn new(scan: &'s Scan, path: &'s Path, sees_own_writes: bool) -> Decoder<'s> {
         let mut in_key = Vec::new();
         let mut missing = Vec::new();
-        for (slot, own) in scan.columns.iter().enumerate() {
-            if let Some(part) = path.places()[own.position] {
-                in_key.push((slot, part, &scan.table.columns()[own.position].data_type));
-            } else if !path.missing(own.position).is_null() {
-                missing.push((slot, path.missing(own.position).into()));
+        for (slot, scanned) in scan.columns.iter().enumerate() {
+            if let Some(part) = path.places()[scanned.position] {
+                in_key.push((slot, part, &scan.table.columns()[scanned.position].data_type));
+            } else if !path.missing(scanned.position).is_null() {
+                missing.push((slot, path.missing(scanned.position).into()));
             }
         }
         Decoder { scan, in_key, missing, sees_own_writes }
@@ -37,14 +37,15 @@ impl<'s> Decoder<'s> {
     /// Appends a row. Its key must belong to the path, and `parts` are the parts of that key.
     pub fn push(&self, parts: &[&[u8]], value: &[u8], batch: &mut Batch) -> Result<()> {
         let row = batch.push_nulls();
-        for (slot, part, of) in &self.in_key {
-            row[*slot] = key_part(parts[*part], of)?;
+        for (slot, part, data_type) in &self.in_key {
+            row[*slot] = key_part(parts[*part], data_type)?;
         }
         for (slot, value) in &self.missing {
             row[*slot] = value.clone();
         }
         self.unpack(value, row)?;
-        let mut read = self.scan.columns.iter().zip(&*row).filter(|(own, _)| !own.is_carried);
+        let mut read =
+            self.scan.columns.iter().zip(&*row).filter(|(scanned, _)| !scanned.is_carried);
         if self.sees_own_writes && read.any(|(_, value)| *value == Datum::PENDING_COMMIT_TIMESTAMP)
         {
             let message =
@@ -64,10 +65,10 @@ impl<'s> Decoder<'s> {
         {
             let mut start = cells.clone();
             let cell = cells.read_value()?;
-            while let [(own, slot), later @ ..] = expected
-                && *own <= id
+            while let [(expected_id, slot), later @ ..] = expected
+                && *expected_id <= id
             {
-                if *own == id {
+                if *expected_id == id {
                     match cell {
                         Cell::Timestamp(micros) => {
                             row[*slot] = Timestamp { micros, nanos: start.peek_nanos() }.into()
@@ -94,16 +95,21 @@ fn put<'c>(slot: &mut Datum, cell: Cell<'_>, column: impl Fn() -> &'c Column) {
         Cell::Numeric(units) => *slot = Datum::Numeric(units),
         Cell::Date(days) => *slot = Datum::Date(days),
         Cell::String(text) if matches!(column().data_type, Type::String(_)) => *slot = text.into(),
-        other => *slot = normal(other.into(), column()),
+        cell => *slot = normal(cell.into(), column()),
     }
 }
 
-fn key_part(part: &[u8], of: &Type) -> Result<Datum> {
-    if let (Type::String(_), Some(Ok(text))) = (of, plain_bytes(part).map(str::from_utf8)) {
+fn key_part(part: &[u8], data_type: &Type) -> Result<Datum> {
+    if let (Type::String(_), Some(Ok(text))) = (data_type, plain_bytes(part).map(str::from_utf8)) {
         return Ok(text.into());
     }
-    let value = decode_part_as(part, of).ok_or_else(|| Error::internal("a key is damaged"))?;
-    Ok(if let Value::Int64(int) = value { int.into() } else { Datum::from(&value.recoded(of)) })
+    let value =
+        decode_part_as(part, data_type).ok_or_else(|| Error::internal("a key is damaged"))?;
+    Ok(if let Value::Int64(int) = value {
+        int.into()
+    } else {
+        Datum::from(&value.recoded(data_type))
+    })
 }
 
 /// A value may have been stored before its column changed between STRING and BYTES.

@@ -164,7 +164,9 @@ impl Run {
     ) -> Option<&'k Datum> {
         match code {
             Code::Slot(slot, _) => Some(&row[*slot]),
-            Code::Outer(column) => outer.iter().find(|(own, _)| own == column).map(|(_, of)| of),
+            Code::Outer(column) => {
+                outer.iter().find(|(known, _)| known == column).map(|(_, value)| value)
+            }
             Code::Parameter(index) => Some(&self.inputs.parameters[*index]),
             Code::Literal(value) => Some(value),
             Code::Once(cell, _) => self.cells[*cell].value.get(),
@@ -373,7 +375,7 @@ impl<'e, 'c, 'r> Evaluator<'e, 'c, 'r> {
     }
 
     fn outer(&self, column: Col) -> Result<Datum> {
-        let found = self.locals.iter().rev().chain(self.outer).find(|(own, _)| *own == column);
+        let found = self.locals.iter().rev().chain(self.outer).find(|(known, _)| *known == column);
         let missing = || Error::internal("an outer column has no value");
         found.map(|(_, value)| value.clone()).ok_or_else(missing)
     }
@@ -544,7 +546,9 @@ fn write_identity(key: &mut Vec<u8>, value: &Datum) {
         match value {
             Datum::Float32(float) => key.push(float.is_sign_negative().into()),
             Datum::Float64(float) => key.push(float.is_sign_negative().into()),
-            Datum::Interval(of) => key.extend([of.months, of.days].map(i32::to_be_bytes).concat()),
+            Datum::Interval(interval) => {
+                key.extend([interval.months, interval.days].map(i32::to_be_bytes).concat())
+            }
             Datum::Array(parts) | Datum::Struct(parts) => open.extend(parts.iter()),
             _ => {}
         }

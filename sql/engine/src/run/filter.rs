@@ -30,7 +30,7 @@ fn test(comparison: Comparison, value: &Datum) -> Option<Test> {
     if comparison == Comparison::Equal {
         let values = match value {
             Datum::Array(elements) => elements,
-            one => std::slice::from_ref(one),
+            single => std::slice::from_ref(single),
         };
         return texts(values).or_else(|| hull(values));
     }

@@ -46,31 +46,33 @@ impl Run {
     pub(super) fn group<'r>(
         &'r self,
         node: &'r Node,
-        of: &'r Grouping,
+        grouping: &'r Grouping,
         outer: &'r Outer,
         start: Start,
     ) -> Batches<'r> {
-        let demand =
-            start.demand.filter(|_| !of.presorted.is_empty()).map(|rows| rows.saturating_add(1));
+        let demand = start
+            .demand
+            .filter(|_| !grouping.presorted.is_empty())
+            .map(|rows| rows.saturating_add(1));
         let start = Start { demand, ..start };
-        let mut input = match self.divisible(&of.input, outer, &start) {
-            Some(source) if of.calls.iter().all(Accumulation::merges_exactly) => {
+        let mut input = match self.divisible(&grouping.input, outer, &start) {
+            Some(source) if grouping.calls.iter().all(Accumulation::merges_exactly) => {
                 Input::Parts(self.in_parts(node, source, Run::partial_groups))
             }
-            _ => Input::Rows(self.open(&of.input, outer, start)),
+            _ => Input::Rows(self.open(&grouping.input, outer, start)),
         };
         Box::pin(try_stream! {
-            let mut groups = Groups::new(self, of);
+            let mut groups = Groups::new(self, grouping);
             let mut memory = self.reservation();
             let mut is_done = false;
             while !is_done {
                 let before = groups.bytes;
-                is_done = !self.take_in(&mut groups, of, &mut input, outer, &mut memory).await?;
+                is_done = !self.take_in(&mut groups, grouping, &mut input, outer, &mut memory).await?;
                 if is_done {
                     groups.complete = groups.index.len();
                 }
                 if groups.complete > 0 {
-                    for await batch in self.finish(&mut groups, of) {
+                    for await batch in self.finish(&mut groups, grouping) {
                         yield batch?;
                     }
                     // The groups that stay have begun in this round.
@@ -85,7 +87,7 @@ impl Run {
     async fn take_in(
         &self,
         groups: &mut Groups,
-        of: &Grouping,
+        grouping: &Grouping,
         input: &mut Input<'_>,
         outer: &Outer,
         memory: &mut Reservation<'_>,
@@ -93,12 +95,12 @@ impl Run {
         match input {
             Input::Rows(batches) => {
                 let Some(batch) = batches.try_next().await? else { return Ok(false) };
-                self.feed(groups, of, &batch, outer, memory).await?;
+                self.feed(groups, grouping, &batch, outer, memory).await?;
             }
             Input::Parts(parts) => {
                 let Some(later) = parts.try_next().await? else { return Ok(false) };
                 self.pause(later.index.len()).await;
-                groups.merge(of, later)?;
+                groups.merge(grouping, later)?;
                 memory.set(groups.bytes)?;
             }
         }
@@ -111,15 +113,15 @@ impl Run {
         share: Share,
     ) -> BoxStream<'r, Result<(Groups, usize)>> {
         Box::pin(try_stream! {
-            let Operator::Aggregate(of) = &node.operator else { return };
-            let mut batches = self.open(&of.input, &[], share.into());
+            let Operator::Aggregate(grouping) = &node.operator else { return };
+            let mut batches = self.open(&grouping.input, &[], share.into());
             let mut is_done = false;
             while !is_done {
-                let mut groups = Groups::new(self, of);
+                let mut groups = Groups::new(self, grouping);
                 let mut memory = self.reservation();
                 while !is_done && groups.bytes < PARTIAL_BYTES_MAX {
                     match batches.try_next().await? {
-                        Some(batch) => self.feed(&mut groups, of, &batch, &[], &mut memory).await?,
+                        Some(batch) => self.feed(&mut groups, grouping, &batch, &[], &mut memory).await?,
                         None => is_done = true,
                     }
                 }
@@ -133,13 +135,13 @@ impl Run {
     async fn feed(
         &self,
         groups: &mut Groups,
-        of: &Grouping,
+        grouping: &Grouping,
         batch: &Batch,
         outer: &Outer,
         memory: &mut Reservation<'_>,
     ) -> Result<()> {
-        let numbers = groups.find_all(of, batch, memory)?;
-        for (position, call) in of.calls.iter().enumerate() {
+        let numbers = groups.find_all(grouping, batch, memory)?;
+        for (position, call) in grouping.calls.iter().enumerate() {
             let computed;
             let (arguments, slots) = match call.arguments[..] {
                 [] => (batch, 0..0),
@@ -150,7 +152,7 @@ impl Run {
                 }
             };
             for (index, number) in numbers.iter().enumerate() {
-                let state = &mut groups.states[number * of.calls.len() + position];
+                let state = &mut groups.states[number * grouping.calls.len() + position];
                 let bytes =
                     state.add(call, batch.row(index), &arguments.row(index)[slots.clone()])?;
                 if bytes > 0 {
@@ -164,19 +166,19 @@ impl Run {
     }
 
     /// Removes the complete groups, and returns their rows.
-    fn finish<'r>(&'r self, groups: &'r mut Groups, of: &'r Grouping) -> Batches<'r> {
+    fn finish<'r>(&'r self, groups: &'r mut Groups, grouping: &'r Grouping) -> Batches<'r> {
         Box::pin(try_stream! {
             let mut left = std::mem::take(&mut groups.complete);
             groups.index.drain(..left);
-            let mut keys = groups.keys.drain(..left * of.keys.len());
-            let mut states = groups.states.drain(..left * of.calls.len());
+            let mut keys = groups.keys.drain(..left * grouping.keys.len());
+            let mut states = groups.states.drain(..left * grouping.calls.len());
             while left > 0 {
                 let rows = left.min(self.batch_rows());
-                let width = of.keys.len() + of.calls.len();
+                let width = grouping.keys.len() + grouping.calls.len();
                 let mut values = Vec::with_capacity(rows * width);
                 for _ in 0..rows {
-                    values.extend(keys.by_ref().take(of.keys.len()));
-                    for state in states.by_ref().take(of.calls.len()) {
+                    values.extend(keys.by_ref().take(grouping.keys.len()));
+                    for state in states.by_ref().take(grouping.calls.len()) {
                         values.push(state.finish(self).await?);
                     }
                 }
@@ -189,7 +191,7 @@ impl Run {
 }
 
 impl Groups {
-    fn new(run: &Run, of: &Grouping) -> Groups {
+    fn new(run: &Run, grouping: &Grouping) -> Groups {
         let mut groups = Groups {
             index: KeySet::with_hasher(FixedState::with_seed(run.hash_seed())),
             keys: Vec::new(),
@@ -198,8 +200,8 @@ impl Groups {
             complete: 0,
             bytes: 0,
         };
-        if of.keys.is_empty() {
-            groups.insert(of, Box::default(), std::iter::empty());
+        if grouping.keys.is_empty() {
+            groups.insert(grouping, Box::default(), std::iter::empty());
         }
         groups
     }
@@ -207,26 +209,26 @@ impl Groups {
     /// Returns the number of each row's group, and starts those that are new.
     fn find_all(
         &mut self,
-        of: &Grouping,
+        grouping: &Grouping,
         batch: &Batch,
         memory: &mut Reservation<'_>,
     ) -> Result<Vec<usize>> {
         let mut numbers = vec![0; batch.len()];
-        if of.keys.is_empty() {
+        if grouping.keys.is_empty() {
             return Ok(numbers);
         }
         let mut key = Vec::new();
         for (row, number) in batch.rows().zip(&mut numbers) {
-            write_keys(&mut key, row, &of.keys);
+            write_keys(&mut key, row, &grouping.keys);
             if let Some(known) = self.index.get_index_of(&key[..]) {
                 *number = known;
                 continue;
             }
             *number = self.index.len();
-            let keys = of.keys.iter().map(|slot| row[*slot].clone());
-            self.insert(of, key[..].into(), keys);
+            let keys = grouping.keys.iter().map(|slot| row[*slot].clone());
+            self.insert(grouping, key[..].into(), keys);
             memory.set(self.bytes)?;
-            write_keys(&mut key, row, &of.presorted);
+            write_keys(&mut key, row, &grouping.presorted);
             if key != self.presorted {
                 std::mem::swap(&mut key, &mut self.presorted);
                 self.complete = *number;
@@ -235,16 +237,17 @@ impl Groups {
         Ok(numbers)
     }
 
-    fn insert(&mut self, of: &Grouping, key: Box<[u8]>, keys: impl Iterator<Item = Datum>) {
+    fn insert(&mut self, grouping: &Grouping, key: Box<[u8]>, keys: impl Iterator<Item = Datum>) {
         let known = self.keys.len();
         self.keys.extend(keys);
-        self.states.extend(of.calls.iter().map(|call| State::new(call, self.index.hasher())));
-        self.bytes += key.len() + size(&self.keys[known..]) + ENTRY_BYTES * (1 + of.calls.len());
+        self.states.extend(grouping.calls.iter().map(|call| State::new(call, self.index.hasher())));
+        self.bytes +=
+            key.len() + size(&self.keys[known..]) + ENTRY_BYTES * (1 + grouping.calls.len());
         self.index.insert(key);
     }
 
     /// Adds the groups of later rows.
-    fn merge(&mut self, of: &Grouping, later: Groups) -> Result<()> {
+    fn merge(&mut self, grouping: &Grouping, later: Groups) -> Result<()> {
         // The groups from `last` on have the presorted keys of the last row. If those keys are
         // new, all earlier groups are complete.
         let last = later.complete;
@@ -252,20 +255,20 @@ impl Groups {
         let mut keys = later.keys.into_iter();
         let mut states = later.states.into_iter();
         for (position, key) in later.index.into_iter().enumerate() {
-            let keys = keys.by_ref().take(of.keys.len());
+            let keys = keys.by_ref().take(grouping.keys.len());
             let number = self.index.get_index_of(&key).unwrap_or(self.index.len());
             if position == last && !continues {
                 self.complete = number;
                 self.presorted.clone_from(&later.presorted);
             }
             if number == self.index.len() {
-                self.insert(of, key, keys);
+                self.insert(grouping, key, keys);
             } else {
                 keys.for_each(drop);
             }
-            let own = &mut self.states[number * of.calls.len()..][..of.calls.len()];
-            for (own, later) in own.iter_mut().zip(states.by_ref()) {
-                self.bytes += own.merge(&later)?;
+            let earlier = &mut self.states[number * grouping.calls.len()..][..grouping.calls.len()];
+            for (state, later) in earlier.iter_mut().zip(states.by_ref()) {
+                self.bytes += state.merge(&later)?;
             }
         }
         Ok(())

@@ -46,8 +46,8 @@ impl Run {
             while let Some(batch) = lefts.try_next().await? {
                 let outers = self.outers(right, &batch, outer).await?;
                 let mut shares = self.prefetch(&right.node, &outers, demand).await?.into_iter();
-                for (row, own) in batch.rows().zip(&outers) {
-                    let mut rights = self.open(&right.node, own, Start { demand, prefetched: shares.next() });
+                for (row, row_outer) in batch.rows().zip(&outers) {
+                    let mut rights = self.open(&right.node, row_outer, Start { demand, prefetched: shares.next() });
                     let mut is_alone = kind == JoinKind::Left;
                     while let Some(partners) = rights.try_next().await? {
                         is_alone |= planted(Fault::Lookup) && kind == JoinKind::Left;
@@ -69,9 +69,9 @@ impl Run {
 
     async fn outers(&self, dependent: &Dependent, rows: &Batch, outer: &Outer) -> Result<Outers> {
         let values = self.evaluate(&dependent.arguments, rows, outer).await?;
-        let own =
+        let outer_values =
             |row: &[Datum]| dependent.outer.iter().copied().zip(row.iter().cloned()).collect();
-        Ok(values.rows().map(own).collect())
+        Ok(values.rows().map(outer_values).collect())
     }
 
     /// Reads the leading scan of a plan for several runs. Returns the rows of each run, or nothing
@@ -154,13 +154,13 @@ fn shares(
         let ranges =
             spans.iter().map(range_of).take(if planted(Fault::Prefetch) { 1 } else { usize::MAX });
         let mut positions: Vec<usize> =
-            ranges.flat_map(|of| before(&of.start)..before(&of.end)).collect();
+            ranges.flat_map(|range| before(&range.start)..before(&range.end)).collect();
         if scan.is_backward {
             positions = positions.iter().rev().map(|position| keys.len() - 1 - position).collect();
         }
         total += positions.len();
-        let own = positions.iter().map(|position| rows.row(*position).iter().cloned());
-        (total <= PREFETCH_ROWS_MAX * 8).then(|| Batch::of(node.columns.len(), own).into())
+        let selected = positions.iter().map(|position| rows.row(*position).iter().cloned());
+        (total <= PREFETCH_ROWS_MAX * 8).then(|| Batch::of(node.columns.len(), selected).into())
     };
     each.iter().map(share).collect()
 }

@@ -106,7 +106,7 @@ pub struct Figures {
 /// One run of a plan.
 pub struct Run {
     /// The run itself, for its tasks.
-    own: Weak<Run>,
+    this: Weak<Run>,
     pub(crate) plan: Arc<Plan>,
     pub(crate) host: Box<dyn Host>,
     pub(crate) inputs: Inputs,
@@ -164,8 +164,8 @@ impl Plan {
 impl Run {
     /// Prepares a run.
     pub fn new(plan: Arc<Plan>, host: Box<dyn Host>, inputs: Inputs) -> Arc<Run> {
-        Arc::new_cyclic(|own| Run {
-            own: own.clone(),
+        Arc::new_cyclic(|this| Run {
+            this: this.clone(),
             cells: (0..plan.cells).map(|_| Cell::default()).collect(),
             plan,
             host,
@@ -220,7 +220,7 @@ impl Run {
 
     fn result(&self, row: &[Datum]) -> Row {
         let convert = if self.inputs.is_exact { Datum::to_exact_value } else { Datum::to_value };
-        self.plan.outputs.iter().map(|(slot, of)| convert(&row[*slot], of)).collect()
+        self.plan.outputs.iter().map(|(slot, data_type)| convert(&row[*slot], data_type)).collect()
     }
 
     fn open<'r>(&'r self, node: &'r Node, outer: &'r Outer, start: Start) -> Batches<'r> {

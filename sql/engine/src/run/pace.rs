@@ -81,7 +81,7 @@ impl Run {
                 before < PIECE_ROWS
             };
             let end = start + rows[start..].iter().take_while(fits).count();
-            rows[start..end].sort_by(|one, other| one.0.cmp(&other.0));
+            rows[start..end].sort_by(|left, right| left.0.cmp(&right.0));
             self.pause(work).await;
             ends.push(end);
             start = end;

@@ -186,7 +186,7 @@ impl Run {
         work: Work<T>,
     ) -> Result<Task<T>> {
         let run = self.shared()?;
-        let node = node.own.upgrade().ok_or_else(|| Error::internal("a plan was dropped"))?;
+        let node = node.this.upgrade().ok_or_else(|| Error::internal("a plan was dropped"))?;
         let (mut sender, results) = mpsc::channel(SLOTS);
         let task = async move {
             let mut results = work(&run, &node, share);
@@ -232,7 +232,7 @@ impl Run {
     }
 
     fn shared(&self) -> Result<Arc<Run>> {
-        self.own.upgrade().ok_or_else(|| Error::internal("a run was dropped"))
+        self.this.upgrade().ok_or_else(|| Error::internal("a run was dropped"))
     }
 }
 

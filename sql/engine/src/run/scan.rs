@@ -233,10 +233,10 @@ impl<'r> Cursor<'r> {
                 // The rows of interleaved tables follow their parent row, and are of no use here.
                 let layout = self.source.path().layout();
                 let next_own = |row: Option<RowRef<'_>>| layout.next_own(row?.key);
-                let own = next_own(page.rows.last());
-                let start = own.as_ref().map_or(resume, |own| own.max(resume));
+                let next_row = next_own(page.rows.last());
+                let start = next_row.as_ref().map_or(resume, |key| key.max(resume));
                 self.is_sparse = page.rows.len() > 1
-                    && next_own(page.rows.first()).is_some_and(|own| own >= *start);
+                    && next_own(page.rows.first()).is_some_and(|key| key >= *start);
                 self.start_at(start);
             }
         }

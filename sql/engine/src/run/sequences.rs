@@ -28,12 +28,12 @@ impl Requests {
 
     /// Returns the result of a call for the row with this seed, or `None` if the row has to wait.
     pub(super) fn ask(&mut self, call: &Call, seed: u64, id: &Datum) -> Result<Option<Datum>> {
-        let own = (std::ptr::from_ref(call).addr(), seed);
-        if let Some(answer) = self.answers.get(&own) {
+        let request = (std::ptr::from_ref(call).addr(), seed);
+        if let Some(answer) = self.answers.get(&request) {
             return Ok(Some(answer.clone()));
         }
         let id = u32::try_from(id.int()?).map_err(|_| Error::internal("invalid sequence id"))?;
-        self.open.entry((id, *call.function == NEXT_VALUE)).or_default().push(own);
+        self.open.entry((id, *call.function == NEXT_VALUE)).or_default().push(request);
         Ok(None)
     }
 

@@ -42,7 +42,7 @@ pub(super) fn sort_key(row: &[Datum], keys: &[(usize, SortKey)]) -> SortBytes {
 
 /// Sorts rows, and keeps the order of equal ones.
 pub(super) fn sort(rows: &mut [Keyed]) {
-    rows.sort_by(|one, other| one.0.cmp(&other.0));
+    rows.sort_by(|left, right| left.0.cmp(&right.0));
 }
 
 pub(super) fn size_of_keyed((key, row): &Keyed) -> usize {
@@ -55,33 +55,38 @@ fn added_size((key, row): &Keyed, tally: &mut Tally) -> usize {
 }
 
 impl Run {
-    pub(super) fn sort<'r>(&'r self, of: &'r Sort, outer: &'r Outer, start: Start) -> Batches<'r> {
-        self.sorted(of, outer, None, start)
+    pub(super) fn sort<'r>(
+        &'r self,
+        sort: &'r Sort,
+        outer: &'r Outer,
+        start: Start,
+    ) -> Batches<'r> {
+        self.sorted(sort, outer, None, start)
     }
 
     /// Opens a sort of which only the first `limit` rows will be taken.
     pub(super) fn top<'r>(
         &'r self,
         node: &'r Node,
-        of: &'r Sort,
+        sort: &'r Sort,
         outer: &'r Outer,
         limit: Option<usize>,
         prefetched: Option<Share>,
     ) -> Batches<'r> {
-        let batches = self.sorted(of, outer, limit, Start { demand: limit, prefetched });
+        let batches = self.sorted(sort, outer, limit, Start { demand: limit, prefetched });
         if self.inputs.is_measured { self.measured(node, batches) } else { batches }
     }
 
     fn sorted<'r>(
         &'r self,
-        of: &'r Sort,
+        sort: &'r Sort,
         outer: &'r Outer,
         limit: Option<usize>,
         start: Start,
     ) -> Batches<'r> {
         // One more row shows that the rows with equal presorted keys have ended.
-        let demand = start.demand.filter(|_| of.presorted > 0).map(|rows| rows.saturating_add(1));
-        let mut batches = self.open(&of.input, outer, Start { demand, ..start });
+        let demand = start.demand.filter(|_| sort.presorted > 0).map(|rows| rows.saturating_add(1));
+        let mut batches = self.open(&sort.input, outer, Start { demand, ..start });
         let limit = limit.unwrap_or(usize::MAX);
         Box::pin(try_stream! {
             let mut memory = self.reservation();
@@ -92,11 +97,11 @@ impl Run {
                 let batch = batches.try_next().await?;
                 is_done = batch.is_none();
                 for row in batch.iter().flat_map(Batch::rows) {
-                    let keyed = (sort_key(row, &of.keys), row.to_vec());
+                    let keyed = (sort_key(row, &sort.keys), row.to_vec());
                     memory.grow(added_size(&keyed, &mut tally))?;
                     held.push(keyed);
                 }
-                let mut complete = if is_done { std::mem::take(&mut held) } else { of.take_complete(&mut held) };
+                let mut complete = if is_done { std::mem::take(&mut held) } else { sort.take_complete(&mut held) };
                 let is_pruned = held.len() / 2 > limit.max(self.batch_rows());
                 if is_pruned {
                     self.sort_keyed(&mut held).await;
@@ -110,7 +115,7 @@ impl Run {
                 complete.truncate(limit);
                 let mut rows = complete.into_iter().map(|(_, row)| row).peekable();
                 while rows.peek().is_some() {
-                    yield Batch::of(of.input.columns.len(), rows.by_ref().take(self.batch_rows()));
+                    yield Batch::of(sort.input.columns.len(), rows.by_ref().take(self.batch_rows()));
                 }
             }
         })

@@ -79,7 +79,7 @@ pub(super) fn merged(mut spans: Vec<Span>) -> Vec<Span> {
     if spans.len() < 2 {
         return spans;
     }
-    spans.sort_by(|one, other| one.start().cmp(other.start()));
+    spans.sort_by(|left, right| left.start().cmp(right.start()));
     let mut united: Vec<Span> = Vec::with_capacity(spans.len());
     for span in spans {
         match (united.last_mut(), span) {
@@ -108,7 +108,9 @@ fn point(path: &Path, values: &[Value]) -> Option<Span> {
 }
 
 fn span(path: &Path, boxed: &Boxed) -> Option<Span> {
-    let interval = |part: usize| boxed.iter().find(|(own, _)| *own == part).map(|(_, of)| of);
+    let interval = |part: usize| {
+        boxed.iter().find(|(restricted, _)| *restricted == part).map(|(_, interval)| interval)
+    };
     let fixed = (0..path.parts().len()).map_while(|part| interval(part)?.single());
     let fixed: Vec<Value> = fixed.map(stored).collect();
     if fixed.len() == path.parts().len() {
@@ -149,12 +151,12 @@ impl Interval {
 
     /// The values in both intervals, if there are any.
     fn common(&self, other: &Interval) -> Option<Interval> {
-        let tighter = |one: &Bound, other: &Bound, wins: Ordering| match (one, other) {
+        let tighter = |left: &Bound, right: &Bound, wins: Ordering| match (left, right) {
             (Some((a, a_is_included)), Some((b, b_is_included))) => match compare(a, b) {
                 Ordering::Equal => Some((a.clone(), *a_is_included && *b_is_included)),
-                order => if order == wins { one } else { other }.clone(),
+                order => if order == wins { left } else { right }.clone(),
             },
-            _ => one.clone().or_else(|| other.clone()),
+            _ => left.clone().or_else(|| right.clone()),
         };
         let low = tighter(&self.low, &other.low, Ordering::Greater);
         let high = tighter(&self.high, &other.high, Ordering::Less);
@@ -167,10 +169,10 @@ impl Interval {
     }
 }
 
-fn intersection(one: &Boxed, other: &Boxed) -> Option<Boxed> {
-    let mut both = one.clone();
-    for (part, interval) in other {
-        match both.iter_mut().find(|(own, _)| own == part) {
+fn intersection(left: &Boxed, right: &Boxed) -> Option<Boxed> {
+    let mut both = left.clone();
+    for (part, interval) in right {
+        match both.iter_mut().find(|(restricted, _)| restricted == part) {
             Some((_, known)) => *known = known.common(interval)?,
             None => both.push((*part, interval.clone())),
         }
@@ -188,29 +190,32 @@ struct Parts<'p> {
 impl Parts<'_> {
     fn boxes(&self, restriction: &Restriction) -> Vec<Boxed> {
         use Restriction as R;
-        let one =
-            |part: usize, of: Option<Interval>| of.map(|of| vec![(part, of)]).into_iter().collect();
+        let single_box = |part: usize, interval: Option<Interval>| {
+            interval.map(|interval| vec![(part, interval)]).into_iter().collect()
+        };
         let parts = |value: usize| self.values[value].parts().unwrap_or_default();
         match restriction {
             R::None => vec![Boxed::new()],
             R::If { value } => self.values[*value].is_true().then(Boxed::new).into_iter().collect(),
-            R::Or(all) => all.iter().flat_map(|of| self.boxes(of)).collect(),
-            R::And(all) => {
-                all.iter().fold(vec![Boxed::new()], |known, of| and(known, &self.boxes(of)))
-            }
+            R::Or(all) => all.iter().flat_map(|branch| self.boxes(branch)).collect(),
+            R::And(all) => all
+                .iter()
+                .fold(vec![Boxed::new()], |known, conjunct| and(known, &self.boxes(conjunct))),
             R::Compare { part, comparison, value } => {
-                one(*part, self.compared(*part, *comparison, &self.values[*value]))
+                single_box(*part, self.compared(*part, *comparison, &self.values[*value]))
             }
-            R::Field { part, comparison, value, field } => one(
+            R::Field { part, comparison, value, field } => single_box(
                 *part,
-                parts(*value).get(*field).and_then(|of| self.compared(*part, *comparison, of)),
+                parts(*value)
+                    .get(*field)
+                    .and_then(|datum| self.compared(*part, *comparison, datum)),
             ),
             R::Same { part, value } => {
-                one(*part, Some(Interval::point(self.values[*value].clone())))
+                single_box(*part, Some(Interval::point(self.values[*value].clone())))
             }
-            R::IsNull { part } => one(*part, Some(Interval::point(Datum::Null))),
+            R::IsNull { part } => single_box(*part, Some(Interval::point(Datum::Null))),
             R::IsNotNull { part } => {
-                one(*part, Some(Interval { low: self.above_null(*part), high: None }))
+                single_box(*part, Some(Interval { low: self.above_null(*part), high: None }))
             }
             R::In { part, value } => {
                 let equal = |element| {
@@ -218,18 +223,18 @@ impl Parts<'_> {
                 };
                 parts(*value).iter().filter_map(equal).collect()
             }
-            R::RowIn { parts: own, value } => {
-                parts(*value).iter().filter_map(|row| self.row(own, row)).collect()
+            R::RowIn { parts: key_parts, value } => {
+                parts(*value).iter().filter_map(|row| self.row(key_parts, row)).collect()
             }
             R::Prefix { part, value, is_pattern } => {
-                one(*part, prefixed(&self.values[*value], *is_pattern))
+                single_box(*part, prefixed(&self.values[*value], *is_pattern))
             }
         }
     }
 
     fn row(&self, parts: &[Option<usize>], row: &Datum) -> Option<Boxed> {
         let mut fields =
-            parts.iter().zip(row.parts().ok()?).filter_map(|(part, of)| Some(((*part)?, of)));
+            parts.iter().zip(row.parts().ok()?).filter_map(|(part, field)| Some(((*part)?, field)));
         fields.try_fold(Boxed::new(), |known, (part, field)| {
             intersection(&known, &vec![(part, self.compared(part, Comparison::Equal, field)?)])
         })
@@ -251,7 +256,7 @@ impl Parts<'_> {
         let is_included = !matches!(comparison, Comparison::Less | Comparison::Greater);
         let (low, high) = match enclosing(value, self.column(part)) {
             Some([low, high]) => {
-                (low.map(|of| (of, !planted(Fault::Spans))), high.map(|of| (of, true)))
+                (low.map(|bound| (bound, !planted(Fault::Spans))), high.map(|bound| (bound, true)))
             }
             None => (Some((value.clone(), is_included)), Some((value.clone(), is_included))),
         };
@@ -271,7 +276,7 @@ fn and(known: Vec<Boxed>, more: &[Boxed]) -> Vec<Boxed> {
     }
     known
         .iter()
-        .flat_map(|one| more.iter().filter_map(move |other| intersection(one, other)))
+        .flat_map(|left| more.iter().filter_map(move |right| intersection(left, right)))
         .collect()
 }
 
@@ -299,11 +304,12 @@ fn enclosing(value: &Datum, column: &Column) -> Option<[Option<Datum>; 2]> {
             } else {
                 [near.next_down(), near.next_up()]
             };
-            both.map(|of| Some(Datum::Float32(of)))
+            both.map(|bound| Some(Datum::Float32(bound)))
         }
         (Datum::Float64(float), tables::Type::Numeric) => {
             let slack = float.abs() * 1e-15 + 1e-9;
-            [float - slack, float + slack].map(|of| numeric::from_float(of).map(Datum::Numeric))
+            [float - slack, float + slack]
+                .map(|bound| numeric::from_float(bound).map(Datum::Numeric))
         }
         // The start of a day depends on the time zone.
         (Datum::Timestamp(at), tables::Type::Date) => [-1, 1].map(|days| {

@@ -12,7 +12,7 @@ pub struct Expr {
     /// What it computes.
     pub kind: ExprKind,
     /// The type of its value.
-    pub of: Type,
+    pub data_type: Type,
 }
 
 /// What an expression computes. The planner looks for keys in conditions, so their operators are
@@ -98,16 +98,16 @@ impl PartialEq for Subquery {
 
 #[allow(missing_docs, reason = "see `ExprKind`")]
 impl Expr {
-    pub fn column(column: Col, of: Type) -> Expr {
-        Expr { kind: ExprKind::Column(column), of }
+    pub fn column(column: Col, data_type: Type) -> Expr {
+        Expr { kind: ExprKind::Column(column), data_type }
     }
 
-    pub fn literal(value: impl Into<Datum>, of: Type) -> Expr {
-        Expr { kind: ExprKind::Literal(value.into()), of }
+    pub fn literal(value: impl Into<Datum>, data_type: Type) -> Expr {
+        Expr { kind: ExprKind::Literal(value.into()), data_type }
     }
 
-    pub fn call(function: &'static Function, arguments: Vec<Expr>, of: Type) -> Expr {
-        Expr { kind: ExprKind::Call(function, arguments), of }
+    pub fn call(function: &'static Function, arguments: Vec<Expr>, data_type: Type) -> Expr {
+        Expr { kind: ExprKind::Call(function, arguments), data_type }
     }
 
     pub fn compare(comparison: Comparison, left: Expr, right: Expr) -> Expr {
@@ -141,16 +141,16 @@ impl Expr {
         Expr::condition(ExprKind::Or(operands.into_iter().flat_map(branches).collect()))
     }
 
-    pub fn subquery(kind: SubqueryKind, rel: Rel, of: Type) -> Expr {
-        Expr::query(kind, rel, of, false)
+    pub fn subquery(kind: SubqueryKind, rel: Rel, data_type: Type) -> Expr {
+        Expr::query(kind, rel, data_type, false)
     }
 
     /// A subquery that implements a loop in an expression, such as a lambda over an array.
-    pub fn loop_over(kind: SubqueryKind, rel: Rel, of: Type) -> Expr {
-        Expr::query(kind, rel, of, true)
+    pub fn loop_over(kind: SubqueryKind, rel: Rel, data_type: Type) -> Expr {
+        Expr::query(kind, rel, data_type, true)
     }
 
-    fn query(kind: SubqueryKind, mut rel: Rel, of: Type, draws_for_each_row: bool) -> Expr {
+    fn query(kind: SubqueryKind, mut rel: Rel, data_type: Type, draws_for_each_row: bool) -> Expr {
         rel.defer_failures();
         let mut can_fail = matches!(kind, SubqueryKind::Scalar(_)) && !rel.has_one_row_at_most();
         let mut volatility = Volatility::Immutable;
@@ -163,11 +163,11 @@ impl Expr {
             debug_assert!(rel.columns().contains(&column), "a subquery returns its own column");
         }
         let subquery = Subquery { kind, rel, outer, draws_for_each_row, can_fail, volatility };
-        Expr { kind: ExprKind::Subquery(Arc::new(subquery)), of }
+        Expr { kind: ExprKind::Subquery(Arc::new(subquery)), data_type }
     }
 
     fn condition(kind: ExprKind) -> Expr {
-        Expr { kind, of: Type::Bool }
+        Expr { kind, data_type: Type::Bool }
     }
 }
 
@@ -180,7 +180,7 @@ impl Expr {
             K::Call(_, all) | K::SafeCall(_, all) => all,
             K::And(all) | K::Or(all) | K::Case(all) | K::Coalesce(all) => all,
             K::Compare(_, pair) | K::In(pair) | K::Let(_, pair) => &pair[..],
-            K::IsNull(one) | K::Not(one) => std::slice::from_ref(one),
+            K::IsNull(operand) | K::Not(operand) => std::slice::from_ref(operand),
         }
     }
 
@@ -192,7 +192,7 @@ impl Expr {
             K::Call(_, all) | K::SafeCall(_, all) => all,
             K::And(all) | K::Or(all) | K::Case(all) | K::Coalesce(all) => all,
             K::Compare(_, pair) | K::In(pair) | K::Let(_, pair) => &mut pair[..],
-            K::IsNull(one) | K::Not(one) => std::slice::from_mut(one),
+            K::IsNull(operand) | K::Not(operand) => std::slice::from_mut(operand),
         }
     }
 
@@ -224,10 +224,10 @@ impl Expr {
         match &self.kind {
             ExprKind::Column(column) => visit(*column),
             ExprKind::Subquery(subquery) => subquery.outer.iter().copied().for_each(visit),
-            ExprKind::Let(own, pair) => {
+            ExprKind::Let(variable, pair) => {
                 pair[0].each_column(visit);
                 pair[1].each_column(&mut |column| {
-                    if column != *own {
+                    if column != *variable {
                         visit(column);
                     }
                 });
@@ -245,24 +245,27 @@ impl Expr {
     fn is_like_with(&self, other: &Expr, pairs: &mut Vec<[Col; 2]>) -> bool {
         use ExprKind as K;
         let has_same_head = match (&self.kind, &other.kind) {
-            (K::Let(own, _), K::Let(column, _)) => {
-                pairs.push([*own, *column]);
+            (K::Let(left, _), K::Let(column, _)) => {
+                pairs.push([*left, *column]);
                 true
             }
-            (K::Column(own), K::Column(column)) => {
-                own == column || pairs.contains(&[*own, *column])
+            (K::Column(left), K::Column(column)) => {
+                left == column || pairs.contains(&[*left, *column])
             }
-            (K::Call(own, _), K::Call(function, _))
-            | (K::SafeCall(own, _), K::SafeCall(function, _)) => own == function,
-            (K::Compare(own, _), K::Compare(comparison, _)) => own == comparison,
-            (own @ (K::Parameter(_) | K::Literal(_) | K::Subquery(_)), kind) => own == kind,
-            (own, kind) => std::mem::discriminant(own) == std::mem::discriminant(kind),
+            (K::Call(left, _), K::Call(function, _))
+            | (K::SafeCall(left, _), K::SafeCall(function, _)) => left == function,
+            (K::Compare(left, _), K::Compare(comparison, _)) => left == comparison,
+            (left @ (K::Parameter(_) | K::Literal(_) | K::Subquery(_)), kind) => left == kind,
+            (left, kind) => std::mem::discriminant(left) == std::mem::discriminant(kind),
         };
-        let [own, operands] = [self, other].map(Expr::operands);
+        let [left_operands, operands] = [self, other].map(Expr::operands);
         has_same_head
-            && self.of == other.of
-            && own.len() == operands.len()
-            && own.iter().zip(operands).all(|(own, operand)| own.is_like_with(operand, pairs))
+            && self.data_type == other.data_type
+            && left_operands.len() == operands.len()
+            && left_operands
+                .iter()
+                .zip(operands)
+                .all(|(left, operand)| left.is_like_with(operand, pairs))
     }
 
     /// Whether `test` holds for a column that the expression needs.
@@ -279,12 +282,12 @@ impl Expr {
 
     /// What the value depends on, besides columns and parameters.
     pub fn volatility(&self) -> Volatility {
-        let own = match &self.kind {
+        let volatility = match &self.kind {
             ExprKind::Call(function, _) | ExprKind::SafeCall(function, _) => function.volatility,
             ExprKind::Subquery(subquery) => subquery.volatility,
             _ => Volatility::Immutable,
         };
-        self.operands().iter().map(Expr::volatility).fold(own, Volatility::max)
+        self.operands().iter().map(Expr::volatility).fold(volatility, Volatility::max)
     }
 
     /// Whether two evaluations for one row can differ.
@@ -295,10 +298,12 @@ impl Expr {
     /// Whether the expression can fail. A constant that fails counts too: its error would show that
     /// a row has reached it.
     pub fn can_fail(&self) -> bool {
-        let own = match &self.kind {
+        let can_fail_itself = match &self.kind {
             ExprKind::Subquery(subquery) => subquery.can_fail,
-            ExprKind::Call(function, of) => match &of[..] {
-                [value] if **function == casts::CAST => casts::can_fail(&value.of, &self.of),
+            ExprKind::Call(function, arguments) => match &arguments[..] {
+                [value] if **function == casts::CAST => {
+                    casts::can_fail(&value.data_type, &self.data_type)
+                }
                 // A run reads its parameters before its first row.
                 [Expr { kind: ExprKind::Parameter(_), .. }] if **function == casts::READ => false,
                 [_, Expr { kind: ExprKind::Literal(pattern), .. }]
@@ -310,6 +315,6 @@ impl Expr {
             },
             _ => false,
         };
-        own || self.operands().iter().any(Expr::can_fail)
+        can_fail_itself || self.operands().iter().any(Expr::can_fail)
     }
 }

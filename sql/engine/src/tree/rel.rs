@@ -264,7 +264,7 @@ impl Rel {
     /// The columns that this node creates.
     fn own_columns(&self) -> Vec<Col> {
         match self {
-            Rel::Scan(scan) => scan.columns.iter().map(|of| of.column).collect(),
+            Rel::Scan(scan) => scan.columns.iter().map(|scanned| scanned.column).collect(),
             Rel::Values { columns, .. }
             | Rel::Given { columns }
             | Rel::System { columns, .. }
@@ -296,7 +296,7 @@ impl Rel {
     pub fn outer_columns(&self) -> Vec<Col> {
         let mut used = BTreeSet::new();
         self.each_expr(&mut |expr| expr.each_column(&mut |column| _ = used.insert(column)));
-        self.each(&mut |rel| rel.own_columns().iter().for_each(|own| _ = used.remove(own)));
+        self.each(&mut |rel| rel.own_columns().iter().for_each(|column| _ = used.remove(column)));
         used.into_iter().collect()
     }
 
@@ -306,7 +306,7 @@ impl Rel {
             Rel::Values { rows, .. } => rows.len() <= 1,
             Rel::Aggregate { keys, .. } => keys.is_empty(),
             Rel::Order { limit: Some(limit), .. }
-                if *limit == Expr::literal(1, limit.of.clone()) =>
+                if *limit == Expr::literal(1, limit.data_type.clone()) =>
             {
                 true
             }

@@ -151,7 +151,10 @@ impl WindowFunction {
     pub fn name(self) -> &'static str {
         match self {
             WindowFunction::Aggregate(function) => function.name,
-            _ => Self::NAMED.iter().find(|(_, own)| *own == self).map_or("", |(name, _)| name),
+            _ => Self::NAMED
+                .iter()
+                .find(|(_, function)| *function == self)
+                .map_or("", |(name, _)| name),
         }
     }
 }

@@ -67,7 +67,7 @@ impl<'c> Written<'c> {
                 FunctionArgumentClause::OrderBy(order) => written.order = order,
                 FunctionArgumentClause::Having(having) => written.having = Some(having),
                 FunctionArgumentClause::Limit(limit) => written.limit = Some(limit),
-                other => return Err(refusal(&format!("{other} in {}", written.name))),
+                clause => return Err(refusal(&format!("{clause} in {}", written.name))),
             }
         }
         Ok(written)
@@ -87,7 +87,7 @@ impl<'c> Written<'c> {
     /// Whether the call is `MIN(NULL)` or `MAX(NULL)`, which takes any type.
     pub fn is_extreme_of_null(&self) -> bool {
         matches!(&self.name[..], "MIN" | "MAX")
-            && matches!(self.arguments[..], [ast::Expr::Value(of)] if of.value == ast::Value::Null)
+            && matches!(self.arguments[..], [ast::Expr::Value(literal)] if literal.value == ast::Value::Null)
     }
 
     pub fn misplaced(&self) -> Error {
@@ -132,15 +132,15 @@ impl Binder<'_> {
         let aliases = std::mem::replace(&mut level.aliases, visible);
         let windows = level.windows.take();
         let mut computed = std::mem::take(&mut level.computed);
-        let (call, of) = self.aggregate_call(written, &mut computed)?;
-        let is_same = |(_, own): &&(Col, AggregateCall)| {
-            *own == call && !call.arguments.iter().any(Expr::is_volatile)
+        let (call, data_type) = self.aggregate_call(written, &mut computed)?;
+        let is_same = |(_, known): &&(Col, AggregateCall)| {
+            *known == call && !call.arguments.iter().any(Expr::is_volatile)
         };
         let column = calls.iter().find(is_same).map(|(column, _)| *column).unwrap_or_else(|| {
             let column = self.new_column(&written.name.to_lowercase());
             if ["ANY_VALUE", "ARRAY_AGG", "MAX", "MIN"]
                 .iter()
-                .any(|own| written.name.eq_ignore_ascii_case(own))
+                .any(|name| written.name.eq_ignore_ascii_case(name))
             {
                 call.arguments.iter().take(1).for_each(|value| self.pass_proto(value, column));
             }
@@ -150,19 +150,20 @@ impl Binder<'_> {
         let level = self.level();
         *level =
             Level { aliases, windows, computed, aggregates: Some(calls), ..std::mem::take(level) };
-        Ok(Expr::column(column, of))
+        Ok(Expr::column(column, data_type))
     }
 
     /// Binds the function and its arguments, and the clauses that window functions have too.
     pub(super) fn plain_call(&mut self, written: &Written<'_>) -> Result<(AggregateCall, Type)> {
         let name = &written.name;
         let sorted = written.within_group.iter().map(|key| &key.expr);
-        let operands = sorted.chain(written.arguments.iter().copied()).map(|of| self.expr(of));
+        let operands =
+            sorted.chain(written.arguments.iter().copied()).map(|operand| self.expr(operand));
         let operands: Vec<Operand> = operands.collect::<Result<_>>()?;
         if let ("MIN" | "MAX", [value]) = (&name[..], &operands[..]) {
-            has_order(name, &value.expr.of)?;
+            has_order(name, &value.expr.data_type)?;
         }
-        let (mut function, arguments, of) = if name == "COUNT" && operands.is_empty() {
+        let (mut function, arguments, data_type) = if name == "COUNT" && operands.is_empty() {
             (&COUNT, Vec::new(), Type::Int64)
         } else {
             googlesql::aggregate(name, operands, self.zone())?
@@ -171,9 +172,9 @@ impl Binder<'_> {
             function = googlesql::within_group(function, key.options.asc == Some(false))?;
         }
         if written.is_distinct {
-            arguments.iter().try_for_each(|argument| has_order("DISTINCT", &argument.of))?;
+            arguments.iter().try_for_each(|argument| has_order("DISTINCT", &argument.data_type))?;
         }
-        if of.element().is_some_and(|element| element.element().is_some()) {
+        if data_type.element().is_some_and(|element| element.element().is_some()) {
             return Err(not_allowed("arrays of arrays are not supported"));
         }
         let call = AggregateCall {
@@ -181,7 +182,7 @@ impl Binder<'_> {
             skips_null: written.skips_null(function.skips_null)?,
             ..AggregateCall::new(function, arguments)
         };
-        Ok((call, of))
+        Ok((call, data_type))
     }
 
     /// Binds `FILTER`. The arguments are not computed for the rows that it leaves out.
@@ -192,11 +193,13 @@ impl Binder<'_> {
     ) -> Result<Option<Expr>> {
         let Some(filter) = written.filter else { return Ok(None) };
         let condition = self.condition(filter, "FILTER")?;
-        for argument in arguments.iter_mut().filter(|of| of.can_fail() && of.uses(|_| true)) {
+        for argument in
+            arguments.iter_mut().filter(|argument| argument.can_fail() && argument.uses(|_| true))
+        {
             if condition.is_volatile() {
                 return Err(refusal("a random FILTER for an argument that can fail"));
             }
-            let null = Expr::literal(Datum::Null, argument.of.clone());
+            let null = Expr::literal(Datum::Null, argument.data_type.clone());
             argument.kind = ExprKind::Case(vec![condition.clone(), argument.clone(), null]);
         }
         Ok(Some(condition))
@@ -208,7 +211,7 @@ impl Binder<'_> {
         written: &Written<'_>,
         computed: &mut Vec<(Col, Expr)>,
     ) -> Result<(AggregateCall, Type)> {
-        let (mut call, of) = self.plain_call(written)?;
+        let (mut call, data_type) = self.plain_call(written)?;
         let locals = self.level().locals.clone();
         let keys = self.order_by(written.order, None)?;
         let is_argument = |(key, _): &(Expr, _)| {
@@ -216,7 +219,7 @@ impl Binder<'_> {
                 ExprKind::Call(function, operands) if **function == COLLATE => &operands[0],
                 _ => key,
             };
-            call.arguments.first().is_some_and(|of| of.is_like(key))
+            call.arguments.first().is_some_and(|argument| argument.is_like(key))
         };
         if call.is_distinct && !keys.iter().all(is_argument) {
             let message = format!("{}(DISTINCT …) can sort only by its argument", written.name);
@@ -226,16 +229,16 @@ impl Binder<'_> {
         if let Some(condition) = self.filter(written, &mut call.arguments)? {
             call.filter = Some(self.column_for(condition, "filter", &locals, computed));
         }
-        if let Some(HavingBound(kind, by)) = written.having {
-            let by = self.expr(by)?.expr;
-            has_order(&format!("HAVING {kind}"), &by.of)?;
-            let column = self.column_for(by, "key", &locals, computed);
+        if let Some(HavingBound(kind, bound)) = written.having {
+            let bound = self.expr(bound)?.expr;
+            has_order(&format!("HAVING {kind}"), &bound.data_type)?;
+            let column = self.column_for(bound, "key", &locals, computed);
             call.extreme = Some(SortKey::new(column, *kind == HavingBoundKind::Max));
         }
         if let Some(limit) = written.limit {
             let limit = self.count("LIMIT", limit)?;
             call.limit = Some(self.column_for(limit, "limit", &locals, computed));
         }
-        Ok((call, of))
+        Ok((call, data_type))
     }
 }

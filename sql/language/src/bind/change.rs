@@ -50,7 +50,7 @@ pub struct Given<'g> {
 /// The column that receives a new value.
 #[derive(Clone)]
 pub struct Receiver<'c> {
-    of: Type,
+    data_type: Type,
     has_micros: bool,
     /// The name of its protocol buffer type.
     proto: Option<&'c str>,
@@ -59,7 +59,7 @@ pub struct Receiver<'c> {
 impl<'c> From<&'c Column> for Receiver<'c> {
     fn from(column: &'c Column) -> Receiver<'c> {
         Receiver {
-            of: (&column.data_type).into(),
+            data_type: (&column.data_type).into(),
             has_micros: has_micros(column),
             proto: column.proto.as_deref(),
         }
@@ -68,8 +68,8 @@ impl<'c> From<&'c Column> for Receiver<'c> {
 
 impl Receiver<'_> {
     /// A column without a protocol buffer type.
-    pub fn of(of: impl Into<Type>) -> Self {
-        Receiver { of: of.into(), has_micros: false, proto: None }
+    pub fn of(data_type: impl Into<Type>) -> Self {
+        Receiver { data_type: data_type.into(), has_micros: false, proto: None }
     }
 }
 
@@ -84,18 +84,20 @@ pub fn values(
     types: &[Receiver<'_>],
 ) -> Result<Bound> {
     let mut binder = Binder::new(environment);
-    let outputs: Vec<Output> =
-        types.iter().map(|to| Output::unnamed(binder.value_column(to), to.of.clone())).collect();
+    let outputs: Vec<Output> = types
+        .iter()
+        .map(|to| Output::unnamed(binder.value_column(to), to.data_type.clone()))
+        .collect();
     let mut value = |(expr, to): (&ast::Expr, &Receiver<'_>)| {
         if is_default(expr) {
-            Ok(Expr::literal(Datum::Null, to.of.clone()))
+            Ok(Expr::literal(Datum::Null, to.data_type.clone()))
         } else {
             binder.new_value(expr, to)
         }
     };
     let rows = rows.iter().map(|row| row.iter().zip(types).map(&mut value).collect());
     let rows = rows.collect::<Result<_>>()?;
-    let rel = Rel::Values { columns: outputs.iter().map(|of| of.column).collect(), rows };
+    let rel = Rel::Values { columns: outputs.iter().map(|output| output.column).collect(), rows };
     Ok(binder.finish(Relation { rel, outputs, is_value: false }))
 }
 
@@ -112,14 +114,14 @@ pub fn inserted(
     let mut binder = Binder::new(environment);
     let mut relation = binder.result(query)?;
     let mut computed = Vec::new();
-    for (output, to @ Receiver { of, .. }) in relation.outputs.iter_mut().zip(types) {
+    for (output, to @ Receiver { data_type, .. }) in relation.outputs.iter_mut().zip(types) {
         let value = output.operand();
         if matches!(value.form, Form::Number(_))
-            && matches!(of, Type::Numeric | Type::Float32)
-            && cost(&value, of).is_some()
+            && matches!(data_type, Type::Numeric | Type::Float32)
+            && cost(&value, data_type).is_some()
         {
-            *output = Output::unnamed(binder.new_column("value"), of.clone());
-            computed.push((output.column, convert(value, of, binder.zone())?));
+            *output = Output::unnamed(binder.new_column("value"), data_type.clone());
+            computed.push((output.column, convert(value, data_type, binder.zone())?));
         } else if to.has_micros {
             let value = output.expr();
             output.column = binder.value_column(to);
@@ -213,7 +215,8 @@ pub fn proto_names(
 
 impl Binder<'_> {
     fn given(&mut self, given: &Given<'_>) -> Vec<Named> {
-        let columns: Vec<Col> = given.columns.iter().map(|of| self.new_column(&of.name)).collect();
+        let columns: Vec<Col> =
+            given.columns.iter().map(|column| self.new_column(&column.name)).collect();
         if let Some(table) = given.table {
             self.privileges.add_table(table, columns.iter().copied().zip(0..).collect(), false);
         }
@@ -247,9 +250,9 @@ impl Binder<'_> {
         if let Some(nested) = Nested::of(expr) {
             return self.nested(&nested);
         }
-        let value = syntax::for_column(self, expr, &to.of, to.proto)?;
+        let value = syntax::for_column(self, expr, &to.data_type, to.proto)?;
         if self.is_strict() {
-            strict::types::check_assigned(&value, &to.of)?;
+            strict::types::check_assigned(&value, &to.data_type)?;
         }
         Ok(value)
     }
@@ -263,7 +266,7 @@ impl Binder<'_> {
         for (expr, to) in values {
             let value = self.new_value(expr, to)?;
             let column = self.value_column(to);
-            outputs.push(Output::unnamed(column, value.of.clone()));
+            outputs.push(Output::unnamed(column, value.data_type.clone()));
             computed.push((column, value));
         }
         Ok(outputs)

@@ -70,19 +70,25 @@ impl Binder<'_> {
     pub(super) fn proto_of<'e>(&'e self, expr: &'e Expr) -> Option<&'e str> {
         match &expr.kind {
             ExprKind::Column(column) => self.proto_in(*column),
-            ExprKind::Call(function, of) if FROM_FIRST.contains(function) => self.proto_of(&of[0]),
-            ExprKind::Call(function, of) if FROM_ALL.contains(function) => {
-                self.shared_proto(of.iter())
+            ExprKind::Call(function, arguments) if FROM_FIRST.contains(function) => {
+                self.proto_of(&arguments[0])
             }
-            ExprKind::Call(function, of) if **function == PROTO_FIELD => literal_text(&of[4]),
-            ExprKind::Call(function, of) if **function == PROTO_AS => literal_text(&of[1]),
+            ExprKind::Call(function, arguments) if FROM_ALL.contains(function) => {
+                self.shared_proto(arguments.iter())
+            }
+            ExprKind::Call(function, arguments) if **function == PROTO_FIELD => {
+                literal_text(&arguments[4])
+            }
+            ExprKind::Call(function, arguments) if **function == PROTO_AS => {
+                literal_text(&arguments[1])
+            }
             ExprKind::Let(_, parts) => self.proto_of(&parts[1]),
             ExprKind::Coalesce(values) => self.shared_proto(values.iter()),
             ExprKind::Case(arms) => {
                 self.shared_proto(arms.iter().skip(1).step_by(2).chain(arms.last()))
             }
             ExprKind::Subquery(query) => match query.kind {
-                SubqueryKind::Scalar(of) | SubqueryKind::Array(of) => self.proto_in(of),
+                SubqueryKind::Scalar(column) | SubqueryKind::Array(column) => self.proto_in(column),
                 SubqueryKind::Exists => None,
             },
             _ => None,
@@ -121,8 +127,8 @@ impl Binder<'_> {
     pub(crate) fn proto_named(&self, written: &DataType) -> Option<(String, Type)> {
         match written {
             DataType::Array(ArrayElemTypeDef::AngleBracket(element)) => {
-                let (name, of) = self.proto_named(element)?;
-                of.element().is_none().then(|| (name, of.array()))
+                let (name, data_type) = self.proto_named(element)?;
+                data_type.element().is_none().then(|| (name, data_type.array()))
             }
             DataType::Custom(path, sizes) if sizes.is_empty() => {
                 let parts = path.0.iter().map(|part| Some(&part.as_ident()?.value[..]));
@@ -137,34 +143,46 @@ impl Binder<'_> {
     /// Casts a value to the type `name` of the bundle, whose values have the type `to`.
     pub(crate) fn to_proto(
         &self,
-        of: Operand,
+        operand: Operand,
         name: &str,
         to: &Type,
         is_safe: bool,
     ) -> Result<Expr> {
-        let is_null = matches!(of.form, Form::Null | Form::EmptyArray);
+        let is_null = matches!(operand.form, Form::Null | Form::EmptyArray);
         let value = match self.enum_values(name)? {
-            _ if is_null || of.expr.of == *to => syntax::cast(of, to, is_safe)?.expr,
-            Some(values) if of.expr.of == Type::String && *to == Type::Int64 => {
-                enum_cast(of.expr, name, &values, is_safe)
+            _ if is_null || operand.expr.data_type == *to => {
+                syntax::cast(operand, to, is_safe)?.expr
             }
-            _ => return Err(Error::type_error(format!("{} cannot be cast to {name}", of.expr.of))),
+            Some(values) if operand.expr.data_type == Type::String && *to == Type::Int64 => {
+                enum_cast(operand.expr, name, &values, is_safe)
+            }
+            _ => {
+                return Err(Error::type_error(format!(
+                    "{} cannot be cast to {name}",
+                    operand.expr.data_type
+                )));
+            }
         };
         Ok(with_proto(value, Some(name)))
     }
 
     /// Prepares a cast to a type outside the bundle. For `STRING`, an enum becomes its name, and a
     /// message its text form.
-    pub(crate) fn without_proto(&self, of: Operand, to: &Type, is_safe: bool) -> Result<Operand> {
-        if self.proto_of(&of.expr).is_none() {
-            return Ok(of);
+    pub(crate) fn without_proto(
+        &self,
+        operand: Operand,
+        to: &Type,
+        is_safe: bool,
+    ) -> Result<Operand> {
+        if self.proto_of(&operand.expr).is_none() {
+            return Ok(operand);
         }
-        if *to == shaped(&of.expr.of, Type::String)
-            && let Some(text) = self.spelled(&of.expr, &Type::String, is_safe)?
+        if *to == shaped(&operand.expr.data_type, Type::String)
+            && let Some(text) = self.spelled(&operand.expr, &Type::String, is_safe)?
         {
             return Ok(text.into());
         }
-        Ok(with_proto(of.expr, None).into())
+        Ok(with_proto(operand.expr, None).into())
     }
 
     /// Converts the enums in an operand to their names, for a function that writes any value as `to`:
@@ -179,10 +197,12 @@ impl Binder<'_> {
     /// Returns `None` if the value has nothing to convert.
     fn spelled(&self, value: &Expr, to: &Type, is_safe: bool) -> Result<Option<Expr>> {
         let Some(name) = self.proto_of(value) else { return self.spelled_parts(value, to) };
-        let result = shaped(&value.of, to.clone());
-        if value.of == shaped(&value.of, Type::Int64) {
-            let cast =
-                |values| Expr { of: result, ..enum_cast(value.clone(), name, &values, false) };
+        let result = shaped(&value.data_type, to.clone());
+        if value.data_type == shaped(&value.data_type, Type::Int64) {
+            let cast = |values| Expr {
+                data_type: result,
+                ..enum_cast(value.clone(), name, &values, false)
+            };
             return Ok(self.enum_values(name)?.map(cast));
         }
         if *to != Type::String {
@@ -191,12 +211,12 @@ impl Binder<'_> {
         let Some(members) = self.whole_types(name)?.members(name) else { return Ok(None) };
         let operands = vec![value.clone(), Expr::literal(name, Type::String), members];
         let call = if is_safe { ExprKind::SafeCall } else { ExprKind::Call };
-        Ok(Some(Expr { kind: call(&PROTO_TEXT, operands), of: result }))
+        Ok(Some(Expr { kind: call(&PROTO_TEXT, operands), data_type: result }))
     }
 
     /// Like [`spelled`](Self::spelled), for the fields of a STRUCT that is built in place.
     fn spelled_parts(&self, value: &Expr, to: &Type) -> Result<Option<Expr>> {
-        let (mut parts, mut fields) = match (&value.kind, &value.of) {
+        let (mut parts, mut fields) = match (&value.kind, &value.data_type) {
             (ExprKind::Call(function, parts), Type::Struct(fields)) if **function == STRUCT => {
                 (parts.clone(), fields.to_vec())
             }
@@ -204,29 +224,31 @@ impl Binder<'_> {
         };
         for (part, field) in parts.iter_mut().zip(&mut fields) {
             if let Some(spelled) = self.spelled(part, to, false)? {
-                field.of = spelled.of.clone();
+                field.of = spelled.data_type.clone();
                 *part = spelled;
             }
         }
         let result = Type::Struct(fields.into());
-        Ok((result != value.of).then(|| Expr::call(&STRUCT, parts, result)))
+        Ok((result != value.data_type).then(|| Expr::call(&STRUCT, parts, result)))
     }
 
     /// Converts the strings among `others` to numbers, if `value` is an enum or an array of them.
     pub(crate) fn read_enums(&self, value: &Expr, others: &mut [Operand]) -> Result<()> {
         let Some(name) = self.proto_of(value) else { return Ok(()) };
-        others.iter_mut().try_for_each(|other| self.read_enum(other, name))
+        others.iter_mut().try_for_each(|operand| self.read_enum(operand, name))
     }
 
     /// Converts the strings among the operands to numbers, if another one is an enum.
     pub(crate) fn read_enums_among(&self, all: &mut [Operand]) -> Result<()> {
-        let name = all.iter().find_map(|own| self.proto_of(&own.expr)).map(str::to_owned);
-        name.map_or(Ok(()), |name| all.iter_mut().try_for_each(|own| self.read_enum(own, &name)))
+        let name = all.iter().find_map(|operand| self.proto_of(&operand.expr)).map(str::to_owned);
+        name.map_or(Ok(()), |name| {
+            all.iter_mut().try_for_each(|operand| self.read_enum(operand, &name))
+        })
     }
 
     /// Converts a literal or a parameter that is a string to a number, if `name` is an enum.
     pub(crate) fn read_enum(&self, text: &mut Operand, name: &str) -> Result<()> {
-        if !matches!(text.form, Form::Text) || text.expr.of != Type::String {
+        if !matches!(text.form, Form::Text) || text.expr.data_type != Type::String {
             return Ok(());
         }
         let Some(values) = self.enum_values(name)? else { return Ok(()) };
@@ -235,7 +257,8 @@ impl Binder<'_> {
             return Ok(());
         };
         let unknown = || Error::type_error(format!("enum `{name}` has no value `{wanted}`"));
-        let known = values.value.iter().find(|own| own.name() == wanted).ok_or_else(unknown)?;
+        let known =
+            values.value.iter().find(|variant| variant.name() == wanted).ok_or_else(unknown)?;
         *text = Expr::literal(i64::from(known.number()), Type::Int64).into();
         Ok(())
     }
@@ -261,9 +284,12 @@ impl Binder<'_> {
     }
 
     /// Binds `value.name`.
-    pub(crate) fn member(&self, of: Operand, name: &Ident) -> Result<Operand> {
-        let message = self.proto_of(&of.expr).filter(|_| of.expr.of == Type::Bytes);
-        let Some(message) = message.map(str::to_owned) else { return syntax::member(of, name) };
+    pub(crate) fn member(&self, operand: Operand, name: &Ident) -> Result<Operand> {
+        let message =
+            self.proto_of(&operand.expr).filter(|_| operand.expr.data_type == Type::Bytes);
+        let Some(message) = message.map(str::to_owned) else {
+            return syntax::member(operand, name);
+        };
         let descriptors = self.descriptors(|_| true)?;
         let find = |name: &str| {
             let mut fields = descriptors.messages.get(&message)?.iter();
@@ -279,7 +305,7 @@ impl Binder<'_> {
                 .then(|| field.type_name().trim_start_matches('.'));
             let kind = Expr::literal(field.r#type() as i64, Type::Int64);
             let operands = vec![
-                of.expr,
+                operand.expr,
                 number(field),
                 kind,
                 Expr::literal(default, element.clone()),
@@ -290,7 +316,7 @@ impl Binder<'_> {
         }
         match name.value.to_lowercase().strip_prefix("has_").and_then(find) {
             Some(field) => {
-                Ok(Expr::call(&PROTO_HAS, vec![of.expr, number(field)], Type::Bool).into())
+                Ok(Expr::call(&PROTO_HAS, vec![operand.expr, number(field)], Type::Bool).into())
             }
             None => Err(Error::type_error(format!(
                 "protocol buffer `{message}` has no field `{}`",
@@ -306,8 +332,8 @@ fn shaped(model: &Type, element: Type) -> Type {
 }
 
 fn with_proto(value: Expr, name: Option<&str>) -> Expr {
-    let of = value.of.clone();
-    Expr::call(&PROTO_AS, vec![value, Expr::literal(name, Type::String)], of)
+    let data_type = value.data_type.clone();
+    Expr::call(&PROTO_AS, vec![value, Expr::literal(name, Type::String)], data_type)
 }
 
 /// Removes casts that change only the protocol buffer type, so that the planner sees the column.
@@ -324,18 +350,21 @@ fn literal_text(expr: &Expr) -> Option<&str> {
 }
 
 /// Converts a name of an enum to its number, or a number to its name.
-fn enum_cast(of: Expr, name: &str, values: &EnumDescriptorProto, is_safe: bool) -> Expr {
-    let pairs = values.value.iter().map(|own| (own.name().into(), i64::from(own.number()).into()));
+fn enum_cast(value: Expr, name: &str, values: &EnumDescriptorProto, is_safe: bool) -> Expr {
+    let pairs = values
+        .value
+        .iter()
+        .map(|variant| (variant.name().into(), i64::from(variant.number()).into()));
     let (names, numbers): (Vec<Datum>, Vec<Datum>) = pairs.unzip();
-    let to = if of.of == Type::String { Type::Int64 } else { Type::String };
+    let to = if value.data_type == Type::String { Type::Int64 } else { Type::String };
     let operands = vec![
-        of,
+        value,
         Expr::literal(name, Type::String),
         Expr::literal(names, Type::String.array()),
         Expr::literal(numbers, Type::Int64.array()),
     ];
     let call = if is_safe { ExprKind::SafeCall } else { ExprKind::Call };
-    Expr { kind: call(&ENUM_CAST, operands), of: to }
+    Expr { kind: call(&ENUM_CAST, operands), data_type: to }
 }
 
 fn tokenizer(table: &Table, column: &Column, depth: usize) -> Option<Tokenizer> {
@@ -365,7 +394,11 @@ impl Descriptors {
         messages: Vec<DescriptorProto>,
         enums: Vec<EnumDescriptorProto>,
     ) {
-        self.enums.extend(enums.into_iter().map(|own| (format!("{scope}{}", own.name()), own)));
+        self.enums.extend(
+            enums
+                .into_iter()
+                .map(|descriptor| (format!("{scope}{}", descriptor.name()), descriptor)),
+        );
         for message in messages {
             let name = format!("{scope}{}", message.name());
             self.add(&format!("{name}."), message.nested_type, message.enum_type);
@@ -400,14 +433,14 @@ impl Descriptors {
         });
         let types =
             [Type::String, Type::Int64, Type::String, Type::Int64, Type::String, Type::Bool];
-        let fields = types.map(|of| Field { name: String::new(), of });
+        let fields = types.map(|data_type| Field { name: String::new(), of: data_type });
         Some(Expr::literal(rows.collect::<Vec<Datum>>(), Type::Struct(fields.into()).array()))
     }
 
     /// The type of one value of a field, and its value if it is not set.
     fn type_and_default(&self, field: &FieldDescriptorProto) -> Result<(Type, Datum)> {
         let declared = field.default_value.as_deref();
-        let (of, empty) = match field.r#type() {
+        let (data_type, empty) = match field.r#type() {
             Kind::Group => return Err(super::refusal("a group in a protocol buffer")),
             Kind::Message => return Ok((Type::Bytes, Datum::Null)),
             Kind::Bytes => {
@@ -418,7 +451,7 @@ impl Descriptors {
                     .enums
                     .get(field.type_name().trim_start_matches('.'))
                     .into_iter()
-                    .flat_map(|own| &own.value);
+                    .flat_map(|descriptor| &descriptor.value);
                 let default =
                     { values }.find(|value| declared.is_none_or(|name| value.name() == name));
                 return Ok((
@@ -432,7 +465,7 @@ impl Descriptors {
             Kind::Float => (Type::Float32, "0"),
             _ => (Type::Int64, "0"),
         };
-        let default = Value::try_parse(declared.unwrap_or(empty), &of.stored())?;
-        Ok((of, (&default).into()))
+        let default = Value::try_parse(declared.unwrap_or(empty), &data_type.stored())?;
+        Ok((data_type, (&default).into()))
     }
 }

@@ -45,7 +45,7 @@ impl Binder<'_> {
         match expr {
             E::Identifier(name) => {
                 let is_function =
-                    BARE_FUNCTIONS.iter().any(|own| name.value.eq_ignore_ascii_case(own));
+                    BARE_FUNCTIONS.iter().any(|bare| name.value.eq_ignore_ascii_case(bare));
                 if is_function && self.find(std::slice::from_ref(name))?.is_none() {
                     return syntax::bind(self, expr);
                 }
@@ -59,7 +59,9 @@ impl Binder<'_> {
             E::Value(ast::ValueWithSpan { value: ast::Value::Placeholder(name), .. }) => {
                 self.environment.parameters.bind(name)
             }
-            E::Subquery(query) => self.once(expr, |own| own.value_of(query, SubqueryKind::Scalar)),
+            E::Subquery(query) => {
+                self.once(expr, |binder| binder.value_of(query, SubqueryKind::Scalar))
+            }
             E::Exists { subquery, negated } => self.once(expr, |binder| {
                 let rel = binder.subquery(subquery)?.rel;
                 Ok(negated_if(*negated, Expr::subquery(SubqueryKind::Exists, rel, Type::Bool)))
@@ -97,10 +99,10 @@ impl Binder<'_> {
     /// Binds an expression that must have the type BOOL. `place` names its clause or operator.
     pub(crate) fn condition(&mut self, expr: &ast::Expr, place: &str) -> Result<Expr> {
         let operand = self.expr(expr)?;
-        if operand.expr.of != Type::Bool && !matches!(operand.form, Form::Null) {
+        if operand.expr.data_type != Type::Bool && !matches!(operand.form, Form::Null) {
             return Err(Error::type_error(format!(
                 "{place} needs a BOOL, not {}",
-                operand.expr.of
+                operand.expr.data_type
             )));
         }
         convert(operand, &Type::Bool, self.zone())
@@ -113,13 +115,16 @@ impl Binder<'_> {
         expr: &ast::Expr,
         bind: impl FnOnce(&mut Self) -> Result<Operand>,
     ) -> Result<Operand> {
-        let Some(level) = self.levels.last().filter(|of| of.subqueries.is_some()) else {
+        let Some(level) = self.levels.last().filter(|enclosing| enclosing.subqueries.is_some())
+        else {
             return bind(self);
         };
         if level.has_alias_in(expr) {
             return bind(self);
         }
-        if let Some((_, known)) = level.subqueries.iter().flatten().find(|(own, _)| own == expr) {
+        if let Some((_, known)) =
+            level.subqueries.iter().flatten().find(|(written, _)| written == expr)
+        {
             return Ok(known.clone());
         }
         let bound = bind(self)?;
@@ -158,28 +163,28 @@ impl Binder<'_> {
     fn value_of(&mut self, query: &ast::Query, kind: fn(Col) -> SubqueryKind) -> Result<Operand> {
         let Relation { rel, mut outputs, .. } = self.one_column(query, false)?;
         let mut form = outputs[0].operand().form;
-        let Output { column, mut of, .. } = outputs.remove(0);
+        let Output { column, mut data_type, .. } = outputs.remove(0);
         if let SubqueryKind::Array(_) = kind(column) {
-            if of.element().is_some() {
+            if data_type.element().is_some() {
                 return Err(not_allowed("arrays of arrays are not supported"));
             }
-            of = of.array();
+            data_type = data_type.array();
         }
-        if !matches!(form, Form::Null) || of.element().is_some() {
+        if !matches!(form, Form::Null) || data_type.element().is_some() {
             form = Form::Fixed;
         }
-        Ok(Operand { expr: Expr::subquery(kind(column), rel, of), form })
+        Ok(Operand { expr: Expr::subquery(kind(column), rel, data_type), form })
     }
 
     fn is_in(&mut self, value: &ast::Expr, query: &ast::Query) -> Result<Expr> {
         let value = self.expr(value)?;
-        let relation = self.one_column(query, matches!(value.expr.of, Type::Struct(_)))?;
+        let relation = self.one_column(query, matches!(value.expr.data_type, Type::Struct(_)))?;
         let element = relation.outputs[0].operand();
         let value = syntax::compare(self, Comparison::Equal, value, element)?.operands()[0].clone();
-        let of = value.of.clone();
-        let to = Output { of: of.clone(), ..relation.outputs[0].clone() };
+        let data_type = value.data_type.clone();
+        let to = Output { data_type: data_type.clone(), ..relation.outputs[0].clone() };
         let (rel, columns) = self.converted(relation, &[to])?;
-        Ok(value.is_in(Expr::subquery(SubqueryKind::Array(columns[0]), rel, of.array())))
+        Ok(value.is_in(Expr::subquery(SubqueryKind::Array(columns[0]), rel, data_type.array())))
     }
 }
 

@@ -62,11 +62,11 @@ impl Binder<'_> {
         let [(key, options)] = keys else {
             return Err(Error::syntax("RANGE with an offset needs ORDER BY with one key"));
         };
-        let key = match key.of {
+        let key = match key.data_type {
             Type::Float32 => convert(key.clone().into(), &Type::Float64, None)?,
             _ => key.clone(),
         };
-        let distance = self.range_distance(&key.of, distance)?;
+        let distance = self.range_distance(&key.data_type, distance)?;
         let is_lower = is_preceding != (options.asc == Some(false));
         let value = self.moved(&key, &distance, is_lower)?;
         let mut both = unify(vec![key.into(), value.into()], self.zone())?;
@@ -80,7 +80,7 @@ impl Binder<'_> {
 
     fn range_distance(&mut self, key: &Type, distance: &ast::Expr) -> Result<Expr> {
         let distance = self.constant("RANGE", distance)?;
-        let to = match (key, &distance.expr.of) {
+        let to = match (key, &distance.expr.data_type) {
             (Type::Date, Type::Int64) => &Type::Int64,
             (Type::Date | Type::Timestamp | Type::Interval, _) => &Type::Interval,
             _ if key.is_number() => key,

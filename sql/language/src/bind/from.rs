@@ -42,16 +42,16 @@ impl Source {
 
     /// Sets the table alias of all columns.
     pub fn rename_table(&mut self, alias: &str) {
-        self.names.retain(|of| !of.needs_table);
-        self.names.iter_mut().for_each(|of| alias.clone_into(&mut of.table));
+        self.names.retain(|named| !named.needs_table);
+        self.names.iter_mut().for_each(|named| alias.clone_into(&mut named.table));
     }
 
     /// Applies the list in `AS alias (a, b)`, if there is one.
     fn rename_columns(&mut self, alias: &ast::TableAlias) -> Result<()> {
-        let mut listed: Vec<_> = self.names.iter_mut().filter(|of| of.is_listed()).collect();
+        let mut listed: Vec<_> = self.names.iter_mut().filter(|named| named.is_listed()).collect();
         let names = column_names(alias, listed.len())?;
-        for (own, name) in listed.iter_mut().zip(names) {
-            (own.name, own.is_named, own.is_repeat) = (name, true, false);
+        for (named, name) in listed.iter_mut().zip(names) {
+            (named.name, named.is_named, named.is_repeat) = (name, true, false);
         }
         Ok(())
     }
@@ -62,8 +62,8 @@ impl Relation {
     pub(super) fn with_names(mut self, alias: &ast::TableAlias) -> Result<Relation> {
         let names = column_names(alias, self.outputs.len())?;
         self.is_value &= names.is_empty();
-        for (own, name) in self.outputs.iter_mut().zip(names) {
-            (own.name, own.is_named) = (name, true);
+        for (output, name) in self.outputs.iter_mut().zip(names) {
+            (output.name, output.is_named) = (name, true);
         }
         Ok(self)
     }
@@ -142,12 +142,13 @@ impl Binder<'_> {
                 let [array] = &array_exprs[..] else {
                     return Err(refusal("UNNEST of several arrays"));
                 };
-                let (array, _) = self.within(Level::of(left.concat()), |of| of.flattened(array))?;
+                let (array, _) =
+                    self.within(Level::of(left.concat()), |binder| binder.flattened(array))?;
                 let offset = with_offset_alias.as_ref().map_or("offset", |name| &name.value);
                 let offset = with_offset.then_some(offset);
                 return self.unnest(array, alias, offset, *with_ordinality);
             }
-            other => return Err(refused_table(other)),
+            factor => return Err(refused_table(factor)),
         };
         alias.iter().try_for_each(|alias| source.rename_columns(alias))?;
         Ok(Source { rel: self.sampled(source.rel, sample.as_ref())?, names: source.names })
@@ -166,7 +167,9 @@ impl Binder<'_> {
             let relation = self.expanding(object, |binder| binder.view(written, view))?;
             return Ok(self.source_of(relation, Some(alias)));
         }
-        if let Some((schema, name)) = name.split_once('.').filter(|(of, _)| is_system_schema(of)) {
+        if let Some((schema, name)) =
+            name.split_once('.').filter(|(prefix, _)| is_system_schema(prefix))
+        {
             return self.system_table(schema, name, alias);
         }
         let is_file = [".csv", ".tsv", ".json", ".jsonl", ".parquet", ".xlsx", ".gz"]
@@ -206,13 +209,17 @@ impl Binder<'_> {
         let declared = (self.environment.system)(schema, name)?;
         let key = [schema, name].map(str::to_uppercase);
         let name = key.join(".");
-        let index = self.system.iter().position(|own| *own == key).unwrap_or_else(|| {
+        let index = self.system.iter().position(|known| *known == key).unwrap_or_else(|| {
             self.system.push(key);
             self.system.len() - 1
         });
-        let columns: Vec<_> = declared.iter().map(|of| self.new_column(&of.name)).collect();
-        let names = declared.iter().zip(&columns).map(|(of, column)| {
-            Named::new(alias, &of.name, Expr::column(*column, (&of.data_type).into()))
+        let columns: Vec<_> = declared.iter().map(|column| self.new_column(&column.name)).collect();
+        let names = declared.iter().zip(&columns).map(|(definition, column)| {
+            Named::new(
+                alias,
+                &definition.name,
+                Expr::column(*column, (&definition.data_type).into()),
+            )
         });
         Ok(Source { names: names.collect(), rel: Rel::System { name, index, columns } })
     }
@@ -221,7 +228,8 @@ impl Binder<'_> {
     pub(super) fn scan(&mut self, table: &Arc<Table>, alias: &str) -> (Scan, Vec<Named>) {
         let mut columns = Vec::new();
         let mut names = Vec::new();
-        for (position, declared) in table.columns().iter().enumerate().filter(|(_, of)| !of.filling)
+        for (position, declared) in
+            table.columns().iter().enumerate().filter(|(_, definition)| !definition.filling)
         {
             let column = self.new_column(&declared.name);
             columns.push(ScanColumn { column, position, is_carried: false });
@@ -292,13 +300,13 @@ impl Binder<'_> {
         offset_name: Option<&str>,
         has_ordinal: bool,
     ) -> Result<Source> {
-        let of = element_type(&array)?;
+        let data_type = element_type(&array)?;
         let name = name_of(alias).unwrap_or("unnest");
         let element = self.new_column(name);
         let offset = self.new_column(offset_name.unwrap_or("offset"));
         self.pass_proto(&array.expr, element);
         let rel = Rel::Unnest { array: array.expr, element, offset };
-        let output = Output { name: name.to_owned(), ..Output::unnamed(element, of) };
+        let output = Output { name: name.to_owned(), ..Output::unnamed(element, data_type) };
         let elements = Relation { rel, outputs: vec![output], is_value: true };
         let mut source = self.source_of(elements, name_of(alias));
         let offset = Expr::column(offset, Type::Int64);
@@ -320,14 +328,15 @@ impl Binder<'_> {
     pub(super) fn source_of(&mut self, relation: Relation, alias: Option<&str>) -> Source {
         let Relation { rel, outputs, is_value } = relation;
         let table = alias.unwrap_or_default();
-        let mut names: Vec<Named> = outputs.into_iter().map(|of| of.into_named(table)).collect();
+        let mut names: Vec<Named> =
+            outputs.into_iter().map(|output| output.into_named(table)).collect();
         let ([row], true) = (&mut names[..], is_value) else {
             repeats::mark(&mut names, &rel);
             return Source { rel, names };
         };
         (row.is_row, row.is_named) = (true, alias.is_some());
         alias.into_iter().for_each(|alias| alias.clone_into(&mut row.name));
-        if matches!(row.value.expr.of, Type::Json | Type::Struct(_)) {
+        if matches!(row.value.expr.data_type, Type::Json | Type::Struct(_)) {
             row.table.clear();
         }
         let mut computed = Vec::new();
@@ -343,15 +352,15 @@ impl Binder<'_> {
 
 /// The columns of a scan, each with its position in the table.
 pub(super) fn positions(scan: &Scan) -> Vec<(Col, usize)> {
-    scan.columns.iter().map(|of| (of.column, of.position)).collect()
+    scan.columns.iter().map(|scanned| (scanned.column, scanned.position)).collect()
 }
 
 /// The type of the elements that `UNNEST` gives.
 pub(super) fn element_type(array: &Operand) -> Result<Type> {
-    match (array.expr.of.element(), &array.form) {
+    match (array.expr.data_type.element(), &array.form) {
         (Some(element), _) => Ok(element.clone()),
         (None, Form::Null) => Ok(Type::Int64),
-        _ => Err(Error::type_error(format!("UNNEST needs an array, not {}", array.expr.of))),
+        _ => Err(Error::type_error(format!("UNNEST needs an array, not {}", array.expr.data_type))),
     }
 }
 
@@ -364,7 +373,7 @@ fn refused_table(factor: &TableFactor) -> Error {
             match name.to_string().to_lowercase() {
                 name if ["read_csv", "read_json", "read_parquet", "read_xlsx"]
                     .iter()
-                    .any(|own| name.starts_with(own)) =>
+                    .any(|prefix| name.starts_with(prefix)) =>
                 {
                     error.with_hint(FROM_FILE)
                 }

@@ -36,16 +36,22 @@ impl Binder<'_> {
             };
             let value = self.typed(operand, &parameter.of, &what)?;
             let column = self.new_column(&parameter.name);
-            names.push(Named::new("", &parameter.name, Expr::column(column, value.of.clone())));
+            names.push(Named::new(
+                "",
+                &parameter.name,
+                Expr::column(column, value.data_type.clone()),
+            ));
             values.push((column, value));
         }
         let result = self.expanding(object, |binder| binder.closed(&body, names))?;
         let result = match returns {
-            Some(of) => self.typed(result, &of, &format!("the result of function `{name}`"))?,
+            Some(type_name) => {
+                self.typed(result, &type_name, &format!("the result of function `{name}`"))?
+            }
             None => result.expr,
         };
         let wrap = |body: Expr, (column, value)| Expr {
-            of: body.of.clone(),
+            data_type: body.data_type.clone(),
             kind: ExprKind::Let(column, Box::new([value, body])),
         };
         Ok(Some(values.into_iter().rfold(result, wrap).into()))
@@ -59,15 +65,16 @@ impl Binder<'_> {
         Ok(bound.map_err(Error::without_position)?.0)
     }
 
-    fn typed(&mut self, operand: Operand, of: &str, what: &str) -> Result<Expr> {
-        let of: Type = self.closed(&format!("CAST(NULL AS {of})"), Vec::new())?.expr.of;
-        if cost(&operand, &of).is_none() {
+    fn typed(&mut self, operand: Operand, type_name: &str, what: &str) -> Result<Expr> {
+        let data_type: Type =
+            self.closed(&format!("CAST(NULL AS {type_name})"), Vec::new())?.expr.data_type;
+        if cost(&operand, &data_type).is_none() {
             return Err(Error::type_error(format!(
-                "{what} has the type {of}, not {}",
+                "{what} has the type {data_type}, not {}",
                 operand.type_name()
             )));
         }
-        convert(operand, &of, self.zone())
+        convert(operand, &data_type, self.zone())
     }
 }
 
@@ -93,9 +100,12 @@ fn arguments<'c>(
     for (index, argument) in list.args.iter().enumerate() {
         let (position, value) = match argument {
             FunctionArg::Unnamed(FunctionArgExpr::Expr(value)) => (Some(index), value),
-            FunctionArg::Named { name, arg: FunctionArgExpr::Expr(value), .. } => {
-                (parameters.iter().position(|own| super::is_same(&own.name, &name.value)), value)
-            }
+            FunctionArg::Named { name, arg: FunctionArgExpr::Expr(value), .. } => (
+                parameters
+                    .iter()
+                    .position(|parameter| super::is_same(&parameter.name, &name.value)),
+                value,
+            ),
             _ => return Err(wrong()),
         };
         let place = position.and_then(|position| given.get_mut(position));

@@ -22,12 +22,12 @@ impl Binder<'_> {
                     items.push(Named { is_alias: true, ..self.item(expr, Some(alias))? });
                 }
                 SelectItem::Wildcard(options) => {
-                    let columns = self.level().columns.iter().filter(|of| !of.needs_table);
+                    let columns = self.level().columns.iter().filter(|named| !named.needs_table);
                     let columns = columns.cloned().collect();
                     items.extend(self.star(columns, options)?);
                 }
-                SelectItem::QualifiedWildcard(of, options) => {
-                    let columns = self.parts_of(of)?;
+                SelectItem::QualifiedWildcard(qualifier, options) => {
+                    let columns = self.parts_of(qualifier)?;
                     items.extend(self.star(columns, options)?);
                 }
                 SelectItem::ExprWithAliases { .. } => return Err(refusal("a list of aliases")),
@@ -40,7 +40,7 @@ impl Binder<'_> {
     fn unnamed(&mut self, expr: &ast::Expr) -> Result<Vec<Named>> {
         if let Some(argument) = unnested(expr) {
             let value = self.expr(argument)?;
-            if matches!(value.expr.of, Type::Struct(_)) {
+            if matches!(value.expr.data_type, Type::Struct(_)) {
                 let unnamed = |field: Named| Named { is_named: false, ..field };
                 return Ok(fields_of(&value)?.into_iter().map(unnamed).collect());
             }
@@ -55,23 +55,25 @@ impl Binder<'_> {
 
     fn item(&mut self, expr: &ast::Expr, name: Option<&Ident>) -> Result<Named> {
         let value = self.expr(expr)?;
-        if value.expr.of.has_more_parts_than(TYPE_PARTS_MAX) {
+        if value.expr.data_type.has_more_parts_than(TYPE_PARTS_MAX) {
             let message = format!("a STRUCT has more than {TYPE_PARTS_MAX} fields at all depths");
             return Err(Error::new(Code::Limit, message));
         }
         let mut columns = self.levels.iter().flat_map(|level| &level.columns);
-        let column =
-            value.expr.as_column().and_then(|_| columns.find(|of| of.value.expr == value.expr));
-        let proto = column.and_then(|of| of.proto.as_deref()).or(self.proto_of(&value.expr));
+        let column = value
+            .expr
+            .as_column()
+            .and_then(|_| columns.find(|named| named.value.expr == value.expr));
+        let proto = column.and_then(|named| named.proto.as_deref()).or(self.proto_of(&value.expr));
         let proto = proto.map(str::to_owned);
-        let table = column.map_or("", |of| &of.table);
+        let table = column.map_or("", |named| &named.table);
         let text = name.map_or_else(|| expr.to_string(), |name| name.value.clone());
         Ok(Named { is_named: name.is_some(), proto, ..Named::new(table, &text, value) })
     }
 
     /// The columns of `table.*`, or the fields of `value.*`.
-    fn parts_of(&mut self, of: &SelectItemQualifiedWildcardKind) -> Result<Vec<Named>> {
-        let name = match of {
+    fn parts_of(&mut self, qualifier: &SelectItemQualifiedWildcardKind) -> Result<Vec<Named>> {
+        let name = match qualifier {
             SelectItemQualifiedWildcardKind::Expr(value) => return fields_of(&self.expr(value)?),
             SelectItemQualifiedWildcardKind::ObjectName(name) => name,
         };
@@ -81,8 +83,9 @@ impl Binder<'_> {
             return Ok(columns.clone());
         }
         let table = &path[usize::from(path.len() == 2 && self.is_schema_of(&path))..];
-        let columns =
-            |level: &Level| Some(level.table(&table[0].value)).filter(|of| !of.is_empty());
+        let columns = |level: &Level| {
+            Some(level.table(&table[0].value)).filter(|columns| !columns.is_empty())
+        };
         let found = self.levels.iter().rev().filter(|_| table.len() == 1).find_map(columns);
         found.map_or_else(|| fields_of(&self.path(&path)?), Ok)
     }
@@ -107,25 +110,25 @@ impl Binder<'_> {
         };
         // In `THEN RETURN`, `EXCEPT` and `REPLACE` may name a hidden column, and may leave none.
         let is_returned = self.level().takes_any_table;
-        items.retain(|of| is_returned || !of.is_hidden);
-        items.iter_mut().for_each(|of| (of.is_repeat, of.is_row) = (false, false));
+        items.retain(|item| is_returned || !item.is_hidden);
+        items.iter_mut().for_each(|item| (item.is_repeat, item.is_row) = (false, false));
         let excepted = opt_except.iter();
-        for name in
-            excepted.flat_map(|of| [&of.first_element].into_iter().chain(&of.additional_elements))
-        {
-            if !items.iter().any(|of| of.has_name(&name.value)) {
+        for name in excepted.flat_map(|except| {
+            [&except.first_element].into_iter().chain(&except.additional_elements)
+        }) {
+            if !items.iter().any(|item| item.has_name(&name.value)) {
                 let message = format!("`*` has no column `{}`", name.value);
                 let error = Error::new(Code::UnknownColumn, message).with_column(&name.value);
                 return Err(error.at(position(name.span)));
             }
-            items.retain(|of| !of.has_name(&name.value));
+            items.retain(|item| !item.has_name(&name.value));
         }
-        for replaced in opt_replace.iter().flat_map(|of| &of.items) {
-            for item in items.iter_mut().filter(|of| of.has_name(&replaced.column_name.value)) {
+        for replaced in opt_replace.iter().flat_map(|replace| &replace.items) {
+            for item in items.iter_mut().filter(|item| item.has_name(&replaced.column_name.value)) {
                 *item = self.item(&replaced.expr, Some(&Ident::new(&item.name)))?;
             }
         }
-        items.retain(|of| !of.is_hidden);
+        items.retain(|item| !item.is_hidden);
         if items.is_empty() && !is_returned {
             return Err(Error::syntax("`*` has no columns"));
         }
@@ -146,7 +149,7 @@ impl Binder<'_> {
             _ => !value.expr.uses(|_| true) && !value.expr.is_volatile(),
         };
         let constant = is_flexible.then(|| value.clone());
-        let of = value.expr.of.clone();
+        let data_type = value.expr.data_type.clone();
         let column =
             value.expr.as_column().filter(|column| locals.contains(*column)).unwrap_or_else(|| {
                 let column = self.new_column(&name);
@@ -154,35 +157,35 @@ impl Binder<'_> {
                 computed.push((column, value.expr));
                 column
             });
-        let flexible =
-            constant.or_else(|| syntax::by_fields(value.form, Expr::column(column, of.clone())));
-        Output { table, name, is_named, is_alias, column, of, proto, flexible }
+        let flexible = constant
+            .or_else(|| syntax::by_fields(value.form, Expr::column(column, data_type.clone())));
+        Output { table, name, is_named, is_alias, column, data_type, proto, flexible }
     }
 
     /// Makes one STRUCT of each row.
     pub(super) fn as_struct(&mut self, Relation { rel, outputs, .. }: Relation) -> Relation {
         let field = |output: &Output| Field {
             name: if output.is_named { output.name.clone() } else { String::new() },
-            of: output.of.clone(),
+            of: output.data_type.clone(),
         };
-        let of = Type::Struct(outputs.iter().map(field).collect());
-        let row = construct(outputs.iter().map(Output::expr).collect(), of.clone());
+        let data_type = Type::Struct(outputs.iter().map(field).collect());
+        let row = construct(outputs.iter().map(Output::expr).collect(), data_type.clone());
         let column = self.new_column("row");
         let form = Form::Parts(outputs.iter().map(Output::operand).collect());
-        let flexible = Some(Operand { expr: Expr::column(column, of.clone()), form });
-        let output = Output { flexible, ..Output::unnamed(column, of) };
+        let flexible = Some(Operand { expr: Expr::column(column, data_type.clone()), form });
+        let output = Output { flexible, ..Output::unnamed(column, data_type) };
         Relation { rel: rel.map(vec![(column, row)]), outputs: vec![output], is_value: true }
     }
 
     /// Binds `UNNEST(array)` in a select list, which repeats the row for each element.
     pub(super) fn element(&mut self, array: Operand) -> Result<Expr> {
-        let of = super::from::element_type(&array)?;
+        let data_type = super::from::element_type(&array)?;
         let element = self.new_column("unnest");
         let misplaced =
             || Error::syntax("UNNEST is not allowed here").with_hint("write it in FROM");
         self.level().arrays.as_mut().ok_or_else(misplaced)?.push((element, array.expr));
         self.count_layer()?;
-        Ok(Expr::column(element, of))
+        Ok(Expr::column(element, data_type))
     }
 
     /// Joins rows with the elements of their arrays. Several arrays are read side by side.
@@ -191,14 +194,15 @@ impl Binder<'_> {
         let mut all: Option<Rel> = None;
         for (element, array) in arrays {
             let offset = self.new_column("offset");
-            let own = Rel::Unnest { array, element, offset };
+            let elements = Rel::Unnest { array, element, offset };
             let offset = Expr::column(offset, Type::Int64);
-            let earlier = Expr { kind: ExprKind::Coalesce(offsets.clone()), of: Type::Int64 };
+            let earlier =
+                Expr { kind: ExprKind::Coalesce(offsets.clone()), data_type: Type::Int64 };
             let on = vec![Expr::compare(Comparison::Equal, earlier, offset.clone())];
             offsets.push(offset);
             all = Some(match all {
-                Some(left) => left.join(JoinKind::Full, own, on),
-                None => own,
+                Some(left) => left.join(JoinKind::Full, elements, on),
+                None => elements,
             });
         }
         match all {
@@ -223,12 +227,15 @@ pub(super) fn unnested(expr: &ast::Expr) -> Option<&ast::Expr> {
 
 /// The fields of a STRUCT, as items.
 pub(super) fn fields_of(value: &Operand) -> Result<Vec<Named>> {
-    let Type::Struct(fields) = &value.expr.of else {
-        return Err(Error::type_error(format!("a value of type {} has no fields", value.expr.of)));
+    let Type::Struct(fields) = &value.expr.data_type else {
+        return Err(Error::type_error(format!(
+            "a value of type {} has no fields",
+            value.expr.data_type
+        )));
     };
-    let item = |(index, Field { name, of }): (usize, &Field)| Named {
+    let item = |(index, Field { name, of: data_type }): (usize, &Field)| Named {
         is_named: !name.is_empty(),
-        ..Named::new("", name, syntax::field(&value.expr, index, of))
+        ..Named::new("", name, syntax::field(&value.expr, index, data_type))
     };
     Ok(fields.iter().enumerate().map(item).collect())
 }
@@ -249,23 +256,25 @@ pub fn implicit_name(expr: &ast::Expr) -> Option<&Ident> {
 
 /// The names by which `ORDER BY` refers to outputs.
 pub(super) fn aliases(outputs: &[Output]) -> Vec<Named> {
-    let alias =
-        |of: &Output| Named { is_alias: of.is_alias, ..Named::new(&of.table, &of.name, of.expr()) };
+    let alias = |output: &Output| Named {
+        is_alias: output.is_alias,
+        ..Named::new(&output.table, &output.name, output.expr())
+    };
     without_repeats(outputs.iter().filter(|output| output.is_named).map(alias).collect())
 }
 
 /// `SELECT a, a … ORDER BY a` is not ambiguous. Of the items with one name after `AS`, the first
 /// wins. A column of `USING` wins over the columns of its tables.
 pub(super) fn without_repeats(mut names: Vec<Named>) -> Vec<Named> {
-    names.retain(|of| of.is_named);
-    names.sort_by_cached_key(|of| {
-        (of.name.to_lowercase(), !of.is_alias, !of.is_alias && !of.table.is_empty())
+    names.retain(|named| named.is_named);
+    names.sort_by_cached_key(|named| {
+        (named.name.to_lowercase(), !named.is_alias, !named.is_alias && !named.table.is_empty())
     });
     names.dedup_by(|later, first| {
         let is_joined = first.table.is_empty() && !later.table.is_empty();
         is_same(&later.name, &first.name)
             && (first.is_alias || is_joined || later.value.expr == first.value.expr)
     });
-    names.iter_mut().for_each(|of| of.needs_table = false);
+    names.iter_mut().for_each(|named| named.needs_table = false);
     names
 }

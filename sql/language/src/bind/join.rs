@@ -33,14 +33,20 @@ struct Pairing {
 fn parts(operator: &JoinOperator) -> Result<(Kind, bool, &JoinConstraint)> {
     use JoinOperator as J;
     Ok(match operator {
-        J::Join(of) | J::Inner(of) | J::CrossJoin(of) => (Kind::Pairs(JoinKind::Inner), false, of),
-        J::Left(of) | J::LeftOuter(of) => (Kind::Pairs(JoinKind::Left), false, of),
-        J::Right(of) | J::RightOuter(of) => (Kind::Pairs(JoinKind::Left), true, of),
-        J::FullOuter(of) => (Kind::Pairs(JoinKind::Full), false, of),
-        J::LeftSemi(of) => (Kind::Matching(true), false, of),
-        J::RightSemi(of) => (Kind::Matching(true), true, of),
-        J::LeftAnti(of) => (Kind::Matching(false), false, of),
-        J::RightAnti(of) => (Kind::Matching(false), true, of),
+        J::Join(constraint) | J::Inner(constraint) | J::CrossJoin(constraint) => {
+            (Kind::Pairs(JoinKind::Inner), false, constraint)
+        }
+        J::Left(constraint) | J::LeftOuter(constraint) => {
+            (Kind::Pairs(JoinKind::Left), false, constraint)
+        }
+        J::Right(constraint) | J::RightOuter(constraint) => {
+            (Kind::Pairs(JoinKind::Left), true, constraint)
+        }
+        J::FullOuter(constraint) => (Kind::Pairs(JoinKind::Full), false, constraint),
+        J::LeftSemi(constraint) => (Kind::Matching(true), false, constraint),
+        J::RightSemi(constraint) => (Kind::Matching(true), true, constraint),
+        J::LeftAnti(constraint) => (Kind::Matching(false), false, constraint),
+        J::RightAnti(constraint) => (Kind::Matching(false), true, constraint),
         _ => return Err(refusal("this kind of join")),
     })
 }
@@ -114,16 +120,17 @@ impl Binder<'_> {
         for key in keys {
             let left = self.take_key(&mut sides[0], key)?;
             let right = self.take_key(&mut sides[1], key)?;
-            let [one, other] = [&left, &right].map(|side| side.value.clone());
-            pairing.on.push(syntax::compare(self, Comparison::Equal, one, other)?);
+            let [left_value, right_value] = [&left, &right].map(|side| side.value.clone());
+            pairing.on.push(syntax::compare(self, Comparison::Equal, left_value, right_value)?);
             let merged = match kind {
                 Kind::Pairs(JoinKind::Full) => {
                     let both = conversions::unify(vec![left.value, right.value], self.zone())?;
-                    let of = both[0].of.clone();
+                    let data_type = both[0].data_type.clone();
                     let column = self.new_column(&left.name);
-                    let value = Expr { kind: ExprKind::Coalesce(both), of: of.clone() };
+                    let value =
+                        Expr { kind: ExprKind::Coalesce(both), data_type: data_type.clone() };
                     pairing.merged.push((column, value));
-                    Named::new("", &left.name, Expr::column(column, of))
+                    Named::new("", &left.name, Expr::column(column, data_type))
                 }
                 _ if is_swapped => right,
                 _ => left,
@@ -136,11 +143,12 @@ impl Binder<'_> {
     }
 
     fn take_key(&mut self, side: &mut [Named], key: &Ident) -> Result<Named> {
-        let found = meaning(side.iter().filter(|of| !of.needs_table), key)?.cloned();
+        let found = meaning(side.iter().filter(|named| !named.needs_table), key)?.cloned();
         let found = found
             .ok_or_else(|| Level::of(side.to_vec()).unknown(std::slice::from_ref(key), self))?;
-        let is_found = |of: &&mut Named| of.has_name(&key.value) && of.is_row == found.is_row;
-        side.iter_mut().filter(is_found).for_each(|of| of.needs_table = true);
+        let is_found =
+            |named: &&mut Named| named.has_name(&key.value) && named.is_row == found.is_row;
+        side.iter_mut().filter(is_found).for_each(|named| named.needs_table = true);
         Ok(found)
     }
 }
@@ -155,25 +163,28 @@ fn key_names(keys: &[ast::ObjectName]) -> Result<Vec<Ident>> {
 
 /// The keys of a `NATURAL` join.
 fn common_names([left, right]: &[Vec<Named>; 2]) -> Vec<Ident> {
-    let is_common = |own: &&Named| {
-        own.is_named && right.iter().any(|other| other.is_listed() && other.has_name(&own.name))
+    let is_common = |named: &&Named| {
+        named.is_named
+            && right.iter().any(|partner| partner.is_listed() && partner.has_name(&named.name))
     };
-    let common = left.iter().filter(|own| own.is_listed()).filter(is_common);
-    common.map(|own| Ident::new(&own.name)).collect()
+    let common = left.iter().filter(|named| named.is_listed()).filter(is_common);
+    common.map(|named| Ident::new(&named.name)).collect()
 }
 
 /// Two tables may have one alias only if `alias.column` still has one meaning.
 fn refuse_same_alias(left: &[Named], right: &[Named]) -> Result<()> {
-    let Some(mut alias) = right.iter().map(|of| &of.table).find(|of| !of.is_empty()) else {
+    let Some(mut alias) = right.iter().map(|named| &named.table).find(|table| !table.is_empty())
+    else {
         return Ok(());
     };
-    let mut rivals: Vec<&Named> = left.iter().filter(|of| is_same(&of.table, alias)).collect();
-    for own in right.iter().filter(|own| !own.table.is_empty()) {
-        if own.table != *alias {
-            alias = &own.table;
-            rivals = left.iter().filter(|of| is_same(&of.table, alias)).collect();
+    let mut rivals: Vec<&Named> =
+        left.iter().filter(|rival| is_same(&rival.table, alias)).collect();
+    for named in right.iter().filter(|named| !named.table.is_empty()) {
+        if named.table != *alias {
+            alias = &named.table;
+            rivals = left.iter().filter(|rival| is_same(&rival.table, alias)).collect();
         }
-        if !own.is_row && rivals.iter().any(|rival| rival.has_name(&own.name)) {
+        if !named.is_row && rivals.iter().any(|rival| rival.has_name(&named.name)) {
             let error = Error::syntax(format!("two tables in FROM have the name `{alias}`"));
             return Err(error.with_hint("give one of them another name with AS"));
         }

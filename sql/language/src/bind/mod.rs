@@ -142,7 +142,7 @@ pub(crate) struct Binder<'b> {
     /// The enclosing `SELECT`s, the innermost last.
     levels: Vec<Level>,
     /// The `WITH` queries that are visible.
-    with: Vec<with::WithQuery>,
+    with_queries: Vec<with::WithQuery>,
     /// The view that is being bound, if any.
     view: Option<from::ViewContext>,
     /// The ids of the views and functions whose texts enclose the current one, the innermost last.
@@ -192,7 +192,7 @@ struct Output {
     is_named: bool,
     is_alias: bool,
     column: Col,
-    of: Type,
+    data_type: Type,
     /// The protocol buffer type, if the output has one.
     proto: Option<String>,
     /// The value, if it is a literal or a parameter that can still change its type.
@@ -200,25 +200,25 @@ struct Output {
 }
 
 impl Output {
-    fn unnamed(column: Col, of: Type) -> Output {
-        Output { is_named: false, ..Output::named("", column, of) }
+    fn unnamed(column: Col, data_type: Type) -> Output {
+        Output { is_named: false, ..Output::named("", column, data_type) }
     }
 
-    fn named(name: &str, column: Col, of: Type) -> Output {
+    fn named(name: &str, column: Col, data_type: Type) -> Output {
         Output {
             table: String::new(),
             name: name.to_owned(),
             is_named: true,
             is_alias: false,
             column,
-            of,
+            data_type,
             proto: None,
             flexible: None,
         }
     }
 
     fn expr(&self) -> Expr {
-        Expr::column(self.column, self.of.clone())
+        Expr::column(self.column, self.data_type.clone())
     }
 
     fn operand(&self) -> Operand {
@@ -234,16 +234,16 @@ impl Output {
 
     /// Fixes the type for use outside the query. Only NULL and an empty array stay flexible.
     fn fixed(mut self) -> Output {
-        self.flexible.take_if(|of| !matches!(of.form, Form::Null | Form::EmptyArray));
+        self.flexible.take_if(|operand| !matches!(operand.form, Form::Null | Form::EmptyArray));
         self
     }
 
     fn into_named(self, table: &str) -> Named {
-        let own = self.fixed();
+        let output = self.fixed();
         Named {
-            is_named: own.is_named,
-            proto: own.proto.clone(),
-            ..Named::new(table, &own.name, own.operand())
+            is_named: output.is_named,
+            proto: output.proto.clone(),
+            ..Named::new(table, &output.name, output.operand())
         }
     }
 }
@@ -254,7 +254,7 @@ impl<'b> Binder<'b> {
             environment,
             names: Vec::new(),
             levels: Vec::new(),
-            with: Vec::new(),
+            with_queries: Vec::new(),
             view: None,
             expanded: Vec::new(),
             recorder: None,
@@ -285,7 +285,7 @@ impl<'b> Binder<'b> {
             return Err(not_allowed("a TOKENLIST cannot be returned")
                 .with_hint("pass it to SEARCH or SCORE"));
         }
-        if relation.outputs.iter().any(|output| matches!(output.of, Type::Struct(_))) {
+        if relation.outputs.iter().any(|output| matches!(output.data_type, Type::Struct(_))) {
             let error = Error::unsupported("a STRUCT cannot be returned as a column value");
             return Err(
                 error.with_hint("return its fields as columns, or an array of STRUCTs: [value]")
@@ -298,7 +298,7 @@ impl<'b> Binder<'b> {
         precision::cut_parameters(&mut rel, &self.micros);
         rel.defer_failures();
         let described = |output: &Output| ResultColumn {
-            field: match (output.of.described(&output.name), &output.proto) {
+            field: match (output.data_type.described(&output.name), &output.proto) {
                 (field, None) => field,
                 (field, proto) => {
                     Field { proto: proto.clone().filter(|name| name != TOKENLIST), ..field }
@@ -307,7 +307,7 @@ impl<'b> Binder<'b> {
             is_named: output.is_named,
         };
         let columns = outputs.iter().map(described).collect();
-        let outputs = outputs.into_iter().map(|output| (output.column, output.of)).collect();
+        let outputs = outputs.into_iter().map(|output| (output.column, output.data_type)).collect();
         let tree = Tree { rel, outputs, names: self.names, zone: self.environment.zone.cloned() };
         let Binder { mut privileges, is_for_update, system, .. } = self;
         privileges.keep(&engine::plan::needed(&tree));
@@ -376,14 +376,15 @@ fn not_allowed(message: impl Into<String>) -> Error {
 }
 
 /// Checks that a clause can sort or group values of a type.
-fn has_order(clause: &str, of: &Type) -> Result<()> {
-    if of.has_order() {
+fn has_order(clause: &str, data_type: &Type) -> Result<()> {
+    if data_type.has_order() {
         return Ok(());
     }
-    Err(Error::type_error(format!("{clause} does not accept {of}")))
+    Err(Error::type_error(format!("{clause} does not accept {data_type}")))
 }
 
 /// Whether two names are the same. GoogleSQL ignores their case.
-fn is_same(one: &str, other: &str) -> bool {
-    one.eq_ignore_ascii_case(other) || !one.is_ascii() && one.to_lowercase() == other.to_lowercase()
+fn is_same(left: &str, right: &str) -> bool {
+    left.eq_ignore_ascii_case(right)
+        || !left.is_ascii() && left.to_lowercase() == right.to_lowercase()
 }

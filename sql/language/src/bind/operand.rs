@@ -37,7 +37,7 @@ impl Form {
         match self {
             Form::Fixed | Form::Fields(_) => 0,
             Form::Parts(parts) => {
-                parts.iter().map(|of| of.form.flexibility().min(2)).min().unwrap_or(2)
+                parts.iter().map(|part| part.form.flexibility().min(2)).min().unwrap_or(2)
             }
             Form::Number(_) => 1,
             Form::Text => 2,
@@ -59,8 +59,11 @@ impl Operand {
         let form = match &self.form {
             Form::Null | Form::EmptyArray => return Some(Operand::null()),
             Form::Text | Form::Fields(_) => self.form.clone(),
-            Form::Parts(parts) if self.expr.of.element().is_some_and(|of| !of.is_number()) => {
-                let is_widest = |part: &&Operand| Some(&part.expr.of) == self.expr.of.element();
+            Form::Parts(parts)
+                if self.expr.data_type.element().is_some_and(|element| !element.is_number()) =>
+            {
+                let is_widest =
+                    |part: &&Operand| Some(&part.expr.data_type) == self.expr.data_type.element();
                 let parts = parts.iter().filter(is_widest);
                 parts
                     .min_by_key(|part| part.form.flexibility())
@@ -68,12 +71,19 @@ impl Operand {
             }
             _ => Form::Fixed,
         };
-        Some(Operand { expr: Expr::literal(Datum::Null, self.expr.of.element()?.clone()), form })
+        Some(Operand {
+            expr: Expr::literal(Datum::Null, self.expr.data_type.element()?.clone()),
+            form,
+        })
     }
 
     /// The type, for messages.
     pub(crate) fn type_name(&self) -> String {
-        if matches!(self.form, Form::Null) { "NULL".to_owned() } else { self.expr.of.to_string() }
+        if matches!(self.form, Form::Null) {
+            "NULL".to_owned()
+        } else {
+            self.expr.data_type.to_string()
+        }
     }
 }
 

@@ -73,8 +73,8 @@ impl Parameters {
     pub fn fit(&self, params: &Params, declared: &Declared) -> bool {
         let mut pairs = self.0.iter().zip(params);
         self.0.len() == params.len()
-            && pairs.all(|((own, shape), (name, value))| {
-                own == name && *shape == Shape::declared(name, value, declared)
+            && pairs.all(|((known, shape), (name, value))| {
+                known == name && *shape == Shape::declared(name, value, declared)
             })
     }
 
@@ -82,26 +82,28 @@ impl Parameters {
         let name = parameter_name(placeholder).ok_or_else(|| {
             Error::unsupported(format!("invalid parameter `{placeholder}`; write @name"))
         })?;
-        let Ok(index) = self.0.binary_search_by(|(own, _)| own.cmp(&name)) else {
+        let Ok(index) = self.0.binary_search_by(|(known, _)| known.cmp(&name)) else {
             return Err(Error::new(
                 ErrorKind::Parameter,
                 format!("parameter @{name} has no value"),
             ));
         };
-        let (of, form) = match &self.0[index].1 {
-            Shape::Null(of) => (of.clone(), Form::Null),
+        let (data_type, form) = match &self.0[index].1 {
+            Shape::Null(data_type) => (data_type.clone(), Form::Null),
             Shape::EmptyArray => (Type::Int64.array(), Form::EmptyArray),
-            Shape::Typed(of) if *of.element().unwrap_or(of) == Type::String => {
-                (of.clone(), Form::Text)
+            Shape::Typed(data_type)
+                if *data_type.element().unwrap_or(data_type) == Type::String =>
+            {
+                (data_type.clone(), Form::Text)
             }
-            Shape::Typed(of) => (of.clone(), Form::Fixed),
-            Shape::OpenFields(of, open) => {
+            Shape::Typed(data_type) => (data_type.clone(), Form::Fixed),
+            Shape::OpenFields(data_type, open) => {
                 let form = |is_open: &bool| if *is_open { Form::Null } else { Form::Fixed };
-                (of.clone(), Form::Fields(open.iter().map(form).collect()))
+                (data_type.clone(), Form::Fields(open.iter().map(form).collect()))
             }
-            Shape::Textual(of) => {
-                let text = Expr { kind: ExprKind::Parameter(index), of: of.clone() };
-                return Ok(Expr::call(&READ, vec![text], of.clone()).into());
+            Shape::Textual(data_type) => {
+                let text = Expr { kind: ExprKind::Parameter(index), data_type: data_type.clone() };
+                return Ok(Expr::call(&READ, vec![text], data_type.clone()).into());
             }
             Shape::Mixed => {
                 return Err(Error::type_error(format!(
@@ -109,7 +111,7 @@ impl Parameters {
                 )));
             }
         };
-        Ok(Operand { expr: Expr { kind: ExprKind::Parameter(index), of }, form })
+        Ok(Operand { expr: Expr { kind: ExprKind::Parameter(index), data_type }, form })
     }
 }
 
@@ -118,7 +120,7 @@ pub fn parameter_uses(rel: &Rel) -> Vec<(usize, Type)> {
     /// The uses of a `WITH` query may share one subquery. `seen` has the addresses of all so far.
     fn visit(expr: &Expr, seen: &mut BTreeSet<usize>, found: &mut Vec<(usize, Type)>) {
         match &expr.kind {
-            ExprKind::Parameter(index) => found.push((*index, expr.of.clone())),
+            ExprKind::Parameter(index) => found.push((*index, expr.data_type.clone())),
             ExprKind::Subquery(subquery) if seen.insert(Arc::as_ptr(subquery).addr()) => {
                 subquery.rel.each_expr(&mut |expr| visit(expr, seen, found));
             }
@@ -138,32 +140,33 @@ pub fn parameter_name(placeholder: &str) -> Option<String> {
 
 impl Shape {
     fn declared(name: &str, value: &Value, declared: &Declared) -> Shape {
-        let of = || {
+        let declared_type = || {
             let field = declared.types.iter().find(|field| super::is_same(&field.name, name))?;
-            let of = Type::of_field(field);
+            let data_type = Type::of_field(field);
             // A STRUCT type without fields means that the fields were not declared.
-            let is_open =
-                matches!(of.element().unwrap_or(&of), Type::Struct(all) if all.is_empty());
-            (!is_open).then_some(of)
+            let is_open = matches!(data_type.element().unwrap_or(&data_type), Type::Struct(all) if all.is_empty());
+            (!is_open).then_some(data_type)
         };
-        if let Some(of) = of().filter(|of| has_texts(value, of)) {
-            return Shape::Textual(of);
+        if let Some(data_type) = declared_type().filter(|data_type| has_texts(value, data_type)) {
+            return Shape::Textual(data_type);
         }
         match Shape::of(value) {
-            Shape::Null(_) => of().map_or(Shape::Null(declared.other_nulls.clone()), Shape::Typed),
-            Shape::EmptyArray => {
-                of().filter(|of| of.element().is_some()).map_or(Shape::EmptyArray, Shape::Typed)
+            Shape::Null(_) => {
+                declared_type().map_or(Shape::Null(declared.other_nulls.clone()), Shape::Typed)
             }
+            Shape::EmptyArray => declared_type()
+                .filter(|data_type| data_type.element().is_some())
+                .map_or(Shape::EmptyArray, Shape::Typed),
             shape => shape,
         }
     }
 
     fn of(value: &Value) -> Shape {
-        let of = match value {
+        let data_type = match value {
             Value::Null => return Shape::Null(Type::Int64),
-            Value::Array(elements) => match elements.iter().find(|of| !of.is_null()) {
+            Value::Array(elements) => match elements.iter().find(|element| !element.is_null()) {
                 None => return Shape::EmptyArray,
-                Some(of @ Value::Struct(first)) if !of.has_nanos() => {
+                Some(element @ Value::Struct(first)) if !element.has_nanos() => {
                     return Shape::of_structs(value, elements, first, Type::array);
                 }
                 Some(first) => match Shape::of(first) {
@@ -171,12 +174,18 @@ impl Shape {
                     _ => return Shape::Mixed,
                 },
             },
-            Value::Struct(own) if !value.has_nanos() => {
-                return Shape::of_structs(value, std::slice::from_ref(value), own, |of| of);
+            Value::Struct(row) if !value.has_nanos() => {
+                return Shape::of_structs(value, std::slice::from_ref(value), row, |data_type| {
+                    data_type
+                });
             }
-            _ => return value.type_of().map_or(Shape::Mixed, |of| Shape::Typed((&of).into())),
+            _ => {
+                return value
+                    .type_of()
+                    .map_or(Shape::Mixed, |data_type| Shape::Typed((&data_type).into()));
+            }
         };
-        if has_type(value, &of) { Shape::Typed(of) } else { Shape::Mixed }
+        if has_type(value, &data_type) { Shape::Typed(data_type) } else { Shape::Mixed }
     }
 
     /// Describes a value that consists of these STRUCTs. [`Struct::unnamed`] types NULL as INT64,
@@ -185,8 +194,8 @@ impl Shape {
         let mut fields = first.fields.to_vec();
         let mut open = vec![false; fields.len()];
         for (index, field) in fields.iter_mut().enumerate() {
-            let shown = all.iter().find_map(|of| match of {
-                Value::Struct(of) if !of.values.get(index)?.is_null() => of.fields.get(index),
+            let shown = all.iter().find_map(|element| match element {
+                Value::Struct(row) if !row.values.get(index)?.is_null() => row.fields.get(index),
                 _ => None,
             });
             match shown {
@@ -195,38 +204,40 @@ impl Shape {
             }
         }
         match whole(Type::of_stored(&tables::Type::Struct, &fields)) {
-            of if !has_type(value, &of) => Shape::Mixed,
-            of if open.contains(&true) => Shape::OpenFields(of, open),
-            of => Shape::Typed(of),
+            data_type if !has_type(value, &data_type) => Shape::Mixed,
+            data_type if open.contains(&true) => Shape::OpenFields(data_type, open),
+            data_type => Shape::Typed(data_type),
         }
     }
 }
 
 /// Whether a value has a string where `of` has an INTERVAL or a TIMESTAMP. A [`Value`] cannot hold
 /// these types exactly.
-fn has_texts(value: &Value, of: &Type) -> bool {
-    match (value, of) {
+fn has_texts(value: &Value, data_type: &Type) -> bool {
+    match (value, data_type) {
         (Value::String(_), Type::Interval | Type::Timestamp) => true,
-        (Value::Array(elements), Type::Array(of)) => elements.iter().any(|own| has_texts(own, of)),
-        (Value::Struct(own), Type::Struct(fields)) => {
-            own.values.iter().zip(&**fields).any(|(value, field)| has_texts(value, &field.of))
+        (Value::Array(elements), Type::Array(element_type)) => {
+            elements.iter().any(|element| has_texts(element, element_type))
+        }
+        (Value::Struct(row), Type::Struct(fields)) => {
+            row.values.iter().zip(&**fields).any(|(value, field)| has_texts(value, &field.of))
         }
         _ => false,
     }
 }
 
-fn has_type(value: &Value, of: &Type) -> bool {
-    match (value, of) {
+fn has_type(value: &Value, data_type: &Type) -> bool {
+    match (value, data_type) {
         (Value::Null, _) => true,
-        (Value::Array(elements), Type::Array(of)) => {
-            elements.iter().all(|element| has_type(element, of))
+        (Value::Array(elements), Type::Array(element_type)) => {
+            elements.iter().all(|element| has_type(element, element_type))
         }
-        (Value::Struct(own), Type::Struct(fields)) => {
-            own.values.len() == fields.len()
-                && own.values.iter().zip(&**fields).all(|(value, field)| has_type(value, &field.of))
+        (Value::Struct(row), Type::Struct(fields)) => {
+            row.values.len() == fields.len()
+                && row.values.iter().zip(&**fields).all(|(value, field)| has_type(value, &field.of))
         }
         (_, Type::Timestamp) if value.has_nanos() => true,
         (Value::Array(_) | Value::Struct(_), _) => false,
-        _ => value.type_of() == Some(of.stored()) && *of != Type::Interval,
+        _ => value.type_of() == Some(data_type.stored()) && *data_type != Type::Interval,
     }
 }

@@ -51,16 +51,16 @@ impl Binder<'_> {
             return Ok(value);
         }
         let value = self.each_element(value, &mut rows)?.expr;
-        let of = value.of.clone().array();
+        let data_type = value.data_type.clone().array();
         let mut computed = Vec::new();
         let column = self.column_for(value, "element", &Locals::all(), &mut computed);
         let rel = rows.unwrap_or_else(Rel::unit).map(computed);
-        Ok(Expr::subquery(SubqueryKind::Array(column), rel, of).into())
+        Ok(Expr::subquery(SubqueryKind::Array(column), rel, data_type).into())
     }
 
     /// If the value is an array, joins its elements to `rows`, and returns the element.
     fn each_element(&mut self, value: Operand, rows: &mut Option<Rel>) -> Result<Operand> {
-        let Some(of) = value.expr.of.element().cloned() else { return Ok(value) };
+        let Some(element_type) = value.expr.data_type.element().cloned() else { return Ok(value) };
         self.count_layer()?;
         let element = self.new_column("element");
         self.pass_proto(&value.expr, element);
@@ -69,6 +69,6 @@ impl Binder<'_> {
             None => right,
             Some(left) => left.cross_join(right),
         });
-        Ok(Expr::column(element, of).into())
+        Ok(Expr::column(element, element_type).into())
     }
 }

@@ -82,8 +82,8 @@ impl Binder<'_> {
     }
 
     fn sorted(&mut self, source: Source, order: &[ast::OrderByExpr]) -> Result<Source> {
-        let listed = source.names.iter().filter(|of| of.is_listed());
-        let positions: Vec<Expr> = listed.map(|of| of.value.expr.clone()).collect();
+        let listed = source.names.iter().filter(|named| named.is_listed());
+        let positions: Vec<Expr> = listed.map(|named| named.value.expr.clone()).collect();
         let bind = |binder: &mut Self| binder.order_by(order, Some(&positions));
         let (keys, level) = self.within(Level::of(source.names), bind)?;
         let mut computed = Vec::new();
@@ -120,8 +120,10 @@ impl Binder<'_> {
     fn all_of(&mut self, Source { rel, names }: Source) -> Relation {
         let mut computed = Vec::new();
         let listed: Vec<Named> = names.into_iter().filter(Named::is_listed).collect();
-        let outputs =
-            listed.into_iter().map(|of| self.output(of, &Locals::all(), &mut computed)).collect();
+        let outputs = listed
+            .into_iter()
+            .map(|named| self.output(named, &Locals::all(), &mut computed))
+            .collect();
         Relation { rel: rel.map(computed), outputs, is_value: false }
     }
 }

@@ -103,7 +103,7 @@ impl Cutter<'_> {
             }
             ExprKind::Compare(..) | ExprKind::In(_) => true,
             ExprKind::Call(function, _) | ExprKind::SafeCall(function, _) => {
-                expr.of == Type::Bool || **function == NULLIF
+                expr.data_type == Type::Bool || **function == NULLIF
             }
             _ => false,
         };
@@ -126,17 +126,20 @@ impl Cutter<'_> {
     }
 
     /// Cuts the parts of `value` that are compared with a column with microseconds in `other`.
-    fn meet(&self, value: &mut Expr, other: &Expr) {
-        match (&mut value.kind, &other.kind) {
+    fn meet(&self, value: &mut Expr, partner: &Expr) {
+        match (&mut value.kind, &partner.kind) {
             (ExprKind::Call(function, fields), ExprKind::Call(partner, others))
                 if **function == STRUCT && **partner == STRUCT =>
             {
-                fields.iter_mut().zip(others).for_each(|(field, other)| self.meet(field, other));
+                fields
+                    .iter_mut()
+                    .zip(others)
+                    .for_each(|(field, partner)| self.meet(field, partner));
             }
             (ExprKind::Call(function, elements), _) if **function == ARRAY => {
-                elements.iter_mut().for_each(|element| self.meet(element, other));
+                elements.iter_mut().for_each(|element| self.meet(element, partner));
             }
-            _ if self.origin(other) == Origin::Micros => self.cut(value),
+            _ if self.origin(partner) == Origin::Micros => self.cut(value),
             _ => {}
         }
     }
@@ -150,7 +153,7 @@ impl Cutter<'_> {
         if passes_operands {
             value.operands_mut().iter_mut().for_each(|operand| self.cut(operand));
         } else if self.origin(value) == Origin::Parameter {
-            *value = Expr::call(&WITHOUT_NANOS, vec![value.clone()], value.of.clone());
+            *value = Expr::call(&WITHOUT_NANOS, vec![value.clone()], value.data_type.clone());
         }
     }
 
@@ -178,7 +181,7 @@ impl Cutter<'_> {
 
     fn origin(&self, expr: &Expr) -> Origin {
         match &expr.kind {
-            _ if !has_timestamps(&expr.of) => Origin::Constant,
+            _ if !has_timestamps(&expr.data_type) => Origin::Constant,
             ExprKind::Parameter(_) => Origin::Parameter,
             ExprKind::Column(column) => self.column_origin(*column),
             ExprKind::Let(_, parts) => self.origin(&parts[1]),
@@ -201,13 +204,13 @@ fn is_calculation(expr: &Expr) -> bool {
     let (ExprKind::Call(_, operands) | ExprKind::SafeCall(_, operands)) = &expr.kind else {
         return false;
     };
-    let timestamps = operands.iter().filter(|operand| operand.of == Type::Timestamp).count();
-    expr.of == Type::Timestamp && (1..operands.len()).contains(&timestamps)
+    let timestamps = operands.iter().filter(|operand| operand.data_type == Type::Timestamp).count();
+    expr.data_type == Type::Timestamp && (1..operands.len()).contains(&timestamps)
 }
 
 fn has_timestamps(data_type: &Type) -> bool {
     match data_type.element().unwrap_or(data_type) {
         Type::Struct(fields) => fields.iter().any(|field| has_timestamps(&field.of)),
-        other => *other == Type::Timestamp,
+        scalar => *scalar == Type::Timestamp,
     }
 }

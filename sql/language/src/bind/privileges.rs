@@ -42,7 +42,7 @@ impl Privileges {
             }
         }
         for Read { table, columns, .. } in
-            self.reads.iter().filter(|of| of.is_query || !of.columns.is_empty())
+            self.reads.iter().filter(|read| read.is_query || !read.columns.is_empty())
         {
             let columns: Vec<usize> = columns.iter().map(|(_, position)| *position).collect();
             rights.try_check(table, Access::Select(&columns))?;

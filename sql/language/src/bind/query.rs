@@ -29,7 +29,7 @@ impl Binder<'_> {
         outer: &[ast::OrderByExpr],
     ) -> Result<(Relation, Vec<SortKey>)> {
         let ast::Query {
-            with,
+            with: with_clause,
             body,
             order_by,
             limit_clause,
@@ -50,8 +50,9 @@ impl Binder<'_> {
             Some(_) => return Err(refusal("this form of ORDER BY")),
         };
         let lock = self.lock_of(locks)?;
-        let visible = self.with.len();
-        let arrays = with.as_ref().map_or(Ok(None), |with| self.define(with, query))?;
+        let visible = self.with_queries.len();
+        let arrays =
+            with_clause.as_ref().map_or(Ok(None), |with_clause| self.define(with_clause, query))?;
         let bound: Result<_> = self.with_lock(lock, |binder| {
             let (mut relation, keys) = binder.ordered(body, order)?;
             if !outer.is_empty() {
@@ -60,7 +61,7 @@ impl Binder<'_> {
             relation.rel = binder.limited(relation.rel, keys, limit_clause.as_ref())?;
             Ok((binder.piped(relation, pipe_operators)?, Vec::new()))
         });
-        self.with.truncate(visible);
+        self.with_queries.truncate(visible);
         let (mut relation, keys) = bound?;
         if let Some(arrays) = arrays {
             relation.rel = arrays.cross_join(relation.rel);
@@ -79,7 +80,12 @@ impl Binder<'_> {
             Some(ast::LimitClause::LimitOffset { limit, offset, limit_by })
                 if limit_by.is_empty() =>
             {
-                self.first_rows(rel, keys, offset.as_ref().map(|of| &of.value), limit.as_ref())
+                self.first_rows(
+                    rel,
+                    keys,
+                    offset.as_ref().map(|offset| &offset.value),
+                    limit.as_ref(),
+                )
             }
             Some(_) => Err(refusal("this form of LIMIT").with_hint("write LIMIT 10 OFFSET 20")),
         }
@@ -93,8 +99,8 @@ impl Binder<'_> {
         offset: Option<&ast::Expr>,
         limit: Option<&ast::Expr>,
     ) -> Result<Rel> {
-        let offset = offset.map(|of| self.count("OFFSET", of)).transpose()?;
-        let limit = limit.map(|of| self.count("LIMIT", of)).transpose()?;
+        let offset = offset.map(|offset| self.count("OFFSET", offset)).transpose()?;
+        let limit = limit.map(|limit| self.count("LIMIT", limit)).transpose()?;
         if keys.is_empty() && offset.is_none() && limit.is_none() {
             return Ok(rel);
         }
@@ -103,8 +109,8 @@ impl Binder<'_> {
 
     /// `FOR UPDATE` reaches the tables of its `FROM` clause, also in views and subqueries (O23).
     fn lock_of(&mut self, clauses: &[ast::LockClause]) -> Result<LockMode> {
-        for ast::LockClause { lock_type, of, nonblock } in clauses {
-            let refused = match (lock_type, of, nonblock) {
+        for ast::LockClause { lock_type, of: table, nonblock } in clauses {
+            let refused = match (lock_type, table, nonblock) {
                 (ast::LockType::Update, None, None) => continue,
                 (ast::LockType::Share, ..) => "FOR SHARE".to_owned(),
                 (_, Some(_), _) => "FOR UPDATE OF".to_owned(),
@@ -128,10 +134,10 @@ impl Binder<'_> {
     /// Binds a number of rows.
     pub(super) fn count(&mut self, clause: &str, count: &ast::Expr) -> Result<Expr> {
         let count = self.constant(clause, count)?;
-        if count.expr.of != Type::Int64 && !matches!(count.form, Form::Null) {
+        if count.expr.data_type != Type::Int64 && !matches!(count.form, Form::Null) {
             return Err(Error::type_error(format!(
                 "{clause} needs an INT64, not {}",
-                count.expr.of
+                count.expr.data_type
             )));
         }
         if let ExprKind::Literal(Datum::Int64(rows @ ..0)) = count.expr.kind {
@@ -187,8 +193,8 @@ impl Binder<'_> {
                 Some(all) => ordinal("ORDER BY", expr, all.len())?.map(|index| all[index].clone()),
                 None => None,
             };
-            let key = listed.map_or_else(|| self.expr(expr).map(|of| of.expr), Ok)?;
-            has_order("ORDER BY", &key.of)?;
+            let key = listed.map_or_else(|| self.expr(expr).map(|operand| operand.expr), Ok)?;
+            has_order("ORDER BY", &key.data_type)?;
             let key = match collation {
                 Some(collation) => syntax::collated(self, key, collation)?,
                 None => key,

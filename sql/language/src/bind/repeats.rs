@@ -10,13 +10,13 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(super) fn mark(names: &mut [Named], rel: &Rel) {
     let mut firsts: BTreeMap<String, Option<Col>> = BTreeMap::new();
     let mut equalities = None;
-    for named in names.iter_mut().filter(|of| of.is_named) {
-        let own = named.value.expr.as_column();
+    for named in names.iter_mut().filter(|named| named.is_named) {
+        let column = named.value.expr.as_column();
         if let Some(Some(first)) = firsts.get(&named.name.to_lowercase()) {
             let equal = equal_to(*first, equalities.get_or_insert_with(|| equalities_in(rel)));
-            named.is_repeat = own.is_some_and(|own| equal.contains(&own));
+            named.is_repeat = column.is_some_and(|column| equal.contains(&column));
         } else {
-            firsts.insert(named.name.to_lowercase(), own);
+            firsts.insert(named.name.to_lowercase(), column);
         }
     }
 }
@@ -25,8 +25,8 @@ fn equal_to(first: Col, equalities: &[[Col; 2]]) -> BTreeSet<Col> {
     let mut found = BTreeSet::from([first]);
     let mut open = vec![first];
     while let Some(column) = open.pop() {
-        let partners = equalities.iter().filter(|[own, _]| *own == column);
-        open.extend(partners.map(|[_, other]| *other).filter(|other| found.insert(*other)));
+        let partners = equalities.iter().filter(|[left, _]| *left == column);
+        open.extend(partners.map(|[_, right]| *right).filter(|right| found.insert(*right)));
     }
     found
 }
@@ -39,7 +39,7 @@ fn equalities_in(rel: &Rel) -> Vec<[Col; 2]> {
         Rel::Join(join) if join.kind == JoinKind::Inner => pairs.extend(both_ways(&join.on)),
         Rel::Join(join) if join.kind == JoinKind::Left => {
             let padded = join.right.columns();
-            pairs.extend(both_ways(&join.on).filter(|[_, other]| padded.contains(other)));
+            pairs.extend(both_ways(&join.on).filter(|[_, right]| padded.contains(right)));
         }
         _ => {}
     });
@@ -48,8 +48,10 @@ fn equalities_in(rel: &Rel) -> Vec<[Col; 2]> {
 
 fn both_ways(conditions: &[Expr]) -> impl Iterator<Item = [Col; 2]> {
     let sides = |condition: &Expr| match &condition.kind {
-        ExprKind::Compare(Comparison::Equal, of) => Some([of[0].as_column()?, of[1].as_column()?]),
+        ExprKind::Compare(Comparison::Equal, sides) => {
+            Some([sides[0].as_column()?, sides[1].as_column()?])
+        }
         _ => None,
     };
-    conditions.iter().filter_map(sides).flat_map(|[one, other]| [[one, other], [other, one]])
+    conditions.iter().filter_map(sides).flat_map(|[left, right]| [[left, right], [right, left]])
 }

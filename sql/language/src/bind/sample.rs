@@ -19,8 +19,10 @@ const PERCENT_RULE: &str = "the percentage of TABLESAMPLE must be from 0 to 100"
 impl Binder<'_> {
     pub(super) fn sampled(&mut self, rel: Rel, sample: Option<&TableSampleKind>) -> Result<Rel> {
         use TableSampleKind::{AfterTableAlias, BeforeTableAlias};
-        let Some(BeforeTableAlias(of) | AfterTableAlias(of)) = sample else { return Ok(rel) };
-        let refused = || Error::unsupported(format!("{of} is not supported")).with_hint(HINT);
+        let Some(BeforeTableAlias(clause) | AfterTableAlias(clause)) = sample else {
+            return Ok(rel);
+        };
+        let refused = || Error::unsupported(format!("{clause} is not supported")).with_hint(HINT);
         let TableSample {
             modifier: _,
             name,
@@ -28,7 +30,7 @@ impl Binder<'_> {
             seed: None,
             bucket: None,
             offset: None,
-        } = &**of
+        } = &**clause
         else {
             return Err(refused());
         };
@@ -69,6 +71,6 @@ impl Binder<'_> {
         let error = syntax::cast(error.into(), &Type::Float64, false)?.expr;
         let share =
             signature::call("IEEE_DIVIDE", vec![percent.into(), number(100.0).into()], None)?;
-        Ok(Expr { kind: ExprKind::Case(vec![is_valid, share, error]), of: Type::Float64 })
+        Ok(Expr { kind: ExprKind::Case(vec![is_valid, share, error]), data_type: Type::Float64 })
     }
 }

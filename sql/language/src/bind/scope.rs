@@ -132,7 +132,7 @@ impl Level {
     }
 
     pub fn is_aggregated(&self, expr: &Expr) -> bool {
-        expr.uses(|column| self.aggregates.iter().flatten().any(|(own, _)| *own == column))
+        expr.uses(|column| self.aggregates.iter().flatten().any(|(result, _)| *result == column))
     }
 
     pub fn is_windowed(&self, expr: &Expr) -> bool {
@@ -155,27 +155,28 @@ impl Level {
 
     /// The columns of the table with this name.
     pub fn table(&self, name: &str) -> Vec<Named> {
-        self.columns.iter().filter(|of| is_same(&of.table, name)).cloned().collect()
+        self.columns.iter().filter(|named| is_same(&named.table, name)).cloned().collect()
     }
 
     fn find(&self, path: &[Ident], binder: &Binder<'_>) -> Result<Option<Meaning>> {
         let takes_any_table = self.takes_any_table && binder.subquery_depth == 0;
         let first = &path[0].value;
-        if let Some(found) = self.copies.iter().rfind(|of| of.has_name(first)) {
+        if let Some(found) = self.copies.iter().rfind(|named| named.has_name(first)) {
             return Ok(Some(Meaning::Value(found.clone().into(), 1)));
         }
-        let of_table = || self.columns.iter().filter(|of| is_same(&of.table, first));
+        let of_table = || self.columns.iter().filter(|named| is_same(&named.table, first));
         if let Some(second) = path.get(1)
             && let Some(found) = meaning(of_table(), second)?
         {
             return Ok(Some(Meaning::Value(found.clone().into(), 2)));
         }
         // Only these columns have members, so any other name before a column is that of the table.
-        let has_members = |of: &Named| {
-            of.value.expr.of == Type::Json || (of.proto.is_some() && binder.has_descriptors())
+        let has_members = |named: &Named| {
+            named.value.expr.data_type == Type::Json
+                || (named.proto.is_some() && binder.has_descriptors())
         };
-        let is_table = |of: &Named| takes_any_table && path.len() > 1 && !has_members(of);
-        let is_meant = |of: &&Named| !of.needs_table && !is_table(of);
+        let is_table = |named: &Named| takes_any_table && path.len() > 1 && !has_members(named);
+        let is_meant = |named: &&Named| !named.needs_table && !is_table(named);
         for names in [&self.aliases, &self.columns] {
             if let Some(found) = meaning(names.iter().filter(is_meant), &path[0])? {
                 return Ok(Some(Meaning::Value(found.clone().into(), 1)));
@@ -199,7 +200,7 @@ impl Level {
     pub fn unknown(&self, path: &[Ident], binder: &Binder<'_>) -> Error {
         if let [table, _, ..] = path
             && !self.takes_any_table
-            && !self.columns.iter().any(|of| is_same(&of.table, &table.value))
+            && !self.columns.iter().any(|named| is_same(&named.table, &table.value))
         {
             let message = format!("the statement has no table `{}`", table.value);
             let error = Error::new(Code::UnknownTable, message).with_table(&table.value);
@@ -212,7 +213,7 @@ impl Level {
         // A hint must not reveal a column to a role.
         let has_role = binder.environment.catalog.rights.is_some();
         let known = self.columns.iter().filter(|_| !has_role);
-        match nearest(&name.value, known.map(|of| &of.name[..])) {
+        match nearest(&name.value, known.map(|named| &named.name[..])) {
             Some(meant) => error.with_hint(format!("did you mean `{meant}`?")),
             None => error,
         }
@@ -224,12 +225,12 @@ pub(super) fn meaning<'n>(
     names: impl Iterator<Item = &'n Named>,
     name: &Ident,
 ) -> Result<Option<&'n Named>> {
-    let mut found: Vec<&Named> = names.filter(|of| of.has_name(&name.value)).collect();
-    if found.iter().any(|of| of.is_row) {
-        found.retain(|of| of.is_row);
+    let mut found: Vec<&Named> = names.filter(|named| named.has_name(&name.value)).collect();
+    if found.iter().any(|named| named.is_row) {
+        found.retain(|named| named.is_row);
     }
-    let [one, other, ..] = found[..] else { return Ok(found.pop()) };
-    let (reason, hint) = if one.table == other.table {
+    let [first, second, ..] = found[..] else { return Ok(found.pop()) };
+    let (reason, hint) = if first.table == second.table {
         ("a query returns it twice", "give one of them another name with AS")
     } else {
         ("several tables have it", "write the name of its table before it")
@@ -317,12 +318,12 @@ impl Binder<'_> {
         value: Operand,
         bind: impl FnOnce(&mut Self) -> T,
     ) -> T {
-        let Some(own) = self.levels.iter().rposition(|level| !level.is_variable) else {
+        let Some(depth) = self.levels.iter().rposition(|level| !level.is_variable) else {
             return bind(self);
         };
-        self.levels[own].copies.push(Named::new("", name, value));
+        self.levels[depth].copies.push(Named::new("", name, value));
         let result = bind(self);
-        self.levels.get_mut(own).and_then(|level| level.copies.pop());
+        self.levels.get_mut(depth).and_then(|level| level.copies.pop());
         result
     }
 
@@ -346,7 +347,8 @@ impl Binder<'_> {
         locals: &Locals,
         computed: &mut Vec<(Col, Expr)>,
     ) -> Col {
-        let known = computed.iter().find(|(_, own)| *own == expr && !own.is_volatile());
+        let known =
+            computed.iter().find(|(_, candidate)| *candidate == expr && !candidate.is_volatile());
         let known = known.map(|(column, _)| *column);
         expr.as_column().filter(|column| locals.contains(*column)).or(known).unwrap_or_else(|| {
             let column = self.new_column(name);
@@ -368,11 +370,11 @@ impl Binder<'_> {
 
 /// The name of a table stands for a STRUCT of its columns.
 fn row_of(mut columns: Vec<Named>) -> Expr {
-    columns.retain(|of| !of.is_hidden);
-    let field = |of: &Named| Field {
-        name: if of.is_named { of.name.clone() } else { String::new() },
-        of: of.value.expr.of.clone(),
+    columns.retain(|named| !named.is_hidden);
+    let field = |named: &Named| Field {
+        name: if named.is_named { named.name.clone() } else { String::new() },
+        of: named.value.expr.data_type.clone(),
     };
-    let of = Type::Struct(columns.iter().map(field).collect());
-    construct(columns.into_iter().map(|column| column.value.expr).collect(), of)
+    let data_type = Type::Struct(columns.iter().map(field).collect());
+    construct(columns.into_iter().map(|column| column.value.expr).collect(), data_type)
 }

@@ -157,7 +157,8 @@ impl Binder<'_> {
     ) -> Result<(Relation, Vec<SortKey>)> {
         let level = Level { locals: locals.clone(), ..Level::of(source.names) };
         let ((filter, mut clauses), mut level) = self.within(level, |binder| {
-            let filter = shape.filter.map(|of| binder.condition(of, "WHERE")).transpose()?;
+            let filter =
+                shape.filter.map(|filter| binder.condition(filter, "WHERE")).transpose()?;
             Ok((filter, binder.clauses(shape, order)?))
         })?;
         let mut rel = source.rel.filter(conditions(filter));
@@ -204,15 +205,17 @@ impl Binder<'_> {
             self.draw(&mut items, &mut clauses.drawn);
         }
         self.level().items = without_repeats(items.clone());
-        clauses.having = shape.having.map(|of| self.having(of, shape.group_by)).transpose()?;
-        clauses.qualify = shape.qualify.map(|of| self.qualify(of, shape.group_by)).transpose()?;
+        clauses.having =
+            shape.having.map(|having| self.having(having, shape.group_by)).transpose()?;
+        clauses.qualify =
+            shape.qualify.map(|qualify| self.qualify(qualify, shape.group_by)).transpose()?;
         let output = |item| self.output(item, locals, &mut clauses.computed);
         clauses.outputs = items.into_iter().map(output).collect();
         self.level().aliases = aliases(&clauses.outputs);
         if let Some(ast::Distinct::On(keys)) = shape.distinct {
             for key in keys {
                 let key = self.expr(key)?.expr;
-                has_order("DISTINCT ON", &key.of)?;
+                has_order("DISTINCT ON", &key.data_type)?;
                 clauses.distinct_on.push(key);
             }
         }
@@ -231,14 +234,14 @@ impl Binder<'_> {
     ) -> Result<()> {
         let level = self.level();
         let locals = &level.locals.clone();
-        let is_plain = |of: &Expr| !level.is_aggregated(of) && !level.is_windowed(of);
+        let is_plain = |expr: &Expr| !level.is_aggregated(expr) && !level.is_windowed(expr);
         let plain = items.iter().filter(|item| is_plain(&item.value.expr)).cloned();
         let plain: Vec<Named> = plain.collect();
         let hidden = (level.aggregates.take(), level.windows.take());
-        let values = |items: &[Named]| items.iter().map(|of| of.value.expr.clone()).collect();
+        let values = |items: &[Named]| items.iter().map(|item| item.value.expr.clone()).collect();
         let keys: Vec<Expr> = match group_by {
             GroupBy::All => {
-                let is_key = |of: &Named| of.value.expr.uses(|column| locals.contains(column));
+                let is_key = |item: &Named| item.value.expr.uses(|column| locals.contains(column));
                 values(&plain.into_iter().filter(is_key).collect::<Vec<_>>())
             }
             GroupBy::First(count) => values(&items[..count]),
@@ -248,19 +251,25 @@ impl Binder<'_> {
                     Some(index) => Ok(items[index].value.expr.clone()),
                     None => self.group_key(key, &aliases),
                 };
-                written.iter().filter(|of| !is_empty_tuple(of)).map(key).collect::<Result<_>>()?
+                written
+                    .iter()
+                    .filter(|expr| !is_empty_tuple(expr))
+                    .map(key)
+                    .collect::<Result<_>>()?
             }
         };
         (self.level().aggregates, self.level().windows) = hidden;
         for key in keys {
-            has_order("GROUP BY", &key.of)?;
+            has_order("GROUP BY", &key.data_type)?;
             if self.level().is_aggregated(&key) || self.level().is_windowed(&key) {
                 return Err(Error::syntax("GROUP BY cannot use an aggregate or window function"));
             }
-            let drawn = items.iter_mut().find(|of| key.is_volatile() && of.value.expr == key);
-            let of = key.of.clone();
+            let drawn = items.iter_mut().find(|item| key.is_volatile() && item.value.expr == key);
+            let data_type = key.data_type.clone();
             let column = self.column_for(key, "key", locals, &mut clauses.computed_keys);
-            drawn.into_iter().for_each(|item| item.value = Expr::column(column, of.clone()).into());
+            drawn
+                .into_iter()
+                .for_each(|item| item.value = Expr::column(column, data_type.clone()).into());
             clauses.keys.extend((!clauses.keys.contains(&column)).then_some(column));
         }
         Ok(())
@@ -279,10 +288,12 @@ impl Binder<'_> {
 
     /// Gives random items their columns early, because an alias is a copy of its expression.
     fn draw(&mut self, items: &mut [Named], drawn: &mut Vec<(Col, Expr)>) {
-        for Named { name, value, .. } in items.iter_mut().filter(|of| of.value.expr.is_volatile()) {
+        for Named { name, value, .. } in
+            items.iter_mut().filter(|item| item.value.expr.is_volatile())
+        {
             if !self.level().is_windowed(&value.expr) {
-                let column = Expr::column(self.new_column(name), value.expr.of.clone());
-                drawn.extend(column.as_column().map(|own| (own, value.expr.clone())));
+                let column = Expr::column(self.new_column(name), value.expr.data_type.clone());
+                drawn.extend(column.as_column().map(|id| (id, value.expr.clone())));
                 *value = column.into();
             }
         }
@@ -292,8 +303,9 @@ impl Binder<'_> {
     fn having(&mut self, condition: &ast::Expr, group_by: GroupBy<'_>) -> Result<Expr> {
         let keys = if let GroupBy::Keys(keys) = group_by { keys } else { &[] };
         let is_key = |name: &str| {
-            keys.iter()
-                .any(|of| matches!(of, ast::Expr::Identifier(of) if is_same(&of.value, name)))
+            keys.iter().any(
+                |key| matches!(key, ast::Expr::Identifier(ident) if is_same(&ident.value, name)),
+            )
         };
         let level = self.level();
         let is_visible = |item: &&Named| {
@@ -322,7 +334,7 @@ impl Binder<'_> {
         let items = std::mem::replace(&mut level.items, level.aliases.clone());
         let condition = self.condition(condition, "QUALIFY")?;
         self.level().items = items;
-        if self.level().windows.iter().all(|of| of.all.is_empty()) {
+        if self.level().windows.iter().all(|windows| windows.all.is_empty()) {
             return Err(Error::syntax("QUALIFY needs a window function"));
         }
         Ok(condition)
@@ -341,15 +353,16 @@ impl Binder<'_> {
         let mut arrays = level.arrays.take().unwrap_or_default();
         let is_key = |column: Col| {
             keys.contains(&column)
-                || computed_keys.iter().any(|(_, of)| of.uses(|own| own == column))
+                || computed_keys.iter().any(|(_, expr)| expr.uses(|used| used == column))
         };
         if arrays.iter().any(|(element, _)| is_key(*element)) {
             rows = self.zipped(rows, std::mem::take(&mut arrays));
         }
         let lists = [drawn, &mut windows.computed, &mut arrays, computed];
-        let mut own =
-            BTreeSet::from_iter(lists.iter().flat_map(|of| of.iter().map(|(own, _)| *own)));
-        let mut later: Vec<&mut Expr> = lists.into_iter().flatten().map(|(_, of)| of).collect();
+        let mut defined = BTreeSet::from_iter(
+            lists.iter().flat_map(|list| list.iter().map(|(column, _)| *column)),
+        );
+        let mut later: Vec<&mut Expr> = lists.into_iter().flatten().map(|(_, expr)| expr).collect();
         later.extend(having.iter_mut().chain(qualify).chain(&mut clauses.distinct_on));
         later.extend(clauses.order.iter_mut().map(|(key, _)| key));
         later.iter_mut().for_each(|expr| replace(expr, computed_keys));
@@ -359,8 +372,8 @@ impl Binder<'_> {
         let mut used: BTreeSet<Col> = outputs.iter().map(|output| output.column).collect();
         later.iter().for_each(|expr| expr.each_column(&mut |column| _ = used.insert(column)));
         used.extend(windows.operands());
-        own.extend(rel.columns());
-        used.retain(|column| !own.contains(column) && !windows.has_result(*column));
+        defined.extend(rel.columns());
+        used.retain(|column| !defined.contains(column) && !windows.has_result(*column));
         self.refuse_columns(
             &used,
             &level.locals,
@@ -442,7 +455,7 @@ fn is_empty_tuple(expr: &ast::Expr) -> bool {
 }
 
 pub(super) fn distinct(rel: Rel, outputs: &[Output]) -> Result<Rel> {
-    outputs.iter().try_for_each(|output| has_order("DISTINCT", &output.of))?;
+    outputs.iter().try_for_each(|output| has_order("DISTINCT", &output.data_type))?;
     let mut seen = BTreeSet::new();
     let keys = outputs.iter().map(|output| output.column).filter(|column| seen.insert(*column));
     Ok(Rel::Aggregate { input: Box::new(rel), keys: keys.collect(), calls: Vec::new() })
@@ -452,9 +465,9 @@ pub(super) fn distinct(rel: Rel, outputs: &[Output]) -> Result<Rel> {
 fn replace(expr: &mut Expr, computed: &[(Col, Expr)]) {
     match computed
         .iter()
-        .find(|(_, own)| own.is_like(expr) && own.uses(|_| true) && !own.is_volatile())
+        .find(|(_, key)| key.is_like(expr) && key.uses(|_| true) && !key.is_volatile())
     {
-        Some((column, _)) => *expr = Expr::column(*column, expr.of.clone()),
+        Some((column, _)) => *expr = Expr::column(*column, expr.data_type.clone()),
         None => expr.operands_mut().iter_mut().for_each(|operand| replace(operand, computed)),
     }
 }

@@ -21,7 +21,7 @@ pub(super) fn function_of(expr: &ast::Expr) -> Option<&'static str> {
     let name = &part.as_ident()?.value;
     [NEXT_VALUE, SEQUENCE_STATE, IDENTITY_STATE]
         .into_iter()
-        .find(|of| of.eq_ignore_ascii_case(name))
+        .find(|known| known.eq_ignore_ascii_case(name))
 }
 
 /// Refuses these functions in a text that a schema stores.
@@ -67,8 +67,9 @@ impl Binder<'_> {
 /// The only argument of a call, if it is a string literal.
 fn column_of(call: &ast::Expr) -> Option<&str> {
     if let ast::Expr::Function(ast::Function { args: FunctionArguments::List(list), .. }) = call
-        && let [FunctionArg::Unnamed(FunctionArgExpr::Expr(ast::Expr::Value(of)))] = &list.args[..]
-        && let ast::Value::SingleQuotedString(column) = &of.value
+        && let [FunctionArg::Unnamed(FunctionArgExpr::Expr(ast::Expr::Value(literal)))] =
+            &list.args[..]
+        && let ast::Value::SingleQuotedString(column) = &literal.value
     {
         return Some(column);
     }

@@ -58,7 +58,7 @@ impl Binder<'_> {
         let outputs = self.common_outputs(&rows, operator)?;
         if !is_all || operator != SetOperator::Union {
             let name = format!("{operator} {}", if is_all { "ALL" } else { "DISTINCT" });
-            outputs.iter().try_for_each(|output| has_order(&name, &output.of))?;
+            outputs.iter().try_for_each(|output| has_order(&name, &output.data_type))?;
         }
         let inputs = inputs.into_iter().map(|input| self.converted(input, &outputs));
         let inputs = inputs.collect::<Result<_>>()?;
@@ -118,17 +118,20 @@ impl Binder<'_> {
         let mut names: Vec<String> = Vec::new();
         for Relation { outputs, .. } in &inputs {
             for (index, Output { name, .. }) in outputs.iter().enumerate() {
-                if outputs[..index].iter().any(|own| is_same(&own.name, name)) {
+                if outputs[..index].iter().any(|earlier| is_same(&earlier.name, name)) {
                     return Err(Error::syntax(format!("BY NAME finds two columns `{name}`")));
                 }
-                names.extend((!names.iter().any(|own| is_same(own, name))).then(|| name.clone()));
+                names.extend(
+                    (!names.iter().any(|known| is_same(known, name))).then(|| name.clone()),
+                );
             }
         }
         let arranged = |Relation { rel, outputs, .. }: Relation| {
             let mut nulls = Vec::new();
             let output = |name: &String| {
-                let own = outputs.iter().find(|own| is_same(&own.name, name)).cloned();
-                own.unwrap_or_else(|| {
+                let found =
+                    outputs.iter().find(|candidate| is_same(&candidate.name, name)).cloned();
+                found.unwrap_or_else(|| {
                     let column = self.new_column(name);
                     nulls.push((column, Operand::null().expr));
                     let flexible = Some(Operand::null());
@@ -144,24 +147,27 @@ impl Binder<'_> {
     /// The columns have the names of the first input, and the common types of all.
     fn common_outputs(&mut self, inputs: &[&[Output]], op: SetOperator) -> Result<Vec<Output>> {
         let first = inputs[0];
-        if let Some(other) = inputs.iter().find(|input| input.len() != first.len()) {
-            let counts = format!("{} and {}", first.len(), other.len());
+        if let Some(misfit) = inputs.iter().find(|input| input.len() != first.len()) {
+            let counts = format!("{} and {}", first.len(), misfit.len());
             return Err(Error::type_error(format!("the queries of {op} have {counts} columns")));
         }
         let mut outputs = Vec::with_capacity(first.len());
-        for (index, own) in first.iter().enumerate() {
+        for (index, leading) in first.iter().enumerate() {
             let all = || inputs.iter().map(|input| &input[index]);
             let operands: Vec<Operand> = all().map(Output::operand).collect();
             let is_null = operands.iter().all(|operand| matches!(operand.form, Form::Null));
             outputs.push(Output {
-                column: self.new_column(&own.name),
-                of: column_type(&operands, index, "a set operation")?,
-                proto: own.proto.clone().filter(|_| all().all(|other| other.proto == own.proto)),
+                column: self.new_column(&leading.name),
+                data_type: column_type(&operands, index, "a set operation")?,
+                proto: leading
+                    .proto
+                    .clone()
+                    .filter(|_| all().all(|counterpart| counterpart.proto == leading.proto)),
                 flexible: is_null.then(Operand::null),
-                ..own.clone()
+                ..leading.clone()
             });
         }
-        outputs.iter().for_each(|own| self.note_proto(own.column, own.proto.as_deref()));
+        outputs.iter().for_each(|output| self.note_proto(output.column, output.proto.as_deref()));
         Ok(outputs)
     }
 
@@ -169,13 +175,13 @@ impl Binder<'_> {
     pub(super) fn converted(&mut self, input: Relation, to: &[Output]) -> Result<(Rel, Vec<Col>)> {
         let mut computed = Vec::new();
         let mut columns = Vec::with_capacity(to.len());
-        for (own, to) in input.outputs.iter().zip(to) {
-            let value = if own.of == to.of {
-                own.expr()
+        for (from, to) in input.outputs.iter().zip(to) {
+            let value = if from.data_type == to.data_type {
+                from.expr()
             } else {
-                convert(own.operand(), &to.of, self.zone())?
+                convert(from.operand(), &to.data_type, self.zone())?
             };
-            columns.push(self.column_for(value, &own.name, &Locals::all(), &mut computed));
+            columns.push(self.column_for(value, &from.name, &Locals::all(), &mut computed));
         }
         Ok((input.rel.map(computed), columns))
     }
@@ -191,27 +197,30 @@ impl Binder<'_> {
         let mut outputs = Vec::with_capacity(width);
         for index in 0..width {
             let bind =
-                |binder: &mut Self| written.iter().map(|of| binder.expr(&of[index])).collect();
+                |binder: &mut Self| written.iter().map(|row| binder.expr(&row[index])).collect();
             let (operands, _): (Vec<Operand>, _) = self.within(Level::default(), bind)?;
-            let of = column_type(&operands, index, "VALUES")?;
-            let values = convert_all(operands, &of, self.zone())?;
+            let data_type = column_type(&operands, index, "VALUES")?;
+            let values = convert_all(operands, &data_type, self.zone())?;
             rows.iter_mut().zip(values).for_each(|(row, value)| row.push(value));
             let name = format!("column{}", index + 1);
-            outputs.push(Output::named(&name, self.new_column(&name), of));
+            outputs.push(Output::named(&name, self.new_column(&name), data_type));
         }
-        let rel = Rel::Values { columns: outputs.iter().map(|of| of.column).collect(), rows };
+        let rel =
+            Rel::Values { columns: outputs.iter().map(|output| output.column).collect(), rows };
         Ok(Relation { rel, outputs, is_value: false })
     }
 }
 
 fn column_type(operands: &[Operand], index: usize, place: &str) -> Result<Type> {
     find_common(operands).map_err(|mut mismatch| {
-        mismatch.sort_by_key(|of| operands.iter().position(|own| own.expr.of == *of));
+        mismatch.sort_by_key(|data_type| {
+            operands.iter().position(|operand| operand.expr.data_type == *data_type)
+        });
         let found = match mismatch {
-            _ if matches!(operands[0].expr.of, Type::Struct(_)) => {
+            _ if matches!(operands[0].expr.data_type, Type::Struct(_)) => {
                 "has STRUCTs of different types".to_owned()
             }
-            [one, other] => format!("is {one} and {other}"),
+            [left, right] => format!("is {left} and {right}"),
         };
         Error::type_error(format!("column {} of {place} {found}", index + 1))
     })

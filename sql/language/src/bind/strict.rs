@@ -18,7 +18,7 @@ impl Binder<'_> {
         let bound = self.any_expr(expr);
         let operands = std::mem::replace(&mut self.operand_types, outer);
         let bound = bound?;
-        let checked = types::check(expr, &operands, &bound.expr.of);
+        let checked = types::check(expr, &operands, &bound.expr.data_type);
         checked.map_err(|error| error.at(position(expr.span())))?;
         self.operand_types.extend(types::type_of(&bound));
         Ok(bound)

@@ -43,7 +43,7 @@ impl Binder<'_> {
             required.map(|parameter| format!("{} => NULL", quoted_name(&parameter.name))).collect();
         let call = stored(&format!("{}({})", quoted_name(&object.name), arguments.join(", ")))?;
         let value = self.expr(&call)?.expr;
-        let output = Output::named(&object.name, self.new_column("value"), value.of.clone());
+        let output = Output::named(&object.name, self.new_column("value"), value.data_type.clone());
         let rel = Rel::unit().map(vec![(output.column, value)]);
         Ok(Relation { rel, outputs: vec![output], is_value: false })
     }

@@ -33,7 +33,7 @@ impl Windows {
             }
             let window = match window {
                 NamedWindowExpr::NamedWindow(base) => windows.defined(base)?,
-                NamedWindowExpr::WindowSpec(own) => windows.extended(own)?,
+                NamedWindowExpr::WindowSpec(spec) => windows.extended(spec)?,
             };
             windows.named.push((name.value.clone(), window));
         }
@@ -41,17 +41,17 @@ impl Windows {
     }
 
     pub fn has_result(&self, column: Col) -> bool {
-        self.all.iter().flat_map(|window| &window.calls).any(|(own, _)| *own == column)
+        self.all.iter().flat_map(|window| &window.calls).any(|(result, _)| *result == column)
     }
 
     /// The columns that the windows read.
     pub fn operands(&self) -> Vec<Col> {
-        let of = |window: &Window| {
+        let operands_of = |window: &Window| {
             let calls = window.calls.iter().flat_map(|(_, call)| call.columns());
             let keys = window.order.iter().map(|key| key.column);
             calls.chain(keys).chain(window.partition.iter().copied()).collect::<Vec<Col>>()
         };
-        self.all.iter().flat_map(of).collect()
+        self.all.iter().flat_map(operands_of).collect()
     }
 
     /// Adds the results to rows that have the operands.
@@ -60,25 +60,25 @@ impl Windows {
     }
 
     fn defined(&self, name: &Ident) -> Result<WindowSpec> {
-        let found = self.named.iter().find(|(own, _)| super::is_same(own, &name.value));
+        let found = self.named.iter().find(|(defined, _)| super::is_same(defined, &name.value));
         let unknown = || Error::syntax(format!("window `{}` is not defined", name.value));
         found.map(|(_, window)| window.clone()).ok_or_else(unknown)
     }
 
     /// Adds the clauses of the window that `own` builds on, if there is one.
-    fn extended(&self, own: &WindowSpec) -> Result<WindowSpec> {
-        let Some(name) = &own.window_name else { return Ok(own.clone()) };
+    fn extended(&self, spec: &WindowSpec) -> Result<WindowSpec> {
+        let Some(name) = &spec.window_name else { return Ok(spec.clone()) };
         let mut window = self.defined(name)?;
         let has_frame = window.window_frame.is_some();
-        let clause = if !own.partition_by.is_empty() {
+        let clause = if !spec.partition_by.is_empty() {
             "PARTITION BY"
-        } else if !own.order_by.is_empty() && (has_frame || !window.order_by.is_empty()) {
+        } else if !spec.order_by.is_empty() && (has_frame || !window.order_by.is_empty()) {
             "ORDER BY"
-        } else if own.window_frame.is_some() && has_frame {
+        } else if spec.window_frame.is_some() && has_frame {
             "a frame"
         } else {
-            window.order_by.extend(own.order_by.iter().cloned());
-            window.window_frame = window.window_frame.or_else(|| own.window_frame.clone());
+            window.order_by.extend(spec.order_by.iter().cloned());
+            window.window_frame = window.window_frame.or_else(|| spec.window_frame.clone());
             return Ok(window);
         };
         Err(Error::syntax(format!("{clause} cannot be added to window `{}`", name.value)))
@@ -95,9 +95,9 @@ impl Binder<'_> {
         let aliases = std::mem::replace(&mut level.aliases, visible);
         let spec = match over {
             WindowType::NamedWindow(name) => windows.defined(name)?,
-            WindowType::WindowSpec(own) => windows.extended(own)?,
+            WindowType::WindowSpec(spec) => windows.extended(spec)?,
         };
-        let (mut call, of) = self.window_call(written, &mut windows.computed)?;
+        let (mut call, data_type) = self.window_call(written, &mut windows.computed)?;
         let keys = self.order_by(&spec.order_by, None)?;
         call.frame = self.frame(spec.window_frame.as_ref(), &keys, &mut windows.computed)?;
         let locals = self.level().locals.clone();
@@ -105,7 +105,7 @@ impl Binder<'_> {
         let mut partition = Vec::with_capacity(spec.partition_by.len());
         for key in &spec.partition_by {
             let key = self.expr(key)?.expr;
-            has_order("PARTITION BY", &key.of)?;
+            has_order("PARTITION BY", &key.data_type)?;
             let column = self.column_for(key, "key", &locals, &mut windows.computed);
             partition.extend((!partition.contains(&column)).then_some(column));
         }
@@ -113,18 +113,20 @@ impl Binder<'_> {
         let column = self.add_call(&mut windows.all, window, call)?;
         self.level().aliases = aliases;
         self.level().windows = Some(windows);
-        Ok(Expr::column(column, of))
+        Ok(Expr::column(column, data_type))
     }
 
     fn add_call(&mut self, all: &mut Vec<Window>, window: Window, call: WindowCall) -> Result<Col> {
-        let is_same = |own: &Window| own.partition == window.partition && own.order == window.order;
+        let is_same = |existing: &Window| {
+            existing.partition == window.partition && existing.order == window.order
+        };
         let index = all.iter().position(is_same).unwrap_or(all.len());
         if index == all.len() {
             self.count_layer()?;
             all.push(window);
         }
         let calls = &mut all[index].calls;
-        let known = calls.iter().find(|(_, own)| *own == call).map(|(column, _)| *column);
+        let known = calls.iter().find(|(_, existing)| *existing == call).map(|(column, _)| *column);
         Ok(known.unwrap_or_else(|| {
             let column = self.new_column(&call.function.name().to_lowercase());
             calls.push((column, call));
@@ -142,29 +144,34 @@ impl Binder<'_> {
             let message = format!("{name} with OVER accepts no ORDER BY, HAVING or LIMIT");
             return Err(not_allowed(message));
         }
-        let own = WindowFunction::NAMED.iter().find(|(own, _)| own == name);
-        let (function, mut arguments, of, skips_null) = match own {
+        let builtin = WindowFunction::NAMED.iter().find(|(known, _)| known == name);
+        let (function, mut arguments, data_type, skips_null) = match builtin {
             Some((_, function)) => {
-                let (arguments, of) = self.window_arguments(*function, written)?;
-                (*function, arguments, of, written.skips_null(false)?)
+                let (arguments, data_type) = self.window_arguments(*function, written)?;
+                (*function, arguments, data_type, written.skips_null(false)?)
             }
             None => {
-                let (call, of) = self.plain_call(written)?;
-                (WindowFunction::Aggregate(call.function), call.arguments, of, call.skips_null)
+                let (call, data_type) = self.plain_call(written)?;
+                (
+                    WindowFunction::Aggregate(call.function),
+                    call.arguments,
+                    data_type,
+                    call.skips_null,
+                )
             }
         };
         let filter = self.filter(written, &mut arguments)?;
         let locals = self.level().locals.clone();
         let mut column = |expr| self.column_for(expr, "argument", &locals, computed);
         let call = WindowCall {
-            types: arguments.iter().map(|argument| argument.of.clone()).collect(),
+            types: arguments.iter().map(|argument| argument.data_type.clone()).collect(),
             arguments: arguments.into_iter().map(&mut column).collect(),
             is_distinct: written.is_distinct,
             skips_null,
             filter: filter.map(column),
             ..WindowCall::plain(function)
         };
-        Ok((call, of))
+        Ok((call, data_type))
     }
 
     /// Binds the arguments of a non-aggregate window function. Also returns its result type.
@@ -177,33 +184,35 @@ impl Binder<'_> {
         let operands = written.arguments.iter().map(|argument| self.expr(argument));
         let operands: Vec<Operand> = operands.collect::<Result<_>>()?;
         let is_number = |operand: &Operand| cost(operand, &Type::Int64).is_some();
-        let of = match (function, &operands[..]) {
+        let data_type = match (function, &operands[..]) {
             _ if written.is_distinct || written.filter.is_some() => None,
             (F::RowNumber | F::Rank | F::DenseRank, []) => Some(Type::Int64),
             (F::PercentRank | F::CumeDist, []) => Some(Type::Float64),
             (F::Ntile, [buckets]) => is_number(buckets).then_some(Type::Int64),
             (F::FirstValue | F::LastValue | F::Lag | F::Lead, [value]) => {
-                Some(value.expr.of.clone())
+                Some(value.expr.data_type.clone())
             }
             (F::NthValue | F::Lag | F::Lead, [value, offset]) => {
-                is_number(offset).then(|| value.expr.of.clone())
+                is_number(offset).then(|| value.expr.data_type.clone())
             }
-            (F::Lag | F::Lead, [value, offset, default]) => is_number(offset)
-                .then(|| common_type([value, default]).unwrap_or_else(|_| value.expr.of.clone())),
+            (F::Lag | F::Lead, [value, offset, default]) => is_number(offset).then(|| {
+                common_type([value, default]).unwrap_or_else(|_| value.expr.data_type.clone())
+            }),
             _ => None,
         };
-        let of = of.ok_or_else(|| misuse(&written.name, &operands))?;
+        let data_type = data_type.ok_or_else(|| misuse(&written.name, &operands))?;
         let converted = |(operand, to): (Operand, &Type)| match cost(&operand, to) {
             Some(_) => convert(operand, to, self.zone()),
             None => Ok(syntax::cast(operand, to, false)?.expr),
         };
-        let arguments = operands.into_iter().zip([&of, &Type::Int64, &of]).map(converted);
-        Ok((arguments.collect::<Result<_>>()?, of))
+        let arguments =
+            operands.into_iter().zip([&data_type, &Type::Int64, &data_type]).map(converted);
+        Ok((arguments.collect::<Result<_>>()?, data_type))
     }
 }
 
 /// Whether a name is that of a function that needs `OVER`.
 pub(super) fn needs_over(call: &ast::Function) -> bool {
     let [ast::ObjectNamePart::Identifier(name)] = &call.name.0[..] else { return false };
-    WindowFunction::NAMED.iter().any(|(own, _)| name.value.eq_ignore_ascii_case(own))
+    WindowFunction::NAMED.iter().any(|(known, _)| name.value.eq_ignore_ascii_case(known))
 }

@@ -41,9 +41,9 @@ enum Rows {
 impl Binder<'_> {
     /// Makes the `WITH` queries of `query` visible. If the arrays of some depend on an outer row,
     /// returns a one-row relation that computes them. The caller must join it ahead of the query.
-    pub(super) fn define(&mut self, with: &ast::With, query: &ast::Query) -> Result<Option<Rel>> {
-        let ast::With { with_token: _, recursive, cte_tables } = with;
-        let first = self.with.len();
+    pub(super) fn define(&mut self, clause: &ast::With, query: &ast::Query) -> Result<Option<Rel>> {
+        let ast::With { with_token: _, recursive, cte_tables } = clause;
+        let first = self.with_queries.len();
         let uses = uses_in(query);
         let mut arrays = Rel::unit();
         for definition in cte_tables {
@@ -57,7 +57,7 @@ impl Binder<'_> {
                     "write UNNEST(GENERATE_ARRAY(1, 3)) for a series, or a join for each level";
                 return Err(super::refusal("WITH RECURSIVE").with_hint(hint));
             }
-            if self.with[first..].iter().any(|own| is_same(&own.name, name)) {
+            if self.with_queries[first..].iter().any(|earlier| is_same(&earlier.name, name)) {
                 return Err(Error::syntax(format!("WITH query `{name}` is defined twice")));
             }
             self.count_layer()?;
@@ -70,12 +70,12 @@ impl Binder<'_> {
                 && array.uses(|_| true)
             {
                 let column = self.new_column(name);
-                let own = Expr::column(column, array.of.clone());
-                arrays = arrays.map(vec![(column, std::mem::replace(array, own))]);
+                let reference = Expr::column(column, array.data_type.clone());
+                arrays = arrays.map(vec![(column, std::mem::replace(array, reference))]);
             }
             let definition = Rc::new(definition.clone());
             let levels = self.levels.len();
-            self.with.push(WithQuery { name: name.clone(), definition, levels, rows });
+            self.with_queries.push(WithQuery { name: name.clone(), definition, levels, rows });
         }
         Ok(matches!(arrays, Rel::Map { .. }).then_some(arrays))
     }
@@ -104,28 +104,29 @@ impl Binder<'_> {
         let is_value = relation.is_value;
         let Relation { rel, outputs: row, .. } = self.as_struct(relation);
         let kind = SubqueryKind::Array(row[0].column);
-        let array = Expr::subquery(kind, rel, row[0].of.clone().array());
+        let array = Expr::subquery(kind, rel, row[0].data_type.clone().array());
         Rows::Shared { array, outputs, is_value }
     }
 
     /// Binds a use of the `WITH` query with this name, if there is one.
     pub(super) fn with_query(&mut self, name: &str) -> Result<Option<Relation>> {
-        let Some(index) = self.with.iter().rposition(|own| is_same(&own.name, name)) else {
+        let Some(index) = self.with_queries.iter().rposition(|query| is_same(&query.name, name))
+        else {
             return Ok(None);
         };
-        let relation = match std::mem::replace(&mut self.with[index].rows, Rows::Copied) {
+        let relation = match std::mem::replace(&mut self.with_queries[index].rows, Rows::Copied) {
             Rows::Unused(relation, tables) => {
                 self.tables += tables;
                 relation
             }
             Rows::Copied => {
-                let definition = self.with[index].definition.clone();
-                let levels = self.with[index].levels;
+                let definition = self.with_queries[index].definition.clone();
+                let levels = self.with_queries[index].levels;
                 self.apart(index, levels, |binder| binder.with_rows(&definition))?
             }
             Rows::Shared { array, outputs, is_value } => {
                 let relation = self.elements_of(&array, &outputs, is_value);
-                self.with[index].rows = Rows::Shared { array, outputs, is_value };
+                self.with_queries[index].rows = Rows::Shared { array, outputs, is_value };
                 relation
             }
         };
@@ -135,10 +136,14 @@ impl Binder<'_> {
     fn elements_of(&mut self, array: &Expr, outputs: &[Output], is_value: bool) -> Relation {
         let element = self.new_column("row");
         let offset = self.new_column("offset");
-        let row = Expr::column(element, array.of.element().unwrap_or(&array.of).clone());
-        let own = |of: &Output| Output { column: self.new_column(&of.name), ..of.clone() };
-        let outputs: Vec<Output> = outputs.iter().map(own).map(Output::fixed).collect();
-        let field = |(index, of): (usize, &Output)| (of.column, syntax::field(&row, index, &of.of));
+        let row =
+            Expr::column(element, array.data_type.element().unwrap_or(&array.data_type).clone());
+        let renumbered =
+            |output: &Output| Output { column: self.new_column(&output.name), ..output.clone() };
+        let outputs: Vec<Output> = outputs.iter().map(renumbered).map(Output::fixed).collect();
+        let field = |(index, output): (usize, &Output)| {
+            (output.column, syntax::field(&row, index, &output.data_type))
+        };
         let fields = outputs.iter().enumerate().map(field).collect();
         let rel = Rel::Unnest { array: array.clone(), element, offset }.map(fields);
         Relation { rel, outputs, is_value }
@@ -147,19 +152,19 @@ impl Binder<'_> {
     /// Runs `bind` with only the first `WITH` queries, and with the names of only the first levels.
     pub(super) fn apart<T>(
         &mut self,
-        with: usize,
+        visible_queries: usize,
         levels: usize,
         bind: impl FnOnce(&mut Self) -> T,
     ) -> T {
         let hidden_levels = self.levels.split_off(levels.min(self.levels.len()));
-        let hidden = self.with.split_off(with);
+        let hidden = self.with_queries.split_off(visible_queries);
         let was_copy = std::mem::replace(&mut self.is_copy, true);
         let result = bind(self);
         self.is_copy = was_copy;
         self.levels.truncate(levels);
         self.levels.extend(hidden_levels);
-        self.with.truncate(with);
-        self.with.extend(hidden);
+        self.with_queries.truncate(visible_queries);
+        self.with_queries.extend(hidden);
         result
     }
 }

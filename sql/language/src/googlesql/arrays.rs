@@ -19,7 +19,7 @@ pub(super) fn special(
     let is_refused: fn(&Operand) -> bool = match name {
         "ARRAY_CONCAT" => |operand| matches!(operand.form, Form::Null),
         // The other functions compare elements.
-        _ => |operand| !operand.expr.of.element().is_none_or(Type::has_order),
+        _ => |operand| !operand.expr.data_type.element().is_none_or(Type::has_order),
     };
     let Some(arguments) = positional(call) else { return Ok(None) };
     let operands = operands(binder, &arguments)?;
@@ -39,7 +39,7 @@ pub(super) fn subscript(
         return Err(Error::unsupported(format!("`[{index}]` is not supported")));
     };
     let Some((form, position)) = position(index) else {
-        if of.expr.of.element().is_none() {
+        if of.expr.data_type.element().is_none() {
             return Err(misuse("SUBSCRIPT", &[of, binder.expr(index)?]));
         }
         return Err(Error::type_error("array[position] is not supported")

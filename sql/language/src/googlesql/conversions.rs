@@ -28,7 +28,7 @@ struct Shape<'o> {
 
 impl<'o> Shape<'o> {
     fn of(operand: &'o Operand) -> Shape<'o> {
-        Shape { of: &operand.expr.of, form: &operand.form }
+        Shape { of: &operand.expr.data_type, form: &operand.form }
     }
 
     /// The elements of an array, or one that stands for them all.
@@ -210,19 +210,19 @@ pub(super) fn number(text: &str, to: &Type) -> Option<Datum> {
 /// A literal is not a value of the type.
 pub(crate) fn convert(operand: Operand, to: &Type, zone: Option<&Zone>) -> Result<Expr> {
     let Operand { expr, form } = operand;
-    if expr.of == *to {
+    if expr.data_type == *to {
         return Ok(expr);
     }
     let function = if matches!(form, Form::Text) { &casts::READ } else { &casts::CAST };
     match form {
-        Form::Null | Form::EmptyArray => return Ok(Expr { of: to.clone(), ..expr }),
+        Form::Null | Form::EmptyArray => return Ok(Expr { data_type: to.clone(), ..expr }),
         Form::Number(text) => {
             if let Some(value) = number(&text, to) {
                 return Ok(Expr::literal(value, to.clone()));
             }
         }
-        Form::Parts(parts) if parts_adapt(&expr.of) => {
-            if let Some(types) = part_types(&expr.of, to, parts.len()) {
+        Form::Parts(parts) if parts_adapt(&expr.data_type) => {
+            if let Some(types) = part_types(&expr.data_type, to, parts.len()) {
                 let parts = parts.into_iter().zip(types).map(|(part, to)| convert(part, to, zone));
                 return Ok(construct(parts.collect::<Result<_>>()?, to.clone()));
             }

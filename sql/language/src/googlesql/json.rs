@@ -96,7 +96,7 @@ fn part(of: Operand, step: Operand) -> Result<Operand> {
 }
 
 fn has_type(operand: &Operand, expected: &Type) -> bool {
-    operand.expr.of == *expected || matches!(operand.form, Form::Null)
+    operand.expr.data_type == *expected || matches!(operand.form, Form::Null)
 }
 
 /// The arguments that a call can only give by name, such as `create_if_missing => FALSE`.
@@ -136,11 +136,11 @@ impl Options<'_> {
         if self.given.contains(name) {
             return Err(Error::type_error(format!("{function} has two arguments `{option}`")));
         }
-        if !has_type(&value, &current.of) {
-            let error = format!("must be a {}, not {}", current.of, value.expr.of);
+        if !has_type(&value, &current.data_type) {
+            let error = format!("must be a {}, not {}", current.data_type, value.expr.data_type);
             return Err(Error::type_error(format!("`{name}` of {function} {error}")));
         }
-        *current = convert(value, &current.of, None)?;
+        *current = convert(value, &current.data_type, None)?;
         self.given.push(name);
         Ok(())
     }

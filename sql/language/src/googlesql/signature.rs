@@ -44,9 +44,9 @@ fn fit<F>(signature: &Signature<F>, operands: &[Operand]) -> Option<(u32, Vec<Ty
     let mut total = 0;
     let mut types = Vec::with_capacity(operands.len());
     for (pattern, operand) in patterns(signature, operands.len())?.zip(operands) {
-        let to = instance(pattern, &generic).unwrap_or_else(|| operand.expr.of.clone());
+        let to = instance(pattern, &generic).unwrap_or_else(|| operand.expr.data_type.clone());
         // A string literal becomes BYTES only beside other BYTES.
-        let element = operand.expr.of.element().unwrap_or(&operand.expr.of);
+        let element = operand.expr.data_type.element().unwrap_or(&operand.expr.data_type);
         if *element == Type::String
             && matches!(pattern, Pattern::Bytes | Pattern::Array(Pattern::Bytes))
         {

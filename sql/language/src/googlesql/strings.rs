@@ -117,7 +117,7 @@ fn apply(binder: &Binder<'_>, name: &str, operands: Vec<Operand>) -> Result<Oper
 /// Converts an operand of a [lenient](LENIENT) function, if the function does so for its type.
 fn as_text(name: &str, operand: Operand) -> Result<Operand> {
     let is_substr = name.starts_with("SUBSTR");
-    let function = match &operand.expr.of {
+    let function = match &operand.expr.data_type {
         Type::Float32 if !is_substr => return as_text(name, cast(operand, &Type::Float64, false)?),
         Type::Bool | Type::Int64 | Type::Float32 | Type::Float64 => &CAST_TO_TYPE,
         Type::Date | Type::Timestamp | Type::Interval => &CAST_TO_TYPE,
@@ -134,8 +134,8 @@ fn as_text(name: &str, operand: Operand) -> Result<Operand> {
 /// Binds `CONCAT`. Other values than BYTES and UUID become text as in `CAST`. BYTES become text if
 /// another operand is text.
 fn concatenate(binder: &Binder<'_>, mut operands: Vec<Operand>) -> Result<Operand> {
-    let is_bytes = |of: &Operand| of.expr.of == Type::Bytes || matches!(of.form, Form::Null);
-    let has_text = |of: &Operand| of.expr.of.has_order() && of.expr.of != Type::Uuid;
+    let is_bytes = |of: &Operand| of.expr.data_type == Type::Bytes || matches!(of.form, Form::Null);
+    let has_text = |of: &Operand| of.expr.data_type.has_order() && of.expr.data_type != Type::Uuid;
     if !operands.iter().all(is_bytes) && operands.iter().all(has_text) {
         let text = |operand| cast(operand, &Type::String, false);
         operands = operands.into_iter().map(text).collect::<Result<_>>()?;

@@ -12,7 +12,7 @@ use tables::internal::Result;
 
 /// The type of an operand, or `None` if it takes any type.
 pub(crate) fn type_of(operand: &Operand) -> Option<Type> {
-    (!matches!(operand.form, Form::Null | Form::EmptyArray)).then(|| operand.expr.of.clone())
+    (!matches!(operand.form, Form::Null | Form::EmptyArray)).then(|| operand.expr.data_type.clone())
 }
 
 /// Checks a node that the binder has bound. `operands` are the types of the expressions that it
@@ -136,15 +136,16 @@ pub(crate) fn check_assigned(value: &Expr, column: &Type) -> Result<()> {
     if matches!(value.kind, ExprKind::Parameter(_)) {
         return Ok(());
     }
-    if changes_elements(&value.of, column) {
-        return Err(array_conversion(&value.of, column));
+    if changes_elements(&value.data_type, column) {
+        return Err(array_conversion(&value.data_type, column));
     }
     // Without strict mode, this fails only when a row is written.
     let takes_no_other = matches!(column, Type::Bool | Type::Int64 | Type::String | Type::Bytes);
-    let is_mismatch = takes_no_other && value.of != *column;
-    let is_computed = value.of == Type::String && !matches!(value.kind, ExprKind::Literal(_));
+    let is_mismatch = takes_no_other && value.data_type != *column;
+    let is_computed =
+        value.data_type == Type::String && !matches!(value.kind, ExprKind::Literal(_));
     if is_mismatch || is_computed && matches!(column, Type::Date | Type::Timestamp | Type::Uuid) {
-        let feature = format!("this {} for a column of type {column}", value.of);
+        let feature = format!("this {} for a column of type {column}", value.data_type);
         return Err(refusal(feature, format!("write CAST(x AS {column})")));
     }
     Ok(())

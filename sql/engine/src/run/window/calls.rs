@@ -46,25 +46,27 @@ impl<'p> Computation<'p> {
     /// The result for the row at `index`.
     pub async fn value(&mut self, index: usize) -> Result<Datum> {
         use WindowFunction as F;
-        let of = &self.operands;
-        let partition = of.partition;
-        let frame = of.among_counted(partition.frame(&of.call.frame, index)?);
+        let operands = &self.operands;
+        let partition = operands.partition;
+        let frame = operands.among_counted(partition.frame(&operands.call.frame, index)?);
         let peers = partition.peers(index);
         let rank = |before: usize| Datum::Int64(before as i64 + 1);
         let share = |part: usize, all: usize| Datum::Float64(part as f64 / all.max(1) as f64);
-        Ok(match of.call.function {
+        Ok(match operands.call.function {
             F::RowNumber => rank(index),
             F::Rank => rank(peers.start),
             F::DenseRank => rank(partition.group(index)),
             F::PercentRank => share(peers.start, partition.len() - 1),
             F::CumeDist => share(peers.end, partition.len()),
-            F::Ntile => rank(bucket(index, partition.len(), of.number(index, 0, 1)?)),
-            F::Lag => of.neighbour(index, of.among_counted(0..index).rev())?,
-            F::Lead => of.neighbour(index, of.among_counted(index + 1..partition.len()))?,
-            F::FirstValue => of.nth(frame, 1).unwrap_or_default(),
-            F::LastValue => of.nth(frame.rev(), 1).unwrap_or_default(),
-            F::NthValue => of.nth(frame, of.number(index, 1, 1)?).unwrap_or_default(),
-            F::Aggregate(function) => self.slider.result(function, of, frame).await?,
+            F::Ntile => rank(bucket(index, partition.len(), operands.number(index, 0, 1)?)),
+            F::Lag => operands.neighbour(index, operands.among_counted(0..index).rev())?,
+            F::Lead => {
+                operands.neighbour(index, operands.among_counted(index + 1..partition.len()))?
+            }
+            F::FirstValue => operands.nth(frame, 1).unwrap_or_default(),
+            F::LastValue => operands.nth(frame.rev(), 1).unwrap_or_default(),
+            F::NthValue => operands.nth(frame, operands.number(index, 1, 1)?).unwrap_or_default(),
+            F::Aggregate(function) => self.slider.result(function, operands, frame).await?,
         })
     }
 }
@@ -85,7 +87,7 @@ impl Operands<'_> {
         if self.counted.len() == self.partition.len() {
             return rows;
         }
-        let before = |index: usize| self.counted.partition_point(|own| *own < index);
+        let before = |index: usize| self.counted.partition_point(|position| *position < index);
         before(rows.start)..before(rows.end)
     }
 

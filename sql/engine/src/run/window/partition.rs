@@ -24,8 +24,8 @@ pub(super) struct Partition<'p> {
 }
 
 /// Whether two rows have equal keys in these slots.
-pub(super) fn agree(one: &[Datum], other: &[Datum], slots: &[usize]) -> bool {
-    slots.iter().all(|slot| compare(&one[*slot], &other[*slot]).is_eq())
+pub(super) fn agree(left: &[Datum], right: &[Datum], slots: &[usize]) -> bool {
+    slots.iter().all(|slot| compare(&left[*slot], &right[*slot]).is_eq())
 }
 
 impl<'p> Partition<'p> {
@@ -90,9 +90,9 @@ impl<'p> Partition<'p> {
             FrameBound::Value { key, value, distance } => {
                 self.distance(distance, index)?;
                 let key = self.slot(key)?;
-                let own = self.row(index);
-                let value = &own[self.slot(value)?];
-                let beyond = (value.is_null() && !own[key].is_null()).then_some(distance);
+                let current = self.row(index);
+                let value = &current[self.slot(value)?];
+                let beyond = (value.is_null() && !current[key].is_null()).then_some(distance);
                 let is_before = |start: &usize| {
                     let order = self.place(&self.row(*start)[key], value, beyond);
                     order.is_lt() || is_end && order.is_eq()

@@ -51,22 +51,22 @@ impl<'p> Slider<'p> {
     pub async fn result(
         &mut self,
         function: &Aggregate,
-        of: &Operands<'_>,
+        operands: &Operands<'_>,
         frame: Range<usize>,
     ) -> Result<Datum> {
         if let Some((_, known)) = self.last.as_ref().filter(|(last, _)| *last == frame) {
             return Ok(known.clone());
         }
-        let new = || (function.start)(&of.call.types);
+        let new = || (function.start)(&operands.call.types);
         let first = self.rows.start - self.front.len();
         if !(first..=self.rows.start).contains(&frame.start) || frame.end < self.rows.end {
-            self.restart(new, of, frame.clone()).await?;
+            self.restart(new, operands, frame.clone()).await?;
         }
         self.front
             .truncate(self.rows.start - frame.start + usize::from(planted(Fault::FrameKeepsRow)));
         let mut back = self.back.take().unwrap_or_else(new);
         for position in self.rows.end..frame.end {
-            self.add(&mut *back, of, position).await?;
+            self.add(&mut *back, operands, position).await?;
         }
         self.rows.end = frame.end;
         let result = match self.front.last() {
@@ -88,14 +88,14 @@ impl<'p> Slider<'p> {
     async fn restart(
         &mut self,
         new: impl Fn() -> Box<dyn Accumulator>,
-        of: &Operands<'_>,
+        operands: &Operands<'_>,
         frame: Range<usize>,
     ) -> Result<()> {
-        let middle = if of.call.is_distinct { frame.start } else { frame.end };
+        let middle = if operands.call.is_distinct { frame.start } else { frame.end };
         *self = Slider { rows: middle..middle, ..Slider::new(self.run) };
         for position in (frame.start..middle).rev() {
             let mut suffix = new();
-            self.add(&mut *suffix, of, position).await?;
+            self.add(&mut *suffix, operands, position).await?;
             let merged = self.front.last().map_or(Ok(0), |later| suffix.merge(&**later))?;
             self.memory.grow(STATE_BYTES + merged)?;
             self.front.push(suffix);
@@ -106,13 +106,13 @@ impl<'p> Slider<'p> {
     async fn add(
         &mut self,
         state: &mut dyn Accumulator,
-        of: &Operands<'_>,
+        operands: &Operands<'_>,
         position: usize,
     ) -> Result<()> {
         self.run.pause(0).await;
         self.arguments.clear();
-        self.arguments.extend(of.at(position).cloned());
-        if of.call.is_distinct {
+        self.arguments.extend(operands.at(position).cloned());
+        if operands.call.is_distinct {
             let mut key = Vec::new();
             self.arguments.iter().for_each(|argument| write_key(&mut key, argument));
             if self.seen.contains(&key) {

@@ -12,7 +12,7 @@ pub(in crate::googlesql) fn adapted(name: &str, operands: Vec<Operand>) -> Vec<O
     let Some(first) = operands.first().filter(|of| !matches!(of.form, Form::Null)) else {
         return operands;
     };
-    let to = match (name, &first.expr.of) {
+    let to = match (name, &first.expr.data_type) {
         ("COUNTIF", Type::Int64 | Type::Float32 | Type::Float64) => Type::Bool,
         ("STRING_AGG", Type::Int64 | Type::Float32 | Type::Float64 | Type::Bool) => Type::String,
         ("STRING_AGG", Type::Date | Type::Timestamp | Type::Interval | Type::String) => {
@@ -21,7 +21,7 @@ pub(in crate::googlesql) fn adapted(name: &str, operands: Vec<Operand>) -> Vec<O
         _ => return operands,
     };
     let adapt = |(index, operand): (usize, Operand)| {
-        let is_converted = index == 0 || operand.expr.of == Type::Bytes;
+        let is_converted = index == 0 || operand.expr.data_type == Type::Bytes;
         if is_converted { converted(operand, &to) } else { operand }
     };
     operands.into_iter().enumerate().map(adapt).collect()

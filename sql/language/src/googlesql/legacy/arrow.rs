@@ -28,13 +28,13 @@ pub(super) fn cast(call: Call<'_>) -> Result<Expr> {
 pub(super) fn cast_to_type(call: Call<'_>) -> Result<Expr> {
     let name = call.name;
     let [value, example] = call.exactly()?;
-    Ok(attempt(name, &CAST_TO_TYPE, vec![value.expr], example.expr.of))
+    Ok(attempt(name, &CAST_TO_TYPE, vec![value.expr], example.expr.data_type))
 }
 
 /// A call that returns NULL instead of an error if its name has the word `TRY`.
 fn attempt(name: &str, function: &'static Function, arguments: Vec<Expr>, of: Type) -> Expr {
     let kind = if name.contains("TRY") { ExprKind::SafeCall } else { ExprKind::Call };
-    Expr { kind: kind(function, arguments), of }
+    Expr { kind: kind(function, arguments), data_type: of }
 }
 
 /// `ARROW_TYPEOF(value)`.
@@ -46,7 +46,7 @@ pub(super) fn type_name(call: Call<'_>) -> Result<Expr> {
     Ok(text(&match target {
         _ if matches!(value.form, Form::Null) => "Null".to_owned(),
         Some(target) if !target.starts_with("Float") => target,
-        _ => arrow::name(&value.expr.of),
+        _ => arrow::name(&value.expr.data_type),
     }))
 }
 

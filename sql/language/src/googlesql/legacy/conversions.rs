@@ -27,7 +27,7 @@ pub(super) fn admitted(name: &str, operand: Operand) -> Result<Operand> {
     }
     let operand = Operand::from(operand.expr);
     let refusal = |of: &Type| Error::type_error(format!("{name} does not accept {of}"));
-    match &operand.expr.of {
+    match &operand.expr.data_type {
         _ if name.starts_with("ARRAY") || OF_ARRAYS.contains(&name) => Ok(operand),
         Type::Float32 => Ok(converted(operand, &Type::Float64)),
         of @ Type::Numeric => Err(refusal(of).with_hint("convert it with CAST(… AS FLOAT64)")),
@@ -49,15 +49,15 @@ pub(super) fn adapted(name: &str, operands: Vec<Operand>) -> Vec<Operand> {
         listed.iter().chain(listed[listed.len() - signature.repeated..].iter().cycle());
     let generic = patterns.clone().zip(&operands).filter_map(|(pattern, operand)| match pattern {
         _ if matches!(operand.form, Form::Null) => None,
-        Pattern::T => Some(&operand.expr.of),
+        Pattern::T => Some(&operand.expr.data_type),
         Pattern::Array(Pattern::T) if matches!(operand.form, Form::Fixed) => {
-            operand.expr.of.element()
+            operand.expr.data_type.element()
         }
         _ => None,
     });
     let generic = union(generic);
     let adapt = |operand: Operand| {
-        let to = match (patterns.next(), &operand.expr.of) {
+        let to = match (patterns.next(), &operand.expr.data_type) {
             (Some(Pattern::T), _) => generic.clone(),
             (Some(Pattern::Array(Pattern::T)), Type::Array(_)) => generic.clone().map(Type::array),
             (_, Type::Array(element)) if name == "ARRAY_SUM" && **element == Type::Int64 => None,
@@ -99,8 +99,8 @@ fn wider(one: &Type, other: &Type) -> Option<Type> {
 /// Converts an operand as Arrow does.
 pub(super) fn converted(operand: Operand, to: &Type) -> Operand {
     match operand.form {
-        Form::Null => Expr { of: to.clone(), ..operand.expr }.into(),
-        _ if operand.expr.of == *to => operand.expr.into(),
+        Form::Null => Expr { data_type: to.clone(), ..operand.expr }.into(),
+        _ if operand.expr.data_type == *to => operand.expr.into(),
         _ => Expr::call(&CAST_TO_TYPE, vec![operand.expr], to.clone()).into(),
     }
 }

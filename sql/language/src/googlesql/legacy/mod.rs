@@ -134,7 +134,7 @@ impl Call<'_> {
     /// The types of the arguments, except those of NULL.
     fn types(&self) -> impl Iterator<Item = &Type> {
         let typed = self.operands.iter().filter(|operand| !matches!(operand.form, Form::Null));
-        typed.map(|operand| &operand.expr.of)
+        typed.map(|operand| &operand.expr.data_type)
     }
 
     fn misuse(&self) -> Error {
@@ -156,7 +156,7 @@ fn first_present(call: Call<'_>) -> Result<Expr> {
         () => Type::String,
     };
     let both = call.exactly::<2>()?.map(|operand| converted(operand, &of).expr);
-    Ok(Expr { kind: ExprKind::Coalesce(both.into()), of })
+    Ok(Expr { kind: ExprKind::Coalesce(both.into()), data_type: of })
 }
 
 /// `NVL2(tested, if present, if NULL)`. The tested value also counts for the type of the result.
@@ -165,7 +165,7 @@ fn by_presence(call: Call<'_>) -> Result<Expr> {
     let strongest = [Type::Timestamp, Type::Date, Type::Bytes, Type::String].into_iter().find(has);
     let of = strongest.or_else(|| union(call.types())).ok_or_else(|| call.misuse())?;
     let [tested, present, absent] = call.exactly()?.map(|operand| converted(operand, &of).expr);
-    Ok(Expr { kind: ExprKind::Case(vec![tested.is_null(), absent, present]), of })
+    Ok(Expr { kind: ExprKind::Case(vec![tested.is_null(), absent, present]), data_type: of })
 }
 
 /// `CONCAT_WS(separator, part, …)`.
@@ -182,7 +182,7 @@ fn concatenate(mut call: Call<'_>) -> Result<Expr> {
 /// `ARRAYS_ZIP(array, …)`. The fields are named `1`, `2` and so on.
 fn zip(call: Call<'_>) -> Result<Expr> {
     let field = |(operand, number): (&Operand, u32)| {
-        Some(Field { name: number.to_string(), of: operand.element()?.expr.of })
+        Some(Field { name: number.to_string(), of: operand.element()?.expr.data_type })
     };
     let fields: Option<Vec<Field>> = call.operands.iter().zip(1..).map(field).collect();
     let fields = fields.filter(|all| !all.is_empty()).ok_or_else(|| call.misuse())?;
@@ -211,7 +211,8 @@ fn named_struct(call: Call<'_>) -> Result<Expr> {
 }
 
 fn structure(fields: impl IntoIterator<Item = (String, Expr)>) -> Expr {
-    let field = |(name, value): (String, Expr)| (Field { name, of: value.of.clone() }, value);
+    let field =
+        |(name, value): (String, Expr)| (Field { name, of: value.data_type.clone() }, value);
     let (fields, values): (Vec<Field>, Vec<Expr>) = fields.into_iter().map(field).unzip();
     construct(values, Type::Struct(fields.into()))
 }

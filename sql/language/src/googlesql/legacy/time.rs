@@ -109,7 +109,8 @@ fn time_operand(call: Call<'_>) -> Result<Expr> {
         return Err(call.misuse());
     }
     let [_, time] = call.exactly()?;
-    let to = if is_time(&time.expr.of) { time.expr.of.clone() } else { Type::Timestamp };
+    let to =
+        if is_time(&time.expr.data_type) { time.expr.data_type.clone() } else { Type::Timestamp };
     Ok(converted(time, &to).expr)
 }
 

@@ -141,7 +141,7 @@ fn safe(binder: &mut Binder<'_>, name: &str, call: &ast::Function) -> Result<Ope
             }
             let mut operand = binder.expr(value)?;
             if operand.expr.any(&|part| matches!(part.kind, ExprKind::Call(..))) {
-                let of = operand.expr.of.clone();
+                let of = operand.expr.data_type.clone();
                 let form =
                     if matches!(operand.form, Form::Null) { Form::Null } else { Form::Fixed };
                 operand = Operand { expr: Expr::call(&ARGUMENT, vec![operand.expr], of), form };

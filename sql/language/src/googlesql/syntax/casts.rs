@@ -81,12 +81,17 @@ pub(crate) fn cast(operand: Operand, to: &Type, is_safe: bool) -> Result<Operand
     match (form, to) {
         // The gateway writes a NULL parameter in this way, and a string parameter can be a date.
         (Form::Null, Type::String) => {
-            return Ok(Operand { expr: Expr { of: Type::String, ..expr }, form: Form::Text });
+            return Ok(Operand {
+                expr: Expr { data_type: Type::String, ..expr },
+                form: Form::Text,
+            });
         }
         (Form::Null, _) | (Form::EmptyArray, Type::Array(_)) => {
-            return Ok(Expr { of: to.clone(), ..expr }.into());
+            return Ok(Expr { data_type: to.clone(), ..expr }.into());
         }
-        (form @ (Form::Text | Form::Number(_)), Type::String | Type::Int64) if expr.of == *to => {
+        (form @ (Form::Text | Form::Number(_)), Type::String | Type::Int64)
+            if expr.data_type == *to =>
+        {
             return Ok(Operand { expr, form });
         }
         (Form::Number(text), Type::Numeric | Type::Float64) => {
@@ -95,12 +100,12 @@ pub(crate) fn cast(operand: Operand, to: &Type, is_safe: bool) -> Result<Operand
             }
         }
         (Form::Parts(parts), Type::Array(element))
-            if expr.of.element().is_some() && is_by_parts(element, is_safe) =>
+            if expr.data_type.element().is_some() && is_by_parts(element, is_safe) =>
         {
             let parts = parts.into_iter().map(|part| cast(part, element, is_safe));
             return Ok(of_parts(parts.collect::<Result<_>>()?, to));
         }
-        (Form::Parts(parts), Type::Struct(fields)) if expr.of.element().is_none() => {
+        (Form::Parts(parts), Type::Struct(fields)) if expr.data_type.element().is_none() => {
             if parts.len() != fields.len() {
                 let count = parts.len();
                 let other = fields.len();
@@ -123,9 +128,9 @@ fn of_parts(parts: Vec<Operand>, of: &Type) -> Operand {
 
 /// Builds the call. It fails when it runs, even for a literal, because `CASE` may protect it.
 fn call(of: Expr, to: &Type, is_safe: bool) -> Result<Expr> {
-    if !is_possible(&of.of, to) {
-        let error = Error::type_error(format!("{} cannot be cast to {to}", of.of));
-        return Err(match (&of.of, to) {
+    if !is_possible(&of.data_type, to) {
+        let error = Error::type_error(format!("{} cannot be cast to {to}", of.data_type));
+        return Err(match (&of.data_type, to) {
             (Type::Json, Type::String) => error.with_hint("use TO_JSON_STRING(x) or STRING(x)"),
             (Type::Json, _) => error.with_hint(format!("use {to}(x)")),
             (Type::String, Type::Json) => error.with_hint("use PARSE_JSON(x)"),
@@ -133,12 +138,12 @@ fn call(of: Expr, to: &Type, is_safe: bool) -> Result<Expr> {
         });
     }
     let kind = match of.kind {
-        _ if of.of == *to => of.kind,
+        _ if of.data_type == *to => of.kind,
         ExprKind::Literal(Datum::Null) => of.kind,
         _ if is_safe => ExprKind::SafeCall(&CAST, vec![of]),
         _ => ExprKind::Call(&CAST, vec![of]),
     };
-    Ok(Expr { kind, of: to.clone() })
+    Ok(Expr { kind, data_type: to.clone() })
 }
 
 /// Returns the type that an expression names.

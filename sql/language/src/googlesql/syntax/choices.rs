@@ -53,15 +53,21 @@ pub(super) fn call(binder: &Binder<'_>, name: &str, mut operands: Vec<Operand>) 
         }
         ("COALESCE" | "IFNULL", 1..) => {
             let Results { values, of, form } = Results::new(binder, "COALESCE", operands)?;
-            return Ok(Operand { expr: Expr { kind: ExprKind::Coalesce(values), of }, form });
+            return Ok(Operand {
+                expr: Expr { kind: ExprKind::Coalesce(values), data_type: of },
+                form,
+            });
         }
         ("NULLIF", 2) => &NULLIF,
         ("GREATEST", 1..) => &GREATEST,
         ("LEAST", 1..) => &LEAST,
         _ => return Err(misuse(name, &operands)),
     };
-    if let Some(unordered) = operands.iter().find(|operand| !operand.expr.of.has_order()) {
-        return Err(Error::type_error(format!("{name} does not accept {}", unordered.expr.of)));
+    if let Some(unordered) = operands.iter().find(|operand| !operand.expr.data_type.has_order()) {
+        return Err(Error::type_error(format!(
+            "{name} does not accept {}",
+            unordered.expr.data_type
+        )));
     }
     let Results { values, of, form } = Results::new(binder, name, operands)?;
     Ok(Operand { expr: Expr::call(function, values, of), form })
@@ -89,12 +95,12 @@ impl Results {
 fn branches(conditions: Vec<Expr>, results: Vec<Expr>, of: Type) -> Expr {
     let mut conditions = conditions.into_iter();
     let arms = results.into_iter().flat_map(|result| conditions.next().into_iter().chain([result]));
-    Expr { kind: ExprKind::Case(arms.collect()), of }
+    Expr { kind: ExprKind::Case(arms.collect()), data_type: of }
 }
 
 /// Converts the condition of `WHEN` or `IF`. Unlike other conditions, it may be a number or a text.
 fn condition(operand: Operand) -> Result<Expr> {
-    match (&operand.expr.of, &operand.form) {
+    match (&operand.expr.data_type, &operand.form) {
         (Type::Float32 | Type::Float64, _) => {
             let float = casts::cast(operand, &Type::Float64, false)?.expr;
             Ok(Expr::compare(Comparison::NotEqual, float, Expr::literal(0.0, Type::Float64)))

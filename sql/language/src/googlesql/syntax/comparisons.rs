@@ -71,7 +71,7 @@ pub(super) fn between(
     let all = [binder.expr(value)?, binder.expr(low)?, binder.expr(high)?];
     let [value, low, high] = comparable(binder, all, column_among([value, low, high]))?;
     // NaN is not inside the bounds, but neither is it below or above them.
-    let has_nan = value.of.is_float() || matches!(value.of, Type::Struct(_));
+    let has_nan = value.data_type.is_float() || matches!(value.data_type, Type::Struct(_));
     sharing(binder, value, |_, value| {
         let to = |comparison, bound| Expr::compare(comparison, value.clone(), bound);
         if is_negated && !has_nan {
@@ -104,7 +104,7 @@ pub(super) fn in_array(
     let value = binder.expr(value)?;
     let array = binder.flattened(array)?;
     match array.form {
-        Form::Parts(list) if array.expr.of.element().is_some() => {
+        Form::Parts(list) if array.expr.data_type.element().is_some() => {
             among(binder, value, list, column)
         }
         _ => value_and_array(binder, value, array, column).map(|[value, array]| value.is_in(array)),
@@ -146,7 +146,7 @@ fn among(
         !matches!(element.expr.kind, ExprKind::Literal(_))
             && find_common([&value, element]) == Ok(Type::Float64)
     };
-    let is_exact = value.expr.of.is_number() && value.expr.of != Type::Float64;
+    let is_exact = value.expr.data_type.is_number() && value.expr.data_type != Type::Float64;
     if !is_exact || !list.iter().any(is_rounding) || list.iter().all(is_rounding) {
         return search(value, list);
     }
@@ -167,7 +167,10 @@ fn value_and_array(
 ) -> Result<[Expr; 2]> {
     binder.read_enums(&array.expr, std::slice::from_mut(&mut value))?;
     let Some(element) = array.element() else {
-        return Err(Error::type_error(format!("UNNEST needs an ARRAY, not {}", array.expr.of)));
+        return Err(Error::type_error(format!(
+            "UNNEST needs an ARRAY, not {}",
+            array.expr.data_type
+        )));
     };
     let common = compared_type([&value, &element].into_iter(), column)?;
     Ok([
@@ -195,7 +198,7 @@ pub(super) fn compared_type<'o>(
     operands: impl Iterator<Item = &'o Operand> + Clone,
     column: Option<&str>,
 ) -> Result<Type> {
-    let types = operands.clone().map(|operand| &operand.expr.of);
+    let types = operands.clone().map(|operand| &operand.expr.data_type);
     if let Some(unordered) = types.clone().find_map(without_order) {
         return Err(Error::type_error(format!("{unordered} values cannot be compared")));
     }

@@ -18,7 +18,7 @@ pub(super) fn array(binder: &mut Binder<'_>, elements: &[ast::Expr]) -> Result<O
 
 /// Builds an array whose elements have their common type.
 pub(super) fn array_of(elements: Vec<Operand>, zone: Option<&Zone>) -> Result<Operand> {
-    if elements.iter().any(|element| element.expr.of.element().is_some()) {
+    if elements.iter().any(|element| element.expr.data_type.element().is_some()) {
         return Err(Error::new(Code::NotAllowed, "arrays of arrays are not supported"));
     }
     let common = combined_type("an array", &elements)?;
@@ -61,7 +61,8 @@ pub(super) fn structure(
 }
 
 fn struct_of(fields: Vec<(String, Operand)>) -> Operand {
-    let field = |(name, part): (String, Operand)| (Field { name, of: part.expr.of.clone() }, part);
+    let field =
+        |(name, part): (String, Operand)| (Field { name, of: part.expr.data_type.clone() }, part);
     let (fields, parts): (Vec<Field>, Vec<Operand>) = fields.into_iter().map(field).unzip();
     let values = parts.iter().map(|part| part.expr.clone()).collect();
     Operand { expr: construct(values, Type::Struct(fields.into())), form: Form::Parts(parts) }
@@ -76,7 +77,7 @@ pub(crate) fn access(
     chain.iter().try_fold(of, |of, step| match step {
         AccessExpr::Dot(ast::Expr::Identifier(name)) => binder.member(of, name),
         AccessExpr::Subscript(Subscript::Index { index })
-            if of.expr.of == Type::Json || matches!(of.form, Form::Null) =>
+            if of.expr.data_type == Type::Json || matches!(of.form, Form::Null) =>
         {
             json::subscript(binder, of, index)
         }
@@ -87,7 +88,7 @@ pub(crate) fn access(
 
 /// Returns the field of a STRUCT, or the member of a JSON document, that `name` selects.
 pub(crate) fn member(of: Operand, name: &ast::Ident) -> Result<Operand> {
-    let fields = match (&of.expr.of, &of.form) {
+    let fields = match (&of.expr.data_type, &of.form) {
         (Type::Struct(fields), _) => fields,
         (Type::Json, _) | (_, Form::Null) => return json::member(of, &name.value),
         (Type::Bytes, _) => {
@@ -118,12 +119,12 @@ pub(crate) fn field(row: &Expr, index: usize, of: &Type) -> Expr {
 /// Describes `row`, which has the value of a STRUCT that was written in this form. Its literals can
 /// then still take other types.
 pub(crate) fn by_fields(form: Form, row: Expr) -> Option<Operand> {
-    let (Form::Parts(parts), Type::Struct(_)) = (form, &row.of) else { return None };
+    let (Form::Parts(parts), Type::Struct(_)) = (form, &row.data_type) else { return None };
     let part = |(index, part): (usize, Operand)| {
         if matches!(part.expr.kind, ExprKind::Literal(_)) {
             return part;
         }
-        let value = field(&row, index, &part.expr.of);
+        let value = field(&row, index, &part.expr.data_type);
         by_fields(part.form, value.clone()).unwrap_or_else(|| value.into())
     };
     let form = Form::Parts(parts.into_iter().enumerate().map(part).collect());
@@ -137,7 +138,7 @@ pub(super) fn replaced(
     changes: &[&ast::Expr],
 ) -> Result<Operand> {
     let whole = binder.expr(whole)?.expr;
-    let result = whole.of.clone();
+    let result = whole.data_type.clone();
     let mut arguments = vec![whole];
     for change in changes {
         let ast::Expr::Named { expr, name } = change else {
@@ -146,7 +147,8 @@ pub(super) fn replaced(
         let (path, of) = path_to(&result, &name.value)?;
         let value = binder.expr(expr)?;
         if cost(&value, of).is_none() {
-            let message = format!("the field `{name}` has the type {of}, not {}", value.expr.of);
+            let message =
+                format!("the field `{name}` has the type {of}, not {}", value.expr.data_type);
             return Err(Error::type_error(message));
         }
         arguments.push(Expr::literal(path, Type::Int64.array()));

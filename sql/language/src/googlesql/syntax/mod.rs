@@ -167,9 +167,9 @@ fn with_column(
 ) -> Result<Expr> {
     let column = binder.new_column("value");
     binder.pass_proto(&value, column);
-    let body = build(binder, &Expr::column(column, value.of.clone()))?;
-    let of = body.of.clone();
-    Ok(Expr { kind: ExprKind::Let(column, Box::new([value, body])), of })
+    let body = build(binder, &Expr::column(column, value.data_type.clone()))?;
+    let of = body.data_type.clone();
+    Ok(Expr { kind: ExprKind::Let(column, Box::new([value, body])), data_type: of })
 }
 
 /// Whether an expression is a column, a parameter or a literal, or a cast of one.

@@ -21,7 +21,7 @@ pub(super) fn unary(
         return literals::number(format!("-{digits}"));
     }
     let of = binder.expr(of)?;
-    let own = &of.expr.of;
+    let own = &of.expr.data_type;
     let name = match operator {
         UnaryOperator::Not if is_condition(&of) => return Ok(condition(of).negated().into()),
         UnaryOperator::Not => {
@@ -105,9 +105,9 @@ pub(super) fn arithmetic(
     let types = both.each_ref().map(Operand::type_name);
     // `NULL / 2` is a FLOAT64. Otherwise the signature for INTERVAL would win, as it converts less.
     if let (BinaryOperator::Divide, [left, right]) = (operator, &mut both)
-        && matches!((&left.form, &right.expr.of), (Form::Null, Type::Int64))
+        && matches!((&left.form, &right.expr.data_type), (Form::Null, Type::Int64))
     {
-        *left = Expr { of: Type::Float64, ..left.expr.clone() }.into();
+        *left = Expr { data_type: Type::Float64, ..left.expr.clone() }.into();
     }
     let call = signature::call(&operator.to_string(), both.into(), binder.zone());
     call.map(time::in_explicit_zone).map_err(|error| {
@@ -117,24 +117,24 @@ pub(super) fn arithmetic(
 
 /// Binds `||`. If one operand is a STRING, a BYTES or INTERVAL operand is cast to STRING.
 fn concatenated(binder: &Binder<'_>, both: [Operand; 2]) -> Result<Expr> {
-    let has = |wanted: Type| both.iter().any(|of| of.expr.of == wanted);
+    let has = |wanted: Type| both.iter().any(|of| of.expr.data_type == wanted);
     let both = if has(Type::String) && (has(Type::Bytes) || has(Type::Interval)) {
         both.into_iter().map(|of| casts::cast(of, &Type::String, false)).collect::<Result<_>>()?
     } else {
         Vec::from(both)
     };
-    let has_array = both.iter().any(|of| of.expr.of.element().is_some());
+    let has_array = both.iter().any(|of| of.expr.data_type.element().is_some());
     signature::call("||", both, binder.zone()).map_err(|error| {
         if has_array { error } else { error.with_hint("convert them with CAST(… AS STRING)") }
     })
 }
 
 fn is_condition(operand: &Operand) -> bool {
-    operand.expr.of == Type::Bool || matches!(operand.form, Form::Null)
+    operand.expr.data_type == Type::Bool || matches!(operand.form, Form::Null)
 }
 
 fn condition(operand: Operand) -> Expr {
-    Expr { of: Type::Bool, ..operand.expr }
+    Expr { data_type: Type::Bool, ..operand.expr }
 }
 
 fn mismatch(operator: &BinaryOperator, [left, right]: &[String; 2]) -> Error {

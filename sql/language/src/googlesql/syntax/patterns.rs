@@ -65,11 +65,13 @@ fn escaped(pattern: &mut Expr, escape: &Literal) -> Result<()> {
         ExprKind::Literal(Datum::String(text)) => {
             *pattern = Expr::literal(with_backslashes(text, escape), Type::String);
         }
-        _ if pattern.of == Type::String => {
+        _ if pattern.data_type == Type::String => {
             let arguments = vec![pattern.clone(), Expr::literal(escape, Type::String)];
             *pattern = Expr::call(&ESCAPE, arguments, Type::String);
         }
-        _ => return Err(Error::type_error(format!("ESCAPE does not accept {}", pattern.of))),
+        _ => {
+            return Err(Error::type_error(format!("ESCAPE does not accept {}", pattern.data_type)));
+        }
     }
     Ok(())
 }
@@ -82,15 +84,15 @@ pub(super) fn test(
     column: Option<&str>,
 ) -> Result<Expr> {
     // A regular expression searches the text of a JSON value.
-    if matches!(kind, Kind::Regex | Kind::RegexInAnyCase) && both[0].expr.of == Type::Json {
+    if matches!(kind, Kind::Regex | Kind::RegexInAnyCase) && both[0].expr.data_type == Type::Json {
         both[0] = Expr::call(&CAST_TO_TYPE, vec![both[0].expr.clone()], Type::String).into();
     }
-    if kind == Kind::Like && both.iter().any(|of| of.expr.of == Type::Bytes) {
+    if kind == Kind::Like && both.iter().any(|of| of.expr.data_type == Type::Bytes) {
         let both = comparable(binder, both, column)?;
         return Ok(Expr::call(&LIKE, both.into(), Type::Bool));
     }
     let is_text = |of: &Operand| {
-        matches!(of.expr.of, Type::String | Type::Bytes) || matches!(of.form, Form::Null)
+        matches!(of.expr.data_type, Type::String | Type::Bytes) || matches!(of.form, Form::Null)
     };
     if !both.iter().all(is_text) {
         return Err(misuse("LIKE", &both));
@@ -124,7 +126,9 @@ pub(crate) fn collated(
         _ => return Err(Error::syntax("COLLATE needs a string or a parameter")),
     };
     let name = binder.expr(&ast::Expr::value(written))?;
-    if key.of != Type::String || name.expr.of != Type::String && !matches!(name.form, Form::Null) {
+    if key.data_type != Type::String
+        || name.expr.data_type != Type::String && !matches!(name.form, Form::Null)
+    {
         return Err(misuse("COLLATE", &[key.into(), name]));
     }
     Ok(Expr::call(&COLLATE, vec![key, name.expr], Type::Bytes))

@@ -85,9 +85,9 @@ fn rows_of(binder: &mut Binder<'_>, query: &ast::Query) -> Result<Candidates> {
 /// An array without a type takes that of `value`.
 fn elements_of(binder: &mut Binder<'_>, array: &ast::Expr, value: &Operand) -> Result<Candidates> {
     let array = binder.expr(array)?;
-    match (&array.form, &array.expr.of) {
+    match (&array.form, &array.expr.data_type) {
         (Form::Null | Form::EmptyArray, _) => {
-            convert(array, &value.expr.of.clone().array(), None).map(Candidates::Array)
+            convert(array, &value.expr.data_type.clone().array(), None).map(Candidates::Array)
         }
         (_, Type::Array(_)) => Ok(Candidates::Array(array.expr)),
         (_, other) => Err(Error::type_error(format!("ANY and ALL need an ARRAY, not {other}"))),

@@ -59,7 +59,7 @@ fn with(
 ) -> Result<Expr> {
     let [(name, value), later @ ..] = variables else { return Ok(binder.expr(result)?.expr) };
     let Operand { expr, form } = binder.expr(value)?;
-    if expr.of.has_more_parts_than(TYPE_PARTS_MAX) {
+    if expr.data_type.has_more_parts_than(TYPE_PARTS_MAX) {
         return Err(Error::new(Code::Limit, format!("the type of `{name}` has too many fields")));
     }
     // An aggregate runs before a `Let` has its value. Earlier releases let it use the variable.
@@ -115,7 +115,7 @@ impl Visitor for Finder {
 
 /// A STRUCT can hold a variable many times. Without a limit, each variable could multiply the size.
 fn bounded(value: Expr) -> Expr {
-    let of = value.of.clone();
+    let of = value.data_type.clone();
     let can_nest = matches!(of.element().unwrap_or(&of), Type::Struct(_));
     if can_nest { Expr::call(&VARIABLE, vec![value], of) } else { value }
 }
@@ -129,17 +129,18 @@ fn applied(
 ) -> Result<Expr> {
     let array = binder.expr(array)?;
     let Some(element) = array.element() else { return Err(misuse(name, &[array])) };
-    let array = convert(array, &element.expr.of.array(), binder.zone())?;
+    let array = convert(array, &element.expr.data_type.array(), binder.zone())?;
     sharing(binder, array, |binder, array| {
         let elements = Elements::of(binder, array.clone());
         let body = elements.bind(binder, lambda)?;
         let value = match name {
-            "ARRAY_TRANSFORM" if body.expr.of.element().is_some() => {
+            "ARRAY_TRANSFORM" if body.expr.data_type.element().is_some() => {
                 return Err(Error::new(Code::NotAllowed, "arrays of arrays are not supported"));
             }
             "ARRAY_TRANSFORM" => elements.mapped(binder, body.expr),
-            _ if body.expr.of != Type::Bool && !matches!(body.form, Form::Null) => {
-                let message = format!("the lambda of {name} needs a BOOL, not {}", body.expr.of);
+            _ if body.expr.data_type != Type::Bool && !matches!(body.form, Form::Null) => {
+                let message =
+                    format!("the lambda of {name} needs a BOOL, not {}", body.expr.data_type);
                 return Err(Error::type_error(message));
             }
             "ARRAY_FILTER" => elements.filtered(convert(body, &Type::Bool, None)?),
@@ -148,9 +149,9 @@ fn applied(
                 Expr::loop_over(SubqueryKind::Exists, found, Type::Bool)
             }
         };
-        let of = value.of.clone();
+        let of = value.data_type.clone();
         let arms = vec![array.clone().is_null(), Expr::literal(Datum::Null, of.clone()), value];
-        Ok(Expr { kind: ExprKind::Case(arms), of })
+        Ok(Expr { kind: ExprKind::Case(arms), data_type: of })
     })
 }
 
@@ -172,13 +173,16 @@ impl Elements {
 
     /// The current element.
     pub fn element(&self) -> Expr {
-        Expr::column(self.element, self.array.of.element().unwrap_or(&self.array.of).clone())
+        Expr::column(
+            self.element,
+            self.array.data_type.element().unwrap_or(&self.array.data_type).clone(),
+        )
     }
 
     /// The array with the value of an expression for each element.
     pub fn mapped(&self, binder: &mut Binder<'_>, value: Expr) -> Expr {
         let column = binder.new_column("value");
-        let of = value.of.clone().array();
+        let of = value.data_type.clone().array();
         Expr::loop_over(SubqueryKind::Array(column), self.rel().map(vec![(column, value)]), of)
     }
 
@@ -191,7 +195,7 @@ impl Elements {
             let keys = vec![SortKey::new(self.offset, false)];
             rel = Rel::Order { input: Box::new(rel), keys, offset: None, limit: None };
         }
-        Expr::loop_over(SubqueryKind::Array(self.element), rel, self.array.of.clone())
+        Expr::loop_over(SubqueryKind::Array(self.element), rel, self.array.data_type.clone())
     }
 
     fn rel(&self) -> Rel {

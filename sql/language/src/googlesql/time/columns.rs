@@ -10,7 +10,7 @@ use scalar::functions::time::conversions::{STORABLE, has_nanos};
 
 /// Marks the value for a column if it has nanoseconds that may come from a text.
 pub(in crate::googlesql) fn storable(value: Expr) -> Expr {
-    if has_timestamps(&value.of) && value.any(&reads_nanos) { checked(value) } else { value }
+    if has_timestamps(&value.data_type) && value.any(&reads_nanos) { checked(value) } else { value }
 }
 
 /// Does the same for the columns of the query in `INSERT … SELECT`.
@@ -28,7 +28,7 @@ pub(crate) fn make_storable(tree: &mut Tree) {
 }
 
 fn checked(value: Expr) -> Expr {
-    let of = value.of.clone();
+    let of = value.data_type.clone();
     Expr::call(&STORABLE, vec![value], of)
 }
 
@@ -40,7 +40,7 @@ fn reads_nanos(expr: &Expr) -> bool {
     match &expr.kind {
         ExprKind::Literal(value) => has_nanos(value),
         ExprKind::Call(function, _) => {
-            [&CAST, &READ].contains(function) && has_timestamps(&expr.of)
+            [&CAST, &READ].contains(function) && has_timestamps(&expr.data_type)
         }
         _ => false,
     }

@@ -46,7 +46,7 @@ fn counted(binder: &mut Binder<'_>, count: &ast::Expr, unit: &str) -> Result<Exp
         .ok_or_else(|| Error::type_error(format!("INTERVAL does not accept {unit}")))?;
     let bound = binder.expr(count)?;
     match count {
-        _ if bound.expr.of == Type::Int64 => {
+        _ if bound.expr.data_type == Type::Int64 => {
             signature::call("*", vec![Expr::literal(one, Type::Interval).into(), bound], None)
         }
         // In `INTERVAL 1 + 2.5 DAY`, each term has the unit.

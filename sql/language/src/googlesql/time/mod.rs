@@ -58,7 +58,7 @@ pub(super) fn node(binder: &mut Binder<'_>, expr: &ast::Expr) -> Result<Operand>
         ast::Expr::AtTimeZone { timestamp, time_zone } => {
             let value = lenient(binder.expr(timestamp)?, &Type::Timestamp)?;
             let zone = binder.expr(time_zone)?;
-            if zone.expr.of != Type::String && !matches!(zone.form, Form::Null) {
+            if zone.expr.data_type != Type::String && !matches!(zone.form, Form::Null) {
                 return Err(misuse("AT TIME ZONE", &[value.into(), zone]));
             }
             let zone = convert(zone, &Type::String, None)?;
@@ -74,7 +74,7 @@ pub(super) fn extractor(value: &Expr) -> &'static Function {
     match &value.kind {
         ExprKind::Call(function, of)
             if **function == SUBTRACT
-                && value.of == Type::Interval
+                && value.data_type == Type::Interval
                 && of.iter().any(is_timestamp) =>
         {
             &parts::EXTRACT_TOTAL
@@ -84,7 +84,7 @@ pub(super) fn extractor(value: &Expr) -> &'static Function {
 }
 
 fn is_timestamp(value: &Expr) -> bool {
-    value.of == Type::Timestamp
+    value.data_type == Type::Timestamp
 }
 
 fn extract(field: &DateTimeField, value: Operand) -> Result<Expr> {
@@ -97,7 +97,7 @@ fn extract(field: &DateTimeField, value: Operand) -> Result<Expr> {
         DateTimeField::Epoch => Type::Float64,
         _ => Type::Int64,
     };
-    let zone = match (&value.expr.of, &value.form) {
+    let zone = match (&value.expr.data_type, &value.form) {
         (Type::String, Form::Fixed) => Some(text("UTC")),
         (Type::String | Type::Date | Type::Timestamp | Type::Interval, _) | (_, Form::Null) => {
             explicit_zone(&value.expr)
@@ -118,7 +118,7 @@ fn to_date(value: Operand) -> Result<Expr> {
 
 /// `STRING(value)`.
 fn to_string(value: Operand) -> Result<Expr> {
-    let function = match (&value.expr.of, &value.form) {
+    let function = match (&value.expr.data_type, &value.form) {
         (Type::String, Form::Text) => &STRING_OF_LITERAL,
         (of, _) if of.has_order() => &STRING,
         _ => return signature::call("STRING", vec![value], None),
@@ -131,7 +131,7 @@ fn to_string(value: Operand) -> Result<Expr> {
 fn of_time(binder: &mut Binder<'_>, name: &str, of: &[&ast::Expr], time: Type) -> Result<Expr> {
     let mut operands = operands(binder, of)?;
     let first = &mut operands[0];
-    match (&first.expr.of, &first.form) {
+    match (&first.expr.data_type, &first.form) {
         (Type::String, Form::Text) => {
             *first = Expr::call(&CAST, vec![first.expr.clone()], time).into();
         }
@@ -162,9 +162,9 @@ pub(super) fn in_explicit_zone(mut call: Expr) -> Expr {
     if let ExprKind::Call(function, arguments) = &mut call.kind
         && let Some(zone) = arguments.iter().find_map(explicit_zone)
     {
-        if call.of == Type::Timestamp && arguments.len() == 2 && is_move(function) {
+        if call.data_type == Type::Timestamp && arguments.len() == 2 && is_move(function) {
             arguments.push(zone);
-        } else if call.of == Type::Date && **function == CAST {
+        } else if call.data_type == Type::Date && **function == CAST {
             *function = &DATE;
             arguments.push(zone);
         }
@@ -189,7 +189,7 @@ pub(super) fn explicit_zone(of: &Expr) -> Option<Expr> {
 
 /// Checks an argument that the function casts to DATE, TIMESTAMP or INT64.
 fn castable(operand: Operand, to: &Type) -> Result<Expr> {
-    let from = &operand.expr.of;
+    let from = &operand.expr.data_type;
     match (from, to) {
         _ if matches!(operand.form, Form::Null) => convert(operand, to, None),
         (Type::String, _)
@@ -202,7 +202,7 @@ fn castable(operand: Operand, to: &Type) -> Result<Expr> {
 
 /// Like [`castable`], but also accepts a number of days or microseconds since 1970.
 fn lenient(operand: Operand, to: &Type) -> Result<Expr> {
-    match (&operand.expr.of, to) {
+    match (&operand.expr.data_type, to) {
         (Type::Int64, _) => Ok(operand.expr),
         (from, Type::Timestamp) if from.is_number() => Ok(operand.expr),
         (from @ (Type::Json | Type::Uuid | Type::Array(_) | Type::Struct(_)), _) => {

@@ -67,7 +67,9 @@ fn truncated(
     let mut arguments = vec![castable(binder.expr(value)?, &time)?, unit];
     if let Some(zone) = of.get(2) {
         let zone = binder.expr(zone)?;
-        if time == Type::Date || zone.expr.of != Type::String && !matches!(zone.form, Form::Null) {
+        if time == Type::Date
+            || zone.expr.data_type != Type::String && !matches!(zone.form, Form::Null)
+        {
             return Err(misuse(function.name, &[arguments.swap_remove(0).into(), zone]));
         }
         arguments.push(convert(zone, &Type::String, None)?);
