@@ -1,7 +1,7 @@
 //! Describes a plan for `EXPLAIN` and for profiles: one step for each node, with its keys, groups
 //! and locks.
 
-use crate::plan::node::{Access, Code, Hashed, Node, Operator, Scan};
+use crate::plan::node::{Access, AccessPath, Code, Hashed, Node, Operator, Scan};
 use crate::run::spans::range_of;
 use crate::run::stack::with_room;
 use crate::run::{Figures, Run};
@@ -13,7 +13,6 @@ use scalar::Datum;
 use std::collections::BTreeSet;
 use std::fmt::{self, Display};
 use tables::catalog::{Path, Table};
-use tables::read::Way;
 
 /// The most items of a list that are shown.
 const ITEMS_MAX: usize = 8;
@@ -161,9 +160,10 @@ impl Printer<'_> {
         let mut fields = vec![format!("table={}", table.name())];
         let mut groups = BTreeSet::new();
         for (number, access) in scan.accesses.iter().enumerate() {
-            if let Some(index) = access.way.index(table) {
+            if let Some(index) = access.access_path.index(table) {
                 let rows = if scan.is_point() { " and the row" } else { " then rows" };
-                let rows = if matches!(access.way, Way::Rows(_)) { rows } else { "" };
+                let rows =
+                    if matches!(access.access_path, AccessPath::Rows(_)) { rows } else { "" };
                 fields.push(format!("index={}{rows}", index.name()));
             }
             if number == 0 && !scan.is_point() {
@@ -201,7 +201,7 @@ impl Printer<'_> {
     }
 
     fn keys_of(&self, table: &Table, access: &Access, spans: Option<&[Span]>) -> String {
-        let path = access.way.path(table);
+        let path = access.access_path.path(table);
         let text = |span: &Span| match span {
             Span::Key(key) => key_text(table, path, key),
             Span::Range(range) if *range != path.range() => {
@@ -212,7 +212,8 @@ impl Printer<'_> {
                 )
             }
             Span::Range(_) => {
-                if access.way == Way::Table { "whole table" } else { "whole index" }.to_owned()
+                if access.access_path == AccessPath::Table { "whole table" } else { "whole index" }
+                    .to_owned()
             }
         };
         match spans {

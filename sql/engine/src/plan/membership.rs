@@ -67,7 +67,7 @@ impl Planner {
 
     /// Estimates a filter with statistics. Its subqueries run for the rows that the other
     /// conditions keep.
-    pub(super) fn checking(
+    pub(super) fn estimate_filter(
         &mut self,
         input: Estimate,
         conditions: &[Condition],

@@ -191,8 +191,9 @@ impl Planner {
             let values = values(&sides.0, &input).max(values(&sides.1, &left)).max(1.0);
             let pairs = left.estimate.rows * input.estimate.rows / values;
             let joined = left.estimate.joining(input.estimate, pairs);
-            estimate = self
-                .checking(joined, &rest, &|data_type| is_left(data_type) || is_right(data_type))?;
+            estimate = self.estimate_filter(joined, &rest, &|data_type| {
+                is_left(data_type) || is_right(data_type)
+            })?;
             if kind != JoinKind::Inner {
                 estimate.rows = estimate.rows.max(left.estimate.rows);
             }

@@ -325,7 +325,7 @@ impl Planner {
             let conditions: Vec<_> =
                 conditions.iter().filter(|condition| !condition.is_hint()).cloned().collect();
             let conditions = self.cheapest_forms(&conditions, input.estimate.rows, &is_local)?;
-            let estimate = self.checking(input.estimate, &conditions, &is_local)?;
+            let estimate = self.estimate_filter(input.estimate, &conditions, &is_local)?;
             return self.filter_to(input, &conditions, estimate);
         }
         let estimate = input
@@ -341,11 +341,11 @@ impl Planner {
         estimate: Estimate,
     ) -> Result<Arc<Node>> {
         let sorted = input.sorted.clone();
-        self.filter_claiming(input, conditions, sorted, estimate)
+        self.filter_node(input, conditions, sorted, estimate)
     }
 
     /// `sorted` describes the rows that meet the conditions.
-    fn filter_claiming(
+    fn filter_node(
         &mut self,
         input: Arc<Node>,
         conditions: &[Condition],

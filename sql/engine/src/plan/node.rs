@@ -14,7 +14,9 @@ use std::sync::{Arc, Weak};
 use tables::Error;
 use tables::catalog::{Path, Table};
 use tables::internal::Result;
-use tables::read::Way;
+
+/// The primary key or an index, as the source of a scan's rows. `Way` is its released name.
+pub(crate) use tables::read::Way as AccessPath;
 
 /// A step of a plan, with what the planner knows about its rows.
 #[derive(Debug)]
@@ -119,7 +121,7 @@ pub(crate) struct ColumnTest {
 /// The *span template* of one path: expressions that become keys when the scan starts (O7).
 #[derive(Debug)]
 pub(crate) struct Access {
-    pub way: Way,
+    pub access_path: AccessPath,
     pub values: Vec<Code>,
     /// What the values mean. `None` means that they are the parts of one whole key.
     pub restriction: Option<Restriction>,
@@ -384,7 +386,7 @@ impl Node {
 impl Access {
     /// Whether it reads a search index.
     pub fn is_search(&self, table: &Table) -> bool {
-        self.way.index(table).is_some_and(|index| !index.lists().is_empty())
+        self.access_path.index(table).is_some_and(|index| !index.lists().is_empty())
     }
 }
 

@@ -98,7 +98,7 @@ impl Run {
         }
         let most = demand.map(|rows| rows.saturating_mul(PREFETCH_PER_DEMAND).max(count));
         let mut cursor = Cursor::new(
-            Source { run: self, node, scan, way: access.way },
+            Source { run: self, node, scan, access_path: access.access_path },
             merged(each.concat()),
             most,
         );

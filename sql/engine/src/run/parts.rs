@@ -105,7 +105,7 @@ impl Run {
             && !scan.repeats_rows()
             && self.plan.settings.has(Rule::Parts)
             && self.host.workers() > 1;
-        is_divisible.then_some(Source { run: self, node, scan, way: access.way })
+        is_divisible.then_some(Source { run: self, node, scan, access_path: access.access_path })
     }
 
     /// Returns the rows of a node, from the parts of its scan.

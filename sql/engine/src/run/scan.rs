@@ -7,7 +7,7 @@ use super::memory::Reservation;
 use super::parts::Share;
 use super::spans::{range_of, spans};
 use super::{Batches, Outer, Run, Start};
-use crate::plan::node::{Access, Node, Scan};
+use crate::plan::node::{Access, AccessPath, Node, Scan};
 use crate::plant::{Fault, planted};
 use async_stream::try_stream;
 use futures::future::{BoxFuture, MaybeDone, maybe_done};
@@ -20,7 +20,6 @@ use proto::{Key, KeyRange, Page};
 use std::collections::{BTreeSet, VecDeque};
 use tables::catalog::Path;
 use tables::internal::{RangeRead, Result};
-use tables::read::Way;
 use tables::{Error, ErrorKind};
 
 /// The number of spans in one request.
@@ -41,7 +40,7 @@ pub(super) struct Source<'r> {
     pub run: &'r Run,
     pub node: &'r Node,
     pub scan: &'r Scan,
-    pub way: Way,
+    pub access_path: AccessPath,
 }
 
 /// A position in the spans of one access.
@@ -77,7 +76,12 @@ impl Run {
         outer: &'r Outer,
         start: Start,
     ) -> Batches<'r> {
-        let source = move |access: &Access| Source { run: self, node, scan, way: access.way };
+        let source = move |access: &Access| Source {
+            run: self,
+            node,
+            scan,
+            access_path: access.access_path,
+        };
         if let Some(Share { rows, spans, .. }) = start.prefetched {
             let rows = stream::iter(rows.map(Ok));
             if spans.is_empty() {
@@ -298,7 +302,7 @@ impl<'r> Cursor<'r> {
         stored: impl Iterator<Item = (&'p [u8], &'p [u8])>,
         found: &mut Found,
     ) -> Result<()> {
-        let Source { scan, way, .. } = self.source;
+        let Source { scan, access_path, .. } = self.source;
         let table = &scan.table;
         let path = self.source.path();
         let decoder = self.source.decoder(path);
@@ -307,7 +311,7 @@ impl<'r> Cursor<'r> {
             if path.layout().split(key, &mut parts).is_none() {
                 continue;
             }
-            if let Way::Rows(_) = way {
+            if let AccessPath::Rows(_) = access_path {
                 let Some(entry) = path.decode(table.columns(), key, value)? else { continue };
                 let primary = table.try_encode_key(&entry)?;
                 if self.seen.as_mut().is_none_or(|seen| seen.insert(primary.clone())) {
@@ -326,7 +330,7 @@ impl<'r> Cursor<'r> {
 
 impl<'r> Source<'r> {
     fn path(&self) -> &'r Path {
-        self.way.path(&self.scan.table)
+        self.access_path.path(&self.scan.table)
     }
 
     fn decoder(&self, path: &'r Path) -> Decoder<'r> {
@@ -396,7 +400,7 @@ impl<'r> Source<'r> {
             return Error::new(ErrorKind::Aborted, "a row was deleted while it was being read");
         }
         let table = &self.scan.table;
-        let index = self.way.index(table).map_or("", |index| index.name());
+        let index = self.access_path.index(table).map_or("", |index| index.name());
         Error::internal(format!(
             "index `{index}` of table `{}` has an entry without a row",
             table.name()

@@ -45,7 +45,7 @@ type Boxed = Vec<(usize, Interval)>;
 
 /// Returns the spans of an access, in ascending order and disjoint.
 pub(crate) fn spans(scan: &Scan, access: &Access, values: &[Datum]) -> Vec<Span> {
-    let path = access.way.path(&scan.table);
+    let path = access.access_path.path(&scan.table);
     let mut spans: Vec<Span> = match &access.restriction {
         _ if has_failed(values) => span(path, &Boxed::new()).into_iter().collect(),
         None if values.iter().any(equals_no_key) => Vec::new(),
