@@ -1,0 +1,210 @@
+//! Chooses the access path of a scan: the primary key, an index, or several indexes (O9).
+//!
+//! Take `SELECT title FROM posts WHERE author = 7 AND title LIKE '%a' ORDER BY created`, with an
+//! index on `(author, created)`. [`Planner::scan`] takes these steps:
+//!
+//! | step | file | in the example |
+//! |---|---|---|
+//! | list the paths that hold all wanted rows | `paths` | the primary key and the index |
+//! | turn the conditions into key spans | `spans` | the whole table; the entries of author 7 |
+//! | estimate the rows in the spans | `cost` | all rows; a few |
+//! | find the order of the rows | `ordering` | by `id`; by `created` |
+//! | add a union of indexes for an `OR` | `union` | none |
+//! | add a search index for a search | `search` | none |
+//! | choose the cheapest candidate | here | the index |
+//! | build the scan and its residual filter | `operator` | the filter checks both conditions |
+//!
+//! Key spans may hold more rows than the conditions keep. The residual filter removes them (O8).
+
+mod paths;
+
+mod spans;
+
+mod cost;
+
+mod ordering;
+
+mod union;
+
+mod search;
+
+mod operator;
+
+use super::condition::Condition;
+use super::estimate::{Estimate, Goal};
+use super::node::{AccessPath, Node, Sorted};
+use super::restriction::Restriction;
+use super::{Planner, Rule};
+use crate::tree::{Col, Expr, Rel, Scan, ScanColumn};
+use proto::request::LockMode;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use tables::internal::Result;
+
+/// Under a limit, a scan is expected to check this many rows for each that it returns.
+const ROWS_PER_RESULT: f64 = 1_000.0;
+
+/// One alternative for reading a scan's rows.
+struct Candidate<'e> {
+    /// One read, or one for each index of a union.
+    reads: Vec<Read<'e>>,
+    estimate: Estimate,
+    /// The number of conditions that do not narrow the key spans.
+    residual_count: usize,
+    sorted: Sorted,
+    is_backward: bool,
+}
+
+/// The key spans of one path: an [`Access`](super::node::Access) before its values are compiled.
+struct Read<'e> {
+    access_path: AccessPath,
+    values: Vec<&'e Expr>,
+    /// What the values mean. `None` means that they are the parts of one whole key.
+    restriction: Option<Restriction>,
+    /// The conditions that a whole key makes true, so that they need no second check.
+    implied: Vec<&'e Expr>,
+}
+
+impl Planner {
+    /// Plans the rows of a table that meet the conditions.
+    pub(super) fn scan(
+        &mut self,
+        scan: &Scan,
+        conditions: &[Condition],
+        goal: Goal<'_>,
+    ) -> Result<Arc<Node>> {
+        self.tables.insert(scan.table.id(), scan.table.clone());
+        self.has_exclusive_scan |= scan.lock == LockMode::Exclusive;
+        self.known.add_scan(scan);
+
+        let local: BTreeSet<Col> = scan.columns.iter().map(|scanned| scanned.column).collect();
+        let needed = scan.columns.iter().filter(|scanned| self.needed.contains(&scanned.column));
+        let columns: Vec<ScanColumn> = needed.copied().collect();
+
+        let rewritten = self.rewrite_subqueries(scan, &columns, conditions, goal)?;
+        let conditions = rewritten.as_deref().unwrap_or(conditions);
+
+        let best = self.cheapest_candidate(scan, &columns, conditions, goal)?;
+        self.has_choice |= best.reads.iter().any(Read::has_lookups);
+        if self.scan_needs_spool(&best, &local, conditions) {
+            return self.spool(&Rel::Scan(scan.clone()), conditions);
+        }
+        self.build_scan(scan, &local, columns, conditions, best)
+    }
+
+    /// Returns the conditions with their subqueries in a cheaper form, if there is one.
+    ///
+    /// In `id = 1 AND author IN (SELECT id FROM users)`, one lookup replaces the scan of `users`.
+    fn rewrite_subqueries(
+        &mut self,
+        scan: &Scan,
+        columns: &[ScanColumn],
+        conditions: &[Condition],
+        goal: Goal<'_>,
+    ) -> Result<Option<Vec<Condition>>> {
+        if let Some(rows) = self.table_rows(scan).filter(|_| self.trusts()) {
+            let is_local = |column: Col| columns.iter().any(|scanned| scanned.column == column);
+            // A limit may stop the scan early.
+            let rows = goal.limit.map_or(rows, |limit| rows.min(limit * ROWS_PER_RESULT));
+            return self.cheapest_forms(conditions, rows, &is_local).map(Some);
+        }
+        let Some(lookups) = self.with_lookups(conditions)? else { return Ok(None) };
+        // Lookups pay only if other conditions leave few rows.
+        let best = self.cheapest_candidate(scan, columns, &lookups, goal)?;
+        Ok((best.estimate.open_scans == 0).then_some(lookups))
+    }
+
+    /// Returns the best candidate for the goal. Among equals the first wins.
+    ///
+    /// A whole key, as in `id = 1`, beats all others: its size is certain, and theirs is a guess.
+    fn cheapest_candidate<'e>(
+        &mut self,
+        scan: &Scan,
+        columns: &[ScanColumn],
+        conditions: &'e [Condition],
+        goal: Goal<'_>,
+    ) -> Result<Candidate<'e>> {
+        let mut candidates = self.candidates(scan, columns, conditions, goal)?;
+        self.add_filter_estimate(scan, columns, conditions, &mut candidates)?;
+
+        let is_guess = |candidate: &Candidate<'_>| !candidate.sorted.is_single();
+        let rank = |candidate: &Candidate<'_>| {
+            goal.rank(candidate.estimate, candidate.sorted.prefix_of(goal.order))
+        };
+        let best = candidates.into_iter().min_by(|left, right| {
+            is_guess(left).cmp(&is_guess(right)).then(rank(left).compare(&rank(right)))
+        });
+        best.ok_or_else(|| tables::Error::internal("a table has no primary key"))
+    }
+
+    /// Lists the candidates: one for each usable path, a union of indexes, and a search index.
+    fn candidates<'e>(
+        &mut self,
+        scan: &Scan,
+        columns: &[ScanColumn],
+        conditions: &'e [Condition],
+        goal: Goal<'_>,
+    ) -> Result<Vec<Candidate<'e>>> {
+        let paths = self.usable_paths(scan, columns, conditions)?;
+        let predicates: Vec<&Expr> = conditions
+            .iter()
+            .filter(|condition| !condition.is_volatile && self.has(Rule::Spans))
+            .map(|condition| &*condition.expr)
+            .collect();
+
+        let mut candidates = Vec::new();
+        for access_path in &paths {
+            candidates.push(self.path_candidate(scan, *access_path, &predicates, goal)?);
+        }
+        if paths.len() > 1 && self.has(Rule::IndexUnion) {
+            candidates.extend(self.union_candidate(scan, &paths, &predicates)?);
+        }
+        if let Some(search) = self.search_candidate(scan, conditions)? {
+            // If an index is forced, it is this one.
+            if scan.forced.is_some() {
+                candidates.clear();
+            }
+            candidates.push(search);
+        }
+        Ok(candidates)
+    }
+
+    /// Whether the scan would run for each outer row, although that row gives it no key (O14).
+    ///
+    /// An example is `EXISTS (SELECT 1 FROM posts WHERE title = u.name)` without an index on `title`.
+    fn scan_needs_spool(
+        &self,
+        best: &Candidate<'_>,
+        local: &BTreeSet<Col>,
+        conditions: &[Condition],
+    ) -> bool {
+        let is_correlated = |condition: &Condition| {
+            condition.columns.iter().any(|column| !local.contains(column))
+                && condition.uses_any(local)
+        };
+        self.is_repeated
+            && self.has(Rule::Spool)
+            && !best.estimate.is_keyed
+            && conditions.iter().any(is_correlated)
+    }
+}
+
+impl<'e> Candidate<'e> {
+    /// A candidate whose rows have no known order.
+    fn unordered(reads: Vec<Read<'e>>, estimate: Estimate) -> Candidate<'e> {
+        let sorted = Sorted::default();
+        Candidate { reads, estimate, residual_count: 0, sorted, is_backward: false }
+    }
+}
+
+impl<'e> Read<'e> {
+    /// Reads the key spans of a restriction. They imply no condition (O8).
+    fn spans(access_path: AccessPath, values: Vec<&'e Expr>, restriction: Restriction) -> Read<'e> {
+        Read { access_path, values, restriction: Some(restriction), implied: Vec::new() }
+    }
+
+    /// Whether each index entry is followed by a lookup of its row.
+    fn has_lookups(&self) -> bool {
+        matches!(self.access_path, AccessPath::Rows(_))
+    }
+}

@@ -1,0 +1,81 @@
+//! Lists the access paths that a scan may use.
+
+use crate::plan::condition::Condition;
+use crate::plan::node::AccessPath;
+use crate::plan::{Planner, Rule};
+use crate::tree::{Scan, ScanColumn};
+use proto::request::LockMode;
+use tables::catalog::TableIndex;
+use tables::internal::Result;
+use tables::read::{Constraint, Constraints, choose};
+
+impl Planner {
+    /// The paths that have all rows that can meet the conditions (A2), the primary key first.
+    ///
+    /// With `@{FORCE_INDEX = by_author}`, that index is the only path.
+    pub(super) fn usable_paths(
+        &self,
+        scan: &Scan,
+        columns: &[ScanColumn],
+        conditions: &[Condition],
+    ) -> Result<Vec<AccessPath>> {
+        let constraints = not_null_constraints(scan, columns, conditions);
+        let positions: Vec<usize> = columns.iter().map(|scanned| scanned.position).collect();
+        let path_named = |name: &str| index_path(scan, &constraints, &positions, name);
+        let readable = scan.table.indexes().iter().filter(|index| index.is_readable());
+        let names: Vec<&str> = readable.map(unqualified_name).collect();
+
+        if let Some(forced) = &scan.forced {
+            let exists = names.iter().any(|name| name.eq_ignore_ascii_case(forced));
+            match path_named(forced) {
+                Err(_) if scan.is_forced_loosely && exists => {}
+                access_path => return Ok(vec![access_path?]),
+            }
+        }
+        let mut paths = vec![AccessPath::Table];
+        if scan.within.is_none() && self.has(Rule::Spans) {
+            paths.extend(names.iter().filter_map(|name| path_named(name).ok()));
+        }
+        Ok(paths)
+    }
+}
+
+/// The columns in which the conditions reject NULL. Only a sparse index depends on them.
+///
+/// `email > 'a'` rejects NULL, so a `NULL_FILTERED` index on `email` has all wanted rows.
+fn not_null_constraints(
+    scan: &Scan,
+    columns: &[ScanColumn],
+    conditions: &[Condition],
+) -> Constraints {
+    let mut constraints = Constraints::new();
+    if scan.table.indexes().iter().any(|index| index.definition().is_sparse()) {
+        let is_never_null = |scanned: &&ScanColumn| {
+            let is_null = |column| column == scanned.column;
+            conditions.iter().any(|condition| condition.rejects_null(&is_null))
+        };
+        let not_null = Constraint { not_null: true, ..Constraint::default() };
+        let never_null = columns.iter().filter(is_never_null);
+        constraints.extend(never_null.map(|scanned| (scanned.position, not_null.clone())));
+    }
+    constraints
+}
+
+/// The path that reads the columns at `positions` through the named index, if that is usable.
+fn index_path(
+    scan: &Scan,
+    constraints: &Constraints,
+    positions: &[usize],
+    name: &str,
+) -> Result<AccessPath> {
+    Ok(match choose(&scan.table, constraints, positions, Some(name))? {
+        // An exclusive lock is for the row, even if an index has all columns (O23).
+        AccessPath::Entries(index) if scan.lock == LockMode::Exclusive => AccessPath::Rows(index),
+        access_path => access_path,
+    })
+}
+
+/// The name of an index without its schema: `by_author` for `blog.by_author`.
+pub(super) fn unqualified_name(index: &TableIndex) -> &str {
+    index.name().rsplit('.').next().unwrap_or_default()
+}
